@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
 // kindNodes is the record of what the daemons of a cluster know of one another. It is no record of groups: who applies the log

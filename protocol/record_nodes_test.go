@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
 func nodesSamples() map[string]*nodes.Image {

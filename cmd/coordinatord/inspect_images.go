@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/internal/nodes"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 

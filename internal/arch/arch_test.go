@@ -23,7 +23,7 @@ var allowed = map[string][]string{
 	"wire":                         {},
 	"raftstore":                    {},
 	"wire/krframe":                 {"keyrange"},
-	"protocol":                     {"group", "internal/kafka/view", "internal/nodes", "keyrange", "wire/krframe"},
+	"protocol":                     {"group", "internal/kafka/view", "internal/cluster/nodes", "keyrange", "wire/krframe"},
 	"worker":                       {"keyrange", "wire/krframe", "worker/internal/board", "worker/internal/engine"},
 	"worker/internal/board":        {"keyrange", "wire/krframe"},
 	"worker/internal/engine":       {"keyrange", "wire/krframe", "worker/internal/board"},
@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 	"internal/certs":               {},
 	"internal/authority":           {},
 	"internal/peer":                {},
-	"internal/nodes":               {},
+	"internal/cluster/nodes":       {},
 	"internal/kafka/view":          {},
 	"internal/kafka/rights":        {},
 	"internal/kafka/principal":     {},
@@ -45,10 +45,10 @@ var allowed = map[string][]string{
 	"internal/kafka/streams":       {"internal/kafka/view"},
 	"internal/kafka/registry":      {"internal/kafka/view", "internal/replicated", "protocol", "raftstore"},
 	"internal/replicated":          {"raftstore"},
-	"internal/membership":          {"internal/nodes", "internal/replicated", "protocol", "raftstore"},
-	"internal/admin":               {"internal/kafka/feed", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/membership", "internal/nodes", "internal/peer", "raftstore"},
+	"internal/cluster":             {"internal/cluster/nodes", "internal/replicated", "protocol", "raftstore"},
+	"internal/cluster/admin":       {"internal/kafka/feed", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/cluster", "internal/cluster/nodes", "internal/peer", "raftstore"},
 	"internal/relay":               {"internal/coordinator", "internal/peer", "protocol", "wire"},
-	"internal/daemon":              {"assignment", "gateway", "group", "internal/admin", "internal/certs", "internal/coordinator", "internal/httpapi", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/membership", "internal/nodes", "internal/peer", "internal/relay", "keyrange", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":              {"assignment", "gateway", "group", "internal/cluster/admin", "internal/certs", "internal/coordinator", "internal/httpapi", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/cluster", "internal/cluster/nodes", "internal/peer", "internal/relay", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/arch":                {},
 	"internal/leak":                {},
 	"internal/realkafka":           {},
@@ -63,11 +63,11 @@ var allowed = map[string][]string{
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "keyrange", "worker"},
 	"internal/sim":                 {"assignment", "group", "keyrange", "protocol"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
-	"cmd/coordinatord":             {"gateway", "internal/admin", "internal/certs", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka/streams", "internal/kafka/view", "internal/nodes", "internal/peer", "protocol", "group", "raftstore"},
+	"cmd/coordinatord":             {"gateway", "internal/cluster/admin", "internal/certs", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka/streams", "internal/kafka/view", "internal/cluster/nodes", "internal/peer", "protocol", "group", "raftstore"},
 }
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
-var pure = []string{"assignment", "group", "internal/kafka/rights", "internal/kafka/view", "internal/nodes", "keyrange"}
+var pure = []string{"assignment", "group", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "keyrange"}
 
 // pureImports is all that the pure packages may import from outside the module.
 var pureImports = []string{

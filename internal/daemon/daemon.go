@@ -13,11 +13,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
-	"github.com/coordinatord/coordinatord/internal/membership"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -79,7 +79,7 @@ type process struct {
 	met       atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server    atomic.Pointer[gateway.Server]
 	serves    bool // start has succeeded
-	nodes     *membership.Registry
+	nodes     *cluster.Registry
 	views     *views.Registry
 	told      told   // to clients: which daemon for which broker
 	run       uint64 // tells this process from an earlier one of the node

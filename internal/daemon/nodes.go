@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/admin"
-	"github.com/coordinatord/coordinatord/internal/membership"
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -57,8 +57,8 @@ func sortSettings(s []nodes.Setting) {
 }
 
 // newNodes makes this node's part of the registry of daemons; its log comes later.
-func (p *process) newNodes() *membership.Registry {
-	return membership.New(membership.Config{
+func (p *process) newNodes() *cluster.Registry {
+	return cluster.New(cluster.Config{
 		Alone:            !p.cfg.clustered(),
 		Publish:          p.told.follow,
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },

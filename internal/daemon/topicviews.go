@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/internal/nodes"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

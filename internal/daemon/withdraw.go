@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/admin"
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
 // Bounds of the parts of an orderly stop in a cluster, each within --stop-timeout.

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/kafka/registry"
 	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/nodes"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/cluster"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/kafka/registry"
 	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/membership"
-	"github.com/coordinatord/coordinatord/internal/nodes"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -34,7 +34,7 @@ type Server struct {
 
 	// Self returns what the node says of itself.
 	Self func() nodes.Said
-	// Take takes, on the leader, what a node says of itself; an error that wraps [membership.ErrRefused] is for good.
+	// Take takes, on the leader, what a node says of itself; an error that wraps [cluster.ErrRefused] is for good.
 	Take func(ctx context.Context, n nodes.Node) error
 	// Views makes, on the leader, a change of the views.
 	Views func(ctx context.Context, c registry.Change) error
@@ -282,7 +282,7 @@ func outcome(err error) *response {
 	}
 	text := raftstore.Sentence(err).Error()
 	switch {
-	case errors.Is(err, raftstore.ErrRefused), errors.Is(err, membership.ErrRefused):
+	case errors.Is(err, raftstore.ErrRefused), errors.Is(err, cluster.ErrRefused):
 		return &response{Code: codeRefused, Error: text}
 	case errors.Is(err, raftstore.ErrNotLeader):
 		return &response{Code: codeNoLeader, Error: text}

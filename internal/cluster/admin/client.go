@@ -7,9 +7,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/nodes"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )

@@ -1,4 +1,4 @@
-package membership
+package cluster
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/replicated"
 	"github.com/coordinatord/coordinatord/raftstore"
 )

@@ -1,9 +1,9 @@
-package membership
+package cluster
 
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/nodes"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/replicated"
 	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
