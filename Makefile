@@ -118,7 +118,7 @@ sim: ## simulate shared groups: SEED (1), STEPS (1000000), each kind of event on
 sim-selftest: ## plant faults in shared groups, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
-		$(GO) run -tags plant_$$plant ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
 	done
 
 .PHONY: fuzz

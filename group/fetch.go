@@ -3,6 +3,8 @@ package group
 import (
 	"cmp"
 	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // fetch answers OffsetFetch (key 9) from the image. A group that does not exist has no offsets, which is no error. Like
@@ -19,7 +21,7 @@ func (m *Machine) fetch(f *Fetch) {
 			im = g.image
 		}
 		switch {
-		case plantFetchMissingGroup && im == nil:
+		case plant.FetchMissingGroup && im == nil:
 			to.Code = GroupIDNotFound
 		case !from.All:
 			to.Topics = m.fetchTopics(im, from.Topics, from.IDs)

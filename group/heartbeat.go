@@ -1,5 +1,7 @@
 package group
 
+import "github.com/coordinatord/coordinatord/internal/plant"
+
 // heartbeat answers Heartbeat (key 12). One that is told to join again renews its session all the same.
 func (m *Machine) heartbeat(h *Heartbeat) {
 	m.reply(h.Req, HeartbeatResult{Code: m.heard(h)})
@@ -31,7 +33,7 @@ func (m *Machine) heard(h *Heartbeat) Code {
 		return IllegalGeneration
 	}
 	m.renew(mb)
-	if plantHeartbeatCompleting && lv.state == stateCompleting {
+	if plant.HeartbeatCompleting && lv.state == stateCompleting {
 		return RebalanceInProgress
 	}
 	switch lv.state {

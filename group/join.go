@@ -1,6 +1,10 @@
 package group
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
 
 // join answers JoinGroup (key 11) or parks it.
 func (m *Machine) join(j *Join) {
@@ -121,7 +125,7 @@ func (m *Machine) admitNew(g *group, j *Join) {
 		return
 	}
 	id := j.Client.ID + "-" + j.FreshID
-	if j.Version >= 4 || plantJoinV3 { // KIP-394
+	if j.Version >= 4 || plant.JoinV3 { // KIP-394
 		m.issueTicket(g, j, id)
 		return
 	}
@@ -186,7 +190,7 @@ func (m *Machine) rejoin(g *group, mb *member, j *Join) {
 		m.updateMember(lv, mb, j)
 		m.prepare(g, "member "+mb.id+" changed its protocols: "+reason(j.Reason))
 	case stateStable:
-		if same && lv.leader != mb.id && !plantFollowerRejoin {
+		if same && lv.leader != mb.id && !plant.FollowerRejoin {
 			m.reply(j.Req, lv.joined(mb, false, false))
 			return
 		}

@@ -1,6 +1,9 @@
 package group
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // plantCap is what two planted faults do at the cap: merge the last steps to the offset of the one before (dropped step), or
 // to the higher of the two (merge to the higher offset).
@@ -12,7 +15,7 @@ func plantCap(f *keyrange.Frontier, limit int) {
 			before, to = last, lastAt
 			last, lastAt = r, at
 		}
-		if plantMergeHigher && to.Less(lastAt) {
+		if plant.MergeHigher && to.Less(lastAt) {
 			last, to = before, lastAt
 		}
 		f.Reset(last, to)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -35,7 +36,7 @@ func (m *Machine) applyShared(index uint64, r *SharedUpdate) Outcome {
 	im.generation = s.generation
 
 	lease, given := max(keyrange.Lease(index), s.clock+1), false
-	if plantResurrectedLease {
+	if plant.ResurrectedLease {
 		lease = max(s.clock, 1)
 	}
 	for i := range r.Changes {

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -66,7 +67,7 @@ func (m *Machine) commitRanges(im *image, mb *SharedMember, p *PartitionImage, c
 		out.partition(InvalidRequest)
 	}
 	if taken {
-		if plantDroppedStep || plantMergeHigher {
+		if plant.DroppedStep || plant.MergeHigher {
 			plantCap(&p.Frontier, r.MaxSteps)
 		}
 		p.Frontier.Cap(r.MaxSteps)
@@ -107,8 +108,8 @@ func (p *PartitionImage) commitEntry(mb *SharedMember, e *RangeEntry, end int64)
 	switch {
 	case e.Range.Empty():
 		return false, InvalidRequest
-	case plantRaiseWithoutLease && !e.Release && !owner.Free():
-	case plantReleaseAfterReturn && e.Release && in.Covers(e.Range) && mb.has(owner.Worker):
+	case plant.RaiseWithoutLease && !e.Release && !owner.Free():
+	case plant.ReleaseAfterReturn && e.Release && in.Covers(e.Range) && mb.has(owner.Worker):
 	case owner.Free() || owner.Lease != e.Lease || !in.Covers(e.Range) || !mb.has(owner.Worker):
 		if p.partlyOf(mb, e.Range) {
 			return false, RebalanceInProgress // it is the member's, under a lease that it has yet to learn
@@ -123,10 +124,10 @@ func (p *PartitionImage) commitEntry(mb *SharedMember, e *RangeEntry, end int64)
 	} else {
 		p.Frontier.Raise(e.Range, e.Position)
 	}
-	if !e.Release || plantLostRelease {
+	if !e.Release || plant.LostRelease {
 		return true, None
 	}
-	if p.returningIn(e.Range) && !plantReleaseAfterReturn {
+	if p.returningIn(e.Range) && !plant.ReleaseAfterReturn {
 		return true, RebalanceInProgress // it stays with its owner, who has yet to learn that
 	}
 	if in.Lo < e.Range.Lo && e.Range.Hi < in.Hi && p.Owners.Len() >= maxPieces {
@@ -177,7 +178,7 @@ func (p *PartitionImage) commitCoarse(mb *SharedMember, c *RangePartition) Code 
 	}
 	covered := false
 	for r, lease := range p.Owners.HeldBy(w) {
-		if lease <= min(c.Applied, mb.Applied) || plantCoarseLaterGrant {
+		if lease <= min(c.Applied, mb.Applied) || plant.CoarseLaterGrant {
 			covered = true
 			p.Frontier.Raise(r, c.Position)
 		}

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -49,7 +50,7 @@ func (c *composer) omitted(re *rejoining, pi *PartitionImage, r keyrange.Range, 
 			free(r)
 		}
 	case re.before.Plain || in.Range == nil: // it has become another kind of member, with another worker
-	case owner.Lease <= min(in.Range.Applied, re.before.Applied) || plantDelayedOmission: // it cannot have applied more than it was told
+	case owner.Lease <= min(in.Range.Applied, re.before.Applied) || plant.DelayedOmission: // it cannot have applied more than it was told
 		if in.held == nil {
 			in.held = make(map[heldKey][]HeldRange, len(in.Range.Held))
 			for _, h := range in.Range.Held {

@@ -1,6 +1,9 @@
 package group
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // assignmentOf returns all that a member of a shared group holds by the image; nil if it is no member. What is draining is
 // shown as the member was told; a range that is to stay is shown so from when it has its new lease.
@@ -140,7 +143,7 @@ func (p *PartitionImage) cutByDrains(r keyrange.Range) []AssignedRange {
 func (p *PartitionImage) steps(r keyrange.Range) []AssignedStep {
 	var out []AssignedStep
 	for in, at := range p.Frontier.In(r) {
-		if plantStartAboveFrontier {
+		if plant.StartAboveFrontier {
 			at.Offset++
 		}
 		out = append(out, AssignedStep{Lo: in.Lo, Position: at})

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 const leaveGroupBatched = 3
@@ -57,7 +58,7 @@ func (l *leaveGroup) Answer(res group.Result) kmsg.Response {
 		}
 		return resp
 	}
-	if plantLeaveMemberCode && len(r.Members) > 0 {
+	if plant.LeaveMemberCode && len(r.Members) > 0 {
 		resp.ErrorCode = int16(r.Members[0].Code)
 	}
 	resp.Members = make([]kmsg.LeaveGroupResponseMember, len(r.Members))

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // A truncation is cut into transactions of this size, so that no append waits behind the whole of it.
@@ -32,7 +34,7 @@ type boltLog struct {
 
 func openBoltLog(path string) (*boltLog, error) {
 	opts := boltOptions()
-	opts.NoSync = plantNoSync
+	opts.NoSync = plant.NoSync
 	db, err := openBolt(path, opts, logBucket)
 	if err != nil {
 		return nil, err

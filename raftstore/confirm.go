@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // confirmer proves leadership for reads; those that wait together share one round.
@@ -89,7 +91,7 @@ func (c *confirmer) run() {
 
 // round proves that this node leads at a moment after its beginning.
 func (c *confirmer) round() error {
-	if plantUnconfirmed {
+	if plant.Unconfirmed {
 		return nil
 	}
 	begun, term := time.Now(), c.raft.CurrentTerm()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 const (
@@ -40,7 +42,7 @@ func (s *Store) newTransport() (raft.Transport, io.Closer) {
 		},
 		consumer: s.clusterTransport.consumer, contact: make(chan raft.RPC, 1), stop: s.clusterTransport.stop,
 	}
-	s.clusterTransport.voteless.Store(s.dir.id.Voteless && !plantWipedVotes)
+	s.clusterTransport.voteless.Store(s.dir.id.Voteless && !plant.WipedVotes)
 	go s.clusterTransport.pass()
 	return s.clusterTransport, s.clusterTransport
 }

@@ -50,6 +50,7 @@ var allowed = map[string][]string{
 	"internal/relay":               {"internal/coordinator", "internal/peer", "protocol", "wire"},
 	"internal/daemon":              {"assignment", "gateway", "group", "internal/cluster/admin", "internal/certs", "internal/coordinator", "internal/httpapi", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/cluster", "internal/cluster/nodes", "internal/peer", "internal/relay", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/arch":                {},
+	"internal/plant":               {},
 	"internal/leak":                {},
 	"internal/realkafka":           {},
 	"internal/realkafka/cmd/kafka": {"internal/realkafka"},
@@ -66,8 +67,11 @@ var allowed = map[string][]string{
 	"cmd/coordinatord":             {"gateway", "internal/cluster/admin", "internal/certs", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka/streams", "internal/kafka/view", "internal/cluster/nodes", "internal/peer", "protocol", "group", "raftstore"},
 }
 
+// everywhere is the one package that all may import. It holds only constants.
+const everywhere = "internal/plant"
+
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
-var pure = []string{"assignment", "group", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "keyrange"}
+var pure = []string{"assignment", "group", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "internal/plant", "keyrange"}
 
 // pureImports is all that the pure packages may import from outside the module.
 var pureImports = []string{
@@ -125,7 +129,7 @@ func TestImportsGoOneWay(t *testing.T) {
 		}
 		for _, imp := range p.Imports {
 			of, ours := strings.CutPrefix(imp, module+"/")
-			if ours && !slices.Contains(may, of) {
+			if ours && of != everywhere && !slices.Contains(may, of) {
 				t.Errorf("%s imports %s", name, of)
 			}
 			if no := denied[name]; no != "" && (imp == no || strings.HasPrefix(imp, no+"/")) {

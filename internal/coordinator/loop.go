@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
@@ -322,7 +323,11 @@ func (l *Loop) flush(now time.Time) {
 				refused = append(refused, refusal{p.Ref, err})
 				continue
 			}
-			plantEarlyAck(l.core, now, p.Ref)
+			if plant.EarlyAck {
+				if waiting, ok := l.core.pending.get(p.Ref); ok && waiting.rec != nil {
+					_ = l.core.applyOne(now, l.core.index, p.Ref, nil, nil)
+				}
+			}
 		}
 		if len(out.Asks) > 0 {
 			l.askOffsets(slices.Clone(out.Asks))

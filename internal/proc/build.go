@@ -28,7 +28,7 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 
 	name := strings.Join(append([]string{"coordinatord"}, tags...), "-")
 	linked := filepath.Join(shared, name)
-	args := []string{"build", "-tags", strings.Join(tags, ","), "-o", linked}
+	args := append([]string{"build", "-o", linked}, buildFlags(tags)...)
 	if slices.Contains(tags, Clocks) {
 		overlay, err := jumpingClock(ctx, dir)
 		if err != nil {
@@ -48,4 +48,16 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	}
 	bin := filepath.Join(dir, name)
 	return bin, os.WriteFile(bin, binary, 0o755)
+}
+
+// buildFlags turns tags into flags of go build. The tag plant_NAME stands for the fault NAME of internal/plant.
+func buildFlags(tags []string) (flags []string) {
+	tags = slices.Clone(tags)
+	for i, tag := range tags {
+		if name, ok := strings.CutPrefix(tag, "plant_"); ok {
+			tags[i] = "plant"
+			flags = append(flags, "-ldflags", "-X github.com/coordinatord/coordinatord/internal/plant.chosen="+name)
+		}
+	}
+	return append(flags, "-tags", strings.Join(tags, ","))
 }

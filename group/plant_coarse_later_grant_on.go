@@ -1,5 +1,0 @@
-//go:build plant_coarse_later_grant
-
-package group
-
-const plantCoarseLaterGrant = true

@@ -1,5 +1,0 @@
-//go:build plant_delayed_omission
-
-package group
-
-const plantDelayedOmission = true

@@ -1,5 +1,0 @@
-//go:build plant_dropped_step
-
-package group
-
-const plantDroppedStep = true

@@ -1,5 +1,0 @@
-//go:build plant_follower_rejoin
-
-package group
-
-const plantFollowerRejoin = true

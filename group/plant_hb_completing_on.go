@@ -1,5 +1,0 @@
-//go:build plant_hb_completing
-
-package group
-
-const plantHeartbeatCompleting = true

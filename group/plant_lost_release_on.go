@@ -1,5 +1,0 @@
-//go:build plant_lost_release
-
-package group
-
-const plantLostRelease = true

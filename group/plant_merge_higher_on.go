@@ -1,5 +1,0 @@
-//go:build plant_merge_higher
-
-package group
-
-const plantMergeHigher = true

@@ -1,5 +1,0 @@
-//go:build plant_resurrected_lease
-
-package group
-
-const plantResurrectedLease = true

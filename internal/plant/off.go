@@ -1,0 +1,39 @@
+//go:build !plant
+
+// Package plant holds the switches of planted faults: deliberate bugs that show that a test can fail.
+//
+// In an ordinary build every switch is the constant false, and the compiler removes the faulty code. With the build tag plant,
+// the linker turns on one switch by its name in on.go, so that all faults share one compilation:
+//
+//	go build -tags plant -ldflags '-X github.com/coordinatord/coordinatord/internal/plant.chosen=nosync' ./cmd/coordinatord
+package plant
+
+// Faults of range groups, which `make sim-selftest` must find.
+const (
+	CoarseLaterGrant   = false // lets a coarse commit advance ranges that were granted after it
+	DelayedOmission    = false // lets a delayed JoinGroup free ranges that were granted after it was sent
+	DroppedStep        = false // drops the last step of a frontier at the cap
+	LostRelease        = false // acknowledges a release and keeps the range
+	MergeHigher        = false // merges steps at the cap to the higher offset
+	RaiseWithoutLease  = false // accepts a raise from any member under any lease
+	ReleaseAfterReturn = false // accepts a release under the lease from before the range returned to its owner
+	ResurrectedLease   = false // grants the newest lease a second time
+	StartAboveFrontier = false // starts a range one offset above its frontier
+)
+
+// Deviations from Kafka, which the self-test of interop/differential must find.
+const (
+	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND
+	FollowerRejoin      = false // starts a rebalance when an unchanged follower rejoins
+	HeartbeatCompleting = false // answers Heartbeat with REBALANCE_IN_PROGRESS while a rebalance completes
+	JoinV3              = false // answers JoinGroup below v4 with MEMBER_ID_REQUIRED
+	LeaveMemberCode     = false // puts a member's error at the top of a LeaveGroup response
+)
+
+// Faults of replication, which `make linearizability` and `make durability` must find.
+const (
+	EarlyAck    = false // answers a commit when its record is proposed, before it is committed
+	NoSync      = false // does not sync the Raft log
+	Unconfirmed = false // answers reads without confirming leadership
+	WipedVotes  = false // lets a voter that lost its data directory vote
+)

@@ -1,0 +1,44 @@
+//go:build plant
+
+package plant
+
+// chosen is the name of the fault to plant. The linker sets it.
+var chosen string
+
+// The switches are described in off.go.
+var (
+	CoarseLaterGrant   = named("coarse_later_grant")
+	DelayedOmission    = named("delayed_omission")
+	DroppedStep        = named("dropped_step")
+	LostRelease        = named("lost_release")
+	MergeHigher        = named("merge_higher")
+	RaiseWithoutLease  = named("raise_without_lease")
+	ReleaseAfterReturn = named("release_after_return")
+	ResurrectedLease   = named("resurrected_lease")
+	StartAboveFrontier = named("start_above_frontier")
+
+	FetchMissingGroup   = named("fetch_missing_group")
+	FollowerRejoin      = named("follower_rejoin")
+	HeartbeatCompleting = named("hb_completing")
+	JoinV3              = named("join_v3_79")
+	LeaveMemberCode     = named("leave_member_code")
+
+	EarlyAck    = named("early_ack")
+	NoSync      = named("nosync")
+	Unconfirmed = named("unconfirmed")
+	WipedVotes  = named("wiped")
+)
+
+var known bool
+
+func named(name string) bool {
+	known = known || name == chosen
+	return name == chosen
+}
+
+// A misspelt name must not pass for a fault that no test finds.
+func init() {
+	if !known {
+		panic(`plant: no fault is named "` + chosen + `"`)
+	}
+}

@@ -1,5 +1,0 @@
-//go:build plant_leave_member_code
-
-package protocol
-
-const plantLeaveMemberCode = true
