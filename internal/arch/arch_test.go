@@ -30,7 +30,7 @@ var allowed = map[string][]string{
 	"worker/internal/example":      {"worker"},
 	"worker/workertest":            {"keyrange", "worker", "worker/internal/board", "worker/internal/engine"},
 	"gateway":                      {"internal/kafka/feed", "internal/kafka/rights", "internal/kafka/split", "internal/kafka/view", "wire"},
-	"internal/coordinator":         {"group", "protocol"},
+	"internal/coordinator":         {"group", "protocol", "raftstore"},
 	"internal/httpapi":             {},
 	"internal/certs":               {},
 	"internal/authority":           {},

@@ -88,7 +88,7 @@ func benchLoop(b *testing.B) *Loop {
 	big.Partitions = 10
 	loop := New(Config{
 		Group: groupConfig(), Topics: newModelTopics(big), Offsets: &modelOffsets{}, Logger: zap.NewNop(),
-		Metrics: NewMetrics(prometheus.NewRegistry()), NotLeader: errNotLeader,
+		Metrics: NewMetrics(prometheus.NewRegistry()),
 	})
 	log := &batchLog{loop: loop, wake: make(chan struct{}, 1)}
 	var running sync.WaitGroup
@@ -198,9 +198,8 @@ func BenchmarkCollect(b *testing.B) {
 			})}})
 		}
 		b.StartTimer()
-		n := 0
-		loop.Collect(func(_, _ []byte) { n++ })
-		require.GreaterOrEqual(b, n, 10_000)
+		_, changes := loop.Collect()
+		require.GreaterOrEqual(b, len(changes), 10_000)
 	}
 }
 

@@ -8,10 +8,11 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// The methods of this file are what the log calls (raftstore.Handler, whose types package daemon translates). Each puts its
-// matter into the inbox, so that what the log says takes effect in the order in which it says it.
+// The log calls the methods of this file. Each goes through the inbox, so the calls take effect in their order.
+var _ raftstore.Handler = (*Loop)(nil)
 
 // Apply takes a committed batch. It only enqueues.
 func (l *Loop) Apply(b Batch) { l.push(input{batch: &b}) }
@@ -46,26 +47,25 @@ func (l *Loop) Resign(leader uint64) {
 	})
 }
 
-// Collect calls add for every value of the materialised copy that changed since the last Collect or Load, a nil value
-// meaning that the key is gone, and returns the index of the last batch that they include. The slices belong to the
-// callee. After Close it gives nothing and index 0.
-func (l *Loop) Collect(add func(key, value []byte)) (index uint64) {
+// Collect returns the values of the materialised copy that changed since the last Collect or Load, and the index of the last
+// batch that they include. After Close it returns nothing and index 0.
+func (l *Loop) Collect() (index uint64, changes []raftstore.Change) {
 	err := l.call(func(time.Time) {
 		index = l.core.index
 		l.core.m.TakeDirty(func(key group.Key, rec group.Record) {
 			k := protocol.AppendKey(make([]byte, 0, 1+len(key.Name)), key)
 			if rec == nil {
-				add(k, nil)
+				changes = append(changes, raftstore.Change{Key: k})
 				return
 			}
 			l.core.scratch = protocol.AppendRecord(l.core.scratch[:0], rec)
-			add(k, append([]byte(nil), l.core.scratch...))
+			changes = append(changes, raftstore.Change{Key: k, Value: append([]byte(nil), l.core.scratch...)})
 		})
 	})
 	if err != nil {
-		return 0
+		return 0, nil
 	}
-	return index
+	return index, changes
 }
 
 // Load replaces the whole state by the values that next yields. On an error the old state stays.

@@ -8,9 +8,10 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Log is the replicated log, as the loop needs it; raftstore.Store has this shape (Ref is uint64 there too).
+// Log is the replicated log, as the loop needs it; its errors are those of [raftstore.Store].
 type Log interface {
 	// Propose queues one command and copies it. On an error neither Loop.Apply nor Loop.Failed will be called for ref.
 	Propose(ref uint64, cmd []byte) error
@@ -74,8 +75,4 @@ type Call struct {
 }
 
 // Batch is one committed entry of the log.
-type Batch struct {
-	Index    uint64
-	Commands [][]byte // kept until they are applied, not changed
-	Refs     []uint64 // parallel to Commands; nil when this process did not propose the batch in this run
-}
+type Batch = raftstore.Batch

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
@@ -27,13 +28,6 @@ type Config struct {
 	// Owner names the broker id that FindCoordinator gives for a group, so that each broker's port lists the groups that
 	// clients look for there. ok is false when no broker is known; then every port lists every group.
 	Owner func(group string) (broker int32, ok bool)
-
-	// NotLeader is the error with which the log says that this node does not lead, or no longer does.
-	NotLeader error
-
-	// TooLarge is the error with which the log refuses a command for its size. Kafka answers UNKNOWN_SERVER_ERROR when the
-	// members of a group do not fit into one of its records.
-	TooLarge error
 
 	// Fatal ends the process: a committed record cannot be understood, and going on would make this node disagree with the
 	// others. It must not return. Default: panic.
@@ -317,8 +311,11 @@ func (l *Loop) flush(now time.Time) {
 		for _, p := range out.Proposals {
 			cmd := l.core.Command(p)
 			if err := l.propose(p.Ref, cmd); err != nil {
-				if l.cfg.TooLarge != nil && errors.Is(err, l.cfg.TooLarge) { // nobody else says so
+				if errors.Is(err, raftstore.ErrTooLarge) { // nobody else says so
 					l.cfg.Logger.Warn("what was asked for is too large for the log and is refused", zap.Int("bytes", len(cmd)))
+				}
+				if errors.Is(err, raftstore.ErrClosed) {
+					err = raftstore.ErrNotLeader // this node is about to hand leadership over
 				}
 				refused = append(refused, refusal{p.Ref, err})
 				continue
@@ -383,9 +380,9 @@ func (l *Loop) confirm() {
 // try again.
 func (l *Loop) code(err error) group.Code {
 	switch {
-	case l.cfg.NotLeader != nil && errors.Is(err, l.cfg.NotLeader):
+	case errors.Is(err, raftstore.ErrNotLeader):
 		return group.NotCoordinator
-	case l.cfg.TooLarge != nil && errors.Is(err, l.cfg.TooLarge):
+	case errors.Is(err, raftstore.ErrTooLarge): // as Kafka, when a group does not fit into one record
 		return group.UnknownServerError
 	}
 	return group.CoordinatorNotAvailable

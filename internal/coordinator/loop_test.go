@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 func TestAMemberJoinsCommitsAndLeaves(t *testing.T) {
@@ -102,6 +103,8 @@ func TestFailedProposals(t *testing.T) {
 		w.log.set(func() { w.log.refuse = errors.New("busy") })
 		require.EqualValues(t, 15, commitCode(t, w.commit("g", id, gen, 2)))
 		w.log.set(func() { w.log.refuse = errNotLeader })
+		require.EqualValues(t, 16, commitCode(t, w.commit("g", id, gen, 2)))
+		w.log.set(func() { w.log.refuse = raftstore.ErrClosed })
 		require.EqualValues(t, 16, commitCode(t, w.commit("g", id, gen, 2)))
 		w.log.set(func() { w.log.refuse = errTooLarge })
 		require.EqualValues(t, -1, commitCode(t, w.commit("g", id, gen, 2)))

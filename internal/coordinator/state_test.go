@@ -19,13 +19,15 @@ import (
 type copyOf map[string]string
 
 func (c copyOf) collect(l *Loop) uint64 {
-	return l.Collect(func(k, v []byte) {
-		if v == nil {
-			delete(c, string(k))
-			return
+	index, changes := l.Collect()
+	for _, change := range changes {
+		if change.Value == nil {
+			delete(c, string(change.Key))
+			continue
 		}
-		c[string(k)] = string(v)
-	})
+		c[string(change.Key)] = string(change.Value)
+	}
+	return index
 }
 
 func (c copyOf) next() func() (key, value []byte, ok bool, err error) {

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/leak"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
@@ -23,8 +23,8 @@ func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
 const patience = time.Minute
 
 var (
-	errNotLeader = errors.New("model: not the leader")
-	errTooLarge  = errors.New("model: the command is too large")
+	errNotLeader = raftstore.ErrNotLeader
+	errTooLarge  = raftstore.ErrTooLarge
 )
 
 // world is a loop with everything around it.
@@ -54,7 +54,7 @@ func newWorld(t testing.TB, edit ...func(*Config)) *world {
 	w := &world{t: t, clock: newModelClock(), topics: newModelTopics(orders), kafka: &modelOffsets{ends: map[int32]int64{}, fails: map[int32]bool{}}, lines: lines, reg: prometheus.NewRegistry()}
 	n := 0
 	cfg := Config{
-		Group: groupConfig(), Topics: w.topics, Offsets: w.kafka, Logger: zap.New(core), Metrics: NewMetrics(w.reg), NotLeader: errNotLeader, TooLarge: errTooLarge,
+		Group: groupConfig(), Topics: w.topics, Offsets: w.kafka, Logger: zap.New(core), Metrics: NewMetrics(w.reg),
 		Clock: w.clock, AskAgain: 1000 * time.Hour,
 		FreshID: func() string {
 			n++

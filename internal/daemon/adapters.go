@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -23,49 +22,15 @@ func (l local) Serve(r *wire.Request) {
 	l.loop.Serve(coordinator.Call{Msg: r.Msg, ClientID: r.ClientID, Host: r.Host, Broker: r.Broker, To: r})
 }
 
-// storeLog is the store as the loop sees it.
-type storeLog struct{ store *raftstore.Store }
-
-func (l storeLog) Propose(ref uint64, cmd []byte) error {
-	err := l.store.Propose(ref, cmd)
-	if errors.Is(err, raftstore.ErrClosed) {
-		err = raftstore.ErrNotLeader // this node is about to hand leadership over
-	}
-	return err
-}
-func (l storeLog) Confirm(done func(error)) { l.store.Confirm(done) }
-
-// handler is the loop as the store sees it, and tells the daemon when leadership begins and ends.
+// handler is the loop, and also tells the relay and the daemon when leadership begins and ends.
 type handler struct {
-	loop    *coordinator.Loop
+	*coordinator.Loop
 	relay   *relays // nil: a single node
 	leading func(bool)
 }
 
-func (h handler) Apply(b raftstore.Batch) {
-	// The loop applies the batch after this returns. The lists are the batch's own, and the commands are part of a Raft
-	// entry, which nobody changes or uses again.
-	h.loop.Apply(coordinator.Batch{Index: b.Index, Commands: b.Commands, Refs: b.Refs})
-}
-
-func (h handler) Failed(refs []raftstore.Ref, err error, unknown bool) {
-	h.loop.Failed(refs, err, unknown)
-}
-
-func (h handler) Collect() (uint64, []raftstore.Change) {
-	var changes []raftstore.Change
-	index := h.loop.Collect(func(key, value []byte) {
-		changes = append(changes, raftstore.Change{Key: key, Value: value})
-	})
-	return index, changes
-}
-
-func (h handler) Load(index uint64, next func() (key, value []byte, ok bool, err error)) error {
-	return h.loop.Load(index, next)
-}
-
 func (h handler) Lead(term uint64) {
-	h.loop.Lead(term)
+	h.Loop.Lead(term)
 	h.relay.lead(term)
 	h.leading(true)
 }
@@ -73,7 +38,7 @@ func (h handler) Lead(term uint64) {
 func (h handler) Resign(leader uint64) {
 	h.leading(false)
 	h.relay.resign()
-	h.loop.Resign(leader)
+	h.Loop.Resign(leader)
 }
 
 // topics is the directory as the loop sees it.

@@ -27,15 +27,13 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	loop := coordinator.New(coordinator.Config{
-		Group:     groups,
-		Topics:    topics{p.directory},
-		Offsets:   offsets{p.directory},
-		Logger:    p.log.Named("groups"),
-		Metrics:   coordinator.NewMetrics(registry),
-		Owner:     func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
-		NotLeader: raftstore.ErrNotLeader,
-		TooLarge:  raftstore.ErrTooLarge,
-		Fatal:     p.die,
+		Group:   groups,
+		Topics:  topics{p.directory},
+		Offsets: offsets{p.directory},
+		Logger:  p.log.Named("groups"),
+		Metrics: coordinator.NewMetrics(registry),
+		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
+		Fatal:   p.die,
 	})
 	p.loop.Store(loop)
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
@@ -66,7 +64,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	}
 	p.store.Store(store)
 	registerStatus(registry, name, store.Status)
-	loop.Attach(storeLog{store})
+	loop.Attach(store)
 	p.nodes.Start(store)
 	p.views.Start(store)
 	if p.admin != nil {

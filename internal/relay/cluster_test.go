@@ -58,7 +58,7 @@ func (m *member) Apply(b raftstore.Batch) {
 		}
 	}
 	m.mu.Unlock()
-	m.loop.Apply(coordinator.Batch{Index: b.Index, Commands: b.Commands, Refs: b.Refs})
+	m.loop.Apply(b)
 }
 
 func (m *member) Failed(refs []raftstore.Ref, err error, unknown bool) {
@@ -66,9 +66,7 @@ func (m *member) Failed(refs []raftstore.Ref, err error, unknown bool) {
 }
 
 func (m *member) Collect() (uint64, []raftstore.Change) {
-	var changes []raftstore.Change
-	index := m.loop.Collect(func(key, value []byte) { changes = append(changes, raftstore.Change{Key: key, Value: value}) })
-	return index, changes
+	return m.loop.Collect()
 }
 
 func (m *member) Load(index uint64, next func() (key, value []byte, ok bool, err error)) error {
@@ -117,7 +115,6 @@ func newCluster(t testing.TB) *cluster {
 		groups.InitialRebalanceDelay = 0
 		m.loop = coordinator.New(coordinator.Config{
 			Group: groups, Topics: orders{}, Offsets: orders{}, Logger: log, Metrics: coordinator.NewMetrics(prometheus.NewRegistry()),
-			NotLeader: raftstore.ErrNotLeader, TooLarge: raftstore.ErrTooLarge,
 		})
 		m.router = NewRouter(RouterConfig{Coordinator: m.loop, Timeout: patience / 2, Logger: log, Metrics: NewMetrics(prometheus.NewRegistry())})
 		m.server = NewServer(ServerConfig{NodeID: m.id, Coordinator: m.loop, Members: func() (all []Member) {
