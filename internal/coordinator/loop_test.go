@@ -259,17 +259,20 @@ func TestViews(t *testing.T) {
 	require.Zero(t, commitCode(t, w.commit("g", id, gen, 42)))
 	list, err := w.loop.Groups(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []GroupSummary{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, list)
+	require.Equal(t, []group.ListedGroup{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, list)
 	d, ok, err := w.loop.Group(t.Context(), "g")
 	require.NoError(t, err)
 	require.True(t, ok)
 	heard := d.Members[0].Heard
-	require.WithinDuration(t, w.clock.Now(), heard, 10*time.Second)
-	require.Equal(t, GroupDetail{
+	require.WithinDuration(t, w.clock.Now(), time.UnixMilli(heard), 10*time.Second)
+	require.Equal(t, group.DescribedGroup{
 		Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "range", Generation: gen, Leader: id,
-		Members: []MemberDetail{{MemberID: id, ClientID: "client", ClientHost: "/127.0.0.1", Assigned: []AssignedPartition{}, Heard: heard}},
-		Offsets: []OffsetDetail{{Topic: "orders", ID: orders.ID, Offset: 42, LeaderEpoch: -1}},
-	}, d)
+		Members: []group.DescribedMember{{
+			MemberID: id, Client: group.Client{ID: "client", Host: "/127.0.0.1"}, Heard: heard,
+			Metadata: d.Members[0].Metadata, Assignment: d.Members[0].Assignment,
+		}},
+	}, d.DescribedGroup)
+	require.Equal(t, []group.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []group.FetchedPartition{{Offset: 42, LeaderEpoch: -1}}}}, d.Offsets)
 	_, ok, err = w.loop.Group(t.Context(), "missing")
 	require.NoError(t, err)
 	require.False(t, ok)

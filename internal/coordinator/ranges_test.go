@@ -280,7 +280,13 @@ func TestRangeMembersOutliveALeader(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, ok)
 	require.EqualValues(t, 9, d.Shared.Partitions[0].Low.Offset)
-	require.Equal(t, []AssignedPartition{{Topic: "orders", Partitions: []int32{0, 1, 2, 3, 4, 5}}}, d.Members[0].Assigned)
+	held := d.Members[0].Shared.Topics
+	require.Len(t, held, 1)
+	require.Equal(t, "orders", held[0].Topic)
+	require.Len(t, held[0].Partitions, 6)
+	for i, p := range held[0].Partitions {
+		require.EqualValues(t, i, p.Partition)
+	}
 }
 
 // TestRangeMemberSubscribesToWhatIsCreatedLater: it is told as soon as the topic is there.

@@ -108,7 +108,11 @@ func (w *world) offsetsOf(name string) int {
 	w.t.Helper()
 	d, _, err := w.loop.Group(w.t.Context(), name)
 	require.NoError(w.t, err)
-	return len(d.Offsets)
+	n := 0
+	for _, t := range d.Offsets {
+		n += len(t.Partitions)
+	}
+	return n
 }
 
 // listed returns how many partitions OffsetFetch of all topics lists.

@@ -1,0 +1,155 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+// logEndTimeout bounds how long a group's description waits for Kafka to tell the log ends; without them it has no lag.
+const logEndTimeout = 3 * time.Second
+
+// Groups implements httpapi.Source.
+func (p *process) Groups(ctx context.Context) ([]httpapi.GroupSummary, error) {
+	loop := p.loop.Load()
+	if loop == nil {
+		return nil, fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
+	}
+	groups, err := loop.Groups(ctx)
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	out := make([]httpapi.GroupSummary, len(groups))
+	for i, g := range groups {
+		out[i] = httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType}
+	}
+	return out, nil
+}
+
+// Group implements httpapi.Source.
+func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, error) {
+	d, ok, err := p.describe(ctx, name)
+	if err != nil || !ok {
+		return httpapi.Group{}, false, err
+	}
+	return groupJSON(&d, p.logEnds(ctx, &d)), true, nil
+}
+
+// describe asks the machine for a group; ok is false when there is none.
+func (p *process) describe(ctx context.Context, name string) (d coordinator.Description, ok bool, err error) {
+	loop := p.loop.Load()
+	if loop == nil {
+		return d, false, fmt.Errorf("the group is %w: the daemon is starting", httpapi.ErrUnavailable)
+	}
+	d, ok, err = loop.Group(ctx, name)
+	return d, ok, unavailable(err)
+}
+
+// groupJSON is the only translation between the machine's description and what operators get.
+func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
+	g := httpapi.Group{
+		Group: d.Group, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation, Leader: d.Leader,
+		Shared: rangeGroupJSON(d.Shared, ends),
+	}
+	for i := range d.Members {
+		g.Members = append(g.Members, memberJSON(&d.Members[i]))
+	}
+	for _, t := range d.Offsets {
+		for _, p := range t.Partitions {
+			o := httpapi.Offset{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}
+			if end, ok := ends[endOf(t.Topic, t.ID, p.Partition)]; ok {
+				o.LogEnd, o.Lag = &end, new(max(0, end-p.Offset)) // classic members may commit beyond the end
+				g.Lag += *o.Lag
+			} else {
+				g.LagPartial = true
+			}
+			g.Offsets = append(g.Offsets, o)
+		}
+	}
+	return g
+}
+
+func memberJSON(m *group.DescribedMember) httpapi.Member {
+	out := httpapi.Member{
+		MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host, Assignment: assignmentJSON(m),
+		LastHeard: time.UnixMilli(m.Heard).UTC(), Silent: m.Silent, Reason: m.Idle,
+	}
+	if m.InstanceID != nil {
+		out.InstanceID = *m.InstanceID
+	}
+	return out
+}
+
+// assignmentJSON lists the partitions that a member holds, whole or in part. It is empty for protocols other than the consumer's.
+func assignmentJSON(m *group.DescribedMember) (out []httpapi.TopicPartition) {
+	if m.Shared != nil {
+		for _, t := range m.Shared.Topics {
+			held := httpapi.TopicPartition{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				held.Partitions = append(held.Partitions, p.Partition)
+			}
+			out = append(out, held)
+		}
+		return out
+	}
+	var a kmsg.ConsumerMemberAssignment
+	if a.ReadFrom(m.Assignment) != nil {
+		return nil
+	}
+	for _, t := range a.Topics {
+		out = append(out, httpapi.TopicPartition{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return out
+}
+
+// logEnds are high watermarks by partition, keyed by [endOf]. Those that could not be had are missing.
+type logEnds map[gateway.OffsetAsk]int64
+
+// endOf asks for the end of a partition. The id says which topic is meant: another one may have the name by now.
+func endOf(topic string, id group.TopicID, partition int32) gateway.OffsetAsk {
+	return gateway.OffsetAsk{Topic: topic, ID: id, Partition: partition, At: gateway.AtLatest}
+}
+
+// logEnds asks Kafka where the logs end that the group has offsets of; what it does not tell within the bound is missing.
+func (p *process) logEnds(ctx context.Context, d *coordinator.Description) logEnds {
+	ends := make(logEnds)
+	for _, t := range d.Offsets {
+		for _, o := range t.Partitions {
+			ends[endOf(t.Topic, t.ID, o.Partition)] = 0
+		}
+	}
+	if d.Shared != nil {
+		for i := range d.Shared.Partitions {
+			o := &d.Shared.Partitions[i]
+			ends[endOf(o.Topic, o.ID, o.Partition)] = 0
+		}
+	}
+	asks := slices.Collect(maps.Keys(ends))
+	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	defer cancel()
+	for i, end := range p.directory.ListOffsets(ctx, asks) {
+		if end.Err != nil || end.Offset < 0 {
+			delete(ends, asks[i])
+			continue
+		}
+		ends[asks[i]] = end.Offset
+	}
+	return ends
+}
+
+func unavailable(err error) error {
+	if errors.Is(err, coordinator.ErrNotLeading) || errors.Is(err, coordinator.ErrClosed) {
+		return fmt.Errorf("%w: %w", httpapi.ErrUnavailable, err)
+	}
+	return err
+}

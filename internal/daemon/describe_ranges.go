@@ -1,0 +1,115 @@
+package daemon
+
+import (
+	"math"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+// rangeGroupJSON is a shared group as operators see it.
+func rangeGroupJSON(d *group.SharedDescription, ends logEnds) *httpapi.Shared {
+	if d == nil {
+		return nil
+	}
+	s := &httpapi.Shared{
+		Epoch:      uint64(d.Epoch),
+		Workers:    make([]httpapi.Worker, len(d.Workers)),
+		Partitions: make([]httpapi.SharedPartition, len(d.Partitions)),
+	}
+	for i, w := range d.Workers {
+		s.Workers[i] = httpapi.Worker{Worker: w.Worker, MemberID: w.MemberID, Weight: w.Weight, Plain: w.Plain}
+	}
+	reads, partitions := 0, 0
+	for i := range d.Partitions {
+		p := &d.Partitions[i]
+		if end, ok := ends[endOf(p.Topic, p.ID, p.Partition)]; ok {
+			p.LogEnd = end // newer than what the machine last heard
+		}
+		s.Partitions[i] = partitionJSON(p)
+		if n := readers(s.Partitions[i].Workers); n > 0 {
+			reads += n
+			partitions++
+		}
+	}
+	if partitions > 0 {
+		s.ReadAmplification = math.Round(100*float64(reads)/float64(partitions)) / 100
+	}
+	return s
+}
+
+// readers is how many members hold something of a partition. Each reads it once, for all its workers.
+func readers(workers []httpapi.WorkerOffset) int {
+	members := make(map[string]struct{}, len(workers))
+	for i := range workers {
+		members[workers[i].MemberID] = struct{}{}
+	}
+	return len(members)
+}
+
+func partitionJSON(p *group.DescribedPartition) httpapi.SharedPartition {
+	out := httpapi.SharedPartition{
+		Topic: p.Topic, Partition: p.Partition, LowWatermark: p.Low.Offset, High: p.High.Offset, LowSince: instant(p.LowSince),
+		LogStart: known(p.LogStart), LogEnd: known(p.LogEnd), Lag: lag(p.LogEnd, p.Low.Offset),
+		Frontier: make([]httpapi.Step, len(p.Steps)), Ranges: make([]httpapi.Range, len(p.Ranges)), Workers: []httpapi.WorkerOffset{},
+	}
+	for i, s := range p.Steps {
+		out.Frontier[i] = httpapi.Step{Lo: s.Lo, Offset: s.Position.Offset, LeaderEpoch: s.Position.LeaderEpoch}
+	}
+	type worker struct{ member, id string }
+	at := make(map[worker]int)
+	for i := range p.Ranges {
+		r := &p.Ranges[i]
+		out.Ranges[i] = rangeJSON(p, r)
+		if r.State == group.RangeFree {
+			continue
+		}
+		offset := out.Ranges[i].Offset
+		n, ok := at[worker{r.MemberID, r.Worker}]
+		if !ok {
+			n = len(out.Workers)
+			at[worker{r.MemberID, r.Worker}] = n
+			out.Workers = append(out.Workers, httpapi.WorkerOffset{Worker: r.Worker, MemberID: r.MemberID, Offset: offset})
+		}
+		w := &out.Workers[n]
+		w.Offset = min(w.Offset, offset)
+		w.Lag = lag(p.LogEnd, w.Offset)
+	}
+	return out
+}
+
+func rangeJSON(p *group.DescribedPartition, r *group.DescribedRange) httpapi.Range {
+	out := httpapi.Range{
+		Lo: r.Range.Lo, Hi: r.Range.Hi, Worker: r.Worker, MemberID: r.MemberID, Plain: r.Plain, Lease: uint64(r.Lease),
+		State: string(r.State), Since: instant(r.Since), Offset: p.Lowest(r.Range), Target: r.Target, Reason: r.Reason,
+	}
+	if r.State == group.RangeDraining {
+		out.Until = known(r.Until)
+	}
+	return out
+}
+
+// instant turns Unix milliseconds into a time; nil for 0, which stands for none.
+func instant(ms int64) *time.Time {
+	if ms <= 0 {
+		return nil
+	}
+	t := time.UnixMilli(ms).UTC()
+	return &t
+}
+
+// known is nil for a negative number, which stands for one that is not known.
+func known(n int64) *int64 {
+	if n < 0 {
+		return nil
+	}
+	return &n
+}
+
+func lag(end, offset int64) *int64 {
+	if end < 0 || offset < 0 {
+		return nil
+	}
+	return known(max(0, end-offset))
+}

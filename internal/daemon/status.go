@@ -1,0 +1,103 @@
+package daemon
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+// Cluster implements httpapi.Source.
+func (p *process) Cluster() httpapi.Cluster {
+	c := httpapi.Cluster{NodeID: p.cfg.NodeID}
+	store := p.store.Load()
+	if store != nil {
+		s := store.Status()
+		c.LeaderID, c.Term = s.LeaderID, s.Term
+	}
+	if store == nil || !p.cfg.clustered() {
+		// A single node binds no Raft listener; the address is the one it would have.
+		c.Nodes = []httpapi.Node{{ID: p.cfg.NodeID, Raft: p.cfg.RaftListen, Bootstrap: p.bootstrap(), Voter: true}}
+		return c
+	}
+	im, _ := p.nodes.Image()
+	for _, m := range store.Members() {
+		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
+		if said, ok := im.Node(m.ID); ok {
+			n.Bootstrap = net.JoinHostPort(said.Host, strconv.Itoa(int(said.Bootstrap)))
+			n.Brokers, n.Draining = im.Brokers(m.ID), said.Draining
+		}
+		if m.ID == p.cfg.NodeID {
+			n.Bootstrap = p.bootstrap()
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	return c
+}
+
+// Kafka implements httpapi.Source.
+func (p *process) Kafka() httpapi.Kafka {
+	directory := p.shown.Load()
+	if directory == nil {
+		return httpapi.Kafka{}
+	}
+	table, err := directory.Table(), directory.Err()
+	k := httpapi.Kafka{ClusterID: table.ClusterID(), Reachable: err == nil && (len(table.IDs()) > 0 || table.Lacking() != ""), Brokers: table.IDs(), Problem: table.Lacking()}
+	if err != nil {
+		k.Error = err.Error()
+	} else if unusable := directory.Unusable(); unusable != nil {
+		k.Problem = unusable.Error()
+	}
+	return k
+}
+
+// Reasons implements httpapi.Source.
+func (p *process) Reasons() []string {
+	p.mu.Lock()
+	phase := p.phase
+	p.mu.Unlock()
+	if phase == waitingForKafka {
+		if directory := p.shown.Load(); directory != nil && directory.Err() != nil {
+			phase += ": " + directory.Err().Error()
+		}
+	}
+	if phase != "" {
+		return []string{phase}
+	}
+	var reasons []string
+	if err := p.directory.Unusable(); err != nil {
+		reasons = append(reasons, "clients can neither produce nor consume: "+err.Error())
+	}
+	if reason := p.leaderless(); reason != "" {
+		reasons = append(reasons, reason)
+	}
+	return reasons
+}
+
+// leaderless says that nobody coordinates the groups; empty: somebody does.
+func (p *process) leaderless() string {
+	if p.leads.Load() {
+		return ""
+	}
+	state := "unknown"
+	if store := p.store.Load(); store != nil {
+		s := store.Status()
+		if s.LeaderID != 0 && s.LeaderID != p.cfg.NodeID {
+			return ""
+		}
+		state = s.State
+	}
+	return fmt.Sprintf("no leader is known (Raft says %s): group requests are refused", state)
+}
+
+// bootstrap is the address that clients are told for the bootstrap listener.
+func (p *process) bootstrap() string {
+	port := ""
+	if server := p.server.Load(); server != nil {
+		_, port, _ = net.SplitHostPort(server.Addr().String())
+	} else if _, configured, err := net.SplitHostPort(p.cfg.Listen); err == nil {
+		port = configured
+	}
+	return net.JoinHostPort(p.cfg.AdvertiseHost, port)
+}

@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Key implements httpapi.Source.
+func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, error) {
+	d, ok, err := p.describe(ctx, q.Group)
+	switch {
+	case err != nil:
+		return httpapi.Key{}, err
+	case !ok:
+		return httpapi.Key{}, fmt.Errorf("%w group %s", httpapi.ErrNotFound, q.Group)
+	}
+	id, partitions, err := p.topic(ctx, q.Topic)
+	if err != nil {
+		return httpapi.Key{}, err
+	}
+	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil}
+	if q.Partition < 0 {
+		k.Partition, k.PartitionBy = partitionOf(q.Topic, q.Key, partitions), "murmur2"
+	}
+	if k.Partition >= partitions {
+		return httpapi.Key{}, fmt.Errorf("%w partition %d of topic %s, which has %d", httpapi.ErrNotFound, k.Partition, q.Topic, partitions)
+	}
+	k.Slot = keyrange.Slot(q.Key, 0)
+	k.SlotHex = fmt.Sprintf("%08x", k.Slot)
+	if d.Shared != nil {
+		findSlot(&k, d.Shared, id)
+	} else {
+		findOwner(&k, &d)
+	}
+	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	defer cancel()
+	if end := p.directory.ListOffsets(ctx, []gateway.OffsetAsk{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
+		k.LogEnd, k.Lag = known(end.Offset), lag(end.Offset, k.Frontier)
+	}
+	return k, nil
+}
+
+// topic returns what Kafka has of a topic.
+func (p *process) topic(ctx context.Context, name string) (id group.TopicID, partitions int32, err error) {
+	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	defer cancel()
+	askErr := p.directory.AskTopics(ctx, []string{name}, nil)
+	id, partitions, ok := p.directory.LookupName(name)
+	switch {
+	case ok:
+		return id, partitions, nil
+	case askErr != nil:
+		return id, 0, fmt.Errorf("the topic is %w: %w", httpapi.ErrUnavailable, askErr)
+	default:
+		return id, 0, fmt.Errorf("%w topic %s", httpapi.ErrNotFound, name)
+	}
+}
+
+// partitionOf says where the default partitioner of the Java client puts a key.
+func partitionOf(topic string, key []byte, partitions int32) int32 {
+	p := kgo.StickyKeyPartitioner(nil).ForTopic(topic).Partition(&kgo.Record{Topic: topic, Key: key}, int(partitions))
+	return int32(p)
+}
+
+// findSlot tells who holds the slot in a shared group.
+func findSlot(k *httpapi.Key, d *group.SharedDescription, id group.TopicID) {
+	whole := keyrange.Whole()
+	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(group.RangeFree), Offset: -1, Reason: "the group has no offset of the partition yet"}
+	var found *group.DescribedPartition
+	for i := range d.Partitions {
+		p := &d.Partitions[i]
+		if p.Topic != k.Topic || p.Partition != k.Partition {
+			continue
+		}
+		if p.ID == id || p.ID == (group.TopicID{}) && found == nil { // any other id is of a topic that had the name before
+			found = p
+		}
+	}
+	if found == nil {
+		return
+	}
+	if len(found.Steps) > 0 {
+		k.Frontier = found.Lowest(keyrange.Range{Lo: k.Slot, Hi: k.Slot})
+	}
+	for i := range found.Ranges {
+		if found.Ranges[i].Range.Has(k.Slot) {
+			k.Range = rangeJSON(found, &found.Ranges[i])
+		}
+	}
+}
+
+// findOwner tells who holds the partition in a classic group.
+func findOwner(k *httpapi.Key, d *coordinator.Description) {
+	whole := keyrange.Whole()
+	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(group.RangeFree), Offset: -1}
+	for _, t := range d.Offsets {
+		for _, o := range t.Partitions {
+			if t.Topic == k.Topic && o.Partition == k.Partition {
+				k.Frontier, k.Range.Offset = o.Offset, o.Offset
+			}
+		}
+	}
+	for i := range d.Members {
+		for _, a := range assignmentJSON(&d.Members[i]) {
+			if a.Topic == k.Topic && slices.Contains(a.Partitions, k.Partition) {
+				k.Range.State, k.Range.MemberID, k.Range.Plain = string(group.RangeOwned), d.Members[i].MemberID, true
+			}
+		}
+	}
+}
