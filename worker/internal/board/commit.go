@@ -240,7 +240,7 @@ func (p *Partition) rejoin() {
 // alike tells whether nothing but the slots tells the spans apart, and next follows sp.
 func (sp *span) alike(next *span) bool {
 	return sp.r.Hi+1 == next.r.Lo && sp.w == next.w && sp.lease == next.lease && sp.draining == next.draining && sp.align == next.align &&
-		sp.suspect == next.suspect && sp.giving == next.giving && sp.held == next.held
+		sp.until == next.until && sp.suspect == next.suspect && sp.giving == next.giving && sp.held == next.held
 }
 
 // Unknown ends a commit of which nobody knows whether it was taken. What was given back counts as gone only once the
