@@ -25,6 +25,8 @@ SERIAL = ./assignment ./group ./internal/kafka/rights ./internal/kafka/split ./i
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
+# Property tests play the same cases on every run. RAPID_SEED=0 draws new ones, RAPID_CHECKS=10000 more of them.
+export RAPID_SEED ?= 1
 
 .PHONY: build
 build: ## build bin/coordinatord

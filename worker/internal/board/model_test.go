@@ -9,14 +9,17 @@ import (
 )
 
 func TestAgainstAModel(t *testing.T) {
-	for range 5 { // As many times the usual number of runs.
-		againstAModel(t)
+	for round := range 5 { // As many times the usual number of runs.
+		againstAModel(t, round)
 	}
 }
 
-func againstAModel(t *testing.T) {
+func againstAModel(t *testing.T, round int) {
 	t.Helper()
 	rapid.Check(t, func(t *rapid.T) {
+		for range round { // With a fixed seed all rounds would play the same.
+			rapid.Uint64().Draw(t, "salt")
+		}
 		w := newWorld(t, Limits{
 			Records: rapid.IntRange(1, 20).Draw(t, "records"), Bytes: 1 << 20, Slot: rapid.IntRange(1, 5).Draw(t, "slot"),
 			Parked: rapid.IntRange(1, 8).Draw(t, "parked"),
