@@ -182,7 +182,7 @@ type TopicSeen struct {
 }
 
 // TopicGone tells that the topic with this id no longer exists: its offsets are dropped in all groups. The caller has
-// made sure (docs/operations.md): this cannot be taken back.
+// made sure (docs/divergences.md): this cannot be taken back.
 type TopicGone struct {
 	Name string
 	ID   TopicID

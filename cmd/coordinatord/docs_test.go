@@ -3,6 +3,7 @@ package main
 import (
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,15 +12,28 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// docs/operations.md names every setting with its default, every metric and every path, and no others.
-func TestOperationsPage(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("../../docs/operations.md")
+// readManual returns the text of the pages whose file names match pattern.
+func readManual(t *testing.T, pattern string) string {
+	t.Helper()
+	files, err := filepath.Glob("../../docs/" + pattern)
 	require.NoError(t, err)
-	page := string(text)
+	require.NotEmpty(t, files)
+	var all []byte
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		all = append(all, text...)
+	}
+	return string(all)
+}
+
+// The reference pages name every setting with its default, every metric and every path, and no others.
+func TestReferencePages(t *testing.T) {
+	t.Parallel()
+	settingsPage, metricsPage, httpPage := readManual(t, "settings.md"), readManual(t, "metrics.md"), readManual(t, "http.md")
 
 	rows := make(map[string]string) // flag → default
-	for _, m := range regexp.MustCompile("(?m)^\\| `--([a-z.-]+)` \\| ([^|]*?) ?\\|").FindAllStringSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `--([a-z.-]+)` \\| ([^|]*?) ?\\|").FindAllStringSubmatch(settingsPage, -1) {
 		rows[m[1]] = m[2]
 	}
 	a := &app{}
@@ -55,11 +69,11 @@ func TestOperationsPage(t *testing.T) {
 	consumeGroup(t, d.bootstrap, "g", "t", 1)
 	_, metrics := d.get("/metrics")
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
-		if !strings.Contains(page, "`"+m[1]) {
+		if !strings.Contains(metricsPage, "`"+m[1]) {
 			t.Errorf("%s is not described", m[1])
 		}
 	}
-	for _, m := range regexp.MustCompile("`(coordinatord_\\w+?)[`{]").FindAllStringSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile("`(coordinatord_\\w+?)[`{]").FindAllStringSubmatch(readManual(t, "*.md"), -1) {
 		if !strings.Contains(metrics, "# HELP "+m[1]+" ") {
 			t.Errorf("%s is not there", m[1])
 		}
@@ -70,6 +84,6 @@ func TestOperationsPage(t *testing.T) {
 	} {
 		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)
-		require.Contains(t, page, "\n| `"+path+"` |")
+		require.Contains(t, httpPage, "\n| `"+path+"` |")
 	}
 }
