@@ -23,9 +23,9 @@ import (
 )
 
 type joinGroup struct {
-	version int16
-	shared  bool // the group is a shared one
-	ev      group.Join
+	version      int16
+	inRangeGroup bool
+	ev           group.Join
 }
 
 func newJoinGroup(msg *kmsg.JoinGroupRequest, client group.Client, freshID string) *joinGroup {
@@ -53,50 +53,26 @@ func newJoinGroup(msg *kmsg.JoinGroupRequest, client group.Client, freshID strin
 	return &joinGroup{version: msg.Version, ev: ev}
 }
 
-// Group implements [SharedRequest].
-func (j *joinGroup) Group() string { return j.ev.Group }
-
-// Shared implements [SharedRequest].
-func (j *joinGroup) Shared() { j.shared = true }
-
 // wanted returns the topics that the coordinator itself will assign: those of a range member, and of each member of a
-// shared group. Elsewhere a subscription is between the members, and topics are of no interest.
+// range group. Elsewhere a subscription is between the members, and topics are of no interest.
 func (j *joinGroup) wanted() []string {
-	if j.ev.Subscription == nil || j.ev.Range == nil && !j.shared {
+	if j.ev.Subscription == nil || j.ev.Range == nil && !j.inRangeGroup {
 		return nil
 	}
 	return j.ev.Subscription.Topics
 }
 
-// Missing implements [TopicRequest].
-func (j *joinGroup) Missing(known Lookup) (names []string, ids []group.TopicID) {
+// Question implements [Questioner].
+func (j *joinGroup) Question(q *Question, isRange func(group string) bool) {
+	j.inRangeGroup = isRange(j.ev.Group)
+	q.Purpose = ToStore
 	for _, name := range j.wanted() {
-		if _, ok := known.ByName(name); !ok {
-			names = append(names, name)
-		}
-	}
-	return names, nil
-}
-
-// Aged implements [NamingRequest].
-func (j *joinGroup) Aged(_ Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID) {
-	for _, name := range j.wanted() {
-		if !fresh(name) {
-			names = append(names, name)
-		}
-	}
-	return names, nil
-}
-
-// Resolve implements [TopicRequest]. A member may subscribe to what does not exist yet.
-func (j *joinGroup) Resolve(Lookup, group.Code) {}
-
-// Topics calls f for every topic that the coordinator has to know.
-func (j *joinGroup) Topics(f func(name string)) {
-	for _, name := range j.wanted() {
-		f(name)
+		q.Topics = append(q.Topics, TopicRef{Name: name})
 	}
 }
+
+// Accept implements [Questioner]. A member may subscribe to what does not exist yet.
+func (j *joinGroup) Accept(Answer) {}
 
 func (j *joinGroup) Event(id group.ReqID) group.Event {
 	j.ev.Req = id

@@ -39,10 +39,10 @@ type offsetCommit struct {
 	places  []*kmsg.OffsetCommitResponseTopicPartition
 	sources [][3]int
 
-	shared bool         // the group is a shared one
-	framed bool         // some partition may have a frame
-	frames FramedCommit // nil: they are in the unknown tags
-	reader *rangeReader // has the memory of ev.Ranges; nil: there are none
+	inRangeGroup bool
+	framed       bool         // some partition may have a frame
+	frames       FramedCommit // nil: they are in the unknown tags
+	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
 
 	topic     [1]group.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
@@ -84,21 +84,23 @@ func (c *offsetCommit) lookup(known Lookup, t *kmsg.OffsetCommitRequestTopic) (T
 	return known.ByName(t.Topic)
 }
 
-// Missing implements [TopicRequest].
-func (c *offsetCommit) Missing(known Lookup) (names []string, ids []group.TopicID) {
+// Question implements [Questioner].
+func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
+	c.inRangeGroup = isRange(c.msg.Group)
+	q.Purpose = ToStore
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
-		if topic, ok := c.lookup(known, t); ok && allWithin(t.Partitions, topic.Partitions) {
-			continue
+		ref := partitionsOf(t.Topic, noTopicID)
+		if c.msg.Version >= offsetCommitTopicIDs {
+			if ref.ID = t.TopicID; ref.ID == noTopicID {
+				continue // no topic has this id, so Kafka need not be asked
+			}
 		}
-		switch {
-		case c.msg.Version < offsetCommitTopicIDs:
-			names = append(names, t.Topic)
-		case t.TopicID != noTopicID: // no topic has it, so nobody need be asked
-			ids = append(ids, t.TopicID)
+		for j := range t.Partitions {
+			ref.include(t.Partitions[j].Partition)
 		}
+		q.Topics = append(q.Topics, ref)
 	}
-	return names, ids
 }
 
 func allWithin(partitions []kmsg.OffsetCommitRequestTopicPartition, count int32) bool {
@@ -112,8 +114,8 @@ func allWithin(partitions []kmsg.OffsetCommitRequestTopicPartition, count int32)
 
 func within(partition, count int32) bool { return partition >= 0 && partition < count }
 
-// Resolve implements [TopicRequest].
-func (c *offsetCommit) Resolve(known Lookup, absent group.Code) {
+// Accept implements [Questioner].
+func (c *offsetCommit) Accept(a Answer) {
 	c.ev.Topics, c.resp.Topics = c.topic[:0], c.respTopic[:0]
 	if len(c.msg.Topics) > 1 {
 		c.ev.Topics = make([]group.OffsetTopic, 0, len(c.msg.Topics))
@@ -122,31 +124,29 @@ func (c *offsetCommit) Resolve(known Lookup, absent group.Code) {
 	clean := true
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
-		topic, ok := c.lookup(known, t)
+		topic, ok := c.lookup(a.Topics, t)
 		if !ok || !allWithin(t.Partitions, topic.Partitions) {
 			clean = false
 			break
 		}
-		c.accept(t, topic)
+		c.addTopic(t, topic)
 	}
 	if !clean {
-		c.resolveSome(known, absent)
+		c.resolveSome(a.Topics, a.Absent)
 	}
 	if c.framed {
 		c.readFrames()
 	}
+	if c.inRangeGroup && a.Ends != nil && len(c.ev.Topics) > 0 { // a classic group may commit beyond the log end, as in Kafka
+		c.ev.Ends = c.highestOffsets()
+		a.Ends(c.msg.Group, c.ev.Topics, c.ev.Ends)
+	}
 }
-
-// Group implements [SharedRequest].
-func (c *offsetCommit) Group() string { return c.msg.Group }
-
-// Shared implements [SharedRequest].
-func (c *offsetCommit) Shared() { c.shared = true }
 
 // readFrames reads the frames of the event's partitions.
 func (c *offsetCommit) readFrames() {
 	r := rangeReaders.Get().(*rangeReader)
-	r.begin(c.shared)
+	r.begin(c.inRangeGroup)
 	c.eachSource(func(i int, p *kmsg.OffsetCommitRequestTopicPartition) {
 		frame, ok := c.frame(i, p)
 		r.read(frame, ok, p.Metadata)
@@ -194,39 +194,32 @@ func (c *offsetCommit) eachSource(f func(i int, p *kmsg.OffsetCommitRequestTopic
 	}
 }
 
-// Partitions implements [EndsRequest].
-func (c *offsetCommit) Partitions() (n int) {
+// partitionCount returns how many partitions the event has.
+func (c *offsetCommit) partitionCount() (n int) {
 	for i := range c.ev.Topics {
 		n += len(c.ev.Topics[i].Partitions)
 	}
 	return n
 }
 
-// Reaches implements [EndsRequest]. Outside of shared groups frames are refused and other commits are Kafka's own, which go
-// by no end.
-func (c *offsetCommit) Reaches(f func(topic string, id group.TopicID, partition int32, reach int64)) {
-	if !c.shared {
-		return
-	}
-	n := 0
+// highestOffsets returns the highest committed offset of each partition of the event.
+func (c *offsetCommit) highestOffsets() []int64 {
+	offsets := make([]int64, 0, c.partitionCount())
 	for i := range c.ev.Topics {
 		t := &c.ev.Topics[i]
 		for j := range t.Partitions {
 			at := t.Partitions[j].Offset
 			if c.ev.Ranges != nil {
-				at = reach(at, &c.ev.Ranges[n])
+				at = reach(at, &c.ev.Ranges[len(offsets)])
 			}
-			f(t.Name, t.ID, t.Partitions[j].Partition, at)
-			n++
+			offsets = append(offsets, at)
 		}
 	}
+	return offsets
 }
 
-// SetEnds implements [EndsRequest].
-func (c *offsetCommit) SetEnds(ends []int64) { c.ev.Ends = ends }
-
-// accept takes a topic all of whose partitions exist.
-func (c *offsetCommit) accept(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
+// addTopic takes a topic all of whose partitions exist.
+func (c *offsetCommit) addTopic(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
 	if len(t.Partitions) == 0 {
 		return
 	}
@@ -250,28 +243,6 @@ func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) group.OffsetPart
 		Offset:      p.Offset,
 		Metadata:    orEmpty(p.Metadata),
 	}
-}
-
-// Topics calls f for every topic of the event.
-func (c *offsetCommit) Topics(f func(name string)) {
-	for i := range c.ev.Topics {
-		f(c.ev.Topics[i].Name)
-	}
-}
-
-// Aged implements [NamingRequest].
-func (c *offsetCommit) Aged(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID) {
-	for i := range c.msg.Topics {
-		t := &c.msg.Topics[i]
-		if c.msg.Version < offsetCommitTopicIDs {
-			if !fresh(t.Topic) {
-				names = append(names, t.Topic)
-			}
-		} else if topic, ok := byID(known, t.TopicID); ok && !fresh(topic.Name) {
-			ids = append(ids, t.TopicID)
-		}
-	}
-	return names, ids
 }
 
 // Event implements [Request]. There is none when no partition exists: the group is then not asked at all.

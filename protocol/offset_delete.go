@@ -26,22 +26,23 @@ func newOffsetDelete(msg *kmsg.OffsetDeleteRequest) *offsetDelete {
 	return d
 }
 
-// Missing implements [TopicRequest].
-func (d *offsetDelete) Missing(known Lookup) (names []string, ids []group.TopicID) {
+// Question implements [Questioner].
+func (d *offsetDelete) Question(q *Question, _ func(group string) bool) {
+	q.Purpose = ToDelete
 	for _, t := range d.msg.Topics {
-		topic, ok := known.ByName(t.Topic)
-		for _, p := range t.Partitions {
-			if !ok || !within(p.Partition, topic.Partitions) {
-				names = append(names, t.Topic)
-				break
-			}
+		if len(t.Partitions) == 0 {
+			continue
 		}
+		ref := partitionsOf(t.Topic, noTopicID)
+		for _, p := range t.Partitions {
+			ref.include(p.Partition)
+		}
+		q.Topics = append(q.Topics, ref)
 	}
-	return names, nil
 }
 
-// Resolve implements [TopicRequest]. The refused partitions come first, as in OffsetCommit.
-func (d *offsetDelete) Resolve(known Lookup, absent group.Code) {
+// Accept implements [Questioner]. The refused partitions come first, as in OffsetCommit.
+func (d *offsetDelete) Accept(a Answer) {
 	at := make(map[string]int, len(d.msg.Topics))
 	add := func(name string, partition int32, code group.Code) (topic, index int) {
 		n, ok := at[name]
@@ -55,16 +56,16 @@ func (d *offsetDelete) Resolve(known Lookup, absent group.Code) {
 		return n, len(out.Partitions) - 1
 	}
 	for _, t := range d.msg.Topics {
-		topic, ok := known.ByName(t.Topic)
+		topic, ok := a.Topics.ByName(t.Topic)
 		for _, p := range t.Partitions {
 			if !ok || !within(p.Partition, topic.Partitions) {
-				d.failed = absent
+				d.failed = a.Absent
 				add(t.Topic, p.Partition, group.UnknownTopicOrPartition)
 			}
 		}
 	}
 	for _, t := range d.msg.Topics {
-		topic, ok := known.ByName(t.Topic)
+		topic, ok := a.Topics.ByName(t.Topic)
 		if !ok {
 			continue
 		}

@@ -62,7 +62,7 @@ func newOffsetFetch(msg *kmsg.OffsetFetchRequest) *offsetFetch {
 		g.Group, g.MemberID, g.MemberEpoch, g.All = strings.Clone(in.Group), clone(in.MemberID), in.MemberEpoch, in.Topics == nil
 		f.readProgress(i, &msg.Groups[i].UnknownTags)
 		if msg.Version >= offsetFetchTopicIDs {
-			continue // Resolve gives the names
+			continue // Accept gives the names
 		}
 		for _, t := range in.Topics {
 			g.Topics = append(g.Topics, partitionSet(t.Topic, t.Partitions))
@@ -87,48 +87,49 @@ func (f *offsetFetch) readProgress(i int, tags *kmsg.Tags) {
 	f.ev.Groups[i].Progress = true
 }
 
-// Refused calls tell for each group whose question cannot be read, with the reason.
-func (f *offsetFetch) Refused(tell func(group, reason string)) {
-	for i := range f.ev.Groups {
-		if reason, ok := f.refused[i]; ok {
-			tell(f.ev.Groups[i].Group, "offset fetch: "+reason)
-		}
-	}
-}
-
 func partitionSet(topic string, partitions []int32) group.PartitionSet {
 	return group.PartitionSet{Topic: strings.Clone(topic), Partitions: partitions}
 }
 
-// Missing implements [TopicRequest]. Only ids have to be known: a fetch by name is answered for any name.
-func (f *offsetFetch) Missing(known Lookup) (names []string, ids []group.TopicID) {
-	if f.version < offsetFetchTopicIDs {
-		return nil, nil
-	}
-	for _, g := range f.msg.Groups {
-		for _, t := range g.Topics {
-			if _, ok := byID(known, t.TopicID); !ok && t.TopicID != noTopicID {
-				ids = append(ids, t.TopicID)
+// Question implements [Questioner].
+func (f *offsetFetch) Question(q *Question, _ func(group string) bool) {
+	q.Purpose = ToFetch
+	for i := range f.ev.Groups {
+		g := &f.ev.Groups[i]
+		if g.All {
+			q.WholeGroups = append(q.WholeGroups, g.Group)
+		}
+		if reason, ok := f.refused[i]; ok {
+			q.Refused = append(q.Refused, Refusal{g.Group, "offset fetch: " + reason})
+		}
+		if f.version < offsetFetchTopicIDs {
+			for _, t := range g.Topics {
+				q.Topics = append(q.Topics, TopicRef{Name: t.Topic})
+			}
+			continue
+		}
+		for _, t := range f.msg.Groups[i].Topics {
+			if t.TopicID != noTopicID {
+				q.Topics = append(q.Topics, TopicRef{ID: t.TopicID})
 			}
 		}
 	}
-	return nil, ids
 }
 
-// Resolve implements [TopicRequest].
-func (f *offsetFetch) Resolve(known Lookup, absent group.Code) {
-	f.known = known
+// Accept implements [Questioner].
+func (f *offsetFetch) Accept(a Answer) {
+	f.known = a.Topics
 	if f.version < offsetFetchTopicIDs {
-		f.resolveNames(known)
+		f.resolveNames(a.Topics)
 		return
 	}
 	f.unknown = make([][]fetchedByID, len(f.msg.Groups))
 	for i, g := range f.msg.Groups {
 		for _, t := range g.Topics {
-			topic, ok := byID(known, t.TopicID)
+			topic, ok := byID(a.Topics, t.TopicID)
 			if !ok {
 				if t.TopicID != noTopicID {
-					f.failed = absent
+					f.failed = a.Absent
 				}
 				f.unknown[i] = append(f.unknown[i], fetchedByID{t.TopicID, t.Partitions})
 				continue
@@ -148,39 +149,6 @@ func (f *offsetFetch) resolveNames(known Lookup) {
 			g.IDs = append(g.IDs, topic.ID)
 		}
 	}
-}
-
-// Aged implements [NamingRequest].
-func (f *offsetFetch) Aged(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID) {
-	for i := range f.ev.Groups {
-		for j := range f.ev.Groups[i].Topics {
-			if name := f.ev.Groups[i].Topics[j].Topic; !fresh(name) {
-				names = append(names, name)
-			}
-		}
-	}
-	if f.version < offsetFetchTopicIDs {
-		return names, nil
-	}
-	for i := range f.msg.Groups {
-		for j := range f.msg.Groups[i].Topics {
-			id := f.msg.Groups[i].Topics[j].TopicID
-			if topic, ok := byID(known, id); ok && !fresh(topic.Name) {
-				ids = append(ids, id)
-			}
-		}
-	}
-	return nil, ids
-}
-
-// Whole implements [FetchRequest].
-func (f *offsetFetch) Whole() (groups []string) {
-	for i := range f.ev.Groups {
-		if f.ev.Groups[i].All {
-			groups = append(groups, f.ev.Groups[i].Group)
-		}
-	}
-	return groups
 }
 
 // Event implements [Request].

@@ -68,7 +68,9 @@ func TestRangeMemberJoins(t *testing.T) {
 			require.Equal(t, []string{"audit"}, names)
 			require.Nil(t, ids)
 			var told []string
-			req.(interface{ Topics(f func(string)) }).Topics(func(name string) { told = append(told, name) })
+			for _, ref := range questionOf(req.(Questioner), false).Topics {
+				told = append(told, ref.Name)
+			}
 			require.Equal(t, []string{"orders", "audit"}, told)
 		}
 	})

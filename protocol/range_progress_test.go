@@ -112,9 +112,9 @@ func TestOffsetFetchOfProgress(t *testing.T) {
 			req = translate(t, request(v, ask[:n]), v)
 			require.False(t, req.Event(reqID).(group.Fetch).Groups[0].Progress)
 			var said []string
-			req.(interface {
-				Refused(tell func(group, reason string))
-			}).Refused(func(group, reason string) { said = append(said, group+": "+reason) })
+			for _, r := range questionOf(req.(Questioner), false).Refused {
+				said = append(said, r.Group+": "+r.Reason)
+			}
 			require.Len(t, said, 1)
 			require.True(t, strings.HasPrefix(said[0], "g: "), said[0])
 			resp = answered[*kmsg.OffsetFetchResponse](t, req.Answer(res))

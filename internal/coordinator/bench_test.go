@@ -227,7 +227,10 @@ func BenchmarkRangeCommit(b *testing.B) {
 	var bodies [][]byte
 	loop := benchLoop(b)
 	for p := range int32(10) {
-		loop.ends.put("orders", orders.ID, p, 1<<40)
+		offsets := loop.cfg.Offsets.(*modelOffsets)
+		offsets.set(func() { offsets.ends = map[int32]int64{p: 1 << 40} })
+		loop.kafka.ListOffsets([]group.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: group.AskLatest}})
+		offsets.set(func() { offsets.ends = nil })
 	}
 	var msgs []*wire.OffsetCommit
 	for i := range 2 * inFlight {

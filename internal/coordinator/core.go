@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -16,8 +17,8 @@ import (
 type Core struct {
 	m       *group.Machine
 	decoder protocol.Decoder
-	topics  *imageTopics
-	shared  *sharedGroups
+	topics  *kafka.ImageTopics
+	ranges  *rangeGroups
 
 	leading bool
 	term    uint64 // the newest one in which this node has led
@@ -97,7 +98,7 @@ type Reply struct {
 
 // NewCore returns a core with an empty machine that does not lead.
 func NewCore(cfg group.Config) *Core {
-	return &Core{m: group.New(cfg), topics: newImageTopics(), shared: newSharedGroups(), seen: make(map[string]seenTopic)}
+	return &Core{m: group.New(cfg), topics: kafka.NewImageTopics(), ranges: newRangeGroups(), seen: make(map[string]seenTopic)}
 }
 
 // Take returns what has been collected since [Core.Reset].
@@ -275,8 +276,8 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 		}
 	}
 	out := c.m.ApplyAt(index, rec)
-	c.topics.applied(rec)
-	c.shared.applied(c.m, rec)
+	c.topics.Applied(rec)
+	c.ranges.applied(c.m, rec)
 	if own {
 		if took != nil {
 			took(now.Sub(p.at))

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 	"testing"
 	"time"
 
@@ -192,7 +191,7 @@ func FuzzServe(f *testing.F) {
 		b.core.deadline.timeout = 5 * time.Second
 		b.core.Lead(now, 1)
 		fresh := 0
-		known := kafkaTopics{newModelTopics(orders), new(deletedTopics)}
+		known := newModelTopics(orders)
 		var replies []*onlyReply
 		for len(in) >= 5 && len(replies) < 200 {
 			key, version, wait, n := ownKeys[int(in[0])%len(ownKeys)], int16(in[1]), in[2], int(binary.BigEndian.Uint16(in[3:]))
@@ -222,19 +221,18 @@ func FuzzServe(f *testing.F) {
 			require.NoError(t, err)
 			to := &onlyReply{t: t}
 			cr := &Request{Request: req, Key: key, To: to, Read: key == 9 || key == 15 || key == 16}
-			if q, ok := req.(protocol.SharedRequest); ok && b.core.shared.has(q.Group()) {
-				q.Shared()
-			}
-			if q, ok := req.(protocol.TopicRequest); ok {
-				q.Missing(known)
-				absent := group.None
+			if q, ok := req.(protocol.Questioner); ok {
+				var question protocol.Question
+				q.Question(&question, b.core.ranges.has)
+				question.Missing(known)
+				answer := protocol.Answer{Topics: known}
 				if wait%2 == 1 {
-					absent = group.CoordinatorNotAvailable
+					answer.Absent = group.CoordinatorNotAvailable
 				}
-				q.Resolve(known, absent)
-			}
-			if q, ok := req.(protocol.EndsRequest); ok && wait%4 != 3 {
-				q.SetEnds(slices.Repeat([]int64{10}, q.Partitions()))
+				if wait%4 != 3 {
+					answer.Ends = endsAt(10)
+				}
+				q.Accept(answer)
 			}
 			cr.Seen = []Topic{orders}
 			b.core.Serve(now, cr)

@@ -90,8 +90,8 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 			l.core.Resign(now)
 		}
 		l.core.m, l.core.index = m, index
-		l.core.topics.load(m)
-		l.core.shared.load(m)
+		l.core.topics.Load(m)
+		l.core.ranges.load(m)
 	})
 }
 

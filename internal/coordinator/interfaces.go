@@ -1,12 +1,9 @@
 package coordinator
 
 import (
-	"context"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -20,35 +17,10 @@ type Log interface {
 }
 
 // Clock is the loop's only source of time.
-type Clock interface {
-	Now() time.Time
-	NewTimer(d time.Duration) (fired <-chan time.Time, stop func() bool)
-}
+type Clock = kafka.Clock
 
 // Topic is what Kafka says of a topic.
 type Topic = protocol.Topic
-
-// Topics answers whether topics exist. Package gateway's directory implements it.
-type Topics interface {
-	// ByName and ByID look into the cache only and never block.
-	ByName(name string) (Topic, bool)
-	ByID(id group.TopicID) (Topic, bool)
-	// Fresh says whether what ByName has of a topic was heard from Kafka within the given time. It is true where waiting for
-	// Kafka would tell nothing: of a topic that the cache lacks, or that has no id.
-	Fresh(name string, within time.Duration) bool
-	// Ask asks Kafka for names and ids that the cache lacks, or whose partition count may have grown, and fills the cache
-	// with those that exist. An error means that Kafka could not be asked, which says nothing about the topics.
-	Ask(ctx context.Context, names []string, ids []group.TopicID) error
-	// Gone asks Kafka, at up to two different brokers, whether the id is unknown: true only if every one asked answered
-	// UNKNOWN_TOPIC_ID.
-	Gone(ctx context.Context, id group.TopicID) (bool, error)
-}
-
-// Offsets asks Kafka for offsets of partitions. Package gateway's directory implements it.
-type Offsets interface {
-	// List returns an answer for each ask, in their order, at the end of ctx at the latest. Asks are not kept.
-	List(ctx context.Context, asks []group.Ask) []group.ListedOffset
-}
 
 // Replier takes the answer of one request; wire.Request is one.
 type Replier interface {

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -18,8 +19,8 @@ import (
 // Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
 type Config struct {
 	Group   group.Config
-	Topics  Topics
-	Offsets Offsets
+	Topics  kafka.Topics
+	Offsets kafka.Offsets
 	Logger  *zap.Logger
 
 	// Metrics counts what happens; see [NewMetrics].
@@ -36,12 +37,7 @@ type Config struct {
 	Clock   Clock         // default: [SystemClock]
 	FreshID func() string // makes a random UUID, from which member ids are made; default: from crypto/rand
 
-	AskTimeout  time.Duration // how long a request waits for Kafka to tell of an unknown topic; default 3 s
-	EndTimeout  time.Duration // how long a commit waits for Kafka to tell where a log ends; default 1 s
-	TopicFollow time.Duration // how often topics that members of shared groups subscribe to are asked about; default 5 s
-	AskAgain    time.Duration // how often Kafka is asked again while it does not answer; default 5 s
-	TopicCheck  time.Duration // how often the topics of the image are compared with Kafka's; default 30 s
-	TopicGone   time.Duration // least time between the two answers that make a topic gone; default 30 s
+	kafka.Timing
 }
 
 func (c *Config) setDefaults() {
@@ -57,24 +53,6 @@ func (c *Config) setDefaults() {
 	if c.Owner == nil {
 		c.Owner = func(string) (int32, bool) { return 0, false }
 	}
-	if c.AskTimeout == 0 {
-		c.AskTimeout = 3 * time.Second
-	}
-	if c.EndTimeout == 0 {
-		c.EndTimeout = time.Second
-	}
-	if c.TopicFollow == 0 {
-		c.TopicFollow = 5 * time.Second
-	}
-	if c.AskAgain == 0 {
-		c.AskAgain = askPause
-	}
-	if c.TopicCheck == 0 {
-		c.TopicCheck = 30 * time.Second
-	}
-	if c.TopicGone == 0 {
-		c.TopicGone = 30 * time.Second
-	}
 }
 
 // ErrClosed tells that the loop has been closed.
@@ -88,12 +66,8 @@ type Loop struct {
 	log     Log // nil until Attach
 	notices *noticeLog
 	leading atomic.Bool
-	known   kafkaTopics
-	asked   askState
-	ends    *logEnds
-	isFresh func(name string) bool // fresh, bound once: commits ask it
-
-	renewals renewals
+	kafka   *kafka.Resolver
+	isRange func(group string) bool // bound once, so that a commit does not allocate it
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -126,20 +100,17 @@ func New(cfg Config) *Loop {
 		cfg:     cfg,
 		core:    NewCore(cfg.Group),
 		notices: newNoticeLog(cfg.Logger, cfg.Metrics),
-		known:   kafkaTopics{cfg.Topics, new(deletedTopics)},
-		ends:    newLogEnds(),
 		wake:    make(chan struct{}, 1),
 	}
-	l.asked.again = make(chan topicQuestion, 1)
-	l.isFresh = l.fresh
-	l.renewals = renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)}
+	l.isRange = l.core.ranges.has
 	l.core.deadline.timeout = cfg.Group.OffsetCommitTimeout
 	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.kafka = kafka.NewResolver(l.ctx, kafka.ResolverConfig{
+		Topics: cfg.Topics, Offsets: cfg.Offsets, Groups: loopGroups{l}, Image: l.core.topics, Clock: cfg.Clock, Logger: cfg.Logger,
+		TopicFailed: cfg.Metrics.askFailed.Inc, EndFailed: cfg.Metrics.endsFailed.Inc, Timing: cfg.Timing,
+	})
 	l.done.Go(l.run)
-	l.done.Go(l.watchTopics)
-	l.done.Go(l.awaitKafka)
-	l.done.Go(l.renewTopics)
-	l.done.Go(l.followTopics)
+	l.done.Go(l.kafka.Run)
 	return l
 }
 

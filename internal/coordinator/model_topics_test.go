@@ -49,6 +49,8 @@ func (m *modelTopics) ByID(id group.TopicID) (Topic, bool) {
 	return Topic{}, false
 }
 
+func (m *modelTopics) Deleted(group.TopicID) bool { return false }
+
 func (m *modelTopics) Fresh(name string, within time.Duration) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -158,4 +160,13 @@ func (o *modelOffsets) questions() []group.Ask {
 	asked := o.asked
 	o.asked = nil
 	return asked
+}
+
+// endsAt answers that every log ends at the same offset.
+func endsAt(end int64) func(string, []group.OffsetTopic, []int64) {
+	return func(_ string, _ []group.OffsetTopic, offsets []int64) {
+		for i := range offsets {
+			offsets[i] = end
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	clients "github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -155,7 +156,7 @@ func TestRangesAreJudgedByTheEndOfTheLog(t *testing.T) {
 	require.EqualValues(t, group.CoordinatorLoadInProgress, code)
 	require.Len(t, refused, 1)
 	w.kafka.set(func() { w.kafka.fails[1] = false })
-	w.clock.advance(endPause)
+	w.clock.advance(kafka.EndPause)
 	code, _ = a.commit(1, 20)
 	require.Zero(t, code)
 

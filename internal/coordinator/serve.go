@@ -3,6 +3,7 @@ package coordinator
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,18 +32,12 @@ func (l *Loop) Serve(c Call) {
 				return !ok || owner == c.Broker
 			}
 		}
-	case protocol.TopicRequest:
+	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
-		shared := l.tellShared(q)
-		if !l.confirmTopics(q) {
+		if !l.resolve(r, q) {
 			l.refuse(r, group.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
 			return
 		}
-		l.resolve(r, q)
-		if e, ok := q.(protocol.EndsRequest); ok && shared {
-			l.findEnds(e)
-		}
-		l.sayRefused(q)
 	default:
 		r.Read = r.Key == int16(kmsg.DescribeGroups)
 	}
@@ -61,77 +56,30 @@ func (l *Loop) refuse(r *Request, code group.Code) {
 	r.To.Reply(r.Fail(code))
 }
 
-// tellShared tells a request if its group is a shared one.
-func (l *Loop) tellShared(q protocol.TopicRequest) bool {
-	s, ok := q.(protocol.SharedRequest)
-	if !ok || !l.core.shared.has(s.Group()) {
-		return false
-	}
-	s.Shared()
-	return true
-}
+// questions spares each commit the allocation of its question.
+var questions = sync.Pool{New: func() any { return new(protocol.Question) }}
 
-// sayRefused tells of each part of a request that the codec refuses by itself.
-func (l *Loop) sayRefused(q protocol.TopicRequest) {
-	r, ok := q.(interface {
-		Refused(tell func(group, reason string))
-	})
-	if !ok {
-		return
-	}
-	r.Refused(func(name, reason string) {
-		n := group.Notice{Kind: group.RequestRefused, Group: name, Reason: reason}
-		l.do(func(now time.Time) { l.notices.write(now, &n) })
-	})
-}
+// maxPooledTopics bounds the memory that a pooled question keeps.
+const maxPooledTopics = 4096
 
-const (
-	askPause      = 5 * time.Second // for requests whose topics the image knows
-	askPauseShort = time.Second     // for others, which are answered that they have to be sent again
-)
-
-// resolve finds out which of the request's topics exist: from the cache; else from Kafka; else, when Kafka cannot be asked,
-// from the image, for a topic that was there is there until Kafka says otherwise. Groups go on when Kafka does not.
-func (l *Loop) resolve(r *Request, q protocol.TopicRequest) {
-	names, ids := q.Missing(l.known)
-	if names == nil && ids == nil {
-		q.Resolve(l.known, group.None)
-		l.unseen(r, q)
-		return
-	}
-	both := either{l.known, l.core.topics}
-	if now := l.cfg.Clock.Now(); l.asked.failed.within(askPause, now) {
-		if n, i := q.Missing(both); l.asked.failed.within(askPauseShort, now) || n == nil && i == nil {
-			q.Resolve(both, group.CoordinatorNotAvailable)
-			return
+// resolve has a request's question about Kafka answered. False means that the client has to send the request again.
+func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
+	q := questions.Get().(*protocol.Question)
+	req.Question(q, l.isRange)
+	answer, changed, ok := l.kafka.Answer(q)
+	if ok {
+		req.Accept(answer)
+		r.Seen = changed
+		for _, part := range q.Refused {
+			n := group.Notice{Kind: group.RequestRefused, Group: part.Group, Reason: part.Reason}
+			l.do(func(now time.Time) { l.notices.write(now, &n) })
 		}
 	}
-	if l.askTopics(l.cfg.AskTimeout, names, ids) != nil {
-		q.Resolve(both, group.CoordinatorNotAvailable)
-		return
+	if cap(q.Topics) <= maxPooledTopics {
+		q.Reset()
+		questions.Put(q)
 	}
-	q.Resolve(l.known, group.None)
-	l.unseen(r, q)
-}
-
-// unseen notes the topics of a commit that the image does not know as Kafka does, so that they are known when Kafka is
-// away, and so that their deletion is noticed.
-func (l *Loop) unseen(r *Request, q protocol.TopicRequest) {
-	c, ok := q.(interface {
-		Topics(f func(name string))
-	})
-	if !ok {
-		return
-	}
-	c.Topics(func(name string) {
-		t, ok := l.cfg.Topics.ByName(name)
-		if !ok {
-			return
-		}
-		if known, _ := l.core.topics.ByName(name); known != t {
-			r.Seen = append(r.Seen, t)
-		}
-	})
+	return ok
 }
 
 // randomUUID makes a version 4 UUID.

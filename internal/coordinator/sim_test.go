@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -147,14 +146,13 @@ func (s *sim) serve(msg kmsg.Request, version int16, r *simReply) {
 	s.sent++
 	req, err := protocol.New(msg, group.Client{ID: "c", Host: "/127.0.0.1"}, func() string { return fmt.Sprint("id-", s.sent) })
 	require.NoError(s.t, err)
-	if q, ok := req.(protocol.SharedRequest); ok && s.core.shared.has(q.Group()) {
-		q.Shared()
-	}
-	if q, ok := req.(protocol.TopicRequest); ok {
-		q.Resolve(kafkaTopics{newModelTopics(orders), new(deletedTopics)}, group.None)
-	}
-	if q, ok := req.(protocol.EndsRequest); ok && !s.pick(10) {
-		q.SetEnds(slices.Repeat([]int64{simEnd}, q.Partitions()))
+	if q, ok := req.(protocol.Questioner); ok {
+		q.Question(new(protocol.Question), s.core.ranges.has)
+		answer := protocol.Answer{Topics: newModelTopics(orders)}
+		if msg.Key() == int16(kmsg.OffsetCommit) && !s.pick(10) {
+			answer.Ends = endsAt(simEnd)
+		}
+		q.Accept(answer)
 	}
 	s.replies = append(s.replies, r)
 	key := msg.Key()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 var errKafkaDown = errors.New("model: no broker answers")
@@ -54,13 +55,13 @@ func TestGroupsGoOnWhileKafkaIsAway(t *testing.T) {
 	_, offset := fetched(t, w.fetch("g"))
 	require.EqualValues(t, 9, offset)
 
-	w.clock.advance(askPause)
+	w.clock.advance(kafka.AskPause)
 	asks := w.topics.asks
 	require.Zero(t, commitCode(t, w.commit("g", id, gen, 3)))
 	require.Equal(t, asks+1, w.topics.asks, "after a while it is")
 	require.EqualValues(t, 15, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 	require.Equal(t, asks+1, w.topics.asks, "not for this one either: the connection's heartbeats wait behind it")
-	w.clock.advance(askPauseShort)
+	w.clock.advance(kafka.AskPauseShort)
 	w.topics.set(func() { w.topics.down = nil })
 	require.EqualValues(t, 3, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 }
@@ -101,7 +102,7 @@ func (w *world) round(d time.Duration) {
 // kept returns the topics that a group has offsets of, whether these are told to anybody or not.
 func (w *world) kept(name string) []Topic {
 	w.settle()
-	return w.loop.heldBy([]string{name})
+	return loopGroups{w.loop}.HeldBy([]string{name})
 }
 
 func (w *world) offsetsOf(name string) int {
@@ -241,12 +242,12 @@ func TestACommitWaitsForNoQuestionWhileTrustLasts(t *testing.T) {
 		w.topics.set(func() { w.topics.ages = map[string]time.Duration{"orders": age} })
 	}
 	commit := func() { require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8))) }
-	ages(trustLeast / 2)
+	ages(kafka.MinTrust / 2)
 	commit()
 	require.Empty(t, w.topics.done)
 	hold := make(chan struct{})
 	w.topics.set(func() { w.topics.hold = hold })
-	ages(trustLeast)
+	ages(kafka.MinTrust)
 	commit()
 	commit() // while the question is under way
 	close(hold)
@@ -338,7 +339,7 @@ func TestNoOffsetIsToldWhileKafkaHasJustFallenSilent(t *testing.T) {
 	w.topics.set(func() { w.topics.down = errKafkaDown })
 	refused, _ = fetched(t, w.fetch("g"))
 	require.EqualValues(t, 14, refused)
-	w.clock.advance(askPause)
+	w.clock.advance(kafka.AskPause)
 	refused, offset = fetched(t, w.fetch("g"))
 	require.Zero(t, refused)
 	require.EqualValues(t, -1, offset)

@@ -54,12 +54,12 @@ func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, 
 	case code != group.None:
 		return d, false, ErrNotLeading
 	}
-	l.confirmHeld(l.heldBy([]string{name}), nil, nil)
+	l.kafka.ConfirmGroup(name)
 	code, err = l.ask(ctx, func(id group.ReqID) group.Event {
 		return group.Fetch{Req: id, Groups: []group.FetchGroup{{Group: name, MemberEpoch: -1, All: true}}}
 	}, func(res group.Result) group.Code {
 		g := &res.(group.FetchResult).Groups[0]
-		out.Offsets = protocol.Present(g.Topics, l.known)
+		out.Offsets = protocol.Present(g.Topics, l.kafka.Known())
 		return g.Code
 	})
 	if err == nil && code != group.None {

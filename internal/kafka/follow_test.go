@@ -1,4 +1,4 @@
-package coordinator
+package kafka
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ func TestUnknownTopicsOfAGiantSubscriptionAreAskedForRarely(t *testing.T) {
 	f := follower{unknown: make(map[string]struct{})}
 	ask := func(subscribed []string, changed bool) int {
 		names := f.wanted(now, subscribed, known, changed)
-		f.heard(now, subscribed, known, every)
+		f.noteUnknown(now, subscribed, known, every)
 		return len(names)
 	}
 	require.Equal(t, 2, ask([]string{"a", "b"}, false))

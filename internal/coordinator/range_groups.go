@@ -8,10 +8,10 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 )
 
-// sharedGroups are the names of the shared groups and the topics that their members subscribe to. The loop writes them, the
+// rangeGroups are the names of the shared groups and the topics that their members subscribe to. The loop writes them, the
 // connections read them: they decide how a request is read, before it reaches the loop. A reader may be a moment behind:
 // the machine judges each request by its own image.
-type sharedGroups struct {
+type rangeGroups struct {
 	some   atomic.Bool // there is one at least: spares all others the lock
 	mu     sync.RWMutex
 	topics map[string][]string // by group
@@ -19,12 +19,12 @@ type sharedGroups struct {
 	changed chan struct{} // capacity 1: subscriptions have changed
 }
 
-func newSharedGroups() *sharedGroups {
-	return &sharedGroups{topics: make(map[string][]string), changed: make(chan struct{}, 1)}
+func newRangeGroups() *rangeGroups {
+	return &rangeGroups{topics: make(map[string][]string), changed: make(chan struct{}, 1)}
 }
 
 // has says whether the group is a shared one.
-func (s *sharedGroups) has(name string) bool {
+func (s *rangeGroups) has(name string) bool {
 	if !s.some.Load() {
 		return false
 	}
@@ -35,7 +35,7 @@ func (s *sharedGroups) has(name string) bool {
 }
 
 // subscribed returns all topics that members of shared groups subscribe to, each once, by name.
-func (s *sharedGroups) subscribed() []string {
+func (s *rangeGroups) subscribed() []string {
 	if !s.some.Load() {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (s *sharedGroups) subscribed() []string {
 }
 
 // applied follows what a record has done to a group of the machine.
-func (s *sharedGroups) applied(m *group.Machine, rec group.Record) {
+func (s *rangeGroups) applied(m *group.Machine, rec group.Record) {
 	var name string
 	switch r := rec.(type) {
 	case *group.SharedUpdate:
@@ -75,10 +75,10 @@ func (s *sharedGroups) applied(m *group.Machine, rec group.Record) {
 	}
 	s.topics[name] = topics
 	s.some.Store(true)
-	s.tell()
+	s.signalChange()
 }
 
-func (s *sharedGroups) tell() {
+func (s *rangeGroups) signalChange() {
 	select {
 	case s.changed <- struct{}{}:
 	default: // it will be looked at
@@ -86,11 +86,11 @@ func (s *sharedGroups) tell() {
 }
 
 // load starts anew from a machine's image.
-func (s *sharedGroups) load(m *group.Machine) {
+func (s *rangeGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.topics)
 	m.SharedGroups(func(name string, topics []string) { s.topics[name] = topics })
 	s.some.Store(len(s.topics) > 0)
-	s.tell()
+	s.signalChange()
 }

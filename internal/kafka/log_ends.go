@@ -1,4 +1,4 @@
-package coordinator
+package kafka
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // logEnds remembers the high watermarks that Kafka has told. They only grow, but for truncations, which are found by leader
@@ -29,7 +28,7 @@ type topicEnds struct{ ends []logEnd }
 
 type logEnd struct {
 	next   atomic.Int64 // the end and one more, so that 0 stands for unknown
-	failed lately       // Kafka did not tell, and has not since
+	failed lastTime     // Kafka did not tell, and has not since
 }
 
 func newLogEnds() *logEnds { return &logEnds{topics: make(map[endsKey]*topicEnds)} }
@@ -103,100 +102,69 @@ func (e *logEnds) forget(name string, id group.TopicID) {
 	e.mu.Unlock()
 }
 
-// endPause is how long Kafka is not asked again for an end that it did not tell, so that the heartbeats of a connection do
+// EndPause is how long Kafka is not asked again for an end that it did not tell, so that the heartbeats of a connection do
 // not wait behind one commit after another.
-const endPause = 2 * time.Second
+const EndPause = 2 * time.Second
 
-// findEnds tells a commit where the logs end that it needs to know of: from memory where the commit does not go beyond
-// that, else from Kafka, which is waited for at most EndTimeout. An end that cannot be had stays unknown: the machine then
-// refuses what it cannot judge with a retriable code.
-func (l *Loop) findEnds(q protocol.EndsRequest) {
-	f := endsFinders.Get().(*endsFinder)
-	defer f.free()
-	f.loop, f.request = l, q
-	q.Reaches(f.lookAt)
-	if f.ends == nil {
-		return
-	}
-	if len(f.asks) > 0 && l.leading.Load() {
-		l.askEnds(f.asks, f.places, f.ends)
-	}
-	q.SetEnds(f.ends)
-}
-
-// endsFinder finds the ends of one commit.
-type endsFinder struct {
-	loop    *Loop
-	request protocol.EndsRequest
-	ends    []int64
-	asks    []group.Ask
-	places  []int // of the asks in ends
-	last    *topicEnds
-	key     endsKey
-	lookAt  func(topic string, id group.TopicID, partition int32, reach int64) // look, bound once
-}
-
-var endsFinders = sync.Pool{New: func() any {
-	f := new(endsFinder)
-	f.lookAt = f.look
-	return f
-}}
-
-// free lets other commits use the finder.
-func (f *endsFinder) free() {
-	*f = endsFinder{lookAt: f.lookAt}
-	endsFinders.Put(f)
-}
-
-// look takes an end from memory, or notes that Kafka has to be asked.
-func (f *endsFinder) look(topic string, id group.TopicID, partition int32, reach int64) {
-	if f.ends == nil {
-		f.ends = make([]int64, 0, f.request.Partitions())
-	}
-	if key := keyOf(topic, id); f.last == nil || key != f.key {
-		f.key, f.last = key, f.loop.ends.topic(key)
-	}
-	end, p := group.EndUnknown, f.last.place(partition)
-	if p != nil {
-		end = p.next.Load() - 1
-	}
-	if end < reach {
-		end = group.EndUnknown
-		if p == nil || !p.failed.within(endPause, f.loop.cfg.Clock.Now()) {
-			f.places = append(f.places, len(f.ends))
-			f.asks = append(f.asks, group.Ask{Group: f.request.Group(), Topic: topic, ID: id, Partition: partition, At: group.AskLatest})
+// FindEnds is the Ends of a [protocol.Answer]. A remembered end will do for an offset at or below it. For the others the leader
+// asks Kafka and waits at most EndTimeout. The machine refuses a partition whose end stays unknown with a retriable code.
+func (r *Resolver) FindEnds(groupName string, topics []group.OffsetTopic, offsets []int64) {
+	var asks []group.Ask
+	var places []int // of the asks in offsets
+	n := 0
+	for i := range topics {
+		t := &topics[i]
+		ends := r.ends.topic(keyOf(t.Name, t.ID))
+		for j := range t.Partitions {
+			partition := t.Partitions[j].Partition
+			end, p := group.EndUnknown, ends.place(partition)
+			if p != nil {
+				end = p.next.Load() - 1
+			}
+			if end < offsets[n] {
+				end = group.EndUnknown
+				if p == nil || !p.failed.within(EndPause, r.cfg.Clock.Now()) {
+					places = append(places, n)
+					asks = append(asks, group.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: group.AskLatest})
+				}
+			}
+			offsets[n] = end
+			n++
 		}
 	}
-	f.ends = append(f.ends, end)
+	if len(asks) > 0 && r.cfg.Groups.Leading() {
+		r.askEnds(asks, places, offsets)
+	}
 }
 
-func (l *Loop) askEnds(asks []group.Ask, places []int, ends []int64) {
-	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.EndTimeout)
-	answers := l.cfg.Offsets.List(ctx, asks)
+func (r *Resolver) askEnds(asks []group.Ask, places []int, ends []int64) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.EndTimeout)
+	answers := r.cfg.Offsets.List(ctx, asks)
 	cancel()
 	for i := range asks {
 		q := &asks[i]
 		if answers[i].Code != group.None {
-			l.cfg.Metrics.endsFailed.Inc()
-			l.ends.fail(q.Topic, q.ID, q.Partition, l.cfg.Clock.Now())
+			r.cfg.EndFailed()
+			r.ends.fail(q.Topic, q.ID, q.Partition, r.cfg.Clock.Now())
 			continue
 		}
 		ends[places[i]] = answers[i].Offset
-		l.ends.put(q.Topic, q.ID, q.Partition, answers[i].Offset)
+		r.ends.put(q.Topic, q.ID, q.Partition, answers[i].Offset)
 	}
 }
 
-// askOffsets puts the machine's questions to Kafka, away from the loop; the answers come back through the inbox.
-func (l *Loop) askOffsets(asks []group.Ask) {
-	l.done.Go(func() {
-		ctx, cancel := context.WithTimeout(l.ctx, l.cfg.AskTimeout)
-		answers := l.cfg.Offsets.List(ctx, asks)
-		cancel()
-		for i := range answers {
-			if a := &answers[i]; a.Code == group.None && a.At == group.AskLatest {
-				l.ends.put(a.Topic, a.ID, a.Partition, a.Offset)
-			}
+// ListOffsets puts the machine's questions to Kafka, waits at most AskTimeout, and remembers the log ends among the answers.
+func (r *Resolver) ListOffsets(asks []group.Ask) []group.ListedOffset {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
+	defer cancel()
+	answers := r.cfg.Offsets.List(ctx, asks)
+	for i := range answers {
+		if a := &answers[i]; a.Code == group.None && a.At == group.AskLatest {
+			r.ends.put(a.Topic, a.ID, a.Partition, a.Offset)
 		}
-		l.do(func(now time.Time) { l.core.Listed(now, answers) })
-	})
+	}
+	return answers
 }
+
+// ForgetEnds drops the remembered log ends of a topic.
+func (r *Resolver) ForgetEnds(t Topic) { r.ends.forget(t.Name, t.ID) }

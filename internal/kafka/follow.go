@@ -1,4 +1,4 @@
-package coordinator
+package kafka
 
 import (
 	"context"
@@ -10,26 +10,26 @@ import (
 // followTopics keeps up with the topics that members of shared groups subscribe to: nobody else looks at them, since such a
 // group has no leader among its members. So a topic that is created, grows or is created anew is told to the machine within
 // TopicFollow, also while nothing is committed to it.
-func (l *Loop) followTopics() {
+func (r *Resolver) followTopics() {
 	f := follower{unknown: make(map[string]struct{})}
 	for {
 		var fired <-chan time.Time
 		stop := func() bool { return false }
-		if l.core.shared.some.Load() {
-			fired, stop = l.cfg.Clock.NewTimer(l.cfg.TopicFollow)
+		if r.cfg.Groups.HasRangeGroups() {
+			fired, stop = r.cfg.Clock.NewTimer(r.cfg.TopicFollow)
 		}
 		changed := false
 		select {
-		case <-l.ctx.Done():
+		case <-r.ctx.Done():
 			stop()
 			return
-		case <-l.core.shared.changed:
+		case <-r.cfg.Groups.SubscriptionsChanged():
 			stop()
 			changed = true
 		case <-fired:
 		}
-		if l.leading.Load() {
-			l.follow(&f, changed)
+		if r.cfg.Groups.Leading() {
+			r.follow(&f, changed)
 		}
 	}
 }
@@ -67,8 +67,8 @@ func (f *follower) wanted(now time.Time, subscribed []string, known func(string)
 	return names
 }
 
-// heard notes which topics Kafka does not know after an answer. The more there are, the later they are asked for again.
-func (f *follower) heard(now time.Time, subscribed []string, known func(string) bool, every time.Duration) {
+// noteUnknown notes which topics Kafka does not know after an answer. The more there are, the later they are asked for again.
+func (f *follower) noteUnknown(now time.Time, subscribed []string, known func(string) bool, every time.Duration) {
 	clear(f.unknown)
 	for _, name := range subscribed {
 		if !known(name) {
@@ -79,24 +79,24 @@ func (f *follower) heard(now time.Time, subscribed []string, known func(string) 
 }
 
 // follow asks once for the topics that are subscribed to, as far as it is time for them.
-func (l *Loop) follow(f *follower, changed bool) {
-	subscribed := l.core.shared.subscribed()
-	known := func(name string) bool { _, ok := l.cfg.Topics.ByName(name); return ok }
-	if asked := f.wanted(l.cfg.Clock.Now(), subscribed, known, changed); len(asked) > 0 {
-		ctx, cancel := context.WithTimeout(l.ctx, l.cfg.AskTimeout)
-		err := l.askForAll(ctx, asked)
+func (r *Resolver) follow(f *follower, changed bool) {
+	subscribed := r.cfg.Groups.Subscribed()
+	known := func(name string) bool { _, ok := r.cfg.Topics.ByName(name); return ok }
+	if asked := f.wanted(r.cfg.Clock.Now(), subscribed, known, changed); len(asked) > 0 {
+		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
+		err := r.askForAll(ctx, asked)
 		cancel()
 		if err != nil {
-			l.cfg.Metrics.askFailed.Inc()
-			l.cfg.Logger.Debug("subscribed topics could not be asked for", zap.Error(err))
+			r.cfg.TopicFailed()
+			r.cfg.Logger.Debug("subscribed topics could not be asked for", zap.Error(err))
 		} else {
-			f.heard(l.cfg.Clock.Now(), subscribed, known, l.cfg.TopicFollow)
+			f.noteUnknown(r.cfg.Clock.Now(), subscribed, known, r.cfg.TopicFollow)
 		}
 	}
 	for _, name := range subscribed {
-		now, ok := l.cfg.Topics.ByName(name)
-		if known, knows := l.core.topics.ByName(name); ok && (!knows || known != now) {
-			l.do(func(at time.Time) { l.core.Seen(at, now) })
+		now, ok := r.cfg.Topics.ByName(name)
+		if known, knows := r.cfg.Image.ByName(name); ok && (!knows || known != now) {
+			r.cfg.Groups.TopicSeen(now)
 		}
 	}
 }

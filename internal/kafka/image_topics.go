@@ -1,26 +1,26 @@
-package coordinator
+package kafka
 
 import (
 	"sync"
 
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// imageTopics is what the replicated image says of topics. The loop writes it, the connections read it: it is what a
+// ImageTopics is what the replicated image says of topics. The loop writes it, the connections read it: it is what a
 // commit is checked against when Kafka cannot be asked.
-type imageTopics struct {
+type ImageTopics struct {
 	mu     sync.RWMutex
 	byName map[string]Topic
 	byID   map[group.TopicID]Topic
 }
 
-func newImageTopics() *imageTopics {
-	return &imageTopics{byName: make(map[string]Topic), byID: make(map[group.TopicID]Topic)}
+// NewImageTopics returns the topics of an empty image.
+func NewImageTopics() *ImageTopics {
+	return &ImageTopics{byName: make(map[string]Topic), byID: make(map[group.TopicID]Topic)}
 }
 
 // ByName implements [protocol.Lookup].
-func (t *imageTopics) ByName(name string) (Topic, bool) {
+func (t *ImageTopics) ByName(name string) (Topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	topic, ok := t.byName[name]
@@ -28,7 +28,7 @@ func (t *imageTopics) ByName(name string) (Topic, bool) {
 }
 
 // ByID implements [protocol.Lookup].
-func (t *imageTopics) ByID(id group.TopicID) (Topic, bool) {
+func (t *ImageTopics) ByID(id group.TopicID) (Topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	topic, ok := t.byID[id]
@@ -36,10 +36,10 @@ func (t *imageTopics) ByID(id group.TopicID) (Topic, bool) {
 }
 
 // Deleted implements [protocol.Lookup]: what has been dropped is not there any more.
-func (t *imageTopics) Deleted(group.TopicID) bool { return false }
+func (t *ImageTopics) Deleted(group.TopicID) bool { return false }
 
-// applied follows what a record does to the image.
-func (t *imageTopics) applied(rec group.Record) {
+// Applied follows what a record does to the image.
+func (t *ImageTopics) Applied(rec group.Record) {
 	switch r := rec.(type) {
 	case *group.TopicUpsert:
 		t.mu.Lock()
@@ -63,7 +63,7 @@ func (t *imageTopics) applied(rec group.Record) {
 	}
 }
 
-func (t *imageTopics) put(topic Topic) {
+func (t *ImageTopics) put(topic Topic) {
 	if old, ok := t.byName[topic.Name]; ok && old.ID != topic.ID {
 		delete(t.byID, old.ID)
 	}
@@ -73,8 +73,8 @@ func (t *imageTopics) put(topic Topic) {
 	}
 }
 
-// load starts anew from a machine's image.
-func (t *imageTopics) load(m *group.Machine) {
+// Load starts anew from a machine's image.
+func (t *ImageTopics) Load(m *group.Machine) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	clear(t.byName)
@@ -83,27 +83,3 @@ func (t *imageTopics) load(m *group.Machine) {
 		t.put(Topic{Name: name, ID: id, Partitions: partitions})
 	})
 }
-
-// either looks into the first, then into the second.
-type either struct{ first, second protocol.Lookup }
-
-type lookup interface {
-	ByName(name string) (Topic, bool)
-	ByID(id group.TopicID) (Topic, bool)
-}
-
-func (e either) ByName(name string) (Topic, bool) {
-	if t, ok := e.first.ByName(name); ok {
-		return t, true
-	}
-	return e.second.ByName(name)
-}
-
-func (e either) ByID(id group.TopicID) (Topic, bool) {
-	if t, ok := e.first.ByID(id); ok {
-		return t, true
-	}
-	return e.second.ByID(id)
-}
-
-func (e either) Deleted(id group.TopicID) bool { return e.first.Deleted(id) || e.second.Deleted(id) }

@@ -7,29 +7,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// reaching is a commit of a shared group that reaches certain offsets, by partition.
-type reaching struct {
-	protocol.EndsRequest
-	at   []int64
-	ends []int64
-}
-
-func (r *reaching) Group() string   { return "g" }
-func (r *reaching) Partitions() int { return len(r.at) }
-func (r *reaching) Reaches(f func(topic string, id group.TopicID, partition int32, reach int64)) {
-	for p, offset := range r.at {
-		f(orders.Name, orders.ID, int32(p), offset)
-	}
-}
-func (r *reaching) SetEnds(ends []int64) { r.ends = ends }
-
+// ends returns the log ends for a commit of a range group that reaches these offsets, by partition.
 func (w *world) ends(at ...int64) []int64 {
-	r := &reaching{at: at}
-	w.loop.findEnds(r)
-	return r.ends
+	t := group.OffsetTopic{Name: orders.Name, ID: orders.ID, Partitions: make([]group.OffsetPartition, len(at))}
+	for p := range at {
+		t.Partitions[p].Partition = int32(p)
+	}
+	w.loop.kafka.FindEnds("g", []group.OffsetTopic{t}, at)
+	return at
 }
 
 func (w *world) asked() (partitions []int32) {
@@ -63,13 +52,13 @@ func TestEndsOfLogs(t *testing.T) {
 	require.Equal(t, []int64{-1, 25}, w.ends(14, 21))
 	require.Empty(t, w.asked(), "Kafka is left alone for a moment")
 	require.Equal(t, []int64{12}, w.ends(12), "what was known is still good")
-	w.clock.advance(endPause)
+	w.clock.advance(kafka.EndPause)
 	w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[0] = false, 14 })
 	require.Equal(t, []int64{14}, w.ends(14))
 	require.Equal(t, []int32{0}, w.asked())
 	require.Nil(t, w.ends(), "nothing is wanted")
 
-	w.loop.ends.forget(orders.Name, orders.ID)
+	w.loop.kafka.ForgetEnds(orders)
 	require.Equal(t, []int64{14}, w.ends(3))
 	require.Equal(t, []int32{0}, w.asked())
 }
@@ -80,26 +69,6 @@ func TestEndsAreWaitedForOnlySoLong(t *testing.T) {
 	w.lead().settle()
 	w.kafka.set(func() { w.kafka.hold = make(chan struct{}) })
 	require.Equal(t, []int64{-1}, w.ends(5))
-}
-
-func TestEndsByName(t *testing.T) {
-	e := newLogEnds()
-	end := func(name string, id group.TopicID, partition int32) int64 {
-		if p := e.topic(keyOf(name, id)).place(partition); p != nil {
-			return p.next.Load() - 1
-		}
-		return group.EndUnknown
-	}
-	e.put("old", group.TopicID{}, 3, 0)
-	require.Zero(t, end("old", group.TopicID{}, 3), "an empty log ends at 0, which is known")
-	require.Equal(t, group.EndUnknown, end("old", group.TopicID{}, 2))
-	require.Equal(t, group.EndUnknown, end("old", group.TopicID{}, -1))
-	e.put("old", group.TopicID{}, 7, 5)
-	require.Zero(t, end("old", group.TopicID{}, 3))
-	e.put("a", group.TopicID{1}, 0, 9)
-	require.EqualValues(t, 9, end("renamed", group.TopicID{1}, 0), "by id where there is one")
-	e.forget("a", group.TopicID{1})
-	require.Equal(t, group.EndUnknown, end("a", group.TopicID{1}, 0))
 }
 
 // share makes a group a shared one with a member for each list of topics, as the log of another leader would.
@@ -133,12 +102,12 @@ func (w *world) apply(r group.Record) {
 func TestTopicsOfSharedGroupsAreFollowed(t *testing.T) {
 	w := newWorld(t)
 	w.lead().settle()
-	require.False(t, w.loop.core.shared.has("g"))
-	require.Nil(t, w.loop.core.shared.subscribed())
+	require.False(t, w.loop.core.ranges.has("g"))
+	require.Nil(t, w.loop.core.ranges.subscribed())
 	w.share("g", 1, []string{"orders", "later"}, []string{"orders"})
-	require.True(t, w.loop.core.shared.has("g"))
-	require.False(t, w.loop.core.shared.has("h"))
-	require.Equal(t, []string{"later", "orders"}, w.loop.core.shared.subscribed())
+	require.True(t, w.loop.core.ranges.has("g"))
+	require.False(t, w.loop.core.ranges.has("h"))
+	require.Equal(t, []string{"later", "orders"}, w.loop.core.ranges.subscribed())
 	known := func(name string) Topic {
 		topic, _ := w.loop.core.topics.ByName(name)
 		return topic
@@ -172,8 +141,8 @@ func TestTopicsOfSharedGroupsAreFollowed(t *testing.T) {
 
 	// The end of sharing is the end of the questions.
 	w.apply(&group.SharedUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
-	require.False(t, w.loop.core.shared.has("g"))
-	require.Nil(t, w.loop.core.shared.subscribed())
+	require.False(t, w.loop.core.ranges.has("g"))
+	require.Nil(t, w.loop.core.ranges.subscribed())
 }
 
 // TestSharedGroupsAreFoundInTheCopy: a node that starts from its copy reads requests as the one before did.
@@ -184,10 +153,10 @@ func TestSharedGroupsAreFoundInTheCopy(t *testing.T) {
 	kept.collect(w.loop)
 	other := newWorld(t)
 	require.NoError(t, other.loop.Load(1, kept.next()))
-	require.True(t, other.loop.core.shared.has("g"))
-	require.Equal(t, []string{"orders"}, other.loop.core.shared.subscribed())
+	require.True(t, other.loop.core.ranges.has("g"))
+	require.Equal(t, []string{"orders"}, other.loop.core.ranges.subscribed())
 	require.NoError(t, other.loop.Load(2, make(copyOf).next()))
-	require.False(t, other.loop.core.shared.has("g"))
+	require.False(t, other.loop.core.ranges.has("g"))
 }
 
 // TestSharedGauges: what an operator is to be warned of.

@@ -1,0 +1,54 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group"
+)
+
+// loopGroups implements [kafka.Groups].
+type loopGroups struct{ *Loop }
+
+func (l loopGroups) Leading() bool { return l.leading.Load() }
+
+func (l loopGroups) AllTopics() (known, held []Topic) {
+	_ = l.call(func(time.Time) { // after Close there is nothing to check
+		l.core.m.Topics(func(name string, id group.TopicID, partitions int32) {
+			known = append(known, Topic{Name: name, ID: id, Partitions: partitions})
+		})
+		l.core.m.HeldTopics(func(name string, id group.TopicID) {
+			held = append(held, Topic{Name: name, ID: id})
+		})
+	})
+	return known, held
+}
+
+func (l loopGroups) HeldBy(groups []string) (held []Topic) {
+	if len(groups) == 0 || !l.leading.Load() {
+		return nil
+	}
+	_ = l.call(func(time.Time) { // after Close there is no answer to prepare
+		for _, name := range groups {
+			l.core.m.TopicsOf(name, func(topic string, id group.TopicID) { held = append(held, Topic{Name: topic, ID: id}) })
+		}
+	})
+	return held
+}
+
+func (l loopGroups) HasRangeGroups() bool { return l.core.ranges.some.Load() }
+
+func (l loopGroups) Subscribed() []string { return l.core.ranges.subscribed() }
+
+func (l loopGroups) SubscriptionsChanged() <-chan struct{} { return l.core.ranges.changed }
+
+func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(now, t) }) }
+
+func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(now, t) }) }
+
+// askOffsets puts the machine's questions to Kafka, away from the loop; the answers come back through the inbox.
+func (l *Loop) askOffsets(asks []group.Ask) {
+	l.done.Go(func() {
+		answers := l.kafka.ListOffsets(asks)
+		l.do(func(now time.Time) { l.core.Listed(now, answers) })
+	})
+}

@@ -1,0 +1,86 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// How long requests do not wait for Kafka after it has failed to answer.
+const (
+	AskPause      = 5 * time.Second // requests whose topics the image knows
+	AskPauseShort = time.Second     // other requests, which get a retriable error
+)
+
+// Answer answers a request's question from the cache, else from Kafka, else from the image: while Kafka is away, a topic that
+// existed still exists, so groups go on. Each wait for Kafka is bounded by AskTimeout.
+//
+// changed has the topics that the image must learn before the request is served. If ok is false there is no safe answer, and
+// the client has to send the request again.
+func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []Topic, ok bool) {
+	if !r.confirm(q) {
+		return a, nil, false
+	}
+	if !r.askMissing(q) {
+		return protocol.Answer{Topics: r.knownOrImage(), Absent: group.CoordinatorNotAvailable, Ends: r.endsOf}, nil, true
+	}
+	if q.Purpose == protocol.ToStore {
+		changed = r.changedTopics(q)
+	}
+	return protocol.Answer{Topics: r.known, Ends: r.endsOf}, changed, true
+}
+
+func (r *Resolver) knownOrImage() protocol.Lookup { return either{r.known, r.cfg.Image} }
+
+// askMissing asks Kafka for the topics that the cache lacks. It reports whether the cache is definite afterwards.
+func (r *Resolver) askMissing(q *protocol.Question) bool {
+	names, ids := q.Missing(r.known)
+	if names == nil && ids == nil {
+		return true
+	}
+	if now := r.cfg.Clock.Now(); r.asked.failed.within(AskPause, now) {
+		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.within(AskPauseShort, now) || n == nil && i == nil {
+			return false
+		}
+	}
+	return r.askTopics(r.cfg.AskTimeout, names, ids) == nil
+}
+
+// changedTopics returns the request's topics that differ between Kafka and the image. The image needs them to serve while
+// Kafka is away, and to notice their deletion.
+func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
+	for i := range q.Topics {
+		ref := &q.Topics[i]
+		t, ok := ref.Find(r.known)
+		if !ok || !ref.Uses(t) {
+			continue
+		}
+		if stored, _ := r.cfg.Image.ByName(t.Name); stored == t {
+			continue
+		}
+		if t, ok = r.known.ByName(t.Name); ok { // the image goes by names, and a view hides a topic of its name
+			changed = append(changed, t)
+		}
+	}
+	return changed
+}
+
+// either looks into the first, then into the second.
+type either struct{ first, second protocol.Lookup }
+
+func (e either) ByName(name string) (Topic, bool) {
+	if t, ok := e.first.ByName(name); ok {
+		return t, true
+	}
+	return e.second.ByName(name)
+}
+
+func (e either) ByID(id group.TopicID) (Topic, bool) {
+	if t, ok := e.first.ByID(id); ok {
+		return t, true
+	}
+	return e.second.ByID(id)
+}
+
+func (e either) Deleted(id group.TopicID) bool { return e.first.Deleted(id) || e.second.Deleted(id) }

@@ -1,0 +1,80 @@
+package kafka
+
+import (
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group"
+)
+
+// kafkaTopics is what Kafka has told of topics.
+type kafkaTopics struct {
+	Topics
+	deleted deletedTopics
+}
+
+// Deleted implements [protocol.Lookup].
+func (k *kafkaTopics) Deleted(id group.TopicID) bool {
+	if !k.deleted.has(id) {
+		return false
+	}
+	_, back := k.ByID(id)
+	return !back
+}
+
+// deletedTopics are the ids that Kafka has called unknown, and since when. Their offsets are kept until it has said so again
+// after some time, but are told to nobody.
+type deletedTopics struct {
+	mu    sync.RWMutex
+	since map[group.TopicID]time.Time
+}
+
+func (d *deletedTopics) has(id group.TopicID) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	_, ok := d.since[id]
+	return ok
+}
+
+// note returns since when the id is called unknown, and whether that is news.
+func (d *deletedTopics) note(id group.TopicID, now time.Time) (since time.Time, news bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	since, ok := d.since[id]
+	if !ok {
+		if d.since == nil {
+			d.since = make(map[group.TopicID]time.Time)
+		}
+		since, d.since[id] = now, now
+	}
+	return since, !ok
+}
+
+func (d *deletedTopics) forget(id group.TopicID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.since, id)
+}
+
+// keep forgets all ids but those that which is true for.
+func (d *deletedTopics) keep(which func(id group.TopicID) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id := range d.since {
+		if !which(id) {
+			delete(d.since, id)
+		}
+	}
+}
+
+// suspect notes that Kafka has called a topic's id unknown, and returns for how long it has.
+func (r *Resolver) suspect(t Topic) time.Duration {
+	now := r.cfg.Clock.Now()
+	since, news := r.known.deleted.note(t.ID, now)
+	if news {
+		r.cfg.Logger.Info("topic is unknown to Kafka; asking again before its offsets are dropped", zap.String("topic", t.Name))
+	}
+	return now.Sub(since)
+}

@@ -1,0 +1,116 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group"
+)
+
+// watchTopics compares the topics of the image with Kafka's from time to time, while this node leads. Offsets are dropped
+// only for a topic whose id Kafka has called unknown twice, with time between the answers, at different brokers where
+// there are two: that a topic is missing from some list has never been a reason to lose offsets.
+func (r *Resolver) watchTopics() {
+	for {
+		fired, stop := r.cfg.Clock.NewTimer(r.cfg.TopicCheck)
+		select {
+		case <-r.ctx.Done():
+			stop()
+			return
+		case <-fired:
+		}
+		if !r.cfg.Groups.Leading() {
+			r.known.deleted.keep(func(group.TopicID) bool { return false })
+			continue
+		}
+		r.checkTopics()
+	}
+}
+
+func (r *Resolver) checkTopics() {
+	known, held := r.cfg.Groups.AllTopics()
+	if len(known)+len(held) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.TopicCheck)
+	defer cancel()
+	if err := r.askForAll(ctx, topicNames(known, held)); err != nil {
+		r.cfg.TopicFailed()
+		r.cfg.Logger.Debug("topics could not be checked", zap.Error(err))
+		return
+	}
+	for _, t := range known {
+		if now, ok := r.cfg.Topics.ByName(t.Name); ok && now != t {
+			r.cfg.Groups.TopicSeen(now)
+		}
+	}
+	checked := make(map[group.TopicID]bool, len(known)+len(held))
+	for _, t := range slices.Concat(known, held) {
+		if t.ID == (group.TopicID{}) || checked[t.ID] {
+			continue
+		}
+		checked[t.ID] = true
+		if err := r.checkTopic(ctx, t); err != nil {
+			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", t.Name), zap.Error(err))
+		}
+	}
+	r.known.deleted.keep(func(id group.TopicID) bool { return checked[id] })
+}
+
+// askForAll asks about topics in one question and, when Kafka does not answer for all of them, in one for each: a single
+// topic that the daemon may not describe must not keep the deletion of every other one from being noticed. It returns an
+// error if Kafka answered for none.
+func (r *Resolver) askForAll(ctx context.Context, names []string) error {
+	err := r.cfg.Topics.Ask(ctx, names, nil)
+	if err == nil || len(names) == 1 {
+		return err
+	}
+	answered := false
+	for _, name := range names {
+		if ctx.Err() != nil {
+			break
+		}
+		if r.cfg.Topics.Ask(ctx, []string{name}, nil) == nil {
+			answered = true
+		}
+	}
+	if answered {
+		return nil
+	}
+	return err
+}
+
+func topicNames(lists ...[]Topic) []string {
+	var names []string
+	for _, list := range lists {
+		for _, t := range list {
+			names = append(names, t.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// checkTopic asks about an id that Kafka did not give for any name.
+func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
+	if _, ok := r.cfg.Topics.ByID(t.ID); ok {
+		r.known.deleted.forget(t.ID)
+		return nil
+	}
+	gone, err := r.cfg.Topics.Gone(ctx, t.ID)
+	if err != nil {
+		return err // says nothing either way; an earlier answer stands
+	}
+	if !gone {
+		r.known.deleted.forget(t.ID)
+		return nil
+	}
+	if r.suspect(t) < r.cfg.TopicGone {
+		return nil
+	}
+	r.ForgetEnds(t)
+	r.cfg.Groups.TopicGone(t)
+	return nil
+}

@@ -1,0 +1,116 @@
+package protocol
+
+import (
+	"math"
+
+	"github.com/coordinatord/coordinatord/group"
+)
+
+// Questioner is a [Request] that names topics. Its event can be had only after its one question has been answered.
+type Questioner interface {
+	Request
+	// Question fills q, which is empty. isRange reports whether a group is a range group, whose requests are read differently.
+	Question(q *Question, isRange func(group string) bool)
+	// Accept takes the answer and sorts the request's partitions: those that exist make up the event, the others are refused.
+	// It is called once, after Question and before Event.
+	Accept(a Answer)
+}
+
+// Question is what a request needs to know of Kafka. Its strings may point into the request.
+type Question struct {
+	Purpose     Purpose
+	Topics      []TopicRef
+	WholeGroups []string  // groups whose offsets are fetched for all topics
+	Refused     []Refusal // parts of the request that cannot be read, for the log
+}
+
+// Purpose is what a request does with its topics. It decides how recent the answer has to be.
+type Purpose uint8
+
+// The purposes of a [Question].
+const (
+	ToDelete Purpose = iota // offsets are deleted: a cached topic will do
+	ToStore                 // offsets or assignments are stored under topic ids, which must be recent
+	ToFetch                 // offsets are handed out: Kafka has to confirm the topic ids first
+)
+
+// TopicRef is a topic as a request names it.
+type TopicRef struct {
+	Name string
+	ID   group.TopicID // not zero: the request names the topic by this id, and Name does not count
+
+	// The least partition counts with which any, and all, of the request's partitions exist.
+	needAny, needAll int64
+}
+
+// Refusal is a part of a request that is refused before it reaches the machine.
+type Refusal struct{ Group, Reason string }
+
+// Answer answers a [Question].
+type Answer struct {
+	Topics Lookup
+	// Absent is the code for a partition that Topics lacks, when Kafka could not be asked. None stands for Kafka's definite
+	// answer: UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id.
+	Absent group.Code
+	// Ends looks up log ends for a commit of a range group, and may wait for Kafka. offsets has the highest committed offset
+	// of each partition of topics, in order; each is replaced by the log end or by group.EndUnknown. nil: no end is known.
+	Ends func(group string, topics []group.OffsetTopic, offsets []int64)
+}
+
+// partitionsOf returns a reference that names no partition yet; see include.
+func partitionsOf(name string, id group.TopicID) TopicRef {
+	return TopicRef{Name: name, ID: id, needAny: math.MaxInt64}
+}
+
+func (r *TopicRef) include(partition int32) {
+	need := int64(uint32(partition)) + 1 // a negative partition needs more than any topic has
+	r.needAny, r.needAll = min(r.needAny, need), max(r.needAll, need)
+}
+
+// Find looks the topic up, by id or by name.
+func (r *TopicRef) Find(known Lookup) (Topic, bool) {
+	if r.ID != noTopicID {
+		return known.ByID(r.ID)
+	}
+	return known.ByName(r.Name)
+}
+
+// Uses reports whether the request subscribes to t or names a partition that t has.
+func (r *TopicRef) Uses(t Topic) bool { return r.needAny <= int64(t.Partitions) }
+
+// Reset empties q and keeps its memory for the next request.
+func (q *Question) Reset() {
+	clear(q.Topics)
+	*q = Question{Topics: q.Topics[:0]}
+}
+
+// Missing returns the topics that known lacks, or knows with too few partitions: a topic may have grown. Both results are nil
+// in the ordinary case.
+func (q *Question) Missing(known Lookup) (names []string, ids []group.TopicID) {
+	for i := range q.Topics {
+		r := &q.Topics[i]
+		switch t, ok := r.Find(known); {
+		case ok && r.needAll <= int64(t.Partitions):
+		case r.ID != noTopicID:
+			ids = append(ids, r.ID)
+		case q.Purpose != ToFetch: // a fetch is answered for any name
+			names = append(names, r.Name)
+		}
+	}
+	return names, ids
+}
+
+// Stale returns the topics that are not fresh, named as in the request. Ids that known lacks are left to Missing.
+func (q *Question) Stale(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID) {
+	for i := range q.Topics {
+		r := &q.Topics[i]
+		if r.ID == noTopicID {
+			if !fresh(r.Name) {
+				names = append(names, r.Name)
+			}
+		} else if t, ok := known.ByID(r.ID); ok && !fresh(t.Name) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return names, ids
+}

@@ -1,0 +1,140 @@
+package protocol
+
+import "github.com/coordinatord/coordinatord/group"
+
+// The interfaces that Questioner replaces. The requests implement them by way of Question and Accept.
+
+// TopicRequest is a [Request] that names topics, which have to be resolved before its event can be had.
+//
+// Deprecated: use [Questioner].
+type TopicRequest interface {
+	Request
+	// Missing returns what known cannot vouch for: names and ids that it lacks, and names with a partition beyond the
+	// known count, for a topic may have grown. Both are nil in the ordinary case.
+	Missing(known Lookup) (names []string, ids []group.TopicID)
+	// Resolve sorts the request's partitions into those that exist, which make up the event, and those that do not. It is
+	// called once, before Event. absent is what a partition gets that known lacks: None stands for Kafka's own definite
+	// answer (UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id); another code is used as it is, for when
+	// Kafka could not be asked.
+	Resolve(known Lookup, absent group.Code)
+}
+
+// SharedRequest is a [TopicRequest] that is read differently where its group is a range group.
+//
+// Deprecated: use [Questioner].
+type SharedRequest interface {
+	TopicRequest
+	Group() string
+	// Shared tells that the group is a range group. It is called before Missing, if at all.
+	Shared()
+}
+
+// EndsRequest is a commit that may need to know where logs end (group.Commit.Ends). Its methods are called after Resolve.
+//
+// Deprecated: use [Questioner].
+type EndsRequest interface {
+	SharedRequest
+	// Partitions returns how many partitions the event has.
+	Partitions() int
+	// Reaches calls f for each partition of the event, with the highest offset that is committed there; for none where no
+	// end is needed.
+	Reaches(f func(topic string, id group.TopicID, partition int32, reach int64))
+	// SetEnds takes the ends in the order of Reaches.
+	SetEnds(ends []int64)
+}
+
+// NamingRequest is a [TopicRequest] that goes by what is known of topics, which may have changed since it was learnt: a
+// name passes on when its topic is deleted and created anew.
+//
+// Deprecated: use [Questioner].
+type NamingRequest interface {
+	TopicRequest
+	// Aged returns the topics of the request that fresh is false for, in the way in which the request names them.
+	Aged(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID)
+}
+
+// FetchRequest is a [NamingRequest] that asks for committed offsets.
+//
+// Deprecated: use [Questioner].
+type FetchRequest interface {
+	NamingRequest
+	// Whole returns the groups all of whose offsets are asked for.
+	Whole() []string
+}
+
+func questionOf(r Questioner, isRange bool) *Question {
+	q := new(Question)
+	r.Question(q, func(string) bool { return isRange })
+	return q
+}
+
+func (c *offsetCommit) Missing(known Lookup) ([]string, []group.TopicID) {
+	return questionOf(c, c.inRangeGroup).Missing(known)
+}
+
+func (c *offsetCommit) Resolve(known Lookup, absent group.Code) {
+	c.Accept(Answer{Topics: known, Absent: absent})
+}
+
+func (c *offsetCommit) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+	return questionOf(c, c.inRangeGroup).Stale(known, fresh)
+}
+
+func (c *offsetCommit) Group() string { return c.msg.Group }
+
+func (c *offsetCommit) Shared() { c.inRangeGroup = true }
+
+func (c *offsetCommit) SetEnds(ends []int64) { c.ev.Ends = ends }
+
+func (c *offsetCommit) Partitions() int { return c.partitionCount() }
+
+func (c *offsetCommit) Reaches(f func(topic string, id group.TopicID, partition int32, reach int64)) {
+	if !c.inRangeGroup {
+		return
+	}
+	offsets := c.highestOffsets()
+	for _, t := range c.ev.Topics {
+		for _, p := range t.Partitions {
+			f(t.Name, t.ID, p.Partition, offsets[0])
+			offsets = offsets[1:]
+		}
+	}
+}
+
+func (f *offsetFetch) Missing(known Lookup) ([]string, []group.TopicID) {
+	return questionOf(f, false).Missing(known)
+}
+
+func (f *offsetFetch) Resolve(known Lookup, absent group.Code) {
+	f.Accept(Answer{Topics: known, Absent: absent})
+}
+
+func (f *offsetFetch) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+	return questionOf(f, false).Stale(known, fresh)
+}
+
+func (f *offsetFetch) Whole() []string { return questionOf(f, false).WholeGroups }
+
+func (j *joinGroup) Missing(known Lookup) ([]string, []group.TopicID) {
+	return questionOf(j, j.inRangeGroup).Missing(known)
+}
+
+func (j *joinGroup) Resolve(known Lookup, absent group.Code) {
+	j.Accept(Answer{Topics: known, Absent: absent})
+}
+
+func (j *joinGroup) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+	return questionOf(j, j.inRangeGroup).Stale(known, fresh)
+}
+
+func (j *joinGroup) Group() string { return j.ev.Group }
+
+func (j *joinGroup) Shared() { j.inRangeGroup = true }
+
+func (d *offsetDelete) Missing(known Lookup) ([]string, []group.TopicID) {
+	return questionOf(d, false).Missing(known)
+}
+
+func (d *offsetDelete) Resolve(known Lookup, absent group.Code) {
+	d.Accept(Answer{Topics: known, Absent: absent})
+}
