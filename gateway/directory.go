@@ -259,8 +259,12 @@ func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error)
 }
 
 // Bootstrap returns a real address for a connection of the bootstrap port. The live brokers take turns, then the seeds;
-// addresses that failed in the last seconds come last, the one that failed longest ago first among them.
-func (d *Directory) Bootstrap(context.Context) (addr string, err error) {
+// addresses that failed in the last seconds come last, the one that failed longest ago first among them. It never waits,
+// and fails only if ctx has ended.
+func (d *Directory) Bootstrap(ctx context.Context) (addr string, err error) {
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
 	table := d.Table()
 	now := time.Now()
 	d.mu.Lock()

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -86,4 +87,13 @@ func metadataBody(t *testing.T, to kmsg.Requestor, name string) []byte {
 	require.NoError(t, err)
 	resp.Version = 12
 	return resp.AppendTo(nil)
+}
+
+func TestBootstrapEndsWithItsContext(t *testing.T) {
+	d := idleDirectory(t, testPorts)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	addr, err := d.Bootstrap(ctx)
+	require.ErrorIs(t, err, context.Canceled)
+	require.Empty(t, addr)
 }
