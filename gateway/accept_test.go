@@ -60,6 +60,7 @@ func TestClientsCannotFillTheLog(t *testing.T) {
 func TestCloseWhileAnAnswerIsRead(t *testing.T) {
 	for range 100 {
 		l := &link{srv: &Server{}, broker: 1}
+		l.srv.conns = map[*wire.Conn]*link{nil: l}
 		nc, other := net.Pipe()
 		require.NoError(t, l.adopt(nc, "", true))
 		require.Equal(t, 1, l.srv.StandIns())

@@ -70,10 +70,9 @@ type link struct {
 	awaited atomic.Bool // somebody waits until the broker owes nothing
 	settled sync.Cond   // then, or when the link is closed
 
-	mu      sync.Mutex
-	cancel  context.CancelFunc // of a dial that goes on
-	closed  bool
-	counted bool // as a stand-in, in srv.standIns
+	mu     sync.Mutex
+	cancel context.CancelFunc // of a dial that goes on
+	closed bool
 }
 
 func newLink(srv *Server, broker int32) *link {
@@ -252,7 +251,6 @@ func (l *link) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
-	l.count(false)
 	if l.cancel != nil {
 		l.cancel()
 	}

@@ -91,23 +91,9 @@ func (l *link) drop() {
 	l.rd.Release()
 	l.wr.Release()
 	l.mu.Lock()
-	l.nc = nil
-	l.count(false)
+	l.nc, l.standIn = nil, false
 	l.mu.Unlock()
-	l.standIn = false
 	l.raw, l.rd, l.wr, l.unacked = nil, nil, nil, false
-}
-
-// count keeps the number of links with stand-ins right; l.mu is held.
-func (l *link) count(is bool) {
-	if l.counted != is {
-		l.counted = is
-		if is {
-			l.srv.standIns.Add(1)
-		} else {
-			l.srv.standIns.Add(-1)
-		}
-	}
 }
 
 // dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached another
@@ -182,7 +168,6 @@ func (l *link) adopt(nc net.Conn, addr string, standIn bool) error {
 		return net.ErrClosed
 	}
 	l.nc, l.checked, l.standIn, l.peer, l.lost = nc, time.Now(), standIn, addr, time.Time{}
-	l.count(standIn)
 	l.raw = nil
 	socket := nc
 	if c, ok := nc.(*tls.Conn); ok {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -94,14 +93,12 @@ type Server struct {
 	complaints complaints
 	tokens     tokens
 
-	standIns atomic.Int64 // connections served by another broker than their port's
-
 	ctx    context.Context // ends when Shutdown gives the connections up
 	cancel context.CancelFunc
 
 	mu        sync.Mutex
 	listeners []*listener
-	conns     map[*wire.Conn]struct{}
+	conns     map[*wire.Conn]*link
 	reached   map[string]time.Time // brokers at which somebody looked who had lost a login, and when they took a connection
 	looking   map[string]bool      // those at which somebody looks now
 	stopping  bool
@@ -144,7 +141,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	s := &Server{
 		cfg: cfg, wire: cfg.Wire.Defaults(), dir: dir, open: open, log: log, since: time.Now(),
-		conns: map[*wire.Conn]struct{}{}, reached: map[string]time.Time{}, looking: map[string]bool{},
+		conns: map[*wire.Conn]*link{}, reached: map[string]time.Time{}, looking: map[string]bool{},
 	}
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
@@ -240,8 +237,20 @@ func (s *Server) unbind() {
 // Addr is the address of the bootstrap listener, once bound.
 func (s *Server) Addr() net.Addr { return s.listeners[0].ln.Addr() }
 
-// StandIns is the number of client connections whose port's broker cannot be reached and for which another one answers.
-func (s *Server) StandIns() int { return int(s.standIns.Load()) }
+// StandIns counts the client connections that another broker serves because their port's broker cannot be reached. It visits
+// every connection.
+func (s *Server) StandIns() (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.conns {
+		l.mu.Lock()
+		if l.standIn && !l.closed {
+			n++
+		}
+		l.mu.Unlock()
+	}
+	return n
+}
 
 // ViewFeeds returns what reads the topics behind views.
 func (s *Server) ViewFeeds() *feed.Feeds { return s.feeds }
@@ -274,7 +283,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 		up.certify(user)
 	}
 	c := wire.NewConn(&s.wire, nc, broker, up, local)
-	if !s.add(c) {
+	if !s.add(c, up) {
 		c.Close()
 		return
 	}
@@ -282,13 +291,13 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	c.LogEnd(c.Run())
 }
 
-func (s *Server) add(c *wire.Conn) bool {
+func (s *Server) add(c *wire.Conn, up *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
 		return false
 	}
-	s.conns[c] = struct{}{}
+	s.conns[c] = up
 	s.came(c)
 	s.tell()
 	return true
