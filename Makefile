@@ -87,7 +87,7 @@ bench: ## the daemon beside a real Kafka, in one table (ROWS=commits: one part o
 
 .PHONY: bench-go
 bench-go: ## Go benchmarks; compare two runs with benchstat
-	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka/split ./internal/relay | tee bench-go.txt
+	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka ./internal/kafka/split ./internal/relay | tee bench-go.txt
 	$(TOOL) benchstat bench-go.txt
 
 .PHONY: crash

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -36,7 +37,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
 	}
 	// The cache keeps what is decoded, and tags would point into the caller's buffer.
-	resp, err := decodeAPIVersions(requestVersion, bytes.Clone(body))
+	resp, err := kafka.DecodeAPIVersions(requestVersion, bytes.Clone(body))
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return body, nil // An error has no list to edit.
 	}
 	if broker >= 0 {
-		d.versions.put(broker, resp)
+		d.NoteVersions(broker, resp)
 	}
 	return d.edited(requestVersion, resp).AppendTo(nil), nil
 }
@@ -58,10 +59,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
 		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
 	}
-	resp := d.versions.get(broker)
-	if resp == nil {
-		resp = d.versions.common(d.Table().IDs())
-	}
+	resp := d.Versions(broker)
 	if resp == nil {
 		return nil, ErrNoVersions
 	}
@@ -70,10 +68,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 
 // newest returns the newest version of a passed API that clients of a broker's port may use.
 func (d *Directory) newest(key int16, broker int32) (int16, error) {
-	resp := d.versions.get(broker)
-	if resp == nil {
-		resp = d.versions.common(d.Table().IDs())
-	}
+	resp := d.Versions(broker)
 	if resp == nil {
 		return 0, ErrNoVersions
 	}
@@ -91,10 +86,7 @@ func (d *Directory) newest(key int16, broker int32) (int16, error) {
 // UnsupportedAPIVersions returns the answer to an ApiVersions request of a version that is too new: laid out as version 0,
 // with error 35 and the versions of ApiVersions itself, so that the client can ask again (KIP-511).
 func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
-	resp := d.versions.get(broker)
-	if resp == nil {
-		resp = d.versions.common(d.Table().IDs())
-	}
+	resp := d.Versions(broker)
 	if resp == nil {
 		resp = &kmsg.ApiVersionsResponse{}
 	}
@@ -140,102 +132,18 @@ func (d *Directory) edited(version int16, upstream *kmsg.ApiVersionsResponse) *k
 	return resp
 }
 
-func decodeAPIVersions(version int16, body []byte) (*kmsg.ApiVersionsResponse, error) {
-	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.Version = version
-	if err := resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("decode the ApiVersions answer of version %d: %w", version, err)
-	}
-	return resp, nil
-}
+// markers says which marker a client takes, by the name with which it introduces itself. Others get none: they may take a batch without
+// records for the end of the log, or read from its beginning again.
+var markers = map[string]feed.Marker{
+	"apache-kafka-java": feed.EmptyBatch,
+	"kafka-python":      feed.EmptyBatch,
+	"kgo":               feed.EmptyBatch,
+	"sarama":            feed.EmptyBatch,
+	kafka.SoftwareName:  feed.EmptyBatch,
 
-// versionCache keeps what each broker said last of what it supports. What is in it is never changed.
-type versionCache struct {
-	mu       sync.RWMutex
-	byBroker map[int32]*kmsg.ApiVersionsResponse
-}
-
-// put notes an answer without error; true when it says something new. A later epoch alone is nothing new: it is the end of
-// the brokers' metadata log and grows all the time.
-func (c *versionCache) put(broker int32, resp *kmsg.ApiVersionsResponse) (changed bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	old := c.byBroker[broker]
-	kept := *resp
-	kept.ThrottleMillis = 0
-	if old != nil && resp.Version < old.Version && resp.Version < 4 {
-		// Before version 3 there are no features, and version 3 leaves those out whose lowest level is 0 (KIP-1022).
-		kept.Version = old.Version
-		kept.SupportedFeatures, kept.FinalizedFeatures = old.SupportedFeatures, old.FinalizedFeatures
-		kept.FinalizedFeaturesEpoch, kept.ZkMigrationReady = old.FinalizedFeaturesEpoch, old.ZkMigrationReady
-		kept.UnknownTags = old.UnknownTags
-	}
-	if c.byBroker == nil {
-		c.byBroker = map[int32]*kmsg.ApiVersionsResponse{}
-	}
-	c.byBroker[broker] = &kept
-	if old == nil {
-		return true
-	}
-	was := *old
-	was.FinalizedFeaturesEpoch = kept.FinalizedFeaturesEpoch
-	return !bytes.Equal(encodeVersions(&was), encodeVersions(&kept))
-}
-
-// encodeVersions encodes an answer with everything it can say.
-func encodeVersions(resp *kmsg.ApiVersionsResponse) []byte {
-	full := *resp
-	full.Version = wire.APIVersionsMax
-	return full.AppendTo(nil)
-}
-
-func (c *versionCache) get(broker int32) *kmsg.ApiVersionsResponse {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.byBroker[broker]
-}
-
-// all returns the answers of the given brokers, or of all that ever answered when none of the given ones did.
-func (c *versionCache) all(ids []int32) []*kmsg.ApiVersionsResponse {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	var out []*kmsg.ApiVersionsResponse
-	for _, id := range ids {
-		if resp := c.byBroker[id]; resp != nil {
-			out = append(out, resp)
-		}
-	}
-	if len(out) == 0 {
-		for _, resp := range c.byBroker {
-			out = append(out, resp)
-		}
-	}
-	return out
-}
-
-// common returns what every one of the brokers supports; nil when none is known.
-func (c *versionCache) common(ids []int32) *kmsg.ApiVersionsResponse {
-	answers := c.all(ids)
-	if len(answers) == 0 {
-		return nil
-	}
-	out := *answers[0]
-	out.ApiKeys = slices.Clone(out.ApiKeys)
-	for _, other := range answers[1:] {
-		ranges := make(map[int16]wire.Range, len(other.ApiKeys))
-		for i := range other.ApiKeys {
-			k := &other.ApiKeys[i]
-			ranges[k.ApiKey] = wire.Range{Min: k.MinVersion, Max: k.MaxVersion}
-		}
-		out.ApiKeys = slices.DeleteFunc(out.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-			r, ok := ranges[k.ApiKey]
-			return !ok || max(r.Min, k.MinVersion) > min(r.Max, k.MaxVersion)
-		})
-		for i := range out.ApiKeys {
-			k := &out.ApiKeys[i]
-			r := ranges[k.ApiKey]
-			k.MinVersion, k.MaxVersion = max(k.MinVersion, r.Min), min(k.MaxVersion, r.Max)
-		}
-	}
-	return &out
+	"librdkafka":                 feed.EmptyControlBatch,
+	"confluent-kafka-dotnet":     feed.EmptyControlBatch,
+	"confluent-kafka-go":         feed.EmptyControlBatch,
+	"confluent-kafka-javascript": feed.EmptyControlBatch,
+	"confluent-kafka-python":     feed.EmptyControlBatch,
 }

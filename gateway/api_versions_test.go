@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -91,7 +91,7 @@ func edit(t *testing.T, d *Directory, upstream *kmsg.ApiVersionsResponse, broker
 	t.Helper()
 	body, err := d.EditAPIVersions(upstream.Version, upstream.AppendTo(nil), broker)
 	require.NoError(t, err)
-	resp, err := decodeAPIVersions(upstream.Version, body)
+	resp, err := kafka.DecodeAPIVersions(upstream.Version, body)
 	require.NoError(t, err)
 	return resp
 }
@@ -177,7 +177,7 @@ func TestAPIVersionsFeatures(t *testing.T) {
 			f.MaxVersion = 30
 		}
 	}
-	d.table.Store(tableOf(testPorts, 1, 2))
+	setBrokers(t, d, 1, 2)
 	a := edit(t, d, older, 2)
 	b := edit(t, d, kafka44(4), 1)
 	want := map[string][2]int16{"metadata.version": {7, 30}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}}
@@ -202,7 +202,7 @@ func TestAPIVersionsTooNew(t *testing.T) {
 	// Before 2.4 brokers said nothing but the error.
 	body, err := d.EditAPIVersions(4, []byte{0, 35, 0, 0, 0, 0}, 1)
 	require.NoError(t, err)
-	resp, err := decodeAPIVersions(0, body)
+	resp, err := kafka.DecodeAPIVersions(0, body)
 	require.NoError(t, err)
 	require.Equal(t, map[int16][2]int16{18: {0, 5}}, keysOf(resp))
 	// The same for a version that the daemon does not know, bounded by what the broker is known to support.
@@ -213,7 +213,7 @@ func TestAPIVersionsTooNew(t *testing.T) {
 		}
 	}
 	edit(t, d, older, 1)
-	resp, err = decodeAPIVersions(0, d.UnsupportedAPIVersions(1))
+	resp, err = kafka.DecodeAPIVersions(0, d.UnsupportedAPIVersions(1))
 	require.NoError(t, err)
 	require.Equal(t, int16(35), resp.ErrorCode)
 	require.Equal(t, map[int16][2]int16{18: {0, 4}}, keysOf(resp))
@@ -240,7 +240,7 @@ func TestAPIVersionsWithoutABroker(t *testing.T) {
 	_, err := d.APIVersions(4, 1)
 	require.ErrorIs(t, err, ErrNoVersions)
 
-	d.table.Store(tableOf(testPorts, 1, 2))
+	setBrokers(t, d, 1, 2)
 	one := edit(t, d, kafka44(4), 1)
 	two := kafka44(4)
 	two.ApiKeys = slices.DeleteFunc(two.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == 57 })
@@ -255,7 +255,7 @@ func TestAPIVersionsWithoutABroker(t *testing.T) {
 		// The port's own broker, as it said last.
 		body, err := d.APIVersions(version, 1)
 		require.NoError(t, err)
-		resp, err := decodeAPIVersions(version, body)
+		resp, err := kafka.DecodeAPIVersions(version, body)
 		require.NoError(t, err)
 		require.Equal(t, keysOf(one), keysOf(resp))
 		require.Zero(t, resp.ThrottleMillis, "a throttle is not repeated")
@@ -263,7 +263,7 @@ func TestAPIVersionsWithoutABroker(t *testing.T) {
 		for _, broker := range []int32{-1, 5} {
 			body, err = d.APIVersions(version, broker)
 			require.NoError(t, err)
-			resp, err = decodeAPIVersions(version, body)
+			resp, err = kafka.DecodeAPIVersions(version, body)
 			require.NoError(t, err)
 			keys := keysOf(resp)
 			require.NotContains(t, keys, int16(57))
@@ -287,72 +287,24 @@ func TestAPIVersionsDoNotAlias(t *testing.T) {
 	}
 	got, err := d.APIVersions(4, 1)
 	require.NoError(t, err)
-	a, err := decodeAPIVersions(4, want)
+	a, err := kafka.DecodeAPIVersions(4, want)
 	require.NoError(t, err)
-	b, err := decodeAPIVersions(4, got)
+	b, err := kafka.DecodeAPIVersions(4, got)
 	require.NoError(t, err)
 	a.ThrottleMillis = 0
 	require.Equal(t, a, b)
 }
 
-func TestAPIVersionsChange(t *testing.T) {
-	var c versionCache
-	require.True(t, c.put(1, kafka44(4)))
-	same := kafka44(4)
-	same.SupportedFeatures, same.FinalizedFeatures = c.get(1).SupportedFeatures, c.get(1).FinalizedFeatures
-	same.ThrottleMillis++
-	same.FinalizedFeaturesEpoch++
-	require.False(t, c.put(1, same))
-	require.Equal(t, same.FinalizedFeaturesEpoch, c.get(1).FinalizedFeaturesEpoch)
-	same.FinalizedFeatures = same.FinalizedFeatures[1:]
-	require.True(t, c.put(1, same))
-	require.True(t, c.put(2, same))
-}
-
 func TestAPIVersionsAreAskedFor(t *testing.T) {
 	c := newCluster(t, kfake.NumBrokers(3))
 	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.versions.all(nil)) == 3 })
+	eventually(t, d, func() bool { return len(d.AllVersions()) == 3 })
 	body, err := d.APIVersions(4, -1)
 	require.NoError(t, err)
-	resp, err := decodeAPIVersions(4, body)
+	resp, err := kafka.DecodeAPIVersions(4, body)
 	require.NoError(t, err)
 	require.True(t, isGateway(resp))
 	require.Contains(t, keysOf(resp), keyMetadata)
-}
-
-// TestAPIVersionsAreAskedOnce looks at the cluster again and again: between the intervals only a new broker is asked.
-func TestAPIVersionsAreAskedOnce(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(2))
-	var mu sync.Mutex
-	asked := map[int32]int{}
-	c.ControlKey(keyAPIVersions, func(kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		mu.Lock()
-		defer mu.Unlock()
-		asked[c.CurrentNode()]++
-		return nil, nil, false
-	})
-	count := func(id int32) int {
-		mu.Lock()
-		defer mu.Unlock()
-		return asked[id]
-	}
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.versions.all(nil)) == 2 })
-	before := [2]int{count(0), count(1)}
-	_, _, err := c.AddNode(5, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return d.versions.get(5) != nil })
-	require.Positive(t, count(5))
-	for range 3 {
-		looked := false
-		eventually(t, d, func() bool { was := looked; looked = true; return was })
-	}
-	// Connections begin with the same question, so there may be one more for a connection, not one for each look.
-	require.LessOrEqual(t, count(0)+count(1), before[0]+before[1]+2)
-	require.LessOrEqual(t, count(5), 2)
 }
 
 func FuzzEditAPIVersions(f *testing.F) {
@@ -375,7 +327,7 @@ func FuzzEditAPIVersions(f *testing.F) {
 		default:
 			return
 		}
-		resp, err := decodeAPIVersions(version, got)
+		resp, err := kafka.DecodeAPIVersions(version, got)
 		require.NoError(t, err)
 		if resp.ErrorCode == 0 {
 			require.True(t, isGateway(resp))

@@ -71,3 +71,19 @@ func (d *Directory) passed(key, brokerMin, brokerMax int16) (minVersion, maxVers
 	}
 	return minVersion, maxVersion, minVersion <= maxVersion
 }
+
+// viewKeys are the APIs whose requests may name a view, with what looks into them then. Without views nobody looks.
+var viewKeys = map[int16]func(l *link, h wire.Header, body []byte) (wire.Verdict, error){
+	keyAddPartitions:        (*link).viewAddPartitions,
+	keyAlterConfigs:         (*link).viewAlterConfigs,
+	keyCreatePartitions:     (*link).viewCreatePartitions,
+	keyDeleteRecords:        (*link).viewDeleteRecords,
+	keyDeleteTopics:         (*link).viewDeleteTopics,
+	keyDescribeConfigs:      (*link).viewDescribeConfigs,
+	keyDescribePartitions:   (*link).viewDescribePartitions,
+	keyFetch:                (*link).viewFetch,
+	keyIncrementalConfigs:   (*link).viewIncrementalAlterConfigs,
+	keyMetadata:             (*link).viewMetadata,
+	keyListOffsets:          (*link).viewListOffsets,
+	keyOffsetForLeaderEpoch: (*link).viewOffsetForLeaderEpoch,
+}

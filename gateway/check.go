@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -41,36 +41,32 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	}
 	defer d.Close()
 	for _, seed := range cfg.Seeds {
-		if _, err := askVersions(ctx, seed, cfg.Security.tls(), "", -1); err != nil {
+		if _, err := askVersions(ctx, seed, cfg.Security.TLSConfig(), "", -1); err != nil {
 			c.bad("The seed %s does not answer as a Kafka broker: %v.", seed, err)
 		} else {
 			c.good("The seed %s answers.", seed)
 		}
 	}
-	if _, err := d.refreshBrokers(ctx); err != nil {
+	if _, err := d.RefreshBrokers(ctx); err != nil {
 		c.bad("The daemon's own client fails: %v.", err)
 		return c.findings
 	}
 	table := d.Table()
-	ids := make([]int32, 0, len(table.brokers))
-	for id := range table.brokers {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	c.good("The Kafka cluster is %q; its live brokers are %v.", table.clusterID, ids)
-	if table.lacking != "" {
-		c.bad("Clients cannot reach all of them: %s.", table.lacking)
+	ids := table.AllIDs()
+	c.good("The Kafka cluster is %q; its live brokers are %v.", table.ClusterID(), ids)
+	if table.Lacking() != "" {
+		c.bad("Clients cannot reach all of them: %s.", table.Lacking())
 	}
 	for _, id := range ids {
-		c.broker(ctx, d, table.brokers[id])
+		c.broker(ctx, d, table.Broker(id))
 	}
 	if bootstrap != "" {
 		c.gateway(ctx, bootstrap, fmt.Sprintf("The bootstrap address %s", bootstrap), "", -1)
 	}
-	for _, id := range table.ids {
+	for _, id := range table.IDs() {
 		host, port, _ := table.Advertised(id)
 		addr := net.JoinHostPort(host, strconv.Itoa(int(port)))
-		c.gateway(ctx, addr, fmt.Sprintf("The address %s that clients are told for broker %d", addr, id), table.clusterID, id)
+		c.gateway(ctx, addr, fmt.Sprintf("The address %s that clients are told for broker %d", addr, id), table.ClusterID(), id)
 	}
 	return c.findings
 }
@@ -89,24 +85,24 @@ func (c *checker) bad(format string, args ...any) {
 }
 
 // broker checks a real broker.
-func (c *checker) broker(ctx context.Context, d *Directory, b broker) {
-	if _, err := askVersions(ctx, b.addr, d.cfg.Security.tls(), "", -1); err != nil {
-		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.id, b.addr, err, loopbackHint(b.host, d.cfg.Seeds))
+func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
+	if _, err := askVersions(ctx, b.Addr, d.cfg.Security.TLSConfig(), "", -1); err != nil {
+		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
 		return
 	}
-	c.good("Broker %d answers at %s.", b.id, b.addr)
+	c.good("Broker %d answers at %s.", b.ID, b.Addr)
 	if d.cfg.Tokens {
-		c.tokens(ctx, d, b.id)
+		c.tokens(ctx, d, b.ID)
 	}
 }
 
 // tokens asks a broker for the delegation tokens of nobody: without its setting that is an error.
 func (c *checker) tokens(ctx context.Context, d *Directory, id int32) {
 	req := kmsg.NewPtrDescribeDelegationTokenRequest()
-	req.Owners = []kmsg.DescribeDelegationTokenRequestOwner{{PrincipalType: "User", PrincipalName: softwareName + "-asks"}}
+	req.Owners = []kmsg.DescribeDelegationTokenRequestOwner{{PrincipalType: "User", PrincipalName: kafka.SoftwareName + "-asks"}}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, d.client.Broker(int(id)))
+	resp, err := req.RequestWith(ctx, d.Client().Broker(int(id)))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -221,7 +217,7 @@ func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID
 	req.Version = 0
 	if clusterID != "" && id >= 0 {
 		req.Version = wire.APIVersionsMax
-		req.ClientSoftwareName, req.ClientSoftwareVersion = softwareName, softwareVersion
+		req.ClientSoftwareName, req.ClientSoftwareVersion = kafka.SoftwareName, kafka.SoftwareVersion
 		req.ClusterID, req.NodeID = &clusterID, id
 	}
 	resp, err := exchangeVersions(conn, req)
@@ -235,7 +231,7 @@ func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID
 
 func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	const correlation = 1
-	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(softwareName)).AppendRequest(nil, req, correlation)
+	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, req, correlation)
 	if _, err := conn.Write(out); err != nil {
 		return nil, err
 	}
@@ -260,7 +256,7 @@ func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVer
 	if int16(binary.BigEndian.Uint16(body)) == codeUnsupportedVersion {
 		version = 0
 	}
-	return decodeAPIVersions(version, body)
+	return kafka.DecodeAPIVersions(version, body)
 }
 
 func noAnswer(err error) error {

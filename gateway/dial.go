@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 const (
@@ -64,13 +66,13 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	dialer := net.Dialer{KeepAliveConfig: keepAlive}
+	dialer := net.Dialer{KeepAliveConfig: kafka.KeepAlive}
 	nc, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	setUserTimeout(nc)
-	config := d.dir.cfg.Security.tls()
+	config := d.dir.cfg.Security.TLSConfig()
 	if config == nil {
 		return nc, nil
 	}

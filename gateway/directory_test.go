@@ -2,8 +2,9 @@ package gateway
 
 import (
 	"context"
-	"net"
-	"strconv"
+	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 // testPorts gives ports to the broker ids 0-31.
@@ -51,147 +53,35 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// eventually waits for a look at the cluster after which ok holds.
+// idleDirectory is a directory that is never started.
+func idleDirectory(t testing.TB, ports Ports) *Directory {
+	t.Helper()
+	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports, LeaderHints: true}, zap.NewNop())
+	require.NoError(t, err)
+	t.Cleanup(d.Close)
+	return d
+}
+
+// eventually has the directory refresh until ok holds.
 func eventually(t *testing.T, d *Directory, ok func() bool) {
 	t.Helper()
-	ctx := testContext(t)
-	for {
-		d.mu.Lock()
-		news := d.news
-		d.mu.Unlock()
+	require.Eventually(t, func() bool {
 		if ok() {
-			return
+			return true
 		}
-		d.refreshSoon()
-		select {
-		case <-news:
-		case <-ctx.Done():
-			t.Fatalf("it never came true; the latest look: %v", d.Err())
-		}
-	}
+		d.RefreshSoon()
+		return false
+	}, time.Minute, 5*time.Millisecond)
 }
 
-func TestDirectoryFollowsBrokers(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"))
-	d := newDirectory(t, c.ListenAddrs()[:1], nil)
-	require.Equal(t, "abc", d.Table().ClusterID())
-	require.Equal(t, []int32{0, 1, 2}, d.Table().IDs())
-
-	// A broker comes, with a gap in the ids.
-	id, port, err := c.AddNode(7, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 4 })
-	addr, ok := d.Table().Upstream(id)
-	require.True(t, ok)
-	require.Equal(t, strconv.Itoa(port), portOf(t, addr))
-	host, advertised, ok := d.Table().Advertised(7)
-	require.True(t, ok)
-	require.Equal(t, "gateway.test", host)
-	require.Equal(t, testPorts.First+7, advertised)
-
-	// It goes: no longer named, its last address kept for the connections of its port.
-	require.NoError(t, c.RemoveNode(7))
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 3 })
-	was, ok := d.Table().Upstream(7)
-	require.True(t, ok)
-	require.Equal(t, addr, was)
-
-	// It comes back elsewhere: the id is what counts.
-	_, moved, err := c.AddNode(7, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 4 })
-	addr, err = d.Wait(testContext(t), 7)
-	require.NoError(t, err)
-	require.Equal(t, strconv.Itoa(moved), portOf(t, addr))
-}
-
-func portOf(t *testing.T, addr string) string {
+// setBrokers makes these the live brokers of an idle directory.
+func setBrokers(t *testing.T, d *Directory, ids ...int32) {
 	t.Helper()
-	_, port, err := net.SplitHostPort(addr)
-	require.NoError(t, err)
-	return port
-}
-
-func TestDirectoryConfigRefused(t *testing.T) {
-	good := DirectoryConfig{Seeds: []string{"a:1"}, Ports: testPorts}
-	for text, edit := range map[string]func(*DirectoryConfig){
-		"no address of a Kafka broker is given":                                                                     func(c *DirectoryConfig) { c.Seeds = nil },
-		`the Kafka broker address "a" is not host:port`:                                                             func(c *DirectoryConfig) { c.Seeds = []string{"a"} },
-		`the Kafka broker address "a:70000" is not host:port`:                                                       func(c *DirectoryConfig) { c.Seeds = []string{"a:1", "a:70000"} },
-		`the Kafka broker address ":1" is not host:port`:                                                            func(c *DirectoryConfig) { c.Seeds = []string{":1"} },
-		"the advertised host is empty":                                                                              func(c *DirectoryConfig) { c.Ports.Host = "" },
-		"the refresh interval and the hold time must not be negative":                                               func(c *DirectoryConfig) { c.Refresh = -1 },
-		"the security protocol SASL_SSL needs a SASL mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER": func(c *DirectoryConfig) { c.Security.Protocol = "SASL_SSL" },
-	} {
-		cfg := good
-		edit(&cfg)
-		_, err := NewDirectory(cfg, zap.NewNop())
-		require.EqualError(t, err, text)
+	var brokers []string
+	for _, id := range ids {
+		brokers = append(brokers, fmt.Sprintf(`{"id":%d,"host":"real","port":9092}`, id))
 	}
-}
-
-// TestDirectoryOutlivesKafka stops the whole cluster: what was known stays in use.
-func TestDirectoryOutlivesKafka(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(2))
-	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Refresh = 10 * time.Millisecond })
-	before := d.Table()
-	c.Close()
-	eventually(t, d, func() bool { return d.Err() != nil })
-	require.Equal(t, before.IDs(), d.Table().IDs())
-	addr, err := d.Wait(testContext(t), 1)
-	require.NoError(t, err)
-	was, _ := before.Upstream(1)
-	require.Equal(t, was, addr)
-	_, ok := d.Table().Coordinator("g")
-	require.True(t, ok)
-}
-
-func TestDirectoryWait(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1))
-	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Hold = 10 * time.Second })
-
-	_, err := d.Wait(testContext(t), 99)
-	require.ErrorIs(t, err, ErrNoPort)
-
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err = d.Wait(ctx, 3)
-	require.ErrorIs(t, err, ErrUnknownBroker)
-
-	// One that comes while somebody waits.
-	type answer struct {
-		addr string
-		err  error
-	}
-	answers := make(chan answer, 1)
-	go func() {
-		addr, err := d.Wait(t.Context(), 3)
-		answers <- answer{addr, err}
-	}()
-	_, port, err := c.AddNode(3, 0)
-	require.NoError(t, err)
-	d.refreshSoon()
-	got := <-answers
-	require.NoError(t, got.err)
-	require.Equal(t, strconv.Itoa(port), portOf(t, got.addr))
-
-	// Close ends the waiting.
-	go func() {
-		addr, err := d.Wait(t.Context(), 4)
-		answers <- answer{addr, err}
-	}()
-	d.Close()
-	require.ErrorIs(t, (<-answers).err, ErrUnknownBroker)
-}
-
-func TestDirectoryHoldEnds(t *testing.T) {
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts, Hold: 20 * time.Millisecond}, zap.NewNop())
-	require.NoError(t, err)
-	d.Start(t.Context())
-	defer d.Close()
-	_, err = d.Wait(t.Context(), 1)
-	require.ErrorIs(t, err, ErrUnknownBroker)
+	require.NoError(t, d.Restore(fmt.Appendf(nil, `{"format":1,"cluster_id":"abc","controller":%d,"brokers":[%s]}`, ids[0], strings.Join(brokers, ","))))
 }
 
 // TestDirectoryLooksWhenAnswersHaveNews rewrites an answer that names a broker that the table does not have.
@@ -210,89 +100,12 @@ func TestDirectoryLooksWhenAnswersHaveNews(t *testing.T) {
 	require.NotEmpty(t, addr)
 }
 
-func TestDirectoryRefusesAnotherCluster(t *testing.T) {
-	one, two := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("one")), newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("two"))
-	d := newDirectory(t, one.ListenAddrs(), nil)
-	kept := d.Snapshot()
-
-	other, err := NewDirectory(DirectoryConfig{Seeds: two.ListenAddrs(), Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	defer other.Close()
-	require.NoError(t, other.Restore(kept))
-	other.Start(t.Context())
-	_, err = other.Cluster(testContext(t))
-	mismatch := (*ClusterMismatchError)(nil)
-	require.ErrorAs(t, err, &mismatch)
-	require.EqualError(t, mismatch, `the brokers belong to the Kafka cluster "two", but the state is of "one"`)
-	require.Equal(t, "one", other.Table().ClusterID())
-}
-
-// TestDirectoryHalfDeadSeed has a seed that accepts and never answers beside one that works.
-func TestDirectoryHalfDeadSeed(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1))
-	dead, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer dead.Close()
-	d := newDirectory(t, []string{dead.Addr().String(), c.ListenAddrs()[0]}, nil)
-	require.Equal(t, []int32{0}, d.Table().IDs())
-}
-
-func TestDirectoryIgnoresAnswersWithoutBrokers(t *testing.T) {
-	d := idleDirectory(t, testPorts)
-	for _, resp := range []*kmsg.MetadataResponse{
-		{},
-		{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Port: 1}}},
-		{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "h"}, {NodeID: 2, Host: "h", Port: 70000}}},
-	} {
-		_, err := d.apply(resp)
-		require.Error(t, err)
-		require.Empty(t, d.Table().IDs())
-	}
-}
-
-func TestClusterSaysWhatWentWrong(t *testing.T) {
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	d.Start(t.Context())
-	defer d.Close()
-	eventually(t, d, func() bool { return d.Err() != nil })
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	_, err = d.Cluster(ctx)
-	require.ErrorContains(t, err, "no answer from Kafka")
-	require.ErrorContains(t, err, "connection refused")
-}
-
-// TestDirectoryMovedBroker follows a broker that moved as soon as a dial of its old address failed.
-func TestDirectoryMovedBroker(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(2))
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	old, ok := d.Table().Upstream(1)
-	require.True(t, ok)
-	require.NoError(t, c.RemoveNode(1))
-	_, port, err := c.AddNode(1, 0)
-	require.NoError(t, err)
-	d.mu.Lock()
-	news := d.news
-	d.mu.Unlock()
-	d.Failed(old)
-	select {
-	case <-news:
-	case <-testContext(t).Done():
-		t.Fatal("a failed dial does not lead to a look")
-	}
-	addr, err := d.Wait(testContext(t), 1)
-	require.NoError(t, err)
-	require.Equal(t, strconv.Itoa(port), portOf(t, addr))
-	require.NotEqual(t, old, addr)
-}
-
 // TestDirectoryConcurrent is for the race detector: everything at once while brokers come and go.
 func TestDirectoryConcurrent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(2, "t"))
 	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Refresh = time.Millisecond })
-	body := metadataBody(t, d.client, "t")
+	body := metadataBody(t, d.Client(), "t")
 	versions := kafka44(4).AppendTo(nil)
 	ctx := testContext(t)
 	eventually(t, d, func() bool { _, err := d.APIVersions(4, -1); return err == nil })
@@ -328,4 +141,147 @@ func TestDirectoryConcurrent(t *testing.T) {
 		eventually(t, d, func() bool { return len(d.Table().IDs()) == 2 })
 	}
 	workers.Wait()
+}
+
+// TestDirectoryNoPort has a broker outside the range: one log line, no address.
+func TestDirectoryNoPort(t *testing.T) {
+	c := newCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(8, "t"))
+	core, logs := observer.New(zap.WarnLevel)
+	cfg := DirectoryConfig{Seeds: c.ListenAddrs(), Ports: Ports{Host: "gateway.test", First: 9000, Last: 9000}}
+	d, err := NewDirectory(cfg, zap.New(core))
+	require.NoError(t, err)
+	d.Start(t.Context())
+	defer d.Close()
+	_, err = d.Cluster(testContext(t))
+	require.NoError(t, err)
+	for range 3 {
+		body := metadataBody(t, d.Client(), "t")
+		got, err := d.Rewrite(keyMetadata, 12, body)
+		require.NoError(t, err)
+		resp := kmsg.NewPtrMetadataResponse()
+		require.NoError(t, decode(resp, 12, got))
+		require.Len(t, resp.Brokers, 1)
+		require.Equal(t, int32(0), resp.Brokers[0].NodeID)
+		for _, p := range resp.Topics[0].Partitions {
+			if p.Leader == -1 {
+				require.Equal(t, int16(5), p.ErrorCode)
+			} else {
+				require.Equal(t, int32(0), p.Leader)
+				require.Zero(t, p.ErrorCode)
+			}
+		}
+	}
+	require.Equal(t, []int32{0}, d.Table().IDs())
+	require.Equal(t, 1, logs.FilterMessageSnippet("clients cannot reach all of Kafka's brokers").Len())
+}
+
+// metadataBody is a broker's answer of version 12 about one topic.
+func metadataBody(t *testing.T, to kmsg.Requestor, name string) []byte {
+	t.Helper()
+	req := kmsg.NewPtrMetadataRequest()
+	topic := kmsg.NewMetadataRequestTopic()
+	topic.Topic = &name
+	req.Topics = append(req.Topics, topic)
+	resp, err := req.RequestWith(testContext(t), to)
+	require.NoError(t, err)
+	resp.Version = 12
+	return resp.AppendTo(nil)
+}
+
+// TestSnapshotRestoresEverything starts a directory while Kafka is away and compares what it says.
+func TestSnapshotRestoresEverything(t *testing.T) {
+	c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
+	d := newDirectory(t, c.ListenAddrs(), nil)
+	eventually(t, d, func() bool { return len(d.AllVersions()) == 3 })
+	require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
+	kept := d.Snapshot()
+	require.NotEmpty(t, kept)
+	c.Close()
+
+	again := idleDirectory(t, testPorts)
+	require.Nil(t, again.Snapshot())
+	require.NoError(t, again.Restore(kept))
+	require.Equal(t, d.Table(), again.Table())
+	require.Equal(t, d.Table().IDs(), again.Table().IDs())
+	require.Equal(t, "abc", again.Table().ClusterID())
+	require.Equal(t, string(kept), string(again.Snapshot()))
+	for broker := int32(-1); broker < 3; broker++ {
+		want, err := d.APIVersions(4, broker)
+		require.NoError(t, err)
+		again.cfg = d.cfg
+		got, err := again.APIVersions(4, broker)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+	id, n, ok := again.LookupName("orders")
+	require.True(t, ok)
+	require.Equal(t, int32(6), n)
+	name, _, ok := again.LookupID(id)
+	require.True(t, ok)
+	require.Equal(t, "orders", name)
+}
+
+// TestLocalMetadata compares the answer that is given while Kafka is away with the one that the gateway gives otherwise.
+func TestLocalMetadata(t *testing.T) {
+	c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
+	for _, ports := range []Ports{testPorts, {Host: "g", First: 1, Last: 2, FirstID: 1}} {
+		d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Ports = ports })
+		require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
+		for version := int16(1); version <= 13; version++ {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Version = version
+			for _, name := range []string{"payments", "orders"} {
+				topic := kmsg.NewMetadataRequestTopic()
+				topic.Topic = &name
+				req.Topics = append(req.Topics, topic)
+			}
+			resp, err := req.RequestWith(testContext(t), d.Client())
+			require.NoError(t, err)
+			resp.Version = version
+			body, err := d.Rewrite(keyMetadata, version, resp.AppendTo(nil))
+			require.NoError(t, err)
+			want := kmsg.NewPtrMetadataResponse()
+			require.NoError(t, decode(want, version, body))
+			req.Version = version
+			local, ok := d.LocalMetadata(req)
+			require.True(t, ok)
+			got := kmsg.NewPtrMetadataResponse()
+			require.NoError(t, decode(got, version, local.AppendTo(nil)))
+			for _, resp := range []*kmsg.MetadataResponse{want, got} {
+				for _, topic := range resp.Topics { // The fake cluster lists partitions in any order.
+					slices.SortFunc(topic.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })
+				}
+			}
+			require.Equal(t, want.ClusterID, got.ClusterID)
+			require.ElementsMatch(t, want.Brokers, got.Brokers)
+			require.ElementsMatch(t, want.Topics, got.Topics)
+		}
+
+		id, _, _ := d.LookupName("orders")
+		byID := kmsg.NewPtrMetadataRequest()
+		byID.Version = 12
+		byID.Topics = []kmsg.MetadataRequestTopic{{TopicID: id}}
+		resp, ok := d.LocalMetadata(byID)
+		require.True(t, ok)
+		require.Equal(t, "orders", *resp.Topics[0].Topic)
+
+		// Where an answer would have to leave something out there is none.
+		unknown := "unknown"
+		for _, topics := range [][]kmsg.MetadataRequestTopic{nil, {{Topic: &unknown}}, {{TopicID: [16]byte{1}}}, {{}}} {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Version, req.Topics = 12, topics
+			_, ok = d.LocalMetadata(req)
+			require.False(t, ok)
+		}
+		none := kmsg.NewPtrMetadataRequest()
+		none.Topics = []kmsg.MetadataRequestTopic{}
+		_, ok = d.LocalMetadata(none)
+		require.False(t, ok, "in version 0 no topics means all")
+		none.Version = 1
+		resp, ok = d.LocalMetadata(none)
+		require.True(t, ok)
+		require.Empty(t, resp.Topics)
+	}
+	_, ok := idleDirectory(t, testPorts).LocalMetadata(&kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{}})
+	require.False(t, ok, "nothing is known")
 }

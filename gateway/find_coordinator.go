@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // The kinds of coordinator that FindCoordinator can ask for (KIP-98, KIP-932).
@@ -42,7 +44,7 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 		if kind != coordinatorGroup {
 			return noCoordinator(codeInvalidRequest)
 		}
-		return table.coordinator(key)
+		return coordinatorOf(table, key)
 	}
 	if req.Version < 4 {
 		c := lookup(req.CoordinatorKey)
@@ -80,7 +82,7 @@ const (
 // address of a daemon that is not there. librdkafka may stay with the address that it knew for an id, whatever it is told, and looks
 // for the new one only after this error. Its lookups are of versions below 4.
 func (l *link) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
-	if resp.Version >= 4 || resp.ErrorCode != codeNone || l.srv.dir.Table().reachable(resp.NodeID) {
+	if resp.Version >= 4 || resp.ErrorCode != codeNone || l.srv.dir.Table().Reachable(resp.NodeID) {
 		return
 	}
 	switch since := now.Sub(l.named); {
@@ -104,7 +106,7 @@ type coordinator struct {
 
 func noCoordinator(code int16) coordinator { return coordinator{code: code, id: -1, port: -1} }
 
-func (t *Table) coordinator(group string) coordinator {
+func coordinatorOf(t *kafka.Table, group string) coordinator {
 	id, ok := t.Coordinator(group)
 	if !ok {
 		return noCoordinator(codeCoordinatorNotAvailable)

@@ -1,27 +1,19 @@
 package gateway
 
 import (
-	"fmt"
 	"math"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// tableOf returns a table with these brokers live.
-func tableOf(ports Ports, ids ...int32) *Table {
-	live := make([]broker, 0, len(ids))
-	for _, id := range ids {
-		live = append(live, broker{id: id, host: "real", port: 9092, addr: "real:9092"})
-	}
-	return newTable(ports, "abc", ids[0], live, nil)
-}
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
 
 func TestFindCoordinatorShapes(t *testing.T) {
 	d := idleDirectory(t, testPorts)
-	d.table.Store(tableOf(testPorts, 1, 4, 9))
+	setBrokers(t, d, 1, 4, 9)
 	for version := range int16(7) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.Version = version
@@ -84,7 +76,7 @@ func TestFindCoordinatorErrors(t *testing.T) {
 		require.True(t, local)
 		check(resp, 15, "") // No broker is known.
 	}
-	d.table.Store(tableOf(testPorts, 1))
+	setBrokers(t, d, 1)
 	for version := int16(1); version < 7; version++ {
 		_, local := ask(version, 1)
 		require.False(t, local, "transaction coordinators are Kafka's")
@@ -103,67 +95,12 @@ func TestFindCoordinatorErrors(t *testing.T) {
 	require.Zero(t, resp.ErrorCode)
 }
 
-func TestCoordinatorIsStableAndFair(t *testing.T) {
-	before, after := tableOf(testPorts, 0, 1, 2), tableOf(testPorts, 0, 1, 2, 3)
-	const groups = 30_000
-	count := map[int32]int{}
-	moved := 0
-	for i := range groups {
-		group := fmt.Sprintf("group-%d", i)
-		a, ok := before.Coordinator(group)
-		require.True(t, ok)
-		count[a]++
-		b, _ := after.Coordinator(group)
-		if a != b {
-			require.Equal(t, int32(3), b, "a group moved between brokers that stayed")
-			moved++
-		}
-	}
-	for id, n := range count {
-		require.InDelta(t, groups/3, n, groups*0.02, "broker %d", id)
-	}
-	require.InDelta(t, groups/4, moved, groups*0.02)
-	// Fixed for ever: daemons of different versions have to agree.
-	for group, id := range map[string]int32{"": 0, "g1": 0, "orders": 1, "payments": 2, "größe": 2} {
-		got, _ := before.Coordinator(group)
-		require.Equal(t, id, got, "group %q", group)
-	}
-	_, ok := (&Table{}).Coordinator("g")
-	require.False(t, ok)
-	// A broker without a port can be nobody's coordinator.
-	for i := range 100 {
-		id, ok := tableOf(Ports{Host: "g", First: 1, Last: 2, FirstID: 5}, 1, 5, 6, 9).Coordinator(fmt.Sprint(i))
-		require.True(t, ok)
-		require.Contains(t, []int32{5, 6}, id)
-	}
-}
-
-// A client may know an old address for an id that has moved: groups are given to others as long as there are any.
-func TestCoordinatorsAreReachable(t *testing.T) {
-	plain := tableOf(testPorts, 0, 1, 2)
-	moved := plain.tell(Advertised{Reachable: func(id int32) bool { return id != 1 }})
-	none := plain.tell(Advertised{Reachable: func(int32) bool { return false }})
-	for i := range 1000 {
-		group := fmt.Sprint(i)
-		before, _ := plain.Coordinator(group)
-		id, ok := moved.Coordinator(group)
-		require.True(t, ok)
-		require.NotEqual(t, int32(1), id)
-		if before != 1 {
-			require.Equal(t, before, id, "a group moved that had no reason to")
-		}
-		id, ok = none.Coordinator(group)
-		require.True(t, ok)
-		require.Equal(t, before, id)
-	}
-	require.Equal(t, []int32{0, 1, 2}, moved.IDs())
-}
-
 // A client that asks once a second for a coordinator whose id has moved away from a dead daemon is told to forget it.
 func TestClientsForgetALostAddress(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	lookUp := func(version int16, reachable bool, millis ...int) (codes []int16) {
-		d.table.Store(tableOf(testPorts, 0).tell(Advertised{Reachable: func(int32) bool { return reachable }}))
+		setBrokers(t, d, 0)
+		d.Advertise(kafka.Advertised{Reachable: func(int32) bool { return reachable }})
 		l, begin := &link{srv: &Server{dir: d}}, time.Now()
 		for _, ms := range millis {
 			req := kmsg.NewPtrFindCoordinatorRequest()
@@ -180,12 +117,4 @@ func TestClientsForgetALostAddress(t *testing.T) {
 	require.Equal(t, []int16{0, 0, 0}, lookUp(2, false, 0, 10_000, 20_000), "who asks so rarely is connected")
 	require.Equal(t, []int16{0, 0, 0}, lookUp(2, true, 0, 1000, 2000), "every address leads somewhere")
 	require.Equal(t, []int16{0, 0, 0}, lookUp(4, false, 0, 1000, 2000), "librdkafka does not ask so")
-}
-
-func BenchmarkCoordinator(b *testing.B) {
-	table := tableOf(testPorts, 0, 1, 2)
-	b.ReportAllocs()
-	for b.Loop() {
-		table.Coordinator("a-group-of-a-usual-length")
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -132,7 +133,7 @@ var brokerKeys = []kmsg.Key{
 
 // dialling returns a context that ends with the link.
 func (l *link) dialling() (context.Context, func()) {
-	ctx, cancel := context.WithTimeout(l.srv.ctx, l.srv.cfg.DialTimeout+defaultHold)
+	ctx, cancel := context.WithTimeout(l.srv.ctx, l.srv.cfg.DialTimeout+kafka.DefaultHold)
 	l.mu.Lock()
 	l.cancel = cancel
 	if l.closed {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // listener accepts the clients of one port.
@@ -19,7 +21,7 @@ type listener struct {
 }
 
 func newListener(srv *Server, addr string, broker int32) (*listener, error) {
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
+	lc := net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}
 	ln, err := lc.Listen(srv.ctx, "tcp", addr)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -78,7 +79,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 		}
 		h, p, ok := table.Advertised(*id)
 		if !ok {
-			d.warnNoPort(*id)
+			d.WarnNoPort(*id)
 			*code, *id, h, p = codeCoordinatorNotAvailable, -1, "", -1
 		}
 		*host, *port = h, p
@@ -130,7 +131,7 @@ func rewriteDescribeQuorum(version int16, body []byte) ([]byte, error) {
 
 // reachableController returns the id that clients send requests for the controller to: the one Kafka names, or another
 // one when that has no port. Brokers name any live broker there and pass such requests on (KIP-500).
-func reachableController(table *Table, id, other int32) int32 {
+func reachableController(table *kafka.Table, id, other int32) int32 {
 	if id < 0 {
 		return id
 	}
@@ -141,13 +142,13 @@ func reachableController(table *Table, id, other int32) int32 {
 }
 
 // advertised gives brokers the addresses that clients are told, in place, and leaves out those that have no port.
-func advertised[B any](d *Directory, table *Table, brokers []B, fields func(*B) (id int32, host *string, port *int32)) []B {
+func advertised[B any](d *Directory, table *kafka.Table, brokers []B, fields func(*B) (id int32, host *string, port *int32)) []B {
 	kept := brokers[:0]
 	for i := range brokers {
 		id, host, port := fields(&brokers[i])
 		toldHost, toldPort, ok := table.Advertised(id)
 		if !ok {
-			d.warnNoPort(id)
+			d.WarnNoPort(id)
 			continue
 		}
 		*host, *port = toldHost, toldPort

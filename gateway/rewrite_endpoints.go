@@ -3,6 +3,8 @@ package gateway
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // tagNodeEndpoints is the tag of the brokers that Produce and Fetch answers name beside the new leaders of partitions
@@ -118,7 +120,7 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 
 // reachableLeader returns a hint of the current leader, or none when the leader has no port: without an address the client
 // would look for an id that its metadata does not have.
-func reachableLeader(table *Table, id, epoch int32) (int32, int32) {
+func reachableLeader(table *kafka.Table, id, epoch int32) (int32, int32) {
 	if id < 0 {
 		return id, epoch
 	}
@@ -170,7 +172,7 @@ func (d *Directory) spliceEndpoints(body []byte, r kbin.Reader) ([]byte, bool, e
 }
 
 // endpoints returns an array of endpoints with the advertised addresses; false when one has no port.
-func (d *Directory) endpoints(table *Table, value []byte) ([]byte, bool, error) {
+func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, error) {
 	l := brokerList{r: kbin.Reader{Src: value}, flexible: true, rack: true}
 	count := int(l.r.CompactArrayLen())
 	dst := kbin.AppendCompactArrayLen(make([]byte, 0, len(value)+64), max(count, 0))
@@ -179,7 +181,7 @@ func (d *Directory) endpoints(table *Table, value []byte) ([]byte, bool, error) 
 		if !l.r.Ok() {
 			return nil, false, errTruncated
 		}
-		d.observe(table, id, host, port)
+		d.Observe(table, id, host, port)
 		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
 			return nil, false, nil

@@ -6,24 +6,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // rewriteMetadata replaces the brokers. They come first in the body, so that the topics, which may be thousands, are
 // copied as bytes; only when a broker must be left out are they decoded, since its partitions lose their leader.
 func (d *Directory) rewriteMetadata(version int16, body []byte) ([]byte, error) {
 	table := d.Table()
-	newBody, ok, err := spliceMetadata(table, version, body, d.observe)
+	newBody, ok, err := d.spliceMetadata(table, version, body)
 	if err != nil || ok {
 		return newBody, err
 	}
 	return d.decodeMetadata(table, version, body)
-}
-
-// observe looks at a broker that an answer names: if it is news, the directory looks for itself.
-func (d *Directory) observe(table *Table, id int32, host []byte, port int32) {
-	if b, ok := table.brokers[id]; !ok || b.port != port || b.host != string(host) {
-		d.refreshSoon()
-	}
 }
 
 var (
@@ -74,7 +69,7 @@ func (l *brokerList) skipNullable() {
 }
 
 // spliceMetadata copies the answer with other brokers. False when a broker has no port.
-func spliceMetadata(table *Table, version int16, body []byte, observe func(*Table, int32, []byte, int32)) ([]byte, bool, error) {
+func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byte) ([]byte, bool, error) {
 	flexible := version >= 9
 	l := brokerList{r: kbin.Reader{Src: body}, flexible: flexible, rack: version >= 1}
 	if version >= 3 {
@@ -88,7 +83,7 @@ func spliceMetadata(table *Table, version int16, body []byte, observe func(*Tabl
 		count = int(l.r.ArrayLen())
 	}
 	// The count cannot be trusted, but a broker has at least 9 bytes.
-	out := make([]byte, 0, len(body)+min(max(0, count), len(l.r.Src)/9)*(len(table.ports.Host)+1)+8)
+	out := make([]byte, 0, len(body)+min(max(0, count), len(l.r.Src)/9)*(len(d.cfg.Ports.Host)+1)+8)
 	out = append(out, body[:head]...)
 	if flexible {
 		out = kbin.AppendCompactArrayLen(out, max(count, 0))
@@ -101,7 +96,7 @@ func spliceMetadata(table *Table, version int16, body []byte, observe func(*Tabl
 			return nil, false, errTruncated
 		}
 		newHost, newPort, ok := table.Advertised(id)
-		observe(table, id, host, port)
+		d.Observe(table, id, host, port)
 		if !ok {
 			return nil, false, nil
 		}
@@ -121,7 +116,7 @@ func spliceMetadata(table *Table, version int16, body []byte, observe func(*Tabl
 }
 
 // decodeMetadata decodes the whole answer and leaves out the brokers that have no port.
-func (d *Directory) decodeMetadata(table *Table, version int16, body []byte) ([]byte, error) {
+func (d *Directory) decodeMetadata(table *kafka.Table, version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrMetadataResponse()
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
@@ -139,7 +134,7 @@ func (d *Directory) decodeMetadata(table *Table, version int16, body []byte) ([]
 }
 
 // maskLeaders takes the leader from partitions whose leader has no port. Replicas stay: clients need no address of them.
-func maskLeaders(table *Table, resp *kmsg.MetadataResponse) {
+func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]

@@ -11,15 +11,6 @@ import (
 	"go.uber.org/zap"
 )
 
-// idleDirectory is a directory that is never started.
-func idleDirectory(t testing.TB, ports Ports) *Directory {
-	t.Helper()
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports, LeaderHints: true}, zap.NewNop())
-	require.NoError(t, err)
-	t.Cleanup(d.Close)
-	return d
-}
-
 // oracle changes a decoded answer as Rewrite has to, in the plainest way.
 func oracle(ports Ports, resp kmsg.Response) {
 	mapped := func(id int32) bool { _, ok := ports.Port(id); return ok }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/rights"
 )
 
@@ -89,7 +90,7 @@ func (a *anonymous) ask(grants []*grant) {
 	if len(grants) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.srv.ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(a.srv.ctx, kafka.RequestTimeout)
 	defer cancel()
 	if grants[0] == &a.guard {
 		v, err := a.askGuard(ctx)
@@ -115,7 +116,7 @@ func (a *anonymous) ask(grants []*grant) {
 // askGuard asks for the access control lists of a principal that nobody is. Without an authorizer that is an error of its own.
 func (a *anonymous) askGuard(ctx context.Context) (rights.Verdict, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
-	nobody := "User:" + softwareName + "-asks"
+	nobody := "User:" + kafka.SoftwareName + "-asks"
 	req.Principal, req.ResourceType, req.ResourcePatternType = &nobody, kmsg.ACLResourceTypeGroup, kmsg.ACLResourcePatternTypeLiteral
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := a.request(ctx, req)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -98,7 +99,7 @@ func (l *link) probe(grants []*grant, now int64) error {
 		l.mu.Unlock()
 		l.owed.Add(1)
 		if err == nil {
-			err = l.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(softwareName)).AppendRequest(nil, a.probe.Req, a.corr))
+			err = l.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.probe.Req, a.corr))
 		}
 	}
 	if err == nil {
@@ -222,7 +223,7 @@ func (l *link) forgetAsked() {
 // back says whether Kafka can be reached again, since the time when a broker's connection ended. It does not wait: it has somebody
 // look, and a later call knows.
 func (s *Server) back(addr string, since time.Time) bool {
-	if s.dir.Err() == nil && !s.dir.Table().lists(addr) {
+	if s.dir.Err() == nil && !s.dir.Table().HasAddress(addr) {
 		return true // Kafka goes on without this broker
 	}
 	s.mu.Lock()
@@ -250,13 +251,3 @@ func (s *Server) back(addr string, since time.Time) bool {
 // loggedOut says whether the client has to log in again: the connection on which it had has ended, and Kafka is there. While it is away,
 // its last word counts.
 func (l *link) loggedOut() bool { return !l.lost.IsZero() && l.srv.back(l.peer, l.lost) }
-
-// lists says whether a live broker has an address.
-func (t *Table) lists(addr string) bool {
-	for _, b := range t.brokers {
-		if b.addr == addr {
-			return true
-		}
-	}
-	return false
-}

@@ -109,7 +109,7 @@ func (s *Server) probes(grants []*grant, broker int32) []asked {
 		names[i] = s.behind(g.right)
 	}
 	var out []asked
-	for _, p := range rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.brokerHas(key, broker) }) {
+	for _, p := range rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.MaxVersion(key, broker) }) {
 		out = append(out, asked{probe: p, grants: grants[:len(p.Names)]})
 		grants = grants[len(p.Names):]
 	}
@@ -123,20 +123,4 @@ type asked struct {
 	corr   int32
 	at     int64  // when, by the server's clock
 	after  uint64 // how many answers to the client's requests come before this one
-}
-
-// brokerHas returns the newest version of an API that a broker has, whoever is to use it; 0 if that is not known.
-func (d *Directory) brokerHas(key int16, broker int32) int16 {
-	resp := d.versions.get(broker)
-	if resp == nil {
-		resp = d.versions.common(d.Table().IDs())
-	}
-	if resp != nil {
-		for i := range resp.ApiKeys {
-			if resp.ApiKeys[i].ApiKey == key {
-				return resp.ApiKeys[i].MaxVersion
-			}
-		}
-	}
-	return 0
 }

@@ -14,11 +14,10 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
-
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 15 * time.Second, Count: 4}
 
 // Config configures a Server; zero bounds get their defaults.
 type Config struct {
@@ -85,7 +84,7 @@ type Server struct {
 	log   *zap.Logger
 	dials dials
 
-	source *viewSource
+	source *kafka.ViewSource
 	feeds  *feed.Feeds // of the topics behind views
 
 	since      time.Time // when the server was made
@@ -119,7 +118,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		return nil, errors.New("clients can be known by their certificates only where all of them use TLS, and Kafka asks for a login")
 	}
 	if cfg.DialTimeout == 0 {
-		cfg.DialTimeout = dialTimeout
+		cfg.DialTimeout = kafka.DialTimeout
 	}
 	if cfg.UpstreamWriteTimeout == 0 {
 		cfg.UpstreamWriteTimeout = 2 * time.Minute
@@ -145,7 +144,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
-	s.source = &viewSource{dir: dir}
+	s.source = kafka.NewViewSource(dir.Directory)
 	s.feeds = feed.New(feed.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
@@ -274,7 +273,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 		return
 	}
 	if broker >= 0 {
-		broker = s.dir.Table().behind(broker)
+		broker = s.dir.Table().AtPortOf(broker)
 	}
 	local, ended := s.open()
 	defer ended()
@@ -325,7 +324,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		defer close(ended)
 		s.done.Wait()
 	}()
-	defer s.source.close()
+	defer s.source.Close()
 	defer s.feeds.Close()
 	defer s.cancel()
 	select {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -72,7 +73,7 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 // authenticate logs in on a new connection.
 func (t *token) authenticate(ctx context.Context, nc net.Conn, long bool) (session time.Duration, err error) {
 	defer context.AfterFunc(ctx, func() { _ = nc.Close() })() // what waits for it fails
-	if err := nc.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(kafka.RequestTimeout)); err != nil {
 		return 0, err
 	}
 	mechanism, err := t.scram(nc, long)
@@ -132,7 +133,7 @@ func (t *token) scram(nc net.Conn, long bool) (sasl.Mechanism, error) {
 // askAlone asks something on a connection that nobody else uses.
 func askAlone(nc net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	const correlation = 1
-	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(softwareName)).AppendRequest(nil, req, correlation)); err != nil {
+	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, req, correlation)); err != nil {
 		return err
 	}
 	var size [sizeLen]byte

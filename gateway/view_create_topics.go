@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -86,7 +87,7 @@ func (l *link) topicBehind(clientID, name string, timeoutMillis int32) (*kmsg.Me
 				return found, nil, nil
 			}
 		}
-		if !time.Now().Before(end) || !pause(l.srv.ctx, awaitPause) {
+		if !time.Now().Before(end) || !kafka.Sleep(l.srv.ctx, awaitPause) {
 			return found, nil, nil
 		}
 	}

@@ -173,7 +173,7 @@ func (f *fetch) open() error {
 		case d.ViewState(p.view) != nil:
 			code = codeNotLeader // clients ask for Metadata again, which says that there is no leader
 		default:
-			code = d.epochError(p.view, p.partition, p.asked.CurrentLeaderEpoch)
+			code = d.EpochError(p.view, p.partition, p.asked.CurrentLeaderEpoch)
 		}
 		if code != 0 {
 			p.fail(code)
@@ -187,23 +187,6 @@ func (f *fetch) open() error {
 func (p *part) fail(code int16) {
 	p.known = true
 	p.got = feed.Taken{Code: code, High: -1, LastStable: -1, LogStart: -1}
-}
-
-// epochError compares the leader epoch that a client knows with the real partition's. -1 is none. A broker that has not heard of a new leader yet
-// answers UNKNOWN_LEADER_EPOCH, which librdkafka hands to its application; that the daemon has not is more common, and none of its business.
-func (d *Directory) epochError(v *view.View, partition, epoch int32) int16 {
-	if epoch < 0 {
-		return 0
-	}
-	_, now, ok := d.leader(v.Topic, v.TopicID, v.Real(partition))
-	switch {
-	case !ok || now < 0 || now == epoch:
-		return 0
-	case epoch < now:
-		return kerr.FencedLeaderEpoch.Code
-	}
-	_, _ = d.topics.join([]string{v.Topic}, nil) // nobody waits for the answer: the client asks again
-	return codeNotLeader
 }
 
 // take takes what the feeds have for the parts that have nothing yet. It returns how many bytes there are in all, and whether a part

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 	"github.com/coordinatord/coordinatord/wire"
@@ -173,7 +172,7 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 			byNumber[p.Partition] = p
 		}
 	}
-	stopped := d.viewStopped(v, topic, resp.Version)
+	stopped := d.ViewStopped(v, topic, resp.Version)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, v.Size())
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()
@@ -188,25 +187,3 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 	}
 	return t
 }
-
-// viewStopped tells whether a view cannot be read, by what Kafka has just said of its topic.
-func (d *Directory) viewStopped(v *view.View, topic *kmsg.MetadataResponseTopic, version int16) bool {
-	err := error(nil)
-	switch _, taken := d.topics.named(v.Name); {
-	case taken:
-		err = errViewNameTaken
-	case version >= 10 && topic.TopicID != v.TopicID:
-		err = errViewRecreated
-	case len(topic.Partitions) != int(v.Partitions):
-		err = errViewGrown(len(topic.Partitions), v)
-	case version < 10:
-		err = d.ViewState(v)
-	}
-	if err != nil && d.sometimes(stoppedView{v.ID}) {
-		d.log.Error("a view is stopped: its consumers wait", zap.String("view", v.Name), zap.String("topic", v.Topic), zap.Error(err))
-	}
-	return err != nil
-}
-
-// stoppedView is what Directory.sometimes remembers of a view.
-type stoppedView struct{ id [16]byte }

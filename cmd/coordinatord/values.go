@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // unitValue is a duration that is written as a whole number of its unit, as Kafka's settings are.
@@ -258,7 +258,7 @@ func (v *topicsValue) Set(s string) error {
 		if !ok || name == "" {
 			return fmt.Errorf("%q is not name:partitions", part)
 		}
-		if !gateway.LegalTopic(name) {
+		if !kafka.LegalTopic(name) {
 			return fmt.Errorf("%q is no name that Kafka takes: up to 249 letters, digits, dots, underscores and dashes", name)
 		}
 		n, err := strconv.ParseInt(count, 10, 32)

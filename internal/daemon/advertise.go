@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/peer"
 )
 
@@ -75,7 +76,7 @@ func (t *told) tell() {
 		return
 	}
 	im, silent := t.image, t.silent
-	t.directory.Advertise(gateway.Advertised{
+	t.directory.Advertise(kafka.Advertised{
 		Address: func(id int32) (host string, port int32, ok bool) {
 			n, ok := im.Advertiser(id)
 			if !ok || silent[n.ID] {

@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -244,7 +245,7 @@ func (p *process) findKafka(ctx context.Context) (clusterID string, answered boo
 		p.log.Info("Kafka answers", zap.String("cluster_id", clusterID), zap.Int32s("brokers", p.directory.Table().IDs()))
 		return clusterID, true, nil
 	}
-	if mismatch, ok := errors.AsType[*gateway.ClusterMismatchError](err); ok {
+	if mismatch, ok := errors.AsType[*kafka.ClusterMismatchError](err); ok {
 		return "", false, p.wrongCluster(mismatch)
 	}
 	if ctx.Err() != nil {
@@ -254,7 +255,7 @@ func (p *process) findKafka(ctx context.Context) (clusterID string, answered boo
 	return known, false, nil
 }
 
-func (p *process) wrongCluster(m *gateway.ClusterMismatchError) error {
+func (p *process) wrongCluster(m *kafka.ClusterMismatchError) error {
 	return fmt.Errorf("the data directory %s is of Kafka cluster %q, and the brokers at %v are of %q", p.cfg.DataDir, m.Known, p.cfg.KafkaBrokers, m.Found)
 }
 
@@ -280,7 +281,7 @@ func (p *process) watchKafka() {
 	ticker := time.NewTicker(watchKafkaEvery)
 	defer ticker.Stop()
 	for {
-		if mismatch, ok := errors.AsType[*gateway.ClusterMismatchError](p.directory.Err()); ok {
+		if mismatch, ok := errors.AsType[*kafka.ClusterMismatchError](p.directory.Err()); ok {
 			p.fail(p.wrongCluster(mismatch))
 			return
 		}

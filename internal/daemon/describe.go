@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // logEndTimeout bounds how long a group's description waits for Kafka to tell the log ends; without them it has no lag.
@@ -113,11 +113,11 @@ func assignmentJSON(m *group.DescribedMember) (out []httpapi.TopicPartition) {
 }
 
 // logEnds are high watermarks by partition, keyed by [endOf]. Those that could not be had are missing.
-type logEnds map[gateway.OffsetAsk]int64
+type logEnds map[kafka.OffsetAsk]int64
 
 // endOf asks for the end of a partition. The id says which topic is meant: another one may have the name by now.
-func endOf(topic string, id group.TopicID, partition int32) gateway.OffsetAsk {
-	return gateway.OffsetAsk{Topic: topic, ID: id, Partition: partition, At: gateway.AtLatest}
+func endOf(topic string, id group.TopicID, partition int32) kafka.OffsetAsk {
+	return kafka.OffsetAsk{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
 }
 
 // logEnds asks Kafka where the logs end that the group has offsets of; what it does not tell within the bound is missing.

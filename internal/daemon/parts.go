@@ -15,6 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -28,8 +29,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
-		Topics:  topics{p.directory},
-		Offsets: offsets{p.directory},
+		Topics:  kafka.Source{Directory: p.directory.Directory},
+		Offsets: kafka.Source{Directory: p.directory.Directory},
 		Logger:  p.log.Named("groups"),
 		Metrics: coordinator.NewMetrics(registry),
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },

@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/kafka/rest"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
@@ -50,9 +50,9 @@ func (p *process) viewOffsets(views []view.View) []rest.Committed {
 
 // viewEnds returns where the logs behind a view end.
 func (p *process) viewEnds(ctx context.Context, v *view.View) []int64 {
-	asks := make([]gateway.OffsetAsk, v.Partitions)
+	asks := make([]kafka.OffsetAsk, v.Partitions)
 	for i := range asks {
-		asks[i] = gateway.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: gateway.AtLatest}
+		asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtLatest}
 	}
 	ends := make([]int64, len(asks))
 	for i, a := range p.directory.ListOffsets(ctx, asks) {

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // topicTimeout bounds one request for topics to the stand-in.
@@ -192,7 +192,7 @@ func (s *Standin) missing(md *kmsg.MetadataRequest) []string {
 	defer s.mu.Unlock()
 	var names []string
 	for _, t := range md.Topics {
-		if t.Topic != nil && !s.known[*t.Topic] && gateway.LegalTopic(*t.Topic) {
+		if t.Topic != nil && !s.known[*t.Topic] && kafka.LegalTopic(*t.Topic) {
 			names = append(names, *t.Topic)
 		}
 	}

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -43,7 +43,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
-	if end := p.directory.ListOffsets(ctx, []gateway.OffsetAsk{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
+	if end := p.directory.ListOffsets(ctx, []kafka.OffsetAsk{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
 		k.LogEnd, k.Lag = known(end.Offset), lag(end.Offset, k.Frontier)
 	}
 	return k, nil

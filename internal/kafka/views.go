@@ -1,20 +1,22 @@
-package gateway
+package kafka
 
 import (
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/wire"
 )
 
 // SetViews tells the directory which views there are. Their topics are looked at soon.
 func (d *Directory) SetViews(im *view.Image) {
 	d.views.Store(im)
 	d.newViews.Store(true)
-	d.refreshSoon()
+	d.RefreshSoon()
 }
 
 // Views returns all views; never nil.
@@ -56,16 +58,8 @@ func errViewGrown(partitions int, v *view.View) error {
 	return fmt.Errorf("its topic has %d partitions by now and had %d: update the view", partitions, v.Partitions)
 }
 
-// named returns what is kept of a topic of Kafka.
-func (c *topicCache) named(name string) (topic, bool) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	t, ok := c.byName[name]
-	return t, ok
-}
-
-// behind replaces the names and ids of views in a question about topics by those of the topics that they show.
-func (d *Directory) behind(names []string, ids [][16]byte) ([]string, [][16]byte) {
+// realTopics replaces the names and ids of views in a question about topics by those of the topics that they show.
+func (d *Directory) realTopics(names []string, ids [][16]byte) ([]string, [][16]byte) {
 	views := d.Views()
 	if len(views.Views) == 0 {
 		return names, ids
@@ -112,34 +106,41 @@ func (d *Directory) realOffsets(asks []OffsetAsk) []OffsetAsk {
 	return asks
 }
 
-// viewKeys are the APIs whose requests may name a view, with what looks into them then. Without views nobody looks.
-var viewKeys = map[int16]func(l *link, h wire.Header, body []byte) (wire.Verdict, error){
-	keyAddPartitions:        (*link).viewAddPartitions,
-	keyAlterConfigs:         (*link).viewAlterConfigs,
-	keyCreatePartitions:     (*link).viewCreatePartitions,
-	keyDeleteRecords:        (*link).viewDeleteRecords,
-	keyDeleteTopics:         (*link).viewDeleteTopics,
-	keyDescribeConfigs:      (*link).viewDescribeConfigs,
-	keyDescribePartitions:   (*link).viewDescribePartitions,
-	keyFetch:                (*link).viewFetch,
-	keyIncrementalConfigs:   (*link).viewIncrementalAlterConfigs,
-	keyMetadata:             (*link).viewMetadata,
-	keyListOffsets:          (*link).viewListOffsets,
-	keyOffsetForLeaderEpoch: (*link).viewOffsetForLeaderEpoch,
+// ViewStopped tells whether a view cannot be read, by what Kafka has just said of its topic.
+func (d *Directory) ViewStopped(v *view.View, topic *kmsg.MetadataResponseTopic, version int16) bool {
+	err := error(nil)
+	switch _, taken := d.topics.named(v.Name); {
+	case taken:
+		err = errViewNameTaken
+	case version >= 10 && topic.TopicID != v.TopicID:
+		err = errViewRecreated
+	case len(topic.Partitions) != int(v.Partitions):
+		err = errViewGrown(len(topic.Partitions), v)
+	case version < 10:
+		err = d.ViewState(v)
+	}
+	if err != nil && d.logDue(stoppedView{v.ID}) {
+		d.log.Error("a view is stopped: its consumers wait", zap.String("view", v.Name), zap.String("topic", v.Topic), zap.Error(err))
+	}
+	return err != nil
 }
 
-// markers says which marker a client takes, by the name with which it introduces itself. Others get none: they may take a batch without
-// records for the end of the log, or read from its beginning again.
-var markers = map[string]feed.Marker{
-	"apache-kafka-java": feed.EmptyBatch,
-	"kafka-python":      feed.EmptyBatch,
-	"kgo":               feed.EmptyBatch,
-	"sarama":            feed.EmptyBatch,
-	softwareName:        feed.EmptyBatch,
+// stoppedView is what Directory.logDue remembers of a view.
+type stoppedView struct{ id [16]byte }
 
-	"librdkafka":                 feed.EmptyControlBatch,
-	"confluent-kafka-dotnet":     feed.EmptyControlBatch,
-	"confluent-kafka-go":         feed.EmptyControlBatch,
-	"confluent-kafka-javascript": feed.EmptyControlBatch,
-	"confluent-kafka-python":     feed.EmptyControlBatch,
+// EpochError compares the leader epoch that a client knows with the real partition's. -1 is none. A broker that has not heard of a new leader yet
+// answers UNKNOWN_LEADER_EPOCH, which librdkafka hands to its application; that the daemon has not is more common, and none of its business.
+func (d *Directory) EpochError(v *view.View, partition, epoch int32) int16 {
+	if epoch < 0 {
+		return 0
+	}
+	_, now, ok := d.leader(v.Topic, v.TopicID, v.Real(partition))
+	switch {
+	case !ok || now < 0 || now == epoch:
+		return 0
+	case epoch < now:
+		return kerr.FencedLeaderEpoch.Code
+	}
+	_, _ = d.topics.join([]string{v.Topic}, nil) // nobody waits for the answer: the client asks again
+	return codeNotLeader
 }

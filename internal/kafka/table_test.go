@@ -1,6 +1,7 @@
-package gateway
+package kafka
 
 import (
+	"fmt"
 	"math"
 	"testing"
 
@@ -50,9 +51,9 @@ func TestAdviceForBrokersWithoutPorts(t *testing.T) {
 		{ports(32, 0, true), []int32{5, 37}, "broker 37 has no port: lower ids have what --broker-ports 9193-9224 hold for it; with 33 ports each broker has one"},
 		{ports(32, 0, true), []int32{0, 31, 1001}, ""},
 	} {
-		live := make([]broker, len(tc.live))
+		live := make([]Broker, len(tc.live))
 		for i, id := range tc.live {
-			live[i] = broker{id: id}
+			live[i] = Broker{ID: id}
 		}
 		table := newTable(tc.ports, "c", 0, live, nil)
 		require.Equal(t, tc.want, table.lacking)
@@ -65,24 +66,24 @@ func TestTheLowestIDHasASharedPort(t *testing.T) {
 		_, port, _ := table.Advertised(id)
 		return port
 	}
-	alone := newTable(ports, "c", 0, []broker{{id: 37, addr: "a:37"}}, nil)
+	alone := newTable(ports, "c", 0, []Broker{{ID: 37, Addr: "a:37"}}, nil)
 	require.Equal(t, int32(9198), told(alone, 37))
-	require.Equal(t, int32(37), alone.behind(5), "who is behind the port of 5")
+	require.Equal(t, int32(37), alone.AtPortOf(5), "who is behind the port of 5")
 	addr, ok := alone.Upstream(5)
 	require.True(t, ok)
 	require.Equal(t, "a:37", addr)
 
-	both := newTable(ports, "c", 0, []broker{{id: 37, addr: "a:37"}, {id: 5, addr: "a:5"}}, alone)
+	both := newTable(ports, "c", 0, []Broker{{ID: 37, Addr: "a:37"}, {ID: 5, Addr: "a:5"}}, alone)
 	require.Equal(t, []int32{5}, both.IDs())
 	require.Equal(t, int32(9198), told(both, 5))
 	require.Zero(t, told(both, 37))
-	require.Equal(t, int32(5), both.behind(5))
+	require.Equal(t, int32(5), both.AtPortOf(5))
 	addr, ok = both.Upstream(37) // Connections from before go on.
 	require.True(t, ok)
 	require.Equal(t, "a:37", addr)
 
-	none := newTable(ports, "c", 0, []broker{{id: 1001, addr: "a:1001"}}, newTable(ports, "c", 0, []broker{{id: 1002, addr: "a:1002"}}, nil))
-	require.Equal(t, int32(1002), none.behind(10), "it is away, and the port is still its own")
+	none := newTable(ports, "c", 0, []Broker{{ID: 1001, Addr: "a:1001"}}, newTable(ports, "c", 0, []Broker{{ID: 1002, Addr: "a:1002"}}, nil))
+	require.Equal(t, int32(1002), none.AtPortOf(10), "it is away, and the port is still its own")
 }
 
 func TestPortsRefused(t *testing.T) {
@@ -100,9 +101,9 @@ func TestPortsRefused(t *testing.T) {
 }
 
 func TestTableKeepsTheLastAddressOfThoseWhoLeft(t *testing.T) {
-	a := newTable(testPorts, "c", 0, []broker{{id: 0, addr: "a:1"}, {id: 1, addr: "b:1"}, {id: 99, addr: "x:1"}}, nil)
-	b := newTable(testPorts, "c", 0, []broker{{id: 0, addr: "a:2"}}, a)
-	c := newTable(testPorts, "c", 0, []broker{{id: 0, addr: "a:2"}}, b)
+	a := newTable(testPorts, "c", 0, []Broker{{ID: 0, Addr: "a:1"}, {ID: 1, Addr: "b:1"}, {ID: 99, Addr: "x:1"}}, nil)
+	b := newTable(testPorts, "c", 0, []Broker{{ID: 0, Addr: "a:2"}}, a)
+	c := newTable(testPorts, "c", 0, []Broker{{ID: 0, Addr: "a:2"}}, b)
 	for _, table := range []*Table{b, c} {
 		require.Equal(t, []int32{0}, table.IDs())
 		addr, ok := table.Upstream(0)
@@ -113,5 +114,78 @@ func TestTableKeepsTheLastAddressOfThoseWhoLeft(t *testing.T) {
 		require.Equal(t, "b:1", addr)
 		_, ok = table.Upstream(99) // It has no port, so nobody can ask for it.
 		require.False(t, ok)
+	}
+}
+
+// tableOf returns a table with these brokers live.
+func tableOf(ports Ports, ids ...int32) *Table {
+	live := make([]Broker, 0, len(ids))
+	for _, id := range ids {
+		live = append(live, Broker{ID: id, Host: "real", Port: 9092, Addr: "real:9092"})
+	}
+	return newTable(ports, "abc", ids[0], live, nil)
+}
+
+func TestCoordinatorIsStableAndFair(t *testing.T) {
+	before, after := tableOf(testPorts, 0, 1, 2), tableOf(testPorts, 0, 1, 2, 3)
+	const groups = 30_000
+	count := map[int32]int{}
+	moved := 0
+	for i := range groups {
+		group := fmt.Sprintf("group-%d", i)
+		a, ok := before.Coordinator(group)
+		require.True(t, ok)
+		count[a]++
+		b, _ := after.Coordinator(group)
+		if a != b {
+			require.Equal(t, int32(3), b, "a group moved between brokers that stayed")
+			moved++
+		}
+	}
+	for id, n := range count {
+		require.InDelta(t, groups/3, n, groups*0.02, "broker %d", id)
+	}
+	require.InDelta(t, groups/4, moved, groups*0.02)
+	// Fixed for ever: daemons of different versions have to agree.
+	for group, id := range map[string]int32{"": 0, "g1": 0, "orders": 1, "payments": 2, "größe": 2} {
+		got, _ := before.Coordinator(group)
+		require.Equal(t, id, got, "group %q", group)
+	}
+	_, ok := (&Table{}).Coordinator("g")
+	require.False(t, ok)
+	// A broker without a port can be nobody's coordinator.
+	for i := range 100 {
+		id, ok := tableOf(Ports{Host: "g", First: 1, Last: 2, FirstID: 5}, 1, 5, 6, 9).Coordinator(fmt.Sprint(i))
+		require.True(t, ok)
+		require.Contains(t, []int32{5, 6}, id)
+	}
+}
+
+// A client may know an old address for an id that has moved: groups are given to others as long as there are any.
+func TestCoordinatorsAreReachable(t *testing.T) {
+	plain := tableOf(testPorts, 0, 1, 2)
+	moved := plain.advertising(Advertised{Reachable: func(id int32) bool { return id != 1 }})
+	none := plain.advertising(Advertised{Reachable: func(int32) bool { return false }})
+	for i := range 1000 {
+		group := fmt.Sprint(i)
+		before, _ := plain.Coordinator(group)
+		id, ok := moved.Coordinator(group)
+		require.True(t, ok)
+		require.NotEqual(t, int32(1), id)
+		if before != 1 {
+			require.Equal(t, before, id, "a group moved that had no reason to")
+		}
+		id, ok = none.Coordinator(group)
+		require.True(t, ok)
+		require.Equal(t, before, id)
+	}
+	require.Equal(t, []int32{0, 1, 2}, moved.IDs())
+}
+
+func BenchmarkCoordinator(b *testing.B) {
+	table := tableOf(testPorts, 0, 1, 2)
+	b.ReportAllocs()
+	for b.Loop() {
+		table.Coordinator("a-group-of-a-usual-length")
 	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // countMetadata counts the Metadata requests that name topics, and keeps them.
 func countMetadata(c *kfake.Cluster) (count *atomic.Int32, last *atomic.Pointer[kmsg.MetadataRequest]) {
 	count, last = new(atomic.Int32), new(atomic.Pointer[kmsg.MetadataRequest])
-	c.ControlKey(keyMetadata, func(req kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		if m := req.(*kmsg.MetadataRequest); len(m.Topics) > 0 {
 			count.Add(1)
@@ -123,7 +123,7 @@ func TestTopicsAreRefreshed(t *testing.T) {
 // holdMetadata keeps all Metadata requests waiting until release is called.
 func holdMetadata(c *kfake.Cluster) (release func()) {
 	free := make(chan struct{})
-	c.ControlKey(keyMetadata, func(kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		c.SleepControl(func() { <-free })
 		return nil, nil, false
@@ -140,7 +140,7 @@ func TestTopicsShareAQuestion(t *testing.T) {
 	release, held := make(chan struct{}), make(chan struct{})
 	var asked atomic.Int32
 	var once sync.Once
-	c.ControlKey(keyMetadata, func(req kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		if m := req.(*kmsg.MetadataRequest); len(m.Topics) == 0 {
 			return nil, nil, false
@@ -198,7 +198,7 @@ func TestTopicsWhenKafkaIsAway(t *testing.T) {
 // TestTopicsWithoutIDs plays a broker from before Kafka 2.8.
 func TestTopicsWithoutIDs(t *testing.T) {
 	c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(3, "a"))
-	c.ControlKey(keyMetadata, func(req kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		m := req.(*kmsg.MetadataRequest)
 		if len(m.Topics) == 0 || m.Topics[0].Topic == nil {
@@ -235,7 +235,7 @@ func TestTopicGone(t *testing.T) {
 	// One broker that does not know the topic yet is not enough.
 	var nodes sync.Map
 	lagging := int32(0)
-	c.ControlKey(keyMetadata, func(req kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		m := req.(*kmsg.MetadataRequest)
 		if len(m.Topics) == 0 {
@@ -267,7 +267,7 @@ func TestTopicGone(t *testing.T) {
 
 	// A broker that does not answer is passed over, but two have to answer.
 	var down atomic.Int32 // Broker ids as bits.
-	c.ControlKey(keyMetadata, func(kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		return nil, errClosed, down.Load()>>c.CurrentNode()&1 == 1
 	})
@@ -286,7 +286,7 @@ func TestTopicsThatMayNotBeDescribed(t *testing.T) {
 	c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "open", "secret"))
 	open, secret := c.TopicInfo("open").TopicID, c.TopicInfo("secret").TopicID
 	var forbidden atomic.Bool
-	c.ControlKey(keyMetadata, func(req kmsg.Request) (kmsg.Response, error, bool) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		m := req.(*kmsg.MetadataRequest)
 		if !forbidden.Load() || len(m.Topics) == 0 {

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"context"
@@ -38,8 +38,8 @@ type Security struct {
 // SASL reports whether Kafka asks for a login.
 func (s Security) SASL() bool { return strings.HasPrefix(strings.ToUpper(s.Protocol), "SASL_") }
 
-// tls returns how a connection to Kafka is encrypted; nil: it is not.
-func (s Security) tls() *tls.Config {
+// TLSConfig returns how a connection to Kafka is encrypted; nil: it is not.
+func (s Security) TLSConfig() *tls.Config {
 	switch {
 	case !strings.HasSuffix(strings.ToUpper(s.Protocol), "SSL"):
 		return nil
@@ -60,9 +60,9 @@ func (s Security) ClientOptions() ([]kgo.Opt, error) {
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
-	if s.tls() != nil {
+	if s.TLSConfig() != nil {
 		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			d := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive}, Config: s.tls()}
+			d := tls.Dialer{NetDialer: &net.Dialer{Timeout: DialTimeout, KeepAliveConfig: KeepAlive}, Config: s.TLSConfig()}
 			return d.DialContext(ctx, network, addr)
 		}))
 	}

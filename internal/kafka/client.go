@@ -1,38 +1,42 @@
-package gateway
+package kafka
 
 import (
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 )
 
-// Bounds of the daemon's own requests to Kafka. A broker that accepts and never answers costs one requestTimeout before
+// Bounds of the daemon's own requests to Kafka. A broker that accepts and never answers costs one RequestTimeout before
 // another broker is tried, and one that refuses costs nearly nothing; the whole of one question costs at most askTimeout,
 // and about a second and a half when all brokers refuse.
 const (
 	requestRetries = 5
-	dialTimeout    = 3 * time.Second
-	requestTimeout = 3 * time.Second
+	DialTimeout    = 3 * time.Second
+	RequestTimeout = 3 * time.Second
 	askTimeout     = 12 * time.Second
 )
 
 // What the daemon calls itself to brokers (KIP-511). Brokers refuse an ApiVersions request without it.
 const (
-	softwareName    = "coordinatord"
-	softwareVersion = "1"
+	SoftwareName    = "coordinatord"
+	SoftwareVersion = "1"
 )
+
+// KeepAlive finds a vanished peer within about 75 s.
+var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 15 * time.Second, Count: 4}
 
 // newClient builds the daemon's own client. It dials nothing until it is asked something.
 func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
-		kgo.ClientID(softwareName),
-		kgo.SoftwareNameAndVersion(softwareName, softwareVersion),
-		kgo.DialTimeout(dialTimeout),
+		kgo.ClientID(SoftwareName),
+		kgo.SoftwareNameAndVersion(SoftwareName, SoftwareVersion),
+		kgo.DialTimeout(DialTimeout),
 		kgo.ConnIdleTimeout(4 * time.Minute), // Longer than the pause between looks, shorter than brokers keep idle connections.
-		kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.RequestTimeoutOverhead(RequestTimeout),
 		kgo.RetryTimeout(askTimeout),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(25*time.Millisecond<<min(tries, 10), 500*time.Millisecond) }),

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"context"
@@ -38,7 +38,7 @@ type OffsetAnswer struct {
 func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetAnswer {
 	asks = d.realOffsets(asks)
 	out := make([]OffsetAnswer, len(asks))
-	d.offsets.list(ctx, asks, out, all(len(asks)))
+	d.offsets.list(ctx, asks, out, indexes(len(asks)))
 	var again []int
 	for i := range out {
 		if out[i].Err != nil && asks[i].Topic != "" && elsewhere(out[i].Err) {
@@ -61,7 +61,7 @@ func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetA
 	return out
 }
 
-func all(n int) []int {
+func indexes(n int) []int {
 	which := make([]int, n)
 	for i := range which {
 		which[i] = i
@@ -289,7 +289,7 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 const offsetsPerAsk = 10_000
 
 func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[OffsetAsk]OffsetAnswer) error {
-	ctx, cancel := context.WithTimeout(a.d.shutdown, requestTimeout)
+	ctx, cancel := context.WithTimeout(a.d.shutdown, RequestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1

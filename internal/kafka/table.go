@@ -1,43 +1,43 @@
-package gateway
+package kafka
 
 import (
 	"maps"
 	"slices"
 )
 
-// broker is a real broker as the daemon reaches it.
-type broker struct {
-	id   int32
-	host string
-	port int32
-	addr string // host:port, IPv6 in brackets
-	rack string
+// Broker is a real broker as the daemon reaches it.
+type Broker struct {
+	ID   int32
+	Host string
+	Port int32
+	Addr string // host:port, IPv6 in brackets
+	Rack string
 }
 
 // Table is an immutable snapshot of the brokers of the real cluster. The zero value knows no broker.
 type Table struct {
 	ports      Ports
-	told       Advertised
+	advertised Advertised
 	clusterID  string
 	controller int32
 	ids        []int32          // live brokers that have a port, ascending
-	brokers    map[int32]broker // live brokers, also those without a port
+	brokers    map[int32]Broker // live brokers, also those without a port
 	holders    map[int32]int32  // port → the live broker that it leads to
 	lacking    string           // which live brokers have no port, and what to do about it; empty: all have one
-	departed   map[int32]broker // brokers with a port that were live earlier and are not listed now
+	departed   map[int32]Broker // brokers with a port that were live earlier and are not listed now
 	lookup     []int32          // of ids, those that stand for coordinators
 }
 
 // newTable builds a table out of the live brokers; departed keeps the last address of those that were live in prev.
-func newTable(ports Ports, clusterID string, controller int32, live []broker, prev *Table) *Table {
+func newTable(ports Ports, clusterID string, controller int32, live []Broker, prev *Table) *Table {
 	t := &Table{
 		ports: ports, clusterID: clusterID, controller: controller,
-		brokers: make(map[int32]broker, len(live)), departed: map[int32]broker{}, holders: make(map[int32]int32, len(live)),
+		brokers: make(map[int32]Broker, len(live)), departed: map[int32]Broker{}, holders: make(map[int32]int32, len(live)),
 	}
 	for _, b := range live {
-		t.brokers[b.id] = b
+		t.brokers[b.ID] = b
 	}
-	all := slices.Sorted(maps.Keys(t.brokers))
+	all := t.AllIDs()
 	for _, id := range all {
 		// Of ids that share a port the lowest has it, by whomever and whenever that is decided.
 		if port, ok := ports.Port(id); ok {
@@ -52,7 +52,7 @@ func newTable(ports Ports, clusterID string, controller int32, live []broker, pr
 		t.lacking = ports.lacking(all, t.ids)
 	}
 	if prev != nil {
-		for _, old := range []map[int32]broker{prev.departed, prev.brokers} {
+		for _, old := range []map[int32]Broker{prev.departed, prev.brokers} {
 			for id, b := range old {
 				if _, ok := ports.Port(id); !ok {
 					continue
@@ -76,14 +76,14 @@ type Advertised struct {
 	Reachable func(id int32) bool
 }
 
-// tell returns the table with what clients are told from now on.
-func (t *Table) tell(a Advertised) *Table {
+// advertising returns the table with what clients are told from now on.
+func (t *Table) advertising(a Advertised) *Table {
 	next := *t
-	next.told, next.lookup = a, t.ids
+	next.advertised, next.lookup = a, t.ids
 	if a.Reachable != nil {
 		next.lookup = nil
 		for _, id := range t.ids {
-			if next.reachable(id) {
+			if next.Reachable(id) {
 				next.lookup = append(next.lookup, id)
 			}
 		}
@@ -102,16 +102,18 @@ func (t *Table) Advertised(id int32) (host string, port int32, ok bool) {
 	if holder, taken := t.holders[port]; !ok || taken && holder != id {
 		return "", 0, false
 	}
-	if t.told.Address != nil {
-		if host, port, ok := t.told.Address(id); ok {
+	if t.advertised.Address != nil {
+		if host, port, ok := t.advertised.Address(id); ok {
 			return host, port, true
 		}
 	}
 	return t.ports.Host, port, true
 }
 
-// reachable tells whether whatever address a client may know for a broker id leads to a daemon that runs.
-func (t *Table) reachable(id int32) bool { return t.told.Reachable == nil || t.told.Reachable(id) }
+// Reachable tells whether whatever address a client may know for a broker id leads to a daemon that runs.
+func (t *Table) Reachable(id int32) bool {
+	return t.advertised.Reachable == nil || t.advertised.Reachable(id)
+}
 
 // Upstream returns the real address of a broker that has a port: the current one, or the last one known when Kafka does
 // not list the broker at present. A broker that is down is then refused at once by the dial, as a client of Kafka itself
@@ -120,20 +122,20 @@ func (t *Table) Upstream(id int32) (addr string, ok bool) {
 	if _, ok := t.ports.Port(id); !ok {
 		return "", false
 	}
-	for _, id := range []int32{id, t.behind(id)} {
+	for _, id := range []int32{id, t.AtPortOf(id)} {
 		if b, ok := t.brokers[id]; ok {
-			return b.addr, true
+			return b.Addr, true
 		}
 		if b, ok := t.departed[id]; ok {
-			return b.addr, true
+			return b.Addr, true
 		}
 	}
 	return "", false
 }
 
-// behind returns the broker that a client reaches at the port of id. That is id itself, unless ids share ports: then it is the
+// AtPortOf returns the broker that a client reaches at the port of id. That is id itself, unless ids share ports: then it is the
 // live broker that has the port, or one that had it.
-func (t *Table) behind(id int32) int32 {
+func (t *Table) AtPortOf(id int32) int32 {
 	port, ok := t.ports.Port(id)
 	if !ok || !t.ports.Shared {
 		return id
@@ -151,6 +153,15 @@ func (t *Table) behind(id int32) int32 {
 
 // IDs returns the ids of the live brokers that have a port, ascending. The caller must not change the slice.
 func (t *Table) IDs() []int32 { return t.ids }
+
+// AllIDs returns the ids of all live brokers, also of those without a port, ascending.
+func (t *Table) AllIDs() []int32 { return slices.Sorted(maps.Keys(t.brokers)) }
+
+// Broker returns a live broker; the zero value for another id.
+func (t *Table) Broker(id int32) Broker { return t.brokers[id] }
+
+// Controller returns the id that Kafka gives as its controller's.
+func (t *Table) Controller() int32 { return t.controller }
 
 // Lacking says which live brokers have no port, and which setting mends that; empty when all have one.
 func (t *Table) Lacking() string { return t.lacking }
@@ -204,4 +215,14 @@ func (t *Table) same(o *Table) bool {
 		}
 	}
 	return true
+}
+
+// HasAddress says whether a live broker has an address.
+func (t *Table) HasAddress(addr string) bool {
+	for _, b := range t.brokers {
+		if b.Addr == addr {
+			return true
+		}
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"context"
@@ -14,16 +14,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka/split"
 )
 
-// viewSource reads the topics behind views with the daemon's own login. A broker answers the requests of a connection one after
+// ViewSource reads the topics behind views with the daemon's own login. A broker answers the requests of a connection one after
 // another, so a read that waits at the end of a log needs a connection of its own: each read has a client to itself, and clients
 // are used again.
-type viewSource struct {
+type ViewSource struct {
 	dir *Directory
 
 	mu   sync.Mutex
 	free []freeClient // the one that was used last comes last
 	stop bool
 }
+
+const codeNotLeader = int16(6) // NOT_LEADER_OR_FOLLOWER
 
 type freeClient struct {
 	client *kgo.Client
@@ -33,7 +35,10 @@ type freeClient struct {
 // clientIdle is how long a client that nobody reads with is kept.
 const clientIdle = time.Minute
 
-func (s *viewSource) take() (*kgo.Client, error) {
+// NewViewSource returns a source that reads from the directory's cluster.
+func NewViewSource(d *Directory) *ViewSource { return &ViewSource{dir: d} }
+
+func (s *ViewSource) take() (*kgo.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := len(s.free); n > 0 {
@@ -44,7 +49,7 @@ func (s *viewSource) take() (*kgo.Client, error) {
 	return newClient(s.dir.cfg.Seeds, s.dir.cfg.Security, s.dir.log)
 }
 
-func (s *viewSource) give(c *kgo.Client) {
+func (s *ViewSource) give(c *kgo.Client) {
 	now := time.Now()
 	s.mu.Lock()
 	var old []freeClient
@@ -62,8 +67,8 @@ func (s *viewSource) give(c *kgo.Client) {
 	}
 }
 
-// close ends the clients; no read is under way.
-func (s *viewSource) close() {
+// Close ends the clients; no read is under way.
+func (s *ViewSource) Close() {
 	s.mu.Lock()
 	free := s.free
 	s.free, s.stop = nil, true
@@ -74,7 +79,7 @@ func (s *viewSource) close() {
 }
 
 // Fetch implements feed.Source.
-func (s *viewSource) Fetch(ctx context.Context, q feed.Question) feed.Answer {
+func (s *ViewSource) Fetch(ctx context.Context, q feed.Question) feed.Answer {
 	c, err := s.take()
 	if err != nil {
 		return feed.Answer{Code: codeNotLeader}
@@ -86,7 +91,7 @@ func (s *viewSource) Fetch(ctx context.Context, q feed.Question) feed.Answer {
 		if s.dir.AskTopics(ctx, []string{q.Topic}, nil) == nil {
 			a = s.fetch(ctx, c, &q)
 		}
-		if a.Code != codeNotLeader || !time.Now().Before(end) || !pause(ctx, leaderPause) {
+		if a.Code != codeNotLeader || !time.Now().Before(end) || !Sleep(ctx, leaderPause) {
 			break
 		}
 	}
@@ -102,7 +107,7 @@ const (
 
 func retriable(code int16) bool { return code != kerr.OffsetOutOfRange.Code }
 
-func (s *viewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question) feed.Answer {
+func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question) feed.Answer {
 	leader, epoch, ok := s.dir.leader(q.Topic, q.TopicID, q.Partition)
 	if !ok {
 		return feed.Answer{Code: codeNotLeader}
@@ -142,13 +147,4 @@ func (s *viewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question)
 		a.Aborted = append(a.Aborted, split.Aborted{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
 	}
 	return a
-}
-
-// leader returns who leads a partition of a topic of Kafka, as far as it is known. The epoch is -1 if Kafka has not told it.
-func (d *Directory) leader(name string, id [16]byte, partition int32) (broker, epoch int32, ok bool) {
-	t, ok := d.topics.named(name)
-	if !ok || t.id != id || partition < 0 || int(partition) >= len(t.leaders) || t.leaders[partition] < 0 {
-		return 0, 0, false
-	}
-	return t.leaders[partition], t.epochs[partition], true
 }

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"bytes"
@@ -52,7 +52,7 @@ func (d *Directory) Snapshot() []byte {
 	}
 	s := snapshot{Format: snapshotFormat, ClusterID: t.clusterID, Controller: t.controller}
 	for _, b := range t.brokers {
-		s.Brokers = append(s.Brokers, snapshotBroker{ID: b.id, Host: b.host, Port: b.port, Rack: b.rack})
+		s.Brokers = append(s.Brokers, snapshotBroker{ID: b.ID, Host: b.Host, Port: b.Port, Rack: b.Rack})
 	}
 	slices.SortFunc(s.Brokers, func(a, b snapshotBroker) int { return cmp.Compare(a.ID, b.ID) })
 	s.Versions = d.versions.snapshot()
@@ -84,19 +84,19 @@ func (d *Directory) Restore(data []byte) error {
 	if len(s.Brokers) == 0 {
 		return errors.New("the stored table of brokers is damaged: it has no broker")
 	}
-	live := make([]broker, 0, len(s.Brokers))
+	live := make([]Broker, 0, len(s.Brokers))
 	for _, b := range s.Brokers {
 		if b.ID < 0 || b.Host == "" || b.Port < 1 || b.Port > 65535 {
 			return fmt.Errorf("the stored table of brokers is damaged: broker %d at %q port %d", b.ID, b.Host, b.Port)
 		}
-		live = append(live, broker{
-			id: b.ID, host: b.Host, port: b.Port, rack: b.Rack,
-			addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))),
+		live = append(live, Broker{
+			ID: b.ID, Host: b.Host, Port: b.Port, Rack: b.Rack,
+			Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))),
 		})
 	}
 	answers := make(map[int32]*kmsg.ApiVersionsResponse, len(s.Versions))
 	for _, v := range s.Versions {
-		resp, err := decodeAPIVersions(wire.APIVersionsMax, v.Body)
+		resp, err := DecodeAPIVersions(wire.APIVersionsMax, v.Body)
 		if err != nil {
 			return fmt.Errorf("the stored table of brokers is damaged: broker %d: %w", v.Broker, err)
 		}
@@ -109,7 +109,8 @@ func (d *Directory) Restore(data []byte) error {
 	topics := make([]topic, 0, len(s.Topics))
 	for _, raw := range s.Topics {
 		resp := kmsg.NewPtrMetadataResponse()
-		if err := decode(resp, snapshotMetadata, raw); err != nil {
+		resp.Version = snapshotMetadata
+		if err := resp.ReadFrom(raw); err != nil {
 			return fmt.Errorf("the stored table of brokers is damaged: a topic: %w", err)
 		}
 		if len(resp.Topics) != 1 || resp.Topics[0].Topic == nil {
@@ -134,4 +135,28 @@ func (c *versionCache) snapshot() []snapshotVersions {
 	}
 	slices.SortFunc(out, func(a, b snapshotVersions) int { return cmp.Compare(a.Broker, b.Broker) })
 	return out
+}
+
+// snapshot returns the kept topics in the order of their names.
+func (c *topicCache) snapshot() [][]byte {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	topics := make([]topic, 0, len(c.byName))
+	for _, t := range c.byName {
+		topics = append(topics, t)
+	}
+	slices.SortFunc(topics, func(a, b topic) int { return cmp.Compare(a.name, b.name) })
+	out := make([][]byte, len(topics))
+	for i, t := range topics {
+		out[i] = t.raw
+	}
+	return out
+}
+
+func (c *topicCache) restore(topics []topic) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range topics {
+		c.set(t)
+	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package kafka
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 const (
 	// refreshSpacing bounds how often failed dials and clients' answers can make the daemon look at the cluster.
 	refreshSpacing = 250 * time.Millisecond
-	// sayAgain is the pause between two log lines about one thing that stays wrong.
-	sayAgain = 5 * time.Minute
+	// logPause is the pause between two log lines about one thing that stays wrong.
+	logPause = 5 * time.Minute
 	// versionAsks bounds how many brokers are asked for their versions at once.
 	versionAsks = 4
 )
@@ -62,7 +62,7 @@ func (d *Directory) run(ctx context.Context) {
 				lastFull = began
 			}
 		}
-		if !pause(ctx, refreshSpacing) {
+		if !Sleep(ctx, refreshSpacing) {
 			return
 		}
 		delay := max(0, d.cfg.Refresh-time.Since(lastFull))
@@ -73,8 +73,8 @@ func (d *Directory) run(ctx context.Context) {
 	}
 }
 
-// pause waits for d; false when ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
+// Sleep waits for d; false when ctx ended first.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -88,7 +88,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 // refresh looks once: at the brokers, then at what each supports and the topics that are known. Unless it is a full look,
 // only brokers that are new or moved are asked what they support, and topics are left alone.
 func (d *Directory) refresh(ctx context.Context, full bool) error {
-	changed, err := d.refreshBrokers(ctx)
+	changed, err := d.RefreshBrokers(ctx)
 	d.mu.Lock()
 	failedBefore := d.lastErr != nil
 	d.lastErr = err
@@ -97,7 +97,7 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	if err != nil {
 		d.wake()
 		// The first failure is said, then one in a while: the reason changes from broker to broker.
-		if again := d.sometimes(errKafkaAway); (again || !failedBefore) && ctx.Err() == nil {
+		if again := d.logDue(errKafkaAway); (again || !failedBefore) && ctx.Err() == nil {
 			d.log.Warn("cannot look at the Kafka cluster; what is known of it stays in use", zap.Error(err))
 		}
 		return err
@@ -121,7 +121,7 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.astray // it is looked again soon
+	return d.unreachable // it is looked again soon
 }
 
 // wake wakes those who wait for the end of a look.
@@ -132,8 +132,8 @@ func (d *Directory) wake() {
 	d.mu.Unlock()
 }
 
-// refreshBrokers asks for the live brokers and puts them into a new table.
-func (d *Directory) refreshBrokers(ctx context.Context) (changed bool, err error) {
+// RefreshBrokers asks for the live brokers and puts them into a new table.
+func (d *Directory) RefreshBrokers(ctx context.Context) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
@@ -162,16 +162,16 @@ func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error)
 	if old.clusterID != "" && clusterID != old.clusterID {
 		return false, &ClusterMismatchError{Known: old.clusterID, Found: clusterID}
 	}
-	live := make([]broker, 0, len(resp.Brokers))
+	live := make([]Broker, 0, len(resp.Brokers))
 	for i := range resp.Brokers {
 		b := &resp.Brokers[i]
 		if b.Host == "" || b.Port < 1 || b.Port > 65535 {
 			d.log.Warn("Kafka names a broker without a usable address", zap.Int32("broker", b.NodeID), zap.String("host", b.Host), zap.Int32("port", b.Port))
 			continue
 		}
-		nb := broker{id: b.NodeID, host: b.Host, port: b.Port, addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
+		nb := Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
 		if b.Rack != nil {
-			nb.rack = *b.Rack
+			nb.Rack = *b.Rack
 		}
 		live = append(live, nb)
 	}
@@ -192,49 +192,49 @@ func (d *Directory) logChanges(old, table *Table) {
 	for _, id := range table.ids {
 		is := table.brokers[id]
 		port, _ := table.ports.Port(id)
-		fields := []zap.Field{zap.Int32("broker", id), zap.String("upstream", is.addr), zap.Int32("port", port)}
+		fields := []zap.Field{zap.Int32("broker", id), zap.String("upstream", is.Addr), zap.Int32("port", port)}
 		switch was, ok := old.brokers[id]; {
 		case !ok:
 			d.log.Info("broker is live", fields...)
-		case was.addr != is.addr:
-			d.log.Info("broker moved", append(fields, zap.String("was", was.addr))...)
+		case was.Addr != is.Addr:
+			d.log.Info("broker moved", append(fields, zap.String("was", was.Addr))...)
 		}
 	}
 	for _, id := range old.ids {
 		if _, ok := table.brokers[id]; !ok {
-			d.log.Info("broker is gone from the cluster's metadata", zap.Int32("broker", id), zap.String("upstream", old.brokers[id].addr))
+			d.log.Info("broker is gone from the cluster's metadata", zap.Int32("broker", id), zap.String("upstream", old.brokers[id].Addr))
 		}
 	}
 }
 
-// warnNoPort is called for a broker that clients cannot be told. One that the table lacks altogether is new, and is looked for.
-func (d *Directory) warnNoPort(id int32) {
+// WarnNoPort is called for a broker that clients cannot be told. One that the table lacks altogether is new, and is looked for.
+func (d *Directory) WarnNoPort(id int32) {
 	table := d.Table()
 	if _, known := table.brokers[id]; !known {
-		d.refreshSoon()
+		d.RefreshSoon()
 	}
 	d.warnLacking(table)
 }
 
 // warnLacking says, at most once in a while, which brokers cannot be reached through the daemon.
 func (d *Directory) warnLacking(table *Table) {
-	if table.lacking != "" && d.sometimes(table.lacking) {
+	if table.lacking != "" && d.logDue(table.lacking) {
 		d.log.Error("clients cannot reach all of Kafka's brokers, and the partitions of the others have no leader for them", zap.String("reason", table.lacking))
 	}
 }
 
-// sometimes is true when what has not been said in the last minutes. It keeps clients from filling the log.
-func (d *Directory) sometimes(what any) bool {
+// logDue is true when what has not been said in the last minutes. It keeps clients from filling the log.
+func (d *Directory) logDue(what any) bool {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if at, ok := d.said[what]; ok && now.Sub(at) < sayAgain {
+	if at, ok := d.logged[what]; ok && now.Sub(at) < logPause {
 		return false
 	}
-	if len(d.said) >= 1024 {
-		clear(d.said)
+	if len(d.logged) >= 1024 {
+		clear(d.logged)
 	}
-	d.said[what] = now
+	d.logged[what] = now
 	return true
 }
 
@@ -244,7 +244,7 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 	defer cancel()
 	table := d.Table()
 	// A broker that was away is asked again, since it may have been upgraded meanwhile.
-	maps.DeleteFunc(d.asked, func(id int32, addr string) bool { return table.brokers[id].addr != addr })
+	maps.DeleteFunc(d.asked, func(id int32, addr string) bool { return table.brokers[id].Addr != addr })
 	var ids []int32
 	for _, id := range table.ids {
 		if _, ok := d.asked[id]; all || !ok {
@@ -258,7 +258,7 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 	for i, id := range ids {
 		group.Go(func() error {
 			req := kmsg.NewPtrApiVersionsRequest()
-			req.ClientSoftwareName, req.ClientSoftwareVersion = softwareName, softwareVersion
+			req.ClientSoftwareName, req.ClientSoftwareVersion = SoftwareName, SoftwareVersion
 			resp, err := req.RequestWith(ctx, d.client.Broker(int(id)))
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)
@@ -277,29 +277,36 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 		if answers[i] == nil {
 			continue
 		}
-		d.asked[id] = table.brokers[id].addr
+		d.asked[id] = table.brokers[id].Addr
 		if d.versions.put(id, answers[i]) {
 			changed = true
 		}
 	}
-	d.noteAstray(table, ids, errs)
+	d.noteUnreachable(table, ids, errs)
 	return changed
 }
 
-// noteAstray remembers whether Kafka lists brokers and none of them has ever answered at the address that it gives for itself. One
+// noteUnreachable remembers whether Kafka lists brokers and none of them has ever answered at the address that it gives for itself. One
 // that has answered there once and does not now is down, which is another thing.
-func (d *Directory) noteAstray(table *Table, ids []int32, errs []error) {
-	var astray error
+func (d *Directory) noteUnreachable(table *Table, ids []int32, errs []error) {
+	var unreachable error
 	if len(d.asked) == 0 && len(ids) > 0 {
 		b := table.brokers[ids[0]]
-		astray = fmt.Errorf("although Kafka answers, none of its brokers does at the address that it gives for itself (broker %d at %s: %w): the brokers' advertised.listeners must lead to them from here",
-			b.id, b.addr, errs[0])
+		unreachable = fmt.Errorf("although Kafka answers, none of its brokers does at the address that it gives for itself (broker %d at %s: %w): the brokers' advertised.listeners must lead to them from here",
+			b.ID, b.Addr, errs[0])
 	}
 	d.mu.Lock()
-	news := d.astray == nil && astray != nil
-	d.astray = astray
+	news := d.unreachable == nil && unreachable != nil
+	d.unreachable = unreachable
 	d.mu.Unlock()
 	if news && d.shutdown.Err() == nil {
-		d.log.Error("no client can use Kafka", zap.Error(astray))
+		d.log.Error("no client can use Kafka", zap.Error(unreachable))
+	}
+}
+
+// Observe looks at a broker that an answer names: if it is news, the directory looks for itself.
+func (d *Directory) Observe(table *Table, id int32, host []byte, port int32) {
+	if b, ok := table.brokers[id]; !ok || b.Port != port || b.Host != string(host) {
+		d.RefreshSoon()
 	}
 }

@@ -1,14 +1,11 @@
-package gateway
+package kafka
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,42 +19,6 @@ const (
 	versionTopicID = 12 // the first Metadata version that can ask by topic id (KIP-516)
 )
 
-// errNoTopicIDs says that a broker cannot be asked by topic id.
-var errNoTopicIDs = errors.New("the broker does not know topic ids (Metadata below version 12)")
-
-var (
-	errClosed     = errors.New("the directory is closed")
-	errNotAllowed = errors.New("not allowed to describe a topic")
-)
-
-// topic is what Kafka says of a topic. The id is zero for brokers that have none.
-type topic struct {
-	name       string
-	id         [16]byte
-	partitions int32
-	leaders    []int32   // by partition; -1: none at present
-	epochs     []int32   // of the leaders; -1: not told
-	heard      time.Time // when Kafka last said so; zero: in an earlier run
-	raw        []byte    // a Metadata answer of version snapshotMetadata with this topic only
-}
-
-// topicCache holds the topics that somebody asked for and that exist, and joins questions that are asked at one time.
-// What does not exist is not kept: a topic may be created at any moment, and whoever asks again asks Kafka.
-type topicCache struct {
-	d *Directory
-
-	mu      sync.RWMutex
-	byName  map[string]topic
-	byID    map[[16]byte]topic
-	changed bool // since the last takeChanged
-
-	askMu   sync.Mutex
-	waiting *topicAsk // gathers while another question is under way; nil: none waits
-	asking  bool
-	closed  bool
-	running sync.WaitGroup
-}
-
 // topicAsk is one question that several callers share. For each topic it ends with why Kafka did not say whether the topic
 // exists, or nil.
 type topicAsk struct {
@@ -66,59 +27,11 @@ type topicAsk struct {
 	done  chan struct{} // closed when the maps are final
 }
 
-func (c *topicCache) init(d *Directory) {
-	c.d = d
-	c.byName = map[string]topic{}
-	c.byID = map[[16]byte]topic{}
-}
-
-// close fails later questions and waits for the one under way, whose context has ended.
-func (c *topicCache) close() {
-	c.askMu.Lock()
-	c.closed = true
-	c.askMu.Unlock()
-	c.running.Wait()
-}
-
-// LookupName returns what the cache has of a topic, or of a view; it never blocks. The id is zero where the brokers have no topic ids.
-func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
-	if v := d.Views().Named(name); v != nil {
-		return v.ID, v.Size(), true
-	}
-	d.topics.mu.RLock()
-	t, ok := d.topics.byName[name]
-	d.topics.mu.RUnlock()
-	return t.id, t.partitions, ok
-}
-
-// FreshName says whether what LookupName has of a topic was heard from Kafka within the given time; also true of a topic
-// that the cache lacks or that has no id, which could not be told from another of its name.
-func (d *Directory) FreshName(name string, within time.Duration) bool {
-	if d.Views().Named(name) != nil {
-		return true
-	}
-	d.topics.mu.RLock()
-	t, ok := d.topics.byName[name]
-	d.topics.mu.RUnlock()
-	return !ok || t.id == ([16]byte{}) || time.Since(t.heard) <= within
-}
-
-// LookupID returns what the cache has of a topic id; it never blocks.
-func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok bool) {
-	if v := d.Views().WithID(id); v != nil {
-		return v.Name, v.Size(), true
-	}
-	d.topics.mu.RLock()
-	t, ok := d.topics.byID[id]
-	d.topics.mu.RUnlock()
-	return t.name, t.partitions, ok
-}
-
 // AskTopics asks Kafka for topics by name and by id, and afterwards the cache has those that exist, as they are now. Calls
 // at one time share a question. An error means that Kafka could not be asked, which says nothing about the topics. Asking
 // creates no topic. Of a view its topic is asked for.
 func (d *Directory) AskTopics(ctx context.Context, names []string, ids [][16]byte) error {
-	names, ids = d.behind(names, ids)
+	names, ids = d.realTopics(names, ids)
 	return d.topics.askKafka(ctx, names, ids)
 }
 
@@ -291,7 +204,7 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
 		case 0, kerr.LeaderNotAvailable.Code:
 			if t.Topic != nil && len(t.Partitions) > 0 { // Without partitions it is being created.
 				known := topicOf(t)
-				known.heard = now
+				known.confirmed = now
 				c.set(known)
 			}
 		case kerr.UnknownTopicOrPartition.Code, kerr.InvalidTopicException.Code:
@@ -311,7 +224,7 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
 // fail notes for those who asked that a broker did not say whether a topic exists.
 func (c *topicCache) fail(t *kmsg.MetadataResponseTopic, ask *topicAsk) {
 	err := fmt.Errorf("ask Kafka for topics: %w", kerr.ErrorForCode(t.ErrorCode))
-	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && c.d.sometimes(errNotAllowed) {
+	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && c.d.logDue(errNotAllowed) {
 		c.d.log.Error("the daemon's own user may not describe a topic, so that its offsets cannot be committed; it needs the operation DESCRIBE on topics",
 			zap.Stringp("topic", t.Topic))
 	}
@@ -333,38 +246,6 @@ func (c *topicCache) fail(t *kmsg.MetadataResponseTopic, ask *topicAsk) {
 	}
 }
 
-// set puts a topic into the cache, or replaces what was known under its name.
-func (c *topicCache) set(t topic) {
-	if old, ok := c.byName[t.name]; ok && bytes.Equal(old.raw, t.raw) {
-		c.byName[t.name] = t
-		return
-	}
-	c.changed = true
-	c.forget(t.name)
-	c.byName[t.name] = t
-	if t.id != ([16]byte{}) {
-		c.byID[t.id] = t
-	}
-}
-
-// takeChanged reports whether the cache has changed since the last call.
-func (c *topicCache) takeChanged() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	changed := c.changed
-	c.changed = false
-	return changed
-}
-
-// forget removes a topic by name, with the id that it had.
-func (c *topicCache) forget(name string) {
-	if old, ok := c.byName[name]; ok {
-		c.changed = true
-		delete(c.byName, name)
-		delete(c.byID, old.id)
-	}
-}
-
 // TopicGone asks Kafka whether a topic id is unknown, at two different brokers where there are two. True only if each of
 // them answered UNKNOWN_TOPIC_ID: a broker that has just started, or lags, may not know of a topic that exists. An error
 // means that not enough brokers could be asked.
@@ -378,7 +259,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	table := d.Table()
-	brokers := slices.Sorted(maps.Keys(table.brokers))
+	brokers := table.AllIDs()
 	if len(brokers) == 0 {
 		return false, ErrUnknownBroker
 	}

@@ -1,0 +1,192 @@
+package kafka
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// errNoTopicIDs says that a broker cannot be asked by topic id.
+var errNoTopicIDs = errors.New("the broker does not know topic ids (Metadata below version 12)")
+
+var (
+	errClosed     = errors.New("the directory is closed")
+	errNotAllowed = errors.New("not allowed to describe a topic")
+)
+
+// topic is what Kafka says of a topic. The id is zero for brokers that have none.
+type topic struct {
+	name       string
+	id         [16]byte
+	partitions int32
+	leaders    []int32   // by partition; -1: none at present
+	epochs     []int32   // of the leaders; -1: not told
+	confirmed  time.Time // when Kafka last said so; zero: in an earlier run
+	raw        []byte    // a Metadata answer of version snapshotMetadata with this topic only
+}
+
+// topicCache holds the topics that somebody asked for and that exist, and joins questions that are asked at one time.
+// What does not exist is not kept: a topic may be created at any moment, and whoever asks again asks Kafka.
+type topicCache struct {
+	d *Directory
+
+	mu      sync.RWMutex
+	byName  map[string]topic
+	byID    map[[16]byte]topic
+	changed bool // since the last takeChanged
+
+	askMu   sync.Mutex
+	waiting *topicAsk // gathers while another question is under way; nil: none waits
+	asking  bool
+	closed  bool
+	running sync.WaitGroup
+}
+
+func (c *topicCache) init(d *Directory) {
+	c.d = d
+	c.byName = map[string]topic{}
+	c.byID = map[[16]byte]topic{}
+}
+
+// close fails later questions and waits for the one under way, whose context has ended.
+func (c *topicCache) close() {
+	c.askMu.Lock()
+	c.closed = true
+	c.askMu.Unlock()
+	c.running.Wait()
+}
+
+// LookupName returns what the cache has of a topic, or of a view; it never blocks. The id is zero where the brokers have no topic ids.
+func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
+	if v := d.Views().Named(name); v != nil {
+		return v.ID, v.Size(), true
+	}
+	d.topics.mu.RLock()
+	t, ok := d.topics.byName[name]
+	d.topics.mu.RUnlock()
+	return t.id, t.partitions, ok
+}
+
+// FreshName says whether what LookupName has of a topic was heard from Kafka within the given time; also true of a topic
+// that the cache lacks or that has no id, which could not be told from another of its name.
+func (d *Directory) FreshName(name string, within time.Duration) bool {
+	if d.Views().Named(name) != nil {
+		return true
+	}
+	d.topics.mu.RLock()
+	t, ok := d.topics.byName[name]
+	d.topics.mu.RUnlock()
+	return !ok || t.id == ([16]byte{}) || time.Since(t.confirmed) <= within
+}
+
+// LookupID returns what the cache has of a topic id; it never blocks.
+func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok bool) {
+	if v := d.Views().WithID(id); v != nil {
+		return v.Name, v.Size(), true
+	}
+	d.topics.mu.RLock()
+	t, ok := d.topics.byID[id]
+	d.topics.mu.RUnlock()
+	return t.name, t.partitions, ok
+}
+
+// set puts a topic into the cache, or replaces what was known under its name.
+func (c *topicCache) set(t topic) {
+	if old, ok := c.byName[t.name]; ok && bytes.Equal(old.raw, t.raw) {
+		c.byName[t.name] = t
+		return
+	}
+	c.changed = true
+	c.forget(t.name)
+	c.byName[t.name] = t
+	if t.id != ([16]byte{}) {
+		c.byID[t.id] = t
+	}
+}
+
+// takeChanged reports whether the cache has changed since the last call.
+func (c *topicCache) takeChanged() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changed := c.changed
+	c.changed = false
+	return changed
+}
+
+// forget removes a topic by name, with the id that it had.
+func (c *topicCache) forget(name string) {
+	if old, ok := c.byName[name]; ok {
+		c.changed = true
+		delete(c.byName, name)
+		delete(c.byID, old.id)
+	}
+}
+
+// named returns what is kept of a topic of Kafka.
+func (c *topicCache) named(name string) (topic, bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	t, ok := c.byName[name]
+	return t, ok
+}
+
+// leader returns who leads a partition of a topic of Kafka, as far as it is known. The epoch is -1 if Kafka has not told it.
+func (d *Directory) leader(name string, id [16]byte, partition int32) (broker, epoch int32, ok bool) {
+	t, ok := d.topics.named(name)
+	if !ok || t.id != id || partition < 0 || int(partition) >= len(t.leaders) || t.leaders[partition] < 0 {
+		return 0, 0, false
+	}
+	return t.leaders[partition], t.epochs[partition], true
+}
+
+// snapshotMetadata is the Metadata version that topics are kept in; it can say everything.
+const snapshotMetadata = int16(13)
+
+// topicOf takes what the cache keeps out of a Metadata answer.
+func topicOf(t *kmsg.MetadataResponseTopic) topic {
+	// Partitions are numbered from 0, but one that is in error could be missing from the list.
+	n := int32(0)
+	for i := range t.Partitions {
+		n = max(n, t.Partitions[i].Partition+1)
+	}
+	leaders := make([]int32, min(int(n), 2*len(t.Partitions))) // a partition's number is not trusted as a length
+	epochs := make([]int32, len(leaders))
+	for i := range leaders {
+		leaders[i], epochs[i] = -1, -1
+	}
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; p.Partition >= 0 && int(p.Partition) < len(leaders) {
+			leaders[p.Partition], epochs[p.Partition] = p.Leader, p.LeaderEpoch
+		}
+	}
+	one := kmsg.MetadataResponse{Version: snapshotMetadata, ControllerID: -1, Topics: []kmsg.MetadataResponseTopic{*t}}
+	return topic{name: *t.Topic, id: t.TopicID, partitions: n, leaders: leaders, epochs: epochs, raw: one.AppendTo(nil)}
+}
+
+// find looks a topic up by what a Metadata request names: the id when there is one, else the name.
+func (c *topicCache) find(t *kmsg.MetadataRequestTopic) (topic, bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if t.TopicID != ([16]byte{}) {
+		known, ok := c.byID[t.TopicID]
+		return known, ok
+	}
+	if t.Topic == nil {
+		return topic{}, false
+	}
+	known, ok := c.byName[*t.Topic]
+	return known, ok
+}
+
+// CachedMetadata returns a topic as Kafka last described it; false if it is not cached. The result belongs to the caller.
+func (d *Directory) CachedMetadata(t *kmsg.MetadataRequestTopic) (described kmsg.MetadataResponseTopic, ok bool) {
+	known, ok := d.topics.find(t)
+	one := kmsg.MetadataResponse{Version: snapshotMetadata}
+	if !ok || one.ReadFrom(known.raw) != nil || len(one.Topics) != 1 {
+		return described, false
+	}
+	return one.Topics[0], true
+}
