@@ -94,9 +94,9 @@ func walkFields(typ reflect.Type, path []string, leaf func(path []string)) {
 }
 
 // TestDecodedVersionsAreThoseOfKmsg fails when kmsg learns a newer version of an answer that is looked into. Read what it
-// adds, look for addresses, then raise the number in decodedAPIs.
+// adds, look for addresses, then raise the number in apis.
 func TestDecodedVersionsAreThoseOfKmsg(t *testing.T) {
-	for key, version := range decodedAPIs {
+	for key, version := range decodedAPIs() {
 		require.Equal(t, kmsg.RequestForKey(key).MaxVersion(), version, kmsg.NameForKey(key))
 	}
 	for _, own := range wire.OwnKeys() {

@@ -15,8 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-const codeUnsupportedVersion = 35
-
 // ErrNoVersions says that no broker has said yet which versions it supports. A client that is told of the daemon's own
 // APIs only would take it that Metadata and Fetch do not exist and give up, so it is better not to answer at all.
 var ErrNoVersions = errors.New("no broker has said which API versions it supports")
@@ -146,4 +144,68 @@ var markers = map[string]feed.Marker{
 	"confluent-kafka-go":         feed.EmptyControlBatch,
 	"confluent-kafka-javascript": feed.EmptyControlBatch,
 	"confluent-kafka-python":     feed.EmptyControlBatch,
+}
+
+// apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this
+// connection.
+func (l *link) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
+	if h.Version < 0 || h.Version > wire.APIVersionsMax {
+		return wire.Verdict{Body: l.srv.dir.UnsupportedAPIVersions(l.broker)}, nil
+	}
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	req := msg.(*kmsg.ApiVersionsRequest)
+	if req.Version >= 3 && (!saneName(req.ClientSoftwareName) || !saneName(req.ClientSoftwareVersion)) {
+		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+		resp.ErrorCode = codeInvalidRequest
+		return wire.Verdict{Resp: resp}, nil
+	}
+	l.marker = markers[req.ClientSoftwareName]
+	if resp := l.misdirected(req); resp != nil {
+		return wire.Verdict{Resp: resp}, nil
+	}
+	answer, err := l.srv.dir.APIVersions(h.Version, l.broker)
+	if errors.Is(err, ErrNoVersions) {
+		return wire.Verdict{Pass: true}, nil
+	}
+	return wire.Verdict{Body: answer}, err
+}
+
+// saneName says whether a client may call its software or version that: letters, digits, '-' and '.', of which the
+// last two stand neither first nor last (KIP-511).
+func saneName(s string) bool {
+	plain := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
+	if s == "" || !plain(s[0]) || !plain(s[len(s)-1]) {
+		return false
+	}
+	for i := range len(s) {
+		if !plain(s[i]) && s[i] != '-' && s[i] != '.' {
+			return false
+		}
+	}
+	return true
+}
+
+// misdirected answers a client that thinks it talks to another cluster or broker (KIP-1242); nil if it does not.
+func (l *link) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
+	if req.Version < 5 || req.ClusterID == nil && req.NodeID == -1 {
+		return nil
+	}
+	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+	known := l.srv.dir.Table().ClusterID()
+	switch {
+	case req.ClusterID == nil || req.NodeID == -1:
+		resp.ErrorCode = codeInvalidRequest
+	case known != "" && *req.ClusterID != known, l.broker >= 0 && req.NodeID != l.broker:
+		resp.ErrorCode = codeRebootstrapRequired
+	default:
+		return nil
+	}
+	return resp
+}
+
+func (l *link) editAPIVersions(s wire.Slot, body []byte) ([]byte, error) {
+	return l.srv.dir.EditAPIVersions(s.Version, body, l.answering())
 }

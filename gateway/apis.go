@@ -1,59 +1,129 @@
 package gateway
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 const (
-	keyProduce         = int16(kmsg.Produce)
-	keyFetch           = int16(kmsg.Fetch)
-	keyListOffsets     = int16(kmsg.ListOffsets)
-	keyMetadata        = int16(kmsg.Metadata)
-	keyFindCoordinator = int16(kmsg.FindCoordinator)
-	keyAPIVersions     = int16(kmsg.ApiVersions)
-	keyDescribeQuorum  = int16(kmsg.DescribeQuorum)
-	keyDescribeCluster = int16(kmsg.DescribeCluster)
-
-	keyAddPartitions        = int16(kmsg.AddPartitionsToTxn)
-	keyAlterConfigs         = int16(kmsg.AlterConfigs)
-	keyCreatePartitions     = int16(kmsg.CreatePartitions)
-	keyCreateTopics         = int16(kmsg.CreateTopics)
-	keyDeleteRecords        = int16(kmsg.DeleteRecords)
-	keyDeleteTopics         = int16(kmsg.DeleteTopics)
-	keyDescribeConfigs      = int16(kmsg.DescribeConfigs)
-	keyDescribePartitions   = int16(kmsg.DescribeTopicPartitions)
-	keyIncrementalConfigs   = int16(kmsg.IncrementalAlterConfigs)
-	keyOffsetForLeaderEpoch = int16(kmsg.OffsetForLeaderEpoch)
+	keyProduce       = int16(kmsg.Produce)
+	keyFetch         = int16(kmsg.Fetch)
+	keyMetadata      = int16(kmsg.Metadata)
+	keyAPIVersions   = int16(kmsg.ApiVersions)
+	keySASLHandshake = int16(kmsg.SASLHandshake)
 )
 
-// decodedAPIs are the APIs that pass but whose answers are looked into, with the newest version that this code was written
-// for. A broker's newer version is neither offered nor rewritten: its answer could carry an address where nobody looks.
-var decodedAPIs = map[int16]int16{
-	keyProduce:         13,
-	keyFetch:           18,
-	keyMetadata:        13,
-	keyFindCoordinator: 6,
-	keyAPIVersions:     wire.APIVersionsMax,
-	keyDescribeQuorum:  2,
-	keyDescribeCluster: 2,
+// api is what the gateway does with one API key. The functions are in the key's file, api_<name>.go.
+type api struct {
+	// newest is the newest version that the functions were written for. A broker's newer versions are not offered: they could
+	// carry an address or a view's name in a field that nobody reads.
+	newest int16
+
+	// inspect reads a whole request, and answers it or passes it on. Other requests are streamed to the broker.
+	inspect   func(l *link, h wire.Header, body []byte) (wire.Verdict, error)
+	inspectIf condition
+
+	// rewrite replaces the brokers' addresses, which responses carry from version addressesFrom on.
+	rewrite       func(d *Directory, version int16, body []byte) ([]byte, error)
+	addressesFrom int16
+
+	// edit changes a response, or learns from it, after rewrite. It sees each response that is read whole: those with addresses,
+	// and all while editIf is met.
+	edit   func(l *link, s wire.Slot, body []byte) ([]byte, error)
+	editIf condition
+
+	// refuse answers while no broker can be reached, mostly with NOT_LEADER_OR_FOLLOWER, after which every client keeps its records
+	// or positions and retries. The answer may share memory with msg. nil: the connection is closed, as a dead broker's would be.
+	refuse func(l *link, msg kmsg.Request) (wire.Verdict, error)
+
+	brokerLocal bool // the request concerns the broker that it is sent to, so no stand-in may answer
+	beforeLogin bool // a client may send the request before it has logged in
 }
 
-// readAPIs are the other APIs whose requests are read, since they may name a view, with the newest version that this code was written
-// for. In a newer one a view could be named where nobody looks.
-var readAPIs = map[int16]int16{
-	keyAddPartitions:        5,
-	keyAlterConfigs:         2,
-	keyCreatePartitions:     3,
-	keyCreateTopics:         7,
-	keyDeleteRecords:        2,
-	keyDeleteTopics:         6,
-	keyDescribeConfigs:      4,
-	keyDescribePartitions:   0,
-	keyIncrementalConfigs:   1,
-	keyListOffsets:          11,
-	keyOffsetForLeaderEpoch: 4,
+// anyVersion is the newest version of an API that is offered as the broker has it.
+const anyVersion = math.MaxInt16
+
+// apis is indexed by API key. It is filled by init because its functions refer back to it.
+var apis []*api
+
+func init() {
+	sasl := &api{newest: anyVersion, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL}
+	apis = []*api{
+		kmsg.Produce: {
+			newest: 13, editIf: withViews, edit: (*link).viewProduce,
+			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
+		},
+		kmsg.Fetch: {
+			newest: 18, inspectIf: withViews, inspect: (*link).viewFetch,
+			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
+		},
+		kmsg.Metadata: {
+			newest: 13, inspectIf: withViews, inspect: (*link).viewMetadata,
+			rewrite: (*Directory).rewriteMetadata, refuse: refuseMetadata,
+		},
+		kmsg.FindCoordinator: {
+			newest: 6, inspectIf: always, inspect: (*link).findCoordinator,
+			rewrite: (*Directory).rewriteFindCoordinator, refuse: refuseFindCoordinator,
+		},
+		kmsg.DescribeCluster: {newest: 2, rewrite: (*Directory).rewriteDescribeCluster},
+		kmsg.DescribeQuorum:  {newest: 2, rewrite: (*Directory).rewriteDescribeQuorum, addressesFrom: 2},
+
+		kmsg.ApiVersions: {
+			newest: wire.APIVersionsMax, beforeLogin: true,
+			inspectIf: always, inspect: (*link).apiVersions, editIf: always, edit: (*link).editAPIVersions,
+		},
+		kmsg.SASLHandshake:    sasl,
+		kmsg.SASLAuthenticate: sasl,
+
+		kmsg.ListOffsets:             {newest: 11, inspectIf: withViews, inspect: (*link).viewListOffsets, refuse: refuseListOffsets},
+		kmsg.OffsetForLeaderEpoch:    {newest: 4, inspectIf: withViews, inspect: (*link).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.AddPartitionsToTxn:      {newest: 5, inspectIf: withViews, inspect: (*link).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
+		kmsg.CreateTopics:            {newest: 7, inspectIf: always, inspect: (*link).viewCreateTopics},
+		kmsg.DeleteTopics:            {newest: 6, inspectIf: withViews, inspect: (*link).viewDeleteTopics},
+		kmsg.CreatePartitions:        {newest: 3, inspectIf: withViews, inspect: (*link).viewCreatePartitions},
+		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*link).viewDeleteRecords},
+		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*link).viewDescribePartitions},
+		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*link).viewDescribeConfigs, brokerLocal: true},
+		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*link).viewAlterConfigs, brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*link).viewIncrementalAlterConfigs, brokerLocal: true},
+
+		kmsg.InitProducerID:      {newest: anyVersion, refuse: refuseInitProducerID},
+		kmsg.AddOffsetsToTxn:     {newest: anyVersion, refuse: refuseAddOffsetsToTxn},
+		kmsg.EndTxn:              {newest: anyVersion, refuse: refuseEndTxn},
+		kmsg.AlterReplicaLogDirs: {newest: anyVersion, brokerLocal: true},
+		kmsg.DescribeLogDirs:     {newest: anyVersion, brokerLocal: true},
+	}
+}
+
+// opaque stands for every key that apis lacks.
+var opaque = api{newest: anyVersion}
+
+// apiOf returns the row of any key; never nil.
+func apiOf(key int16) *api {
+	if key < 0 || int(key) >= len(apis) || apis[key] == nil {
+		return &opaque
+	}
+	return apis[key]
+}
+
+func (a *api) hasAddresses(version int16) bool {
+	return a.rewrite != nil && max(version, 0) >= a.addressesFrom
+}
+
+// condition says when a message is read whole. The zero value means never.
+type condition uint8
+
+const (
+	always    condition = iota + 1
+	withViews           // while a view exists
+	withLogin           // if the brokers ask for a login
+)
+
+func (l *link) meets(c condition) bool {
+	return c == always || c == withLogin && l.login != nil || c == withViews && len(l.srv.dir.Views().Views) > 0
 }
 
 // passed returns the versions of another's API that may pass, of those that the broker supports. False: none.
@@ -62,28 +132,6 @@ func (d *Directory) passed(key, brokerMin, brokerMax int16) (minVersion, maxVers
 		return 0, 0, false
 	}
 	limits := wire.PassedVersions(key, d.cfg.LeaderHints)
-	minVersion, maxVersion = max(brokerMin, limits.Min), min(brokerMax, limits.Max)
-	if decoded, ok := decodedAPIs[key]; ok {
-		maxVersion = min(maxVersion, decoded)
-	}
-	if read, ok := readAPIs[key]; ok {
-		maxVersion = min(maxVersion, read)
-	}
+	minVersion, maxVersion = max(brokerMin, limits.Min), min(brokerMax, limits.Max, apiOf(key).newest)
 	return minVersion, maxVersion, minVersion <= maxVersion
-}
-
-// viewKeys are the APIs whose requests may name a view, with what looks into them then. Without views nobody looks.
-var viewKeys = map[int16]func(l *link, h wire.Header, body []byte) (wire.Verdict, error){
-	keyAddPartitions:        (*link).viewAddPartitions,
-	keyAlterConfigs:         (*link).viewAlterConfigs,
-	keyCreatePartitions:     (*link).viewCreatePartitions,
-	keyDeleteRecords:        (*link).viewDeleteRecords,
-	keyDeleteTopics:         (*link).viewDeleteTopics,
-	keyDescribeConfigs:      (*link).viewDescribeConfigs,
-	keyDescribePartitions:   (*link).viewDescribePartitions,
-	keyFetch:                (*link).viewFetch,
-	keyIncrementalConfigs:   (*link).viewIncrementalAlterConfigs,
-	keyMetadata:             (*link).viewMetadata,
-	keyListOffsets:          (*link).viewListOffsets,
-	keyOffsetForLeaderEpoch: (*link).viewOffsetForLeaderEpoch,
 }

@@ -1,8 +1,8 @@
 // Package gateway stands between clients and the real brokers: one listener for each broker id and one for bootstrap, one
 // upstream connection for each client connection, and the rewriting of every answer that carries a broker's address.
 //
-// The half that knows is [Directory]: brokers, their versions, topics, and what answers must say instead of real addresses.
-// The half that moves bytes is [Server] with a link for each client connection, driven by the loop of package wire.
+// [Server] moves the bytes, driven by the loop of package wire. [Directory] builds answers out of what package internal/kafka
+// knows of the cluster. The table in apis.go says what happens to each API key, and each key's code is in api_<name>.go.
 //
 // # When brokers fail
 //

@@ -3,21 +3,18 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 const (
-	keySASLHandshake    = int16(kmsg.SASLHandshake)
-	keySASLAuthenticate = int16(kmsg.SASLAuthenticate)
 
 	// lookAgain is how long a silent connection to a broker is trusted before it is asked whether it still stands, and how
 	// long a stand-in serves at least before the port's own broker is tried again.
@@ -91,19 +88,11 @@ func (l *link) Route(h wire.Header) (wire.Route, error) {
 			return 0, err
 		}
 	}
-	switch h.Key {
-	case keyAPIVersions, keyFindCoordinator, keyCreateTopics:
+	if l.meets(apiOf(h.Key).inspectIf) {
 		return wire.Look, nil
-	case keySASLHandshake, keySASLAuthenticate:
-		if l.login != nil {
-			return wire.Look, nil
-		}
 	}
 	if wire.ClassOf(h.Key) == wire.Own {
 		return wire.Serve, nil
-	}
-	if viewKeys[h.Key] != nil && len(l.srv.dir.Views().Views) > 0 {
-		return wire.Look, nil
 	}
 	return wire.Forward, nil
 }
@@ -125,97 +114,31 @@ func (l *link) permits(h wire.Header) error {
 
 // Look implements wire.Upstream.
 func (l *link) Look(h wire.Header, body []byte) (wire.Verdict, error) {
-	switch h.Key {
-	case keyAPIVersions:
-		return l.apiVersions(h, body)
-	case keyFindCoordinator:
-		msg, err := wire.Decode(h.Key, h.Version, body)
-		if err != nil {
-			return wire.Verdict{}, err
-		}
-		resp, local := l.srv.dir.FindCoordinator(msg.(*kmsg.FindCoordinatorRequest))
-		if local {
-			l.unstick(resp, time.Now())
-			answer, err := l.permitLookup(h.ClientID, msg.(*kmsg.FindCoordinatorRequest), resp)
-			return wire.Verdict{Resp: answer}, err
-		}
-		return wire.Verdict{Pass: true}, nil
-	case keySASLHandshake, keySASLAuthenticate:
-		if l.cert.user != "" {
-			return refuseLogin(h, body)
-		}
-		l.grants = nil // perhaps it has other rights from now on, and what is on its way is about nobody
-		return l.login.look(h, body)
-	case keyCreateTopics:
-		return l.viewCreateTopics(h, body)
-	}
-	if look := viewKeys[h.Key]; look != nil {
-		return look(l, h, body)
+	if inspect := apiOf(h.Key).inspect; inspect != nil {
+		return inspect(l, h, body)
 	}
 	return wire.Verdict{Pass: true}, nil
 }
 
-// apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this
-// connection.
-func (l *link) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
-	if h.Version < 0 || h.Version > wire.APIVersionsMax {
-		return wire.Verdict{Body: l.srv.dir.UnsupportedAPIVersions(l.broker)}, nil
-	}
+var errNothingKnown = errors.New("nothing is known that would answer it")
+
+// Refusable implements wire.Upstream. A client whose broker had to log it in gets no answers in the broker's name: what it
+// may see is the broker's to say, and on a new connection it can log in again.
+func (l *link) Refusable(h wire.Header) bool {
+	return l.login == nil && apiOf(h.Key).refuse != nil
+}
+
+// Refuse implements wire.Upstream.
+func (l *link) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	req := msg.(*kmsg.ApiVersionsRequest)
-	if req.Version >= 3 && (!saneName(req.ClientSoftwareName) || !saneName(req.ClientSoftwareVersion)) {
-		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-		resp.ErrorCode = codeInvalidRequest
-		return wire.Verdict{Resp: resp}, nil
+	if refuse := apiOf(h.Key).refuse; refuse != nil {
+		return refuse(l, msg)
 	}
-	l.marker = markers[req.ClientSoftwareName]
-	if resp := l.misdirected(req); resp != nil {
-		return wire.Verdict{Resp: resp}, nil
-	}
-	answer, err := l.srv.dir.APIVersions(h.Version, l.broker)
-	if errors.Is(err, ErrNoVersions) {
-		return wire.Verdict{Pass: true}, nil
-	}
-	return wire.Verdict{Body: answer}, err
+	return wire.Verdict{}, fmt.Errorf("api key %d: %w", h.Key, errNothingKnown)
 }
-
-// saneName says whether a client may call its software or version that: letters, digits, '-' and '.', of which the
-// last two stand neither first nor last (KIP-511).
-func saneName(s string) bool {
-	plain := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
-	if s == "" || !plain(s[0]) || !plain(s[len(s)-1]) {
-		return false
-	}
-	for i := range len(s) {
-		if !plain(s[i]) && s[i] != '-' && s[i] != '.' {
-			return false
-		}
-	}
-	return true
-}
-
-// misdirected answers a client that thinks it talks to another cluster or broker (KIP-1242); nil if it does not.
-func (l *link) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
-	if req.Version < 5 || req.ClusterID == nil && req.NodeID == -1 {
-		return nil
-	}
-	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	known := l.srv.dir.Table().ClusterID()
-	switch {
-	case req.ClusterID == nil || req.NodeID == -1:
-		resp.ErrorCode = codeInvalidRequest
-	case known != "" && *req.ClusterID != known, l.broker >= 0 && req.NodeID != l.broker:
-		resp.ErrorCode = codeRebootstrapRequired
-	default:
-		return nil
-	}
-	return resp
-}
-
-const codeRebootstrapRequired = int16(129)
 
 // Send implements wire.Upstream.
 func (l *link) Send(p []byte) error { return l.wr.Write(p) }
@@ -237,13 +160,6 @@ func (l *link) Flush() error {
 		return nil
 	}
 	return l.wr.Flush()
-}
-
-// Review implements wire.Upstream.
-func (l *link) Review(resp kmsg.Response) {
-	if list, ok := resp.(*kmsg.ListGroupsResponse); ok {
-		l.review(list)
-	}
 }
 
 // Close implements wire.Upstream.

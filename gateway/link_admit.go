@@ -7,8 +7,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -44,8 +42,7 @@ func (l *link) certify(user string) {
 
 // admit sees to it that the client is logged in at its broker before it asks for anything but versions.
 func (l *link) admit(h wire.Header) error {
-	switch h.Key {
-	case keyAPIVersions, keySASLHandshake, keySASLAuthenticate:
+	if apiOf(h.Key).beforeLogin {
 		return nil
 	}
 	if l.nc == nil {
@@ -91,21 +88,4 @@ func (l *link) logIn(ctx context.Context, addr string) (net.Conn, error) {
 		l.cert.again, l.cert.ends = begin.Add(session*3/4), begin.Add(session)
 	}
 	return nc, nil
-}
-
-// refuseLogin answers a client that wants to log in although its certificate has said who it is, as Kafka does on a listener without SASL.
-func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {
-	msg, err := wire.Decode(h.Key, h.Version, body)
-	if err != nil {
-		return wire.Verdict{}, err
-	}
-	resp := msg.ResponseKind()
-	switch r := resp.(type) {
-	case *kmsg.SASLHandshakeResponse:
-		r.ErrorCode = codeIllegalSASLState
-	case *kmsg.SASLAuthenticateResponse:
-		text := "clients of this port are known by their certificates: set security.protocol to SSL"
-		r.ErrorCode, r.ErrorMessage = codeIllegalSASLState, &text
-	}
-	return wire.Verdict{Resp: resp}, nil
 }

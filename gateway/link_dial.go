@@ -4,11 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"slices"
 	"syscall"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
@@ -26,7 +23,7 @@ func (l *link) Connect(h wire.Header, answered bool) error {
 			return err
 		}
 	}
-	if l.standIn && ofBroker(h.Key) {
+	if l.standIn && apiOf(h.Key).brokerLocal {
 		return errStandIn
 	}
 	if answered {
@@ -114,7 +111,7 @@ func (l *link) dial(h wire.Header) error {
 	if err != nil {
 		return err
 	}
-	if err = l.open(ctx, addr, false); err == nil || l.login != nil || ofBroker(h.Key) {
+	if err = l.open(ctx, addr, false); err == nil || l.login != nil || apiOf(h.Key).brokerLocal {
 		return err
 	}
 	other, berr := l.srv.dir.Bootstrap(ctx)
@@ -122,13 +119,6 @@ func (l *link) dial(h wire.Header) error {
 		return err
 	}
 	return nil
-}
-
-// ofBroker says whether a request concerns the very broker that it is sent to, so that no other may answer it.
-func ofBroker(key int16) bool { return slices.Contains(brokerKeys, kmsg.Key(key)) }
-
-var brokerKeys = []kmsg.Key{
-	kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs, kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
 }
 
 // dialling returns a context that ends with the link.

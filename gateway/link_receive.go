@@ -76,17 +76,8 @@ func (l *link) paid() {
 
 // edits says whether a response is read whole, to be changed or learned from.
 func (l *link) edits(s wire.Slot) bool {
-	switch s.Key {
-	case keyAPIVersions:
-		return true
-	case keySASLHandshake, keySASLAuthenticate:
-		return l.login != nil
-	case keyProduce:
-		if len(l.srv.dir.Views().Views) > 0 {
-			return true
-		}
-	}
-	return NeedsRewrite(s.Key, s.Version)
+	a := apiOf(s.Key)
+	return a.hasAddresses(s.Version) || l.meets(a.editIf)
 }
 
 // edit reads a response of size bytes whole and passes on what becomes of it.
@@ -103,16 +94,12 @@ func (l *link) edit(s wire.Slot, size int, w *wire.Writer) error {
 	if err != nil {
 		return err
 	}
-	switch s.Key {
-	case keyAPIVersions:
-		body, err = l.srv.dir.EditAPIVersions(s.Version, body, l.answering())
-	case keySASLHandshake, keySASLAuthenticate:
-		body, err = l.login.learn(s, body)
-	default:
+	a := apiOf(s.Key)
+	if a.rewrite != nil {
 		body, err = l.srv.dir.Rewrite(s.Key, s.Version, body)
-		if s.Key == keyProduce && err == nil {
-			body, err = refuseViewProduce(l.srv.dir.Views(), s.Version, body)
-		}
+	}
+	if a.edit != nil && err == nil {
+		body, err = a.edit(l, s, body)
 	}
 	if err != nil {
 		return err

@@ -1,8 +1,9 @@
 package gateway
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -10,113 +11,6 @@ import (
 // tagNodeEndpoints is the tag of the brokers that Produce and Fetch answers name beside the new leaders of partitions
 // (KIP-951). It belongs to the tags at the very end of the body.
 const tagNodeEndpoints = 0
-
-// rewriteProduce replaces the endpoints of a Produce answer of version 10 or above. Almost all answers have none and stay
-// as they are: to find that out the topics are walked over without decoding them.
-func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
-	if version < 10 {
-		return body, nil
-	}
-	r := kbin.Reader{Src: body}
-	for range r.CompactArrayLen() {
-		if version >= 13 {
-			r.Span(16) // The topic's id took the place of its name.
-		} else {
-			skipCompact(&r)
-		}
-		for range r.CompactArrayLen() {
-			r.Span(4 + 2 + 8 + 8 + 8) // Partition, error code, base offset, append time, log start offset.
-			for range r.CompactArrayLen() {
-				r.Int32()
-				skipCompactNullable(&r)
-				skipTags(&r)
-				if !r.Ok() {
-					return nil, errTruncated
-				}
-			}
-			skipCompactNullable(&r)
-			skipTags(&r)
-			if !r.Ok() {
-				return nil, errTruncated
-			}
-		}
-		skipTags(&r)
-		if !r.Ok() {
-			return nil, errTruncated
-		}
-	}
-	r.Int32() // The throttle time.
-	newBody, ok, err := d.spliceEndpoints(body, r)
-	if err != nil || ok {
-		return newBody, err
-	}
-	resp := kmsg.NewPtrProduceResponse()
-	if err := decode(resp, version, body); err != nil {
-		return nil, err
-	}
-	table := d.Table()
-	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.ProduceResponseBroker) (int32, *string, *int32) {
-		return b.NodeID, &b.Host, &b.Port
-	})
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			l := &resp.Topics[i].Partitions[j].CurrentLeader
-			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
-		}
-	}
-	return resp.AppendTo(nil), nil
-}
-
-// rewriteFetch does the same for a Fetch answer of version 16 or above, whose records are walked over as well.
-func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
-	if version < 16 {
-		return body, nil
-	}
-	r := kbin.Reader{Src: body}
-	r.Span(4 + 2 + 4) // Throttle time, error code, session id.
-	for range r.CompactArrayLen() {
-		r.Span(16) // The topic's id.
-		for range r.CompactArrayLen() {
-			r.Span(4 + 2 + 8 + 8 + 8) // Partition, error code, high watermark, last stable offset, log start offset.
-			for range r.CompactArrayLen() {
-				r.Span(8 + 8) // An aborted transaction: producer id, first offset.
-				skipTags(&r)
-				if !r.Ok() {
-					return nil, errTruncated
-				}
-			}
-			r.Int32() // The preferred read replica.
-			skipCompactNullable(&r)
-			skipTags(&r)
-			if !r.Ok() {
-				return nil, errTruncated
-			}
-		}
-		skipTags(&r)
-		if !r.Ok() {
-			return nil, errTruncated
-		}
-	}
-	newBody, ok, err := d.spliceEndpoints(body, r)
-	if err != nil || ok {
-		return newBody, err
-	}
-	resp := kmsg.NewPtrFetchResponse()
-	if err := decode(resp, version, body); err != nil {
-		return nil, err
-	}
-	table := d.Table()
-	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.FetchResponseBroker) (int32, *string, *int32) {
-		return b.NodeID, &b.Host, &b.Port
-	})
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			l := &resp.Topics[i].Partitions[j].CurrentLeader
-			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
-		}
-	}
-	return resp.AppendTo(nil), nil
-}
 
 // reachableLeader returns a hint of the current leader, or none when the leader has no port: without an address the client
 // would look for an id that its metadata does not have.
@@ -216,5 +110,52 @@ func skipCompact(r *kbin.Reader) { r.Span(int(r.Uvarint()) - 1) }
 func skipCompactNullable(r *kbin.Reader) {
 	if n := int(r.Uvarint()) - 1; n > 0 {
 		r.Span(n)
+	}
+}
+
+var (
+	errTruncated = errors.New("the answer is truncated")
+	errTrailing  = errors.New("bytes follow the end of the answer")
+)
+
+// brokerList reads the array of brokers that Metadata and the endpoints of KIP-951 have in common: id, host, port, rack
+// from v1 on, tags when flexible.
+type brokerList struct {
+	r        kbin.Reader
+	flexible bool
+	rack     bool
+}
+
+// next reads one broker. rest is the encoded rack with the tags, as it was.
+func (l *brokerList) next() (id int32, host []byte, port int32, rest []byte) {
+	id = l.r.Int32()
+	host = l.bytes()
+	port = l.r.Int32()
+	before := l.r.Src
+	if l.rack {
+		l.skipNullable()
+	}
+	if l.flexible {
+		skipTags(&l.r)
+	}
+	return id, host, port, before[:len(before)-len(l.r.Src)]
+}
+
+func (l *brokerList) bytes() []byte {
+	if l.flexible {
+		return l.r.Span(int(l.r.Uvarint()) - 1)
+	}
+	return l.r.Span(int(l.r.Int16()))
+}
+
+func (l *brokerList) skipNullable() {
+	n := 0
+	if l.flexible {
+		n = int(l.r.Uvarint()) - 1
+	} else {
+		n = int(l.r.Int16())
+	}
+	if n > 0 {
+		l.r.Span(n)
 	}
 }

@@ -141,7 +141,7 @@ func TestRewriteIsTheOracle(t *testing.T) {
 	}
 	for _, p := range ports {
 		d := idleDirectory(t, p)
-		for key, newest := range decodedAPIs {
+		for key, newest := range decodedAPIs() {
 			for version := range newest + 1 {
 				if !NeedsRewrite(key, version) {
 					continue
@@ -180,7 +180,7 @@ func TestRewriteNoAddressGetsThrough(t *testing.T) {
 			pr := kmsg.NewPtrProduceResponse()
 			pr.Brokers = []kmsg.ProduceResponseBroker{{NodeID: 1, Host: realHost}, {NodeID: 2, Host: realHost}}
 			for _, resp := range []kmsg.Response{m, f, c, q, pr} {
-				if version > decodedAPIs[resp.Key()] || !NeedsRewrite(resp.Key(), version) {
+				if version > apiOf(resp.Key()).newest || !NeedsRewrite(resp.Key(), version) {
 					continue
 				}
 				resp.SetVersion(version)
@@ -205,7 +205,7 @@ func TestRewriteRefusesWhatItDoesNotKnow(t *testing.T) {
 // TestRewriteTruncated cuts answers at every byte: an error or a shorter answer that kmsg refuses too, never a panic.
 func TestRewriteTruncated(t *testing.T) {
 	d := idleDirectory(t, testPorts)
-	for key, newest := range decodedAPIs {
+	for key, newest := range decodedAPIs() {
 		if !NeedsRewrite(key, newest) {
 			continue
 		}
@@ -222,7 +222,7 @@ func TestRewriteTruncated(t *testing.T) {
 }
 
 func FuzzRewrite(f *testing.F) {
-	for key, newest := range decodedAPIs {
+	for key, newest := range decodedAPIs() {
 		for version := range newest + 1 {
 			if NeedsRewrite(key, version) {
 				f.Add(key, version, newRandom(uint64(version)).message(kmsg.ResponseForKey(key), version))
@@ -234,7 +234,7 @@ func FuzzRewrite(f *testing.F) {
 	require.NoError(f, err)
 	f.Cleanup(d.Close)
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		if version < 0 || !NeedsRewrite(key, version) || version > decodedAPIs[key] {
+		if version < 0 || !NeedsRewrite(key, version) || version > apiOf(key).newest {
 			return
 		}
 		got, err := d.Rewrite(key, version, body)

@@ -11,10 +11,10 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// always gives one verdict on everything.
-type always rights.Verdict
+// fixedVerdict gives one verdict on everything.
+type fixedVerdict rights.Verdict
 
-func (a always) Judge(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
+func (a fixedVerdict) Judge(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
 	verdicts := make([]rights.Verdict, len(names))
 	for i := range verdicts {
 		verdicts[i] = rights.Verdict(a)
@@ -22,7 +22,7 @@ func (a always) Judge(_ rights.Kind, _ rights.Operation, names []string) ([]righ
 	return verdicts, nil
 }
 
-func (a always) TopicName([16]byte) (string, rights.Verdict) { return "t", rights.Allowed }
+func (a fixedVerdict) TopicName([16]byte) (string, rights.Verdict) { return "t", rights.Allowed }
 
 // TestEveryAnsweredAPIHasItsRights: whoever answers one more API has to say who may ask, and how the others are refused.
 func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
@@ -32,7 +32,7 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 		for version := own.Min; version <= own.Max; version++ {
 			req := sample(own.Key)
 			req.SetVersion(version)
-			d, err := rights.Decide(req, always(rights.Denied))
+			d, err := rights.Decide(req, fixedVerdict(rights.Denied))
 			require.NoError(t, err, name)
 			answer := d.Resp
 			if d.Finish != nil {
@@ -47,7 +47,7 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 			}
 			refused := answer.AppendTo(nil)
 			require.NotEqual(t, answerTo(req).AppendTo(nil), refused, "%s version %d: the refusal says nothing", name, version)
-			d, err = rights.Decide(req, always(rights.Allowed))
+			d, err = rights.Decide(req, fixedVerdict(rights.Allowed))
 			require.NoError(t, err, name)
 			require.Nil(t, d.Resp, "%s version %d is refused in spite of the right", name, version)
 		}

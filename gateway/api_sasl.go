@@ -17,11 +17,6 @@ import (
 // maxLoginBytes bounds requests before a client has logged in: sasl.server.max.receive.size.
 const maxLoginBytes = 512 << 10
 
-const (
-	codeUnsupportedMechanism = int16(33)
-	codeIllegalSASLState     = int16(34)
-)
-
 var errNotLoggedIn = errors.New("a request before the client has logged in")
 
 // login follows the SASL exchange between a client and its broker. The broker decides; we only have to know that it has
@@ -51,8 +46,7 @@ const (
 func (l *login) permits(h wire.Header) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch h.Key {
-	case keyAPIVersions, keySASLHandshake, keySASLAuthenticate:
+	if apiOf(h.Key).beforeLogin {
 		if l.state != loginDone && h.Size > maxLoginBytes {
 			return fmt.Errorf("a request of %d bytes before the client has logged in; at most %d are taken", h.Size, maxLoginBytes)
 		}
@@ -184,4 +178,31 @@ func (l *login) complete(message []byte) bool {
 		return bytes.HasPrefix(message, []byte("v="))
 	}
 	return false
+}
+
+func (l *link) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error) {
+	if l.cert.user != "" {
+		return refuseLogin(h, body)
+	}
+	l.grants = nil // the new login may have other rights, and answers under way belong to the old one
+	return l.login.look(h, body)
+}
+
+func (l *link) editSASL(s wire.Slot, body []byte) ([]byte, error) { return l.login.learn(s, body) }
+
+// refuseLogin answers a client that wants to log in although its certificate has said who it is, as Kafka does on a listener without SASL.
+func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	resp := msg.ResponseKind()
+	switch r := resp.(type) {
+	case *kmsg.SASLHandshakeResponse:
+		r.ErrorCode = codeIllegalSASLState
+	case *kmsg.SASLAuthenticateResponse:
+		text := "clients of this port are known by their certificates: set security.protocol to SSL"
+		r.ErrorCode, r.ErrorMessage = codeIllegalSASLState, &text
+	}
+	return wire.Verdict{Resp: resp}, nil
 }

@@ -3,23 +3,16 @@ package gateway
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/wire"
 )
 
 // The kinds of coordinator that FindCoordinator can ask for (KIP-98, KIP-932).
 const (
 	coordinatorGroup       = int8(0)
 	coordinatorTransaction = int8(1)
-)
-
-const (
-	codeNone                    = int16(0)
-	codeLeaderNotAvailable      = int16(5)
-	codeCoordinatorNotAvailable = int16(15)
-	codeInvalidRequest          = int16(42)
 )
 
 // FindCoordinator answers a lookup of group coordinators; whether a group exists does not matter. The answer names a live
@@ -118,10 +111,65 @@ func coordinatorOf(t *kafka.Table, group string) coordinator {
 	return coordinator{id: id, host: host, port: port}
 }
 
-// errorText is the text that Kafka gives to an error code.
-func errorText(code int16) string {
-	if e := kerr.TypedErrorForCode(code); e != nil {
-		return e.Description
+func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, error) {
+	resp := kmsg.NewPtrFindCoordinatorResponse()
+	if err := decode(resp, version, body); err != nil {
+		return nil, err
 	}
-	return ""
+	table := d.Table()
+	address := func(code *int16, id *int32, host *string, port *int32) {
+		if *id < 0 {
+			*host, *port = "", -1
+			return
+		}
+		h, p, ok := table.Advertised(*id)
+		if !ok {
+			d.WarnNoPort(*id)
+			*code, *id, h, p = codeCoordinatorNotAvailable, -1, "", -1
+		}
+		*host, *port = h, p
+	}
+	if version < 4 {
+		address(&resp.ErrorCode, &resp.NodeID, &resp.Host, &resp.Port)
+	}
+	for i := range resp.Coordinators {
+		c := &resp.Coordinators[i]
+		address(&c.ErrorCode, &c.NodeID, &c.Host, &c.Port)
+	}
+	return resp.AppendTo(nil), nil
+}
+
+// refuseFindCoordinator answers a look-up of transaction coordinators; those of groups are answered without a broker.
+func refuseFindCoordinator(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+	req := msg.(*kmsg.FindCoordinatorRequest)
+	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+	c := noCoordinator(codeCoordinatorNotAvailable)
+	text := errorText(c.code)
+	if req.Version < 4 {
+		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.code, &text, c.id, c.host, c.port
+		return wire.Verdict{Resp: resp}, nil
+	}
+	none := ""
+	for _, key := range req.CoordinatorKeys {
+		e := kmsg.NewFindCoordinatorResponseCoordinator()
+		e.Key, e.ErrorCode, e.ErrorMessage, e.NodeID, e.Host, e.Port = key, c.code, &none, c.id, c.host, c.port
+		resp.Coordinators = append(resp.Coordinators, e)
+	}
+	return wire.Verdict{Resp: resp}, nil
+}
+
+// findCoordinator answers a lookup of groups itself, and passes a lookup of transactions on.
+func (l *link) findCoordinator(h wire.Header, body []byte) (wire.Verdict, error) {
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	req := msg.(*kmsg.FindCoordinatorRequest)
+	resp, local := l.srv.dir.FindCoordinator(req)
+	if !local {
+		return wire.Verdict{Pass: true}, nil
+	}
+	l.unstick(resp, time.Now())
+	answer, err := l.permitLookup(h.ClientID, req, resp)
+	return wire.Verdict{Resp: answer}, err
 }

@@ -2,12 +2,13 @@ package gateway
 
 import (
 	"encoding/binary"
-	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/wire"
 )
 
 // rewriteMetadata replaces the brokers. They come first in the body, so that the topics, which may be thousands, are
@@ -19,53 +20,6 @@ func (d *Directory) rewriteMetadata(version int16, body []byte) ([]byte, error) 
 		return newBody, err
 	}
 	return d.decodeMetadata(table, version, body)
-}
-
-var (
-	errTruncated = errors.New("the answer is truncated")
-	errTrailing  = errors.New("bytes follow the end of the answer")
-)
-
-// brokerList reads the array of brokers that Metadata and the endpoints of KIP-951 have in common: id, host, port, rack
-// from v1 on, tags when flexible.
-type brokerList struct {
-	r        kbin.Reader
-	flexible bool
-	rack     bool
-}
-
-// next reads one broker. rest is the encoded rack with the tags, as it was.
-func (l *brokerList) next() (id int32, host []byte, port int32, rest []byte) {
-	id = l.r.Int32()
-	host = l.bytes()
-	port = l.r.Int32()
-	before := l.r.Src
-	if l.rack {
-		l.skipNullable()
-	}
-	if l.flexible {
-		skipTags(&l.r)
-	}
-	return id, host, port, before[:len(before)-len(l.r.Src)]
-}
-
-func (l *brokerList) bytes() []byte {
-	if l.flexible {
-		return l.r.Span(int(l.r.Uvarint()) - 1)
-	}
-	return l.r.Span(int(l.r.Int16()))
-}
-
-func (l *brokerList) skipNullable() {
-	n := 0
-	if l.flexible {
-		n = int(l.r.Uvarint()) - 1
-	} else {
-		n = int(l.r.Int16())
-	}
-	if n > 0 {
-		l.r.Span(n)
-	}
 }
 
 // spliceMetadata copies the answer with other brokers. False when a broker has no port.
@@ -146,4 +100,51 @@ func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 			}
 		}
 	}
+}
+
+// LocalMetadata answers a Metadata request out of what is known, for the time when no broker can be reached: a consumer
+// that starts then finds the daemon and joins its group. It has the brokers known last, and topics with the leaders known
+// last. False when that would not do: the request asks for all topics or for one that is not known. A topic left out or in
+// error would make consumers take it for deleted and rebalance, so closing the connection, as a broker that is down does,
+// is the better answer then.
+func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, ok bool) {
+	table := d.Table()
+	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
+	if len(table.IDs()) == 0 || all {
+		return nil, false
+	}
+	resp = kmsg.NewPtrMetadataResponse()
+	resp.Version = req.Version
+	if table.ClusterID() != "" {
+		id := table.ClusterID()
+		resp.ClusterID = &id
+	}
+	for _, id := range table.IDs() {
+		b := kmsg.NewMetadataResponseBroker()
+		b.NodeID = id
+		b.Host, b.Port, _ = table.Advertised(id)
+		if rack := table.Broker(id).Rack; rack != "" {
+			b.Rack = &rack
+		}
+		resp.Brokers = append(resp.Brokers, b)
+	}
+	resp.ControllerID = reachableController(table, table.Controller(), table.IDs()[0])
+	for i := range req.Topics {
+		known, ok := d.CachedMetadata(&req.Topics[i])
+		if !ok {
+			return nil, false
+		}
+		resp.Topics = append(resp.Topics, known)
+	}
+	maskLeaders(table, resp)
+	return resp, true
+}
+
+// refuseMetadata answers from the cache while no broker can be reached.
+func refuseMetadata(l *link, msg kmsg.Request) (wire.Verdict, error) {
+	resp, ok := l.srv.dir.LocalMetadata(msg.(*kmsg.MetadataRequest))
+	if !ok {
+		return wire.Verdict{}, fmt.Errorf("metadata: %w", errNothingKnown)
+	}
+	return wire.Verdict{Resp: resp}, nil
 }

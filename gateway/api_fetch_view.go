@@ -238,7 +238,7 @@ func (f *fetch) askBroker(wait time.Duration, size int) (int, error) {
 			return 0, err
 		}
 	} else {
-		resp = refuseFetch(&req).(*kmsg.FetchResponse)
+		resp = notLeaderFetch(&req).(*kmsg.FetchResponse)
 	}
 	f.others = resp
 	n := 0

@@ -1,0 +1,15 @@
+package gateway
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// rewriteDescribeQuorum removes the listeners of controllers. Clients show them to people and do not dial them.
+func (*Directory) rewriteDescribeQuorum(version int16, body []byte) ([]byte, error) {
+	resp := kmsg.NewPtrDescribeQuorumResponse()
+	if err := decode(resp, version, body); err != nil {
+		return nil, err
+	}
+	for i := range resp.Nodes {
+		resp.Nodes[i].Listeners = nil
+	}
+	return resp.AppendTo(nil), nil
+}

@@ -1,0 +1,94 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// rewriteFetch replaces the endpoints of a Fetch answer of version 16 or above. It skips the records without decoding them.
+func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
+	if version < 16 {
+		return body, nil
+	}
+	r := kbin.Reader{Src: body}
+	r.Span(4 + 2 + 4) // Throttle time, error code, session id.
+	for range r.CompactArrayLen() {
+		r.Span(16) // The topic's id.
+		for range r.CompactArrayLen() {
+			r.Span(4 + 2 + 8 + 8 + 8) // Partition, error code, high watermark, last stable offset, log start offset.
+			for range r.CompactArrayLen() {
+				r.Span(8 + 8) // An aborted transaction: producer id, first offset.
+				skipTags(&r)
+				if !r.Ok() {
+					return nil, errTruncated
+				}
+			}
+			r.Int32() // The preferred read replica.
+			skipCompactNullable(&r)
+			skipTags(&r)
+			if !r.Ok() {
+				return nil, errTruncated
+			}
+		}
+		skipTags(&r)
+		if !r.Ok() {
+			return nil, errTruncated
+		}
+	}
+	newBody, ok, err := d.spliceEndpoints(body, r)
+	if err != nil || ok {
+		return newBody, err
+	}
+	resp := kmsg.NewPtrFetchResponse()
+	if err := decode(resp, version, body); err != nil {
+		return nil, err
+	}
+	table := d.Table()
+	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.FetchResponseBroker) (int32, *string, *int32) {
+		return b.NodeID, &b.Host, &b.Port
+	})
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			l := &resp.Topics[i].Partitions[j].CurrentLeader
+			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
+		}
+	}
+	return resp.AppendTo(nil), nil
+}
+
+// maxFetchHold bounds how long a fetch that must fail is held: a consumer asks again at once after an error, and a broker without
+// records would have let it wait too.
+const maxFetchHold = 500 * time.Millisecond
+
+func refuseFetch(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+	req := msg.(*kmsg.FetchRequest)
+	hold := min(time.Duration(max(req.MaxWaitMillis, 0))*time.Millisecond, maxFetchHold)
+	return wire.Verdict{Resp: notLeaderFetch(req), After: hold}, nil
+}
+
+// notLeaderFetch ends a fetch session first: its later requests name only what has changed, so an error for each partition
+// would reach few of them (KIP-227).
+func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	if req.Version >= 7 && req.SessionID != 0 && req.SessionEpoch > 0 {
+		resp.ErrorCode = codeNoFetchSession
+		return resp
+	}
+	for i := range req.Topics {
+		t := kmsg.NewFetchResponseTopic()
+		t.Topic, t.TopicID = req.Topics[i].Topic, req.Topics[i].TopicID
+		for j := range req.Topics[i].Partitions {
+			p := kmsg.NewFetchResponseTopicPartition()
+			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
+			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = -1, -1, -1
+			p.RecordBatches = []byte{} // null would be of the type, but no broker sends it
+			t.Partitions = append(t.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return resp
+}

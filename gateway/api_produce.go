@@ -1,0 +1,118 @@
+package gateway
+
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// Views are read only. Producers give up at once when they are told that they have no right to write, and would try for minutes if
+// the topic were unknown.
+var codeReadOnly = kerr.TopicAuthorizationFailed.Code
+
+// viewProduce changes the answer to a Produce that names a view, which Kafka does not know. So requests, which carry the
+// records, are not looked into.
+func (l *link) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
+	views := l.srv.dir.Views()
+	if len(views.Views) == 0 {
+		return body, nil
+	}
+	resp := kmsg.NewPtrProduceResponse()
+	if err := decode(resp, s.Version, body); err != nil {
+		return nil, err
+	}
+	changed := false
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		if views.Named(t.Topic) == nil && views.WithID(t.TopicID) == nil {
+			continue
+		}
+		for j := range t.Partitions {
+			if p := &t.Partitions[j]; p.ErrorCode == codeUnknownTopic || p.ErrorCode == kerr.UnknownTopicID.Code {
+				p.ErrorCode, changed = codeReadOnly, true
+			}
+		}
+	}
+	if !changed {
+		return body, nil
+	}
+	return resp.AppendTo(nil), nil
+}
+
+// rewriteProduce replaces the endpoints of a Produce answer of version 10 or above. Almost all answers have none and stay
+// as they are: to find that out the topics are walked over without decoding them.
+func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
+	if version < 10 {
+		return body, nil
+	}
+	r := kbin.Reader{Src: body}
+	for range r.CompactArrayLen() {
+		if version >= 13 {
+			r.Span(16) // The topic's id took the place of its name.
+		} else {
+			skipCompact(&r)
+		}
+		for range r.CompactArrayLen() {
+			r.Span(4 + 2 + 8 + 8 + 8) // Partition, error code, base offset, append time, log start offset.
+			for range r.CompactArrayLen() {
+				r.Int32()
+				skipCompactNullable(&r)
+				skipTags(&r)
+				if !r.Ok() {
+					return nil, errTruncated
+				}
+			}
+			skipCompactNullable(&r)
+			skipTags(&r)
+			if !r.Ok() {
+				return nil, errTruncated
+			}
+		}
+		skipTags(&r)
+		if !r.Ok() {
+			return nil, errTruncated
+		}
+	}
+	r.Int32() // The throttle time.
+	newBody, ok, err := d.spliceEndpoints(body, r)
+	if err != nil || ok {
+		return newBody, err
+	}
+	resp := kmsg.NewPtrProduceResponse()
+	if err := decode(resp, version, body); err != nil {
+		return nil, err
+	}
+	table := d.Table()
+	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.ProduceResponseBroker) (int32, *string, *int32) {
+		return b.NodeID, &b.Host, &b.Port
+	})
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			l := &resp.Topics[i].Partitions[j].CurrentLeader
+			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
+		}
+	}
+	return resp.AppendTo(nil), nil
+}
+
+func refuseProduce(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+	req := msg.(*kmsg.ProduceRequest)
+	if req.Acks == 0 {
+		return wire.Verdict{}, errLostProduce
+	}
+	resp := req.ResponseKind().(*kmsg.ProduceResponse)
+	for i := range req.Topics {
+		t := kmsg.NewProduceResponseTopic()
+		t.Topic, t.TopicID = req.Topics[i].Topic, req.Topics[i].TopicID
+		for j := range req.Topics[i].Partitions {
+			p := kmsg.NewProduceResponseTopicPartition()
+			p.Partition, p.ErrorCode, p.BaseOffset = req.Topics[i].Partitions[j].Partition, codeNotLeader, -1
+			p.LogAppendTime, p.LogStartOffset = -1, -1
+			t.Partitions = append(t.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	return wire.Verdict{Resp: resp}, nil
+}
