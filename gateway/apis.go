@@ -50,7 +50,6 @@ const anyVersion = math.MaxInt16
 var apis []*api
 
 func init() {
-	sasl := &api{newest: anyVersion, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL}
 	apis = []*api{
 		kmsg.Produce: {
 			newest: 13, editIf: withViews, edit: (*link).viewProduce,
@@ -75,8 +74,8 @@ func init() {
 			newest: wire.APIVersionsMax, beforeLogin: true,
 			inspectIf: always, inspect: (*link).apiVersions, editIf: always, edit: (*link).editAPIVersions,
 		},
-		kmsg.SASLHandshake:    sasl,
-		kmsg.SASLAuthenticate: sasl,
+		kmsg.SASLHandshake:    {newest: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL},
+		kmsg.SASLAuthenticate: {newest: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL},
 
 		kmsg.ListOffsets:             {newest: 11, inspectIf: withViews, inspect: (*link).viewListOffsets, refuse: refuseListOffsets},
 		kmsg.OffsetForLeaderEpoch:    {newest: 4, inspectIf: withViews, inspect: (*link).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},

@@ -25,7 +25,7 @@ func decodedAPIs() map[int16]int16 {
 func TestNoVersionIsOfferedThatIsNotRead(t *testing.T) {
 	d := &Directory{}
 	for key := range int16(len(apis)) {
-		if apiOf(key).inspect == nil || wire.ClassOf(key) == wire.Own || apiOf(key).inspectIf == withLogin {
+		if apiOf(key).inspect == nil || wire.ClassOf(key) == wire.Own {
 			continue
 		}
 		_, newest, ok := d.passed(key, 0, 1000)
