@@ -14,10 +14,7 @@ import (
 type Source struct{ Directory *Directory }
 
 // ByName implements [Topics].
-func (s Source) ByName(name string) (Topic, bool) {
-	id, partitions, ok := s.Directory.LookupName(name)
-	return Topic{Name: name, ID: id, Partitions: partitions}, ok
-}
+func (s Source) ByName(name string) (Topic, bool) { return s.Directory.byName(name) }
 
 // ByID implements [Topics].
 func (s Source) ByID(id group.TopicID) (Topic, bool) {

@@ -61,13 +61,17 @@ func (c *topicCache) close() {
 
 // LookupName returns what the cache has of a topic, or of a view; it never blocks. The id is zero where the brokers have no topic ids.
 func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
+	t, ok := d.byName(name)
+	return t.ID, t.Partitions, ok
+}
+
+// byName returns a topic or view under the cache's own copy of its name: the argument may point into a request.
+func (d *Directory) byName(name string) (Topic, bool) {
 	if v := d.Views().Named(name); v != nil {
-		return v.ID, v.Size(), true
+		return Topic{Name: v.Name, ID: v.ID, Partitions: v.Size()}, true
 	}
-	d.topics.mu.RLock()
-	t, ok := d.topics.byName[name]
-	d.topics.mu.RUnlock()
-	return t.id, t.partitions, ok
+	t, ok := d.topics.named(name)
+	return Topic{Name: t.name, ID: t.id, Partitions: t.partitions}, ok
 }
 
 // FreshName says whether what LookupName has of a topic was heard from Kafka within the given time; also true of a topic
