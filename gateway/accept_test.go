@@ -59,8 +59,8 @@ func TestClientsCannotFillTheLog(t *testing.T) {
 // TestCloseWhileAnAnswerIsRead is about the race detector: either side of a connection may end it.
 func TestCloseWhileAnAnswerIsRead(t *testing.T) {
 	for range 100 {
-		l := &link{srv: &Server{}, broker: 1}
-		l.srv.conns = map[*wire.Conn]*link{nil: l}
+		l := &upstream{srv: &Server{}, broker: 1}
+		l.srv.conns = map[*wire.Conn]*upstream{nil: l}
 		nc, other := net.Pipe()
 		require.NoError(t, l.adopt(nc, "", true))
 		require.Equal(t, 1, l.srv.StandIns())

@@ -2,9 +2,9 @@
 
 package gateway
 
-// canLook: a connection that has ended is found out by its next use.
-const canLook = false
+// canPeek: a connection that has ended is found out by its next use.
+const canPeek = false
 
-func look(uintptr) (open, data bool) { return true, false }
+func peekSocket(uintptr) (open, data bool) { return true, false }
 
 func silent(uintptr) bool { return true }

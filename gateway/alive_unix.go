@@ -4,10 +4,10 @@ package gateway
 
 import "golang.org/x/sys/unix"
 
-const canLook = true
+const canPeek = true
 
-// look says whether a socket is open, and whether it has something to read.
-func look(fd uintptr) (open, data bool) {
+// peekSocket says whether a socket is open, and whether it has something to read.
+func peekSocket(fd uintptr) (open, data bool) {
 	var b [1]byte
 	n, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
 	if err == unix.EAGAIN || err == unix.EINTR {
@@ -18,6 +18,6 @@ func look(fd uintptr) (open, data bool) {
 
 // silent says whether a socket is open and has nothing to read.
 func silent(fd uintptr) bool {
-	open, data := look(fd)
+	open, data := peekSocket(fd)
 	return open && !data
 }

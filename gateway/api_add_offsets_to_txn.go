@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-func refuseAddOffsetsToTxn(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseAddOffsetsToTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	resp.ErrorCode = codeCoordinatorLoading
 	return wire.Verdict{Resp: resp}, nil

@@ -10,13 +10,13 @@ import (
 )
 
 // viewAddPartitions refuses a transaction that is to write to a view. Nothing else of the request is attempted then, as at Kafka.
-func (l *link) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	named := false
 	for i := range req.Topics {
 		named = named || views.Named(req.Topics[i].Topic) != nil
@@ -42,7 +42,7 @@ func (l *link) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, erro
 	return wire.Verdict{Resp: resp}, nil
 }
 
-func refuseAddPartitionsToTxn(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseAddPartitionsToTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version > 3 {

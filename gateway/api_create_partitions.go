@@ -8,20 +8,20 @@ import (
 )
 
 // viewCreatePartitions refuses to add partitions to a view: records that have been read would lie in others.
-func (l *link) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.CreatePartitionsRequest)
-	views := l.srv.dir.Views()
-	others := *req
-	others.Topics = nil
+	views := u.srv.dir.Views()
+	askRemaining := *req
+	askRemaining.Topics = nil
 	var refused []kmsg.CreatePartitionsResponseTopic
 	for _, asked := range req.Topics {
 		v := views.Named(asked.Topic)
 		if v == nil {
-			others.Topics = append(others.Topics, asked)
+			askRemaining.Topics = append(askRemaining.Topics, asked)
 			continue
 		}
 		why := refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor", v.Name, v.Topic, v.Size())
@@ -32,7 +32,7 @@ func (l *link) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdict, e
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Topics != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}

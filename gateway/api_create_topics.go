@@ -16,8 +16,8 @@ import (
 
 // viewCreateTopics answers a CreateTopics request that declares views, or takes the name of one. Its other topics go to Kafka first, so
 // that a view can be declared together with its topic.
-func (l *link) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
-	if l.srv.cfg.Views == nil {
+func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+	if u.srv.cfg.Views == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
 	msg, err := wire.Decode(h.Key, h.Version, body)
@@ -26,25 +26,25 @@ func (l *link) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error
 	}
 	req := msg.(*kmsg.CreateTopicsRequest)
 	var own []kmsg.CreateTopicsRequestTopic
-	others := *req
-	others.Topics = nil
+	askRemaining := *req
+	askRemaining.Topics = nil
 	for _, t := range req.Topics {
-		if declaresView(&t) || l.srv.dir.Views().Named(t.Topic) != nil {
+		if declaresView(&t) || u.srv.dir.Views().Named(t.Topic) != nil {
 			own = append(own, t)
 		} else {
-			others.Topics = append(others.Topics, t)
+			askRemaining.Topics = append(askRemaining.Topics, t)
 		}
 	}
 	if own == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Topics != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	resp := answer.(*kmsg.CreateTopicsResponse)
 	for i := range own {
-		t, err := l.createView(h.ClientID, req, &own[i])
+		t, err := u.createView(h.ClientID, req, &own[i])
 		if err != nil {
 			return wire.Verdict{}, err
 		}
@@ -67,53 +67,53 @@ const (
 	awaitPatience = 30 * time.Second // at most, whatever the client allows
 )
 
-// topicBehind returns the topic that a view is to show. One that the controller has made, and of which the broker has not heard yet, is waited
-// for as long as the client allows.
-func (l *link) topicBehind(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
+// topicBehind returns the topic that a view is to show. If the controller has created the topic and the broker does not know it
+// yet, the call waits up to the client's time-out.
+func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, awaitPatience))
 	for first := true; ; first = false {
-		found, refused, err := l.permitted(clientID, name, operationRead)
+		found, refused, err := u.permitted(clientID, name, operationRead)
 		if refused != nil || err != nil || found.ErrorCode != codeUnknownTopic && len(found.Partitions) > 0 {
 			return found, refused, err
 		}
 		if first {
 			asked := kmsg.NewCreateTopicsRequestTopic()
 			asked.Topic, asked.NumPartitions, asked.ReplicationFactor = name, 1, 1
-			free, err := l.askName(clientID, &asked)
+			free, err := u.askName(clientID, &asked)
 			if err != nil {
 				return nil, nil, err
 			}
-			if free == nil { // Another refusal than that there is one, such as the lack of a right, says nothing.
+			if free == nil { // The name is free. A refusal, such as a missing right, would prove nothing.
 				return found, nil, nil
 			}
 		}
-		if !time.Now().Before(end) || !kafka.Sleep(l.srv.ctx, awaitPause) {
+		if !time.Now().Before(end) || !kafka.Sleep(u.srv.ctx, awaitPause) {
 			return found, nil, nil
 		}
 	}
 }
 
 // createView makes one view and returns its part of the answer.
-func (l *link) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
+func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
-	v, replicas, refused, err := l.newView(clientID, t, req.TimeoutMillis)
+	v, replicas, refused, err := u.newView(clientID, t, req.TimeoutMillis)
 	if err != nil {
 		return out, err
 	}
 	if refused == nil && !req.ValidateOnly {
-		refused = l.change(req.TimeoutMillis, func(ctx context.Context) error {
+		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error {
 			if updatesView(t) {
-				return l.updateView(ctx, v)
+				return u.updateView(ctx, v)
 			}
-			return l.srv.cfg.Views.Create(ctx, *v)
+			return u.srv.cfg.Views.Create(ctx, *v)
 		})
 	}
 	if refused != nil {
 		out.ErrorCode, out.ErrorMessage = refused.code, &refused.text
 		return out, nil
 	}
-	if made := l.srv.dir.Views().Named(v.Name); made != nil {
+	if made := u.srv.dir.Views().Named(v.Name); made != nil {
 		out.TopicID = made.ID
 	}
 	out.NumPartitions, out.ReplicationFactor = v.Size(), replicas
@@ -127,8 +127,8 @@ func (l *link) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kms
 
 // newView returns the view that a topic of a CreateTopics request declares, and the replicas that its partitions have, after Kafka has
 // said that the client may create a topic of this name and read the one behind it.
-func (l *link) newView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*view.View, int16, *refusal, error) {
-	views := l.srv.dir.Views()
+func (u *upstream) newView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*view.View, int16, *refusal, error) {
+	views := u.srv.dir.Views()
 	known, update := views.Named(t.Topic), updatesView(t)
 	if known != nil && !update {
 		return nil, 0, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", known.Topic), nil
@@ -137,13 +137,13 @@ func (l *link) newView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeou
 	if refused != nil {
 		return nil, 0, refused, nil
 	}
-	if refused, err := l.askName(clientID, t); refused != nil || err != nil {
+	if refused, err := u.askName(clientID, t); refused != nil || err != nil {
 		return nil, 0, refused, err
 	}
 	if views.Named(v.Topic) != nil {
 		return nil, 0, refusef(kerr.InvalidConfig, "%s: %s is a view itself", view.ConfigOf, v.Topic), nil
 	}
-	topic, refused, err := l.topicBehind(clientID, v.Topic, timeoutMillis)
+	topic, refused, err := u.topicBehind(clientID, v.Topic, timeoutMillis)
 	switch {
 	case refused != nil || err != nil:
 		return nil, 0, refused, err
@@ -210,13 +210,13 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*view.Vie
 }
 
 // askName asks Kafka whether the client could create a topic of the view's name, without creating it.
-func (l *link) askName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
+func (u *upstream) askName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = true
 	asked := *t
 	asked.Configs = nil
 	req.Topics = append(req.Topics, asked)
-	msg, err := l.question(clientID, req)
+	msg, err := u.question(clientID, req)
 	if err != nil {
 		return unanswered(err)
 	}

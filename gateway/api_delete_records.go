@@ -8,19 +8,19 @@ import (
 )
 
 // viewDeleteRecords refuses to delete records of a view: those of the other virtual partitions would go with them.
-func (l *link) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteRecordsRequest)
-	views := l.srv.dir.Views()
-	others := *req
-	others.Topics = nil
+	views := u.srv.dir.Views()
+	askRemaining := *req
+	askRemaining.Topics = nil
 	var refused []kmsg.DeleteRecordsResponseTopic
 	for _, asked := range req.Topics {
 		if views.Named(asked.Topic) == nil {
-			others.Topics = append(others.Topics, asked)
+			askRemaining.Topics = append(askRemaining.Topics, asked)
 			continue
 		}
 		t := kmsg.NewDeleteRecordsResponseTopic()
@@ -35,7 +35,7 @@ func (l *link) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, erro
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Topics != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}

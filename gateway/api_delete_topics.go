@@ -11,21 +11,21 @@ import (
 
 // viewDeleteTopics answers a DeleteTopics request that names a view. A view that Kafka has a topic of the same name beside is meant before
 // that topic, which can be named by its id.
-func (l *link) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteTopicsRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	var own []*view.View
-	others := *req
-	others.Topics, others.TopicNames = nil, nil
+	askRemaining := *req
+	askRemaining.Topics, askRemaining.TopicNames = nil, nil
 	for _, name := range req.TopicNames { // up to version 5
 		if v := views.Named(name); v != nil {
 			own = append(own, v)
 		} else {
-			others.TopicNames = append(others.TopicNames, name)
+			askRemaining.TopicNames = append(askRemaining.TopicNames, name)
 		}
 	}
 	for _, t := range req.Topics {
@@ -36,13 +36,13 @@ func (l *link) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error
 		if v != nil {
 			own = append(own, v)
 		} else {
-			others.Topics = append(others.Topics, t)
+			askRemaining.Topics = append(askRemaining.Topics, t)
 		}
 	}
-	if own == nil || l.srv.cfg.Views == nil {
+	if own == nil || u.srv.cfg.Views == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Topics != nil || others.TopicNames != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil || askRemaining.TopicNames != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -50,12 +50,12 @@ func (l *link) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error
 	for _, v := range own {
 		t := kmsg.NewDeleteTopicsResponseTopic()
 		t.Topic, t.TopicID = &v.Name, v.ID
-		_, refused, err := l.permitted(h.ClientID, v.Name, operationDelete)
+		_, refused, err := u.permitted(h.ClientID, v.Name, operationDelete)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
 		if refused == nil {
-			refused = l.change(req.TimeoutMillis, func(ctx context.Context) error { return l.srv.cfg.Views.Delete(ctx, v.Name) })
+			refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return u.srv.cfg.Views.Delete(ctx, v.Name) })
 		}
 		if refused != nil {
 			t.ErrorCode, t.ErrorMessage = refused.code, &refused.text

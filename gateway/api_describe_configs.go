@@ -11,19 +11,19 @@ import (
 )
 
 // viewDescribeConfigs answers a DescribeConfigs request that names a view: with the settings of its topic, and those that make it a view.
-func (l *link) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
-	views := l.srv.dir.Views()
-	topics, others := *req, *req // the topics behind the views are asked for by themselves, each once
-	topics.Resources, others.Resources = nil, nil
+	views := u.srv.dir.Views()
+	topics, askRemaining := *req, *req // the topics behind the views are asked for by themselves, each once
+	topics.Resources, askRemaining.Resources = nil, nil
 	for _, r := range req.Resources {
 		v := configuredView(views, r.ResourceType, r.ResourceName)
 		if v == nil {
-			others.Resources = append(others.Resources, r)
+			askRemaining.Resources = append(askRemaining.Resources, r)
 			continue
 		}
 		r.ResourceName, r.ConfigNames = v.Topic, nil
@@ -34,12 +34,12 @@ func (l *link) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, er
 	if topics.Resources == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Resources != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Resources != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	resp := answer.(*kmsg.DescribeConfigsResponse)
-	of, err := l.describeTopics(h.ClientID, &topics)
+	of, err := u.describeTopics(h.ClientID, &topics)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -57,8 +57,8 @@ func (l *link) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, er
 }
 
 // describeTopics returns the settings of the topics behind views; while Kafka does not answer, an error for each.
-func (l *link) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
-	answer, err := l.exchange(clientID, req)
+func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
+	answer, err := u.exchange(clientID, req)
 	if err == nil {
 		return answer.(*kmsg.DescribeConfigsResponse).Resources, nil
 	}

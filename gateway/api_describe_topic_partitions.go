@@ -12,13 +12,13 @@ import (
 
 // viewDescribePartitions answers a DescribeTopicPartitions request that names a view. The answers come in pages, which a view does
 // not share with its topic, so all pages of the real topics are read and cut anew.
-func (l *link) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeTopicPartitionsRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	if !slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return views.Named(t.Topic) != nil }) {
 		return wire.Verdict{Pass: true}, nil
 	}
@@ -40,7 +40,7 @@ func (l *link) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict,
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			break
 		}
-		t, err := l.describePartitions(h.ClientID, h.Version, name)
+		t, err := u.describePartitions(h.ClientID, h.Version, name)
 		if err != nil {
 			return wire.Verdict{}, err
 		}
@@ -59,8 +59,8 @@ func (l *link) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict,
 }
 
 // describePartitions asks the broker for a topic or a view, whole.
-func (l *link) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
-	v := l.srv.dir.Views().Named(name)
+func (u *upstream) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
+	v := u.srv.dir.Views().Named(name)
 	topic := name
 	if v != nil {
 		topic = v.Topic
@@ -73,7 +73,7 @@ func (l *link) describePartitions(clientID string, version int16, name string) (
 		asked := kmsg.NewDescribeTopicPartitionsRequestTopic()
 		asked.Topic = topic
 		req.Topics = append(req.Topics, asked)
-		msg, err := l.exchange(clientID, req)
+		msg, err := u.exchange(clientID, req)
 		if err != nil {
 			return out, err
 		}
@@ -96,7 +96,7 @@ func (l *link) describePartitions(clientID string, version int16, name string) (
 	if out.ErrorCode != 0 {
 		return out, nil
 	}
-	stopped := l.srv.dir.ViewState(v) != nil
+	stopped := u.srv.dir.ViewState(v) != nil
 	out.TopicID = v.ID
 	shown := make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, v.Size())
 	for i := range shown {

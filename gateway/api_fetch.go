@@ -64,7 +64,7 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 // records would have let it wait too.
 const maxFetchHold = 500 * time.Millisecond
 
-func refuseFetch(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseFetch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.FetchRequest)
 	hold := min(time.Duration(max(req.MaxWaitMillis, 0))*time.Millisecond, maxFetchHold)
 	return wire.Verdict{Resp: notLeaderFetch(req), After: hold}, nil

@@ -13,20 +13,20 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// mixedWait is how long a broker may wait for records of ordinary topics while the same fetch also waits for those of views: the
-// daemon cannot hear of both at once, so it looks at the ones and the others in turns.
+// mixedWait is how long a broker may hold a fetch that names both topics and views. The daemon cannot wait for the broker and
+// the feeds at once, so it polls them in turns.
 const mixedWait = 50 * time.Millisecond
 
 // viewFetch answers a Fetch that names a view. The records of views come from the feeds, those of other topics from the broker;
 // both are one answer with one wait. There are no fetch sessions for views: the client is told so and names all its partitions
 // each time.
-func (l *link) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	f := fetch{link: l, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest), news: make(chan struct{}, 1)}
-	if !f.sort(l.srv.dir.Views()) {
+	f := fetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest), news: make(chan struct{}, 1)}
+	if !f.sort(u.srv.dir.Views()) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	if f.req.SessionID != 0 && f.req.SessionEpoch > 0 {
@@ -39,16 +39,16 @@ func (l *link) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 		for i := range f.parts {
 			f.parts[i].fail(kerr.UnsupportedForMessageFormat.Code)
 		}
-		f.others = f.req.ResponseKind().(*kmsg.FetchResponse)
+		f.askRemaining = f.req.ResponseKind().(*kmsg.FetchResponse)
 		return wire.Verdict{Resp: f.mixed()}, nil
 	}
-	ctx, cancel := l.untilClosed()
+	ctx, cancel := u.untilClosed()
 	defer cancel()
 	if err := f.run(ctx); err != nil {
 		f.release()
 		return wire.Verdict{}, err
 	}
-	if f.others != nil {
+	if f.askRemaining != nil {
 		defer f.release()
 		return wire.Verdict{Resp: f.mixed()}, nil
 	}
@@ -56,12 +56,12 @@ func (l *link) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 }
 
 // untilClosed returns a context that ends with the connection, or when the daemon stops.
-func (l *link) untilClosed() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(l.srv.ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.cancel = cancel
-	if l.closed {
+func (u *upstream) untilClosed() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(u.srv.ctx)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.cancel = cancel
+	if u.closed {
 		cancel()
 	}
 	return ctx, cancel
@@ -69,13 +69,13 @@ func (l *link) untilClosed() (context.Context, context.CancelFunc) {
 
 // fetch is one Fetch request with views in it.
 type fetch struct {
-	link     *link
-	clientID string
-	req      *kmsg.FetchRequest
-	parts    []part                   // of views
-	rest     []kmsg.FetchRequestTopic // ordinary topics
-	others   *kmsg.FetchResponse      // the broker's answer for them
-	news     chan struct{}            // something was read that a part waits for
+	upstream     *upstream
+	clientID     string
+	req          *kmsg.FetchRequest
+	parts        []part                   // of views
+	rest         []kmsg.FetchRequestTopic // ordinary topics
+	askRemaining *kmsg.FetchResponse      // the broker's answer for them
+	news         chan struct{}            // something was read that a part waits for
 }
 
 // part is one virtual partition of a fetch.
@@ -157,11 +157,11 @@ func (f *fetch) run(ctx context.Context) error {
 
 // open finds the feeds, and refuses what cannot be read.
 func (f *fetch) open() error {
-	denied, err := f.link.denied(f.parts)
+	denied, err := f.upstream.denied(f.parts)
 	if err != nil {
 		return err
 	}
-	d := f.link.srv.dir
+	d := f.upstream.srv.dir
 	for i := range f.parts {
 		p := &f.parts[i]
 		code := int16(0)
@@ -179,7 +179,7 @@ func (f *fetch) open() error {
 			p.fail(code)
 			continue
 		}
-		p.feed = f.link.srv.feeds.Of(p.view, p.view.Real(p.partition), f.req.IsolationLevel == 1)
+		p.feed = f.upstream.srv.feeds.Of(p.view, p.view.Real(p.partition), f.req.IsolationLevel == 1)
 	}
 	return nil
 }
@@ -225,13 +225,13 @@ func (f *fetch) askBroker(wait time.Duration, size int) (int, error) {
 		req.MinBytes = 0
 	}
 	req.MaxBytes = max(1, req.MaxBytes-int32(size))
-	body, err := f.link.exchangeBytes(f.clientID, &req)
+	body, err := f.upstream.exchangeBytes(f.clientID, &req)
 	if errors.Is(err, errLostLogin) {
 		return 0, err
 	}
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	if err == nil {
-		if body, err = f.link.srv.dir.Rewrite(keyFetch, req.Version, body); err != nil {
+		if body, err = f.upstream.srv.dir.Rewrite(keyFetch, req.Version, body); err != nil {
 			return 0, err
 		}
 		if err = decode(resp, req.Version, body); err != nil {
@@ -240,7 +240,7 @@ func (f *fetch) askBroker(wait time.Duration, size int) (int, error) {
 	} else {
 		resp = notLeaderFetch(&req).(*kmsg.FetchResponse)
 	}
-	f.others = resp
+	f.askRemaining = resp
 	n := 0
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {

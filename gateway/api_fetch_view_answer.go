@@ -18,15 +18,15 @@ func (f *fetch) release() {
 
 // marker returns what follows a part's records: nothing, or the marker that takes a client to the end of what was read.
 func (f *fetch) marker(p *part) []byte {
-	if f.link.marker == feed.NoMarker || p.got.Code != 0 || p.got.Reached <= p.got.After {
+	if f.upstream.marker == feed.NoMarker || p.got.Code != 0 || p.got.Reached <= p.got.After {
 		return nil
 	}
-	return f.link.marker.Append(nil, p.got.Reached-1, p.got.Epoch)
+	return f.upstream.marker.Append(nil, p.got.Reached-1, p.got.Epoch)
 }
 
 // mixed adds the views to the broker's answer for ordinary topics.
 func (f *fetch) mixed() kmsg.Response {
-	resp := f.others
+	resp := f.askRemaining
 	resp.SessionID = 0
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -74,16 +74,16 @@ const (
 // unstick refuses a lookup by which a client shows that it cannot reach the coordinator, if the id that it was named was at the
 // address of a daemon that is not there. librdkafka may stay with the address that it knew for an id, whatever it is told, and looks
 // for the new one only after this error. Its lookups are of versions below 4.
-func (l *link) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
-	if resp.Version >= 4 || resp.ErrorCode != codeNone || l.srv.dir.Table().Reachable(resp.NodeID) {
+func (u *upstream) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
+	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.Table().Reachable(resp.NodeID) {
 		return
 	}
-	switch since := now.Sub(l.named); {
+	switch since := now.Sub(u.named); {
 	case since < stuckAfter:
 	case since > stuckUntil:
-		l.named = now
+		u.named = now
 	default:
-		l.named = time.Time{}
+		u.named = time.Time{}
 		none, message := noCoordinator(codeCoordinatorNotAvailable), errorText(codeCoordinatorNotAvailable)
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = none.code, &message, none.id, none.host, none.port
 	}
@@ -140,7 +140,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 }
 
 // refuseFindCoordinator answers a look-up of transaction coordinators; those of groups are answered without a broker.
-func refuseFindCoordinator(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	c := noCoordinator(codeCoordinatorNotAvailable)
@@ -159,17 +159,17 @@ func refuseFindCoordinator(_ *link, msg kmsg.Request) (wire.Verdict, error) {
 }
 
 // findCoordinator answers a lookup of groups itself, and passes a lookup of transactions on.
-func (l *link) findCoordinator(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.FindCoordinatorRequest)
-	resp, local := l.srv.dir.FindCoordinator(req)
+	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
 		return wire.Verdict{Pass: true}, nil
 	}
-	l.unstick(resp, time.Now())
-	answer, err := l.permitLookup(h.ClientID, req, resp)
+	u.unstick(resp, time.Now())
+	answer, err := u.permitLookup(h.ClientID, req, resp)
 	return wire.Verdict{Resp: answer}, err
 }

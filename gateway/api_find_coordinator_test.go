@@ -101,7 +101,7 @@ func TestClientsForgetALostAddress(t *testing.T) {
 	lookUp := func(version int16, reachable bool, millis ...int) (codes []int16) {
 		setBrokers(t, d, 0)
 		d.Advertise(kafka.Advertised{Reachable: func(int32) bool { return reachable }})
-		l, begin := &link{srv: &Server{dir: d}}, time.Now()
+		l, begin := &upstream{srv: &Server{dir: d}}, time.Now()
 		for _, ms := range millis {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.Version, req.CoordinatorKey, req.CoordinatorKeys = version, "g", []string{"g"}

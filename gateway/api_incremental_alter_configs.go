@@ -7,20 +7,20 @@ import (
 )
 
 // viewIncrementalAlterConfigs refuses to change the settings of a view, which are those of its topic.
-func (l *link) viewIncrementalAlterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewIncrementalAlterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.IncrementalAlterConfigsRequest)
-	views := l.srv.dir.Views()
-	others := *req
-	others.Resources = nil
+	views := u.srv.dir.Views()
+	askRemaining := *req
+	askRemaining.Resources = nil
 	var refused []kmsg.IncrementalAlterConfigsResponseResource
 	for _, asked := range req.Resources {
 		v := configuredView(views, asked.ResourceType, asked.ResourceName)
 		if v == nil {
-			others.Resources = append(others.Resources, asked)
+			askRemaining.Resources = append(askRemaining.Resources, asked)
 			continue
 		}
 		why := refuseConfigs(v)
@@ -31,7 +31,7 @@ func (l *link) viewIncrementalAlterConfigs(h wire.Header, body []byte) (wire.Ver
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := l.others(h.ClientID, &others, others.Resources != nil)
+	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Resources != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}

@@ -11,13 +11,13 @@ import (
 
 // viewListOffsets answers a ListOffsets request that names a view. A virtual partition has the offsets of its real one. Kafka
 // refuses a partition that is named twice, so those that share a real partition share a question, as far as they ask for the same.
-func (l *link) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	named := false
 	for i := range req.Topics {
 		named = named || views.Named(req.Topics[i].Topic) != nil
@@ -38,7 +38,7 @@ func (l *link) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, error)
 			}
 		}
 	}
-	if err := a.ask(l, h.ClientID, req); err != nil {
+	if err := a.ask(u, h.ClientID, req); err != nil {
 		if errors.Is(err, errLostLogin) {
 			return wire.Verdict{}, err
 		}
@@ -83,7 +83,7 @@ func (a *listAsks) add(topic string, p kmsg.ListOffsetsRequestTopicPartition) {
 	a.rounds[round][topic] = append(a.rounds[round][topic], p)
 }
 
-func (a *listAsks) ask(l *link, clientID string, like *kmsg.ListOffsetsRequest) error {
+func (a *listAsks) ask(u *upstream, clientID string, like *kmsg.ListOffsetsRequest) error {
 	for _, round := range a.rounds {
 		req := *like
 		req.Topics = nil
@@ -96,7 +96,7 @@ func (a *listAsks) ask(l *link, clientID string, like *kmsg.ListOffsetsRequest) 
 				asked[listAsk{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
 			}
 		}
-		msg, err := l.exchange(clientID, &req)
+		msg, err := u.exchange(clientID, &req)
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (a *listAsks) answer(asked *kmsg.ListOffsetsRequestTopic, v *view.View) kms
 	return t
 }
 
-func refuseListOffsets(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseListOffsets(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.ListOffsetsRequest)
 	return wire.Verdict{Resp: notLeaderListOffsets(req)}, nil
 }

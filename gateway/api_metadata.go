@@ -141,8 +141,8 @@ func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.Metadat
 }
 
 // refuseMetadata answers from the cache while no broker can be reached.
-func refuseMetadata(l *link, msg kmsg.Request) (wire.Verdict, error) {
-	resp, ok := l.srv.dir.LocalMetadata(msg.(*kmsg.MetadataRequest))
+func refuseMetadata(u *upstream, msg kmsg.Request) (wire.Verdict, error) {
+	resp, ok := u.srv.dir.LocalMetadata(msg.(*kmsg.MetadataRequest))
 	if !ok {
 		return wire.Verdict{}, fmt.Errorf("metadata: %w", errNothingKnown)
 	}

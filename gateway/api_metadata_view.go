@@ -10,18 +10,18 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewMetadata answers a Metadata request that names a view: Kafka is asked for the topic, with the client's rights, and its
-// partitions are shown as those of the view. Requests for all topics pass, but for those of Kafka's own tools: a consumer that subscribes
-// to a pattern must not begin to read a topic twice because somebody has made a view of it.
-func (l *link) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
+// viewMetadata answers a Metadata request that names a view: Kafka is asked for the topic, with the client's rights, and the
+// topic's partitions are shown as the view's. Only Kafka's own tools see views in a list of all topics: a consumer that
+// subscribes to a pattern would read a topic twice.
+func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.MetadataRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) && strings.HasPrefix(h.ClientID, toolClient) {
-		return l.listViews(h.ClientID, req, views)
+		return u.listViews(h.ClientID, req, views)
 	}
 	shown := make([]*view.View, len(req.Topics))
 	named := false
@@ -32,7 +32,7 @@ func (l *link) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	resp, err := l.metadata(h.ClientID, realMetadata(req, shown))
+	resp, err := u.metadata(h.ClientID, realMetadata(req, shown))
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -40,7 +40,7 @@ func (l *link) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if v := shown[i]; v != nil {
-			topics = append(topics, l.srv.dir.show(v, resp))
+			topics = append(topics, u.srv.dir.show(v, resp))
 		} else if kafkas := answered(resp, t.Topic, t.TopicID); kafkas != nil {
 			topics = append(topics, *kafkas)
 		}
@@ -54,8 +54,8 @@ const toolClient = "adminclient-"
 
 // listViews answers a request for all topics with the views among them. They are marked as internal, so that programs which choose topics by
 // a pattern leave them out also if they use the client of the tools.
-func (l *link) listViews(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
-	resp, err := l.metadata(clientID, req)
+func (u *upstream) listViews(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
+	resp, err := u.metadata(clientID, req)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -65,7 +65,7 @@ func (l *link) listViews(clientID string, req *kmsg.MetadataRequest, views *view
 		if answered(resp, &v.Topic, [16]byte{}) == nil || answered(resp, &v.Name, [16]byte{}) != nil {
 			continue // the client may not see the topic, or there is another one of the view's name
 		}
-		t := l.srv.dir.show(v, resp)
+		t := u.srv.dir.show(v, resp)
 		t.IsInternal = true
 		topics = append(topics, t)
 	}
@@ -116,18 +116,18 @@ func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataR
 
 // metadata asks the broker for Metadata in the client's name and returns the answer with the addresses that clients are told. While
 // no broker lives, the answer is what is known.
-func (l *link) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	body, err := l.exchangeBytes(clientID, req)
+func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	body, err := u.exchangeBytes(clientID, req)
 	if errors.Is(err, errLostLogin) {
 		return nil, err
 	}
 	if err != nil {
-		if resp, ok := l.srv.dir.LocalMetadata(req); ok && l.login == nil {
+		if resp, ok := u.srv.dir.LocalMetadata(req); ok && u.login == nil {
 			return resp, nil
 		}
 		return nil, err
 	}
-	if body, err = l.srv.dir.Rewrite(keyMetadata, req.Version, body); err != nil {
+	if body, err = u.srv.dir.Rewrite(keyMetadata, req.Version, body); err != nil {
 		return nil, err
 	}
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)

@@ -9,13 +9,13 @@ import (
 )
 
 // viewOffsetForLeaderEpoch answers an OffsetForLeaderEpoch request that names a view, by the epochs of the real partitions.
-func (l *link) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
-	views := l.srv.dir.Views()
+	views := u.srv.dir.Views()
 	twin := *req
 	twin.Topics = nil
 	named := false
@@ -37,7 +37,7 @@ func (l *link) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdic
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch answer, err := l.exchange(h.ClientID, &twin); {
+	switch answer, err := u.exchange(h.ClientID, &twin); {
 	case err == nil:
 		return wire.Verdict{Resp: epochsOf(req, &twin, answer.(*kmsg.OffsetForLeaderEpochResponse))}, nil
 	case errors.Is(err, errLostLogin):
@@ -90,7 +90,7 @@ func epochsOf(req, twin *kmsg.OffsetForLeaderEpochRequest, from *kmsg.OffsetForL
 	return resp
 }
 
-func refuseOffsetForLeaderEpoch(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseOffsetForLeaderEpoch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 }

@@ -14,8 +14,8 @@ var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 
 // viewProduce changes the answer to a Produce that names a view, which Kafka does not know. So requests, which carry the
 // records, are not looked into.
-func (l *link) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
-	views := l.srv.dir.Views()
+func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
+	views := u.srv.dir.Views()
 	if len(views.Views) == 0 {
 		return body, nil
 	}
@@ -97,7 +97,7 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 	return resp.AppendTo(nil), nil
 }
 
-func refuseProduce(_ *link, msg kmsg.Request) (wire.Verdict, error) {
+func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.ProduceRequest)
 	if req.Acks == 0 {
 		return wire.Verdict{}, errLostProduce

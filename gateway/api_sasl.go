@@ -68,8 +68,8 @@ func (l *login) begun() bool {
 	return l.state != loginNone
 }
 
-// look reads the client's part of the exchange.
-func (l *login) look(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspect reads the client's part of the exchange.
+func (l *login) inspect(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -180,15 +180,15 @@ func (l *login) complete(message []byte) bool {
 	return false
 }
 
-func (l *link) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error) {
-	if l.cert.user != "" {
+func (u *upstream) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error) {
+	if u.cert.user != "" {
 		return refuseLogin(h, body)
 	}
-	l.grants = nil // the new login may have other rights, and answers under way belong to the old one
-	return l.login.look(h, body)
+	u.grants = nil // the new login may have other rights, and answers under way belong to the old one
+	return u.login.inspect(h, body)
 }
 
-func (l *link) editSASL(s wire.Slot, body []byte) ([]byte, error) { return l.login.learn(s, body) }
+func (u *upstream) editSASL(s wire.Slot, body []byte) ([]byte, error) { return u.login.learn(s, body) }
 
 // refuseLogin answers a client that wants to log in although its certificate has said who it is, as Kafka does on a listener without SASL.
 func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {

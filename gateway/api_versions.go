@@ -91,13 +91,13 @@ func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
 	return d.unsupported(resp)
 }
 
-func (d *Directory) unsupported(upstream *kmsg.ApiVersionsResponse) []byte {
+func (d *Directory) unsupported(fromBroker *kmsg.ApiVersionsResponse) []byte {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
 	key := kmsg.NewApiVersionsResponseApiKey()
 	key.ApiKey, key.MaxVersion = keyAPIVersions, wire.APIVersionsMax
-	for i := range upstream.ApiKeys {
-		if k := &upstream.ApiKeys[i]; k.ApiKey == keyAPIVersions {
+	for i := range fromBroker.ApiKeys {
+		if k := &fromBroker.ApiKeys[i]; k.ApiKey == keyAPIVersions {
 			key.MinVersion, key.MaxVersion = k.MinVersion, min(k.MaxVersion, key.MaxVersion)
 		}
 	}
@@ -106,13 +106,13 @@ func (d *Directory) unsupported(upstream *kmsg.ApiVersionsResponse) []byte {
 }
 
 // edited returns what clients are told in place of a broker's answer, which stays as it is.
-func (d *Directory) edited(version int16, upstream *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
+func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
-	resp.ThrottleMillis = upstream.ThrottleMillis
-	resp.ZkMigrationReady = upstream.ZkMigrationReady
-	resp.UnknownTags = upstream.UnknownTags
-	for _, key := range upstream.ApiKeys { // A copy of each, with its tags.
+	resp.ThrottleMillis = fromBroker.ThrottleMillis
+	resp.ZkMigrationReady = fromBroker.ZkMigrationReady
+	resp.UnknownTags = fromBroker.UnknownTags
+	for _, key := range fromBroker.ApiKeys { // A copy of each, with its tags.
 		var ok bool
 		if key.MinVersion, key.MaxVersion, ok = d.passed(key.ApiKey, key.MinVersion, key.MaxVersion); ok {
 			resp.ApiKeys = append(resp.ApiKeys, key)
@@ -125,7 +125,7 @@ func (d *Directory) edited(version int16, upstream *kmsg.ApiVersionsResponse) *k
 	}
 	slices.SortFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })
 	if version >= 3 {
-		d.setFeatures(resp, upstream)
+		d.setFeatures(resp, fromBroker)
 	}
 	return resp
 }
@@ -148,9 +148,9 @@ var markers = map[string]feed.Marker{
 
 // apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this
 // connection.
-func (l *link) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
 	if h.Version < 0 || h.Version > wire.APIVersionsMax {
-		return wire.Verdict{Body: l.srv.dir.UnsupportedAPIVersions(l.broker)}, nil
+		return wire.Verdict{Body: u.srv.dir.UnsupportedAPIVersions(u.broker)}, nil
 	}
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -162,19 +162,19 @@ func (l *link) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
 		resp.ErrorCode = codeInvalidRequest
 		return wire.Verdict{Resp: resp}, nil
 	}
-	l.marker = markers[req.ClientSoftwareName]
-	if resp := l.misdirected(req); resp != nil {
+	u.marker = markers[req.ClientSoftwareName]
+	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}
-	answer, err := l.srv.dir.APIVersions(h.Version, l.broker)
+	answer, err := u.srv.dir.APIVersions(h.Version, u.broker)
 	if errors.Is(err, ErrNoVersions) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	return wire.Verdict{Body: answer}, err
 }
 
-// saneName says whether a client may call its software or version that: letters, digits, '-' and '.', of which the
-// last two stand neither first nor last (KIP-511).
+// saneName reports whether s is a valid software name or version: letters and digits, with '-' and '.' only between them
+// (KIP-511).
 func saneName(s string) bool {
 	plain := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
 	if s == "" || !plain(s[0]) || !plain(s[len(s)-1]) {
@@ -189,16 +189,16 @@ func saneName(s string) bool {
 }
 
 // misdirected answers a client that thinks it talks to another cluster or broker (KIP-1242); nil if it does not.
-func (l *link) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
+func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	if req.Version < 5 || req.ClusterID == nil && req.NodeID == -1 {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	known := l.srv.dir.Table().ClusterID()
+	known := u.srv.dir.Table().ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:
 		resp.ErrorCode = codeInvalidRequest
-	case known != "" && *req.ClusterID != known, l.broker >= 0 && req.NodeID != l.broker:
+	case known != "" && *req.ClusterID != known, u.broker >= 0 && req.NodeID != u.broker:
 		resp.ErrorCode = codeRebootstrapRequired
 	default:
 		return nil
@@ -206,6 +206,6 @@ func (l *link) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	return resp
 }
 
-func (l *link) editAPIVersions(s wire.Slot, body []byte) ([]byte, error) {
-	return l.srv.dir.EditAPIVersions(s.Version, body, l.answering())
+func (u *upstream) editAPIVersions(s wire.Slot, body []byte) ([]byte, error) {
+	return u.srv.dir.EditAPIVersions(s.Version, body, u.answering())
 }

@@ -25,10 +25,10 @@ var hiddenFeatures = map[string]bool{"group.version": true, "share.version": tru
 // setFeatures puts the features into an answer: the levels that all known brokers support, and the finalized levels that
 // have the highest epoch. They are alike on every port, since clients mix what they hear from all of them. The epoch stays
 // Kafka's own: clients ignore what does not have a higher one than they know.
-func (d *Directory) setFeatures(resp, upstream *kmsg.ApiVersionsResponse) {
+func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse) {
 	answers := d.AllVersions()
 	if len(answers) == 0 {
-		answers = []*kmsg.ApiVersionsResponse{upstream}
+		answers = []*kmsg.ApiVersionsResponse{fromBroker}
 	}
 	resp.SupportedFeatures = commonFeatures(answers)
 	newest := answers[0]

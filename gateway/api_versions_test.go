@@ -87,11 +87,11 @@ func keysOf(resp *kmsg.ApiVersionsResponse) map[int16][2]int16 {
 	return out
 }
 
-func edit(t *testing.T, d *Directory, upstream *kmsg.ApiVersionsResponse, broker int32) *kmsg.ApiVersionsResponse {
+func edit(t *testing.T, d *Directory, fromBroker *kmsg.ApiVersionsResponse, broker int32) *kmsg.ApiVersionsResponse {
 	t.Helper()
-	body, err := d.EditAPIVersions(upstream.Version, upstream.AppendTo(nil), broker)
+	body, err := d.EditAPIVersions(fromBroker.Version, fromBroker.AppendTo(nil), broker)
 	require.NoError(t, err)
-	resp, err := kafka.DecodeAPIVersions(upstream.Version, body)
+	resp, err := kafka.DecodeAPIVersions(fromBroker.Version, body)
 	require.NoError(t, err)
 	return resp
 }
@@ -191,13 +191,13 @@ func TestAPIVersionsFeatures(t *testing.T) {
 // TestAPIVersionsTooNew is KIP-511: an answer to a version that a broker does not know is laid out as version 0.
 func TestAPIVersionsTooNew(t *testing.T) {
 	d := idleDirectory(t, testPorts)
-	upstream := kmsg.NewPtrApiVersionsResponse()
-	upstream.ErrorCode = 35
-	upstream.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MinVersion: 0, MaxVersion: 3}}
+	fromBroker := kmsg.NewPtrApiVersionsResponse()
+	fromBroker.ErrorCode = 35
+	fromBroker.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MinVersion: 0, MaxVersion: 3}}
 	for version := int16(3); version <= wire.APIVersionsMax; version++ {
-		body, err := d.EditAPIVersions(version, upstream.AppendTo(nil), 1)
+		body, err := d.EditAPIVersions(version, fromBroker.AppendTo(nil), 1)
 		require.NoError(t, err)
-		require.Equal(t, upstream.AppendTo(nil), body)
+		require.Equal(t, fromBroker.AppendTo(nil), body)
 	}
 	// Before 2.4 brokers said nothing but the error.
 	body, err := d.EditAPIVersions(4, []byte{0, 35, 0, 0, 0, 0}, 1)

@@ -23,7 +23,7 @@ type api struct {
 	newest int16
 
 	// inspect reads a whole request, and answers it or passes it on. Other requests are streamed to the broker.
-	inspect   func(l *link, h wire.Header, body []byte) (wire.Verdict, error)
+	inspect   func(u *upstream, h wire.Header, body []byte) (wire.Verdict, error)
 	inspectIf condition
 
 	// rewrite replaces the brokers' addresses, which responses carry from version addressesFrom on.
@@ -32,12 +32,12 @@ type api struct {
 
 	// edit changes a response, or learns from it, after rewrite. It sees each response that is read whole: those with addresses,
 	// and all while editIf is met.
-	edit   func(l *link, s wire.Slot, body []byte) ([]byte, error)
+	edit   func(u *upstream, s wire.Slot, body []byte) ([]byte, error)
 	editIf condition
 
 	// refuse answers while no broker can be reached, mostly with NOT_LEADER_OR_FOLLOWER, after which every client keeps its records
 	// or positions and retries. The answer may share memory with msg. nil: the connection is closed, as a dead broker's would be.
-	refuse func(l *link, msg kmsg.Request) (wire.Verdict, error)
+	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
 
 	brokerLocal bool // the request concerns the broker that it is sent to, so no stand-in may answer
 	beforeLogin bool // a client may send the request before it has logged in
@@ -52,19 +52,19 @@ var apis []*api
 func init() {
 	apis = []*api{
 		kmsg.Produce: {
-			newest: 13, editIf: withViews, edit: (*link).viewProduce,
+			newest: 13, editIf: withViews, edit: (*upstream).viewProduce,
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
-			newest: 18, inspectIf: withViews, inspect: (*link).viewFetch,
+			newest: 18, inspectIf: withViews, inspect: (*upstream).viewFetch,
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
-			newest: 13, inspectIf: withViews, inspect: (*link).viewMetadata,
+			newest: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
 			rewrite: (*Directory).rewriteMetadata, refuse: refuseMetadata,
 		},
 		kmsg.FindCoordinator: {
-			newest: 6, inspectIf: always, inspect: (*link).findCoordinator,
+			newest: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
 			rewrite: (*Directory).rewriteFindCoordinator, refuse: refuseFindCoordinator,
 		},
 		kmsg.DescribeCluster: {newest: 2, rewrite: (*Directory).rewriteDescribeCluster},
@@ -72,22 +72,22 @@ func init() {
 
 		kmsg.ApiVersions: {
 			newest: wire.APIVersionsMax, beforeLogin: true,
-			inspectIf: always, inspect: (*link).apiVersions, editIf: always, edit: (*link).editAPIVersions,
+			inspectIf: always, inspect: (*upstream).apiVersions, editIf: always, edit: (*upstream).editAPIVersions,
 		},
-		kmsg.SASLHandshake:    {newest: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL},
-		kmsg.SASLAuthenticate: {newest: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*link).inspectSASL, editIf: withLogin, edit: (*link).editSASL},
+		kmsg.SASLHandshake:    {newest: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
+		kmsg.SASLAuthenticate: {newest: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 
-		kmsg.ListOffsets:             {newest: 11, inspectIf: withViews, inspect: (*link).viewListOffsets, refuse: refuseListOffsets},
-		kmsg.OffsetForLeaderEpoch:    {newest: 4, inspectIf: withViews, inspect: (*link).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
-		kmsg.AddPartitionsToTxn:      {newest: 5, inspectIf: withViews, inspect: (*link).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
-		kmsg.CreateTopics:            {newest: 7, inspectIf: always, inspect: (*link).viewCreateTopics},
-		kmsg.DeleteTopics:            {newest: 6, inspectIf: withViews, inspect: (*link).viewDeleteTopics},
-		kmsg.CreatePartitions:        {newest: 3, inspectIf: withViews, inspect: (*link).viewCreatePartitions},
-		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*link).viewDeleteRecords},
-		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*link).viewDescribePartitions},
-		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*link).viewDescribeConfigs, brokerLocal: true},
-		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*link).viewAlterConfigs, brokerLocal: true},
-		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*link).viewIncrementalAlterConfigs, brokerLocal: true},
+		kmsg.ListOffsets:             {newest: 11, inspectIf: withViews, inspect: (*upstream).viewListOffsets, refuse: refuseListOffsets},
+		kmsg.OffsetForLeaderEpoch:    {newest: 4, inspectIf: withViews, inspect: (*upstream).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.AddPartitionsToTxn:      {newest: 5, inspectIf: withViews, inspect: (*upstream).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
+		kmsg.CreateTopics:            {newest: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
+		kmsg.DeleteTopics:            {newest: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
+		kmsg.CreatePartitions:        {newest: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
+		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*upstream).viewDeleteRecords},
+		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
+		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
+		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*upstream).viewIncrementalAlterConfigs, brokerLocal: true},
 
 		kmsg.InitProducerID:      {newest: anyVersion, refuse: refuseInitProducerID},
 		kmsg.AddOffsetsToTxn:     {newest: anyVersion, refuse: refuseAddOffsetsToTxn},
@@ -121,11 +121,11 @@ const (
 	withLogin           // if the brokers ask for a login
 )
 
-func (l *link) meets(c condition) bool {
-	return c == always || c == withLogin && l.login != nil || c == withViews && len(l.srv.dir.Views().Views) > 0
+func (u *upstream) meets(c condition) bool {
+	return c == always || c == withLogin && u.login != nil || c == withViews && len(u.srv.dir.Views().Views) > 0
 }
 
-// passed returns the versions of another's API that may pass, of those that the broker supports. False: none.
+// passed narrows a broker's versions of an API to the versions that clients are offered. False: none.
 func (d *Directory) passed(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
 	if wire.ClassOf(key) != wire.Passed {
 		return 0, 0, false

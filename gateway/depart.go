@@ -11,8 +11,8 @@ import (
 const (
 	// newcomerTime is what a client gets at least that connects to a departing server: enough to ask where the brokers are now.
 	newcomerTime = time.Second
-	// portTime is between the ports: a client asks for the brokers when its first connection ends, over one that it has left, and
-	// knows the new addresses when the others end.
+	// portTime staggers the ports. When a client's first connection ends, the client fetches Metadata over another, and so knows the
+	// new addresses before the rest end.
 	portTime = 250 * time.Millisecond
 	allPorts = 2 * time.Second
 	// memberTime is what a connection with group requests gets: members are told at their next heartbeat, which comes every 3 s, to
@@ -20,8 +20,8 @@ const (
 	memberTime = 4 * time.Second
 	// busyTime is how long a client may ask all the time, so that its connection has no moment at which to end.
 	busyTime = time.Second
-	// departed is how long no client has been there when all have gone. Those that did not know better come back within their
-	// reconnect backoff (Java 50 ms, librdkafka 100 ms, franz-go 250 ms).
+	// departed is how long the server must be without clients before Depart returns. Clients with old addresses come back within
+	// their reconnect backoff (Java 50 ms, librdkafka 100 ms, franz-go 250 ms).
 	departed = 500 * time.Millisecond
 )
 
@@ -74,16 +74,16 @@ func leave(c *wire.Conn, after time.Duration) {
 	time.AfterFunc(after+busyTime, c.Drain)
 }
 
-// came lets a client that connects to a departing server ask, and then go. One that comes again and again is disturbed less
+// dismissNewcomer lets a client that connects to a departing server ask, and then go. One that comes again and again is disturbed less
 // and less often. The caller holds mu.
-func (s *Server) came(c *wire.Conn) {
+func (s *Server) dismissNewcomer(c *wire.Conn) {
 	if !s.departing.IsZero() {
 		leave(c, max(newcomerTime, time.Since(s.departing)))
 	}
 }
 
-// tell says that a connection has begun or ended. The caller holds mu.
-func (s *Server) tell() {
+// signalChange wakes Depart when a connection has begun or ended. The caller holds mu.
+func (s *Server) signalChange() {
 	if !s.departing.IsZero() {
 		close(s.changed)
 		s.changed = make(chan struct{})

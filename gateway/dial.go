@@ -50,8 +50,8 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nc, nil
 	}
 	err = fmt.Errorf("broker at %s: %w", addr, err)
-	// A broker that refuses at once is tried again soon; one that swallows the attempt costs those who wait behind it, the
-	// own keys of the same connection too, at most every other moment.
+	// The pause lasts at least as long as the failed dial. So a broker that swallows dials blocks a connection, and its group
+	// requests, at most half of the time.
 	wait := min(max(2*f.wait, minBackoff), maxBackoff)
 	wait = max(wait, time.Since(start))
 	if d.failed == nil {

@@ -30,12 +30,12 @@ type DirectoryConfig struct {
 	Encrypted bool
 	// Tokens says that clients are logged in with delegation tokens; [Check] asks each broker whether it takes them.
 	Tokens bool
-	// Refresh is the pause between looks at the cluster; 0 means 30 s. Failed dials and changes that are seen in
-	// answers lead to a look at once.
+	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
+	// answers lead to a refresh at once.
 	Refresh time.Duration
 	// Hold is how long Wait waits for a broker to become known; 0 means 5 s.
 	Hold time.Duration
-	// OnChange is called after a look at which the brokers, what they support or the topics had changed, on the
+	// OnChange is called after a refresh at which the brokers, what they support or the topics had changed, on the
 	// directory's own goroutine; that is the moment to keep a Snapshot. May be nil.
 	OnChange func()
 }

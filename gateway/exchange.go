@@ -13,9 +13,9 @@ import (
 // the question among the client's. It is called from Look only and waits for the answer; what the client has asked before is
 // answered first. The request's version must be one that the broker has. The answer has the brokers' own addresses, not those
 // that clients are told.
-func (l *link) exchange(clientID string, req kmsg.Request) (kmsg.Response, error) {
+func (u *upstream) exchange(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	body, err := l.exchangeBytes(clientID, req)
+	body, err := u.exchangeBytes(clientID, req)
 	if err != nil {
 		return nil, err
 	}
@@ -26,47 +26,47 @@ func (l *link) exchange(clientID string, req kmsg.Request) (kmsg.Response, error
 }
 
 // exchangeBytes is exchange with the answer as its body's bytes.
-func (l *link) exchangeBytes(clientID string, req kmsg.Request) ([]byte, error) {
-	if err := l.settle(); err != nil {
+func (u *upstream) exchangeBytes(clientID string, req kmsg.Request) ([]byte, error) {
+	if err := u.settle(); err != nil {
 		return nil, err
 	}
 	h := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}
-	if err := l.Connect(h, true); err != nil {
+	if err := u.Connect(h, true); err != nil {
 		return nil, err
 	}
-	body, err := l.converse(h, req)
+	body, err := u.converse(h, req)
 	if err != nil {
-		if l.login != nil {
+		if u.login != nil {
 			return nil, errLostLogin
 		}
-		l.drop() // whatever it was has left the connection in the middle of something
-		l.pending.Store(0)
+		u.drop() // whatever it was has left the connection in the middle of something
+		u.pending.Store(0)
 		return nil, err
 	}
-	l.paid()
+	u.noteAnswered()
 	return body, nil
 }
 
-func (l *link) converse(h wire.Header, req kmsg.Request) ([]byte, error) {
-	l.alone = true
-	defer func() { l.alone = false }()
-	l.corr++
-	s := wire.Slot{Key: h.Key, Version: h.Version, Corr: l.corr}
-	if err := l.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, l.corr)); err != nil {
+func (u *upstream) converse(h wire.Header, req kmsg.Request) ([]byte, error) {
+	u.alone = true
+	defer func() { u.alone = false }()
+	u.corr++
+	s := wire.Slot{Key: h.Key, Version: h.Version, Corr: u.corr}
+	if err := u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, u.corr)); err != nil {
 		return nil, err
 	}
-	if err := l.wr.Flush(); err != nil {
+	if err := u.wr.Flush(); err != nil {
 		return nil, err
 	}
-	size, err := l.await(s)
+	size, err := u.await(s)
 	if err != nil {
 		return nil, err
 	}
-	if size > l.srv.cfg.MaxEditedBytes {
-		return nil, fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(h.Key), size, l.srv.cfg.MaxEditedBytes)
+	if size > u.srv.cfg.MaxEditedBytes {
+		return nil, fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(h.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
-	l.rd.Discard(sizeLen)
-	frame, err := l.rd.ReadFull(nil, int(size))
+	u.rd.Discard(sizeLen)
+	frame, err := u.rd.ReadFull(nil, int(size))
 	if err != nil {
 		return nil, fmt.Errorf("the broker's response broke off: %w", err)
 	}
@@ -76,22 +76,22 @@ func (l *link) converse(h wire.Header, req kmsg.Request) ([]byte, error) {
 const sizeLen = 4 // of a length prefix
 
 // settle sends what waits for the broker and returns once the broker owes no answer, so that its connection is free.
-func (l *link) settle() error {
-	if err := l.Flush(); err != nil {
+func (u *upstream) settle() error {
+	if err := u.Flush(); err != nil {
 		return err
 	}
-	if l.pending.Load() == 0 {
+	if u.pending.Load() == 0 {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.awaited.Store(true)
-	defer l.awaited.Store(false)
-	for l.pending.Load() > 0 {
-		if l.closed {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.awaited.Store(true)
+	defer u.awaited.Store(false)
+	for u.pending.Load() > 0 {
+		if u.closed {
 			return net.ErrClosed
 		}
-		l.settled.Wait()
+		u.settled.Wait()
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func TestLoginIsCompleteOnlyAfterTheLastMessage(t *testing.T) {
 			l := &login{}
 			req := kmsg.NewPtrSASLHandshakeRequest()
 			req.Version, req.Mechanism = 1, tc.mechanism
-			v, err := l.look(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
+			v, err := l.inspect(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
 			require.NoError(t, err)
 			require.True(t, v.Pass)
 			agreed := kmsg.SASLHandshakeResponse{Version: 1}
@@ -52,9 +52,9 @@ func TestLoginIsCompleteOnlyAfterTheLastMessage(t *testing.T) {
 				resp := kmsg.NewPtrSASLAuthenticateResponse()
 				resp.Version, resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = 1, s.code, []byte(s.message), s.lifetime
 				body := resp.AppendTo(nil)
-				told, err := l.learn(wire.Slot{Key: 36, Version: 1}, body)
+				record, err := l.learn(wire.Slot{Key: 36, Version: 1}, body)
 				require.NoError(t, err)
-				require.Equal(t, body, told, "the exchange itself is not changed")
+				require.Equal(t, body, record, "the exchange itself is not changed")
 				err = l.permits(wire.Header{Key: 12})
 				require.Equal(t, s.done, err == nil, "after message %d: %v", i, err)
 			}
@@ -67,7 +67,7 @@ func TestLoginAgainSuspendsOwnKeys(t *testing.T) {
 	require.NoError(t, l.permits(wire.Header{Key: 12}))
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, "PLAIN"
-	_, err := l.look(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
+	_, err := l.inspect(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
 	require.NoError(t, err)
 	require.Error(t, l.permits(wire.Header{Key: 12}))
 	l.state, l.expires = loginDone, time.Now().Add(-time.Second)
@@ -93,7 +93,7 @@ func TestHandshakeDuringAnExchangeLogsNobodyIn(t *testing.T) {
 	ask := func(mechanism string) wire.Slot {
 		req := kmsg.NewPtrSASLHandshakeRequest()
 		req.Version, req.Mechanism = 1, mechanism
-		v, err := l.look(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
+		v, err := l.inspect(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
 		require.NoError(t, err)
 		return wire.Slot{Key: 17, Version: 1, Note: v.Note}
 	}

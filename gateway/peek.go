@@ -2,7 +2,7 @@ package gateway
 
 import "net"
 
-// peeked is a connection of which the first byte was read already.
+// peeked is a connection whose first byte has been read.
 type peeked struct {
 	net.Conn
 	first []byte

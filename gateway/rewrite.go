@@ -55,12 +55,12 @@ func advertised[B any](d *Directory, table *kafka.Table, brokers []B, fields fun
 	kept := brokers[:0]
 	for i := range brokers {
 		id, host, port := fields(&brokers[i])
-		toldHost, toldPort, ok := table.Advertised(id)
+		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
 			d.WarnNoPort(id)
 			continue
 		}
-		*host, *port = toldHost, toldPort
+		*host, *port = newHost, newPort
 		kept = append(kept, brokers[i])
 	}
 	return kept

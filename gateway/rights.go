@@ -16,25 +16,25 @@ type Rights struct {
 	Cache time.Duration
 }
 
-// RightsMode is what is done with Kafka's word; empty is [RightsOff].
+// RightsMode says whether Kafka's ACLs are enforced for groups; empty is [RightsOff].
 type RightsMode string
 
 // The modes.
 const (
 	RightsOff   RightsMode = "off"   // Kafka is not asked: everybody may do everything
 	RightsLog   RightsMode = "log"   // everybody may do everything, and the log has what Kafka would refuse
-	RightsKafka RightsMode = "kafka" // Kafka's word counts
+	RightsKafka RightsMode = "kafka" // Kafka's ACLs are enforced
 )
 
 // Permit implements wire.Upstream. Requests for which everything is known cost no allocation and no lock that connections share.
-func (l *link) Permit(req *wire.Request) (wire.Permission, error) {
-	if l.srv.cfg.Rights.Mode == RightsOff {
+func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+	if u.srv.cfg.Rights.Mode == RightsOff {
 		return wire.Permission{}, nil
 	}
-	if l.loggedOut() {
+	if u.loggedOut() {
 		return wire.Permission{}, errLostLogin
 	}
-	if l.covered(req.Msg) {
+	if u.covered(req.Msg) {
 		return wire.Permission{}, nil
 	}
 	msg := req.Msg
@@ -46,7 +46,7 @@ func (l *link) Permit(req *wire.Request) (wire.Permission, error) {
 		}
 		msg = plain
 	}
-	d, err := rights.Decide(msg, judge{l, req.ClientID})
+	d, err := rights.Decide(msg, clientAuthorizer{u, req.ClientID})
 	if err != nil {
 		return wire.Permission{}, err
 	}
@@ -61,35 +61,35 @@ func (l *link) Permit(req *wire.Request) (wire.Permission, error) {
 }
 
 // covered says whether a commit or a heartbeat takes only rights that the client is known to have.
-func (l *link) covered(msg kmsg.Request) bool {
-	if l.owed.Load() > 0 {
-		l.collect()
+func (u *upstream) covered(msg kmsg.Request) bool {
+	if u.owed.Load() > 0 {
+		u.collect()
 	}
-	now := l.srv.clock()
-	if l.login == nil && l.srv.anonymous.unguarded(now) {
+	now := u.srv.clock()
+	if u.login == nil && u.srv.anonymous.unguarded(now) {
 		return true
 	}
 	switch r := msg.(type) {
 	case *kmsg.HeartbeatRequest:
-		return l.has(rights.Group, r.Group, now)
+		return u.has(rights.Group, r.Group, now)
 	case *kmsg.OffsetCommitRequest:
-		return l.commits(r, now)
+		return u.commits(r, now)
 	case *wire.OffsetCommit:
-		return l.commits(r.Commit(), now)
+		return u.commits(r.Commit(), now)
 	}
 	return false
 }
 
-func (l *link) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
-	if !l.has(rights.Group, r.Group, now) {
+func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
+	if !u.has(rights.Group, r.Group, now) {
 		return false
 	}
 	for i := range r.Topics {
 		name, known := r.Topics[i].Topic, true
 		if r.Version >= commitTopicIDs {
-			name, known = l.topicNames[r.Topics[i].TopicID]
+			name, known = u.topicNames[r.Topics[i].TopicID]
 		}
-		if !known || !l.has(rights.Topic, name, now) {
+		if !known || !u.has(rights.Topic, name, now) {
 			return false
 		}
 	}
@@ -98,30 +98,30 @@ func (l *link) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 
 const commitTopicIDs = 10 // the first version of OffsetCommit that has them
 
-// has says whether the client is known to have the right to read something, and sees to it that this stays known.
-func (l *link) has(kind rights.Kind, name string, now int64) bool {
-	g := l.grants[right{kind, rights.Read, name}]
-	if g == nil || g.verdict(now, l.srv.cfg.Rights.Cache) != rights.Allowed {
+// has reports whether the client has a cached right to read a resource, and renews the right before it expires.
+func (u *upstream) has(kind rights.Kind, name string, now int64) bool {
+	g := u.grants[right{kind, rights.Read, name}]
+	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != rights.Allowed {
 		return false
 	}
-	if g.ages(now, l.srv.cfg.Rights.Cache) {
-		l.renew(g, now)
+	if g.needsRenewal(now, u.srv.cfg.Rights.Cache) {
+		u.renew(g, now)
 	}
 	return true
 }
 
-// permitLookup writes what the client may not know over the answer of a look-up of coordinators.
-func (l *link) permitLookup(clientID string, req *kmsg.FindCoordinatorRequest, resp kmsg.Response) (kmsg.Response, error) {
-	if l.srv.cfg.Rights.Mode == RightsOff {
+// permitLookup replaces the coordinators of groups that the client may not describe by errors.
+func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorRequest, resp kmsg.Response) (kmsg.Response, error) {
+	if u.srv.cfg.Rights.Mode == RightsOff {
 		return resp, nil
 	}
-	if l.loggedOut() {
+	if u.loggedOut() {
 		return nil, errLostLogin
 	}
-	if l.covered(req) {
+	if u.covered(req) {
 		return resp, nil
 	}
-	d, err := rights.Decide(req, judge{l, clientID})
+	d, err := rights.Decide(req, clientAuthorizer{u, clientID})
 	if err != nil {
 		return nil, err
 	}
@@ -134,51 +134,51 @@ func (l *link) permitLookup(clientID string, req *kmsg.FindCoordinatorRequest, r
 		if req.Version >= 4 {
 			name = req.CoordinatorKeys[0]
 		}
-		now := l.srv.clock()
-		if g := l.grant(right{rights.Group, rights.Read, name}); g.verdict(now, l.srv.cfg.Rights.Cache) == rights.Unknown {
-			l.renew(g, now)
+		now := u.srv.clock()
+		if g := u.grant(right{rights.Group, rights.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == rights.Unknown {
+			u.renew(g, now)
 		}
 	}
 	return resp, nil
 }
 
-// judge is a link as rights.Decide asks it.
-type judge struct {
-	l        *link
+// clientAuthorizer implements rights.Authorizer for one client.
+type clientAuthorizer struct {
+	u        *upstream
 	clientID string
 }
 
-// Judge implements rights.Judge.
-func (j judge) Judge(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
-	l := j.l
-	verdicts, err := l.verdicts(kind, op, names)
-	if l.srv.cfg.Rights.Mode != RightsLog {
+// Authorize implements rights.Authorizer.
+func (a clientAuthorizer) Authorize(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
+	u := a.u
+	verdicts, err := u.verdicts(kind, op, names)
+	if u.srv.cfg.Rights.Mode != RightsLog {
 		return verdicts, err
 	}
 	for i, v := range verdicts {
 		if v == rights.Denied && kind != rights.Cluster {
-			l.srv.complaints.would(l.who(j.clientID), right{kind, op, names[i]})
+			u.srv.complaints.logMissing(u.who(a.clientID), right{kind, op, names[i]})
 		}
 		verdicts[i] = rights.Allowed
 	}
 	return verdicts, err
 }
 
-// verdicts returns Kafka's word on a right to each of the names, and waits for it where it has to.
-func (l *link) verdicts(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
-	cache := l.srv.cfg.Rights.Cache
+// verdicts returns Kafka's verdict on an operation for each name. It waits for verdicts that are not cached.
+func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
+	cache := u.srv.cfg.Rights.Cache
 	grants := make([]*grant, len(names))
 	var open []*grant
-	now := l.srv.clock()
+	now := u.srv.clock()
 	for i, name := range names {
-		g := l.grant(right{kind, op, name})
+		g := u.grant(right{kind, op, name})
 		grants[i] = g
 		if g.verdict(now, cache) == rights.Unknown {
 			open = append(open, g)
 		}
 	}
 	if open != nil {
-		if err := l.askRights(open); err != nil {
+		if err := u.askRights(open); err != nil {
 			return nil, err
 		}
 	}
@@ -189,23 +189,23 @@ func (l *link) verdicts(kind rights.Kind, op rights.Operation, names []string) (
 	return verdicts, nil
 }
 
-// TopicName implements rights.Judge.
-func (j judge) TopicName(id [16]byte) (string, rights.Verdict) {
-	l := j.l
-	name, _, ok := l.srv.dir.LookupID(id)
+// TopicName implements rights.Authorizer.
+func (a clientAuthorizer) TopicName(id [16]byte) (string, rights.Verdict) {
+	u := a.u
+	name, _, ok := u.srv.dir.LookupID(id)
 	if !ok {
-		ctx, done := l.dialling()
+		ctx, done := u.dialling()
 		defer done()
-		if err := l.srv.dir.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
+		if err := u.srv.dir.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", rights.Unknown
 		}
-		if name, _, ok = l.srv.dir.LookupID(id); !ok {
+		if name, _, ok = u.srv.dir.LookupID(id); !ok {
 			return "", rights.Denied
 		}
 	}
-	if l.topicNames == nil || len(l.topicNames) >= maxGrants {
-		l.topicNames = make(map[[16]byte]string)
+	if u.topicNames == nil || len(u.topicNames) >= maxGrants {
+		u.topicNames = make(map[[16]byte]string)
 	}
-	l.topicNames[id] = name
+	u.topicNames[id] = name
 	return name, rights.Allowed
 }

@@ -55,14 +55,14 @@ func (a *anonymous) grant(r right) *grant {
 // unguarded says whether Kafka has no authorizer. It waits for Kafka only if nobody has asked for a while.
 func (a *anonymous) unguarded(now int64) bool {
 	cache := a.srv.cfg.Rights.Cache
-	word := a.guard.word.Load()
+	state := a.guard.state.Load()
 	switch {
-	case word == 0, time.Duration(now-word>>1) >= cache && (cache == 0 || a.guard.asked.Load() == 0):
+	case state == 0, time.Duration(now-state>>1) >= cache && (cache == 0 || a.guard.asked.Load() == 0):
 		a.ask([]*grant{&a.guard})
-	case a.guard.ages(now, cache):
+	case a.guard.needsRenewal(now, cache):
 		a.renew(&a.guard)
 	}
-	return a.guard.word.Load()&1 == 1
+	return a.guard.state.Load()&1 == 1
 }
 
 // renew asks for a right again, in the background.
@@ -86,7 +86,7 @@ func (a *anonymous) ask(grants []*grant) {
 	if now < a.away.Load() {
 		return
 	}
-	grants = slices.DeleteFunc(slices.Clone(grants), func(g *grant) bool { return g.word.Load()>>1 >= since }) // somebody else has asked meanwhile
+	grants = slices.DeleteFunc(slices.Clone(grants), func(g *grant) bool { return g.state.Load()>>1 >= since }) // somebody else has asked meanwhile
 	if len(grants) == 0 {
 		return
 	}
@@ -98,7 +98,7 @@ func (a *anonymous) ask(grants []*grant) {
 			a.away.Store(a.srv.clock() + int64(awayFor))
 			return
 		}
-		a.guard.told(v, now)
+		a.guard.record(v, now)
 		return
 	}
 	for _, q := range a.srv.probes(grants, -1) {
@@ -108,7 +108,7 @@ func (a *anonymous) ask(grants []*grant) {
 			return
 		}
 		for i, v := range q.probe.Verdicts(resp) {
-			q.grants[i].told(v, now)
+			q.grants[i].record(v, now)
 		}
 	}
 }
@@ -163,13 +163,13 @@ type keptName struct {
 // anything.
 func (s *Server) KnownRights() []byte {
 	a := &s.anonymous
-	if s.cfg.Rights.Mode == RightsOff || s.cfg.SASL || a.guard.word.Load() == 0 {
+	if s.cfg.Rights.Mode == RightsOff || s.cfg.SASL || a.guard.state.Load() == 0 {
 		return nil
 	}
-	kept := keptRights{Format: rightsFormat, Unguarded: a.guard.word.Load()&1 == 1, Allowed: []keptName{}}
+	kept := keptRights{Format: rightsFormat, Unguarded: a.guard.state.Load()&1 == 1, Allowed: []keptName{}}
 	a.mu.Lock()
 	for r, g := range a.known {
-		if g.word.Load()&1 == 1 {
+		if g.state.Load()&1 == 1 {
 			kept.Allowed = append(kept.Allowed, keptName{r.kind.String(), r.op.String(), r.name})
 		}
 	}
@@ -189,7 +189,7 @@ func (s *Server) KnownRights() []byte {
 func (s *Server) RestoreRights(data []byte) error {
 	a := &s.anonymous
 	if data == nil {
-		a.guard.word.Store(longAgo | 1)
+		a.guard.state.Store(longAgo | 1)
 		return nil
 	}
 	var kept keptRights
@@ -206,17 +206,17 @@ func (s *Server) RestoreRights(data []byte) error {
 			return fmt.Errorf("the stored rights are damaged: %w", err)
 		}
 		g := &grant{right: r}
-		g.word.Store(longAgo | 1)
+		g.state.Store(longAgo | 1)
 		known[r] = g
 	}
 	a.known = known
-	if a.guard.word.Store(longAgo); kept.Unguarded {
-		a.guard.word.Store(longAgo | 1)
+	if a.guard.state.Store(longAgo); kept.Unguarded {
+		a.guard.state.Store(longAgo | 1)
 	}
 	return nil
 }
 
-// longAgo is when an earlier run heard something: before any time that counts.
+// longAgo dates the verdicts of an earlier run, so that they count as expired.
 const longAgo = -int64(1<<61) << 1
 
 var errRight = errors.New("a right that nobody asks for")

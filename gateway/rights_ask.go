@@ -13,54 +13,54 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// A client with a login has its rights asked for on its own connection to the broker, between its own requests. The answer to a
-// question that nobody waits for stays in the socket: whoever reads there next takes it, either goroutine of the connection.
+// The rights of a client with a login are probed on its own broker connection, between its requests. The answer to a background
+// probe stays in the socket until either goroutine of the connection reads there.
 
-// rightsPatience is how long a request waits for Kafka's word on a right that is not known.
+// rightsPatience is how long a request waits for a verdict that is not cached.
 const rightsPatience = 5 * time.Second
 
-// askRights asks for rights of one kind and waits for the answers. What Kafka does not say stays unknown. The error is that the client
+// askRights probes rights of one kind and waits for the verdicts. Unanswered rights stay unknown. An error means that the client
 // has to log in again.
-func (l *link) askRights(grants []*grant) error {
-	if l.login == nil {
-		l.srv.anonymous.ask(grants)
+func (u *upstream) askRights(grants []*grant) error {
+	if u.login == nil {
+		u.srv.anonymous.ask(grants)
 		return nil
 	}
-	if l.lost.IsZero() {
-		if err := l.settle(); err != nil {
+	if u.lost.IsZero() {
+		if err := u.settle(); err != nil {
 			return err
 		}
-		l.collect()
-		if !l.stands() {
-			l.lose()
+		u.collect()
+		if !u.isOpen() {
+			u.lose()
 		}
 	}
-	if !l.lost.IsZero() {
-		return l.away(grants)
+	if !u.lost.IsZero() {
+		return u.away(grants)
 	}
-	if err := l.probe(grants, l.srv.clock()); err != nil {
+	if err := u.probe(grants, u.srv.clock()); err != nil {
 		return err
 	}
-	l.alone = true
-	defer func() { l.alone = false }()
-	for a := l.due(); a != nil; a = l.due() {
-		if err := l.hear(a, rightsPatience); errors.Is(err, os.ErrDeadlineExceeded) {
+	u.alone = true
+	defer func() { u.alone = false }()
+	for a := u.due(); a != nil; a = u.due() {
+		if err := u.readProbe(a, rightsPatience); errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil // the answer may still come
 		} else if err != nil {
-			l.lose()
-			return l.away(grants)
+			u.lose()
+			return u.away(grants)
 		}
 	}
 	return nil
 }
 
-// away is asked about a client whose login is lost with the broker's connection. While Kafka is away, what it has said counts. When it
-// is back the client has to log in again, which nobody can do for it. Whoever is known to have a right does not wait for the look.
-func (l *link) away(grants []*grant) error {
+// away handles a client whose login was lost with its broker connection. Cached rights count while Kafka is away. If the client
+// lacks a right and the broker takes connections again, the client has to log in again.
+func (u *upstream) away(grants []*grant) error {
 	for _, g := range grants {
-		if g.word.Load()&1 == 0 {
-			if nc, err := l.dialTo(l.peer); err == nil {
-				_ = nc.Close() // it was only to see whether somebody is there
+		if g.state.Load()&1 == 0 {
+			if nc, err := u.dialTo(u.peer); err == nil {
+				_ = nc.Close() // the dial only tested the broker
 				return errLostLogin
 			}
 			return nil
@@ -69,74 +69,75 @@ func (l *link) away(grants []*grant) error {
 	return nil
 }
 
-// renew asks for a right again and leaves the answer to whoever comes next.
-func (l *link) renew(g *grant, now int64) {
+// renew probes a right again without waiting for the answer.
+func (u *upstream) renew(g *grant, now int64) {
 	switch {
-	case l.login == nil:
-		l.srv.anonymous.renew(g)
-	case l.lost.IsZero():
-		if l.pending.Load() == 0 && !l.stands() {
-			l.lose()
+	case u.login == nil:
+		u.srv.anonymous.renew(g)
+	case u.lost.IsZero():
+		if u.pending.Load() == 0 && !u.isOpen() {
+			u.lose()
 			return
 		}
 		// If this fails, so does the flush that follows, unless the client has nothing to lose.
-		_ = l.probe([]*grant{g}, now)
+		_ = u.probe([]*grant{g}, now)
 	}
 }
 
 // probe sends the probes about grants of one kind.
-func (l *link) probe(grants []*grant, now int64) error {
-	alone := l.pending.Load() == 0 && l.wr.Buffered() == 0
+func (u *upstream) probe(grants []*grant, now int64) error {
+	alone := u.pending.Load() == 0 && u.wr.Buffered() == 0
 	var err error
-	for _, a := range l.srv.probes(grants, l.broker) {
-		l.corr++
-		a.corr, a.after, a.at = l.corr, l.sent, now
+	for _, a := range u.srv.probes(grants, u.broker) {
+		u.corr++
+		a.corr, a.after, a.at = u.corr, u.sent, now
 		for _, g := range a.grants {
 			g.asked.Store(now)
 		}
-		l.mu.Lock()
-		l.unheard = append(l.unheard, a)
-		l.mu.Unlock()
-		l.owed.Add(1)
+		u.mu.Lock()
+		u.openProbes = append(u.openProbes, a)
+		u.mu.Unlock()
+		u.owed.Add(1)
 		if err == nil {
-			err = l.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.probe.Req, a.corr))
+			err = u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.probe.Req, a.corr))
 		}
 	}
 	if err == nil {
-		err = l.wr.Flush()
+		err = u.wr.Flush()
 	}
 	if err != nil && alone {
-		l.lose()
+		u.lose()
 		return nil
 	}
 	return err
 }
 
-// due returns the probe whose answer is the next that comes from the broker; nil: another is, or none.
-func (l *link) due() *asked {
-	if l.owed.Load() == 0 {
+// due returns the probe that the broker answers next; nil if the next response is not a probe's.
+func (u *upstream) due() *asked {
+	if u.owed.Load() == 0 {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.unheard) > 0 && l.unheard[0].after == l.got.Load() {
-		return &l.unheard[0]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.openProbes) > 0 && u.openProbes[0].after == u.got.Load() {
+		return &u.openProbes[0]
 	}
 	return nil
 }
 
-// hear takes the answer to the probe that is due. Nothing is lost if it does not begin in time; 0 is any time.
-func (l *link) hear(a *asked, patience time.Duration) error {
+// readProbe reads the answer to the probe that is due. If the answer does not begin within patience, it can still be read later. A
+// patience of 0 sets no limit.
+func (u *upstream) readProbe(a *asked, patience time.Duration) error {
 	s := wire.Slot{Key: a.probe.Req.Key(), Version: a.probe.Req.GetVersion(), Corr: a.corr}
-	size, err := l.begin(s, patience)
+	size, err := u.begin(s, patience)
 	if err != nil {
 		return err
 	}
-	if size > l.srv.cfg.MaxEditedBytes {
-		return fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(s.Key), size, l.srv.cfg.MaxEditedBytes)
+	if size > u.srv.cfg.MaxEditedBytes {
+		return fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
-	l.rd.Discard(sizeLen)
-	frame, err := l.rd.ReadFull(nil, int(size))
+	u.rd.Discard(sizeLen)
+	frame, err := u.rd.ReadFull(nil, int(size))
 	if err != nil {
 		return fmt.Errorf("the broker's response broke off: %w", err)
 	}
@@ -149,36 +150,36 @@ func (l *link) hear(a *asked, patience time.Duration) error {
 		return fmt.Errorf("the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	for i, v := range a.probe.Verdicts(resp) {
-		a.grants[i].told(v, a.at)
+		a.grants[i].record(v, a.at)
 	}
-	l.mu.Lock()
-	l.unheard = l.unheard[1:]
-	l.mu.Unlock()
-	l.owed.Add(-1)
+	u.mu.Lock()
+	u.openProbes = u.openProbes[1:]
+	u.mu.Unlock()
+	u.owed.Add(-1)
 	return nil
 }
 
 // collect takes the answers to probes that have come. It does not wait for others.
-func (l *link) collect() {
-	if l.login == nil || !l.lost.IsZero() || l.pending.Load() > 0 {
-		return // they are taken by whoever waits for the client's own answers
+func (u *upstream) collect() {
+	if u.login == nil || !u.lost.IsZero() || u.pending.Load() > 0 {
+		return // Receive reads them before the client's own answers
 	}
-	l.alone = true
-	defer func() { l.alone = false }()
-	_, encrypted := l.nc.(*tls.Conn)
-	sees := canLook && l.raw != nil && !encrypted
-	for a := l.due(); a != nil; a = l.due() {
+	u.alone = true
+	defer func() { u.alone = false }()
+	_, encrypted := u.nc.(*tls.Conn)
+	sees := canPeek && u.raw != nil && !encrypted
+	for a := u.due(); a != nil; a = u.due() {
 		patience := blindPatience
 		if sees {
-			open, data := l.glance()
+			open, data := u.peekBroker()
 			if open && !data {
 				return
 			}
-			patience = l.srv.wire.ProgressTimeout
+			patience = u.srv.wire.ProgressTimeout
 		}
-		if err := l.hear(a, patience); err != nil {
+		if err := u.readProbe(a, patience); err != nil {
 			if sees || !errors.Is(err, os.ErrDeadlineExceeded) {
-				l.lose()
+				u.lose()
 			}
 			return
 		}
@@ -188,41 +189,41 @@ func (l *link) collect() {
 // blindPatience is how long an answer is waited for where the socket does not tell whether there is one.
 const blindPatience = time.Millisecond
 
-// glance says whether the socket to the broker is open, and whether something has come on it. Nothing is pending.
-func (l *link) glance() (open, data bool) {
-	if l.rd.Buffered() > 0 {
+// peekBroker says whether the socket to the broker is open, and whether something has come on it. Nothing is pending.
+func (u *upstream) peekBroker() (open, data bool) {
+	if u.rd.Buffered() > 0 {
 		return true, true
 	}
 	// Control and not Read, which would fail on a deadline that an earlier response has left behind.
-	err := l.raw.Control(func(fd uintptr) { open, data = look(fd) })
+	err := u.raw.Control(func(fd uintptr) { open, data = peekSocket(fd) })
 	return open && err == nil, data
 }
 
 // lose notes that the connection on which the client had logged in has ended.
-func (l *link) lose() {
-	l.lost = time.Now()
-	if l.nc != nil {
-		l.wr.Release()
-		l.wr = wire.NewWriter(l.nc, l.srv.cfg.UpstreamWriteTimeout) // the old one fails from now on, also where there is nothing to send
+func (u *upstream) lose() {
+	u.lost = time.Now()
+	if u.nc != nil {
+		u.wr.Release()
+		u.wr = wire.NewWriter(u.nc, u.srv.cfg.UpstreamWriteTimeout) // the old one fails from now on, also where there is nothing to send
 	}
-	l.forgetAsked()
+	u.forgetAsked()
 }
 
-func (l *link) forgetAsked() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for i := range l.unheard {
-		for _, g := range l.unheard[i].grants {
+func (u *upstream) forgetAsked() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i := range u.openProbes {
+		for _, g := range u.openProbes[i].grants {
 			g.asked.Store(0)
 		}
 	}
-	l.unheard = nil
-	l.owed.Store(0)
+	u.openProbes = nil
+	u.owed.Store(0)
 }
 
-// back says whether Kafka can be reached again, since the time when a broker's connection ended. It does not wait: it has somebody
-// look, and a later call knows.
-func (s *Server) back(addr string, since time.Time) bool {
+// reachableSince reports whether Kafka has been reachable since a broker connection ended. It dials in the background, and a later call
+// sees the result.
+func (s *Server) reachableSince(addr string, since time.Time) bool {
 	if s.dir.Err() == nil && !s.dir.Table().HasAddress(addr) {
 		return true // Kafka goes on without this broker
 	}
@@ -231,23 +232,23 @@ func (s *Server) back(addr string, since time.Time) bool {
 	if s.reached[addr].After(since) {
 		return true
 	}
-	if s.looking[addr] || !s.dials.due(addr) {
+	if s.redialling[addr] || !s.dials.due(addr) {
 		return false
 	}
-	s.looking[addr] = true
+	s.redialling[addr] = true
 	s.done.Go(func() {
 		nc, err := s.dials.dial(s.ctx, addr)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.looking, addr)
+		delete(s.redialling, addr)
 		if err == nil {
 			s.reached[addr] = time.Now()
-			_ = nc.Close() // it was only to see whether somebody is there
+			_ = nc.Close() // the dial only tested the broker
 		}
 	})
 	return false
 }
 
-// loggedOut says whether the client has to log in again: the connection on which it had has ended, and Kafka is there. While it is away,
-// its last word counts.
-func (l *link) loggedOut() bool { return !l.lost.IsZero() && l.srv.back(l.peer, l.lost) }
+// loggedOut reports whether the client has to log in again: its broker connection has ended, and Kafka is reachable. While Kafka
+// is away, cached rights count.
+func (u *upstream) loggedOut() bool { return !u.lost.IsZero() && u.srv.reachableSince(u.peer, u.lost) }

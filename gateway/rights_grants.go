@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// deniedFor is how long a refusal is believed at most: whoever adds the missing right looks at once whether it helps.
+	// deniedFor bounds how long a denial is cached: an operator who adds the missing ACL tries again at once.
 	deniedFor = time.Second
 	// maxGrants bounds what is remembered for one connection; beyond it everything is asked anew.
 	maxGrants = 10_000
@@ -22,73 +22,74 @@ type right struct {
 	name string
 }
 
-// grant is Kafka's last word on a right of one client, or of all that have no login.
+// grant is Kafka's last verdict on a right of one client, or of all clients without a login.
 type grant struct {
 	right
-	word  atomic.Int64 // when Kafka said it, by the server's clock, times two; odd: it was yes. 0: never
-	asked atomic.Int64 // when it was asked last, if it has not answered that; 0: it has
+	state atomic.Int64 // the verdict's time by the server's clock, times two, plus one if allowed; 0: no verdict
+	asked atomic.Int64 // when the open probe was sent; 0: none is open
 }
 
 // clock is the time since the server was made, in nanoseconds, and never 0.
 func (s *Server) clock() int64 { return int64(time.Since(s.since)) + 1 }
 
-// told notes what Kafka has said to a question of some time; its answer may have lain about. Neither yes nor no changes nothing.
-func (g *grant) told(v rights.Verdict, at int64) {
+// record stores a verdict under the time of its probe, since the answer may have waited in the socket. Unknown keeps the old
+// verdict.
+func (g *grant) record(v rights.Verdict, at int64) {
 	switch v {
 	case rights.Allowed:
-		g.word.Store(at<<1 | 1)
+		g.state.Store(at<<1 | 1)
 	case rights.Denied:
-		g.word.Store(at << 1)
+		g.state.Store(at << 1)
 	case rights.Unknown:
 	}
 	g.asked.Store(0)
 }
 
-// verdict is what is known at a time; Unknown: Kafka has to be asked. A yes is good for as long as Kafka leaves a question unanswered.
+// verdict returns the cached verdict; Unknown: Kafka has to be asked. Allowed does not expire while a probe is open.
 func (g *grant) verdict(now int64, cache time.Duration) rights.Verdict {
-	word := g.word.Load()
-	age := time.Duration(now - word>>1)
+	state := g.state.Load()
+	age := time.Duration(now - state>>1)
 	switch {
-	case word == 0:
-	case word&1 == 0 && age < min(deniedFor, cache):
+	case state == 0:
+	case state&1 == 0 && age < min(deniedFor, cache):
 		return rights.Denied
-	case word&1 == 1 && (age < cache || cache > 0 && g.asked.Load() != 0):
+	case state&1 == 1 && (age < cache || cache > 0 && g.asked.Load() != 0):
 		return rights.Allowed
 	}
 	return rights.Unknown
 }
 
-// last is what counts when Kafka has been asked, and may not have answered: a yes, however old. A no may have been taken back.
+// last returns the verdict after a probe that Kafka may not have answered. Allowed counts at any age, Denied only for deniedFor.
 func (g *grant) last(since int64) rights.Verdict {
-	word := g.word.Load()
+	state := g.state.Load()
 	switch {
-	case word&1 == 1:
+	case state&1 == 1:
 		return rights.Allowed
-	case word != 0 && since-word>>1 < int64(deniedFor):
+	case state != 0 && since-state>>1 < int64(deniedFor):
 		return rights.Denied
 	}
 	return rights.Unknown
 }
 
-// ages says whether it is time to ask again, so that nobody has to wait for that.
-func (g *grant) ages(now int64, cache time.Duration) bool {
-	return g.asked.Load() == 0 && time.Duration(now-g.word.Load()>>1) > cache/2
+// needsRenewal reports whether the grant is due for a background probe.
+func (g *grant) needsRenewal(now int64, cache time.Duration) bool {
+	return g.asked.Load() == 0 && time.Duration(now-g.state.Load()>>1) > cache/2
 }
 
 // grant returns what is known of a right; its name may belong to a request.
-func (l *link) grant(r right) *grant {
-	if g := l.grants[r]; g != nil {
+func (u *upstream) grant(r right) *grant {
+	if g := u.grants[r]; g != nil {
 		return g
 	}
-	if l.grants == nil || len(l.grants) >= maxGrants {
-		l.grants = make(map[right]*grant)
+	if u.grants == nil || len(u.grants) >= maxGrants {
+		u.grants = make(map[right]*grant)
 	}
 	r.name = strings.Clone(r.name)
 	g := &grant{right: r}
-	if l.login == nil {
-		g = l.srv.anonymous.grant(r)
+	if u.login == nil {
+		g = u.srv.anonymous.grant(r)
 	}
-	l.grants[r] = g
+	u.grants[r] = g
 	return g
 }
 

@@ -9,15 +9,15 @@ import (
 	"go.uber.org/zap"
 )
 
-// complaints names in the log what Kafka would refuse: each right of each client once, and some in a period, or somebody who asks for one
-// group after another would fill the disk.
+// complaints logs requests that Kafka would refuse: once for each client and right, and at a bounded rate, so that no client can
+// fill the disk.
 type complaints struct {
 	log *zap.Logger
 
-	mu   sync.Mutex
-	said map[complaint]struct{}
-	left int       // how many more lines may be written in this period
-	end  time.Time // of the period
+	mu     sync.Mutex
+	logged map[complaint]struct{}
+	left   int       // how many more lines may be written in this period
+	end    time.Time // of the period
 }
 
 type complaint struct {
@@ -31,8 +31,8 @@ const (
 	maxComplaints   = 10_000
 )
 
-// would names a right that a client lacks although it is served.
-func (c *complaints) would(who string, r right) {
+// logMissing logs a right that a client lacks although it is served.
+func (c *complaints) logMissing(who string, r right) {
 	if c.due(complaint{who, r}, time.Now()) {
 		c.log.Warn("Kafka would refuse this; --group-authorization log lets it through",
 			zap.String("client", who), zap.Stringer("lacks", r.op), zap.Stringer("on", r.kind), zap.String("name", r.name))
@@ -45,26 +45,26 @@ func (c *complaints) due(of complaint, now time.Time) bool {
 	if !now.Before(c.end) {
 		c.left, c.end = complaintsEach, now.Add(complaintPeriod)
 	}
-	if _, said := c.said[of]; said || c.left == 0 {
+	if _, logged := c.logged[of]; logged || c.left == 0 {
 		return false
 	}
-	if c.said == nil || len(c.said) >= maxComplaints {
-		c.said = make(map[complaint]struct{})
+	if c.logged == nil || len(c.logged) >= maxComplaints {
+		c.logged = make(map[complaint]struct{})
 	}
-	c.said[of] = struct{}{}
+	c.logged[of] = struct{}{}
 	c.left--
 	return true
 }
 
-// who names the client of a link: its user, if the login says so in the open, or else its client id.
-func (l *link) who(clientID string) string {
-	if l.login == nil {
+// who names the client of an upstream: its user, if the login says so in the open, or else its client id.
+func (u *upstream) who(clientID string) string {
+	if u.login == nil {
 		return "User:ANONYMOUS"
 	}
-	l.login.mu.Lock()
-	defer l.login.mu.Unlock()
-	if l.login.user != "" {
-		return "user " + l.login.user
+	u.login.mu.Lock()
+	defer u.login.mu.Unlock()
+	if u.login.user != "" {
+		return "user " + u.login.user
 	}
 	return "client id " + clientID
 }

@@ -14,7 +14,7 @@ import (
 // fixedVerdict gives one verdict on everything.
 type fixedVerdict rights.Verdict
 
-func (a fixedVerdict) Judge(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
+func (a fixedVerdict) Authorize(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
 	verdicts := make([]rights.Verdict, len(names))
 	for i := range verdicts {
 		verdicts[i] = rights.Verdict(a)
@@ -93,9 +93,9 @@ func answerTo(req kmsg.Request) kmsg.Response {
 
 // TestKnownRightsCostNothing: a commit or heartbeat whose rights are known takes no memory.
 func TestKnownRightsCostNothing(t *testing.T) {
-	l := &link{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
+	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
 	for _, r := range []right{{rights.Group, rights.Read, "g"}, {rights.Topic, rights.Read, "t"}} {
-		l.grant(r).told(rights.Allowed, l.srv.clock())
+		l.grant(r).record(rights.Allowed, l.srv.clock())
 	}
 	for _, msg := range []kmsg.Request{&kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
 		req := &wire.Request{Msg: msg}

@@ -95,15 +95,15 @@ type Server struct {
 	ctx    context.Context // ends when Shutdown gives the connections up
 	cancel context.CancelFunc
 
-	mu        sync.Mutex
-	listeners []*listener
-	conns     map[*wire.Conn]*link
-	reached   map[string]time.Time // brokers at which somebody looked who had lost a login, and when they took a connection
-	looking   map[string]bool      // those at which somebody looks now
-	stopping  bool
-	departing time.Time      // since when; zero: it is not
-	changed   chan struct{}  // closed and replaced when connections come and go while departing
-	done      sync.WaitGroup // accept loops and connections
+	mu         sync.Mutex
+	listeners  []*listener
+	conns      map[*wire.Conn]*upstream
+	reached    map[string]time.Time // by broker address: the last successful dial after a lost login
+	redialling map[string]bool      // broker addresses with such a dial under way
+	stopping   bool
+	departing  time.Time      // since when; zero: it is not
+	changed    chan struct{}  // closed and replaced when connections come and go while departing
+	done       sync.WaitGroup // accept loops and connections
 }
 
 // NewServer returns a server that binds its ports at Start.
@@ -140,7 +140,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	s := &Server{
 		cfg: cfg, wire: cfg.Wire.Defaults(), dir: dir, open: open, log: log, since: time.Now(),
-		conns: map[*wire.Conn]*link{}, reached: map[string]time.Time{}, looking: map[string]bool{},
+		conns: map[*wire.Conn]*upstream{}, reached: map[string]time.Time{}, redialling: map[string]bool{},
 	}
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
@@ -241,12 +241,12 @@ func (s *Server) Addr() net.Addr { return s.listeners[0].ln.Addr() }
 func (s *Server) StandIns() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.conns {
-		l.mu.Lock()
-		if l.standIn && !l.closed {
+	for _, u := range s.conns {
+		u.mu.Lock()
+		if u.standIn && !u.closed {
 			n++
 		}
-		l.mu.Unlock()
+		u.mu.Unlock()
 	}
 	return n
 }
@@ -277,7 +277,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	}
 	local, ended := s.open()
 	defer ended()
-	up := newLink(s, broker)
+	up := newUpstream(s, broker)
 	if user != "" {
 		up.certify(user)
 	}
@@ -290,15 +290,15 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	c.LogEnd(c.Run())
 }
 
-func (s *Server) add(c *wire.Conn, up *link) bool {
+func (s *Server) add(c *wire.Conn, up *upstream) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
 		return false
 	}
 	s.conns[c] = up
-	s.came(c)
-	s.tell()
+	s.dismissNewcomer(c)
+	s.signalChange()
 	return true
 }
 
@@ -306,7 +306,7 @@ func (s *Server) remove(c *wire.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
-	s.tell()
+	s.signalChange()
 }
 
 // Shutdown stops accepting and reading, lets what was asked be answered until ctx ends, and then closes what is left. It

@@ -34,7 +34,8 @@ const (
 	// recordHandshake is the first byte of a client that speaks TLS. A Kafka request begins with its length, and this would be one
 	// of at least 352 MiB.
 	recordHandshake = 0x16
-	// recordAlert is that of a server which is asked in plaintext. No answer of Kafka is that long either.
+	// recordAlert is the record type with which a TLS server answers plaintext. No Kafka response is long enough to begin with this
+	// byte.
 	recordAlert = 0x15
 )
 
@@ -100,9 +101,9 @@ func encrypt(ctx context.Context, nc net.Conn, addr string, config *tls.Config) 
 	return c, nil
 }
 
-// standsEncrypted is silent for a connection of TLS that nobody reads. Bytes that wait there need not be a farewell: brokers send tickets
+// isOpenEncrypted is silent for a connection of TLS that nobody reads. Bytes that wait there need not be a farewell: brokers send tickets
 // for later handshakes whenever they like. So what is there is read, which takes no time.
-func standsEncrypted(c *tls.Conn, raw syscall.RawConn) bool {
+func isOpenEncrypted(c *tls.Conn, raw syscall.RawConn) bool {
 	open := false
 	if err := raw.Control(func(fd uintptr) { open = silent(fd) }); err != nil || open {
 		return err == nil

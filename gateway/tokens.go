@@ -45,8 +45,8 @@ type token struct {
 	life       time.Duration
 }
 
-func (t *token) serves(now time.Time) bool { return t != nil && now.Sub(t.made) < t.life }
-func (t *token) ages(now time.Time) bool   { return now.Sub(t.made) >= t.life/2 }
+func (t *token) serves(now time.Time) bool       { return t != nil && now.Sub(t.made) < t.life }
+func (t *token) needsRenewal(now time.Time) bool { return now.Sub(t.made) >= t.life/2 }
 
 // get returns a token for a user, and asks Kafka for one if none serves.
 func (t *tokens) get(user string) (*token, error) {
@@ -63,7 +63,7 @@ func (t *tokens) get(user string) (*token, error) {
 		}
 		return h.token, h.refused
 	}
-	if h.token.ages(now) && !h.asking && !now.Before(h.until) {
+	if h.token.needsRenewal(now) && !h.asking && !now.Before(h.until) {
 		h.asking = true
 		t.srv.done.Go(func() { t.renew(h) })
 	}

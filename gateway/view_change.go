@@ -73,8 +73,8 @@ func unanswered(err error) (*refusal, error) {
 }
 
 // change makes a change of the views that a client waits for so long.
-func (l *link) change(timeoutMillis int32, do func(ctx context.Context) error) *refusal {
-	ctx, closed := l.untilClosed()
+func (u *upstream) change(timeoutMillis int32, do func(ctx context.Context) error) *refusal {
+	ctx, closed := u.untilClosed()
 	defer closed()
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -83,13 +83,13 @@ func (l *link) change(timeoutMillis int32, do func(ctx context.Context) error) *
 
 // permitted asks Kafka for a topic and whether the client may do something with it, on the client's own connection. The topic's error
 // is UNKNOWN_TOPIC_OR_PARTITION if there is none; Kafka knows the client's rights to its name all the same.
-func (l *link) permitted(clientID, name string, operation int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
+func (u *upstream) permitted(clientID, name string, operation int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation, req.IncludeTopicAuthorizedOperations = false, true
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &name
 	req.Topics = append(req.Topics, t)
-	msg, err := l.question(clientID, req)
+	msg, err := u.question(clientID, req)
 	if err != nil {
 		refused, err := unanswered(err)
 		return nil, refused, err
@@ -106,20 +106,20 @@ func (l *link) permitted(clientID, name string, operation int32) (*kmsg.Metadata
 }
 
 // question is exchange with the newest version of a request that the broker has.
-func (l *link) question(clientID string, req kmsg.Request) (kmsg.Response, error) {
-	version, err := l.srv.dir.newest(req.Key(), l.broker)
+func (u *upstream) question(clientID string, req kmsg.Request) (kmsg.Response, error) {
+	version, err := u.srv.dir.newest(req.Key(), u.broker)
 	if err != nil {
 		return nil, err
 	}
 	req.SetVersion(min(version, req.MaxVersion()))
-	return l.exchange(clientID, req)
+	return u.exchange(clientID, req)
 }
 
-// others has Kafka answer what is left of a request without its views; nothing is left: an empty answer. An error closes the connection, as
-// when the request named no view.
-func (l *link) others(clientID string, req kmsg.Request, left bool) (kmsg.Response, error) {
-	if !left {
+// askRemaining has Kafka answer a request from which the views have been removed; if nothing remains, the answer is empty. An error
+// closes the connection, as for a request without views.
+func (u *upstream) askRemaining(clientID string, req kmsg.Request, remains bool) (kmsg.Response, error) {
+	if !remains {
 		return req.ResponseKind(), nil
 	}
-	return l.exchange(clientID, req)
+	return u.exchange(clientID, req)
 }

@@ -10,22 +10,22 @@ import (
 
 // denied returns the error for each topic behind the parts that the client may not read. The feeds read with the daemon's login, so the
 // client's own right counts, whatever is set for groups.
-func (l *link) denied(parts []part) (map[string]int16, error) {
-	if l.loggedOut() {
+func (u *upstream) denied(parts []part) (map[string]int16, error) {
+	if u.loggedOut() {
 		return nil, errLostLogin
 	}
-	l.collect()
-	now := l.srv.clock()
+	u.collect()
+	now := u.srv.clock()
 	var open []string
 	for i := range parts {
-		if name := parts[i].view.Topic; !slices.Contains(open, name) && !l.has(rights.Topic, name, now) {
+		if name := parts[i].view.Topic; !slices.Contains(open, name) && !u.has(rights.Topic, name, now) {
 			open = append(open, name)
 		}
 	}
 	if open == nil {
 		return nil, nil
 	}
-	verdicts, err := l.verdicts(rights.Topic, rights.Read, open)
+	verdicts, err := u.verdicts(rights.Topic, rights.Read, open)
 	codes := make(map[string]int16)
 	for i, v := range verdicts {
 		switch v {

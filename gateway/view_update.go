@@ -16,8 +16,8 @@ func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
 }
 
 // updateView binds a view to its topic as that is now. Groups that lack an offset go on where the logs begin, so their starts are asked for.
-func (l *link) updateView(ctx context.Context, v *view.View) error {
-	if err := l.srv.dir.AskTopics(ctx, []string{v.Topic}, nil); err != nil {
+func (u *upstream) updateView(ctx context.Context, v *view.View) error {
+	if err := u.srv.dir.AskTopics(ctx, []string{v.Topic}, nil); err != nil {
 		return err
 	}
 	asks := make([]OffsetAsk, v.Partitions)
@@ -25,11 +25,11 @@ func (l *link) updateView(ctx context.Context, v *view.View) error {
 		asks[i] = OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: AtEarliest}
 	}
 	starts := make([]int64, v.Partitions)
-	for i, a := range l.srv.dir.ListOffsets(ctx, asks) {
+	for i, a := range u.srv.dir.ListOffsets(ctx, asks) {
 		if a.Err != nil {
 			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, v.Topic, a.Err)
 		}
 		starts[i] = a.Offset
 	}
-	return l.srv.cfg.Views.Update(ctx, *v, starts)
+	return u.srv.cfg.Views.Update(ctx, *v, starts)
 }

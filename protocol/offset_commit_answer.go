@@ -105,7 +105,7 @@ func (c *offsetCommit) Answer(res group.Result) kmsg.Response {
 	return &c.resp
 }
 
-// answerRefused tells those who sent a tagged field which of their ranges were refused.
+// answerRefused lists the refused ranges for each partition that was committed with a tagged field.
 func (c *offsetCommit) answerRefused(refused [][]group.RefusedRange) {
 	tagged := make([]bool, 0, len(refused))
 	c.eachSource(func(i int, p *kmsg.OffsetCommitRequestTopicPartition) {

@@ -190,8 +190,8 @@ func (f *offsetFetch) Answer(res group.Result) kmsg.Response {
 	return resp
 }
 
-// Present keeps the topics that still exist under their names, as far as known tells: one that was created anew does not
-// inherit, also while the image has yet to hear of its id. It changes topics in place.
+// Present removes, in place, the topics that known has as deleted or under a new id. A recreated topic inherits no offsets, even
+// before the image has its new id.
 func Present(topics []group.FetchedTopic, known Lookup) []group.FetchedTopic {
 	return slices.DeleteFunc(topics, func(t group.FetchedTopic) bool {
 		now, ok := known.ByName(t.Topic)
@@ -250,7 +250,7 @@ func (f *offsetFetch) single(g *group.FetchedGroup) kmsg.Response {
 	return resp
 }
 
-// setProgress tells those who asked for it, in a version that has tagged fields.
+// setProgress adds a partition's progress as a tagged field, if the client asked for it.
 func setProgress(tags *kmsg.Tags, p *group.FetchedPartition) {
 	if p.Progress == nil {
 		return

@@ -128,8 +128,7 @@ func (c *Conn) Leave() {
 	c.leave()
 }
 
-// leave has the reader look whether this is the moment: a request may have come of which it does not know yet. The caller
-// holds mu.
+// leave has the reader check whether the connection is idle: an unread request may have arrived. The caller holds mu.
 func (c *Conn) leave() {
 	if c.leaving && c.resting && c.queue.n == 0 {
 		c.rd.Wake()

@@ -38,7 +38,7 @@ type slot struct {
 	resp  kmsg.Response
 	done  bool
 
-	unfinished bool // resp is not yet what the client gets: the reader makes that of it
+	unfinished bool // the reader has yet to apply Finish to resp
 	came       bool // resp of an unfinished one is there
 }
 

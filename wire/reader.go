@@ -273,8 +273,8 @@ func (r *Reader) park() {
 	r.buf, r.r, r.w = nil, 0, 0
 }
 
-// fillPlain reads a connection that cannot be asked whether there is something, as that of TLS. So the wait for the next frame is one for
-// its first bytes, which need no buffer; the others are there then.
+// fillPlain reads a connection that cannot be polled, such as a TLS connection. It waits for the first bytes of the next frame
+// without holding a buffer.
 func (r *Reader) fillPlain() error {
 	if err := r.block(); err != nil {
 		return err

@@ -306,8 +306,7 @@ func (c *Conn) forward(h Header) error {
 	return nil
 }
 
-// cut ends the connection at once if the request of which only a part could be passed is all that is waited for: its
-// answer will not come.
+// cut ends the connection at once if the only open request was passed on in part: its answer will never come.
 func (c *Conn) cut(err error) error {
 	c.mu.Lock()
 	only := c.queue.n <= 1

@@ -55,7 +55,7 @@ func (p *Parts) size() (n int) {
 type Permission struct {
 	// Resp is the answer where nothing is left to ask Local.
 	Resp kmsg.Response
-	// Finish makes the client's answer of that of Local. It is called like Permit, and may wait too; nothing more is read from the
+	// Finish turns Local's answer into the client's. It is called like Permit, and may wait too; nothing more is read from the
 	// client until it has returned.
 	Finish func(resp kmsg.Response) (kmsg.Response, error)
 }
@@ -71,7 +71,7 @@ type Upstream interface {
 	// Look decides on a request by its body, which it may keep. It may wait: nothing more is read from the client meanwhile, as
 	// Kafka reads nothing from a connection whose request it works on.
 	Look(h Header, body []byte) (Verdict, error)
-	// Permit decides what of a request Local may have, and may replace its Msg and Body by those of a smaller one. It may wait, as Look.
+	// Permit authorizes a request for Local, and may cut Msg and Body down to the permitted part. Like Look, it may wait.
 	Permit(req *Request) (Permission, error)
 	// Connect sees to it that there is a connection to the broker; the bytes of the request follow through Send. answered
 	// is false if the broker will not respond (acks=0).

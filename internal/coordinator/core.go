@@ -45,7 +45,7 @@ type Request struct {
 	Term uint64 // see [Call]
 	To   Replier
 	Read bool    // answered only after a proof of leadership
-	Seen []Topic // topics of the request that the image knows nothing of, or something else
+	Seen []Topic // topics of the request that are missing or outdated in the image
 }
 
 type pending struct {
@@ -54,8 +54,8 @@ type pending struct {
 	rec   group.Record // kept for the hot records only, to spare the decoding; see applyOne
 }
 
-// seenTopic is a topic that the machine was told of. For a moment it is not told again, so that of many commits only the
-// first has it proposed.
+// seenTopic is a topic that was reported to the machine. Repeats are dropped for seenPause, so that a burst of commits proposes
+// the topic once.
 type seenTopic struct {
 	topic Topic
 	until time.Time
@@ -266,8 +266,8 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	p, own := c.pending.take(ref)
 	var rec group.Record
 	if own && p.rec != nil {
-		// The bytes are those that this very record was encoded to, and the codec is one to one, so decoding them would
-		// give an equal record. Its request has not been answered, so its memory is still there.
+		// cmd was encoded from this record, so decoding would give an equal one. The record's memory lives until its request is
+		// answered.
 		rec = p.rec
 	} else {
 		var err error
@@ -319,7 +319,7 @@ func (c *Core) effects(now time.Time, e group.Effects) {
 	}
 }
 
-// hot returns the record if it is one of those of which there are many.
+// hot keeps commits, which are frequent; other records are decoded again.
 func hot(r group.Record) group.Record {
 	switch r.(type) {
 	case *group.OffsetCommit, *group.RangeCommit:

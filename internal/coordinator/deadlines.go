@@ -2,8 +2,8 @@ package coordinator
 
 import "time"
 
-// deadlines are those of the proposals. All have the same time-out, so they are in order as they come, and those that
-// have had their outcome are dropped when they reach the front.
+// deadlines is a queue of the proposals' time-outs. All are equally long, so arrival order is deadline order. Settled proposals
+// are dropped when they reach the front.
 type deadlines struct {
 	timeout time.Duration
 	queue   []deadline

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// fate says whether a response is the coordinator's answer, or what is left to say when this node does not lead.
+// fate says whether a request was answered, or declined because this node does not lead.
 type fate uint8
 
 const (
@@ -18,8 +18,8 @@ const (
 	fateUnknown        // declined: it may have had one, or may yet
 )
 
-// serves says whether the machine is to see a request. While this node does not lead it answers those who can ask nobody
-// else as a coordinator does that is loading.
+// serves reports whether a request goes to the machine. On a follower only requests that cannot be relayed do, and the machine
+// answers as a loading coordinator.
 func (c *Core) serves(r *Request) bool {
 	if c.leading {
 		return r.Term == 0 || r.Term == c.term
@@ -47,9 +47,9 @@ func (c *Core) fail(now time.Time, ref uint64, code group.Code) {
 	}
 }
 
-// fateOf is what a result means for its request. A commit and an OffsetDelete do nothing but propose one record. So does a
-// LeaveGroup that waits for one: should this node go on to lead, the member is out of its memory already, and a second try
-// is told so, which does no harm. Whatever else waited for a record has left its trace in the machine.
+// fateOf returns the fate of a request with a result code. OffsetCommit, OffsetDelete and LeaveGroup share the fate of their one
+// record. (A LeaveGroup has also removed its member from memory, but a retry is harmless.) Any other request that waited for a
+// record has changed the machine.
 func (c *Core) fateOf(key int16, code group.Code) fate {
 	if c.losing == fateAnswered || code != group.NotCoordinator {
 		return fateAnswered

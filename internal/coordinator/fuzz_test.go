@@ -71,7 +71,7 @@ func seeds() [][]byte {
 	return append(out, rangeSeeds()...)
 }
 
-// rangeSeeds are a member's way through a shared group, a plain one beside it, and back, in versions that have tagged fields
+// rangeSeeds are a member's way through a range group, a plain one beside it, and back, in versions that have tagged fields
 // and in those that have none.
 func rangeSeeds() (out [][]byte) {
 	m := clients.NewRangeMember("g", "orders", "w", "v")

@@ -197,8 +197,8 @@ func (l *Loop) run() {
 	}
 }
 
-// round handles a batch of inputs, the first of which came at since, with one look at the clock. Inputs come before
-// deadlines: after a stall, heartbeats that have waited here save their members.
+// round handles a batch of inputs with one reading of the clock; since is when the first arrived. Inputs come before deadlines:
+// after a stall, heartbeats that have waited here save their members.
 func (l *Loop) round(batch []input, since time.Time) {
 	now := l.cfg.Clock.Now()
 	l.cfg.Metrics.round(len(batch), now.Sub(since))

@@ -34,12 +34,12 @@ type Metrics struct {
 	leading    prometheus.Gauge
 	lastStates []string
 
-	ranges  sharedMetrics
+	ranges  rangeMetrics
 	refused *prometheus.CounterVec
 }
 
-// sharedMetrics are those of shared groups. Each bound has the most, or the oldest, of any partition.
-type sharedMetrics struct {
+// rangeMetrics are the metrics of range groups. Ages and sizes are the maximum over all partitions.
+type rangeMetrics struct {
 	groups, workers, partitions         prometheus.Gauge
 	drains, drainAge, lowAge            prometheus.Gauge
 	mostSteps, mostRanges, widestSpread prometheus.Gauge
@@ -78,7 +78,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "coordinatord_group_events_total", Help: "Events of groups, by kind.",
 		}, []string{"event"}),
 		askFailed:  counter("topic_questions_failed_total", "Times that Kafka could not be asked about a topic."),
-		endsFailed: counter("log_end_questions_failed_total", "Ends of logs that Kafka did not tell in time, for a commit of a shared group."),
+		endsFailed: counter("log_end_questions_failed_total", "Ends of logs that Kafka did not tell in time, for a commit of a range group."),
 		groups: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "coordinatord_groups", Help: "Groups, by state.",
 		}, []string{"state"}),
@@ -88,7 +88,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		waiting:   gauge("waiting_requests", "Requests that have not been answered yet, parked ones included."),
 		proposals: gauge("proposals_in_flight", "Records proposed and not yet committed."),
 		leading:   gauge("leading", "1 while this node is the coordinator."),
-		ranges: sharedMetrics{
+		ranges: rangeMetrics{
 			groups:       gauge("shared_groups", "Groups whose workers share partitions by key ranges."),
 			workers:      gauge("shared_workers", "Workers of shared groups; a plain member is one."),
 			partitions:   gauge("shared_partitions", "Partitions of shared groups that have a frontier."),
@@ -175,7 +175,7 @@ func (m *Metrics) gauges(s group.Stats, waiting, proposals int, leading bool) {
 }
 
 // set sets the gauges of shared groups.
-func (m *sharedMetrics) set(s *group.SharedStats, now time.Time) {
+func (m *rangeMetrics) set(s *group.SharedStats, now time.Time) {
 	age := func(since int64) float64 {
 		if since == 0 {
 			return 0

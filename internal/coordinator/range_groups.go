@@ -23,7 +23,7 @@ func newRangeGroups() *rangeGroups {
 	return &rangeGroups{topics: make(map[string][]string), changed: make(chan struct{}, 1)}
 }
 
-// has says whether the group is a shared one.
+// has says whether the group is a range group.
 func (s *rangeGroups) has(name string) bool {
 	if !s.some.Load() {
 		return false
@@ -62,10 +62,10 @@ func (s *rangeGroups) applied(m *group.Machine, rec group.Record) {
 	default:
 		return
 	}
-	topics, shared := m.SharedTopics(name)
+	topics, isRange := m.SharedTopics(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !shared {
+	if !isRange {
 		delete(s.topics, name)
 		s.some.Store(len(s.topics) > 0)
 		return

@@ -71,8 +71,8 @@ func TestEndsAreWaitedForOnlySoLong(t *testing.T) {
 	require.Equal(t, []int64{-1}, w.ends(5))
 }
 
-// share makes a group a shared one with a member for each list of topics, as the log of another leader would.
-func (w *world) share(name string, sequence uint64, topics ...[]string) {
+// makeRangeGroup makes a group a range group with a member for each list of topics, as the log of another leader would.
+func (w *world) makeRangeGroup(name string, sequence uint64, topics ...[]string) {
 	w.t.Helper()
 	r := &group.SharedUpdate{Group: name, Sequence: sequence, Begin: sequence == 1, ProtocolType: "consumer", Generation: 1}
 	for i, list := range topics {
@@ -97,14 +97,14 @@ func (w *world) apply(r group.Record) {
 	w.settle()
 }
 
-// TestTopicsOfSharedGroupsAreFollowed: what members subscribe to is known to the image soon after it exists, grows, or is
+// TestTopicsOfRangeGroupsAreFollowed: what members subscribe to is known to the image soon after it exists, grows, or is
 // another topic, also while nothing is committed to it.
-func TestTopicsOfSharedGroupsAreFollowed(t *testing.T) {
+func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
 	w := newWorld(t)
 	w.lead().settle()
 	require.False(t, w.loop.core.ranges.has("g"))
 	require.Nil(t, w.loop.core.ranges.subscribed())
-	w.share("g", 1, []string{"orders", "later"}, []string{"orders"})
+	w.makeRangeGroup("g", 1, []string{"orders", "later"}, []string{"orders"})
 	require.True(t, w.loop.core.ranges.has("g"))
 	require.False(t, w.loop.core.ranges.has("h"))
 	require.Equal(t, []string{"later", "orders"}, w.loop.core.ranges.subscribed())
@@ -145,10 +145,10 @@ func TestTopicsOfSharedGroupsAreFollowed(t *testing.T) {
 	require.Nil(t, w.loop.core.ranges.subscribed())
 }
 
-// TestSharedGroupsAreFoundInTheCopy: a node that starts from its copy reads requests as the one before did.
-func TestSharedGroupsAreFoundInTheCopy(t *testing.T) {
+// TestRangeGroupsAreFoundInTheCopy: a node that starts from its copy reads requests as the one before did.
+func TestRangeGroupsAreFoundInTheCopy(t *testing.T) {
 	w := newWorld(t)
-	w.share("g", 1, []string{"orders"})
+	w.makeRangeGroup("g", 1, []string{"orders"})
 	kept := make(copyOf)
 	kept.collect(w.loop)
 	other := newWorld(t)
@@ -159,10 +159,10 @@ func TestSharedGroupsAreFoundInTheCopy(t *testing.T) {
 	require.False(t, other.loop.core.ranges.has("g"))
 }
 
-// TestSharedGauges: what an operator is to be warned of.
-func TestSharedGauges(t *testing.T) {
+// TestRangeGauges: what an operator is to be warned of.
+func TestRangeGauges(t *testing.T) {
 	w := newWorld(t)
-	w.share("g", 1, []string{"orders"}, []string{"orders"})
+	w.makeRangeGroup("g", 1, []string{"orders"}, []string{"orders"})
 	w.loop.RefreshMetrics(t.Context())
 	values := gather(t, w)
 	require.InDelta(t, 1, values["coordinatord_shared_groups"], 0)

@@ -311,8 +311,8 @@ func TestRangeMemberSubscribesToWhatIsCreatedLater(t *testing.T) {
 	require.Len(t, a.starts(), 2)
 }
 
-// TestReplicasAgreeOnSharedGroups: a follower decodes what the leader applied without decoding.
-func TestReplicasAgreeOnSharedGroups(t *testing.T) {
+// TestReplicasAgreeOnRangeGroups: a follower decodes what the leader applied without decoding.
+func TestReplicasAgreeOnRangeGroups(t *testing.T) {
 	leader := newWorld(t).lead()
 	leader.kafka.set(func() { leader.kafka.ends = map[int32]int64{0: 100, 1: 100} })
 	a := leader.ranger("g", "a")

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// RefreshMetrics brings the gauges up to date, for a look at them: the loop itself does so only while it works, at most
-// once a second. It returns at the end of ctx at the latest.
+// RefreshMetrics updates the gauges for a scrape: the loop updates them only while it works, at most once a second. It returns
+// at the end of ctx at the latest.
 func (l *Loop) RefreshMetrics(ctx context.Context) {
 	done := make(chan struct{})
 	queued := l.do(func(now time.Time) {
 		l.lastStat = time.Time{}
 		l.gauge(now)
-		shared := l.core.m.SharedStats() // only here: it looks at every step of every frontier
-		l.cfg.Metrics.ranges.set(&shared, now)
+		stats := l.core.m.SharedStats() // only here: it looks at every step of every frontier
+		l.cfg.Metrics.ranges.set(&stats, now)
 		close(done)
 	})
 	if !queued {

@@ -15,8 +15,7 @@ type CommittedOffset struct {
 	Offset    int64
 }
 
-// OffsetsOf returns what classic groups have committed for topics, of which only the names and ids count; nothing on a node that
-// does not lead.
+// OffsetsOf returns the offsets that classic groups have committed for topics; none on a follower. Partition counts are ignored.
 func (l *Loop) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 	_ = l.call(func(time.Time) {
 		if !l.core.leading {

@@ -13,8 +13,8 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// Serve takes a client's request. Requests of one connection take effect in the order in which they are given here. It
-// blocks only while Kafka is asked about a topic that nobody knows yet, which has a bound.
+// Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
+// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing].
 func (l *Loop) Serve(c Call) {
 	req, err := protocol.New(c.Msg, group.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
 	if err != nil {

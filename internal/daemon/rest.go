@@ -20,7 +20,7 @@ func (p *process) rester() *rest.Rester {
 		Views:   p.directory.Views,
 		Offsets: p.viewOffsets,
 		Ends:    p.viewEnds,
-		Look:    p.look,
+		Cached:  p.look,
 		Search: func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (feed.Seen, int) {
 			if s := p.server.Load(); s != nil {
 				return s.ViewFeeds().Search(ctx, v, partition, offset, reads)
@@ -65,7 +65,7 @@ func (p *process) viewEnds(ctx context.Context, v *view.View) []int64 {
 
 func (p *process) look(v *view.View, partition int32, offset int64) feed.Seen {
 	if s := p.server.Load(); s != nil {
-		return s.ViewFeeds().Look(v, partition, offset)
+		return s.ViewFeeds().Cached(v, partition, offset)
 	}
 	return feed.Seen{To: offset, Epoch: -1}
 }

@@ -35,7 +35,7 @@ func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client,
 		kgo.ClientID(SoftwareName),
 		kgo.SoftwareNameAndVersion(SoftwareName, SoftwareVersion),
 		kgo.DialTimeout(DialTimeout),
-		kgo.ConnIdleTimeout(4 * time.Minute), // Longer than the pause between looks, shorter than brokers keep idle connections.
+		kgo.ConnIdleTimeout(4 * time.Minute), // Longer than the pause between refreshes, shorter than brokers keep idle connections.
 		kgo.RequestTimeoutOverhead(RequestTimeout),
 		kgo.RetryTimeout(askTimeout),
 		kgo.RequestRetries(requestRetries),

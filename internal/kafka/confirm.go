@@ -16,14 +16,14 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// An offset belongs to a topic's id. Clients name topics, and a name passes on when a topic is deleted and created anew, of
-// which nobody tells the daemon. So Kafka is asked which topic has the name before an offset is taken or given by name.
+// An offset belongs to a topic's id. Clients name topics, and the daemon is not notified when a topic is deleted and created
+// anew. So Kafka is asked for the name's id before an offset is stored or fetched by name.
 
 const (
 	// commitConfirmTimeout bounds how long a commit waits for Kafka to confirm its topics.
 	commitConfirmTimeout = 250 * time.Millisecond
-	// fetchConfirmTimeout bounds the same for an OffsetFetch. A consumer sends it when it begins, and where it is answered
-	// with another topic's offset, records are skipped.
+	// fetchConfirmTimeout bounds the same wait for an OffsetFetch. It is longer: a consumer that starts from another topic's offset
+	// skips records.
 	fetchConfirmTimeout = time.Second
 
 	// MinTrust is how long a commit believes a cached topic: less than it takes to delete a topic and create it anew. Where
@@ -33,8 +33,8 @@ const (
 	trustShare = 20
 )
 
-// askState remembers how Kafka answered of late: that it did not, so that requests do not wait for it one after another, and
-// the heartbeats of their connections behind them; and how long it took.
+// askState tracks Kafka's recent failures and latency. After a failure requests do not wait for Kafka, since heartbeats would
+// queue behind them.
 type askState struct {
 	failed       lastTime
 	silent       lastTime           // the first failure since the last answer
@@ -60,7 +60,7 @@ func (a *askState) away(now time.Time) bool {
 	return !a.everAnswered.Load() || a.silent.at.Load() != nil && !a.silent.within(AskPause, now)
 }
 
-// topicQuestion is one that Kafka did not answer.
+// topicQuestion is a question that Kafka did not answer.
 type topicQuestion struct {
 	names []string
 	ids   []group.TopicID
@@ -71,8 +71,7 @@ func (a *askState) trust() time.Duration {
 	return min(max(trustShare*time.Duration(a.took.Load()), MinTrust), maxTrust)
 }
 
-// renewals are the topics whose trust has begun to run out while they are committed to. They are asked about before it has, so
-// that no commit waits.
+// renewals are topics with commits whose trust is half used up. They are confirmed in the background, so that no commit waits.
 type renewals struct {
 	mu    sync.Mutex
 	names map[string]struct{} // asked about, or about to be
@@ -168,14 +167,13 @@ func (r *Resolver) askTopics(timeout time.Duration, names []string, ids []group.
 	return err
 }
 
-// isTopicError says whether Kafka did answer, and the error is a matter of one topic, as where the daemon may not describe it.
+// isTopicError reports whether Kafka answered with an error for one topic, such as a missing right to describe it.
 func isTopicError(err error) bool {
 	_, answered := errors.AsType[*kerr.Error](err)
 	return answered
 }
 
-// awaitKafka asks again and again when Kafka did not answer, away from the path of the requests: they go by what is known
-// until it does, without waiting.
+// awaitKafka repeats an unanswered question in the background until Kafka answers. Requests use the cache meanwhile.
 func (r *Resolver) awaitKafka() {
 	for {
 		var q topicQuestion
@@ -226,8 +224,8 @@ func (r *Resolver) ConfirmGroup(name string) {
 	r.confirmHeld(r.cfg.Groups.HeldBy([]string{name}), nil, nil)
 }
 
-// confirmHeld asks Kafka about topics whose offsets are about to be told, and about other names and ids. Those of which Kafka
-// knows neither the name nor the id are noted as deleted. False says that Kafka does not answer, and did a moment ago.
+// confirmHeld asks Kafka about held topics, whose offsets are about to be fetched, and about other names and ids. A held topic
+// is noted as deleted if Kafka knows neither its name nor its id. False means that Kafka has only just fallen silent.
 func (r *Resolver) confirmHeld(held []Topic, names []string, ids []group.TopicID) bool {
 	if names = append(names, topicNames(held)...); len(names) == 0 && len(ids) == 0 {
 		return true
@@ -248,7 +246,7 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []group.TopicID
 		}
 		gone, err := r.cfg.Topics.Gone(ctx, t.ID)
 		if err != nil {
-			break // what is left is told as if it were there, which is what the next question may find out
+			break // the remaining topics count as existing until the next question
 		}
 		if gone {
 			r.suspect(t)

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 )
 
-// kafkaTopics is what Kafka has told of topics.
+// kafkaTopics is the cache of topics together with the ids that seem deleted.
 type kafkaTopics struct {
 	Topics
 	deleted deletedTopics
@@ -24,8 +24,8 @@ func (k *kafkaTopics) Deleted(id group.TopicID) bool {
 	return !back
 }
 
-// deletedTopics are the ids that Kafka has called unknown, and since when. Their offsets are kept until it has said so again
-// after some time, but are told to nobody.
+// deletedTopics are the ids that Kafka has called unknown, and since when. Their offsets are hidden, and dropped only when Kafka
+// repeats the answer after TopicGone.
 type deletedTopics struct {
 	mu    sync.RWMutex
 	since map[group.TopicID]time.Time
@@ -58,7 +58,7 @@ func (d *deletedTopics) forget(id group.TopicID) {
 	delete(d.since, id)
 }
 
-// keep forgets all ids but those that which is true for.
+// keep forgets every id that which rejects.
 func (d *deletedTopics) keep(which func(id group.TopicID) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

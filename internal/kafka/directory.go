@@ -39,12 +39,12 @@ type DirectoryConfig struct {
 	Ports Ports
 	// Security is for the daemon's own client.
 	Security Security
-	// Refresh is the pause between looks at the cluster; 0 means 30 s. Failed dials and changes that are seen in
-	// answers lead to a look at once.
+	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
+	// answers lead to a refresh at once.
 	Refresh time.Duration
 	// Hold is how long Wait waits for a broker to become known; 0 means 5 s.
 	Hold time.Duration
-	// OnChange is called after a look at which the brokers, what they support or the topics had changed, on the
+	// OnChange is called after a refresh at which the brokers, what they support or the topics had changed, on the
 	// directory's own goroutine; that is the moment to keep a Snapshot. May be nil.
 	OnChange func()
 }
@@ -77,15 +77,15 @@ func (c *DirectoryConfig) validate() error {
 	return nil
 }
 
-// Directory knows the real cluster: its brokers, what they support and its topics. It looks by itself and outlives Kafka's
-// absence: what was known last stays. All methods are safe for concurrent use.
+// Directory knows the real cluster: its brokers, their API versions and its topics. It refreshes itself and keeps the last known
+// state while Kafka is away. All methods are safe for concurrent use.
 type Directory struct {
 	cfg    DirectoryConfig
 	log    *zap.Logger
 	client *kgo.Client
 	table  atomic.Pointer[Table]
 	put    sync.Mutex    // held while the table is replaced
-	kick   chan struct{} // capacity 1: a look is wanted soon
+	kick   chan struct{} // capacity 1: a refresh is wanted soon
 
 	versions versionCache
 	views    atomic.Pointer[view.Image]
@@ -95,16 +95,16 @@ type Directory struct {
 	asked    map[int32]string // brokers that said what they support, and where; only run uses it
 
 	mu          sync.Mutex
-	news        chan struct{}        // closed and replaced whenever a look has ended
+	news        chan struct{}        // closed and replaced whenever a refresh has ended
 	seen        bool                 // Kafka itself has answered since the start
-	lastErr     error                // of the latest look
+	lastErr     error                // of the latest refresh
 	unreachable error                // why no broker can be reached although Kafka answers; nil: one has been
 	failed      map[string]time.Time // addresses that could not be dialled, and when
 	next        int                  // rotates Bootstrap
-	logged      map[any]time.Time    // what sometimes was called with, and when it last was true
+	logged      map[any]time.Time    // by subject of logDue: when it was last logged
 	cancel      context.CancelFunc
 	started     bool
-	stopped     chan struct{}   // closed when the looking has ended
+	stopped     chan struct{}   // closed when run has returned
 	shutdown    context.Context // done when Close has been called
 }
 
@@ -130,7 +130,8 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	return d, nil
 }
 
-// Start begins to look at the cluster, once, until ctx ends or Close is called. It does not wait for an answer; see Cluster.
+// Start begins the refreshes, which go on until ctx ends or Close is called. Call it once. It does not wait for Kafka; see
+// Cluster.
 func (d *Directory) Start(ctx context.Context) {
 	d.mu.Lock()
 	d.started = true
@@ -201,15 +202,15 @@ func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 	}
 }
 
-// Err returns why the latest look at the cluster failed; nil when it did not.
+// Err returns why the latest refresh failed; nil when it did not.
 func (d *Directory) Err() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.lastErr
 }
 
-// Unusable returns why no client can use Kafka through the daemon although Kafka answers, with what mends it; nil when some can.
-// That Kafka is away is no such reason.
+// Unusable returns the cause and the remedy if Kafka answers but no client can use it through the daemon. It returns nil
+// otherwise; an outage of Kafka is no such cause.
 func (d *Directory) Unusable() error {
 	if t := d.Table(); len(t.ids) == 0 && t.lacking != "" {
 		return errors.New(t.lacking)
@@ -223,7 +224,7 @@ func (d *Directory) Unusable() error {
 }
 
 // Wait returns the real address of a broker. A broker that has never been seen is waited for, at most for the configured
-// hold time: after a restart clients come straight to the broker ports, before the first look has ended.
+// hold time: after a restart clients come straight to the broker ports, before the first refresh has ended.
 func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error) {
 	if _, ok := d.cfg.Ports.Port(id); !ok {
 		return "", fmt.Errorf("broker %d: %w", id, ErrNoPort)
@@ -290,7 +291,7 @@ func (d *Directory) Bootstrap(ctx context.Context) (addr string, err error) {
 	return oldest, nil
 }
 
-// Failed notes that an address could not be dialled, and looks at the cluster soon.
+// Failed notes that an address could not be dialled, and asks for a refresh.
 func (d *Directory) Failed(addr string) {
 	now := time.Now()
 	d.mu.Lock()
@@ -306,6 +307,6 @@ func (d *Directory) Failed(addr string) {
 func (d *Directory) RefreshSoon() {
 	select {
 	case d.kick <- struct{}{}:
-	default: // A look is wanted already.
+	default: // A refresh is wanted already.
 	}
 }

@@ -7,9 +7,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// followTopics keeps up with the topics that members of shared groups subscribe to: nobody else looks at them, since such a
-// group has no leader among its members. So a topic that is created, grows or is created anew is told to the machine within
-// TopicFollow, also while nothing is committed to it.
+// followTopics polls the topics that range groups subscribe to, since no member leads such a group and watches them. The machine
+// learns of a new, grown or recreated topic within TopicFollow, also without commits.
 func (r *Resolver) followTopics() {
 	f := follower{unknown: make(map[string]struct{})}
 	for {
@@ -42,9 +41,9 @@ type follower struct {
 }
 
 const (
-	// unknownTopics is how many of them are asked for each time.
+	// unknownTopics is how many unknown topics lengthen the pause between questions about them by one interval.
 	unknownTopics = 100
-	// unknownPause is the longest time until they are asked for again: about that of a client's own look at its topics.
+	// unknownPause bounds that pause. It equals the default metadata.max.age.ms of clients.
 	unknownPause = 5 * time.Minute
 )
 

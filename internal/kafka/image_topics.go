@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 )
 
-// ImageTopics is what the replicated image says of topics. The loop writes it, the connections read it: it is what a
-// commit is checked against when Kafka cannot be asked.
+// ImageTopics mirrors the topics of the replicated image. The loop writes and the connections read. Commits are checked against
+// these topics while Kafka is away.
 type ImageTopics struct {
 	mu     sync.RWMutex
 	byName map[string]Topic

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// lastTime remembers when something last happened, if it has. It keeps the whole reading of the clock: the system's may be set
-// back by hours, and a pause must not last as long.
+// lastTime is when an event last happened. It keeps the monotonic reading, so a pause does not grow when the system clock is set
+// back.
 type lastTime struct{ at atomic.Pointer[time.Time] }
 
 func (l *lastTime) note(now time.Time) { l.at.Store(&now) }

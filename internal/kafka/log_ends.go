@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 )
 
-// logEnds remembers the high watermarks that Kafka has told. They only grow, but for truncations, which are found by leader
-// epochs (group.Config.LogCheck), so that a commit at or below one that is remembered needs no question.
+// logEnds caches high watermarks. They only grow, so a commit at or below a cached one needs no question to Kafka. Truncations
+// are found by leader epochs instead (group.Config.LogCheck).
 type logEnds struct {
 	mu     sync.RWMutex
 	topics map[endsKey]*topicEnds
@@ -28,7 +28,7 @@ type topicEnds struct{ ends []logEnd }
 
 type logEnd struct {
 	next   atomic.Int64 // the end and one more, so that 0 stands for unknown
-	failed lastTime     // Kafka did not tell, and has not since
+	failed lastTime     // the last failed question since the last answer
 }
 
 func newLogEnds() *logEnds { return &logEnds{topics: make(map[endsKey]*topicEnds)} }
@@ -63,7 +63,7 @@ func (e *logEnds) put(name string, id group.TopicID, partition int32, end int64)
 	p.failed.forget()
 }
 
-// fail remembers that Kafka did not tell.
+// fail notes that Kafka did not give a log end.
 func (e *logEnds) fail(name string, id group.TopicID, partition int32, now time.Time) {
 	e.ensure(name, id, partition).failed.note(now)
 }

@@ -37,9 +37,8 @@ func (e *ClusterMismatchError) Error() string {
 	return fmt.Sprintf("the brokers belong to the Kafka cluster %q, but the state is of %q", e.Found, e.Known)
 }
 
-// run looks at the cluster at once, then at every interval and whenever it is asked to. At the intervals, and when Kafka
-// is back, it looks at everything; when it is asked to, at the brokers only, so that clients whose dials fail cannot make
-// it ask every broker all the time.
+// run refreshes at once, at every interval and on request. A requested refresh covers only the brokers, so that failing clients
+// cannot make the daemon question every broker all the time. The others, and the first after an outage, are full.
 func (d *Directory) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -85,8 +84,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// refresh looks once: at the brokers, then at what each supports and the topics that are known. Unless it is a full look,
-// only brokers that are new or moved are asked what they support, and topics are left alone.
+// refresh updates the brokers, their API versions and the cached topics. Unless it is full, only new or moved brokers are asked
+// for their versions, and topics only after a change of views.
 func (d *Directory) refresh(ctx context.Context, full bool) error {
 	changed, err := d.RefreshBrokers(ctx)
 	d.mu.Lock()
@@ -105,7 +104,7 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	if failedBefore {
 		d.log.Info("the Kafka cluster answers again")
 	}
-	// Those who wait for a broker need its address only, so they are woken before the versions are asked for.
+	// Callers of Wait need only an address, so they are woken before the versions are asked for.
 	d.wake()
 	if d.refreshVersions(ctx, full) {
 		changed = true
@@ -121,10 +120,10 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.unreachable // it is looked again soon
+	return d.unreachable // an error brings the next refresh forward
 }
 
-// wake wakes those who wait for the end of a look.
+// wake wakes the callers of Wait and Cluster.
 func (d *Directory) wake() {
 	d.mu.Lock()
 	close(d.news)
@@ -207,7 +206,8 @@ func (d *Directory) logChanges(old, table *Table) {
 	}
 }
 
-// WarnNoPort is called for a broker that clients cannot be told. One that the table lacks altogether is new, and is looked for.
+// WarnNoPort is called for a broker without an advertised address. It logs the cause, and asks for a refresh if the broker is
+// new.
 func (d *Directory) WarnNoPort(id int32) {
 	table := d.Table()
 	if _, known := table.brokers[id]; !known {
@@ -223,7 +223,7 @@ func (d *Directory) warnLacking(table *Table) {
 	}
 }
 
-// logDue is true when what has not been said in the last minutes. It keeps clients from filling the log.
+// logDue reports whether a subject has not been logged for logPause. It keeps clients from filling the log.
 func (d *Directory) logDue(what any) bool {
 	now := time.Now()
 	d.mu.Lock()
@@ -286,8 +286,8 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 	return changed
 }
 
-// noteUnreachable remembers whether Kafka lists brokers and none of them has ever answered at the address that it gives for itself. One
-// that has answered there once and does not now is down, which is another thing.
+// noteUnreachable records whether no listed broker has ever answered at its advertised address, which points to wrong listeners.
+// A broker that has answered before is merely down.
 func (d *Directory) noteUnreachable(table *Table, ids []int32, errs []error) {
 	var unreachable error
 	if len(d.asked) == 0 && len(ids) > 0 {
@@ -304,7 +304,7 @@ func (d *Directory) noteUnreachable(table *Table, ids []int32, errs []error) {
 	}
 }
 
-// Observe looks at a broker that an answer names: if it is news, the directory looks for itself.
+// Observe asks for a refresh if a response names a broker that table lacks or has at another address.
 func (d *Directory) Observe(table *Table, id int32, host []byte, port int32) {
 	if b, ok := table.brokers[id]; !ok || b.Port != port || b.Host != string(host) {
 		d.RefreshSoon()

@@ -39,7 +39,7 @@ func newTable(ports Ports, clusterID string, controller int32, live []Broker, pr
 	}
 	all := t.AllIDs()
 	for _, id := range all {
-		// Of ids that share a port the lowest has it, by whomever and whenever that is decided.
+		// The lowest id gets a shared port, so all daemons agree.
 		if port, ok := ports.Port(id); ok {
 			if _, taken := t.holders[port]; !taken {
 				t.holders[port] = id
@@ -76,7 +76,7 @@ type Advertised struct {
 	Reachable func(id int32) bool
 }
 
-// advertising returns the table with what clients are told from now on.
+// advertising returns a copy of the table that advertises the addresses of a.
 func (t *Table) advertising(a Advertised) *Table {
 	next := *t
 	next.advertised, next.lookup = a, t.ids
@@ -133,8 +133,8 @@ func (t *Table) Upstream(id int32) (addr string, ok bool) {
 	return "", false
 }
 
-// AtPortOf returns the broker that a client reaches at the port of id. That is id itself, unless ids share ports: then it is the
-// live broker that has the port, or one that had it.
+// AtPortOf returns the broker that a client reaches at the port of id. That is id itself unless ids share ports; then it is the
+// port's live broker, or else a departed one.
 func (t *Table) AtPortOf(id int32) int32 {
 	port, ok := t.ports.Port(id)
 	if !ok || !t.ports.Shared {
@@ -217,7 +217,7 @@ func (t *Table) same(o *Table) bool {
 	return true
 }
 
-// HasAddress says whether a live broker has an address.
+// HasAddress reports whether addr is the real address of a live broker.
 func (t *Table) HasAddress(addr string) bool {
 	for _, b := range t.brokers {
 		if b.Addr == addr {

@@ -28,8 +28,8 @@ type topic struct {
 	raw        []byte    // a Metadata answer of version snapshotMetadata with this topic only
 }
 
-// topicCache holds the topics that somebody asked for and that exist, and joins questions that are asked at one time.
-// What does not exist is not kept: a topic may be created at any moment, and whoever asks again asks Kafka.
+// topicCache holds the existing topics that were asked for, and batches concurrent questions. Absence is not cached: a topic may
+// be created at any moment.
 type topicCache struct {
 	d *Directory
 
@@ -74,8 +74,8 @@ func (d *Directory) byName(name string) (Topic, bool) {
 	return Topic{Name: t.name, ID: t.id, Partitions: t.partitions}, ok
 }
 
-// FreshName says whether what LookupName has of a topic was heard from Kafka within the given time; also true of a topic
-// that the cache lacks or that has no id, which could not be told from another of its name.
+// FreshName reports whether Kafka has confirmed a cached topic within the given time. It is also true for a topic that is not
+// cached or has no id, where a confirmation would prove nothing.
 func (d *Directory) FreshName(name string, within time.Duration) bool {
 	if d.Views().Named(name) != nil {
 		return true

@@ -221,7 +221,7 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
 	}
 }
 
-// fail notes for those who asked that a broker did not say whether a topic exists.
+// fail records in ask that a broker did not say whether a topic exists.
 func (c *topicCache) fail(t *kmsg.MetadataResponseTopic, ask *topicAsk) {
 	err := fmt.Errorf("ask Kafka for topics: %w", kerr.ErrorForCode(t.ErrorCode))
 	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && c.d.logDue(errNotAllowed) {
@@ -263,7 +263,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	if len(brokers) == 0 {
 		return false, ErrUnknownBroker
 	}
-	// Those that are down at present count: the last one that is left must not decide alone.
+	// Brokers that are down count too: the last live broker must not decide alone.
 	wanted, answered := min(2, len(brokers)+len(table.departed)), 0
 	var lastErr error
 	for _, b := range brokers {

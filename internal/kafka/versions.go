@@ -29,7 +29,7 @@ func (d *Directory) NoteVersions(broker int32, resp *kmsg.ApiVersionsResponse) {
 	d.versions.put(broker, resp)
 }
 
-// MaxVersion returns the newest version of an API that a broker has, whoever is to use it; 0 if that is not known.
+// MaxVersion returns a broker's newest version of an API, whether or not clients are offered it; 0 if it is not known.
 func (d *Directory) MaxVersion(key int16, broker int32) int16 {
 	resp := d.Versions(broker)
 	if resp != nil {
@@ -52,7 +52,7 @@ func DecodeAPIVersions(version int16, body []byte) (*kmsg.ApiVersionsResponse, e
 	return resp, nil
 }
 
-// versionCache keeps what each broker said last of what it supports. What is in it is never changed.
+// versionCache keeps each broker's last ApiVersions answer. The answers are immutable.
 type versionCache struct {
 	mu       sync.RWMutex
 	byBroker map[int32]*kmsg.ApiVersionsResponse

@@ -128,8 +128,9 @@ func (d *Directory) ViewStopped(v *view.View, topic *kmsg.MetadataResponseTopic,
 // stoppedView is what Directory.logDue remembers of a view.
 type stoppedView struct{ id [16]byte }
 
-// EpochError compares the leader epoch that a client knows with the real partition's. -1 is none. A broker that has not heard of a new leader yet
-// answers UNKNOWN_LEADER_EPOCH, which librdkafka hands to its application; that the daemon has not is more common, and none of its business.
+// EpochError compares a client's leader epoch (-1: none) with the real partition's and returns Kafka's error code, or 0. If the
+// client is ahead, the code is NOT_LEADER_OR_FOLLOWER: the daemon often lags, and librdkafka would hand UNKNOWN_LEADER_EPOCH to
+// its application.
 func (d *Directory) EpochError(v *view.View, partition, epoch int32) int16 {
 	if epoch < 0 {
 		return 0

@@ -12,20 +12,19 @@ import (
 
 // call is a request that a follower has passed on, and then its answer.
 type call struct {
-	link *leaderLink
+	link *leaderEnd
 	passed
-	size int64 // what it takes of the link's room until it is answered or, if it parks, until the coordinator has it
+	size int64 // bytes of the link's room, held until the answer or, for a call that parks, until the coordinator has the call
 
 	outcome outcome
 	resp    kmsg.Response
 }
 
-// queue is what one connection of a client has sent and the coordinator has not got yet. The first call is being served. It
-// outlives the link, so that what comes over the next one is behind.
+// queue holds the calls of one client connection that have not reached the coordinator. It outlives the link, so calls over the
+// next link keep their order.
 type queue struct{ calls []*call }
 
-// add puts a call behind those of its stream. Each stream is served by a goroutine of its own while there is something: the
-// coordinator may have to ask Kafka first, and only the stream's own requests wait for that.
+// add queues a call. Each busy stream has its own goroutine, so a call that waits for Kafka delays only its own stream.
 func (f *follower) add(c *call) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,7 +55,7 @@ func (f *follower) drain(stream uint64, q *queue) {
 	}
 }
 
-// gone drops what a client has sent that has closed its connection since.
+// gone drops the queued calls of a client that has disconnected.
 func (f *follower) gone(stream uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -21,7 +21,7 @@ type follower struct {
 	id     uint64
 
 	mu      sync.Mutex
-	streams map[uint64]*queue // those that have something to be served
+	streams map[uint64]*queue // streams with queued calls
 }
 
 // greet says in which term this node leads.
@@ -45,7 +45,7 @@ func greet(ctx context.Context, c *peer.Conn, term uint64) error {
 }
 
 const (
-	// maxHeld bounds the bytes of requests of one follower that can be answered without others, and have not been.
+	// maxHeld bounds the bytes of one follower's unanswered requests. Parked requests do not count.
 	maxHeld = 64 << 20
 	// leastHeld is what a request counts at least: it costs more than its bytes.
 	leastHeld = 1 << 10
@@ -53,8 +53,8 @@ const (
 	farewell = 5 * time.Second
 )
 
-// leaderLink is the leader's end of a link.
-type leaderLink struct {
+// leaderEnd is the leader's end of a link.
+type leaderEnd struct {
 	*pipe
 	follower *follower
 	room     *semaphore.Weighted // of maxHeld
@@ -62,7 +62,7 @@ type leaderLink struct {
 
 // serve runs a link to its end and returns the reason.
 func (f *follower) serve(c *peer.Conn) error {
-	l := &leaderLink{pipe: newPipe(c.Conn), follower: f, room: semaphore.NewWeighted(maxHeld)}
+	l := &leaderEnd{pipe: newPipe(c.Conn), follower: f, room: semaphore.NewWeighted(maxHeld)}
 	over := context.AfterFunc(f.reign.ctx, func() {
 		l.send(bare(kindOver))
 		time.AfterFunc(farewell, func() { l.close(errTermOver) })
@@ -70,7 +70,7 @@ func (f *follower) serve(c *peer.Conn) error {
 	defer over()
 	closed := context.AfterFunc(f.server.ctx, func() { l.close(errStopping) })
 	defer closed()
-	return l.run(l.take)
+	return l.run(l.handleFrame)
 }
 
 var (
@@ -78,8 +78,8 @@ var (
 	errStopping = errors.New("this node is stopping")
 )
 
-// take handles a frame.
-func (l *leaderLink) take(b []byte) error {
+// handleFrame handles a frame.
+func (l *leaderEnd) handleFrame(b []byte) error {
 	switch b[0] {
 	case kindRequest:
 		p, err := parseRequest(b)

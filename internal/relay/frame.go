@@ -41,7 +41,7 @@ const (
 	maxFrame = wire.DefaultMaxRequestBytes + 1<<17
 )
 
-// errFrame is wrapped by the error that ends a link on which something else was said than this package says.
+// errFrame is wrapped by the error that ends a link after a malformed frame.
 var errFrame = errors.New("not a frame of a daemon")
 
 // readFrame reads the next frame into memory of its own. It has at least its kind.

@@ -15,16 +15,16 @@ import (
 
 func parseTerm(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// waiter is something on a link that the leader is to answer.
+// waiter is a request or view that awaits the leader's answer.
 type waiter interface {
 	// settle takes the answer. An error ends the link.
 	settle(o outcome, body []byte) error
-	// lose tells that there will be none: the link has ended.
+	// lose reports that the link has ended without an answer.
 	lose()
 }
 
-// link is a follower's end of the link to a leader.
-type link struct {
+// followerEnd is a follower's end of the link to a leader.
+type followerEnd struct {
 	*pipe
 
 	mu       sync.Mutex
@@ -34,14 +34,14 @@ type link struct {
 	retired  bool // there is a newer leader
 }
 
-// handing is how long a leader that has resigned may take to give back what it has.
-const handing = time.Second
+// declineTime is how long a resigned leader may take to decline its open requests.
+const declineTime = time.Second
 
 var errReplaced = errors.New("there is a newer leader")
 
-// retire ends the link. A leader that knows that it leads no more is left the time to say which requests had no effect; one
-// that does not is not listened to any more.
-func (l *link) retire() {
+// retire ends the link. A leader that has resigned gets time to report which requests had no effect; any other is cut off at
+// once.
+func (l *followerEnd) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.retired = true
@@ -49,16 +49,16 @@ func (l *link) retire() {
 		l.close(errReplaced)
 		return
 	}
-	time.AfterFunc(handing, func() { l.close(errReplaced) })
+	time.AfterFunc(declineTime, func() { l.close(errReplaced) })
 }
 
-func newLink(c *peer.Conn) *link {
-	return &link{pipe: newPipe(c.Conn), open: make(map[uint64]waiter)}
+func newFollowerEnd(c *peer.Conn) *followerEnd {
+	return &followerEnd{pipe: newPipe(c.Conn), open: make(map[uint64]waiter)}
 }
 
-// take passes a request on.
-func (l *link) take(q *request) {
-	q.left = false
+// forward passes a request on.
+func (l *followerEnd) forward(q *request) {
+	q.written = false
 	if !l.expect(q, &q.sequence) {
 		q.Decline(nil, true)
 		return
@@ -67,7 +67,7 @@ func (l *link) take(q *request) {
 }
 
 // expect gives a waiter its sequence, unless the link has ended.
-func (l *link) expect(w waiter, sequence *uint64) bool {
+func (l *followerEnd) expect(w waiter, sequence *uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open == nil {
@@ -80,14 +80,14 @@ func (l *link) expect(w waiter, sequence *uint64) bool {
 }
 
 // drop forgets a waiter.
-func (l *link) drop(sequence *uint64) {
+func (l *followerEnd) drop(sequence *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.open, *sequence)
 }
 
 // abandon forgets requests whose client has gone, and tells the leader.
-func (l *link) abandon(s *stream, onWay []*request) {
+func (l *followerEnd) abandon(s *stream, onWay []*request) {
 	for _, q := range onWay {
 		l.drop(&q.sequence)
 	}
@@ -95,7 +95,7 @@ func (l *link) abandon(s *stream, onWay []*request) {
 }
 
 // serve runs the link to its end and returns the reason; over is called as soon as nothing may be given to it any more.
-func (l *link) serve(over func()) error {
+func (l *followerEnd) serve(over func()) error {
 	if _, err := l.conn.Write([]byte{version, welcomeTaken}); err != nil {
 		l.close(err)
 	}
@@ -123,7 +123,7 @@ func (l *link) serve(over func()) error {
 	return err
 }
 
-func (l *link) answered(b []byte) error {
+func (l *followerEnd) answered(b []byte) error {
 	sequence, o, body, err := parseAnswer(b)
 	if err != nil {
 		return err
@@ -164,10 +164,10 @@ func (q *request) settle(o outcome, body []byte) error {
 // lose implements waiter.
 func (q *request) lose() {
 	q.stream.router.cfg.Metrics.passed(outcomeUnknown)
-	q.Decline(nil, !q.left)
+	q.Decline(nil, !q.written)
 }
 
-// response wraps the body of an answer. That of ListGroups is decoded: each port shows its own groups of it.
+// response wraps the body of an answer. A ListGroups answer is decoded, because each port lists only its own groups.
 func (q *request) response(body []byte) (kmsg.Response, error) {
 	if list, ok := q.client.Msg.(*kmsg.ListGroupsRequest); ok {
 		resp := list.ResponseKind()

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// aliveEvery is how long an end of a link says nothing at most, and silence after how much of it the other end gives it up.
+	// aliveEvery is the longest pause between two frames. After silence without a frame the other end closes the link.
 	aliveEvery = 500 * time.Millisecond
 	silence    = 2 * time.Second
 
-	writeSize  = 64 << 10 // from which on collected frames are written
+	writeSize  = 64 << 10 // collected frames are written at this size
 	keepBuffer = 1 << 20  // what a burst may leave behind as buffer
 )
 

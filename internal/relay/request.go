@@ -12,8 +12,8 @@ import (
 // joinWithID is the version of JoinGroup from which on a new member is only given an id by its first one (KIP-394).
 const joinWithID = 4
 
-// request is a client's request on its way through a router, until it has its answer. Its fields belong to the stream's lock,
-// except sequence and left, which belong to the link that it was given to.
+// request is a client's request in a router, until it is answered. The stream's lock guards the fields, except sequence and
+// written, which belong to the link.
 type request struct {
 	stream *stream
 	client *wire.Request
@@ -27,18 +27,17 @@ type request struct {
 	done    bool // it was answered although it is on its way
 
 	sequence uint64
-	left     bool // the link has begun to write it
+	written  bool // the link has begun to write it
 	encoded  wire.Encoded
 }
 
-// commits says whether the order of the request among others of its kind can be seen afterwards. It is the only such kind
-// of which several are on their way at once.
+// commits reports whether the request is an OffsetCommit: the only pipelined request whose order matters.
 func (q *request) commits() bool { return q.client.Msg.Key() == int16(kmsg.OffsetCommit) }
 
 // parks says whether the leader may keep the request until others have come.
 func (q *request) parks() bool { return parks(q.client.Msg.Key()) }
 
-// moves says whether the request is one by whose refusal a member finds another daemon without losing anything.
+// moves reports whether refusing the request sends its member to another daemon without loss.
 func (q *request) moves() bool { return q.parks() || q.client.Msg.Key() == int16(kmsg.Heartbeat) }
 
 func parks(key int16) bool { return key == int16(kmsg.JoinGroup) || key == int16(kmsg.SyncGroup) }
@@ -65,7 +64,8 @@ func (q *request) refuse() {
 	q.client.Reply(resp)
 }
 
-// message returns the request as this node's own coordinator may have it, who keeps parts of what it is given.
+// message returns the request for this node's coordinator. A repeated request is decoded anew, since the coordinator keeps parts
+// of a message.
 func (q *request) message() (kmsg.Request, error) {
 	if !q.again {
 		return q.client.Msg, nil
@@ -75,7 +75,7 @@ func (q *request) message() (kmsg.Request, error) {
 
 // appendTo implements frame.
 func (q *request) appendTo(dst []byte) []byte {
-	q.left = true
+	q.written = true
 	return appendRequest(dst, q.stream.id, q.sequence, q.client)
 }
 

@@ -27,8 +27,8 @@ type RouterConfig struct {
 	Metrics     *Metrics
 }
 
-// pause is how long nothing is sent to a leader that has just declined a request and leads on: it was about to hand
-// leadership over, in vain, and nobody tells when that is so.
+// pause is how long nothing is sent to a leader that has declined a request. A failed leadership transfer is not announced, so
+// the router has to try again.
 const pause = 20 * time.Millisecond
 
 // Router sends the requests of this node's clients to whoever leads.
@@ -42,7 +42,7 @@ type Router struct {
 	leader  *route               // to whoever leads; nil: nobody does as far as is known
 	newest  *route               // the last leader; it may have resigned
 	streams map[*stream]struct{} // the open ones
-	waiting map[*stream]struct{} // those that current == nil has stopped
+	waiting map[*stream]struct{} // streams that wait for a leader
 	count   uint64               // of streams so far
 	found   chan struct{}        // closed when current is set
 }
@@ -50,14 +50,14 @@ type Router struct {
 // route is the way to the leader of one term.
 type route struct {
 	term  uint64
-	link  *link // nil: this node leads
+	link  *followerEnd // nil: this node leads
 	local Coordinator
 }
 
-// take serves a request, or passes it on. It may block while this node's own coordinator asks Kafka.
-func (to *route) take(q *request) {
+// forward serves a request, or passes it on. It may block while this node's own coordinator asks Kafka.
+func (to *route) forward(q *request) {
 	if to.link != nil {
-		to.link.take(q)
+		to.link.forward(q)
 		return
 	}
 	msg, err := q.message()
@@ -234,7 +234,7 @@ func (r *Router) Serve(c *peer.Conn) {
 		log.Warn("the link of a leader was refused", zap.Error(err))
 		return
 	}
-	l := newLink(c)
+	l := newFollowerEnd(c)
 	to := &route{term: term, link: l}
 	r.mu.Lock()
 	if term < r.term || term == r.term && r.leader != nil && r.leader.link == nil {

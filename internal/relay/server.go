@@ -52,7 +52,7 @@ type reign struct {
 	term   uint64
 	ctx    context.Context // ends with it
 	end    context.CancelFunc
-	linked map[uint64]struct{} // the members that are taken care of
+	linked map[uint64]struct{} // members whose link is kept up
 }
 
 // NewServer returns a server of a node that does not lead.
@@ -108,7 +108,7 @@ func (s *Server) Close() {
 	s.links.Wait()
 }
 
-// reach begins to take care of members that nobody takes care of. The lock is held.
+// reach starts a link to each member that has none. The lock is held.
 func (s *Server) reach() {
 	for _, m := range s.cfg.Members() {
 		if _, ok := s.reign.linked[m.ID]; ok || m.ID == s.cfg.NodeID {
@@ -120,7 +120,7 @@ func (s *Server) reach() {
 	}
 }
 
-// leave forgets a node that is no member any more, so that it may become one again. It says whether it is none.
+// leave reports whether a node has left the cluster, and if so forgets it, so that it can join again.
 func (s *Server) leave(r *reign, id uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,17 +142,17 @@ func (s *Server) addresses(id uint64) []string {
 
 // run keeps up the link to a follower as long as the term lasts and it is a member.
 func (f *follower) run() {
-	var told string // the last reason in the log
+	var logged string // the last reason in the log
 	for f.reign.ctx.Err() == nil && !f.server.leave(f.reign, f.id) {
 		c, err := f.dial()
 		if err == nil {
-			told = ""
+			logged = ""
 			f.server.cfg.Logger.Info("another node passes group requests on", zap.Uint64("node", f.id), zap.Uint64("term", f.reign.term))
 			err = f.serve(c)
 			_ = c.Close()
 			f.server.cfg.Logger.Info("the link to another node has ended", zap.Uint64("node", f.id), zap.Uint64("term", f.reign.term), zap.Error(err))
-		} else if refused, ok := errors.AsType[*refusedError](err); ok && told != refused.Error() && f.reign.ctx.Err() == nil {
-			told = refused.Error()
+		} else if refused, ok := errors.AsType[*refusedError](err); ok && logged != refused.Error() && f.reign.ctx.Err() == nil {
+			logged = refused.Error()
 			f.server.cfg.Logger.Warn("another node does not take the link of its leader", zap.Uint64("node", f.id), zap.Error(err))
 		}
 		select {

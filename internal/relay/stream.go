@@ -15,15 +15,15 @@ type stream struct {
 	id     uint64
 
 	mu          sync.Mutex
-	first, last *request  // those without an answer, in the order in which they came
-	next        *request  // the first of them that is to be sent; nil: all are on their way
-	sent        int       // how many are on their way
-	over        *route    // by which
+	first, last *request  // unanswered requests, oldest first
+	next        *request  // the first request to send; nil: all are in flight
+	sent        int       // requests in flight
+	over        *route    // the route of the requests in flight
 	newest      uint64    // number of the last one that was sent
 	count       uint64    // requests so far
-	sending     bool      // somebody is in send
+	sending     bool      // a goroutine is in send
 	stalled     time.Time // since when something has waited; zero: nothing does
-	left        bool      // the client sends nothing more: nothing waits any more
+	inputEnded  bool      // the client sends nothing more: nothing waits any more
 	closed      bool
 	timer       *time.Timer // while one waits: ends it in time
 }
@@ -53,11 +53,11 @@ func (s *stream) Serve(r *wire.Request) {
 
 // send sends what waits, as far as it may leave now. The lock is held, but not while a request is handed over.
 //
-// All that are on their way go by the same route, and nothing is sent before the end of a request that came later: what has
-// to be sent again waits until everything that was on its way with it has ended.
+// All requests in flight use one route. A request is sent again only after all requests in flight have ended, which keeps the
+// order.
 func (s *stream) send() {
 	if s.sending {
-		return // whoever is there will come to it
+		return // the goroutine in send will get to it
 	}
 	s.sending = true
 	for s.next != nil && !s.closed {
@@ -67,7 +67,7 @@ func (s *stream) send() {
 		}
 		q := s.next
 		if s.sent > 0 && (s.over != to || q.number < s.newest) {
-			break // the last of those that are on their way calls resume
+			break // the last request in flight calls resume
 		}
 		s.next = q.after
 		s.findNext()
@@ -78,7 +78,7 @@ func (s *stream) send() {
 			s.router.cfg.Metrics.waited(min(time.Since(s.stalled), time.Since(q.since)))
 		}
 		s.mu.Unlock()
-		to.take(q)
+		to.forward(q)
 		s.mu.Lock()
 		if s.closed {
 			to.abandon(s, []*request{q}) // close did not find it there yet
@@ -152,7 +152,7 @@ func (s *stream) declined(q *request, untouched bool) {
 	switch {
 	case q.done || s.closed:
 		s.remove(q)
-	case (untouched || q.repeatable()) && !s.left && !s.router.yielding.Load():
+	case (untouched || q.repeatable()) && !s.inputEnded && !s.router.yielding.Load():
 		q.waiting, q.again = true, true
 		if q.parks() {
 			q.since = time.Now()
@@ -173,7 +173,7 @@ func (s *stream) declined(q *request, untouched bool) {
 	s.goOn()
 }
 
-// overtaken refuses commits that came before one which has, or may have, taken effect: sent after it, they would undo it.
+// overtaken refuses waiting commits that are older than by. by may have taken effect, and they would undo it.
 func (s *stream) overtaken(by *request) {
 	for q := s.next; q != nil && q.number < by.number; q = q.after {
 		if q.waiting && q.commits() {
@@ -185,14 +185,14 @@ func (s *stream) overtaken(by *request) {
 	s.findNext()
 }
 
-// goOn has somebody send what waited for the end of others. The caller may be a goroutine that must not wait.
+// goOn resumes sending once nothing is in flight. It uses a new goroutine, since the caller must not block.
 func (s *stream) goOn() {
 	if s.sent == 0 && s.next != nil && !s.sending && !s.closed {
 		go s.resume()
 	}
 }
 
-// remove takes a request out of the list. It keeps its successor, for whoever walks along.
+// remove unlinks a request. The request keeps its successor, so a loop over the list can go on.
 func (s *stream) remove(q *request) {
 	if q.before != nil {
 		q.before.after = q.after
@@ -211,12 +211,12 @@ func (s *stream) remove(q *request) {
 	}
 }
 
-// Left implements wire.Leaver. What waits for a leader is refused: whoever has given up on a commit may have sent it elsewhere,
-// and others after it, which a late one would undo.
+// Left implements wire.Leaver. Requests that wait for a leader are refused: the client may have committed further through
+// another daemon, and a late commit would undo that.
 func (s *stream) Left() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.left = true
+	s.inputEnded = true
 	for q := s.next; q != nil; q = q.after {
 		if q.waiting {
 			s.remove(q)

@@ -106,7 +106,7 @@ func (v *view) settle(o outcome, body []byte) error {
 func (v *view) lose() { v.seen <- seen{} }
 
 // show answers a view on the leader.
-func (l *leaderLink) show(b []byte) error {
+func (l *leaderEnd) show(b []byte) error {
 	if len(b) < viewHead {
 		return fmt.Errorf("%w: a question of %d bytes", errFrame, len(b))
 	}

@@ -12,7 +12,7 @@ type chunk struct {
 	aborted     int64 // the last offset of what was left out of aborted transactions; -1: nothing was
 	region      []byte
 	shares      []split.Share
-	last        bool   // of those that one read of the log has made
+	last        bool   // the last chunk of its read
 	used        uint64 // when it was last read, by Feeds.clock
 	pins        int    // who still reads what Take has given out
 	gone        bool   // dropped: the region is given back when nobody reads it any more

@@ -69,7 +69,7 @@ func newFeed(of *Feeds, k key, topic string) *Feed {
 // load is one read of the log, or what came of it.
 type load struct {
 	waiters []chan<- struct{}
-	code    int16     // of one that has failed
+	code    int16     // the error of a failed read
 	failed  time.Time // zero: under way
 }
 
@@ -189,7 +189,7 @@ func (f *Feed) load(offset int64) *load {
 	return l
 }
 
-// readsAhead is how much is kept ready behind what is read, counted in reads of the log: whoever reads through it does not wait for it.
+// readsAhead is how many reads of the log are kept ready ahead of a consumer, so that a sequential consumer does not wait.
 const readsAhead = 3
 
 // readAhead begins the next read where somebody who is at an offset will soon need it.
@@ -225,7 +225,7 @@ func (f *Feed) read(ctx context.Context, offset int64, l *load) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if a.Code == 0 {
-		f.heard(a)
+		f.noteEnd(a)
 		delete(f.loads, offset)
 	} else {
 		l.code, l.failed = a.Code, time.Now()
@@ -253,8 +253,8 @@ func (f *Feed) read(ctx context.Context, offset int64, l *load) {
 	l.waiters = nil
 }
 
-// heard notes what the leader says of the log. Under another leader the log may have been cut and written anew.
-func (f *Feed) heard(a Answer) {
+// noteEnd notes what the leader says of the log. Under another leader the log may have been cut and written anew.
+func (f *Feed) noteEnd(a Answer) {
 	if f.seen && a.Epoch != f.end.Epoch {
 		f.drop(func(*chunk) bool { return true })
 		clear(f.known)

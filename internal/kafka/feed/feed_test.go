@@ -180,7 +180,7 @@ func TestWhoWaitsAtTheEndIsToldOfNews(t *testing.T) {
 	require.Empty(t, got.Records)
 	require.Equal(t, int64(1), got.After)
 	require.Equal(t, int64(3), got.Reached, "nothing lies between")
-	require.Equal(t, Seen{To: 3}, feeds.Look(v, 1, 1))
+	require.Equal(t, Seen{To: 3}, feeds.Cached(v, 1, 1))
 	l.write(keyIn(v, 1))
 	require.Equal(t, int64(4), await(t, feed, 1, 1).After)
 }

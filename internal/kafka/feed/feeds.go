@@ -184,12 +184,12 @@ func (f *Feeds) evict() bool {
 
 // need says how much a chunk is needed.
 type need struct {
-	ahead bool   // of somebody who reads
+	ahead bool   // a reader has yet to reach the chunk
 	used  uint64 // last
 }
 
-// below: what everybody has passed goes first. So whoever reads an old part of a log alone does not push out what others are
-// about to read together.
+// below orders chunks for eviction: chunks that all readers have passed go first. So a lone reader of old records does not evict
+// the chunks that others are about to read.
 func (n need) below(o need) bool {
 	if n.ahead != o.ahead {
 		return o.ahead

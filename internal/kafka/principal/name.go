@@ -82,6 +82,6 @@ func (a *attribute) write(out *strings.Builder) error {
 	return nil
 }
 
-// breaks says whether a character ends a line for Java's regular expressions, or is none that a name has. Where there is none of them,
-// they and Go's agree on what a dot and a dollar sign match.
+// breaks reports whether r is a control character or ends a line in Java's regular expressions. On names without such
+// characters, Java and Go agree on what a dot and a dollar sign match.
 func breaks(r rune) bool { return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' }

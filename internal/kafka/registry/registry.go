@@ -169,8 +169,8 @@ func (r *Registry) create(im *view.Image, v *view.View) (*view.Image, error) {
 	return im.With(*v), nil
 }
 
-// update binds a view to its topic as that is now. After growth the offsets of groups are taken along; those of a topic that was deleted say
-// nothing about the records of another one of its name.
+// update binds a view to the present state of its topic. Groups keep their offsets if the topic has grown, but not if it was
+// deleted and created anew.
 func update(im *view.Image, c *Change) (*view.Image, error) {
 	v, before := c.Update, im.Named(c.Update.Name)
 	switch {

@@ -50,8 +50,8 @@ type Config struct {
 	Offsets func(views []view.View) []Committed
 	// Ends returns where the logs of a topic's partitions end, -1 where that is not known.
 	Ends func(ctx context.Context, v *view.View) []int64
-	// Look returns what this daemon knows of a place, and Search reads the log for it; see [feed.Feeds].
-	Look   func(v *view.View, partition int32, offset int64) feed.Seen
+	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [feed.Feeds].
+	Cached func(v *view.View, partition int32, offset int64) feed.Seen
 	Search func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (feed.Seen, int)
 	// Ask returns what the other daemons know: for each of them the answers in the order of the places.
 	Ask func(ctx context.Context, places []Place) [][]feed.Seen
@@ -63,7 +63,7 @@ type Config struct {
 type Rester struct {
 	cfg    Config
 	before map[Committed]struct{} // committed, in the round before
-	busy   map[Place]struct{}     // behind which there is a record, so that nothing is to be done until somebody commits
+	busy   map[Place]struct{}     // places with an unread record: nothing moves until the next commit
 }
 
 // New returns a Rester.
@@ -157,7 +157,7 @@ func (r *Rester) see(ctx context.Context, im *view.Image, places []Place) []feed
 	all := make([]feed.Seen, len(places))
 	var open []int
 	for i, p := range places {
-		if all[i] = r.cfg.Look(im.Named(p.View), p.Partition, p.Offset); !known(all[i], p) {
+		if all[i] = r.cfg.Cached(im.Named(p.View), p.Partition, p.Offset); !known(all[i], p) {
 			open = append(open, i)
 		}
 	}

@@ -42,8 +42,8 @@ func (w *world) rester() *Rester {
 			}
 			return all
 		},
-		Ends: func(context.Context, *view.View) []int64 { return []int64{100} },
-		Look: func(_ *view.View, _ int32, offset int64) feed.Seen { return feed.Seen{To: offset, Epoch: -1} },
+		Ends:   func(context.Context, *view.View) []int64 { return []int64{100} },
+		Cached: func(_ *view.View, _ int32, offset int64) feed.Seen { return feed.Seen{To: offset, Epoch: -1} },
 		Ask: func(_ context.Context, places []Place) [][]feed.Seen {
 			out := make([]feed.Seen, len(places))
 			for i, p := range places {

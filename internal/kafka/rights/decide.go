@@ -16,10 +16,10 @@ const (
 	Unknown
 )
 
-// Judge says what the client of a request may do.
-type Judge interface {
-	// Judge returns a verdict for each name.
-	Judge(kind Kind, op Operation, names []string) ([]Verdict, error)
+// Authorizer says what the client of a request may do.
+type Authorizer interface {
+	// Authorize returns a verdict for each name.
+	Authorize(kind Kind, op Operation, names []string) ([]Verdict, error)
 	// TopicName returns the name of the topic with an id: Denied if there is none, Unknown if nobody can say.
 	TopicName(id [16]byte) (string, Verdict)
 }
@@ -33,12 +33,12 @@ type Decision struct {
 
 // Decide asks for the rights that a request takes, in Kafka's order. The request is not changed, but shares its parts with what is
 // left of it.
-func Decide(req kmsg.Request, judge Judge) (Decision, error) {
+func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 	rule, ok := Table[req.Key()]
 	if !ok {
 		return Decision{}, fmt.Errorf("nobody says which rights %s takes", kmsg.NameForKey(req.Key()))
 	}
-	d := decider{rule, judge}
+	d := decider{rule, authorizer}
 	switch r := req.(type) {
 	case *kmsg.FindCoordinatorRequest:
 		return d.findCoordinator(r)
@@ -73,8 +73,8 @@ func Decide(req kmsg.Request, judge Judge) (Decision, error) {
 }
 
 type decider struct {
-	rule  Rule
-	judge Judge
+	rule       Rule
+	authorizer Authorizer
 }
 
 // groups returns the error code for each group; 0 is none.
@@ -106,7 +106,7 @@ func (d decider) codes(kind Kind, op Operation, names []string, denied int16) ([
 	if len(names) == 0 {
 		return nil, nil
 	}
-	verdicts, err := d.judge.Judge(kind, op, names)
+	verdicts, err := d.authorizer.Authorize(kind, op, names)
 	if err != nil {
 		return nil, err
 	}

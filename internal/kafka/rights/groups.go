@@ -57,7 +57,7 @@ func (d decider) operations(groups []string) (map[string]int32, error) {
 		may[name] = 1 << Describe
 	}
 	for _, op := range []Operation{Read, Delete} {
-		verdicts, err := d.judge.Judge(Group, op, groups)
+		verdicts, err := d.authorizer.Authorize(Group, op, groups)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +100,7 @@ func (d decider) deleteGroups(req *kmsg.DeleteGroupsRequest) (Decision, error) {
 
 // listGroups leaves out silently what the client may not describe.
 func (d decider) listGroups(req *kmsg.ListGroupsRequest) (Decision, error) {
-	all, err := d.judge.Judge(Cluster, d.rule.All, []string{""})
+	all, err := d.authorizer.Authorize(Cluster, d.rule.All, []string{""})
 	if err != nil || all[0] == Allowed {
 		return Decision{}, err
 	}

@@ -24,7 +24,7 @@ func (d decider) refs(topics []topicRef, byID bool) (codes []int16, away int16, 
 		name := t.name
 		if byID {
 			var exists Verdict
-			switch name, exists = d.judge.TopicName(t.id); exists {
+			switch name, exists = d.authorizer.TopicName(t.id); exists {
 			case Allowed:
 			case Denied:
 				codes[i] = codeUnknownTopicID
@@ -95,17 +95,17 @@ func early(code int16) bool { return code == codeUnknownTopic || code == codeUnk
 
 // weave puts refused topics into an answer as Kafka does: everything that was refused before the group was asked comes first, in the
 // order of the request. The answer has such topics of its own, in front.
-func weave[T any](order []topicRef, refused, answer []T, look func(*T) (topicRef, bool)) []T {
+func weave[T any](order []topicRef, refused, answer []T, refOf func(*T) (topicRef, bool)) []T {
 	out := make([]T, 0, len(refused)+len(answer))
 	for _, of := range order {
 		if len(refused) > 0 {
-			if ref, _ := look(&refused[0]); ref == of {
+			if ref, _ := refOf(&refused[0]); ref == of {
 				out, refused = append(out, refused[0]), refused[1:]
 				continue
 			}
 		}
 		if len(answer) > 0 {
-			if ref, first := look(&answer[0]); ref == of && first {
+			if ref, first := refOf(&answer[0]); ref == of && first {
 				out, answer = append(out, answer[0]), answer[1:]
 			}
 		}

@@ -117,8 +117,8 @@ func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
 		denied := make(map[string]bool)
 		for i := range resp.Topics {
 			if t := &resp.Topics[i]; t.Topic != nil {
-				told := t.AuthorizedOperations != math.MinInt32 // not of a name that no topic can have
-				denied[*t.Topic] = t.ErrorCode == codeTopicDenied || told && t.AuthorizedOperations>>p.op&1 == 0
+				reported := t.AuthorizedOperations != math.MinInt32 // not of a name that no topic can have
+				denied[*t.Topic] = t.ErrorCode == codeTopicDenied || reported && t.AuthorizedOperations>>p.op&1 == 0
 			}
 		}
 		for i, name := range p.Names {

@@ -13,7 +13,7 @@ import (
 // allowing is a judge that allows what it lists, and does not know what is unknown.
 type allowing struct{ names, unknown []string }
 
-func (a allowing) Judge(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
+func (a allowing) Authorize(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
 	verdicts := make([]rights.Verdict, len(names))
 	for i, name := range names {
 		switch {
@@ -75,8 +75,8 @@ func TestPartsOfACommit(t *testing.T) {
 
 // TestUnknownRightsRefuseTheWhole: clients try a whole request again, and must not be told that they lack a right.
 func TestUnknownRightsRefuseTheWhole(t *testing.T) {
-	for _, judge := range []allowing{{names: []string{"g", "a"}, unknown: []string{"b"}}, {unknown: []string{"g"}}} {
-		d, err := rights.Decide(commitOf("a", "b"), judge)
+	for _, authorizer := range []allowing{{names: []string{"g", "a"}, unknown: []string{"b"}}, {unknown: []string{"g"}}} {
+		d, err := rights.Decide(commitOf("a", "b"), authorizer)
 		require.NoError(t, err)
 		_, codes := answered(d.Resp)
 		require.Equal(t, []int16{16, 16}, codes)
@@ -100,18 +100,18 @@ func TestCommitByTopicID(t *testing.T) {
 
 // TestNoTopicLeftIsNotAllTopics: a fetch without topics would ask for all of them.
 func TestNoTopicLeftIsNotAllTopics(t *testing.T) {
-	judge := allowing{names: []string{"g"}}
+	authorizer := allowing{names: []string{"g"}}
 	one := kmsg.NewPtrOffsetFetchRequest()
 	one.Version, one.Group = 7, "g"
 	one.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "a", Partitions: []int32{0}}}
-	d, err := rights.Decide(one, judge)
+	d, err := rights.Decide(one, authorizer)
 	require.NoError(t, err)
 	require.Equal(t, int16(29), d.Resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].ErrorCode)
 
 	many := kmsg.NewPtrOffsetFetchRequest()
 	many.Version = 9
 	many.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "a", Partitions: []int32{0}}}}}
-	d, err = rights.Decide(many, judge)
+	d, err = rights.Decide(many, authorizer)
 	require.NoError(t, err)
 	require.Equal(t, int16(29), d.Resp.(*kmsg.OffsetFetchResponse).Groups[0].Topics[0].Partitions[0].ErrorCode)
 }

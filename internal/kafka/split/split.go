@@ -67,7 +67,7 @@ type source struct {
 
 // part is what a share gets of a batch.
 type part struct {
-	of     batch // of which it has the header
+	of     batch // the source of the header
 	sub    int32
 	count  int32 // records
 	last   int64 // offset of the last record

@@ -34,7 +34,7 @@ func Copy(ctx context.Context, client *kgo.Client, m Move, topics []Topic, input
 		}
 	}()
 	for i := range topics {
-		if t := &topics[i]; t.left {
+		if t := &topics[i]; t.leftOver {
 			made = append(made, t.Copy)
 		}
 	}

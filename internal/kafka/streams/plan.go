@@ -24,8 +24,8 @@ type Move struct {
 	From, To string // ids of the application, which are those of its group, too
 	// Inputs says what takes the place of a topic or view that it has read.
 	Inputs map[string]string
-	// Sizes says how many partitions take the place of how many in its inputs. Its own topics change with them; those of other
-	// sizes have tasks of their own, and keep theirs.
+	// Sizes maps old partition counts of the application's inputs to new ones. Internal topics with such a count change too; the
+	// others have their own tasks and keep their count.
 	Sizes     map[int32]int32
 	Committed kadm.OffsetResponses // what it has committed under its old id
 }
@@ -36,7 +36,7 @@ type Topic struct {
 	Partitions int32 // of the copy
 	Records    int64 // copied
 
-	left     bool // the copy exists, from a time when it did not come to its end
+	leftOver bool // an unfinished earlier copy exists
 	windowed bool
 	before   int32
 	replicas int16
@@ -82,7 +82,7 @@ func Plan(ctx context.Context, client *kgo.Client, m Move) ([]Topic, error) {
 			Name: d.Topic, Copy: name, before: int32(len(d.Partitions)), Partitions: int32(len(d.Partitions)),
 			replicas: int16(d.Partitions.NumReplicas()), configs: map[string]*string{}, from: map[int32]int64{},
 		}
-		if t.left = details.Has(t.Copy); t.left && !unfinished {
+		if t.leftOver = details.Has(t.Copy); t.leftOver && !unfinished {
 			return nil, exists(t.Copy)
 		}
 		if after, ok := m.Sizes[t.before]; ok {
@@ -104,7 +104,7 @@ func Plan(ctx context.Context, client *kgo.Client, m Move) ([]Topic, error) {
 	return topics, configure(ctx, admin, topics)
 }
 
-// idle makes sure that neither id is in use. It returns whether the new one has what a copy has left that did not come to its end.
+// idle makes sure that neither id is in use. It reports whether the new id holds an unfinished copy.
 func idle(ctx context.Context, admin *kadm.Client, m Move) (unfinished bool, err error) {
 	described, err := admin.DescribeGroups(ctx, m.From, m.To)
 	if err != nil {
@@ -140,7 +140,7 @@ func internal(topic, id string) bool {
 	return ok && (strings.HasSuffix(rest, changelog) || strings.HasSuffix(rest, repartition))
 }
 
-// table follows the name of an input in that of the store which Kafka Streams makes for builder.table(INPUT).
+// table follows the input's name in the name of the store that Kafka Streams makes for builder.table(INPUT).
 const table = "-STATE-STORE-"
 
 // rename returns how the application will call one of its topics.

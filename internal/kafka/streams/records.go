@@ -76,8 +76,8 @@ type copier struct {
 	alive            func() // is called whenever something goes on
 }
 
-// partition reads by itself where a consumer would do: a log may end in batches that compaction has emptied, of which a consumer
-// says nothing.
+// partition copies one partition with plain fetches: a consumer would not report the empty batches that compaction can leave at
+// the end of a log.
 func (c *copier) partition(ctx context.Context, p int32, from, end int64) error {
 	for from < end {
 		records, next, err := fetch(ctx, c.client, c.Name, p, from)

@@ -3,12 +3,12 @@ package view
 // Begin is where a group that moves over goes on in one partition.
 type Begin struct {
 	Offset int64 // -1: the group has committed nothing that concerns the partition
-	From   int32 // the partition whose offset it is; -1: the start of the log, since one that concerns it has no offset
+	From   int32 // the old partition that gave the offset; -1: the log start, because an old partition has no offset
 }
 
-// Begins returns where a group goes on when it has read a topic as from partitions, and will read it as so many as there are Begins. Each
-// is the number of partitions of the topic, or of a view of it. starts are those of the logs of the real partitions; committed returns
-// -1 where the group has no offset.
+// Begins returns where a group goes on in each new partition when its partition count changes from from to to. Both are counts
+// of the topic or of a view of it. starts has the log starts of the real partitions; committed returns -1 where the group has no
+// offset.
 //
 // The records of a partition were in those partitions of the old division whose numbers leave the same remainder by the greatest common
 // divisor of both sizes. The least offset of these loses nothing; where the old division was the coarser one there is but one, and nothing is

@@ -14,8 +14,8 @@ type Seen struct {
 	More bool `json:"more,omitempty"`
 }
 
-// look returns what is known of the log from an offset on. It reads nothing, and leaves alone what is kept for whom.
-func (f *Feed) look(sub int32, offset int64) Seen {
+// cached returns what is cached of the log from an offset on. It reads nothing and does not affect eviction.
+func (f *Feed) cached(sub int32, offset int64) Seen {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := Seen{To: offset, Epoch: -1}
@@ -38,8 +38,8 @@ func (f *Feed) look(sub int32, offset int64) Seen {
 	}
 }
 
-// Look returns what is known of a virtual partition's log from an offset on, because somebody has read it lately.
-func (f *Feeds) Look(v *view.View, partition int32, offset int64) Seen {
+// Cached returns what recent reads have shown of a virtual partition's log from an offset on.
+func (f *Feeds) Cached(v *view.View, partition int32, offset int64) Seen {
 	best := Seen{To: offset, Epoch: -1}
 	for _, committed := range []bool{false, true} {
 		f.mu.Lock()
@@ -48,7 +48,7 @@ func (f *Feeds) Look(v *view.View, partition int32, offset int64) Seen {
 		if feed == nil {
 			continue
 		}
-		if seen := feed.look(v.Sub(partition), offset); seen.To > best.To || seen.More {
+		if seen := feed.cached(v.Sub(partition), offset); seen.To > best.To || seen.More {
 			best = seen
 		}
 	}
@@ -60,7 +60,7 @@ func (f *Feeds) Look(v *view.View, partition int32, offset int64) Seen {
 func (f *Feeds) Search(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (Seen, int) {
 	feed, news := f.Of(v, v.Real(partition), false), make(chan struct{}, 1)
 	for {
-		seen := feed.look(v.Sub(partition), offset)
+		seen := feed.cached(v.Sub(partition), offset)
 		if seen.More || reads <= 0 || !feed.extend(seen.To, news) {
 			return seen, reads
 		}

@@ -17,7 +17,7 @@ func TestWhereAVirtualPartitionGoesOn(t *testing.T) {
 	for range 20 {
 		l.write(keyIn(v, 0))
 	}
-	require.Equal(t, Seen{To: 5, Epoch: -1}, feeds.Look(v, 2, 5), "nobody has read anything")
+	require.Equal(t, Seen{To: 5, Epoch: -1}, feeds.Cached(v, 2, 5), "nobody has read anything")
 
 	seen, left := feeds.Search(t.Context(), v, 2, 5, 20)
 	require.Equal(t, Seen{To: 44}, seen, "as far as the reads went")
@@ -27,8 +27,8 @@ func TestWhereAVirtualPartitionGoesOn(t *testing.T) {
 	require.Positive(t, left)
 	seen, _ = feeds.Search(t.Context(), v, 2, 101, 100)
 	require.Equal(t, Seen{To: 121}, seen, "the end")
-	require.Equal(t, seen, feeds.Look(v, 2, 110))
-	require.Equal(t, Seen{To: 6, More: true}, feeds.Look(v, 1, 6))
+	require.Equal(t, seen, feeds.Cached(v, 2, 110))
+	require.Equal(t, Seen{To: 6, More: true}, feeds.Cached(v, 1, 6))
 }
 
 // TestWhoIsFarBehindPushesOutNothing that others are about to read.

@@ -16,24 +16,23 @@ import (
 
 const (
 
-	// lookAgain is how long a silent connection to a broker is trusted before it is asked whether it still stands, and how
-	// long a stand-in serves at least before the port's own broker is tried again.
-	lookAgain = 100 * time.Millisecond
+	// checkInterval is the least time between two checks of a broker connection: whether it is still open, and whether a stand-in can
+	// hand back to the port's own broker.
+	checkInterval = 100 * time.Millisecond
 )
 
-// errLostLogin: the connection to the broker has gone and with it the client's login, which cannot be repeated for it.
+// errLostLogin ends a client's connection when its broker connection is lost: only the client can log in again.
 var errLostLogin = errors.New("the broker closed the connection on which the client had logged in")
 
-// errStandIn: what concerns one broker alone no other may answer.
+// errStandIn refuses a broker-local request while another broker stands in.
 var errStandIn = errors.New("the port's broker cannot be reached, and the request concerns it alone")
 
-// errLostProduce: records may have been lost with the connection, which a client that waits for no answer learns only from
-// the end of its own.
+// errLostProduce ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
 var errLostProduce = errors.New("the broker closed the connection after requests without an answer (acks=0)")
 
-// link joins one client connection to its broker: the wire.Upstream of that connection. The connection to the broker is
+// upstream joins one client connection to its broker: the wire.Upstream of that connection. The connection to the broker is
 // dialled when the first request needs it and again when a later one finds it gone.
-type link struct {
+type upstream struct {
 	srv    *Server
 	broker int32
 	login  *login // nil if the brokers ask for none
@@ -44,7 +43,7 @@ type link struct {
 	rd      *wire.Reader
 	wr      *wire.Writer
 	standIn bool      // nc leads to another broker than the port's; changes only while nothing is pending
-	checked time.Time // when nc was last known to stand
+	checked time.Time // when nc was last known to be open
 	unacked bool      // requests without an answer have been sent since the last answered one
 	named   time.Time // see unstick
 
@@ -55,40 +54,40 @@ type link struct {
 
 	grants     map[right]*grant    // what the client may do, as far as Kafka was asked
 	topicNames map[[16]byte]string // of topics that the client has named by their ids
-	unheard    []asked             // questions about grants that the broker has not answered, or whose answers nobody has read; mu
-	owed       atomic.Int32        // len(unheard)
+	openProbes []asked             // probes whose answers have not been read; guarded by mu
+	owed       atomic.Int32        // len(openProbes)
 	sent       uint64              // requests of the client that the broker answers
 	got        atomic.Uint64       // its answers to them so far
 	peer       string              // where nc leads
-	lost       time.Time           // when the connection with the client's login was found ended; zero: it stands
+	lost       time.Time           // when the connection with the client's login was found closed; zero: it is open
 
 	marker feed.Marker // what the client takes at the end of a view's partition
 
-	awaited atomic.Bool // somebody waits until the broker owes nothing
-	settled sync.Cond   // then, or when the link is closed
+	awaited atomic.Bool // a goroutine waits in settle
+	settled sync.Cond   // signalled when pending reaches 0, and by Close
 
 	mu     sync.Mutex
 	cancel context.CancelFunc // of a dial that goes on
 	closed bool
 }
 
-func newLink(srv *Server, broker int32) *link {
-	l := &link{srv: srv, broker: broker}
-	l.settled.L = &l.mu
+func newUpstream(srv *Server, broker int32) *upstream {
+	u := &upstream{srv: srv, broker: broker}
+	u.settled.L = &u.mu
 	if srv.cfg.SASL {
-		l.login = &login{}
+		u.login = &login{}
 	}
-	return l
+	return u
 }
 
 // Route implements wire.Upstream.
-func (l *link) Route(h wire.Header) (wire.Route, error) {
-	if l.login != nil {
-		if err := l.permits(h); err != nil {
+func (u *upstream) Route(h wire.Header) (wire.Route, error) {
+	if u.login != nil {
+		if err := u.permits(h); err != nil {
 			return 0, err
 		}
 	}
-	if l.meets(apiOf(h.Key).inspectIf) {
+	if u.meets(apiOf(h.Key).inspectIf) {
 		return wire.Look, nil
 	}
 	if wire.ClassOf(h.Key) == wire.Own {
@@ -97,81 +96,82 @@ func (l *link) Route(h wire.Header) (wire.Route, error) {
 	return wire.Forward, nil
 }
 
-// permits asks the login. What a client sends behind its login waits for the broker's word on that, as it does at the broker.
-func (l *link) permits(h wire.Header) error {
-	if l.cert.user != "" {
-		return l.admit(h)
+// permits checks that the client may send a request in its state of login. A request behind a login waits for the login's
+// outcome, as it does at the broker.
+func (u *upstream) permits(h wire.Header) error {
+	if u.cert.user != "" {
+		return u.admit(h)
 	}
-	err := l.login.permits(h)
-	if !errors.Is(err, errNotLoggedIn) || !l.login.begun() {
+	err := u.login.permits(h)
+	if !errors.Is(err, errNotLoggedIn) || !u.login.begun() {
 		return err
 	}
-	if err := l.settle(); err != nil {
+	if err := u.settle(); err != nil {
 		return err
 	}
-	return l.login.permits(h)
+	return u.login.permits(h)
 }
 
 // Look implements wire.Upstream.
-func (l *link) Look(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) Look(h wire.Header, body []byte) (wire.Verdict, error) {
 	if inspect := apiOf(h.Key).inspect; inspect != nil {
-		return inspect(l, h, body)
+		return inspect(u, h, body)
 	}
 	return wire.Verdict{Pass: true}, nil
 }
 
 var errNothingKnown = errors.New("nothing is known that would answer it")
 
-// Refusable implements wire.Upstream. A client whose broker had to log it in gets no answers in the broker's name: what it
-// may see is the broker's to say, and on a new connection it can log in again.
-func (l *link) Refusable(h wire.Header) bool {
-	return l.login == nil && apiOf(h.Key).refuse != nil
+// Refusable implements wire.Upstream. A client with a login gets no answers in the broker's name: only the broker knows what the
+// client may see.
+func (u *upstream) Refusable(h wire.Header) bool {
+	return u.login == nil && apiOf(h.Key).refuse != nil
 }
 
 // Refuse implements wire.Upstream.
-func (l *link) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
+func (u *upstream) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	if refuse := apiOf(h.Key).refuse; refuse != nil {
-		return refuse(l, msg)
+		return refuse(u, msg)
 	}
 	return wire.Verdict{}, fmt.Errorf("api key %d: %w", h.Key, errNothingKnown)
 }
 
 // Send implements wire.Upstream.
-func (l *link) Send(p []byte) error { return l.wr.Write(p) }
+func (u *upstream) Send(p []byte) error { return u.wr.Write(p) }
 
 // SendFrom implements wire.Upstream.
-func (l *link) SendFrom(r *wire.Reader, n int) error { return l.wr.Stream(r, n) }
+func (u *upstream) SendFrom(r *wire.Reader, n int) error { return u.wr.Stream(r, n) }
 
 // Unsent implements wire.Upstream.
-func (l *link) Unsent() int {
-	if l.wr == nil {
+func (u *upstream) Unsent() int {
+	if u.wr == nil {
 		return 0
 	}
-	return l.wr.Buffered()
+	return u.wr.Buffered()
 }
 
 // Flush implements wire.Upstream.
-func (l *link) Flush() error {
-	if l.wr == nil {
+func (u *upstream) Flush() error {
+	if u.wr == nil {
 		return nil
 	}
-	return l.wr.Flush()
+	return u.wr.Flush()
 }
 
 // Close implements wire.Upstream.
-func (l *link) Close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.closed = true
-	if l.cancel != nil {
-		l.cancel()
+func (u *upstream) Close() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.closed = true
+	if u.cancel != nil {
+		u.cancel()
 	}
-	if l.nc != nil {
-		_ = l.nc.Close() // there is nobody to tell
+	if u.nc != nil {
+		_ = u.nc.Close() // there is nobody to tell
 	}
-	l.settled.Broadcast()
+	u.settled.Broadcast()
 }

@@ -1,0 +1,175 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// Connect implements wire.Upstream.
+func (u *upstream) Connect(h wire.Header, answered bool) error {
+	if u.nc != nil && u.pending.Load() == 0 {
+		if err := u.check(); err != nil {
+			return err
+		}
+	}
+	if u.nc == nil {
+		if err := u.dial(h); err != nil {
+			return err
+		}
+	}
+	if u.standIn && apiOf(h.Key).brokerLocal {
+		return errStandIn
+	}
+	if answered {
+		u.unacked = false
+		u.sent++
+		u.pending.Add(1)
+	} else {
+		u.unacked = true
+	}
+	return nil
+}
+
+// check lets go of a connection that the broker has closed, or that leads to a stand-in when it is time to look for the
+// port's own broker. Nothing is pending on it.
+func (u *upstream) check() error {
+	now := time.Now()
+	if now.Sub(u.checked) < checkInterval {
+		return nil
+	}
+	u.checked = now
+	u.collect() // or their answers would look like the end
+	if !u.isOpen() {
+		if u.login != nil && u.login.begun() {
+			return errLostLogin
+		}
+		if u.unacked {
+			return errLostProduce
+		}
+		u.drop()
+		return nil
+	}
+	if u.standIn && u.srv.dials.due(u.ownAddr()) {
+		addr := u.ownAddr()
+		if nc, err := u.dialTo(addr); err == nil {
+			u.drop()
+			return u.adopt(nc, addr, false)
+		}
+	}
+	return nil
+}
+
+func (u *upstream) ownAddr() string {
+	addr, _ := u.srv.dir.Table().Upstream(u.broker)
+	return addr
+}
+
+// isOpen asks the socket whether the broker has closed it. Bytes that wait there would be an answer that nobody asked for.
+func (u *upstream) isOpen() bool {
+	switch c, encrypted := u.nc.(*tls.Conn); {
+	case !u.lost.IsZero():
+		return false
+	case u.raw == nil:
+		return true
+	case encrypted:
+		return u.owed.Load() > 0 || isOpenEncrypted(c, u.raw)
+	}
+	open, data := u.peekBroker()
+	return open && (!data || u.owed.Load() > 0)
+}
+
+func (u *upstream) drop() {
+	_ = u.nc.Close() // the broker has closed it, or nothing is pending on it
+	u.rd.Release()
+	u.wr.Release()
+	u.mu.Lock()
+	u.nc, u.standIn = nil, false
+	u.mu.Unlock()
+	u.raw, u.rd, u.wr, u.unacked = nil, nil, nil, false
+}
+
+// dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached another
+// one stands in: it has the same Metadata, and what only a leader may do it refuses with Kafka's own errors, in the right
+// form. Not so where the client must log in, which it could not repeat on the way back.
+func (u *upstream) dial(h wire.Header) error {
+	ctx, done := u.dialling()
+	defer done()
+	if u.broker < 0 {
+		addr, err := u.srv.dir.Bootstrap(ctx)
+		if err != nil {
+			return err
+		}
+		return u.open(ctx, addr, false)
+	}
+	addr, err := u.srv.dir.Wait(ctx, u.broker)
+	if err != nil {
+		return err
+	}
+	if err = u.open(ctx, addr, false); err == nil || u.login != nil || apiOf(h.Key).brokerLocal {
+		return err
+	}
+	other, berr := u.srv.dir.Bootstrap(ctx)
+	if berr != nil || other == "" || other == addr || u.open(ctx, other, true) != nil {
+		return err
+	}
+	return nil
+}
+
+// dialling returns a context that ends with the upstream.
+func (u *upstream) dialling() (context.Context, func()) {
+	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.cfg.DialTimeout+kafka.DefaultHold)
+	u.mu.Lock()
+	u.cancel = cancel
+	if u.closed {
+		cancel()
+	}
+	u.mu.Unlock()
+	return ctx, cancel
+}
+
+func (u *upstream) open(ctx context.Context, addr string, standIn bool) error {
+	dial := u.srv.dials.dial
+	if u.cert.user != "" {
+		dial = u.logIn
+	}
+	nc, err := dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	return u.adopt(nc, addr, standIn)
+}
+
+func (u *upstream) dialTo(addr string) (net.Conn, error) {
+	ctx, done := u.dialling()
+	defer done()
+	return u.srv.dials.dial(ctx, addr)
+}
+
+func (u *upstream) adopt(nc net.Conn, addr string, standIn bool) error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.closed {
+		_ = nc.Close() // never used
+		return net.ErrClosed
+	}
+	u.nc, u.checked, u.standIn, u.peer, u.lost = nc, time.Now(), standIn, addr, time.Time{}
+	u.raw = nil
+	socket := nc
+	if c, ok := nc.(*tls.Conn); ok {
+		socket = c.NetConn()
+	}
+	if sc, ok := socket.(syscall.Conn); ok {
+		if raw, err := sc.SyscallConn(); err == nil {
+			u.raw = raw
+		}
+	}
+	u.rd = wire.NewReader(nc, u.flushClient)
+	u.wr = wire.NewWriter(nc, u.srv.cfg.UpstreamWriteTimeout)
+	return nil
+}
