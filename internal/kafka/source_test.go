@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTopicNamesOutliveTheRequest: a commit's strings point into a buffer that the next request overwrites, and the coordinator
-// keeps the topics that it has looked up as keys of a map.
+// TestTopicNamesOutliveTheRequest: a commit's strings point into its frame. The coordinator keeps looked-up topics for a whole
+// term, and must not keep the frames with them.
 func TestTopicNamesOutliveTheRequest(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	d.topics.restore([]topic{{name: "orders", id: [16]byte{1}, partitions: 3}})
