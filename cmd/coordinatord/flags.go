@@ -1,15 +1,13 @@
 package main
 
 import (
-	"time"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/certs"
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/setting"
 )
 
 // runsDaemon annotates commands that take the daemon's settings: a key of the file that such a command lacks is an error.
@@ -73,39 +71,17 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.Uint64Var(&c.Raft.TrailingLogs, "raft-trailing-logs", c.Raft.TrailingLogs, "log entries kept behind a snapshot; 0 stands for the default (default 1024; in a cluster 50000, and at least 100)")
 	fs.DurationVar(&c.Raft.WriteBehind, "raft-write-behind", c.Raft.WriteBehind, "how often the copy of the state on disk is brought up to date, at least 1ms")
 	fs.BoolVar(&c.LeaderHints, "leader-hints", c.LeaderHints, "let Fetch above version 15 through and rewrite the leader hints in its answers (slower)")
-	fs.Var(newWordValue(&c.GroupAuthorization, gateway.RightsKafka, gateway.RightsLog, gateway.RightsOff), "group-authorization", "who may do what to groups: kafka asks Kafka for each client, log lets everybody through and logs what Kafka would refuse, off asks nobody")
+	fs.Var(setting.Word(&c.GroupAuthorization, gateway.RightsKafka, gateway.RightsLog, gateway.RightsOff), "group-authorization", "who may do what to groups: kafka asks Kafka for each client, log lets everybody through and logs what Kafka would refuse, off asks nobody")
 	fs.DurationVar(&c.AuthorizationCache, "authorization-cache", c.AuthorizationCache, "how long a client's right to a group may outlive its removal in Kafka, at most 1h; 0: Kafka is asked at each request")
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "how long a stop takes at most: for requests in flight, and in a cluster for clients to go to other daemons")
 
-	fs.Var(millis(&c.ConnectionsMaxIdle), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
+	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
 	fs.Int64Var(&c.ViewCacheBytes, "view-cache-bytes", c.ViewCacheBytes, "memory for the records that readers of views share")
 	fs.Int32Var(&c.SocketRequestMaxBytes, "socket.request.max.bytes", c.SocketRequestMaxBytes, "largest request in bytes")
 
-	g := &c.Group
-	fs.Var(millis(&g.InitialRebalanceDelay), "group.initial.rebalance.delay.ms", "milliseconds that an empty group waits for more members at its first rebalance")
-	fs.Var(millis(&g.MinSessionTimeout), "group.min.session.timeout.ms", "shortest session that a member may ask for, milliseconds")
-	fs.Var(millis(&g.MaxSessionTimeout), "group.max.session.timeout.ms", "longest session that a member may ask for, milliseconds")
-	fs.IntVar(&g.MaxSize, "group.max.size", g.MaxSize, "most members of one group")
-	fs.IntVar(&g.OffsetMetadataMaxBytes, "offset.metadata.max.bytes", g.OffsetMetadataMaxBytes, "longest metadata of a committed offset")
-	fs.Var(minutes(&g.OffsetsRetention), "offsets.retention.minutes", "minutes that offsets outlive their group's last member")
-	fs.Var(millis(&g.RetentionCheckInterval), "offsets.retention.check.interval.ms", "milliseconds between searches for expired offsets")
-	fs.Var(millis(&g.OffsetCommitTimeout), "offsets.commit.timeout.ms", "milliseconds after which a commit that the log has not taken is refused")
-	registerKeyRange(fs, g)
-}
-
-// registerKeyRange adds the settings of shared groups.
-func registerKeyRange(fs *pflag.FlagSet, g *group.Config) {
-	fs.Var(millis(&g.DrainTimeout), "group.keyrange.drain.timeout.ms", "milliseconds that a worker may take to give a key range back")
-	fs.Var(newWordValue(&g.DrainPolicy, group.DrainWait, group.DrainSteal), "group.keyrange.drain.policy", "what happens to a key range that is not given back in time: wait withholds it, steal takes it (duplicates and a short overlap are possible)")
-	fs.Var(newWordValue(&g.PlainJoin, group.PlainAlign, group.PlainLW, group.PlainReject, group.PlainTake), "group.keyrange.plain.join", "how a plain member gets a partition that workers share: align (nothing is repeated), lw (at once, from the low watermark), take (as align, also the last partition) or reject")
-	fs.Var(millis(&g.AlignTimeout), "group.keyrange.align.timeout.ms", "milliseconds that a hand-over to a plain member may be prepared before the workers get their ranges back")
-	fs.IntVar(&g.MaxSteps, "group.keyrange.max.steps", g.MaxSteps, "most steps of a partition's frontier, at most 1024 and at least group.keyrange.max.ranges; beyond it neighbours are merged to the lower offset")
-	fs.IntVar(&g.MaxRanges, "group.keyrange.max.ranges", g.MaxRanges, "most key ranges of a partition, at most 1024")
-	fs.IntVar(&g.MaxOwners, "group.keyrange.max.owners.per.partition", g.MaxOwners, "most workers that share a partition; each of them reads all of it")
-	fs.Var(&isolationValue{&g.ReadCommitted}, "group.keyrange.isolation", "what workers read: read_uncommitted or read_committed")
-	fs.IntVar(&g.HotSlotPerMille, "group.keyrange.hot.slot.permille", g.HotSlotPerMille, "thousandths of its worker's time beyond which a slot gets a key range of its own; 0: never")
-	fs.Var(millis(&g.RebalancePause), "group.keyrange.rebalance.pause.ms", "least milliseconds between two decisions that take key ranges from live workers")
-	fs.Var(millis(&g.LogCheck), "group.keyrange.log.check.ms", "milliseconds between looks at the ends of the logs that shared groups read")
+	for _, s := range setting.Group(&c.Group) {
+		fs.Var(s.Value, s.Key, s.Usage)
+	}
 }
 
 // registerKafka adds the flags about the real cluster.
@@ -181,6 +157,3 @@ func given(fs *pflag.FlagSet) map[string]string {
 	})
 	return out
 }
-
-func millis(d *time.Duration) pflag.Value  { return &unitValue{d, time.Millisecond} }
-func minutes(d *time.Duration) pflag.Value { return &unitValue{d, time.Minute} }

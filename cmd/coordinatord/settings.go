@@ -127,15 +127,15 @@ func applyFile(cmd *cobra.Command, path string, known, set map[string]bool) erro
 	return nil
 }
 
-// setting is one key of the file.
-type setting struct {
+// fileEntry is one key of the file.
+type fileEntry struct {
 	key, value string
 	line       int
 }
 
 // readFile reads the keys of a YAML file in their order. A key may be written whole (group.max.size: 100) or nested at its
 // dots; a list is joined with commas, as the flag takes it.
-func readFile(path string) ([]setting, error) {
+func readFile(path string) ([]fileEntry, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, usagef("--%s: %w", configFlag, err)
@@ -158,7 +158,7 @@ func readFile(path string) ([]setting, error) {
 	if doc.Content[0].Kind != yaml.MappingNode {
 		return nil, usagef("%s:%d: settings are written as key: value", path, doc.Content[0].Line)
 	}
-	var out []setting
+	var out []fileEntry
 	if err := flatten(path, "", doc.Content[0], &out); err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func readFile(path string) ([]setting, error) {
 	return out, nil
 }
 
-func flatten(path, prefix string, m *yaml.Node, out *[]setting) error {
+func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		k, v := m.Content[i], m.Content[i+1]
 		key := prefix + k.Value
@@ -187,7 +187,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]setting) error {
 		case v.Kind == yaml.ScalarNode && v.Tag == "!!null":
 			return usagef("%s:%d: key %q has no value", path, k.Line, key)
 		case v.Kind == yaml.ScalarNode:
-			*out = append(*out, setting{key, v.Value, k.Line})
+			*out = append(*out, fileEntry{key, v.Value, k.Line})
 		case v.Kind == yaml.SequenceNode:
 			items := make([]string, 0, len(v.Content))
 			for _, item := range v.Content {
@@ -196,7 +196,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]setting) error {
 				}
 				items = append(items, item.Value)
 			}
-			*out = append(*out, setting{key, strings.Join(items, ","), k.Line})
+			*out = append(*out, fileEntry{key, strings.Join(items, ","), k.Line})
 		default:
 			return usagef("%s:%d: key %q has a value that cannot be used (aliases are not followed)", path, k.Line, key)
 		}

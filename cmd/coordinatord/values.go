@@ -3,43 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
-
-// unitValue is a duration that is written as a whole number of its unit, as Kafka's settings are.
-type unitValue struct {
-	d    *time.Duration
-	unit time.Duration
-}
-
-func (v *unitValue) String() string {
-	if v.d == nil {
-		return "0"
-	}
-	return strconv.FormatInt(int64(*v.d/v.unit), 10)
-}
-
-func (v *unitValue) Set(s string) error {
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil {
-		return errors.New("it is a whole number, the unit is part of the name")
-	}
-	if n > math.MaxInt64/int64(v.unit) || n < math.MinInt64/int64(v.unit) {
-		return errors.New("it is out of range")
-	}
-	*v.d = time.Duration(n) * v.unit
-	return nil
-}
-
-func (v *unitValue) Type() string { return "int" }
 
 // brokerIDValue is the id of a broker, or none.
 type brokerIDValue struct{ id *int32 }
@@ -61,61 +31,6 @@ func (v *brokerIDValue) Set(s string) error {
 }
 
 func (v *brokerIDValue) Type() string { return "int" }
-
-// wordValue is one of a few words.
-type wordValue[T ~string] struct {
-	v     *T
-	words []T
-}
-
-func newWordValue[T ~string](v *T, words ...T) *wordValue[T] { return &wordValue[T]{v, words} }
-
-func (w *wordValue[T]) String() string {
-	if w.v == nil {
-		return ""
-	}
-	return string(*w.v)
-}
-
-func (w *wordValue[T]) Set(s string) error {
-	if !slices.Contains(w.words, T(s)) {
-		names := make([]string, len(w.words))
-		for i, word := range w.words {
-			names[i] = string(word)
-		}
-		return fmt.Errorf("it is %s or %s", strings.Join(names[:len(names)-1], ", "), names[len(names)-1])
-	}
-	*w.v = T(s)
-	return nil
-}
-
-func (w *wordValue[T]) Type() string { return "word" }
-
-// Kafka's names of the isolation levels.
-const (
-	readUncommitted = "read_uncommitted"
-	readCommitted   = "read_committed"
-)
-
-// isolationValue is an isolation level.
-type isolationValue struct{ committed *bool }
-
-func (v *isolationValue) String() string {
-	if v.committed != nil && *v.committed {
-		return readCommitted
-	}
-	return readUncommitted
-}
-
-func (v *isolationValue) Set(s string) error {
-	if s != readCommitted && s != readUncommitted {
-		return errors.New("it is " + readUncommitted + " or " + readCommitted)
-	}
-	*v.committed = s == readCommitted
-	return nil
-}
-
-func (v *isolationValue) Type() string { return "word" }
 
 // portsValue is first-last.
 type portsValue struct{ r *daemon.PortRange }

@@ -32,6 +32,7 @@ var allowed = map[string][]string{
 	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/view", "wire"},
 	"internal/coordinator":         {"group", "internal/kafka", "protocol", "raftstore"},
 	"internal/httpapi":             {},
+	"internal/setting":             {"group", "wire/krframe"},
 	"internal/certs":               {},
 	"internal/authority":           {},
 	"internal/peer":                {},
@@ -49,7 +50,7 @@ var allowed = map[string][]string{
 	"internal/cluster":             {"internal/cluster/nodes", "internal/replicated", "protocol", "raftstore"},
 	"internal/cluster/admin":       {"internal/kafka/feed", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/cluster", "internal/cluster/nodes", "internal/peer", "raftstore"},
 	"internal/relay":               {"internal/coordinator", "internal/peer", "protocol", "wire"},
-	"internal/daemon":              {"assignment", "gateway", "group", "internal/certs", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/coordinator", "internal/httpapi", "internal/kafka", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/peer", "internal/relay", "keyrange", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":              {"assignment", "gateway", "group", "internal/certs", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/coordinator", "internal/httpapi", "internal/kafka", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/peer", "internal/relay", "internal/setting", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/arch":                {},
 	"internal/plant":               {},
 	"internal/leak":                {},
@@ -65,7 +66,7 @@ var allowed = map[string][]string{
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "keyrange", "worker"},
 	"internal/sim":                 {"assignment", "group", "keyrange", "protocol"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
-	"cmd/coordinatord":             {"gateway", "group", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/peer", "protocol", "raftstore"},
+	"cmd/coordinatord":             {"gateway", "group", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/peer", "internal/setting", "protocol", "raftstore"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.

@@ -15,38 +15,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/setting"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// GroupSettings are the settings that must be the same on all daemons, since the one that leads applies its own: by key, with
-// the values as the flags have them.
-func (c *Config) GroupSettings() []nodes.Setting {
-	g := &c.Group
-	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-	isolation := "read_uncommitted"
-	if g.ReadCommitted {
-		isolation = "read_committed"
-	}
-	s := []nodes.Setting{
-		{Key: "group.initial.rebalance.delay.ms", Value: ms(g.InitialRebalanceDelay)},
-		{Key: "group.min.session.timeout.ms", Value: ms(g.MinSessionTimeout)},
-		{Key: "group.max.session.timeout.ms", Value: ms(g.MaxSessionTimeout)},
-		{Key: "group.max.size", Value: strconv.Itoa(g.MaxSize)},
-		{Key: "offset.metadata.max.bytes", Value: strconv.Itoa(g.OffsetMetadataMaxBytes)},
-		{Key: "offsets.retention.minutes", Value: strconv.Itoa(int(g.OffsetsRetention / time.Minute))},
-		{Key: "offsets.retention.check.interval.ms", Value: ms(g.RetentionCheckInterval)},
-		{Key: "offsets.commit.timeout.ms", Value: ms(g.OffsetCommitTimeout)},
-		{Key: "group.keyrange.drain.timeout.ms", Value: ms(g.DrainTimeout)},
-		{Key: "group.keyrange.drain.policy", Value: string(g.DrainPolicy)},
-		{Key: "group.keyrange.plain.join", Value: string(g.PlainJoin)},
-		{Key: "group.keyrange.align.timeout.ms", Value: ms(g.AlignTimeout)},
-		{Key: "group.keyrange.max.steps", Value: strconv.Itoa(g.MaxSteps)},
-		{Key: "group.keyrange.max.ranges", Value: strconv.Itoa(g.MaxRanges)},
-		{Key: "group.keyrange.max.owners.per.partition", Value: strconv.Itoa(g.MaxOwners)},
-		{Key: "group.keyrange.isolation", Value: isolation},
-		{Key: "group.keyrange.hot.slot.permille", Value: strconv.Itoa(g.HotSlotPerMille)},
-		{Key: "group.keyrange.rebalance.pause.ms", Value: ms(g.RebalancePause)},
-		{Key: "group.keyrange.log.check.ms", Value: ms(g.LogCheck)},
+// GroupSettings returns the settings that all daemons must share, because the leader applies its own. They are sorted by key.
+func (c *Config) GroupSettings() (s []nodes.Setting) {
+	for _, row := range setting.Group(&c.Group) {
+		s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
 	}
 	sortSettings(s)
 	return s

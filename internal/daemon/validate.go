@@ -8,21 +8,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/wire/krframe"
+	"github.com/coordinatord/coordinatord/internal/setting"
 )
 
 // Bounds of settings, inclusive.
 const (
-	longest      = math.MaxInt32 * time.Millisecond // Kafka's int settings in milliseconds
-	maxPorts     = 1024                             // of --broker-ports: each is a listener for the daemon's whole life
+	maxPorts     = 1024 // of --broker-ports: each is a listener for the daemon's whole life
 	minViewCache = 16 << 20
 	minRequest   = 1 << 10   // socket.request.max.bytes below this would refuse ordinary joins
 	maxRights    = time.Hour // of --authorization-cache: a right that was taken away lives on that long
 	minRefresh   = 100 * time.Millisecond
-	minLogCheck  = 100 * time.Millisecond // each look costs every leader a request
-	minPeriod    = time.Millisecond       // between two writings of the copy of the state
-	minSnapshots = 5 * time.Millisecond   // between two looks whether a snapshot is due: Raft takes no less
+	minPeriod    = time.Millisecond     // between two writings of the copy of the state
+	minSnapshots = 5 * time.Millisecond // between two looks whether a snapshot is due: Raft takes no less
 
 	minHeartbeat = 50 * time.Millisecond // below this a busy machine alone makes elections
 	maxHeartbeat = time.Minute
@@ -31,7 +28,7 @@ const (
 
 // Validate returns the first thing that is wrong, as a [*ConfigError].
 func (c *Config) Validate() error {
-	for _, check := range []func() error{c.validateNode, c.validateListeners, c.validateKafka, c.validateGroup} {
+	for _, check := range []func() error{c.validateNode, c.validateListeners, c.validateKafka, c.validateGroup, c.validateLimits} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -287,80 +284,23 @@ func (s *Security) validateTLS() error {
 }
 
 func (c *Config) validateGroup() error {
-	g := &c.Group
-	for _, d := range []struct {
-		key      string
-		val, min time.Duration
-	}{
-		{"group.min.session.timeout.ms", g.MinSessionTimeout, time.Millisecond},
-		{"group.max.session.timeout.ms", g.MaxSessionTimeout, time.Millisecond},
-		{"group.initial.rebalance.delay.ms", g.InitialRebalanceDelay, 0},
-		{"offsets.retention.check.interval.ms", g.RetentionCheckInterval, time.Millisecond},
-		{"offsets.commit.timeout.ms", g.OffsetCommitTimeout, time.Millisecond},
-		{"connections.max.idle.ms", c.ConnectionsMaxIdle, 0},
-		{"group.keyrange.drain.timeout.ms", g.DrainTimeout, time.Millisecond},
-		{"group.keyrange.align.timeout.ms", g.AlignTimeout, time.Millisecond},
-		{"group.keyrange.rebalance.pause.ms", g.RebalancePause, 0},
-		{"group.keyrange.log.check.ms", g.LogCheck, minLogCheck},
-	} {
-		if d.val < d.min || d.val > longest {
-			return bad(fmt.Sprintf("%d is not between %d and %d milliseconds", d.val.Milliseconds(), d.min.Milliseconds(), longest.Milliseconds()), d.key)
-		}
+	if keys, err := setting.CheckGroup(&c.Group); err != nil {
+		return bad(err.Error(), keys...)
+	}
+	return nil
+}
+
+func (c *Config) validateLimits() error {
+	if err := setting.Millis(&c.ConnectionsMaxIdle, 0).Check(); err != nil {
+		return bad(err.Error(), "connections.max.idle.ms")
 	}
 	switch {
-	case g.MinSessionTimeout > g.MaxSessionTimeout:
-		return bad(fmt.Sprintf("the minimum of %d ms exceeds the maximum of %d ms", g.MinSessionTimeout.Milliseconds(), g.MaxSessionTimeout.Milliseconds()),
-			"group.min.session.timeout.ms", "group.max.session.timeout.ms")
-	case g.MaxSize < 1:
-		return bad("a group has room for at least 1 member", "group.max.size")
-	case g.OffsetMetadataMaxBytes < 0:
-		return bad("it is at least 0", "offset.metadata.max.bytes")
-	case g.OffsetsRetention < time.Minute:
-		return bad("it is at least 1 minute", "offsets.retention.minutes")
 	case c.ViewCacheBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it is at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
 	case c.SocketRequestMaxBytes < minRequest:
 		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it is at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
 	case c.StopTimeout < 0:
 		return bad("it is not negative", "stop-timeout")
-	}
-	return c.validateKeyRange()
-}
-
-func (c *Config) validateKeyRange() error {
-	g := &c.Group
-	for _, n := range []struct {
-		key           string
-		val, min, max int
-	}{
-		{"group.keyrange.max.steps", g.MaxSteps, 1, krframe.MaxSteps},
-		{"group.keyrange.max.ranges", g.MaxRanges, 1, krframe.MaxRanges},
-		{"group.keyrange.max.owners.per.partition", g.MaxOwners, 1, krframe.MaxRanges},
-		{"group.keyrange.hot.slot.permille", g.HotSlotPerMille, 0, 1000},
-	} {
-		if n.val < n.min || n.val > n.max {
-			return bad(fmt.Sprintf("%d is not between %d and %d", n.val, n.min, n.max), n.key)
-		}
-	}
-	if g.MaxOwners > g.MaxRanges {
-		return bad(fmt.Sprintf("%d workers do not fit into %d ranges", g.MaxOwners, g.MaxRanges),
-			"group.keyrange.max.owners.per.partition", "group.keyrange.max.ranges")
-	}
-	if g.MaxSteps < g.MaxRanges {
-		// The merge beyond the cap would undo each worker's commit, as no two workers commit at one instant: the low
-		// watermark could stand still for ever.
-		return bad(fmt.Sprintf("%d steps are too few for the frontiers of %d ranges", g.MaxSteps, g.MaxRanges),
-			"group.keyrange.max.steps", "group.keyrange.max.ranges")
-	}
-	switch g.DrainPolicy {
-	case group.DrainWait, group.DrainSteal:
-	default:
-		return bad(fmt.Sprintf("%q is not a drain policy; it is wait or steal", g.DrainPolicy), "group.keyrange.drain.policy")
-	}
-	switch g.PlainJoin {
-	case group.PlainAlign, group.PlainLW, group.PlainReject, group.PlainTake:
-	default:
-		return bad(fmt.Sprintf("%q is not a policy; it is align, lw, take or reject", g.PlainJoin), "group.keyrange.plain.join")
 	}
 	return nil
 }

@@ -1,0 +1,124 @@
+// Package setting holds the one table of group settings. The flags, the validation and the comparison between the daemons of a
+// cluster come from it, and a test holds the docs against it. The defaults are those of [group.DefaultConfig].
+package setting
+
+import (
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/wire/krframe"
+)
+
+// Setting is one row of the table.
+type Setting struct {
+	Key   string // the flag's name and the key in the file
+	Value Value
+	Usage string
+}
+
+// minLogCheck is in milliseconds. Each check costs every partition leader a request.
+const minLogCheck = 100
+
+// Group returns the table in the order of the help text. Its values read and write the fields of g.
+func Group(g *group.Config) []Setting {
+	return []Setting{
+		{
+			"group.initial.rebalance.delay.ms", Millis(&g.InitialRebalanceDelay, 0),
+			"milliseconds that an empty group waits for more members at its first rebalance",
+		},
+		{
+			"group.min.session.timeout.ms", Millis(&g.MinSessionTimeout, 1),
+			"shortest session that a member may ask for, milliseconds",
+		},
+		{
+			"group.max.session.timeout.ms", Millis(&g.MaxSessionTimeout, 1),
+			"longest session that a member may ask for, milliseconds",
+		},
+		{
+			"group.max.size", count(&g.MaxSize, 1, unbounded),
+			"most members of one group",
+		},
+		{
+			"offset.metadata.max.bytes", count(&g.OffsetMetadataMaxBytes, 0, unbounded),
+			"longest metadata of a committed offset",
+		},
+		{
+			"offsets.retention.minutes", minutes(&g.OffsetsRetention, 1),
+			"minutes that offsets outlive their group's last member",
+		},
+		{
+			"offsets.retention.check.interval.ms", Millis(&g.RetentionCheckInterval, 1),
+			"milliseconds between searches for expired offsets",
+		},
+		{
+			"offsets.commit.timeout.ms", Millis(&g.OffsetCommitTimeout, 1),
+			"milliseconds after which a commit that the log has not taken is refused",
+		},
+		{
+			"group.keyrange.drain.timeout.ms", Millis(&g.DrainTimeout, 1),
+			"milliseconds that a worker may take to give a key range back",
+		},
+		{
+			"group.keyrange.drain.policy", Word(&g.DrainPolicy, group.DrainWait, group.DrainSteal),
+			"what happens to a key range that is not given back in time: wait withholds it, steal takes it (duplicates and a short overlap are possible)",
+		},
+		{
+			"group.keyrange.plain.join", Word(&g.PlainJoin, group.PlainAlign, group.PlainLW, group.PlainReject, group.PlainTake),
+			"how a plain member gets a partition that workers share: align (nothing is repeated), lw (at once, from the low watermark), take (as align, also the last partition) or reject",
+		},
+		{
+			"group.keyrange.align.timeout.ms", Millis(&g.AlignTimeout, 1),
+			"milliseconds that a hand-over to a plain member may be prepared before the workers get their ranges back",
+		},
+		{
+			"group.keyrange.max.steps", count(&g.MaxSteps, 1, krframe.MaxSteps),
+			"most steps of a partition's frontier, at most 1024 and at least group.keyrange.max.ranges; beyond it neighbours are merged to the lower offset",
+		},
+		{
+			"group.keyrange.max.ranges", count(&g.MaxRanges, 1, krframe.MaxRanges),
+			"most key ranges of a partition, at most 1024",
+		},
+		{
+			"group.keyrange.max.owners.per.partition", count(&g.MaxOwners, 1, krframe.MaxRanges),
+			"most workers that share a partition; each of them reads all of it",
+		},
+		{
+			"group.keyrange.isolation", either(&g.ReadCommitted, "read_uncommitted", "read_committed"),
+			"what workers read: read_uncommitted or read_committed",
+		},
+		{
+			"group.keyrange.hot.slot.permille", count(&g.HotSlotPerMille, 0, 1000),
+			"thousandths of its worker's time beyond which a slot gets a key range of its own; 0: never",
+		},
+		{
+			"group.keyrange.rebalance.pause.ms", Millis(&g.RebalancePause, 0),
+			"least milliseconds between two decisions that take key ranges from live workers",
+		},
+		{
+			"group.keyrange.log.check.ms", Millis(&g.LogCheck, minLogCheck),
+			"milliseconds between looks at the ends of the logs that range groups read",
+		},
+	}
+}
+
+// CheckGroup returns the first fault of g, and the keys of the settings that cause it.
+func CheckGroup(g *group.Config) (keys []string, err error) {
+	for _, s := range Group(g) {
+		if err := s.Value.Check(); err != nil {
+			return []string{s.Key}, err
+		}
+	}
+	switch {
+	case g.MinSessionTimeout > g.MaxSessionTimeout:
+		return []string{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
+			fmt.Errorf("the minimum of %d ms exceeds the maximum of %d ms", g.MinSessionTimeout.Milliseconds(), g.MaxSessionTimeout.Milliseconds())
+	case g.MaxOwners > g.MaxRanges:
+		return []string{"group.keyrange.max.owners.per.partition", "group.keyrange.max.ranges"},
+			fmt.Errorf("%d workers do not fit into %d ranges", g.MaxOwners, g.MaxRanges)
+	case g.MaxSteps < g.MaxRanges:
+		// Workers never commit at the same instant, so merging steps would undo each commit and stop the low watermark for ever.
+		return []string{"group.keyrange.max.steps", "group.keyrange.max.ranges"},
+			fmt.Errorf("%d steps are too few for the frontiers of %d ranges", g.MaxSteps, g.MaxRanges)
+	}
+	return nil, nil
+}
