@@ -78,3 +78,18 @@ func TestRoomWithoutPromise(t *testing.T) {
 	require.ErrorIs(t, writeZeros(full, 1), unix.ENOSPC)
 	require.NoError(t, full.Close())
 }
+
+// An operator may delete a directory that is called damaged. What the system refuses says nothing about the directory.
+func TestRefusedFileIsNoDamage(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t, t.TempDir())
+	cfg.LogStore = LogStoreWAL
+	c := startChild(t, childSpec{Config: cfg, Limit: 20 << 20})
+	c.read(unlimited)
+	require.Error(t, c.cmd.Wait())
+	require.Contains(t, c.stderr.String(), "file too large")
+	require.NotContains(t, c.stderr.String(), "damaged")
+	s, m := open(t, cfg)
+	m.mustDo(t, s, "a=1")
+	shut(t, s, m)
+}

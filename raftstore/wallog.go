@@ -41,6 +41,10 @@ func openWALLog(dir string, log hclog.Logger) (*walLog, error) {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return nil, fmt.Errorf("%w: a file of the log takes %d MiB, and %s", ErrNoRoom, wal.DefaultSegmentSize>>20, freeSpace(dir))
 	}
+	// An error of the system says nothing about the files, unless one is missing.
+	if errno, ok := errors.AsType[unix.Errno](err); ok && errno != unix.ENOENT {
+		return nil, fmt.Errorf("raftstore: the log in %s cannot be opened: %w", dir, err)
+	}
 	return nil, fmt.Errorf("%w: the log in %s cannot be opened: %w", ErrDamaged, dir, err)
 }
 
