@@ -61,7 +61,7 @@ const chainKey = "\x00chain"
 func (m *model) apply(cmd []byte) {
 	key, value, set := bytes.Cut(cmd, []byte("="))
 	if set {
-		m.values[string(key)] = bytes.Clone(value)
+		m.values[string(key)] = value // kept without a copy, as Batch allows
 	} else {
 		delete(m.values, string(key))
 	}
