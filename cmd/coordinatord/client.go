@@ -47,19 +47,21 @@ func (c *clientFlags) common(cmd *cobra.Command) {
 	registerOutput(cmd, &c.output)
 }
 
-// get fetches one view into v. notFound says what a 404 means.
-func (c *clientFlags) get(ctx context.Context, path string, v any, notFound string) error {
+// get fetches one JSON answer into v.
+func (c *clientFlags) get(ctx context.Context, path string, v any) error {
+	if len(path) > httpapi.MaxTargetBytes {
+		return usagef("a name or key is too long: the request has %d bytes, and the daemon takes %d", len(path), httpapi.MaxTargetBytes)
+	}
 	status, body, err := c.http.fetch(ctx, path)
 	if err != nil {
 		return err
 	}
-	switch {
-	case status == http.StatusNotFound && notFound != "":
-		return errors.New(notFound)
-	case status != http.StatusOK:
+	if status != http.StatusOK {
 		var p httpapi.Problem
 		if json.Unmarshal(body, &p) != nil || p.Error == "" {
 			p.Error = http.StatusText(status)
+		} else if status == http.StatusNotFound {
+			return errors.New(printable(p.Error)) // the daemon names what is missing
 		}
 		return fmt.Errorf("the daemon at %s answered %d: %s", c.http.addr, status, printable(p.Error))
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,7 +57,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			var list httpapi.Groups
-			if err := c.get(ctx, "/v1/groups", &list, ""); err != nil {
+			if err := c.get(ctx, "/v1/groups", &list); err != nil {
 				return err
 			}
 			if c.output == formatJSON {
@@ -86,7 +85,7 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 			defer cancel()
 			groups := make([]httpapi.Group, len(args))
 			for i, name := range args {
-				if err := c.get(ctx, "/v1/groups/"+url.PathEscape(name), &groups[i], "there is no group "+printable(name)); err != nil {
+				if err := c.get(ctx, httpapi.GroupPath(name), &groups[i]); err != nil {
 					return err
 				}
 			}

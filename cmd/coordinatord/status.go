@@ -52,15 +52,15 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool) error {
 	if short {
 		return a.printReady(c.output, &report.Readiness)
 	}
-	if err := c.get(ctx, "/v1/cluster", &report.Cluster, ""); err != nil {
+	if err := c.get(ctx, "/v1/cluster", &report.Cluster); err != nil {
 		return err
 	}
-	if err := c.get(ctx, "/v1/kafka", &report.Kafka, ""); err != nil {
+	if err := c.get(ctx, "/v1/kafka", &report.Kafka); err != nil {
 		return err
 	}
 	if report.Ready {
 		var groups httpapi.Groups
-		if err := c.get(ctx, "/v1/groups", &groups, ""); err != nil {
+		if err := c.get(ctx, "/v1/groups", &groups); err != nil {
 			return err
 		}
 		report.GroupsByState = make(map[string]int)

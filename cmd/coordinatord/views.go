@@ -127,7 +127,7 @@ func (a *app) viewsListCommand() *cobra.Command {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			var list httpapi.Views
-			if err := c.get(ctx, "/v1/views", &list, ""); err != nil {
+			if err := c.get(ctx, "/v1/views", &list); err != nil {
 				return err
 			}
 			if c.output == formatJSON {
@@ -154,7 +154,7 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			var list httpapi.Views
-			if err := c.get(ctx, "/v1/views", &list, ""); err != nil {
+			if err := c.get(ctx, "/v1/views", &list); err != nil {
 				return err
 			}
 			views := make([]httpapi.View, len(args))

@@ -40,7 +40,7 @@ Java client (murmur2) puts it; other clients may choose another partition.`,
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			var k httpapi.Key
-			if err := c.get(ctx, path, &k, ""); err != nil {
+			if err := c.get(ctx, path, &k); err != nil {
 				return err
 			}
 			if c.output == formatJSON {
@@ -93,7 +93,7 @@ func (w *whoisFlags) path(text, inHex bool) (string, error) {
 	if w.partition >= 0 {
 		q.Set("partition", strconv.Itoa(int(w.partition)))
 	}
-	return "/v1/groups/" + url.PathEscape(w.group) + "/key?" + q.Encode(), nil
+	return httpapi.GroupPath(w.group) + "/key?" + q.Encode(), nil
 }
 
 func (a *app) printKey(k *httpapi.Key) error {

@@ -20,7 +20,7 @@ const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 60 * time.Second
 	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 16 << 10
+	maxHeaderBytes = MaxTargetBytes + 16<<10
 	maxBodyBytes   = 64 << 10
 	maxConnections = 256
 	viewTimeout    = 10 * time.Second // of one JSON view
@@ -124,8 +124,7 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/kafka", http.HandlerFunc(v.kafka))
 	get("/v1/views", http.HandlerFunc(v.topicViews))
 	get("/v1/groups", http.HandlerFunc(v.groups))
-	get("/v1/groups/{group}", http.HandlerFunc(v.group))
-	get("/v1/groups/{group}/key", http.HandlerFunc(v.key))
+	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(v.group)), onlyGet(http.HandlerFunc(v.key))))
 	if opts.Metrics != nil {
 		get("/metrics", opts.Metrics)
 	}
@@ -136,9 +135,7 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 		mux.Handle("/debug/pprof/symbol", longer(http.HandlerFunc(pprof.Symbol)))
 		mux.Handle("/debug/pprof/trace", longer(http.HandlerFunc(pprof.Trace)))
 	}
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		write(w, http.StatusNotFound, Problem{"there is no " + r.URL.Path})
-	})
+	mux.HandleFunc("/", noRoute)
 	return guard(opts.Loopback, authorize(opts.Token, mux))
 }
 

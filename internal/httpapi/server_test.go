@@ -219,9 +219,9 @@ func TestBadBytes(t *testing.T) {
 	s := Serve(ln, &fakeSource{}, Options{}, zap.NewNop())
 	defer s.Close(t.Context())
 	for input, want := range map[string]string{
-		"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", 64<<10) + "\r\n\r\n": "431",
-		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n":                                     "400",
-		"GET /livez HTTP/1.1\r\n\r\n":                                                              "400", // no host
+		"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", maxHeaderBytes+8<<10) + "\r\n\r\n": "431",
+		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n":                                                   "400",
+		"GET /livez HTTP/1.1\r\n\r\n": "400", // no host
 	} {
 		conn, err := net.Dial("tcp", ln.Addr().String())
 		require.NoError(t, err)

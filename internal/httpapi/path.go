@@ -1,0 +1,42 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// MaxTargetBytes is the longest path with its query that is sure to be served. It holds Kafka's longest group name, 32767
+// bytes, with every byte escaped.
+const MaxTargetBytes = 112 << 10
+
+const groupPrefix = "/v1/groups/"
+
+// GroupPath returns the path of a group of any name.
+func GroupPath(name string) string {
+	if name == "." || name == ".." { // unescaped, they are steps in the path
+		return groupPrefix + strings.Repeat("%2E", len(name))
+	}
+	return groupPrefix + url.PathEscape(name)
+}
+
+// groupRoutes serves /v1/groups/{group} and /v1/groups/{group}/key. A wildcard of [http.ServeMux] would not match the name "/".
+func groupRoutes(group, key http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		escaped, rest, deeper := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), groupPrefix), "/")
+		name, err := url.PathUnescape(escaped)
+		r.SetPathValue("group", name)
+		switch {
+		case err != nil || deeper && rest != "key":
+			noRoute(w, r)
+		case deeper:
+			key.ServeHTTP(w, r)
+		default:
+			group.ServeHTTP(w, r)
+		}
+	}
+}
+
+func noRoute(w http.ResponseWriter, r *http.Request) {
+	write(w, http.StatusNotFound, Problem{"there is no " + r.URL.Path})
+}
