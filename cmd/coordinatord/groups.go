@@ -75,6 +75,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 }
 
 func (a *app) groupsDescribeCommand() *cobra.Command {
+	var verbose bool
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
@@ -96,18 +97,19 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 				if i > 0 {
 					fmt.Fprintln(a.stdout)
 				}
-				if err := a.printGroup(&groups[i]); err != nil {
+				if err := a.printGroup(&groups[i], verbose); err != nil {
 					return err
 				}
 			}
 			return nil
 		}),
 	}
+	cmd.Flags().BoolVar(&verbose, "verbose", false, "for a range group, also show the offsets by worker and each partition's frontier")
 	c.httpFlags(cmd)
 	return cmd
 }
 
-func (a *app) printGroup(g *httpapi.Group) error {
+func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	about := ""
 	if g.LagPartial {
 		about = " (at least: some log ends are not known)"
@@ -126,7 +128,7 @@ func (a *app) printGroup(g *httpapi.Group) error {
 			return err
 		}
 	}
-	return a.printShared(g.Shared)
+	return a.printRanges(g.Shared, verbose)
 }
 
 // memberTable has a row for every member.

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -166,6 +167,11 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 	})
 	t.Run("describe", func(t *testing.T) {
 		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.http)
+		require.Equal(t, exitOK, r.code, r.stderr)
+		require.Equal(t, 2, strings.Count(r.stdout, "PARTITION"), "tables with offsets")
+		require.Regexp(t, `(?m)^t +0 +40 +100 +60 `, r.stdout)
+		require.Contains(t, r.stdout, "00000000-7fffffff")
+		r = runCommand(t, nil, "groups", "describe", "g", "--verbose", "--http", d.http)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, "2 workers, each partition read 2.00 times")
 		require.Regexp(t, `(?m)^a +100 +\S+ +t +0 +40 +60$`, r.stdout)

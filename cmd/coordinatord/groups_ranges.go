@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// printShared shows what a shared group has beyond its members and offsets.
-func (a *app) printShared(s *httpapi.Shared) error {
+// printRanges shows what a shared group has beyond its members and offsets.
+func (a *app) printRanges(s *httpapi.Shared, verbose bool) error {
 	if s == nil {
 		return nil
 	}
@@ -17,7 +17,11 @@ func (a *app) printShared(s *httpapi.Shared) error {
 		s.Epoch, counted(len(s.Workers), "worker"), s.ReadAmplification); err != nil {
 		return err
 	}
-	for _, t := range []*table{workerTable(s), frontierTable(s), rangeTable(s)} {
+	var tables []*table
+	if verbose {
+		tables = append(tables, workerTable(s), frontierTable(s))
+	}
+	for _, t := range append(tables, rangeTable(s)) {
 		if len(t.rows) == 0 {
 			continue
 		}
