@@ -20,5 +20,9 @@ func main() {
 		<-signals
 		os.Exit(exitInterrupted)
 	}()
+	// A hangup never counts as the second signal: a closed terminal sends two. Under nohup it stays ignored.
+	if !signal.Ignored(syscall.SIGHUP) {
+		ctx, _ = signal.NotifyContext(ctx, syscall.SIGHUP)
+	}
 	os.Exit(run(ctx, takeArguments(os.Args[1:]), os.Environ(), os.Stdout, os.Stderr))
 }

@@ -18,8 +18,9 @@ func (a *app) serveCommand() *cobra.Command {
 		Use:   "serve --data-dir DIR --kafka-brokers host:port,...",
 		Short: "Run the daemon beside a Kafka cluster",
 		Long: `Runs the daemon beside a Kafka cluster. When it serves, it prints one line on
-standard output, BOOTSTRAP=host:port; logs go to standard error. SIGTERM or Ctrl-C
-stops accepting, finishes what is in flight and exits 0; a second signal exits at once.`,
+standard output, BOOTSTRAP=host:port; logs go to standard error. SIGTERM, SIGHUP or
+Ctrl-C stops accepting, finishes what is in flight and exits 0; a second SIGTERM or
+Ctrl-C exits at once.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			cfg, err := d.finishStart()
