@@ -44,6 +44,7 @@ clients elsewhere reach it only if --listen or --advertise-host says so.`,
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()
 			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", given(cmd.Flags())))
+			a.logWarnings(log)
 			if open {
 				log.Warn("DEV IS OPEN TO EVERYBODY WHO REACHES THIS MACHINE, as it was when this data directory was made: set --listen "+devListen+
 					", or --listen "+cfg.Listen+" if it is meant", zap.String("listen", cfg.Listen))

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
@@ -31,7 +32,19 @@ func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(fo
 type app struct {
 	env            []string
 	stdout, stderr io.Writer
-	started        bool // a command's own code has been reached: what fails from there on is no usage error by itself
+	started        bool     // a command's own code has been reached: what fails from there on is no usage error by itself
+	warnings       []string // about the settings; a daemon logs them, other commands print them at their end
+}
+
+func (a *app) warnf(format string, args ...any) {
+	a.warnings = append(a.warnings, fmt.Sprintf(format, args...))
+}
+
+func (a *app) logWarnings(log *zap.Logger) {
+	for _, w := range a.warnings {
+		log.Warn(w)
+	}
+	a.warnings = nil
 }
 
 // run executes one command line (without the program's name) and returns the exit code. A command that runs until it is
@@ -43,6 +56,9 @@ func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int 
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
+	for _, w := range a.warnings {
+		fmt.Fprintln(stderr, "coordinatord: warning:", w)
+	}
 	if err == nil {
 		return exitOK
 	}

@@ -33,6 +33,7 @@ Ctrl-C exits at once.`,
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()
 			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", given(cmd.Flags())))
+			a.logWarnings(log)
 			cmd.Flags().Visit(func(f *pflag.Flag) {
 				if file := f.Annotations[fromFile]; file != nil {
 					daemon.WarnExposed(log, f.Name, file[0])

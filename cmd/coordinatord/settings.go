@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -46,11 +48,44 @@ func (a *app) applySettings(cmd *cobra.Command) error {
 	if err := a.applyEnvironment(cmd, known, set); err != nil {
 		return err
 	}
-	path := cmd.Flags().Lookup(configFlag).Value.String()
-	if path == "" {
+	config := cmd.Flags().Lookup(configFlag)
+	if err := a.expandHome(config); err != nil {
+		return err
+	}
+	if path := config.Value.String(); path != "" {
+		if err := a.applyFile(cmd, path, known, set); err != nil {
+			return err
+		}
+	}
+	var err error
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if err == nil && pathFlag.MatchString(f.Name) {
+			err = a.expandHome(f)
+		}
+	})
+	return err
+}
+
+// pathFlag matches the flags that name a file or a directory.
+var pathFlag = regexp.MustCompile(`-(dir|file|cert|key|ca)$`)
+
+// expandHome replaces a leading ~ in a path by the home directory. No shell does so in a file or after --flag=. A path that exists
+// as it is written stays: it may hold a daemon's state.
+func (a *app) expandHome(f *pflag.Flag) error {
+	path := f.Value.String()
+	if path != "~" && !strings.HasPrefix(path, "~/") {
 		return nil
 	}
-	return applyFile(cmd, path, known, set)
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		a.warnf(`--%s: %s is taken from a directory named "~" in the current one, not from the home directory; give an absolute path`, f.Name, path)
+		return nil
+	}
+	for _, kv := range a.env {
+		if home, ok := strings.CutPrefix(kv, "HOME="); ok && home != "" {
+			return f.Value.Set(filepath.Join(home, path[1:]))
+		}
+	}
+	return usagef("--%s: %s begins with ~, but HOME is not set", f.Name, path)
 }
 
 func walk(cmd *cobra.Command, f func(*pflag.Flag)) {
@@ -102,8 +137,8 @@ func (a *app) applyEnvironment(cmd *cobra.Command, known, set map[string]bool) e
 	return nil
 }
 
-func applyFile(cmd *cobra.Command, path string, known, set map[string]bool) error {
-	settings, err := readFile(path)
+func (a *app) applyFile(cmd *cobra.Command, path string, known, set map[string]bool) error {
+	settings, err := a.readFile(path)
 	if err != nil {
 		return err
 	}
@@ -135,7 +170,7 @@ type fileEntry struct {
 
 // readFile reads the keys of a YAML file in their order. A key may be written whole (group.max.size: 100) or nested at its
 // dots; a list is joined with commas, as the flag takes it.
-func readFile(path string) ([]fileEntry, error) {
+func (a *app) readFile(path string) ([]fileEntry, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, usagef("--%s: %w", configFlag, err)
@@ -149,7 +184,8 @@ func readFile(path string) ([]fileEntry, error) {
 		return nil, usagef("--%s: %s is larger than %d bytes", configFlag, path, maxConfigBytes)
 	}
 	var doc yaml.Node
-	if err := yaml.Unmarshal(text, &doc); err != nil {
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	if err := documents.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
 		return nil, usagef("%s: %s", path, strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	if len(doc.Content) == 0 {
@@ -157,6 +193,9 @@ func readFile(path string) ([]fileEntry, error) {
 	}
 	if doc.Content[0].Kind != yaml.MappingNode {
 		return nil, usagef("%s:%d: settings are written as key: value", path, doc.Content[0].Line)
+	}
+	if hasMore(documents) { // no error: daemons run with such files
+		a.warnf("%s: only the first YAML document is read; the settings after the next --- have no effect", path)
 	}
 	var out []fileEntry
 	if err := flatten(path, "", doc.Content[0], &out); err != nil {
@@ -170,6 +209,19 @@ func readFile(path string) ([]fileEntry, error) {
 		seen[s.key] = s.line
 	}
 	return out, nil
+}
+
+// hasMore tells whether anything but empty documents is left.
+func hasMore(documents *yaml.Decoder) bool {
+	for {
+		var doc yaml.Node
+		if err := documents.Decode(&doc); err != nil {
+			return !errors.Is(err, io.EOF)
+		}
+		if len(doc.Content) > 0 && doc.Content[0].Tag != "!!null" {
+			return true
+		}
+	}
 }
 
 func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTildeInPaths(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file := writeFile(t, "data-dir: ~/x\nkafka-sasl-password: ~/secret\n")
+	home := filepath.Dir(file)
+	env := []string{"HOME=" + home, "COORDINATORD_TLS_KEY=~/key"}
+	d, err := parse(t, env, "--config", file)
+	require.NoError(t, err)
+	require.Equal(t, home+"/x", d.config.DataDir)
+
+	d, err = parse(t, env, "--config=~/"+filepath.Base(file), "--http-token-file=~/token", "--tls-cert=~cert")
+	require.NoError(t, err)
+	require.Equal(t, home+"/key", d.config.TLS.Key)
+	require.Equal(t, home+"/token", d.config.HTTPAccess.TokenFile)
+	require.Equal(t, "~cert", d.config.TLS.Cert)
+	require.Equal(t, "~/secret", d.config.Security.Password, "it is no path")
+
+	_, err = parse(t, nil, "--config", file)
+	require.ErrorContains(t, err, "HOME is not set")
+
+	require.NoError(t, os.MkdirAll("./~/x", 0o750))
+	d, err = parse(t, env, "--config", file)
+	require.NoError(t, err)
+	require.Equal(t, "~/x", d.config.DataDir, "a daemon that keeps its groups there goes on with them")
+	require.Contains(t, runCommand(t, env, "inspect", "--config", file).stderr, `a directory named "~"`)
+}
+
+func TestSecondDocumentOfTheFile(t *testing.T) {
+	t.Parallel()
+	const warning = "only the first YAML document is read"
+	for text, warned := range map[string]bool{
+		"node-id: 1\n---\noutput: json\n":      true,
+		"node-id: 1\n---\n---\noutput: json\n": true,
+		"node-id: 1\n---\na: b\nc: [\n":        true,
+		"---\nnode-id: 1\n---\n# nothing\n":    false,
+	} {
+		r := runCommand(t, nil, "version", "--config", writeFile(t, text))
+		require.Equal(t, exitOK, r.code, r.stderr)
+		require.Equal(t, versionLine(), r.stdout)
+		require.Equal(t, warned, strings.Contains(r.stderr, warning), text)
+	}
+	file := writeFile(t, "log-format: json\n---\nnode-id: 2\n")
+	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--config", file}, freePorts(t, 1).args()...)...)
+	d.logged(`"warn".*` + warning)
+}
