@@ -192,7 +192,7 @@ func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request)
 		}
 		return outcome(store.AddLearner(ctx, req.ID, req.Addr))
 	case opPromote:
-		if err := s.ready(ctx, store, req.ID); err != nil {
+		if err := s.checkPromotion(ctx, store, req.ID); err != nil {
 			return &response{Code: codeRefused, Error: err.Error()}
 		}
 		return outcome(store.Promote(ctx, req.ID))
@@ -227,17 +227,19 @@ func (s *Server) inspect(ctx context.Context, store *raftstore.Store, req *reque
 	return nil
 }
 
-// ready makes sure that a learner knows that it is one: before, it would withhold the vote that it is given.
-func (s *Server) ready(ctx context.Context, store *raftstore.Store, id uint64) error {
+// checkPromotion refuses a node that withholds its vote. The store refuses the other cases.
+func (s *Server) checkPromotion(ctx context.Context, store *raftstore.Store, id uint64) error {
 	for _, m := range store.Members() {
-		if m.ID != id || m.Voter {
-			continue // refused by the store, which says why
+		if m.ID != id || m.Voter && !m.Alive {
+			continue
 		}
 		st, err := (&Client{Dial: s.Dial, Addr: m.Addr, ID: id}).Standing(ctx)
-		if err != nil {
+		switch {
+		case err != nil && !m.Voter:
 			return fmt.Errorf("node %d is not promoted: %w", id, err)
-		}
-		if st.Voteless {
+		case st.Voteless && m.Voter:
+			return fmt.Errorf("node %d is a voter without a vote, because it lost its data directory: remove it, add it again, then promote it", id)
+		case st.Voteless:
 			return fmt.Errorf("node %d is not promoted: it has not heard yet that it is a learner; ask again later", id)
 		}
 	}
