@@ -215,6 +215,28 @@ func TestADaemonReturnsAtOtherPorts(t *testing.T) {
 	require.Equal(t, exitOK, c.daemons[1].terminate(), "it has nobody to hand anything to")
 }
 
+// TestAllDaemonsMoveAtOnce: the members' list has the old addresses, and only --cluster the new ones. A changed group setting
+// makes the leader ask the other daemons.
+func TestAllDaemonsMoveAtOnce(t *testing.T) {
+	t.Parallel()
+	c := newTrioBeside(t, 3, 3)
+	c.start(1, 2, 3)
+	c.awaitAdvertised([]int{1, 2, 3}, onEach)
+	for i, d := range c.daemons {
+		d.kill()
+		c.raft[i] = fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	}
+	for i := range c.args {
+		moved := append(freePorts(t, 3).args(), "--raft-listen", c.raft[i], "--cluster", fmt.Sprintf("1@%s,2@%s,3@%s", c.raft[0], c.raft[1], c.raft[2]))
+		for flag := range slices.Chunk(moved, 2) {
+			c.args[i] = replaceFlag(c.args[i], flag[0], flag[1])
+		}
+		c.args[i] = append(c.args[i], "--group.max.size", "7")
+	}
+	c.start(1, 2, 3)
+	c.awaitAdvertised([]int{1, 2, 3}, func(nodes []int) bool { return !slices.Contains(nodes, 0) })
+}
+
 // Every setting of groups, and no other, must be the same on all daemons.
 func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	t.Parallel()

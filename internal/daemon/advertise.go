@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/peer"
 )
 
 // told is which daemon's address clients are told for each broker id: what the cluster has committed, except where nobody
@@ -125,10 +124,6 @@ func (p *process) silent() map[uint64]bool {
 	ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
 	defer cancel()
 	im, _ := p.nodes.Image()
-	addrs := map[uint64]string{}
-	for _, m := range p.store.Load().Members() {
-		addrs[m.ID] = m.Addr
-	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	silent := map[uint64]bool{}
@@ -138,11 +133,8 @@ func (p *process) silent() map[uint64]bool {
 			continue
 		}
 		wg.Go(func() {
-			if addr := addrs[id]; addr != "" {
-				if c, err := p.peers.Load().Dial(ctx, peer.Admin, addr, id); err == nil {
-					_ = c.Close()
-					return
-				}
+			if p.clientOf(id).Reachable(ctx) {
+				return
 			}
 			mu.Lock()
 			defer mu.Unlock()

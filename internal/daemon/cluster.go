@@ -62,6 +62,11 @@ func (p *process) openPeers(ctx context.Context) error {
 	return nil
 }
 
+// clientOf returns a client of another daemon. The log must be open.
+func (p *process) clientOf(id uint64) *admin.Client {
+	return admin.ClientOf(p.peers.Load(), p.store.Load(), id)
+}
+
 // clusterID is Kafka's cluster.id as far as it is known.
 func (p *process) clusterID() string {
 	if store := p.store.Load(); store != nil {

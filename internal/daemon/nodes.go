@@ -67,7 +67,7 @@ func (p *process) ask(ctx context.Context, m raftstore.Member) (nodes.Node, erro
 	if m.ID == p.cfg.NodeID {
 		return p.self(), nil
 	}
-	said, err := (&admin.Client{Dial: p.peers.Load(), Addr: m.Addr, ID: m.ID}).Node(ctx)
+	said, err := p.clientOf(m.ID).Node(ctx)
 	return said.Node, err
 }
 

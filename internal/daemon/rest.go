@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
@@ -103,7 +102,7 @@ func (p *process) askWhoReads(ctx context.Context, places []rest.Place) [][]feed
 }
 
 func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []rest.Place) []feed.Seen {
-	seen, err := (&admin.Client{Dial: p.peers.Load(), Addr: m.Addr, ID: m.ID}).Look(ctx, places)
+	seen, err := p.clientOf(m.ID).Look(ctx, places)
 	if err != nil {
 		return nil
 	}

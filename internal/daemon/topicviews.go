@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
@@ -35,7 +34,7 @@ func (p *process) newViews() *views.Registry {
 		cfg.Pass = func(ctx context.Context, c views.Change) error { return p.admin.ChangeViews(ctx, c) }
 		cfg.Behind = func() []string { return p.without(featureViews) }
 		cfg.Has = func(ctx context.Context, m raftstore.Member) (uint64, error) {
-			said, err := (&admin.Client{Dial: p.peers.Load(), Addr: m.Addr, ID: m.ID}).Node(ctx)
+			said, err := p.clientOf(m.ID).Node(ctx)
 			return said.Views, err
 		}
 	}

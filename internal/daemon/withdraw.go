@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
@@ -89,7 +88,7 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 		if n, ok := im.Node(m.ID); !ok || n.Gone || m.ID == p.cfg.NodeID {
 			continue
 		}
-		client := admin.Client{Dial: p.peers.Load(), Addr: m.Addr, ID: m.ID}
+		client := p.clientOf(m.ID)
 		wg.Go(func() {
 			for {
 				if said, err := client.Node(ctx); err != nil || said.Sequence >= im.Sequence {

@@ -90,18 +90,17 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	}
 	ctx, cancel := context.WithTimeout(s.port.ctx, timeout)
 	defer cancel()
-	var errs []error
-	for _, addr := range addrs {
+	c, err := DialFirst(ctx, addrs, func(ctx context.Context, addr string) (*Conn, error) {
 		c, err := s.port.Dial(ctx, Raft, addr, id)
-		if err == nil {
-			return c, nil
-		}
 		if refused, ok := errors.AsType[*RefusedError](err); ok && !refused.Temporary() && s.port.refusals.allow(addr, err.Error()) {
 			s.port.cfg.Logger.Error("another node cannot be talked to: " + err.Error())
 		}
-		errs = append(errs, err)
+		return c, err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, errors.Join(errs...)
+	return c, nil
 }
 
 // parseTarget takes id@host:port,... apart; an address without an id takes whoever is there.

@@ -41,6 +41,32 @@ type Client struct {
 	Dial Dial
 	Addr string // host:port
 	ID   uint64 // the node that is expected there; 0: whoever it is
+
+	others []string // further addresses of the same node
+}
+
+// ClientOf returns a client of a member. It tries all known addresses: after a move the members' list may have the old one.
+func ClientOf(dial Dial, store *raftstore.Store, id uint64) *Client {
+	c := &Client{Dial: dial, ID: id}
+	if addrs := store.Addresses(id); len(addrs) > 0 {
+		c.Addr, c.others = addrs[0], addrs[1:]
+	}
+	return c
+}
+
+// Reachable tells whether the node accepts a connection.
+func (c *Client) Reachable(ctx context.Context) bool {
+	conn, err := c.connect(ctx)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+func (c *Client) connect(ctx context.Context) (*peer.Conn, error) {
+	return peer.DialFirst(ctx, append([]string{c.Addr}, c.others...), func(ctx context.Context, addr string) (*peer.Conn, error) {
+		return c.Dial.Dial(ctx, peer.Admin, addr, c.ID)
+	})
 }
 
 // Standing asks the node what it says of its directory.
@@ -144,7 +170,7 @@ func (r *response) err() error {
 
 // exchange sends one request and reads its answer, which may be an error of the other node.
 func (c *Client) exchange(ctx context.Context, req *request) (*response, error) {
-	conn, err := c.Dial.Dial(ctx, peer.Admin, c.Addr, c.ID)
+	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}

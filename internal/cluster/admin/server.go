@@ -161,20 +161,17 @@ func (s *Server) tryLeader(ctx context.Context, store *raftstore.Store, req *req
 		return s.lead(ctx, store, req)
 	case req.Passed:
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("node %d does not lead any more", s.NodeID)}
-	case leader == 0:
+	case leader == 0 || len(addrs) == 0:
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("node %d knows no leader: no majority of the voters answers, or it is no member", s.NodeID)}
 	}
 	passed := *req
 	passed.Passed = true
-	var errs []string
-	for _, addr := range addrs {
-		r, err := (&Client{Dial: s.Dial, Addr: addr, ID: leader}).exchange(ctx, &passed)
-		if err == nil {
-			return r
-		}
-		errs = append(errs, err.Error())
+	r, err := (&Client{Dial: s.Dial, Addr: addrs[0], others: addrs[1:], ID: leader}).exchange(ctx, &passed)
+	if err != nil {
+		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
+		return &response{Code: codeNoLeader, Error: fmt.Sprintf("the leader, node %d, cannot be reached: %s", leader, reason)}
 	}
-	return &response{Code: codeNoLeader, Error: fmt.Sprintf("the leader, node %d, cannot be reached: %s", leader, strings.Join(errs, "; "))}
+	return r
 }
 
 // lead does it on the leader.
@@ -233,7 +230,7 @@ func (s *Server) checkPromotion(ctx context.Context, store *raftstore.Store, id 
 		if m.ID != id || m.Voter && !m.Alive {
 			continue
 		}
-		st, err := (&Client{Dial: s.Dial, Addr: m.Addr, ID: id}).Standing(ctx)
+		st, err := ClientOf(s.Dial, store, id).Standing(ctx)
 		switch {
 		case err != nil && !m.Voter:
 			return fmt.Errorf("node %d is not promoted: %w", id, err)
@@ -268,7 +265,7 @@ func (s *Server) members(ctx context.Context, store *raftstore.Store) *Members {
 			continue
 		}
 		wg.Go(func() {
-			if st, err := (&Client{Dial: s.Dial, Addr: n.Raft, ID: n.ID}).Standing(ctx); err == nil {
+			if st, err := ClientOf(s.Dial, store, n.ID).Standing(ctx); err == nil {
 				n.Voteless = st.Voteless
 			}
 		})
