@@ -19,7 +19,7 @@ type cell struct {
 	moves    int // how often it has gone to another worker
 }
 
-// group is a model of what a shared group does with targets: ranges that are to go elsewhere are told to drain at moments
+// group is a model of what a range group does with targets: ranges that are to go elsewhere are told to drain at moments
 // that it chooses; they are released one by one and granted to whoever the target then says; and the target is made
 // anew, from what is held and does not drain, when somebody joins.
 type group struct {

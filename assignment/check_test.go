@@ -178,7 +178,7 @@ func unsound(in *Input, byNumber map[keyrange.Worker]*Worker, i int, pieces []Pi
 	return ""
 }
 
-// someInput draws a group that is as a shared group may leave it: what is held is held by somebody who exists or has
+// someInput draws a group that is as a range group may leave it: what is held is held by somebody who exists or has
 // gone, under pieces in order.
 func someInput() *rapid.Generator[*Input] {
 	return rapid.Custom(func(t *rapid.T) *Input {

@@ -8,7 +8,7 @@ const (
 	breadth  = 8
 )
 
-// feed lets those who lack much of their share take it from the fullest, and tells whether anything has moved.
+// feed moves load from the fullest workers to hungry ones, and tells whether anything has moved.
 func (l *line) feed() bool {
 	moved := false
 	for w := int32(1); w < l.workers(); w++ {
@@ -24,9 +24,8 @@ func (l *line) feed() bool {
 	return moved
 }
 
-// feedOne lets one take: first only what the fullest have beyond their shares; then from all who share a partition, so
-// that they and the joiner stand at one level; and if it still lacks much, another's place in a partition that has as
-// many owners as it may have.
+// feedOne fills a hungry worker in three steps: from the surplus of the fullest workers; from all owners of a partition, down to a
+// common level; and by replacing an owner of a partition that is at its limit of owners.
 func (l *line) feedOne(w int32) bool {
 	h := &l.hold[w]
 	moved := false
@@ -63,19 +62,19 @@ func (l *line) feedOne(w int32) bool {
 	return moved
 }
 
-// takeFrom lets a worker take from another and those beside it: where it is already, if it can.
+// takeFrom moves load from a worker and its neighbours to another worker, preferably in a partition that the taker reads already.
 func (l *line) takeFrom(from, to int32, down uint64) bool {
 	var best window
 	want := wish{to: to, up: even, down: down, any: down == ample || !l.shares(to)}
 	if l.hold[from].level <= high && len(l.hold[to].has) <= breadth {
 		for _, h := range l.hold[to].has {
-			l.look(h.partition, nobody, want, &best)
+			l.findWindow(h.partition, nobody, want, &best)
 		}
 	}
 	if best.score == 0 {
 		has := l.holdings(from)
 		for k := 1; k <= len(has) && k <= breadth; k++ {
-			l.look(has[len(has)-k].partition, from, want, &best)
+			l.findWindow(has[len(has)-k].partition, from, want, &best)
 		}
 	}
 	return best.score > 0 && l.take(&best, to)
@@ -86,7 +85,7 @@ func (l *line) shares(w int32) bool {
 	return slices.ContainsFunc(l.hold[w].has, func(h holding) bool { return l.parts[h.partition].owners > 1 })
 }
 
-// squeeze lets one in who has got nothing: where the fewest share a partition, and at the cost of anyone there.
+// squeeze gives an empty worker a piece of the partition with the most load per owner, at the cost of any owner.
 func (l *line) squeeze(w int32) bool {
 	best := int32(0)
 	for p := range l.parts {
@@ -95,6 +94,6 @@ func (l *line) squeeze(w int32) bool {
 		}
 	}
 	var found window
-	l.look(best, nobody, wish{to: w, up: even, down: even / 2}, &found)
+	l.findWindow(best, nobody, wish{to: w, up: even, down: even / 2}, &found)
 	return found.score > 0 && l.take(&found, w)
 }

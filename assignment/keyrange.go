@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// KeyRange is the assignor of shared groups: a sticky, weighted, contiguous cut. The partitions of the topics to which
+// KeyRange is the assignor of range groups: a sticky, weighted, contiguous cut. The partitions of the topics to which
 // the same workers subscribe are laid end to end, and each worker has its share of the line, which is proportional to
 // its weight. Plain members (Worker.Whole) come first and get whole partitions; the rest is divided among the others.
 //
@@ -39,8 +39,8 @@ import (
 // the first.
 func KeyRange(in *Input) Output {
 	out, short := decide(in)
-	// Where there are more workers than places, who is let in depends on who holds something, and one who is let in may find
-	// nothing to take. Then the outcome is not yet what it would be if it was held already.
+	// With more workers than places, admission depends on the present holdings, and an admitted worker may find nothing to take. The
+	// outcome is then no fixed point yet.
 	held := *in
 	for again := 0; short && again < 8; again++ {
 		same := true
@@ -83,8 +83,7 @@ func decide(in *Input) (Output, bool) {
 	return Output{Partitions: f.out}, short
 }
 
-// admit tells which of those with a claim may share: where there are too many, those first who hold something, and then
-// those who joined first.
+// admit tells which claimants may share. If there are too many, present holders come first, then the earliest joiners.
 func (s *sharing) admit(claims []claim, most int) []bool {
 	in := make([]bool, len(claims))
 	for _, holds := range []bool{true, false} {

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// maxPieces is the most pieces of a partition: what a shared group keeps of one by default.
+	// maxPieces is the most pieces of a partition: what a range group keeps of one by default.
 	maxPieces = 256
 	// maxOwners is the most owners of a partition whatever Input.MaxOwners says: with more there would be no pieces left to
 	// even out what they have.
@@ -88,7 +88,7 @@ func newLine(parts []stretch, shares []uint64, most int) *line {
 				l.parts[p].owners++
 			}
 		}
-		l.forget(own)
+		l.clearTally(own)
 	}
 	l.spare = len(parts) * most
 	for i := range l.hold {
@@ -102,7 +102,7 @@ func newLine(parts []stretch, shares []uint64, most int) *line {
 
 func (h *holder) weigh() { h.level = mulDiv(h.load, even, h.share) }
 
-// tally returns the holders of a partition, and puts what each has of it, plus 1, into seen until they are forgotten.
+// tally returns the holders of a partition. Until clearTally, seen has each holder's load plus 1.
 func (l *line) tally(p int32) []int32 {
 	l.own = l.own[:0]
 	for _, s := range l.parts[p].spans {
@@ -115,7 +115,7 @@ func (l *line) tally(p int32) []int32 {
 	return l.own
 }
 
-func (l *line) forget(own []int32) {
+func (l *line) clearTally(own []int32) {
 	for _, w := range own {
 		l.seen[w] = 0
 	}

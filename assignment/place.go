@@ -2,8 +2,7 @@ package assignment
 
 import "slices"
 
-// place gives away all that is free: of each run as much to its neighbours as they have room for, which makes no piece more,
-// and what is left to one other.
+// place assigns all free runs. The neighbours of a run take as much as fits, which adds no piece; another worker takes the rest.
 func (l *line) place() {
 	if l.free() == 0 {
 		return
@@ -28,10 +27,10 @@ type other uint8
 
 const (
 	noOther  other = iota
-	sharer         // one who shares the partition
-	sharers        // several of those
-	stranger       // one worker, whoever it is
-	several        // several of those
+	sharer         // one owner of the partition
+	sharers        // several owners
+	stranger       // any one worker
+	several        // any workers
 )
 
 var rounds = [...]round{
@@ -111,8 +110,7 @@ func (l *line) split(run *span, below, above int32, up uint64) (first, last uint
 	return first, run.load - first
 }
 
-// taker returns who has most room for what the neighbours of a free run leave, and how much of it that one takes: the
-// emptiest of those who have room for it all.
+// taker chooses a worker for the rest of a free run, and returns how much fits. Most room wins, then the lowest level.
 func (l *line) taker(p, below, above int32, rest uint64, r round) (to int32, most uint64) {
 	for _, w := range l.owners(p) {
 		room := min(l.room(w, r.up), rest)
@@ -138,7 +136,7 @@ func (l *line) taker(p, below, above int32, rest uint64, r round) (to int32, mos
 // owners returns the owners of a partition.
 func (l *line) owners(p int32) []int32 {
 	own := l.tally(p)
-	l.forget(own)
+	l.clearTally(own)
 	return slices.DeleteFunc(slices.Clone(own), func(w int32) bool { return w == nobody })
 }
 

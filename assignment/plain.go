@@ -222,7 +222,7 @@ func (c *candidates) best(p *plainField) (int32, bool) {
 	return c.free[best], true
 }
 
-// gone notes that a partition is taken from those who hold it.
+// gone notes that a partition is taken from its holders.
 func (c *candidates) gone(p *plainField, partition int32) {
 	for w, size := range p.holders(partition) {
 		c.holds[w] -= min(size, c.holds[w])

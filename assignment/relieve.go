@@ -1,6 +1,6 @@
 package assignment
 
-// relieve takes a part from those who have much more than their share, and tells whether anything has moved.
+// relieve moves load away from workers far above their share, and tells whether anything has moved.
 func (l *line) relieve() bool {
 	moved := false
 	for w := int32(1); w < l.workers(); w++ {
@@ -18,8 +18,7 @@ func (l *line) relieve() bool {
 	return moved
 }
 
-// relieveOne moves a part of one of the smallest holdings of a worker: to the emptiest of those who share the partition, or
-// else to the emptiest of all.
+// relieveOne moves a part of a worker's smallest holdings to the partition's emptiest owner, or else to the emptiest worker.
 func (l *line) relieveOne(from int32) bool {
 	has := l.holdings(from)
 	for i := 1; i <= len(has) && i <= patience; i++ {
@@ -32,12 +31,12 @@ func (l *line) relieveOne(from int32) bool {
 		}
 		var best window
 		if to != from {
-			l.look(p, from, wish{to: to, up: ample, down: ample, any: true}, &best)
+			l.findWindow(p, from, wish{to: to, up: ample, down: ample, any: true}, &best)
 		}
 		if best.score == 0 {
 			if w, some := l.newcomer(p); some {
 				to = w
-				l.look(p, from, wish{to: to, up: even, down: ample, any: true}, &best)
+				l.findWindow(p, from, wish{to: to, up: even, down: ample, any: true}, &best)
 			}
 		}
 		if best.score > 0 && l.take(&best, to) {

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// seat is what a worker, who has something elsewhere too, has of a partition with as many owners as it may have.
+// seat is a holding in a partition at its limit of owners. Its holder has other partitions too.
 type seat struct {
 	partition, holder int32
 	level             uint64 // of the holder
 	load              uint64
 }
 
-// takeSeat takes all that another has of such a partition, if that brings the two nearer to each other.
+// takeSeat gives a worker a whole seat, if that narrows the gap between the worker and the seat's holder.
 func (l *line) takeSeat(to int32) bool {
 	if l.seats == nil {
 		l.seats = l.findSeats()
@@ -53,7 +53,7 @@ func (l *line) replace(p, from, to int32) {
 	l.put(p, next)
 }
 
-// findSeats returns the seats, those of the fullest first.
+// findSeats returns the seats, fullest holder first.
 func (l *line) findSeats() []seat {
 	seats := []seat{}
 	for i := range l.parts {
@@ -67,7 +67,7 @@ func (l *line) findSeats() []seat {
 				seats = append(seats, seat{p, w, l.hold[w].level, l.seen[w] - 1})
 			}
 		}
-		l.forget(own)
+		l.clearTally(own)
 	}
 	slices.SortFunc(seats, func(a, b seat) int {
 		return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.load, a.load),

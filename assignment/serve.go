@@ -2,16 +2,15 @@ package assignment
 
 import "slices"
 
-// serve gives what is free to those who lack most of their share: to each, in the order of joining, a piece of the line.
-// If all is free this is the plain cut of the line: at most one pair for each partition and for each worker but one.
+// serve gives each hungry worker a free piece of the line, in the order of joining. If everything is free, this is the plain cut of
+// the line: at most partitions + workers - 1 pairs.
 func (l *line) serve() {
 	free := make([]int32, 0, l.free())
 	for _, h := range l.hold[nobody].has {
 		free = append(free, h.partition)
 	}
 	slices.Sort(free)
-	// A piece may be so much larger or smaller if no partition has to be cut for it; what is owed or too much then is made
-	// up for by the next worker, so it is little for each of them.
+	// A piece may miss its size by spare if that saves cutting a partition. The next worker makes up the difference.
 	spare := uint64(huge)
 	for w := int32(1); w < l.workers(); w++ {
 		if l.hungry(w) {
@@ -25,7 +24,7 @@ func (l *line) serve() {
 		}
 		share := l.hold[w].share
 		target := share + min(owed, share/8) - min(over, share/8)
-		// First where it is already, so that it reads no more partitions than it has to.
+		// The worker's own partitions come first, so that it reads as few as possible.
 		for _, h := range slices.Clone(l.hold[w].has) {
 			l.takeFree(h.partition, w, target, spare)
 		}
@@ -63,7 +62,7 @@ func (l *line) takeFree(p, w int32, target, spare uint64) bool {
 	case need <= spare && h.load > 0:
 		return true // it would read one more partition for next to nothing
 	case !present && part.owners == l.most-1 && load-need > l.rooms(l.owners(p), ample):
-		// Nobody can come in after it, and those who are in cannot take the rest.
+		// This worker takes the last place, and the other owners have no room for the rest.
 		if h.load > 0 && mulDiv(h.load+load, even, h.share) > ample {
 			return false
 		}
@@ -74,8 +73,7 @@ func (l *line) takeFree(p, w int32, target, spare uint64) bool {
 	return h.load+spare >= target
 }
 
-// takeRuns gives a worker so much of what is free of a partition: first what lies beside its own, then the first. Where it
-// saves a cut it takes more, up to spare.
+// takeRuns gives a worker free load of a partition, adjacent runs first. It takes up to spare more if that saves a cut.
 func (l *line) takeRuns(p, w int32, load, spare uint64) {
 	part := &l.parts[p]
 	for load > 0 {

@@ -12,8 +12,8 @@ const (
 	eased  = even * 19 / 16 // a worker that is relieved is content with this
 )
 
-// settle moves what has to move. Each step depends only on who holds what now, and moves some load from a fuller worker
-// to an emptier one so that they come nearer to each other; so it ends, and if it is called again it does nothing.
+// settle rebalances up to a fixed point. Each step depends only on the present holdings and narrows the gap between two workers, so
+// the loop ends.
 func (l *line) settle() {
 	l.yield()
 	tidied := false
@@ -37,7 +37,7 @@ func (l *line) settle() {
 	}
 }
 
-// free returns the number of partitions of which something is free.
+// free returns the number of partitions with free slots.
 func (l *line) free() int { return len(l.hold[nobody].has) }
 
 // hungry tells whether a worker lacks so much of its share that it is worth taking from others.

@@ -74,8 +74,8 @@ func (f *field) pour(to []claim, load uint64, total []uint64) {
 	}
 }
 
-// ceiling returns the load above which a partition is to count no more, as most workers at a time can share one: with
-// more, a partition would ask for more workers than it can have, and those who cannot be let in would go without.
+// ceiling returns the cap on a partition's load. A heavier partition would need more owners than most allows, and the workers beyond
+// that limit would get nothing.
 func ceiling(loads []uint64, workers, most int) uint64 {
 	sorted := slices.Clone(loads)
 	slices.SortFunc(sorted, func(a, b uint64) int { return cmp.Compare(b, a) })

@@ -1,7 +1,7 @@
 package assignment
 
-// A window is a run of slots of a partition that one worker takes from those who hold them: the end of a piece, whole pieces,
-// and the beginning of another. From however many it takes, there is one piece more at most.
+// A window is a run of slots that one worker takes over: the end of a piece, whole pieces, and the beginning of another. Taking a
+// window adds at most one piece.
 type window struct {
 	partition int32
 	from, to  uint64 // slots [from, to)
@@ -23,9 +23,9 @@ type wish struct {
 // hops is how many pieces a window may reach into on each side of where it begins.
 const hops = 4
 
-// look finds the best window of a partition that takes something of one worker, or of any if that is nobody, unless the best
-// so far is better.
-func (l *line) look(p, from int32, want wish, best *window) {
+// findWindow replaces best by a better window of the partition, if there is one. The window takes from the worker from, or from any
+// worker if from is nobody.
+func (l *line) findWindow(p, from int32, want wish, best *window) {
 	spans := l.parts[p].spans
 	own := l.tally(p)
 	for i := range spans {
@@ -39,7 +39,7 @@ func (l *line) look(p, from int32, want wish, best *window) {
 			}
 		}
 	}
-	l.forget(own)
+	l.clearTally(own)
 }
 
 // windowAt returns the window that begins at one end of a piece, goes on through it, and then the other way.
@@ -93,7 +93,7 @@ func (l *line) reach(w *window, i, step int, want wish) {
 	}
 }
 
-// above returns what a worker has above a level, but for what is wanted of it already.
+// above returns a worker's load above a level, less the load already wanted from that worker.
 func (l *line) above(w int32, level uint64) uint64 {
 	keep := mulDiv(l.hold[w].share, level, even) + l.want[w]
 	return l.hold[w].load - min(keep, l.hold[w].load)

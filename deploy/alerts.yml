@@ -54,7 +54,7 @@ groups:
         expr: max by (job) (coordinatord_shared_low_watermark_age_seconds) > 900
         labels: {severity: warning}
         annotations:
-          summary: A key of a shared group has been processed for {{ $value | humanizeDuration }} while others go on. See coordinatord groups describe.
+          summary: A key of a range group has been processed for {{ $value | humanizeDuration }} while others go on. See coordinatord groups describe.
 
       - alert: CoordinatordRangeNotGivenBack
         expr: max by (job) (coordinatord_shared_drain_age_seconds) > 300

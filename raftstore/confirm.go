@@ -34,8 +34,8 @@ func newConfirmer(timeout time.Duration) *confirmer {
 	}
 }
 
-// heard notes that a node, asked at a time, has confirmed that this one leads in a term.
-func (c *confirmer) heard(id uint64, asked time.Time, term uint64) {
+// confirmed notes that a node, asked at a time, has confirmed this node's leadership in a term.
+func (c *confirmer) confirmed(id uint64, asked time.Time, term uint64) {
 	c.mu.Lock()
 	if term > c.term {
 		c.term = term

@@ -10,10 +10,9 @@ import (
 // ErrOtherCensus is the error of a first start whose nodes were told different initial voters.
 var ErrOtherCensus = errors.New("raftstore: the nodes of the cluster were told different initial voters")
 
-// Founding is what an empty directory must know of the other initial voters before it begins with them. A node that lost
-// its directory looks as empty as one that never had anything, but it may have acknowledged what the others lack, and a
-// vote of it could elect a leader without it. So a node begins only if every other initial voter says that it is empty
-// too, or one that has begun already counts this very directory among the founders.
+// Founding decides whether an empty directory may found the cluster. A node that lost its directory also looks empty, and its vote
+// could elect a leader that lacks acknowledged entries. So a node begins only if all other initial voters are empty too, or if a
+// running voter lists this directory among the founders.
 type Founding struct {
 	NodeID      uint64
 	Incarnation string // of this directory

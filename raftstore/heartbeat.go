@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeats answers those of the leader while Raft's main loop waits for the disk.
+// heartbeats answers the leader's heartbeats while Raft's main loop waits for the disk.
 //
 // Raft has a short cut for that: it handles heartbeats on the connection's goroutine, beside its main loop. There a new leader's
 // heartbeat can change the term between two steps of the old leader's loop, which then writes a command under the new leader's

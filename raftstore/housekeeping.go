@@ -72,7 +72,7 @@ func (s *Store) askSnapshot() {
 	}
 }
 
-// takeSnapshots takes those that were asked for; Raft takes others by itself when enough entries have come.
+// takeSnapshots takes requested snapshots. Raft takes its own by the number of entries.
 func (s *Store) takeSnapshots() {
 	for {
 		select {

@@ -135,7 +135,7 @@ func (s *Store) Remove(ctx context.Context, id uint64) error {
 	})
 }
 
-// tally counts the voters without one, and those of them that answer.
+// tally counts the voters and the live voters, leaving one node out.
 func tally(members []Member, without uint64) (voters, alive int) {
 	for _, m := range members {
 		if m.Voter && m.ID != without {
@@ -153,7 +153,7 @@ func (s *Store) change(ctx context.Context, what string, id uint64, begin func([
 	if !s.changing.CompareAndSwap(false, true) {
 		return fmt.Errorf("%w: another change of the members is under way", ErrRefused)
 	}
-	members, err := s.heard(ctx)
+	members, err := s.awaitMembers(ctx)
 	if err != nil {
 		s.changing.Store(false)
 		return err
@@ -183,9 +183,8 @@ func (s *Store) change(ctx context.Context, what string, id uint64, begin func([
 	}
 }
 
-// heard returns the members when each has answered this leader, or has had its time to: who leads since a moment ago has heard
-// from a majority, and knows nothing of the others.
-func (s *Store) heard(ctx context.Context) ([]Member, error) {
+// awaitMembers returns the members once each has answered this leader or timed out. A new leader has heard only from a majority.
+func (s *Store) awaitMembers(ctx context.Context) ([]Member, error) {
 	for {
 		if !s.leads() {
 			return nil, ErrNotLeader
@@ -247,8 +246,8 @@ func (s *Store) TakeSnapshot(ctx context.Context) error {
 // snapshotPause is between tries to take a snapshot.
 const snapshotPause = 50 * time.Millisecond
 
-// configured is called, in log order, with the members that are in force. A node without a vote that is named as a learner
-// may vote from then on: whoever it votes for has this entry, which was committed without it.
+// configured is called with each configuration, in log order. A voteless node regains its vote when a configuration lists it as a
+// learner: that entry was committed without the node, and any candidate that gets its vote has the entry.
 func (s *Store) configured(c raft.Configuration) {
 	if s.cfg.MembersChanged != nil {
 		defer s.cfg.MembersChanged()

@@ -172,8 +172,8 @@ func (p *proposer) send() {
 	}
 }
 
-// settle waits for the batches' futures and reports those that failed; the others were applied.
-func (p *proposer) settle() {
+// reportFailures waits for the batches' futures and reports failed batches; the others were applied.
+func (p *proposer) reportFailures() {
 	for b := range p.waiting {
 		if err := b.future.Error(); err != nil {
 			p.refused(err)
@@ -186,7 +186,7 @@ func (p *proposer) settle() {
 func (p *proposer) failed(b *batch, err error) {
 	unknown, err := classify(err)
 	if unknown {
-		// The owner hears that it leads no more before it hears of what it cannot know.
+		// Resign must reach the handler before Failed reports an unknown outcome.
 		p.lost(b.term)
 	}
 	p.mu.Lock()
@@ -229,7 +229,7 @@ func (p *proposer) applied(sequence uint64) []Ref {
 	return b.refs
 }
 
-// remove takes a batch out of flight: whoever gets it answers for it. The caller holds mu.
+// remove takes a batch out of flight. The caller holds mu and must report the batch's outcome.
 func (p *proposer) remove(sequence uint64) (b *batch, abandoned bool) {
 	for i, f := range p.inFlight {
 		if f.sequence == sequence {

@@ -218,7 +218,7 @@ func (s *Store) run() {
 		s.wg.Go(f)
 	}
 	s.sender.Go(s.proposer.send)
-	s.sender.Go(s.proposer.settle)
+	s.sender.Go(s.proposer.reportFailures)
 }
 
 // Propose queues one command. It never blocks and copies cmd. The answer comes through Handler.Apply with the same ref,

@@ -50,7 +50,7 @@ func (s *Store) refusing() bool {
 
 // Transfer hands leadership to a voter, 0 to the one that has the most of the log. It returns when this node leads no more.
 func (s *Store) Transfer(ctx context.Context, to uint64) error {
-	members, err := s.heard(ctx)
+	members, err := s.awaitMembers(ctx)
 	if err != nil {
 		return err
 	}

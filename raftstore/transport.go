@@ -33,7 +33,7 @@ func (s *Store) newTransport() (raft.Transport, io.Closer) {
 		MaxPool: transportPool, Timeout: transportTimeout,
 	})
 	s.clusterTransport = &clusterTransport{
-		NetworkTransport: t, others: map[uint64]progress{}, heard: s.confirmer.heard,
+		NetworkTransport: t, others: map[uint64]progress{}, confirmed: s.confirmer.confirmed,
 		consumer: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	s.clusterTransport.heartbeats = heartbeats{
@@ -122,7 +122,7 @@ type clusterTransport struct {
 	transferTerm atomic.Uint64             // newest term in which this node stood for election because it was asked to lead
 	stood        atomic.Pointer[time.Time] // when this node last asked for a vote
 
-	heard func(id uint64, asked time.Time, term uint64) // a node has confirmed a leader's term when it was asked at that time
+	confirmed func(id uint64, asked time.Time, term uint64) // a node has confirmed a leader's term when it was asked at that time
 
 	mu     sync.Mutex
 	term   uint64              // of this node's newest leadership
@@ -137,7 +137,7 @@ func (t *clusterTransport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(t.heartbeats.handle)
 }
 
-// pass hands on what comes from the network, except what asks a node without a vote for one.
+// pass forwards requests from the network to Raft. A voteless node refuses those about elections.
 func (t *clusterTransport) pass() {
 	defer close(t.done)
 	in := t.NetworkTransport.Consumer()
@@ -200,7 +200,7 @@ func (t *clusterTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		p.match(args, resp)
 	})
 	if resp.Success && resp.Term == args.Term {
-		t.heard(nodeOf(id), asked, args.Term)
+		t.confirmed(nodeOf(id), asked, args.Term)
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func (l *traffic) client(seeds []string, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// rangeWorker is a worker of a shared group.
+// rangeWorker is a worker of a range group.
 type rangeWorker struct {
 	handled, lost atomic.Int64
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// printRanges shows what a shared group has beyond its members and offsets.
-func (a *app) printRanges(s *httpapi.Shared, verbose bool) error {
+// printRanges shows what a range group has beyond its members and offsets.
+func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
 	if s == nil {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (a *app) printRanges(s *httpapi.Shared, verbose bool) error {
 }
 
 // workerTable has a row for each partition of each worker; one that holds nothing has a row without a partition.
-func workerTable(s *httpapi.Shared) *table {
+func workerTable(s *httpapi.RangeGroup) *table {
 	t := &table{heading: []string{"WORKER", "WEIGHT", "MEMBER", "TOPIC", "PARTITION", "OFFSET", "LAG"}}
 	for _, w := range s.Workers {
 		idle := true
@@ -61,7 +61,7 @@ func workerName(id string, plain bool) string {
 	return id
 }
 
-func frontierTable(s *httpapi.Shared) *table {
+func frontierTable(s *httpapi.RangeGroup) *table {
 	t := &table{heading: []string{"TOPIC", "PARTITION", "LOW", "HIGH", "LOG-END", "LAG", "LOW-SINCE", "STEPS", "RANGES"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
@@ -70,7 +70,7 @@ func frontierTable(s *httpapi.Shared) *table {
 	return t
 }
 
-func rangeTable(s *httpapi.Shared) *table {
+func rangeTable(s *httpapi.RangeGroup) *table {
 	t := &table{heading: []string{"TOPIC", "PARTITION", "SLOTS", "WORKER", "LEASE", "STATE", "SINCE", "OFFSET", "REASON"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]

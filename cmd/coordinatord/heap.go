@@ -10,7 +10,7 @@ var heapFloor []byte
 
 // keepHeap makes the collector run when there are 64 MiB of heap at the earliest. It runs when the heap has doubled, and the
 // state of most coordinators is a few MiB: under load it would run dozens of times in a second and cost a fifth of the commits.
-// Whoever has set the collector by its own variables has it his way.
+// The collector's own environment variables take precedence.
 func keepHeap() {
 	for _, name := range []string{"GOGC", "GOMEMLIMIT"} {
 		if os.Getenv(name) != "" {

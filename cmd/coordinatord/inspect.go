@@ -90,17 +90,17 @@ type inspectTopic struct {
 }
 
 type inspectGroup struct {
-	Group        string          `json:"group"`
-	State        string          `json:"state"` // Kafka's word
-	Sequence     uint64          `json:"sequence"`
-	Generation   int32           `json:"generation"`
-	ProtocolType string          `json:"protocol_type"`
-	Protocol     string          `json:"protocol"`
-	Leader       string          `json:"leader"`
-	Since        string          `json:"since"` // when the state was entered
-	Members      []inspectMember `json:"members"`
-	Offsets      []inspectOffset `json:"offsets"`
-	Shared       *inspectShared  `json:"shared,omitempty"` // absent: it never was a shared group
+	Group        string             `json:"group"`
+	State        string             `json:"state"` // Kafka's word
+	Sequence     uint64             `json:"sequence"`
+	Generation   int32              `json:"generation"`
+	ProtocolType string             `json:"protocol_type"`
+	Protocol     string             `json:"protocol"`
+	Leader       string             `json:"leader"`
+	Since        string             `json:"since"` // when the state was entered
+	Members      []inspectMember    `json:"members"`
+	Offsets      []inspectOffset    `json:"offsets"`
+	Shared       *inspectRangeGroup `json:"shared,omitempty"` // absent: it never was a range group
 }
 
 type inspectMember struct {
@@ -257,7 +257,7 @@ func inspectedGroup(g *group.GroupImage) inspectGroup {
 	out := inspectGroup{
 		Group: g.Meta.Group, State: stateNames[g.Meta.Phase], Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
-		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedShared(g),
+		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g),
 	}
 	for _, m := range g.Meta.Members {
 		member := inspectMember{
@@ -334,7 +334,7 @@ func recordText(rec group.Record) string {
 	case *group.GroupImage:
 		return fmt.Sprintf("GroupImage group=%q", r.Meta.Group)
 	case *group.SharedUpdate:
-		return sharedUpdateText(r)
+		return rangeUpdateText(r)
 	case *group.RangeCommit:
 		return rangeCommitText(r)
 	}

@@ -96,5 +96,5 @@ func (a *app) printInspectedGroup(g *inspectGroup) error {
 			return err
 		}
 	}
-	return a.printInspectedShared(g.Shared)
+	return a.printInspectedRangeGroup(g.Shared)
 }

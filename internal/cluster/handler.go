@@ -14,7 +14,7 @@ var kind = replicated.Kind[nodes.Image]{
 	Follows: (*nodes.Image).Follows,
 }
 
-// Handler returns what the log is to call: it takes out what is the registry's, and hands the rest to the owner of the groups.
+// Handler wraps the groups' handler and takes the registry's records out of the log.
 func (r *Registry) Handler(groups raftstore.Handler) raftstore.Handler {
 	return handler{r.image.Handler(groups), r}
 }
@@ -33,5 +33,5 @@ func (h handler) Lead(term uint64) {
 	clear(r.left)
 	r.mu.Unlock()
 	h.Handler.Lead(term)
-	r.Look()
+	r.Replan()
 }

@@ -23,8 +23,7 @@ const (
 // changeTimeout bounds how long the leader waits for one change of its own.
 const changeTimeout = 5 * time.Second
 
-// run looks whether something has to change, as long as this node leads. That a node has fallen silent is no event: it is
-// looked for.
+// run keeps the image up to date while this node leads. It polls, because a node's silence is no event.
 func (r *Registry) run() {
 	ticker := time.NewTicker(max(r.cfg.HeartbeatTimeout/4, 10*time.Millisecond))
 	defer ticker.Stop()
@@ -52,7 +51,7 @@ func (r *Registry) run() {
 // plan returns the image as it should be by what this node sees now.
 func (r *Registry) plan(im *nodes.Image) *nodes.Image {
 	seen := (*r.store.Load()).Members()
-	members := r.look(seen, time.Now())
+	members := r.presence(seen, time.Now())
 	r.findEnded(im, members)
 	for i, m := range members {
 		if n, ok := im.Node(m.ID); ok && !n.Gone && m.Presence == nodes.Gone {
@@ -63,11 +62,10 @@ func (r *Registry) plan(im *nodes.Image) *nodes.Image {
 			r.cfg.Logger.Info("another daemon does not answer", zap.Uint64("node", m.ID), silent)
 		}
 	}
-	return r.forget(im.Plan(members, r.cfg.Brokers()), time.Now())
+	return r.expireTrails(im.Plan(members, r.cfg.Brokers()), time.Now())
 }
 
-// startTime is how long after its own start a node takes a closed port for that of a process that is about to start: all may have
-// been started together.
+// startTime is how long after its own start a node ignores closed ports: the other daemons may still be starting.
 const startTime = 10 * time.Second
 
 // findEnded looks for nodes whose process has ended, which need not be found out by their silence.
@@ -96,8 +94,8 @@ type trace struct {
 	node   uint64
 }
 
-// forget takes out of the trails what clients have forgotten. A new leader gives them the whole time again.
-func (r *Registry) forget(im *nodes.Image, now time.Time) *nodes.Image {
+// expireTrails drops the addresses that clients have forgotten by now. A new leader restarts the timers.
+func (r *Registry) expireTrails(im *nodes.Image, now time.Time) *nodes.Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	left := make(map[trace]time.Time)
@@ -119,8 +117,8 @@ func (r *Registry) forget(im *nodes.Image, now time.Time) *nodes.Image {
 	return im
 }
 
-// look says of each member whether it is there.
-func (r *Registry) look(members []raftstore.Member, now time.Time) []nodes.Member {
+// presence classifies each member by its silence.
+func (r *Registry) presence(members []raftstore.Member, now time.Time) []nodes.Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make([]nodes.Member, len(members))
@@ -148,8 +146,7 @@ func (r *Registry) look(members []raftstore.Member, now time.Time) []nodes.Membe
 	return out
 }
 
-// Announce takes what a daemon says of itself, on the leader. It returns once that is committed. An error that wraps
-// ErrRefused is for good.
+// Announce commits a daemon's announcement, on the leader. An error that wraps ErrRefused is final.
 func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 	if err := n.Validate(); err != nil {
 		return fmt.Errorf("%w: what node %d says of itself cannot be used: %w", ErrRefused, n.ID, err)
@@ -170,7 +167,7 @@ func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 			delete(r.since, n.ID) // it was started anew, however short it was away
 			r.mu.Unlock()
 		}
-		return im.With(n).Plan(r.look(members, time.Now()), r.cfg.Brokers()), nil
+		return im.With(n).Plan(r.presence(members, time.Now()), r.cfg.Brokers()), nil
 	})
 }
 
@@ -194,7 +191,7 @@ func (r *Registry) compare(ctx context.Context, im *nodes.Image, members []rafts
 		if !ok || m.ID == n.ID || !m.Alive || nodes.Differences(n, &known) == "" {
 			continue
 		}
-		// It may have been started anew, and not be taken up yet: then it is the one to be compared, when it is its turn.
+		// The other node may have restarted with new settings. Its own announcement is compared later.
 		now, err := r.ask(ctx, m)
 		if err != nil {
 			return fmt.Errorf("node %d cannot be asked whether its settings are what they were: %w", m.ID, err)

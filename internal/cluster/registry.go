@@ -30,7 +30,7 @@ type Config struct {
 	Publish func(im *nodes.Image)
 	// Brokers returns the ids that Kafka lists, ascending.
 	Brokers func() []int32
-	// Ask asks a daemon what it says of itself now.
+	// Ask fetches a daemon's current announcement.
 	Ask func(ctx context.Context, m raftstore.Member) (nodes.Node, error)
 	// Fatal ends the process; see raftstore.Config.
 	Fatal func(err error)
@@ -92,8 +92,8 @@ func (r *Registry) Close() {
 // Image returns the newest committed image that this node has, and a channel that is closed when there is another one.
 func (r *Registry) Image() (im *nodes.Image, changed <-chan struct{}) { return r.image.Watch() }
 
-// Look makes the leader look soon whether something has to change: Kafka's brokers have.
-func (r *Registry) Look() {
+// Replan makes the leader review the placement soon, as after a change of Kafka's brokers.
+func (r *Registry) Replan() {
 	select {
 	case r.kick <- struct{}{}:
 	default: // it will look

@@ -12,9 +12,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// told is which daemon's address clients are told for each broker id: what the cluster has committed, except where nobody
-// leads who could commit anything else.
-type told struct {
+// advertiser gives the gateway the daemon's address for each broker id. It follows the committed placement; without a leader, this
+// daemon stands in for silent ones.
+type advertiser struct {
 	directory *gateway.Directory // nil: this daemon is alone
 
 	mu         sync.Mutex
@@ -24,58 +24,58 @@ type told struct {
 }
 
 // follow takes the newest committed image.
-func (t *told) follow(im *nodes.Image) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.image = im
-	t.tell()
+func (a *advertiser) follow(im *nodes.Image) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.image = im
+	a.publish()
 }
 
 // lead is told whether there is a leader.
-func (t *told) lead(known bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (a *advertiser) lead(known bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	switch {
 	case known:
-		t.leaderless = time.Time{}
-		if t.silent != nil {
-			t.silent = nil
-			t.tell()
+		a.leaderless = time.Time{}
+		if a.silent != nil {
+			a.silent = nil
+			a.publish()
 		}
-	case t.leaderless.IsZero():
-		t.leaderless = time.Now()
+	case a.leaderless.IsZero():
+		a.leaderless = time.Now()
 	}
 }
 
-// abandoned tells whether nobody has led for so long that this daemon helps itself.
-func (t *told) abandoned() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return !t.leaderless.IsZero() && time.Since(t.leaderless) >= leaderPatience
+// abandoned tells whether the cluster has had no leader for leaderPatience.
+func (a *advertiser) abandoned() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.leaderless.IsZero() && time.Since(a.leaderless) >= leaderPatience
 }
 
-// standIn has clients told this daemon instead of those, unless there is a leader by now.
-func (t *told) standIn(silent map[uint64]bool) (changed bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.leaderless.IsZero() {
+// standIn advertises this daemon in place of the silent nodes, unless there is a leader by now.
+func (a *advertiser) standIn(silent map[uint64]bool) (changed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.leaderless.IsZero() {
 		return false
 	}
-	changed = len(silent) != len(t.silent)
+	changed = len(silent) != len(a.silent)
 	for id := range silent {
-		changed = changed || !t.silent[id]
+		changed = changed || !a.silent[id]
 	}
-	t.silent = silent
-	t.tell()
+	a.silent = silent
+	a.publish()
 	return changed
 }
 
-func (t *told) tell() {
-	if t.directory == nil || t.image == nil {
+func (a *advertiser) publish() {
+	if a.directory == nil || a.image == nil {
 		return
 	}
-	im, silent := t.image, t.silent
-	t.directory.Advertise(kafka.Advertised{
+	im, silent := a.image, a.silent
+	a.directory.Advertise(kafka.Advertised{
 		Address: func(id int32) (host string, port int32, ok bool) {
 			n, ok := im.Advertiser(id)
 			if !ok || silent[n.ID] {
@@ -105,11 +105,11 @@ func (p *process) watchSilent() {
 		case <-p.ctx.Done():
 			return
 		}
-		if !p.told.abandoned() {
+		if !p.advertiser.abandoned() {
 			continue
 		}
 		silent := p.silent()
-		if p.told.standIn(silent) {
+		if p.advertiser.standIn(silent) {
 			ids := make([]uint64, 0, len(silent))
 			for id := range silent {
 				ids = append(ids, id)

@@ -55,7 +55,7 @@ func (p *process) openPeers(ctx context.Context) error {
 	if err != nil {
 		return portError("raft-listen", err)
 	}
-	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.said, Take: p.nodes.Announce, Views: p.views.Decide, Look: p.lookAll}
+	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, Look: p.lookAll}
 	port.Handle(peer.Admin, p.admin.Serve)
 	p.peers.Store(port)
 	p.log.Info("other daemons are listened to", zap.Stringer("address", port.Addr()), zap.String("advertised", p.cfg.raftAddress()), zap.Bool("tls", tls != nil))
@@ -110,7 +110,7 @@ func (p *process) clusterStore(ctx context.Context, cfg *raftstore.Config) {
 
 // leaderChanged is told who leads; 0: nobody as far as this node knows.
 func (p *process) leaderChanged(leader uint64) {
-	p.told.lead(leader != 0)
+	p.advertiser.lead(leader != 0)
 	if leader == 0 {
 		p.log.Info("no leader is known")
 		return

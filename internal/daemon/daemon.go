@@ -69,21 +69,21 @@ type process struct {
 	cfg Config
 	log *zap.Logger
 
-	http      *httpapi.Server
-	directory *gateway.Directory
-	shown     atomic.Pointer[gateway.Directory] // directory, once there is one
-	loop      atomic.Pointer[coordinator.Loop]
-	store     atomic.Pointer[raftstore.Store]
-	peers     atomic.Pointer[peer.Port] // nil: a single node
-	admin     *admin.Server             // likewise
-	relay     atomic.Pointer[relays]    // likewise
-	met       atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
-	server    atomic.Pointer[gateway.Server]
-	serves    bool // start has succeeded
-	nodes     *cluster.Registry
-	views     *views.Registry
-	told      told   // to clients: which daemon for which broker
-	run       uint64 // tells this process from an earlier one of the node
+	http       *httpapi.Server
+	directory  *gateway.Directory
+	shown      atomic.Pointer[gateway.Directory] // directory, once there is one
+	loop       atomic.Pointer[coordinator.Loop]
+	store      atomic.Pointer[raftstore.Store]
+	peers      atomic.Pointer[peer.Port] // nil: a single node
+	admin      *admin.Server             // likewise
+	relay      atomic.Pointer[relays]    // likewise
+	met        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
+	server     atomic.Pointer[gateway.Server]
+	serves     bool // start has succeeded
+	nodes      *cluster.Registry
+	views      *views.Registry
+	advertiser advertiser // which daemon for which broker
+	run        uint64     // tells this process from an earlier one of the node
 
 	leads  atomic.Bool
 	once   sync.Once
@@ -200,7 +200,7 @@ func (p *process) startDirectory() error {
 			case p.keep <- struct{}{}:
 			default:
 			}
-			p.nodes.Look()
+			p.nodes.Replan()
 		},
 	}, p.log.Named("directory"))
 	if err != nil {
@@ -208,8 +208,8 @@ func (p *process) startDirectory() error {
 	}
 	p.directory = directory
 	if p.cfg.clustered() {
-		p.told.directory = directory
-		p.told.lead(false)
+		p.advertiser.directory = directory
+		p.advertiser.lead(false)
 	}
 	p.shown.Store(directory)
 	p.restoreBrokers()

@@ -8,15 +8,15 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// rangeGroupJSON is a shared group as operators see it.
-func rangeGroupJSON(d *group.SharedDescription, ends logEnds) *httpapi.Shared {
+// rangeGroupJSON is a range group as operators see it.
+func rangeGroupJSON(d *group.SharedDescription, ends logEnds) *httpapi.RangeGroup {
 	if d == nil {
 		return nil
 	}
-	s := &httpapi.Shared{
+	s := &httpapi.RangeGroup{
 		Epoch:      uint64(d.Epoch),
 		Workers:    make([]httpapi.Worker, len(d.Workers)),
-		Partitions: make([]httpapi.SharedPartition, len(d.Partitions)),
+		Partitions: make([]httpapi.RangePartition, len(d.Partitions)),
 	}
 	for i, w := range d.Workers {
 		s.Workers[i] = httpapi.Worker{Worker: w.Worker, MemberID: w.MemberID, Weight: w.Weight, Plain: w.Plain}
@@ -48,8 +48,8 @@ func readers(workers []httpapi.WorkerOffset) int {
 	return len(members)
 }
 
-func partitionJSON(p *group.DescribedPartition) httpapi.SharedPartition {
-	out := httpapi.SharedPartition{
+func partitionJSON(p *group.DescribedPartition) httpapi.RangePartition {
+	out := httpapi.RangePartition{
 		Topic: p.Topic, Partition: p.Partition, LowWatermark: p.Low.Offset, High: p.High.Offset, LowSince: instant(p.LowSince),
 		LogStart: known(p.LogStart), LogEnd: known(p.LogEnd), Lag: lag(p.LogEnd, p.Low.Offset),
 		Frontier: make([]httpapi.Step, len(p.Steps)), Ranges: make([]httpapi.Range, len(p.Ranges)), Workers: []httpapi.WorkerOffset{},

@@ -36,7 +36,7 @@ func sortSettings(s []nodes.Setting) {
 func (p *process) newNodes() *cluster.Registry {
 	return cluster.New(cluster.Config{
 		Alone:            !p.cfg.clustered(),
-		Publish:          p.told.follow,
+		Publish:          p.advertiser.follow,
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
 		Ask:              p.ask,
 		Fatal:            p.die,
@@ -46,7 +46,7 @@ func (p *process) newNodes() *cluster.Registry {
 	})
 }
 
-// self is what this daemon says of itself.
+// self is this daemon's announcement.
 func (p *process) self() nodes.Node {
 	_, port, _ := net.SplitHostPort(p.bootstrap())
 	bootstrap, _ := strconv.ParseUint(port, 10, 16)
@@ -62,13 +62,13 @@ func (p *process) self() nodes.Node {
 	}
 }
 
-// ask asks another daemon what it says of itself.
+// ask fetches a daemon's current announcement.
 func (p *process) ask(ctx context.Context, m raftstore.Member) (nodes.Node, error) {
 	if m.ID == p.cfg.NodeID {
 		return p.self(), nil
 	}
-	said, err := p.clientOf(m.ID).Node(ctx)
-	return said.Node, err
+	report, err := p.clientOf(m.ID).Node(ctx)
+	return report.Node, err
 }
 
 // announce tells the cluster of this daemon before it serves. Without a leader it serves what needs none, and is taken up
@@ -99,12 +99,12 @@ const (
 	announceTimeout = 10 * time.Second
 )
 
-// keepAnnounced tells the cluster again of this daemon whenever it knows something else, or nothing, of it.
+// keepAnnounced announces this daemon again whenever the image lacks its announcement.
 func (p *process) keepAnnounced() {
 	self := p.self()
 	for {
 		im, changed := p.nodes.Image()
-		if im.Says(&self) {
+		if im.HasAnnouncement(&self) {
 			select {
 			case <-changed:
 			case <-p.draining:

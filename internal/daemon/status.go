@@ -24,9 +24,9 @@ func (p *process) Cluster() httpapi.Cluster {
 	im, _ := p.nodes.Image()
 	for _, m := range store.Members() {
 		n := httpapi.Node{ID: m.ID, Raft: m.Addr, Voter: m.Voter}
-		if said, ok := im.Node(m.ID); ok {
-			n.Bootstrap = net.JoinHostPort(said.Host, strconv.Itoa(int(said.Bootstrap)))
-			n.Brokers, n.Draining = im.Brokers(m.ID), said.Draining
+		if report, ok := im.Node(m.ID); ok {
+			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
+			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining
 		}
 		if m.ID == p.cfg.NodeID {
 			n.Bootstrap = p.bootstrap()

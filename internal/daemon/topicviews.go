@@ -34,8 +34,8 @@ func (p *process) newViews() *views.Registry {
 		cfg.Pass = func(ctx context.Context, c views.Change) error { return p.admin.ChangeViews(ctx, c) }
 		cfg.Behind = func() []string { return p.without(featureViews) }
 		cfg.Has = func(ctx context.Context, m raftstore.Member) (uint64, error) {
-			said, err := p.clientOf(m.ID).Node(ctx)
-			return said.Views, err
+			report, err := p.clientOf(m.ID).Node(ctx)
+			return report.Views, err
 		}
 	}
 	return views.New(cfg)
@@ -45,9 +45,9 @@ func (p *process) newViews() *views.Registry {
 func (p *process) without(feature string) (behind []string) {
 	im, _ := p.nodes.Image()
 	for _, m := range p.store.Load().Members() {
-		n, said := im.Node(m.ID)
+		n, announced := im.Node(m.ID)
 		switch {
-		case !said:
+		case !announced:
 			behind = append(behind, fmt.Sprintf("node %d, which has not said what it runs,", m.ID))
 		case !slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == feature }):
 			behind = append(behind, fmt.Sprintf("node %d (release %s)", m.ID, n.Release))

@@ -6,8 +6,8 @@ import "go.uber.org/zap"
 // a snapshot is taken has to load the whole state.
 const minTrailing = 100
 
-// trailingLogs is --raft-trailing-logs, 0 for the default. Less than a cluster needs was taken once: a daemon that is run like that
-// goes on, and keeps enough.
+// trailingLogs is --raft-trailing-logs, 0 for the default. A value too low for a cluster is raised, not refused, so that existing
+// set-ups still start.
 func (p *process) trailingLogs() uint64 {
 	n := p.cfg.Raft.TrailingLogs
 	if n == 0 || n >= minTrailing || !p.cfg.clustered() {

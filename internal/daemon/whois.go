@@ -71,7 +71,7 @@ func partitionOf(topic string, key []byte, partitions int32) int32 {
 	return int32(p)
 }
 
-// findSlot tells who holds the slot in a shared group.
+// findSlot tells who holds the slot in a range group.
 func findSlot(k *httpapi.Key, d *group.SharedDescription, id group.TopicID) {
 	whole := keyrange.Whole()
 	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(group.RangeFree), Offset: -1, Reason: "the group has no offset of the partition yet"}

@@ -75,7 +75,7 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 	ctx, cancel := context.WithTimeout(ctx, toldTimeout)
 	defer cancel()
 	im, changed := p.nodes.Image()
-	for !im.Says(self) {
+	for !im.HasAnnouncement(self) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -91,7 +91,7 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 		client := p.clientOf(m.ID)
 		wg.Go(func() {
 			for {
-				if said, err := client.Node(ctx); err != nil || said.Sequence >= im.Sequence {
+				if report, err := client.Node(ctx); err != nil || report.Sequence >= im.Sequence {
 					return
 				}
 				select {
@@ -105,8 +105,8 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 	wg.Wait()
 }
 
-// said is what this daemon answers when another one asks for it.
-func (p *process) said() nodes.Said {
+// report is this daemon's answer about itself.
+func (p *process) report() nodes.Report {
 	im, _ := p.nodes.Image()
-	return nodes.Said{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence}
+	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence}
 }

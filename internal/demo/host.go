@@ -126,7 +126,7 @@ func freePorts(n int) ([]uint16, error) {
 }
 
 // view asks the daemon what it shows of the group. Shared is nil while nobody with key ranges is in it.
-func (h *host) view(ctx context.Context) (*httpapi.Shared, error) {
+func (h *host) view(ctx context.Context) (*httpapi.RangeGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/v1/groups/"+url.PathEscape(group), nil)

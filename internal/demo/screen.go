@@ -23,9 +23,9 @@ const (
 // frame is what the table shows of a moment.
 type frame struct {
 	phase       string
-	now, before tally           // before: of the frame before
-	shared      *httpapi.Shared // nil: nobody has key ranges
-	workers     []string        // that were started, in their order
+	now, before tally               // before: of the frame before
+	shared      *httpapi.RangeGroup // nil: nobody has key ranges
+	workers     []string            // that were started, in their order
 	gone        map[string]string
 }
 
@@ -117,7 +117,7 @@ func (f *frame) totals() string {
 }
 
 // partition returns the one partition of the topic.
-func (f *frame) partition() *httpapi.SharedPartition {
+func (f *frame) partition() *httpapi.RangePartition {
 	if f.shared == nil || len(f.shared.Partitions) == 0 {
 		return nil
 	}

@@ -19,7 +19,7 @@ func someFrame() *frame {
 		now:     tally{at: 3 * time.Second, written: 300, handled: 280, finished: map[string]int{"w0": 150, "w1": 130}},
 		workers: []string{"w0", "w1", "w2", plainWorker},
 		gone:    map[string]string{"w2": "killed"},
-		shared: &httpapi.Shared{Partitions: []httpapi.SharedPartition{{
+		shared: &httpapi.RangeGroup{Partitions: []httpapi.RangePartition{{
 			Topic: topic, LowWatermark: 250, High: 280, Frontier: make([]httpapi.Step, 3),
 			Ranges: []httpapi.Range{
 				{Lo: 0, Hi: 1<<30 - 1, Worker: "w0", State: "owned", Offset: 280},

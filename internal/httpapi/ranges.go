@@ -2,16 +2,16 @@ package httpapi
 
 import "time"
 
-// Shared is what a group has whose workers share partitions by key ranges.
-type Shared struct {
-	Epoch      uint64            `json:"epoch"`
-	Workers    []Worker          `json:"workers"`
-	Partitions []SharedPartition `json:"partitions"` // by topic and partition
+// RangeGroup is the state of a group whose workers share partitions by key ranges.
+type RangeGroup struct {
+	Epoch      uint64           `json:"epoch"`
+	Workers    []Worker         `json:"workers"`
+	Partitions []RangePartition `json:"partitions"` // by topic and partition
 	// ReadAmplification is how many members read a partition on average, each of them all of it, once for all its workers.
 	ReadAmplification float64 `json:"read_amplification"`
 }
 
-// Worker is one worker of a shared group.
+// Worker is one worker of a range group.
 type Worker struct {
 	Worker   string `json:"worker"` // "" for the one worker of a plain member
 	MemberID string `json:"member_id"`
@@ -19,8 +19,8 @@ type Worker struct {
 	Plain    bool   `json:"plain,omitempty"` // it knows no ranges and holds whole partitions
 }
 
-// SharedPartition is one partition of a shared group.
-type SharedPartition struct {
+// RangePartition is one partition of a range group.
+type RangePartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	// LowWatermark is what a plain client sees as committed; High is how far the keys are that are furthest.

@@ -44,7 +44,7 @@ type Source interface {
 	Groups(ctx context.Context) ([]GroupSummary, error)
 	// Group returns ok false where there is no such group.
 	Group(ctx context.Context, name string) (g Group, ok bool, err error)
-	// Key says who has a key. An error that wraps ErrNotFound says what there is none of.
+	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.
 	Key(ctx context.Context, q KeyQuery) (Key, error)
 }
 

@@ -74,7 +74,7 @@ type Group struct {
 	Lag        int64 `json:"lag"`
 	LagPartial bool  `json:"lag_partial"`
 
-	Shared *Shared `json:"shared,omitempty"` // absent: no member knows key ranges
+	Shared *RangeGroup `json:"shared,omitempty"` // absent: no member knows key ranges
 }
 
 // Member is one member of a group.
@@ -86,7 +86,7 @@ type Member struct {
 	Assignment []TopicPartition `json:"assignment"`       // empty where it is not a consumer's
 	LastHeard  time.Time        `json:"last_heard"`       // when it last sent something, or was given a full session
 	Silent     bool             `json:"silent"`           // nothing has come since, for half its session timeout or longer
-	Reason     string           `json:"reason,omitempty"` // why a member of a shared group has nothing
+	Reason     string           `json:"reason,omitempty"` // why a member of a range group has nothing
 }
 
 // TopicPartition is the partitions of one topic that a member was assigned.

@@ -62,7 +62,7 @@ const (
 	StatusName     Status = 7 // the certificate names nobody who may speak here
 )
 
-// hello is what the dialling side says of itself.
+// hello is the dialling side's part of the handshake.
 type hello struct {
 	low, high uint8
 	kind      Kind

@@ -52,14 +52,14 @@ func (c *Conn) PeerID() uint64 { return c.peer }
 // ClusterID returns Kafka's cluster.id as the other side knows it; empty if it does not know it yet.
 func (c *Conn) ClusterID() string { return c.cluster }
 
-// Unnamed tells that the other side's certificate names nobody who is known here, as the members are not known yet. It may ask whether
-// this node is empty, as whoever is to add the node to a cluster does, and nothing else.
+// Unnamed tells that the peer's certificate names no known member, while the members are not known yet. Such a peer may only ask
+// whether this node is empty.
 func (c *Conn) Unnamed() bool { return c.unnamed }
 
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	if c.port != nil {
-		c.port.forget(c)
+		c.port.untrack(c)
 	}
 	return c.Conn.Close()
 }
@@ -156,7 +156,7 @@ func (p *Port) Close() error {
 	return err
 }
 
-func (p *Port) forget(c *Conn) {
+func (p *Port) untrack(c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.open, c)
@@ -225,7 +225,7 @@ func (p *Port) greet(raw net.Conn) (*Conn, func(*Conn), error) {
 	w := welcome{version: highestVersion, node: p.cfg.NodeID}
 	if w.status, w.sentence = p.know(c, h.kind, shown); w.status == StatusOK {
 		w.cluster = p.cfg.ClusterID()
-		w.status, w.sentence = p.judge(h, w.cluster)
+		w.status, w.sentence = p.checkHello(h, w.cluster)
 	}
 	var handle func(*Conn)
 	if w.status == StatusOK {
@@ -246,8 +246,8 @@ func (p *Port) greet(raw net.Conn) (*Conn, func(*Conn), error) {
 	return c, handle, nil
 }
 
-// judge decides whether the sender of a hello is one to talk to.
-func (p *Port) judge(h *hello, cluster string) (Status, string) {
+// checkHello accepts or refuses a handshake.
+func (p *Port) checkHello(h *hello, cluster string) (Status, string) {
 	switch {
 	case h.low > highestVersion || h.high < lowestVersion:
 		return StatusVersion, fmt.Sprintf("node %d speaks versions %d to %d of the daemons' protocol, and node %d speaks %d to %d",

@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Handler returns what the log is to call: it takes out what is the value's, and hands the rest on.
+// Handler wraps another handler and takes the value's records out of the log.
 func (v *Value[T]) Handler(rest raftstore.Handler) raftstore.Handler { return handler[T]{rest, v} }
 
 type handler[T any] struct {
@@ -19,15 +19,15 @@ type handler[T any] struct {
 func (h handler[T]) Apply(b raftstore.Batch) {
 	for i, cmd := range b.Commands {
 		if h.v.kind.Is(cmd) {
-			b = h.v.take(b, i)
+			b = h.v.extract(b, i)
 			break
 		}
 	}
 	h.rest.Apply(b) // also without commands: the owner of the groups counts
 }
 
-// take applies the value's commands and returns the others; the first is at index i.
-func (v *Value[T]) take(b raftstore.Batch, i int) raftstore.Batch {
+// extract applies the value's commands and returns the others; the first is at index i.
+func (v *Value[T]) extract(b raftstore.Batch, i int) raftstore.Batch {
 	rest := b
 	rest.Commands = append([][]byte(nil), b.Commands[:i]...)
 	if b.Refs != nil {
@@ -64,11 +64,11 @@ func (v *Value[T]) take(b raftstore.Batch, i int) raftstore.Batch {
 // apply puts a committed value in force if it follows the present one, and tells whether it did.
 func (v *Value[T]) apply(index uint64, next *T, ref raftstore.Ref) bool {
 	if !v.kind.Follows(next, v.now.Load()) {
-		v.settle(ref, errStale)
+		v.resolve(ref, errStale)
 		return false
 	}
 	v.put(next, index)
-	v.settle(ref, nil)
+	v.resolve(ref, nil)
 	return true
 }
 
@@ -77,7 +77,7 @@ func (h handler[T]) Failed(refs []raftstore.Ref, err error, unknown bool) {
 	rest := refs[:0:0]
 	for _, ref := range refs {
 		if h.v.own(ref) {
-			h.v.settle(ref, err)
+			h.v.resolve(ref, err)
 		} else {
 			rest = append(rest, ref)
 		}
@@ -87,8 +87,8 @@ func (h handler[T]) Failed(refs []raftstore.Ref, err error, unknown bool) {
 	}
 }
 
-// Collect implements raftstore.Handler. Log entries may have come since the one that the groups' owner stands at: the value is the one
-// of that time, so that entries which are applied again find what they found before.
+// Collect implements raftstore.Handler. It saves the value as of the groups' index, not the newest value, so that a replay of later
+// entries has the same outcome.
 func (h handler[T]) Collect() (uint64, []raftstore.Change) {
 	index, changes := h.rest.Collect()
 	if value := h.v.unsavedAt(index); value != nil {

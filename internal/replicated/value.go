@@ -94,9 +94,8 @@ func (v *Value[T]) put(next *T, index uint64) {
 	v.publish(before, next)
 }
 
-// Change replaces the value by what decide makes of it, and returns once that is committed. decide returns a value that follows
-// the one it is given, or that one itself if nothing is to change; it may be called again. On a node that does not lead the error is
-// raftstore.ErrNotLeader.
+// Change commits the value that decide returns: a successor of now, or now itself for no change. decide may be called again. A node
+// that does not lead returns raftstore.ErrNotLeader.
 func (v *Value[T]) Change(ctx context.Context, decide func(now *T) (*T, error)) error {
 	return v.ChangeWithin(ctx, decide, func(propose func() error) error { return propose() })
 }
@@ -142,20 +141,20 @@ func (v *Value[T]) propose(ctx context.Context, next *T, within func(propose fun
 	v.mu.Unlock()
 	command := v.kind.Append(nil, next)
 	if err := within(func() error { return (*v.log.Load()).Propose(ref, command) }); err != nil {
-		v.settle(ref, nil)
+		v.resolve(ref, nil)
 		return err
 	}
 	select {
 	case err := <-outcome:
 		return err
 	case <-ctx.Done():
-		v.settle(ref, nil)
+		v.resolve(ref, nil)
 		return fmt.Errorf("nobody knows yet whether it was committed: %w", ctx.Err())
 	}
 }
 
-// settle tells the outcome of a proposal to whoever waits for it.
-func (v *Value[T]) settle(ref raftstore.Ref, err error) {
+// resolve hands a proposal's outcome to its proposer.
+func (v *Value[T]) resolve(ref raftstore.Ref, err error) {
 	v.mu.Lock()
 	outcome := v.waiting[ref]
 	delete(v.waiting, ref)

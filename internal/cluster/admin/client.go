@@ -93,16 +93,16 @@ func (c *Client) Members(ctx context.Context) (*Members, error) {
 	return r.Members, nil
 }
 
-// Node asks the node what it says of itself.
-func (c *Client) Node(ctx context.Context) (nodes.Said, error) {
+// Node asks for the node's report about itself.
+func (c *Client) Node(ctx context.Context) (nodes.Report, error) {
 	r, err := c.ask(ctx, &request{Op: opNode})
 	if err != nil {
-		return nodes.Said{}, err
+		return nodes.Report{}, err
 	}
-	if r.Said == nil {
-		return nodes.Said{}, errFrame
+	if r.Report == nil {
+		return nodes.Report{}, errFrame
 	}
-	return *r.Said, nil
+	return *r.Report, nil
 }
 
 // Look asks the node what it has read of views, from each of the places on.
@@ -177,16 +177,16 @@ func (c *Client) exchange(ctx context.Context, req *request) (*response, error) 
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	if err := writeFrame(conn, req); err != nil {
-		return nil, c.cut(ctx, err)
+		return nil, c.unanswered(ctx, err)
 	}
 	var r response
 	if err := readFrame(conn, &r); err != nil {
-		return nil, c.cut(ctx, err)
+		return nil, c.unanswered(ctx, err)
 	}
 	return &r, nil
 }
 
-func (c *Client) cut(ctx context.Context, err error) error {
+func (c *Client) unanswered(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	} else if op, ok := errors.AsType[*net.OpError](err); ok {

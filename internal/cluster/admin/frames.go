@@ -37,14 +37,13 @@ type request struct {
 	Op   string `json:"op"`
 	ID   uint64 `json:"id,omitempty"`   // the node that it is about
 	Addr string `json:"addr,omitempty"` // and its address
-	// Node is what a node says of itself.
+	// Node is an announcement.
 	Node *nodes.Node `json:"node,omitempty"`
 	// Views is a change of the views.
 	Views *registry.Change `json:"views,omitempty"`
 	// Places are offsets in partitions of views.
 	Places []rest.Place `json:"places,omitempty"`
-	// Passed: a node has passed it on already. It is not passed on twice, or two nodes that take one another for the leader
-	// would do so for ever.
+	// Passed marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
 	Passed bool `json:"passed,omitempty"`
 }
 
@@ -63,7 +62,7 @@ type response struct {
 	Error    string              `json:"error,omitempty"`
 	Standing *raftstore.Standing `json:"standing,omitempty"`
 	Members  *Members            `json:"members,omitempty"`
-	Said     *nodes.Said         `json:"said,omitempty"`
+	Report   *nodes.Report       `json:"said,omitempty"`
 	Seen     []feed.Seen         `json:"seen,omitempty"`
 }
 
@@ -83,7 +82,7 @@ type Member struct {
 	Alive     bool   `json:"alive"`                // it has answered the leader lately
 	SilentMs  int64  `json:"silent_ms"`            // since its newest answer to this leader; -1: there was none
 	LastIndex uint64 `json:"last_index,omitempty"` // the last entry in its log then
-	// Voteless: it says that it withholds its vote, because it lost its directory.
+	// Voteless is set for a node that withholds its vote after the loss of its data directory.
 	Voteless bool `json:"voteless,omitempty"`
 }
 

@@ -32,10 +32,10 @@ type Server struct {
 	Dial   Dial
 	Logger *zap.Logger
 
-	// Self returns what the node says of itself.
-	Self func() nodes.Said
-	// Take takes, on the leader, what a node says of itself; an error that wraps [cluster.ErrRefused] is for good.
-	Take func(ctx context.Context, n nodes.Node) error
+	// Self returns the node's report about itself.
+	Self func() nodes.Report
+	// Register commits an announcement, on the leader. An error that wraps [cluster.ErrRefused] is final.
+	Register func(ctx context.Context, n nodes.Node) error
 	// Views makes, on the leader, a change of the views.
 	Views func(ctx context.Context, c registry.Change) error
 	// Look returns what the node has read of views, in the order of the places.
@@ -65,7 +65,7 @@ func (s *Server) Serve(c *peer.Conn) {
 		}
 		_ = c.SetDeadline(time.Now().Add(requestTimeout + idleTimeout))
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-		resp := s.unnamed(c, &req)
+		resp := s.refuseUnnamed(c, &req)
 		if resp == nil {
 			resp = s.answer(ctx, &req)
 		}
@@ -76,9 +76,9 @@ func (s *Server) Serve(c *peer.Conn) {
 	}
 }
 
-// unnamed refuses what somebody may not ask whose certificate names no member, and returns nil for what may be answered: whether this
-// node is empty, which a cluster asks before it takes the node up, and the node does not know its members before that.
-func (s *Server) unnamed(c *peer.Conn, req *request) *response {
+// refuseUnnamed refuses a caller whose certificate names no member, and returns nil otherwise. An empty node still tells its
+// standing: a cluster asks for that before the node can know the members.
+func (s *Server) refuseUnnamed(c *peer.Conn, req *request) *response {
 	if !c.Unnamed() {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (s *Server) unnamed(c *peer.Conn, req *request) *response {
 func (s *Server) answer(ctx context.Context, req *request) *response {
 	if req.Op == opNode {
 		self := s.Self()
-		return &response{Said: &self}
+		return &response{Report: &self}
 	}
 	if req.Op == opLook {
 		return &response{Seen: s.Look(req.Places)}
@@ -129,8 +129,8 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 	return &response{Code: codeRefused, Error: fmt.Sprintf("node %d does not know the request %q", s.NodeID, req.Op)}
 }
 
-// Announce tells the leader, wherever it is, what this node says of itself, and returns once that is committed. It rides out
-// an election. An error that wraps ErrRefused is for good: the node must not serve as it is.
+// Announce sends this node's announcement to the leader and waits for the commit, across elections. An error that wraps ErrRefused
+// is final: the node must not serve.
 func (s *Server) Announce(ctx context.Context, n nodes.Node) error {
 	store := s.store.Load()
 	if store == nil {
@@ -139,7 +139,7 @@ func (s *Server) Announce(ctx context.Context, n nodes.Node) error {
 	return s.toLeader(ctx, store, &request{Op: opAnnounce, Node: &n}).err()
 }
 
-// toLeader has the leader do it, here or on another node, and rides out an election.
+// toLeader runs a request on the leader, and retries across elections.
 func (s *Server) toLeader(ctx context.Context, store *raftstore.Store, req *request) *response {
 	for {
 		r := s.tryLeader(ctx, store, req)
@@ -174,17 +174,17 @@ func (s *Server) tryLeader(ctx context.Context, store *raftstore.Store, req *req
 	return r
 }
 
-// lead does it on the leader.
+// lead runs a request on this node, the leader.
 func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request) *response {
 	switch req.Op {
 	case opAnnounce:
-		return outcome(s.Take(ctx, *req.Node))
+		return outcome(s.Register(ctx, *req.Node))
 	case opViews:
 		return viewsOutcome(s.Views(ctx, *req.Views))
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:
-		if err := s.inspect(ctx, store, req); err != nil {
+		if err := s.checkNewcomer(ctx, store, req); err != nil {
 			return &response{Code: codeRefused, Error: err.Error()}
 		}
 		return outcome(store.AddLearner(ctx, req.ID, req.Addr))
@@ -206,9 +206,8 @@ func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request)
 	return outcome(store.Remove(ctx, req.ID))
 }
 
-// inspect makes sure that the right node answers at an address that is to be added, and that it holds nothing: what it
-// had would be overwritten, and what it had acknowledged might be missed.
-func (s *Server) inspect(ctx context.Context, store *raftstore.Store, req *request) error {
+// checkNewcomer makes sure that the right node answers at the address, with an empty directory. Adding it would overwrite its state.
+func (s *Server) checkNewcomer(ctx context.Context, store *raftstore.Store, req *request) error {
 	for _, m := range store.Members() {
 		if m.ID == req.ID {
 			return nil // refused by the store, which says why
@@ -243,7 +242,7 @@ func (s *Server) checkPromotion(ctx context.Context, store *raftstore.Store, id 
 	return nil
 }
 
-// standingTimeout bounds how long a list of the members waits for what each of them says of itself.
+// standingTimeout bounds the wait for the members' standings.
 const standingTimeout = time.Second
 
 func (s *Server) members(ctx context.Context, store *raftstore.Store) *Members {

@@ -26,8 +26,8 @@ type Node struct {
 	Returning bool `json:"returning"`
 }
 
-// Said is what a daemon answers when another one asks what it says of itself.
-type Said struct {
+// Report is a daemon's answer about itself.
+type Report struct {
 	Node
 	Sequence uint64 `json:"sequence"` // of the newest image that it has: clients are told what that says
 	Views    uint64 `json:"views"`    // likewise of the newest image of the views
@@ -71,7 +71,7 @@ const (
 	maxText     = 1024 // bytes of a name or value
 )
 
-// Validate reports what makes it impossible that a daemon says this of itself.
+// Validate reports why n is no valid announcement.
 func (n *Node) Validate() error {
 	long := len(n.Host) > maxText || len(n.Release) > maxText || len(n.Settings) > maxSettings
 	for i, s := range n.Settings {
@@ -95,14 +95,14 @@ func (n *Node) SameAddresses(o *Node) bool {
 	return n.Host == o.Host && n.FirstPort == o.FirstPort && n.LastPort == o.LastPort && n.FirstBroker == o.FirstBroker && n.sharesPorts() == o.sharesPorts()
 }
 
-// says tells whether two nodes are the same but for what the leader notes.
-func (n *Node) says(o *Node) bool {
+// sameAnnouncement compares two nodes, ignoring the leader's notes.
+func (n *Node) sameAnnouncement(o *Node) bool {
 	return n.ID == o.ID && n.Run == o.Run && n.Release == o.Release && n.Bootstrap == o.Bootstrap && n.Draining == o.Draining && n.SameAddresses(o) &&
 		slices.Equal(n.Settings, o.Settings)
 }
 
-// takes tells whether the node may get broker ids.
-func (n *Node) takes() bool { return n.serves() && !n.Returning }
+// eligible tells whether the node may get broker ids.
+func (n *Node) eligible() bool { return n.serves() && !n.Returning }
 
 // serves tells whether clients that come to the node are served.
 func (n *Node) serves() bool { return !n.Draining && !n.Gone }
@@ -135,10 +135,10 @@ func (im *Image) Node(id uint64) (Node, bool) {
 	return im.Nodes[i], true
 }
 
-// Says tells whether the image has what a node says of itself.
-func (im *Image) Says(n *Node) bool {
+// HasAnnouncement tells whether the image has this announcement of a node.
+func (im *Image) HasAnnouncement(n *Node) bool {
 	have, ok := im.Node(n.ID)
-	return ok && have.says(n)
+	return ok && have.sameAnnouncement(n)
 }
 
 // place returns where a broker id is placed.
@@ -177,7 +177,7 @@ func (im *Image) Advertiser(broker int32) (Node, bool) {
 			}
 		}
 	}
-	// Those that may get ids come before the others.
+	// Eligible nodes come first.
 	var others Node
 	found := false
 	start := 0
@@ -188,7 +188,7 @@ func (im *Image) Advertiser(broker int32) (Node, bool) {
 		n := im.Nodes[(start+i)%len(im.Nodes)]
 		switch {
 		case !im.hasPort(&n, broker):
-		case n.takes():
+		case n.eligible():
 			return n, true
 		case !found:
 			others, found = n, true
@@ -222,8 +222,7 @@ func (im *Image) Reachable(broker int32) bool {
 	return true
 }
 
-// With returns the image with what a node says of itself. A node that had stopped, or was away, is noted as returning until the
-// leader finds that it stays.
+// With returns the image with a node's announcement. A node that had stopped or gone is marked as returning until it has settled.
 func (im *Image) With(n Node) *Image {
 	next := *im
 	i, known := slices.BinarySearchFunc(im.Nodes, n.ID, func(o Node, id uint64) int { return cmp.Compare(o.ID, id) })
@@ -239,14 +238,13 @@ func (im *Image) With(n Node) *Image {
 	return &next
 }
 
-// Follows tells whether a record makes the image before obsolete. One that does not was decided on an older image, or comes
-// again, and changes nothing.
+// Follows tells whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
 
 // Same tells whether two images say the same; their sequence numbers do not matter.
 func (im *Image) Same(o *Image) bool {
 	return slices.EqualFunc(im.Placement, o.Placement, Place.same) &&
-		slices.EqualFunc(im.Nodes, o.Nodes, func(a, b Node) bool { return a.Gone == b.Gone && a.Returning == b.Returning && a.says(&b) })
+		slices.EqualFunc(im.Nodes, o.Nodes, func(a, b Node) bool { return a.Gone == b.Gone && a.Returning == b.Returning && a.sameAnnouncement(&b) })
 }
 
 // Differences says in words which settings two nodes do not agree on; empty when they agree. A setting that only one of them

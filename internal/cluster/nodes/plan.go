@@ -22,11 +22,10 @@ type Member struct {
 	Presence Presence
 }
 
-// Plan returns the image as it should be: without nodes that are no members any more, with those that have gone noted as such,
-// and with every broker id advertised by a node that is there and not about to stop, evenly. Brokers are the ids that
-// Kafka lists, ascending. An id that Kafka does not list for a while keeps its place, and its part in the balance, until
-// something else has to move; a broker that restarts moves nothing. The first placement waits until everybody who is there has said
-// so, or is there for long: until then [Image.Advertiser] does without.
+// Plan returns the next image. It drops former members, marks silent nodes as gone, and spreads the broker ids evenly over the nodes
+// that serve. Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
+// broker's restart moves nothing. The first placement waits until each member has announced itself, settled or gone;
+// [Image.Advertiser] works without a placement.
 func (im *Image) Plan(members []Member, brokers []int32) *Image {
 	next := &Image{Sequence: im.Sequence}
 	presence := func(id uint64) (Presence, bool) {
@@ -46,15 +45,15 @@ func (im *Image) Plan(members []Member, brokers []int32) *Image {
 		n.Returning = n.Gone || n.Returning && p != Settled
 		next.Nodes = append(next.Nodes, n)
 	}
-	if !slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.takes() }) || slices.ContainsFunc(im.Placement, next.homeless) {
-		// What has to move anyway goes to those who have just come back, too: in a rolling restart the last one would have all.
+	if !slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.eligible() }) || slices.ContainsFunc(im.Placement, next.homeless) {
+		// Returning nodes also get ids that must move anyway. Otherwise the last node of a rolling restart would hold all ids.
 		for i := range next.Nodes {
 			next.Nodes[i].Returning = next.Nodes[i].Gone
 		}
 	}
 	if im.Placement == nil && slices.ContainsFunc(members, func(m Member) bool {
-		_, said := next.Node(m.ID)
-		return !said && (m.Presence == Unsure || m.Presence == Back)
+		_, announced := next.Node(m.ID)
+		return !announced && (m.Presence == Unsure || m.Presence == Back)
 	}) {
 		return next
 	}
@@ -68,7 +67,7 @@ func (im *Image) homeless(p Place) bool {
 	return !ok || !n.serves()
 }
 
-// Forget returns the image without some nodes of the trail of a broker id: clients know better by now.
+// Forget returns the image with the given nodes removed from the trail of a broker id.
 func (im *Image) Forget(broker int32, nodes ...uint64) *Image {
 	next := *im
 	next.Placement = slices.Clone(im.Placement)
@@ -84,7 +83,7 @@ func (im *Image) Forget(broker int32, nodes ...uint64) *Image {
 func (im *Image) rebalance(before *Image, brokers []int32) {
 	var takers []uint64
 	for i := range im.Nodes {
-		if im.Nodes[i].takes() {
+		if im.Nodes[i].eligible() {
 			takers = append(takers, im.Nodes[i].ID)
 		}
 	}
@@ -98,14 +97,14 @@ func (im *Image) rebalance(before *Image, brokers []int32) {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	im.Placement = spread(all, takers, before.held)
+	im.Placement = spread(all, takers, before.placeOrDefault)
 	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, Place.same) {
-		im.Placement = spread(brokers, takers, before.held)
+		im.Placement = spread(brokers, takers, before.placeOrDefault)
 	}
 }
 
-// held returns where a broker id is placed, or would be looked for without a place; then its node may be 0.
-func (im *Image) held(broker int32) Place {
+// placeOrDefault returns where a broker id is placed, or would be looked for without a place; then its node may be 0.
+func (im *Image) placeOrDefault(broker int32) Place {
 	p, ok := im.place(broker)
 	if !ok {
 		n, _ := im.Advertiser(broker)
@@ -114,8 +113,7 @@ func (im *Image) held(broker int32) Place {
 	return p
 }
 
-// spread gives each broker id to one of the nodes, and each node as many as any other, or one more. As few ids as that allows
-// leave the node that has them now, and where there is a choice they go back to one that had them before.
+// spread divides the broker ids evenly among the nodes and moves as few as possible. A moved id prefers a node of its trail.
 func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Place {
 	out := make([]Place, len(brokers))
 	has := make(map[uint64]int, len(among))
@@ -123,7 +121,7 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 		out[i] = held(b)
 		has[out[i].Node]++
 	}
-	// Where the ids do not go up evenly, those that have most keep one more.
+	// The remainder of the division stays with the nodes that hold the most ids.
 	order := slices.Clone(among)
 	slices.SortFunc(order, func(a, b uint64) int { return cmp.Or(cmp.Compare(has[b], has[a]), cmp.Compare(a, b)) })
 	room := make(map[uint64]int, len(among))
@@ -139,7 +137,7 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 			short = append(short, n)
 		}
 	}
-	// The last to stay are those that one of them had before.
+	// An id is the first to move if a node that needs ids had it before: clients may still know that address.
 	wanted := func(p *Place) bool {
 		return slices.ContainsFunc(p.Trail, func(n uint64) bool { return slices.Contains(short, n) })
 	}

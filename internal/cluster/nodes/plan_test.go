@@ -241,7 +241,7 @@ func balanced(p, among []uint64) bool {
 // moves counts the ids that clients are told another node for.
 func moves(before *Image, p []uint64) (n int) {
 	for i, node := range p {
-		if before.held(int32(i)).Node != node {
+		if before.placeOrDefault(int32(i)).Node != node {
 			n++
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// inspect shows of a shared group who holds what, as the daemon had it when it was killed.
-func TestInspectSharedGroup(t *testing.T) {
+// inspect shows of a range group who holds what, as the daemon had it when it was killed.
+func TestInspectRangeGroup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := start(t, append([]string{
@@ -82,7 +82,7 @@ func TestInspectedRangesAreCutByDrains(t *testing.T) {
 	}, inspectedRanges(p, map[uint32]string{4: "w"}))
 }
 
-func TestRecordsOfSharedGroupsInALine(t *testing.T) {
+func TestRecordsOfRangeGroupsInALine(t *testing.T) {
 	require.Equal(t, `SharedUpdate group="g" sequence=4 generation=2 members=0 removed=1 applied=1 end grant=2 drain=1`, recordText(&group.SharedUpdate{
 		Group: "g", Sequence: 4, Generation: 2, Removed: []string{"x"}, Applied: []string{"a"}, End: true,
 		Changes: []group.RangeChange{{Kind: group.ChangeGrant}, {Kind: group.ChangeDrain}, {Kind: group.ChangeGrant}},

@@ -7,8 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 )
 
-// inspectShared is what a group has that is, or was, a shared one.
-type inspectShared struct {
+// inspectRangeGroup is the extra state of a present or former range group.
+type inspectRangeGroup struct {
 	Active     bool               `json:"active"`      // false: it is a classic group again
 	Epoch      uint64             `json:"epoch"`       // the newest lease that was given
 	NextWorker uint32             `json:"next_worker"` // the number that the next new worker gets
@@ -53,12 +53,12 @@ type inspectRange struct {
 	Until  *int64           `json:"until,omitempty"` // the offset up to which the worker goes on
 }
 
-func inspectedShared(g *group.GroupImage) *inspectShared {
+func inspectedRangeGroup(g *group.GroupImage) *inspectRangeGroup {
 	s := g.Shared
 	if s == nil {
 		return nil
 	}
-	out := &inspectShared{
+	out := &inspectRangeGroup{
 		Active: s.Active, Epoch: uint64(s.Clock), NextWorker: uint32(s.NextWorker), Workers: []inspectWorker{}, Partitions: []inspectPartition{},
 	}
 	ids := make(map[uint32]string)
@@ -130,7 +130,7 @@ func inspectedRanges(p *group.PartitionImage, ids map[uint32]string) []inspectRa
 	return ranges
 }
 
-func (a *app) printInspectedShared(s *inspectShared) error {
+func (a *app) printInspectedRangeGroup(s *inspectRangeGroup) error {
 	if s == nil {
 		return nil
 	}
@@ -184,8 +184,8 @@ var changeNames = map[group.ChangeKind]string{
 	group.ChangeFree: "free", group.ChangeCarve: "carve", group.ChangeLower: "lower", group.ChangeRaise: "raise", group.ChangeClose: "close",
 }
 
-// sharedUpdateText is a SharedUpdate in a line, with how many changes of each kind it makes.
-func sharedUpdateText(r *group.SharedUpdate) string {
+// rangeUpdateText is a SharedUpdate in a line, with how many changes of each kind it makes.
+func rangeUpdateText(r *group.SharedUpdate) string {
 	text := new(strings.Builder)
 	fmt.Fprintf(text, "SharedUpdate group=%q sequence=%d generation=%d members=%d removed=%d applied=%d",
 		r.Group, r.Sequence, r.Generation, len(r.Members), len(r.Removed), len(r.Applied))
