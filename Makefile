@@ -46,7 +46,7 @@ demo-streams: ## Kafka Streams on a topic of one partition and on its view, side
 
 .PHONY: cluster
 cluster: ## three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
-	@exec $(GO) run ./internal/proc/cmd/cluster
+	@exec $(GO) run ./internal/lab/cmd/cluster
 
 .PHONY: test
 test: ## every test that needs nothing but Go, a C compiler and the module proxy
@@ -95,9 +95,13 @@ crash: ## kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with 
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS)
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store wal
 
+.PHONY: faults
+faults: ## every fault of internal/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
+	$(GO) test -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/crash -faults "$(or $(FAULTS),.)"
+
 .PHONY: chaos
-chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever)
-	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET)
+chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
+	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET) $(if $(FAULTS),-faults "$(FAULTS)")
 
 .PHONY: rolling
 rolling: ## upgrade three daemons one after another from the release before, under load, restart them, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
@@ -105,7 +109,7 @@ rolling: ## upgrade three daemons one after another from the release before, und
 
 .PHONY: linearizability
 linearizability: ## what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
-	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/linear -faults .
+	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/linear -faults "$(or $(FAULTS),.)"
 
 .PHONY: durability
 durability: ## count the syncs of a serial client's commits (needs strace), and see a planted lack of them

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/leak"
-	"github.com/coordinatord/coordinatord/internal/proc"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
@@ -25,7 +25,7 @@ var daemonBinary = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	buildDir = dir
-	return proc.Build(context.Background(), dir)
+	return lab.Build(context.Background(), dir)
 })
 
 var buildDir string
@@ -67,7 +67,7 @@ func startDaemon(t *testing.T, command ...string) (bootstrap string) {
 	t.Cleanup(ports.Release)
 	p := ports.Numbers
 	var log bytes.Buffer
-	d, err := proc.Start(t.Context(), bin, &log, append(command,
+	d, err := lab.StartDaemon(t.Context(), bin, &log, append(command,
 		"--data-dir", t.TempDir(), "--listen", fmt.Sprintf("127.0.0.1:%d", p[0]), "--advertise-host", "127.0.0.1",
 		"--broker-ports", fmt.Sprintf("%d-%d", p[1], p[1]), "--http", "", "--raft-listen", fmt.Sprintf("127.0.0.1:%d", p[2]),
 		"--group.initial.rebalance.delay.ms", "0",

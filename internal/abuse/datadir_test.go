@@ -1,6 +1,7 @@
 package abuse
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 )
 
 // TestDamagedDataDirectory: whatever happens to a file, the daemon either refuses to start, with one sentence that names
@@ -43,7 +44,7 @@ func TestDamagedDataDirectory(t *testing.T) {
 			return b
 		}},
 	}
-	whole := d.dir
+	whole := d.node.Dir
 	for _, file := range []string{"meta", "brokers.json", "raft/0/log.db", "raft/0/stable.db", "raft/0/state.db"} {
 		for _, damage := range damages {
 			t.Run(file+"/"+damage.name, func(t *testing.T) {
@@ -53,14 +54,14 @@ func TestDamagedDataDirectory(t *testing.T) {
 				require.NoError(t, err)
 				require.NoError(t, os.WriteFile(path, damage.do(b), 0o600))
 
-				args := append([]string(nil), d.args...)
+				args := append([]string(nil), d.node.Args...)
 				for i := range args {
 					if args[i] == whole {
 						args[i] = dir
 					}
 				}
-				log := &logBuffer{}
-				p, err := proc.Start(t.Context(), bin, log, args...)
+				log := &bytes.Buffer{}
+				p, err := lab.StartDaemon(t.Context(), bin, log, args...)
 				if err != nil {
 					lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 					last := lines[len(lines)-1]
@@ -86,7 +87,7 @@ func TestDataDirectoryRemoved(t *testing.T) {
 	c, err := load.Dial(d.Bootstrap)
 	require.NoError(t, err)
 	defer c.Close()
-	require.NoError(t, os.RemoveAll(filepath.Join(d.dir, "raft")))
+	require.NoError(t, os.RemoveAll(filepath.Join(d.node.Dir, "raft")))
 	_, _ = c.Request(load.CommitRequest("homeless", "steady", 1, 1)) // something to be written down; it may be too late already
 	select {
 	case <-d.Done():
@@ -94,5 +95,5 @@ func TestDataDirectoryRemoved(t *testing.T) {
 		t.Fatal("the daemon goes on")
 	}
 	require.Error(t, d.Err())
-	require.Contains(t, d.log.String(), "state.db")
+	require.Contains(t, d.node.Log.String(), "state.db")
 }

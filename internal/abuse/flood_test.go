@@ -191,7 +191,7 @@ func TestStopUnderLoad(t *testing.T) {
 	d.stop(t)
 	require.Error(t, s.end(), "the steady client outlived the daemon")
 	d.start(t)
-	s.kept(t, d.Bootstrap)
+	require.NoError(t, s.Verify(t.Context(), d.Bootstrap))
 	d.stop(t)
 }
 

@@ -49,19 +49,19 @@ func TestStrangersOnThePort(t *testing.T) {
 		{"client id longer than the request", append(size(10), 0, 16, 0, 0, 0, 0, 0, 1, 0x7f, 0xff), ""},
 		{"tags longer than the request", append(size(15), 0, 16, 0, 5, 0, 0, 0, 1, 0, 1, 'a', 0xff, 0xff, 0xff, 0xff), ""},
 	} {
-		from := len(d.log.String())
+		from := len(d.node.Log.String())
 		conn, err := net.DialTimeout("tcp", d.Bootstrap, patience)
 		require.NoError(t, err)
 		got := exchangeOn(t, conn, c.send)
 		require.True(t, got.closed, "%s was answered: % x", c.name, got.answer)
-		d.log.await(t, from, conn.LocalAddr().String(), c.log)
+		d.logs(t, from, conn.LocalAddr().String(), c.log)
 		_ = conn.Close()
 	}
 	t.Run("TLS", func(t *testing.T) {
-		from := len(d.log.String())
+		from := len(d.node.Log.String())
 		_, err := tls.Dial("tcp", d.Bootstrap, &tls.Config{InsecureSkipVerify: true})
 		require.Error(t, err)
-		d.log.await(t, from, "TLS ClientHello")
+		d.logs(t, from, "TLS ClientHello")
 	})
 	t.Run("HTTP client", func(t *testing.T) {
 		_, err := http.Get("http://" + d.Bootstrap + "/metrics")

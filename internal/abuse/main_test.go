@@ -2,6 +2,7 @@ package abuse
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,16 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
 // scale multiplies the size of the floods: -scale 10 is for a machine that has nothing else to do.
@@ -42,20 +40,24 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	if bin, err = proc.Build(context.Background(), dir); err != nil {
+	if bin, err = lab.Build(context.Background(), dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
 }
 
-// target is a daemon under attack, with its log.
+// target is the daemon under test: a node and its current process.
 type target struct {
-	*proc.Daemon
-	log  *logBuffer
-	dir  string
-	http string
-	args []string
+	*lab.Daemon
+	node *lab.Node
+}
+
+func startTarget(t *testing.T, o lab.Options) *target {
+	t.Helper()
+	o.Bin, o.Args = bin, append([]string{lab.NoInitialDelay}, o.Args...)
+	n := lab.StartForTest(t, o).Nodes[0]
+	return &target{n.Daemon(), n}
 }
 
 // startDev starts `coordinatord dev` with an empty data directory and a topic, steady:8.
@@ -67,209 +69,74 @@ func startDev(t *testing.T, args ...string) *target {
 // startDevWith starts it with other topics.
 func startDevWith(t *testing.T, topics string, args ...string) *target {
 	t.Helper()
-	ports, err := realkafka.ReservePorts(3)
-	require.NoError(t, err)
-	t.Cleanup(ports.Release)
-	p := ports.Numbers
-	dir := t.TempDir()
-	g := &target{dir: dir, http: fmt.Sprintf("127.0.0.1:%d", p[1]), log: &logBuffer{}}
-	g.args = append([]string{
-		"dev", "--data-dir", dir, "--topics", topics, "--advertise-host", "127.0.0.1",
-		"--listen", fmt.Sprintf("127.0.0.1:%d", p[0]), "--http", g.http,
-		"--broker-ports", fmt.Sprintf("%d-%d", p[2], p[2]), "--group.initial.rebalance.delay.ms", "0",
-	}, args...)
-	g.start(t)
-	return g
+	return startTarget(t, lab.Options{Mode: lab.Dev, Args: append([]string{"--topics", topics}, args...)})
 }
 
 func (g *target) start(t *testing.T) {
 	t.Helper()
-	d, err := proc.Start(context.Background(), bin, g.log, g.args...)
-	require.NoError(t, err, "%s", g.log)
-	g.Daemon = d
-	t.Cleanup(func() {
-		d.Kill()
-		if t.Failed() {
-			t.Logf("the end of the daemon's log:\n%s", g.log.tail(4000))
-		}
-	})
+	require.NoError(t, g.node.Start(t.Context()))
+	g.Daemon = g.node.Daemon()
 }
 
 // stop ends the daemon, which must exit with status 0 and in time.
 func (g *target) stop(t *testing.T) {
 	t.Helper()
 	require.NoError(t, g.Stop(patience))
-	require.NotContains(t, g.log.String(), "panic", "in the daemon's log")
+	require.NotContains(t, g.node.Log.String(), "panic", "in the daemon's log")
 }
 
 func (g *target) alive(t *testing.T) {
 	t.Helper()
-	select {
-	case <-g.Done():
-		t.Fatalf("the daemon has ended: %v\n%s", g.Err(), g.log.tail(4000))
-	default:
-	}
+	require.True(t, g.node.Running(), "the daemon has ended: %v", g.Err())
 }
 
-// logBuffer keeps what a process logs and lets tests wait for a line.
-type logBuffer struct {
-	mu  sync.Mutex
-	b   bytes.Buffer
-	new chan struct{} // closed at the next write
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.new != nil {
-		close(l.new)
-		l.new = nil
-	}
-	return l.b.Write(p)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
-func (l *logBuffer) tail(n int) string {
-	s := l.String()
-	return s[max(0, len(s)-n):]
-}
-
-// await waits until a line from the offset on contains all of the words.
-func (l *logBuffer) await(t *testing.T, from int, words ...string) string {
+// logs waits until a line of the log, after the first from bytes, contains all of the words.
+func (g *target) logs(t *testing.T, from int, words ...string) {
 	t.Helper()
-	timeout := time.NewTimer(patience)
-	defer timeout.Stop()
-	for {
-		l.mu.Lock()
-		if l.new == nil {
-			l.new = make(chan struct{})
-		}
-		text, wait := l.b.String()[from:], l.new
-		l.mu.Unlock()
-		for line := range strings.Lines(text) {
-			if containsAll(line, words) {
-				return line
-			}
-		}
-		select {
-		case <-wait:
-		case <-timeout.C:
-			require.Failf(t, "no such line in the log", "%q; the log: %s", words, text[max(0, len(text)-3000):])
-		}
-	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	require.NoError(t, g.node.Log.Await(ctx, from, words...))
 }
 
-func containsAll(s string, words []string) bool {
-	for _, w := range words {
-		if !strings.Contains(s, w) {
-			return false
-		}
-	}
-	return true
-}
-
-// steady is the client that must not notice an attack: it commits and sends heartbeats for one group without a pause.
+// steady is the client that must not notice the abuse: it commits and sends heartbeats for one group.
 type steady struct {
-	addr   string
-	stop   chan struct{}
-	done   chan struct{}
-	err    error
-	n      int64 // commits that were acknowledged
-	worst  time.Duration
-	member load.Member
+	*lab.Steady
+	addr string
 }
 
-// maxStall is the longest that the steady client may wait for one answer, on a busy machine with a disk that others use as
-// well. Who is starved by an attack waits for as long as that lasts.
+// maxStall is the longest that the steady client may wait for one answer, on a busy machine with a shared disk. A starved client
+// waits as long as the abuse lasts.
 const maxStall = 20 * time.Second
 
-const steadyGroup = "steady"
+// steadyGroup is the name that lab.StartSteady gives its first group.
+const steadyGroup = "steady-0"
 
-func startSteady(t *testing.T, addr string) *steady {
+func startSteady(t *testing.T, addr string) steady {
 	t.Helper()
-	s := &steady{addr: addr, stop: make(chan struct{}), done: make(chan struct{}), member: load.Member{Group: steadyGroup}}
-	c, err := load.Dial(addr)
+	s := steady{lab.StartSteady(t.Context(), 1, load.SteadyConfig{
+		Group: "steady", Topic: "steady", Partitions: 8, Addrs: []string{addr}, Strict: true, Heartbeat: 16,
+		Pace: 10 * time.Millisecond, // its own load must not keep the daemon busy
+	}), addr}
+	t.Cleanup(func() { _ = s.Stop() })
+	_, err := s.Served(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, s.member.JoinAlone(c))
-	first := make(chan struct{})
-	go func() {
-		defer close(s.done)
-		defer c.Close()
-		s.err = s.run(c, first)
-	}()
-	select {
-	case <-first:
-	case <-s.done:
-		require.NoError(t, s.err)
-	}
-	t.Cleanup(func() { _ = s.end() })
 	return s
 }
 
-func (s *steady) run(c *load.Conn, first chan struct{}) error {
-	pause := time.NewTicker(10 * time.Millisecond) // its own load must not be what the daemon is busy with
-	defer pause.Stop()
-	for {
-		select {
-		case <-s.stop:
-			return nil
-		case <-pause.C:
-		}
-		req := load.CommitRequest(steadyGroup, "steady", 8, s.n+1)
-		req.MemberID, req.Generation = s.member.ID, s.member.Generation
-		begin := time.Now()
-		resp, err := c.Request(req)
-		if err == nil {
-			err = load.CheckCommit(resp)
-		}
-		if err != nil {
-			return fmt.Errorf("commit %d: %w", s.n+1, err)
-		}
-		s.n++
-		s.worst = max(s.worst, time.Since(begin))
-		if s.n == 1 {
-			close(first)
-		}
-		if s.n%16 == 0 {
-			resp, err := c.Request(s.member.HeartbeatRequest())
-			if err == nil {
-				err = load.CheckHeartbeat(resp)
-			}
-			if err != nil {
-				return fmt.Errorf("heartbeat: %w", err)
-			}
-		}
-	}
-}
-
-func (s *steady) end() error {
-	select {
-	case <-s.stop:
-	default:
-		close(s.stop)
-	}
-	<-s.done
-	return s.err
+// end stops the client after one more commit, so that a stalled request is counted.
+func (s steady) end() error {
+	_, err := s.Served(context.Background()) // a strict client fails when an answer is overdue
+	return cmp.Or(err, s.Stop())
 }
 
 // undisturbed ends the steady client and requires that it has noticed nothing.
-func (s *steady) undisturbed(t *testing.T) {
+func (s steady) undisturbed(t *testing.T) {
 	t.Helper()
 	require.NoError(t, s.end(), "the steady client")
-	require.Less(t, s.worst, maxStall, "the steady client's longest wait")
-	s.kept(t, s.addr)
-	t.Logf("steady: %d commits, the longest took %v", s.n, s.worst)
-}
-
-// kept requires that the last acknowledged commit is there.
-func (s *steady) kept(t *testing.T, addr string) {
-	t.Helper()
-	require.GreaterOrEqual(t, committed(t, addr, steadyGroup, "steady", 0), s.n)
+	tally := s.Tally()
+	require.Less(t, tally.Pause, maxStall, "the steady client's longest wait")
+	require.NoError(t, s.Verify(t.Context(), s.addr))
+	t.Logf("steady: %d commits, the longest pause was %v", tally.Commits, tally.Pause)
 }
 
 // command runs the daemon to its end and returns its status and what it wrote to standard error.

@@ -59,26 +59,26 @@ func TestManyRangesAndPartitions(t *testing.T) {
 		}
 		return req
 	}
-	from := len(d.log.String())
+	from := len(d.node.Log.String())
 	code, refused := w.commitOf(again(w.CommitRequest("steady", 0, f), 100))
 	require.Zero(t, code)
 	require.Empty(t, refused)
-	d.log.await(t, from, "request refused", "there are more than", strconv.Itoa(100-krframe.MaxCommitRanges/krframe.MaxRanges))
+	d.logs(t, from, "request refused", "there are more than", strconv.Itoa(100-krframe.MaxCommitRanges/krframe.MaxRanges))
 	for i := range f.Ranges {
 		f.Ranges[i].Lease, f.Ranges[i].Release = lease+1000, true
 	}
-	from = len(d.log.String())
+	from = len(d.node.Log.String())
 	code, refused = w.commitOf(again(w.CommitRequest("steady", 0, f), 100))
 	require.Equal(t, kerr.RebalanceInProgress.Code, code)
 	require.Len(t, refused, krframe.MaxRanges)
-	d.log.await(t, from, "request refused", "there are more than")
-	from = len(d.log.String())
+	d.logs(t, from, "request refused", "there are more than")
+	from = len(d.node.Log.String())
 	junk := w.CommitRequest("steady", 0, new(krframe.Commit))
 	junk.Topics[0].Partitions[0].UnknownTags.Set(krframe.Tag, []byte("junk"))
 	code, _ = w.commitOf(again(junk, 50_000))
 	require.Equal(t, kerr.InvalidRequest.Code, code)
-	d.log.await(t, from, "request refused", "magic", "50000")
-	require.Equal(t, 1, strings.Count(d.log.String()[from:], "request refused"), "%s", d.log.String()[from:])
+	d.logs(t, from, "request refused", "magic", "50000")
+	require.Equal(t, 1, strings.Count(d.node.Log.String()[from:], "request refused"), "%s", d.node.Log.String()[from:])
 	s.undisturbed(t)
 	d.stop(t)
 }
@@ -179,7 +179,7 @@ func TestThousandMembers(t *testing.T) {
 // liveHeap is what the daemon's heap holds after a collection, in bytes.
 func (g *target) liveHeap(t *testing.T) float64 {
 	t.Helper()
-	resp, err := http.Get("http://" + g.http + "/metrics")
+	resp, err := http.Get("http://" + g.node.HTTP + "/metrics")
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	var b bytes.Buffer

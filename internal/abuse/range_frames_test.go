@@ -106,7 +106,7 @@ func TestJoinFrames(t *testing.T) {
 		if c.name != "nothing" { // what comes after the first lines is counted
 			continue
 		}
-		d.log.await(t, 0, "request refused", "INCONSISTENT_GROUP_PROTOCOL", c.log)
+		d.logs(t, 0, "request refused", "INCONSISTENT_GROUP_PROTOCOL", c.log)
 	}
 	for n := range good {
 		require.Equal(t, kerr.InconsistentGroupProtocol.Code, joinBytes(t, d.Bootstrap, "g", "steady", good[:n]), "%d of %d bytes", n, len(good))
@@ -125,18 +125,18 @@ func TestJoinFramesAreExplained(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	for _, c := range badHeads(subscriptionOf(1, "x")) {
-		from := len(d.log.String())
+		from := len(d.node.Log.String())
 		require.Equal(t, kerr.InconsistentGroupProtocol.Code, joinBytes(t, d.Bootstrap, "g", "steady", c.b), c.name)
-		d.log.await(t, from, "request refused", c.log)
+		d.logs(t, from, "request refused", c.log)
 	}
 	for _, c := range []badFrame{
 		{"", "0 bytes", subscriptionOf(1, "")},
 		{"", "300 bytes", subscriptionOf(1, string(bytes.Repeat([]byte{'x'}, 300)))},
 		{"", "twice", subscriptionOf(1, "x", "x")},
 	} {
-		from := len(d.log.String())
+		from := len(d.node.Log.String())
 		require.Equal(t, kerr.InconsistentGroupProtocol.Code, joinBytes(t, d.Bootstrap, "g", "steady", c.b))
-		d.log.await(t, from, "request refused", c.log)
+		d.logs(t, from, "request refused", c.log)
 	}
 	d.stop(t)
 }
@@ -198,9 +198,9 @@ func TestCommitFrames(t *testing.T) {
 		{"an Assignment", "kind is 2", krframe.AppendAssignment(nil, &krframe.Assignment{MaxSteps: 1})},
 	}...)
 	for _, c := range bad[:18] {
-		from := len(d.log.String())
+		from := len(d.node.Log.String())
 		require.Equal(t, kerr.InvalidRequest.Code, send(c.name, c.b, false), c.name)
-		d.log.await(t, from, "request refused", c.log)
+		d.logs(t, from, "request refused", c.log)
 	}
 	for _, whole := range [][]byte{good, coarse} {
 		for n := range whole {
@@ -293,7 +293,7 @@ func TestWorkerIDTwice(t *testing.T) {
 	code, err := b.Heartbeat(b.c)
 	require.NoError(t, err)
 	require.Equal(t, kerr.FencedInstanceID.Code, code)
-	d.log.await(t, 0, "worker claimed by another member", "has claimed worker w")
+	d.logs(t, 0, "worker claimed by another member", "has claimed worker w")
 	settle(t, "steady", 0, 2, a, c)
 	// Nothing that the older one says counts any more.
 	code, _, err = b.Commit(b.c, "steady", 0, &krframe.Commit{Coarse: &krframe.CoarseCommit{Worker: "w", Applied: b.Assignment.Epoch, Position: at(9)}})
@@ -329,12 +329,12 @@ func TestTextOfPlainClients(t *testing.T) {
 	// A tagged field is a frame everywhere.
 	req := load.CommitRequest("simple", "steady", 2, 2)
 	req.Topics[0].Partitions[0].UnknownTags.Set(krframe.Tag, krframe.AppendCommit(nil, &krframe.Commit{}))
-	from := len(d.log.String())
+	from := len(d.node.Log.String())
 	resp, err := c.Request(req)
 	require.NoError(t, err)
 	ps := resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions
 	require.Equal(t, kerr.InvalidRequest.Code, ps[0].ErrorCode)
 	require.Zero(t, ps[1].ErrorCode)
-	d.log.await(t, from, "request refused", "simple", "no shared group")
+	d.logs(t, from, "request refused", "simple", "no shared group")
 	d.stop(t)
 }

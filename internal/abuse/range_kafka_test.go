@@ -107,7 +107,7 @@ func TestTopicsUnderSharedGroups(t *testing.T) {
 
 	// The log start passes the frontier.
 	produceTo(t, d.Bootstrap, "moving", 0, 100)
-	from := len(d.log.String())
+	from := len(d.node.Log.String())
 	var offsets kadm.Offsets
 	offsets.AddOffset("moving", 0, 150, -1)
 	_, err = adm.DeleteRecords(ctx, offsets)
@@ -117,7 +117,7 @@ func TestTopicsUnderSharedGroups(t *testing.T) {
 		b.beat(0)
 		return committed(t, d.Bootstrap, "g", "moving", 0) == 150
 	}, patience, 50*time.Millisecond, "the low watermark is at the log start")
-	d.log.await(t, from, "log start passed the frontier", "moving-0: offsets 100 to 150")
+	d.logs(t, from, "log start passed the frontier", "moving-0: offsets 100 to 150")
 
 	// Deleted and created anew: it begins at 0, and no lease of the old one counts.
 	stale := a.Assignment

@@ -27,9 +27,9 @@ func TestFrameTooLargeForTheLog(t *testing.T) {
 		sub.Held = append(sub.Held, h)
 	}
 	b := krframe.AppendSubscription(nil, &sub)
-	from := len(d.log.String())
+	from := len(d.node.Log.String())
 	require.Equal(t, kerr.UnknownServerError.Code, joinBytes(t, d.Bootstrap, "g", "steady", b))
-	d.log.await(t, from, "too large for the log", "bytes")
+	d.logs(t, from, "too large for the log", "bytes")
 	sub.Held = sub.Held[:6000]
 	require.Zero(t, joinBytes(t, d.Bootstrap, "g", "steady", krframe.AppendSubscription(nil, &sub)), "what fits is taken")
 	s.undisturbed(t)

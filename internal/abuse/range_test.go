@@ -136,7 +136,7 @@ type described struct {
 
 func (g *target) describe(t *testing.T, group string) described {
 	t.Helper()
-	resp, err := http.Get("http://" + g.http + "/v1/groups/" + group)
+	resp, err := http.Get("http://" + g.node.HTTP + "/v1/groups/" + group)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 )
 
 // fault changes what a broker sends: it returns what goes out in place of a response, and whether the connection ends.
@@ -86,13 +86,7 @@ func startSick(t *testing.T) *sickKafka {
 // startServe starts `coordinatord serve` beside a Kafka.
 func startServe(t *testing.T, kafka string, args ...string) *target {
 	t.Helper()
-	log := &logBuffer{}
-	s, err := proc.NewServer(bin, t.TempDir(), kafka, 0, log, append(args, "--group.initial.rebalance.delay.ms", "0")...)
-	require.NoError(t, err)
-	t.Cleanup(s.Close)
-	g := &target{log: log, http: s.HTTP, args: s.Args}
-	g.start(t)
-	return g
+	return startTarget(t, lab.Options{Mode: lab.Single, Kafka: kafka, Args: args})
 }
 
 // TestSickKafka: a Kafka that hangs, dies or talks nonsense ends the connections of those who asked it something. Groups go
@@ -158,7 +152,7 @@ func TestSickKafka(t *testing.T) {
 	after, _, err := d.Resident()
 	require.NoError(t, err)
 	require.Less(t, after-before, int64(256<<20), "bytes of memory")
-	d.log.await(t, 0, k.addr+" answered request") // a line that names the broker
+	d.logs(t, 0, k.addr+" answered request") // a line that names the broker
 	s.undisturbed(t)
 	d.stop(t)
 }

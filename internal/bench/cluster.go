@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
@@ -30,7 +29,7 @@ const (
 type trio struct {
 	*env
 	kafka   *realkafka.Cluster
-	daemons *proc.Cluster
+	daemons *lab.Cluster
 	alone   string
 	theirs  [][]string // for each connection groups that the broker it goes to coordinates
 }
@@ -67,10 +66,7 @@ func (t *trio) start(ctx context.Context) error {
 		return err
 	}
 	args := []string{"--group.initial.rebalance.delay.ms=0", "--log-level=warn"}
-	if t.daemons, err = proc.NewCluster(proc.Options{Bin: t.bin, Dir: dir, Kafka: t.kafka.Bootstrap(), FirstBroker: t.kafka.Brokers()[0].ID, Args: args}); err != nil {
-		return err
-	}
-	if err := t.daemons.Start(ctx); err != nil {
+	if t.daemons, err = lab.Start(ctx, lab.Options{Bin: t.bin, Dir: dir, Kafka: t.kafka.Bootstrap(), FirstBroker: t.kafka.Brokers()[0].ID, Args: args}); err != nil {
 		return err
 	}
 	alone, err := t.daemon(ctx)
@@ -243,19 +239,12 @@ func (t *trio) kills(ctx context.Context) error {
 }
 
 func (t *trio) killed(ctx context.Context, addrs []string, times int, victim func() (kill func(), restart func() error, err error)) (took spread, err error) {
-	run, stop := context.WithCancel(ctx)
-	defer stop()
-	g, run := errgroup.WithContext(run)
-	groups := make([]*load.Steady, killGroups)
-	for i := range groups {
-		groups[i] = &load.Steady{
-			Group: fmt.Sprintf("killed-%d", i), Topic: "commits", Partitions: commitPartitions, Addrs: addrs, Session: killSession, Pace: killPace,
-			Forgive: addrs[0] == t.kafka.Brokers()[0].Addr,
-		}
-		g.Go(func() error { return groups[i].Run(run) })
-	}
-	defer func() { stop(); err = errors.Join(err, g.Wait()) }()
-	if _, err := load.AllAgain(run, groups, time.Now()); err != nil {
+	groups := lab.StartSteady(ctx, killGroups, load.SteadyConfig{
+		Group: "killed", Topic: "commits", Partitions: commitPartitions, Addrs: addrs, Session: killSession, Pace: killPace,
+		Forgive: addrs[0] == t.kafka.Brokers()[0].Addr,
+	})
+	defer func() { err = errors.Join(err, groups.Stop()) }()
+	if _, err := groups.Served(ctx); err != nil {
 		return nil, err
 	}
 	for range times {
@@ -265,16 +254,17 @@ func (t *trio) killed(ctx context.Context, addrs []string, times int, victim fun
 		}
 		at := time.Now()
 		kill()
-		d, err := load.AllAgain(run, groups, at)
+		served, err := groups.Served(ctx)
 		if err != nil {
 			return nil, err
 		}
+		d := served.Sub(at)
 		took = append(took, d.Seconds())
 		t.say("killed; every group commits again after %v", d.Round(time.Millisecond))
 		if err := restart(); err != nil {
 			return nil, err
 		}
-		if _, err := load.AllAgain(run, groups, time.Now()); err != nil {
+		if _, err := groups.Served(ctx); err != nil {
 			return nil, err
 		}
 	}

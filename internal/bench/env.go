@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
@@ -50,7 +50,7 @@ func (e *env) open(ctx context.Context) (err error) {
 	if e.dir, err = os.MkdirTemp("", "coordinatord-bench-"); err != nil {
 		return err
 	}
-	if e.bin, err = proc.Build(ctx, e.dir); err != nil {
+	if e.bin, err = lab.Build(ctx, e.dir); err != nil {
 		return err
 	}
 	if e.ports, err = realkafka.ReservePorts(2); err != nil {
@@ -190,7 +190,7 @@ func turns[T any](sides []T, round int) []T {
 }
 
 // server prepares a daemon beside the broker with an empty data directory.
-func (e *env) server(args ...string) (*proc.Server, error) {
+func (e *env) server(args ...string) (*lab.Server, error) {
 	dir, err := os.MkdirTemp(e.dir, "data-")
 	if err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (e *env) server(args ...string) (*proc.Server, error) {
 		return nil, err
 	}
 	args = append([]string{"--group.initial.rebalance.delay.ms", "0", "--log-level", "warn"}, args...)
-	s, err := proc.NewServer(e.bin, dir, e.kafka, 1, log, args...)
+	s, err := lab.NewServer(e.bin, dir, e.kafka, 1, log, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (e *env) server(args ...string) (*proc.Server, error) {
 	return s, nil
 }
 
-func (e *env) daemon(ctx context.Context, args ...string) (*proc.Daemon, error) {
+func (e *env) daemon(ctx context.Context, args ...string) (*lab.Daemon, error) {
 	s, err := e.server(args...)
 	if err != nil {
 		return nil, err

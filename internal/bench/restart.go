@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 )
 
 // The state of the restart measurement: a million offsets.
@@ -159,7 +159,7 @@ type footprint struct {
 	own      int64 // resident without page cache
 }
 
-func memory(ctx context.Context, s *proc.Server, d *proc.Daemon) (f footprint, err error) {
+func memory(ctx context.Context, s *lab.Server, d *lab.Daemon) (f footprint, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+"/debug/pprof/heap?gc=1&debug=1", nil)
 	if err != nil {
 		return f, err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 )
 
 const (
@@ -55,7 +55,7 @@ func views(ctx context.Context, e *env) error {
 }
 
 // readViews has consumers read both topics in turns.
-func (e *env) readViews(ctx context.Context, s *proc.Server, d *proc.Daemon, records, consumers int, what string, goal float64) error {
+func (e *env) readViews(ctx context.Context, s *lab.Server, d *lab.Daemon, records, consumers int, what string, goal float64) error {
 	var kafka, view, cost, fetched spread
 	for round := range e.rounds(5) + 1 {
 		for _, topic := range turns([]string{"view-eight", "view-one.x8"}, round) {

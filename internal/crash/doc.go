@@ -1,3 +1,3 @@
-// Package crash holds no code of its own: its tests kill the daemon with SIGKILL under load, again and again, and demand every
-// acknowledged commit back; and they count, from outside, that each acknowledged commit of a serial client was synced.
+// Package crash has only tests. They inject the faults of internal/lab under commit load and require that no acknowledged commit is
+// lost. With the tag durability they also count, with strace, that each commit of a serial client is synced.
 package crash

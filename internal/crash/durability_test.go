@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 )
 
 // These tests count syncs from outside, with strace: make durability.
@@ -41,11 +40,7 @@ func syncsOf(t *testing.T, tags []string) int {
 	t.Helper()
 	_, err := exec.LookPath("strace")
 	require.NoError(t, err, "strace is needed (apt-get install strace)")
-	bin, err := proc.Build(t.Context(), t.TempDir(), tags...)
-	require.NoError(t, err)
-	start := device(t, os.Stderr, bin)
-	d := start()
-	defer d.Kill()
+	d := startDev(t, tags...).Nodes[0].Daemon()
 	c, err := load.Dial(d.Bootstrap)
 	require.NoError(t, err)
 	defer c.Close()

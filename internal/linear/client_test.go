@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -66,7 +67,7 @@ func newRecorder(ctx context.Context, run string, addrs []string) (*recorder, er
 			if ctx.Err() != nil {
 				return nil, fmt.Errorf("group %s: %w", g.name, err)
 			}
-			pause(ctx, 20*time.Millisecond)
+			lab.Pause(ctx, 20*time.Millisecond)
 		}
 	}
 	return r, nil
@@ -108,7 +109,7 @@ func (r *recorder) client(ctx context.Context, id int) {
 	for ctx.Err() == nil {
 		c, err := load.Dial(r.addrs[rand.IntN(len(r.addrs))])
 		if err != nil {
-			pause(ctx, 10*time.Millisecond)
+			lab.Pause(ctx, 10*time.Millisecond)
 			continue
 		}
 		c.Patience = patience
@@ -120,14 +121,14 @@ func (r *recorder) client(ctx context.Context, id int) {
 			if o := r.do(c, r.groups[rand.IntN(len(r.groups))], id, k); o.open {
 				break
 			}
-			pause(ctx, pace)
+			lab.Pause(ctx, pace)
 		}
 		_ = c.Close()
 	}
 }
 
-// last fetches what is committed in the end.
-func (r *recorder) last(ctx context.Context) error {
+// Served fetches the offset of each group.
+func (r *recorder) Served(ctx context.Context) (time.Time, error) {
 	for _, g := range r.groups {
 		for at := 0; ; at++ {
 			c, err := load.Dial(r.addrs[at%len(r.addrs)])
@@ -140,12 +141,12 @@ func (r *recorder) last(ctx context.Context) error {
 				}
 			}
 			if ctx.Err() != nil {
-				return fmt.Errorf("group %s is not served again: %w", g.name, ctx.Err())
+				return time.Time{}, fmt.Errorf("group %s is not served again: %w", g.name, ctx.Err())
 			}
-			pause(ctx, 20*time.Millisecond)
+			lab.Pause(ctx, 20*time.Millisecond)
 		}
 	}
-	return nil
+	return time.Now(), nil
 }
 
 // do carries out one operation and records it.
@@ -213,11 +214,4 @@ func committed(c *load.Conn, group string) (int64, error) {
 	}
 	p := f.Topics[0].Partitions[0]
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -1,3 +1,3 @@
-// Package linear has no code of its own: its tests record what clients commit and fetch while daemons of a cluster are killed,
-// stopped, cut off from one another and given bad disks, and have a checker look for an order in which all of it makes sense.
+// Package linear has only tests. They record what clients commit and fetch under each fault of internal/lab, and check that the
+// history is linearizable.
 package linear

@@ -3,8 +3,6 @@ package linear
 import (
 	"context"
 	"flag"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,32 +11,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 )
 
 var (
 	which   = flag.String("faults", "^leader killed$", "the faults to try, a regular expression; make linearizability tries all")
-	picture = flag.String("picture", "", "where to draw a history that makes no sense, as HTML")
+	picture = flag.String("picture", "", "where to draw a history that is not linearizable, as HTML")
 )
 
-// newRig starts three daemons, built with the tags, on a network of the test.
-func newRig(t *testing.T, tags ...string) *rig {
+// start starts three daemons for the faults that match a pattern.
+func start(t *testing.T, pattern string, tags ...string) (*lab.Cluster, []lab.Fault) {
+	faults, err := lab.Faults(pattern)
+	require.NoError(t, err)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic))
 	require.NoError(t, err)
 	t.Cleanup(kafka.Close)
 	fill(t, kafka.ListenAddrs())
-	bin, err := proc.Build(t.Context(), t.TempDir(), append([]string{"faults"}, tags...)...)
-	require.NoError(t, err)
-	net := newNetwork()
-	t.Cleanup(net.close)
-	c, err := proc.NewCluster(proc.Options{
-		Bin: bin, Dir: t.TempDir(), Kafka: strings.Join(kafka.ListenAddrs(), ","), Reach: net.reach,
-		Args: []string{"--group.initial.rebalance.delay.ms=0"},
-	})
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	require.NoError(t, c.Start(t.Context()))
-	return &rig{c, net}
+	return lab.StartForTest(t, lab.Options{Kafka: kafka.ListenAddrs()[0], Faults: faults, Tags: tags, Args: []string{lab.NoInitialDelay}}), faults
 }
 
 // fill gives the topic records: key ranges are committed no further than the log goes.
@@ -56,25 +45,23 @@ func fill(t *testing.T, addrs []string) {
 	require.NoError(t, client.Flush(t.Context()))
 }
 
-// try records what clients see of a fault and returns whether it makes sense.
-func (r *rig) try(t *testing.T, name string, f fault) porcupine.CheckResult {
+// try records what clients see of a fault and returns whether the history is linearizable.
+func try(t *testing.T, c *lab.Cluster, name string, f lab.Fault) porcupine.CheckResult {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	rec, err := newRecorder(ctx, name, strings.Split(r.Bootstrap(), ","))
+	rec, err := newRecorder(ctx, name, c.Addrs())
 	require.NoError(t, err)
 	load, stop := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() { defer close(done); rec.run(load) }()
-	pause(ctx, time.Second)
-	leader, err := r.Leader(ctx)
-	if err == nil {
-		err = f.hit(ctx, r, leader)
-	}
-	pause(ctx, time.Second)
+	lab.Pause(ctx, time.Second)
+	_, err = lab.Trial{Cluster: c, Load: rec, Downtime: 2 * time.Second}.Inject(ctx, f)
+	lab.Pause(ctx, time.Second)
 	stop()
 	<-done
 	require.NoError(t, err)
-	require.NoError(t, rec.last(ctx))
+	_, err = rec.Served(ctx)
+	require.NoError(t, err)
 
 	result, info := check(rec.history)
 	open := 0
@@ -83,7 +70,7 @@ func (r *rig) try(t *testing.T, name string, f fault) porcupine.CheckResult {
 			open++
 		}
 	}
-	t.Logf("%s: %d operations, of %d nobody knows the outcome, errors %v: %s", f.name, len(rec.history), open, rec.codes, result)
+	t.Logf("%s: %d operations, %d with an unknown outcome, errors %v: %s", f.Name, len(rec.history), open, rec.codes, result)
 	if result != porcupine.Ok && *picture != "" {
 		require.NoError(t, porcupine.VisualizePath(model, info, *picture))
 	}
@@ -91,19 +78,11 @@ func (r *rig) try(t *testing.T, name string, f fault) porcupine.CheckResult {
 }
 
 func TestLinearizable(t *testing.T) {
-	wanted := regexp.MustCompile(*which)
-	var tags []string
-	if wanted.MatchString(clocksJump) {
-		tags = append(tags, proc.Clocks)
-	}
-	r := newRig(t, tags...)
+	c, faults := start(t, *which)
 	for _, f := range faults {
-		if !wanted.MatchString(f.name) {
-			continue
-		}
-		t.Run(f.name, func(t *testing.T) {
-			require.Equal(t, porcupine.Ok, r.try(t, t.Name(), f))
+		t.Run(f.Name, func(t *testing.T) {
+			require.Equal(t, porcupine.Ok, try(t, c, t.Name(), f))
 		})
 	}
-	require.NoError(t, r.Stop())
+	require.NoError(t, c.Stop())
 }

@@ -4,14 +4,13 @@ package linear
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 )
 
-// TestPlantedFaults: a daemon that breaks a promise is found out. Each of them is built with a tag.
+// TestPlantedFaults: a daemon that breaks a promise is found out.
 func TestPlantedFaults(t *testing.T) {
 	const rounds = 10 // A crash shows a fault only if it comes at the right moment.
 	for _, p := range []struct{ tag, fault string }{
@@ -20,10 +19,9 @@ func TestPlantedFaults(t *testing.T) {
 		{"plant_wiped", "directory lost"},
 	} {
 		t.Run(p.tag, func(t *testing.T) {
-			f := faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == p.fault })]
-			r := newRig(t, p.tag)
+			c, faults := start(t, "^"+p.fault+"$", p.tag)
 			for round := 1; ; round++ {
-				if r.try(t, fmt.Sprintf("%s-%d", p.tag, round), f) == porcupine.Illegal {
+				if try(t, c, fmt.Sprintf("%s-%d", p.tag, round), faults[0]) == porcupine.Illegal {
 					t.Logf("found in round %d", round)
 					return
 				}

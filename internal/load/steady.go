@@ -15,10 +15,8 @@ import (
 // retryPause is how long a [Steady] waits after a request was refused, or nobody answered.
 const retryPause = 10 * time.Millisecond
 
-// Steady is a consumer group with one member that goes on committing whatever happens to its coordinator. When a request
-// fails, it goes to the next address, asks what is committed, joins again if it has to, and commits again. It knows what was
-// acknowledged, and ends with an error when that is lost. Set the fields before Run.
-type Steady struct {
+// SteadyConfig describes a [Steady].
+type SteadyConfig struct {
 	Group      string
 	Topic      string
 	Partitions int
@@ -26,26 +24,35 @@ type Steady struct {
 	TLS        *tls.Config   // nil: none
 	Session    time.Duration // session timeout of the member; default: SessionTimeout
 	Pace       time.Duration // between a commit and the next one
-	Replace    int           // after so many commits another member takes over from this one; 0: never
-	// Forgive has what was lost counted. Kafka itself may load a group as it was a moment ago, and give a generation out twice.
+	Replace    int           // a new member takes over after so many commits; 0: never
+	Heartbeat  int           // a heartbeat follows so many commits; 0: never
+	Strict     bool          // any refusal or lost connection ends Run with an error
+	// Forgive counts broken promises instead of failing. Kafka itself may load an old state of a group, and reuse a generation.
 	Forgive bool
+}
 
+// Steady is a consumer group with one member that goes on committing whatever happens to its coordinator. When a request
+// fails, it goes to the next address, fetches the offsets, rejoins if it has to, and commits again. It ends with an error when an
+// acknowledged commit is lost.
+type Steady struct {
+	SteadyConfig
+
+	ledger  Ledger
 	member  *Member
 	joined  bool
 	leaving bool             // the member has asked to leave, and may still be there
 	given   map[int32]string // who was given each generation
 
-	mu          sync.Mutex
-	acked, sent int64 // offsets
-	tally       Tally
-	last        time.Time // when a commit was acknowledged last
-	watch       []watch
+	mu    sync.Mutex
+	tally Tally
+	last  time.Time // when a commit was acknowledged last
+	watch []watch
 }
 
 // watch waits for the first acknowledgement of a commit that was sent after a time.
 type watch struct {
 	since time.Time
-	told  chan<- time.Time
+	acked chan<- time.Time
 }
 
 // Tally is what a [Steady] has seen.
@@ -53,7 +60,7 @@ type Tally struct {
 	Commits  int            // that were acknowledged
 	Cuts     int            // connections that ended, or that nobody took
 	Refusals map[string]int // answers with an error, by Kafka's name for it
-	Joins    int            // that the member was made to, not those of Replace
+	Joins    int            // forced rejoins; Replace causes none
 	Broken   int            // promises, where they are forgiven
 	Pause    time.Duration  // longest time between two acknowledged commits
 }
@@ -73,15 +80,13 @@ func (t *Tally) Add(o Tally) {
 	}
 }
 
-// errBroken marks a broken promise; everything else is tried again.
-var errBroken = errors.New("a promise is broken")
-
 // Run goes on until ctx is done, which is no error.
 func (g *Steady) Run(ctx context.Context) error {
+	g.ledger = Ledger{Group: g.Group, Topic: g.Topic, Partitions: g.Partitions}
 	g.given, g.member = map[int32]string{}, g.newMember()
 	for at := 0; ctx.Err() == nil; at++ {
 		err := g.serve(ctx, g.Addrs[at%len(g.Addrs)])
-		if errors.Is(err, errBroken) {
+		if errors.Is(err, ErrBroken) || g.Strict && ctx.Err() == nil {
 			return fmt.Errorf("group %s: %w", g.Group, err)
 		}
 		if ctx.Err() == nil {
@@ -103,35 +108,18 @@ func (g *Steady) Tally() Tally {
 
 // Again returns a channel that gets the time at which the first commit is acknowledged that was sent after now.
 func (g *Steady) Again() <-chan time.Time {
-	told := make(chan time.Time, 1)
+	acked := make(chan time.Time, 1)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.watch = append(g.watch, watch{time.Now(), told})
-	return told
+	g.watch = append(g.watch, watch{time.Now(), acked})
+	return acked
 }
 
-// Forget begins the tally anew.
-func (g *Steady) Forget() {
+// ResetTally clears the tally.
+func (g *Steady) ResetTally() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.tally = Tally{}
-}
-
-// AllAgain waits until each of the groups has committed again, and returns how long after a time the last of them did.
-func AllAgain(ctx context.Context, groups []*Steady, since time.Time) (took time.Duration, err error) {
-	again := make([]<-chan time.Time, len(groups))
-	for i, g := range groups {
-		again[i] = g.Again()
-	}
-	for i, g := range groups {
-		select {
-		case at := <-again[i]:
-			took = max(took, at.Sub(since))
-		case <-ctx.Done():
-			return 0, fmt.Errorf("group %s does not commit again: %w", g.Group, ctx.Err())
-		}
-	}
-	return took, nil
 }
 
 func (g *Steady) note(err error) {
@@ -155,7 +143,7 @@ func (g *Steady) serve(ctx context.Context, addr string) error {
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	if err := g.verify(c); err != nil {
+	if err := g.Verify(c); err != nil {
 		return err
 	}
 	for n := 1; ; n++ {
@@ -172,52 +160,26 @@ func (g *Steady) serve(ctx context.Context, addr string) error {
 		if err := g.commit(c); err != nil {
 			return err
 		}
+		if g.Heartbeat > 0 && n%g.Heartbeat == 0 {
+			if err := g.heartbeat(c); err != nil {
+				return fmt.Errorf("heartbeat: %w", err)
+			}
+		}
 		g.leaving = g.Replace > 0 && n%g.Replace == 0
 		pause(ctx, g.Pace)
 	}
 }
 
-// verify asks what is committed: nothing that was acknowledged may be missing.
-func (g *Steady) verify(c *Conn) error {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.SetVersion(5)
-	req.Group = g.Group
-	t := kmsg.NewOffsetFetchRequestTopic() // named: a broker of Kafka that has just taken the group over may list partitions twice
-	t.Topic = g.Topic
-	for p := range int32(g.Partitions) {
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = append(req.Topics, t)
-	resp, err := c.Request(req)
-	if err != nil {
-		return err
-	}
-	r := resp.(*kmsg.OffsetFetchResponse)
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return err
-	}
-	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != g.Partitions {
-		if g.acked == 0 {
-			return nil
-		}
-		return g.broken("%d was acknowledged for %d partitions, and %v is there", g.acked, g.Partitions, r.Topics)
-	}
-	for _, p := range r.Topics[0].Partitions {
-		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-			return err
-		}
-		// Where nothing is committed, the offset is -1.
-		if have := max(0, p.Offset); have < g.acked || have > g.sent || p.Offset != r.Topics[0].Partitions[0].Offset {
-			return g.broken("partition %d holds %d; %d was acknowledged, %d sent", p.Partition, p.Offset, g.acked, g.sent)
-		}
-	}
-	return nil
+// Verify requires that every acknowledged commit is there. It must not be called while Run runs.
+func (g *Steady) Verify(c *Conn) error {
+	// By name: a Kafka broker that has just taken the group over may list partitions twice.
+	return g.forgive(g.ledger.VerifyNamed(c))
 }
 
-// broken is the error of a broken promise, nil if it is forgiven.
-func (g *Steady) broken(format string, args ...any) error {
-	if !g.Forgive {
-		return fmt.Errorf("%w: "+format, append([]any{errBroken}, args...)...)
+// forgive counts and drops the error of a broken promise if Forgive is set.
+func (g *Steady) forgive(err error) error {
+	if !g.Forgive || !errors.Is(err, ErrBroken) {
+		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -232,7 +194,7 @@ func (g *Steady) join(c *Conn) error {
 	}
 	who, generation := g.member.ID, g.member.Generation
 	if other, ok := g.given[generation]; ok && other != who {
-		if err := g.broken("generation %d was given to %s, and then to %s", generation, other, who); err != nil {
+		if err := g.forgive(fmt.Errorf("%w: generation %d was given to %s, and then to %s", ErrBroken, generation, other, who)); err != nil {
 			return err
 		}
 	}
@@ -259,8 +221,7 @@ func (g *Steady) leave(c *Conn) error {
 func (g *Steady) newMember() *Member { return &Member{Group: g.Group, Session: g.Session} }
 
 func (g *Steady) commit(c *Conn) error {
-	g.sent++
-	req := CommitRequest(g.Group, g.Topic, g.Partitions, g.sent)
+	req := g.ledger.Next()
 	req.Generation, req.MemberID = g.member.Generation, g.member.ID
 	begun := time.Now()
 	resp, err := c.Request(req)
@@ -270,12 +231,20 @@ func (g *Steady) commit(c *Conn) error {
 	if err != nil {
 		return g.expelled(err)
 	}
-	g.acked = g.sent
+	g.ledger.Acknowledge(req)
 	g.acknowledged(begun, time.Now())
 	return nil
 }
 
-// expelled sees to it that the member joins again if the error says that it has to.
+func (g *Steady) heartbeat(c *Conn) error {
+	resp, err := c.Request(g.member.HeartbeatRequest())
+	if err != nil {
+		return err
+	}
+	return g.expelled(CheckHeartbeat(resp))
+}
+
+// expelled schedules a rejoin if the error demands one.
 func (g *Steady) expelled(err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownMemberID):
@@ -293,7 +262,7 @@ func (g *Steady) expelled(err error) error {
 	return err
 }
 
-// acknowledged tells those who wait of a commit.
+// acknowledged counts a commit and wakes the callers of Again.
 func (g *Steady) acknowledged(begun, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -308,7 +277,7 @@ func (g *Steady) acknowledged(begun, now time.Time) {
 			waiting = append(waiting, w)
 			continue
 		}
-		w.told <- now
+		w.acked <- now
 	}
 	g.watch = waiting
 }

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/stretchr/testify/require"
 )
 
 // TestUnit has systemd look at the unit, and the daemon at its command line and configuration.
 func TestUnit(t *testing.T) {
-	bin, err := proc.Build(t.Context(), t.TempDir())
+	bin, err := lab.Build(t.Context(), t.TempDir())
 	require.NoError(t, err)
 	text, err := os.ReadFile("../../deploy/coordinatord.service")
 	require.NoError(t, err)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lab"
 )
 
 // Options are those of the command.
@@ -158,23 +160,14 @@ func (e *environment) start(ctx context.Context, o Options, p Profile, sequences
 	}
 	// Daemons are away while Kafka is: sessions would end in the time that Kafka takes on a busy machine.
 	kafkaToo := again
-	switch o.Target {
-	case "daemon":
-		d, err := startDaemon(ctx, binary, p, kafka, o.DaemonLog)
+	if mode, ok := map[string]lab.Mode{"daemon": lab.Single, "follower": lab.Replicated}[o.Target]; ok {
+		d, err := startDaemons(ctx, mode, binary, p, kafka, o.DaemonLog)
 		if err != nil {
 			return Pair{}, err
 		}
 		e.onClose(d.Close)
 		other = d.target
-		again = func(ctx context.Context) error { return errors.Join(d.stop(ctx), kafkaToo(ctx), d.start(ctx)) }
-	case "follower":
-		d, err := startFollower(ctx, binary, p, kafka)
-		if err != nil {
-			return Pair{}, err
-		}
-		e.onClose(d.Close)
-		other = d.target
-		again = func(ctx context.Context) error { return errors.Join(d.stop(ctx), kafkaToo(ctx), d.start(ctx)) }
+		again = func(ctx context.Context) error { return d.restart(ctx, kafkaToo) }
 	}
 	if p == Restart {
 		kafka.Restart = newRestart(ctx, 2*sequences, again)

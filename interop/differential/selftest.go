@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lab"
 )
 
-// A plant is a deviation that a build tag puts into the daemon, and the sequences that must notice it.
+// A plant is a deviation of internal/plant, and the sequences that must notice it.
 type plant struct {
 	tag, what string
 	sequences *regexp.Regexp
@@ -88,7 +90,7 @@ func against(ctx context.Context, o Options, kafka *Target, round int, tag strin
 	if name != "" {
 		name = fmt.Sprintf("%s.%d", name, round)
 	}
-	d, err := startDaemon(ctx, binary, Plain, kafka, name)
+	d, err := startDaemons(ctx, lab.Single, binary, Plain, kafka, name)
 	if err != nil {
 		return nil, "", err
 	}

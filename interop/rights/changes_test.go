@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,7 +16,7 @@ const (
 
 // refusedThroughout commits for two topics, one of which the user may not read, while the leader dies. What was refused must not take
 // effect on the way to the next one.
-func refusedThroughout(t *testing.T, k *kafka, c *proc.Cluster, leader, follower *proc.Node) {
+func refusedThroughout(t *testing.T, k *kafka, c *lab.Cluster, leader, follower *lab.Node) {
 	g := newTarget(t, follower.Bootstrap, k.ids)
 	g.reset()
 	reader := as(t, follower.Bootstrap, "reader")
@@ -57,7 +57,7 @@ func beat(t *testing.T, c *client, group string) int16 {
 }
 
 // revoked takes a member's right away while it sends heartbeats, and gives it back.
-func revoked(t *testing.T, k *kafka, node *proc.Node) {
+func revoked(t *testing.T, k *kafka, node *lab.Node) {
 	reader := as(t, node.Bootstrap, "reader")
 	require.Equal(t, codeStranger, beat(t, reader, own))
 	revoke(t, k)
@@ -84,7 +84,7 @@ func revoke(t *testing.T, k *kafka) {
 
 // kafkaAway kills Kafka for longer than anything is remembered: whoever was allowed stays so, and nobody is refused. Once it is back, its
 // word counts at once: a right that it has taken away meanwhile has not outlived that.
-func kafkaAway(t *testing.T, k *kafka, node *proc.Node) {
+func kafkaAway(t *testing.T, k *kafka, node *lab.Node) {
 	reader := as(t, node.Bootstrap, "reader")
 	require.Equal(t, codeStranger, beat(t, reader, own))
 	broker := k.Brokers()[0]

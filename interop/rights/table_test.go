@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -123,29 +123,15 @@ func (g *target) answer(c *client, q question) string {
 const cache = 2 * time.Second
 
 // startDaemons starts a cluster of daemons beside Kafka.
-func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *proc.Cluster {
+func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluster {
 	t.Helper()
-	dir := t.TempDir()
-	bin, err := proc.Build(t.Context(), dir)
-	require.NoError(t, err)
-	c, err := proc.NewCluster(proc.Options{
-		Bin: bin, Dir: dir, Kafka: k.Bootstrap(), FirstBroker: 1, Nodes: nodes,
+	return lab.StartForTest(t, lab.Options{
+		Kafka: k.Bootstrap(), FirstBroker: 1, Nodes: nodes,
 		Args: append([]string{
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(),
 		}, args...),
 	})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, n := range c.Nodes {
-				t.Logf("the end of the log of node %d:\n%s", n.ID, n.Tail(60))
-			}
-		}
-		c.Close()
-	})
-	require.NoError(t, c.Start(t.Context()))
-	return c
 }
 
 // TestRights needs Kafka and three daemons, which its parts share.
@@ -156,7 +142,7 @@ func TestRights(t *testing.T) {
 	require.NoError(t, err)
 	follower := c.Others(leader)[0]
 	plain := newTarget(t, k.Bootstrap(), k.ids)
-	ways := map[string]*proc.Node{"through a follower": follower}
+	ways := map[string]*lab.Node{"through a follower": follower}
 	if !testing.Short() {
 		ways["through the leader"] = leader
 	}

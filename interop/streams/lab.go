@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,7 +34,7 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 		}
 	}()
 	if bin == "" {
-		if l.bin, err = proc.Build(ctx, dir); err != nil {
+		if l.bin, err = lab.Build(ctx, dir); err != nil {
 			return l, err
 		}
 	}

@@ -1,22 +1,21 @@
 package suite
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"github.com/coordinatord/coordinatord/internal/proc"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -26,8 +25,6 @@ const (
 	steadySession    = 10 * time.Second
 	steadyReplace    = 200 // commits
 	rangeSession     = 30 * time.Second
-	allAtOnce        = 10 // every how many kills all daemons are killed
-	recovery         = 60 * time.Second
 )
 
 // ChaosFlags make kills fall into snapshots, and into what is done with them.
@@ -36,20 +33,23 @@ var ChaosFlags = append([]string{
 	"--raft-write-behind=50ms", "--advertise-return-delay=1s",
 }, SharedFlags...)
 
-// ChaosOptions say how a cluster is tried. All are required.
+// ChaosKills is the default schedule: every tenth kill takes all daemons.
+var ChaosKills = append(slices.Repeat([]lab.Fault{lab.LeaderKilled}, 9), lab.AllKilled)
+
+// ChaosOptions describe a run.
 type ChaosOptions struct {
-	Kills  int
-	Groups int // with a plain member each, beside one shared group
-	Binary string
-	Dir    string    // for data and logs
-	Out    io.Writer // gets a line for each kill
+	Faults []lab.Fault // injected in turn
+	Rounds int         // how many injections
+	Groups int         // with a plain member each, beside one range group
+	Binary string      // default: built from the source
+	Dir    string      // for data and logs
+	Out    io.Writer   // gets a line for each fault
 }
 
-// Chaos is what a run has shown. The times are from a kill until each of the plain groups has committed again.
+// Chaos is what a run has shown.
 type Chaos struct {
-	Leader    Times // where the leader was killed
-	All       Times // where all daemons were killed, and started again at once
-	Snapshots int   // daemons that were killed in the middle of a snapshot
+	Recovery  map[string]Times // by fault: until each plain group had committed again
+	Snapshots int              // daemons that were killed in the middle of a snapshot
 	Plain     load.Tally
 	Records   int    // different records that the range members handled
 	Again     string // how many of them more than once, and why
@@ -57,12 +57,14 @@ type Chaos struct {
 
 // String is the report.
 func (c *Chaos) String() string {
-	return fmt.Sprintf(`%d kills of the leader: every group committed again after %s
-%d kills of all daemons: after %s
-%d daemons were killed in the middle of a snapshot
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(c.Recovery)) {
+		fmt.Fprintf(&b, "%s, %d times: every group committed again after %s\n", name, len(c.Recovery[name]), c.Recovery[name])
+	}
+	return b.String() + fmt.Sprintf(`%d daemons were killed in the middle of a snapshot
 plain groups: %d commits acknowledged, 0 lost; 0 generations given out twice; %d members had to join again
 shared group: %d records handled, 0 lost, 0 out of order; again: %s
-`, len(c.Leader), c.Leader, len(c.All), c.All, c.Snapshots, c.Plain.Commits, c.Plain.Joins, c.Records, c.Again)
+`, c.Snapshots, c.Plain.Commits, c.Plain.Joins, c.Records, c.Again)
 }
 
 // Times are how long something took, each time.
@@ -85,28 +87,27 @@ func (t Times) String() string {
 	return fmt.Sprintf("%v (median), %v (worst)", median.Round(time.Millisecond), t.Worst().Round(time.Millisecond))
 }
 
-// chaos is a run of it.
+// chaos is one run, and its load.
 type chaos struct {
 	ChaosOptions
 	*crowd
-	cluster *proc.Cluster
-	groups  []*load.Steady
+	cluster *lab.Cluster
+	steady  *lab.Steady
 	seen    Chaos
 }
 
-// RunChaos kills the leader of three daemons again and again, now and then all of them, while plain groups and a shared one
-// commit. An error is a promise that was broken, or that something never worked again.
+// RunChaos injects faults into three daemons while plain groups and a range group commit. An error is a broken promise, or a group
+// that was not served again.
 func RunChaos(ctx context.Context, o ChaosOptions) (*Chaos, error) {
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(steadyPartitions, steadyTopic))
+	cluster, err := lab.Start(ctx, lab.Options{
+		Bin: o.Binary, Dir: o.Dir, Faults: o.Faults, Args: ChaosFlags,
+		StandIn: []kfake.Opt{kfake.NumBrokers(3), kfake.SeedTopics(steadyPartitions, steadyTopic)},
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer kafka.Close()
-	target, err := StartCluster(ctx, o.Binary, o.Dir, strings.Join(kafka.ListenAddrs(), ","), 0, ChaosFlags...)
-	if err != nil {
-		return nil, err
-	}
-	c := &chaos{ChaosOptions: o, cluster: target.cluster}
+	target := &Cluster{cluster: cluster}
+	c := &chaos{ChaosOptions: o, cluster: cluster, seen: Chaos{Recovery: map[string]Times{}}}
 	return &c.seen, errors.Join(c.run(ctx, target), target.Close())
 }
 
@@ -139,92 +140,49 @@ func (c *chaos) run(ctx context.Context, target Target) (err error) {
 		return fmt.Errorf("the range members: %w", err)
 	}
 
-	steady, stop := context.WithCancel(ctx)
-	defer stop()
-	g, steady := errgroup.WithContext(steady)
-	for i := range c.Groups {
-		s := &load.Steady{
-			Group: fmt.Sprintf("steady-%d", i), Topic: steadyTopic, Partitions: steadyPartitions, Addrs: strings.Split(target.Bootstrap(), ","),
-			Session: steadySession, Pace: steadyPace, Replace: steadyReplace,
-		}
-		c.groups = append(c.groups, s)
-		g.Go(func() error { return s.Run(steady) })
-	}
-	err = c.kills(steady)
-	stop()
-	err = errors.Join(g.Wait(), err) // a broken promise is why a kill is not recovered from
-	for _, s := range c.groups {
-		c.seen.Plain.Add(s.Tally())
-	}
+	c.steady = lab.StartSteady(ctx, c.Groups, load.SteadyConfig{
+		Group: "steady", Topic: steadyTopic, Partitions: steadyPartitions, Addrs: c.cluster.Addrs(),
+		Session: steadySession, Pace: steadyPace, Replace: steadyReplace,
+	})
+	err = cmp.Or(c.injectAll(ctx), c.steady.Stop())
+	c.seen.Plain = c.steady.Tally()
 	if err != nil {
 		return err
 	}
-	return c.settle(ctx)
+	return c.drainAndJudge(ctx)
 }
 
-func (c *chaos) say(format string, args ...any) {
-	fmt.Fprintf(c.Out, time.Now().Format("15:04:05 ")+format+"\n", args...)
-}
-
-// kills kills daemons, and waits each time until all groups commit.
-func (c *chaos) kills(ctx context.Context) error {
-	if _, err := c.recovered(ctx, time.Now()); err != nil {
+func (c *chaos) injectAll(ctx context.Context) error {
+	if err := within(ctx, func(ctx context.Context) error { _, err := c.Served(ctx); return err }); err != nil {
 		return err
 	}
-	for kill := 1; kill <= c.Kills; kill++ {
-		leader, err := c.cluster.Leader(ctx)
+	for round := range c.Rounds {
+		fault := c.Faults[round%len(c.Faults)]
+		lab.Pause(ctx, rand.N(500*time.Millisecond)) // lands anywhere in what the daemons do
+		outcome, err := lab.Trial{Cluster: c.cluster, Load: c}.Inject(ctx, fault)
 		if err != nil {
-			return err
+			return fmt.Errorf("round %d: %w", round+1, err)
 		}
-		victims := []*proc.Node{leader}
-		if kill%allAtOnce == 0 {
-			victims = c.cluster.Nodes
-		}
-		pause(ctx, time.Duration(rand.IntN(500))*time.Millisecond) // lands anywhere in what the daemons do
-		at := time.Now()
-		c.cluster.Kill(victims...)
-		for _, n := range victims {
-			if inSnapshot(n) {
-				c.seen.Snapshots++
-			}
-		}
-		if len(victims) > 1 {
-			if err := c.cluster.Start(ctx, victims...); err != nil {
-				return err
-			}
-		}
-		took, err := c.recovered(ctx, at)
-		if err != nil {
-			return fmt.Errorf("kill %d: %w", kill, err)
-		}
-		if len(victims) > 1 {
-			c.seen.All = append(c.seen.All, took)
-			c.say("kill %d, all at once: every group commits again after %v", kill, took.Round(time.Millisecond))
-			continue
-		}
-		c.seen.Leader = append(c.seen.Leader, took)
-		c.say("kill %d, of the leader (node %d): every group commits again after %v", kill, leader.ID, took.Round(time.Millisecond))
-		if err := c.cluster.Start(ctx, leader); err != nil {
-			return err
-		}
+		c.seen.Snapshots += outcome.InSnapshot
+		c.seen.Recovery[fault.Name] = append(c.seen.Recovery[fault.Name], outcome.Recovery)
+		fmt.Fprintf(c.Out, "%s round %d, %s (node %d led): every group commits again after %v\n",
+			time.Now().Format(time.TimeOnly), round+1, fault.Name, outcome.Leader.ID, outcome.Recovery.Round(time.Millisecond))
 	}
 	return nil
 }
 
-// recovered waits until each plain group has committed and each range member has handled records, and returns how long the
-// former took.
-func (c *chaos) recovered(ctx context.Context, since time.Time) (took time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, recovery)
-	defer cancel()
+// Served waits until each plain group has committed and each range member has handled records. The time is that of the plain groups.
+func (c *chaos) Served(ctx context.Context) (time.Time, error) {
 	mark := c.journal.mark()
-	if took, err = load.AllAgain(ctx, c.groups, since); err != nil {
-		return 0, err
+	at, err := c.steady.Served(ctx)
+	if err != nil {
+		return at, err
 	}
-	return took, c.journal.wait(ctx, mark, func(entries []entry) error { return busy(entries, []string{"A", "B", "C"}) })
+	return at, c.journal.wait(ctx, mark, func(entries []entry) error { return busy(entries, []string{"A", "B", "C"}) })
 }
 
-// settle lets the range members come to the end of their topic, and applies the oracle to what they printed.
-func (c *chaos) settle(ctx context.Context) error {
+// drainAndJudge lets the range members come to the end of their topic, and applies the oracle to what they printed.
+func (c *chaos) drainAndJudge(ctx context.Context) error {
 	err := within(ctx, func(ctx context.Context) error {
 		if err := c.feeder.halt(ctx); err != nil {
 			return err
@@ -239,22 +197,9 @@ func (c *chaos) settle(ctx context.Context) error {
 	return errors.Join(err, j.err(), c.journal.save(filepath.Join(c.Dir, "journal.jsonl")))
 }
 
-// inSnapshot tells from the log of a daemon that was killed whether it was taking a snapshot, in Raft's words.
-func inSnapshot(n *proc.Node) bool {
-	log, err := os.ReadFile(n.Dir + ".log")
-	return err == nil && bytes.LastIndex(log, []byte("starting snapshot up to")) > bytes.LastIndex(log, []byte("snapshot complete up to"))
-}
-
 // within gives f the time of a step.
 func within(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	return f(ctx)
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

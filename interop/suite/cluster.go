@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,32 +17,24 @@ import (
 
 // Cluster is three daemons of their own beside a Kafka that others use too.
 type Cluster struct {
-	kafka   string
-	cluster *proc.Cluster
-	first   int        // where the next list of addresses begins
-	dead    *proc.Node // killed by Crash; nil: all run
-	only    *proc.Node // the one that clients reach; nil: all
+	cluster *lab.Cluster
+	first   int       // where the next list of addresses begins
+	dead    *lab.Node // killed by Crash; nil: all run
+	only    *lab.Node // the one that clients reach; nil: all
 
 	authority *authority.Authority // of the daemons' certificate; nil: clients come without TLS
 
 	// Change is done to each daemon while Roll has stopped it; nil: nothing is.
-	Change func(*proc.Node)
+	Change func(*lab.Node)
 }
 
 // StartCluster starts them with their data directories and logs in dir, which it empties. The flags are added.
 func StartCluster(ctx context.Context, bin, dir, kafka string, firstBroker int, flags ...string) (*Cluster, error) {
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
-		return nil, err
-	}
-	c, err := proc.NewCluster(proc.Options{Bin: bin, Dir: dir, Kafka: kafka, FirstBroker: firstBroker, Args: flags})
+	c, err := lab.Start(ctx, lab.Options{Bin: bin, Dir: dir, Kafka: kafka, FirstBroker: firstBroker, Args: flags})
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Start(ctx); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return &Cluster{kafka: kafka, cluster: c}, nil
+	return &Cluster{cluster: c}, nil
 }
 
 // Bootstrap is the list of the daemons that clients reach, each time beginning with another one.
@@ -51,18 +42,17 @@ func (c *Cluster) Bootstrap() string {
 	if c.only != nil {
 		return c.only.Bootstrap
 	}
-	addrs := strings.Split(c.cluster.Bootstrap(), ",")
+	addrs := c.cluster.Addrs()
 	c.first = (c.first + 1) % len(addrs)
 	return strings.Join(slices.Concat(addrs[c.first:], addrs[:c.first]), ",")
 }
 
 // Kafka is the address of the brokers.
-func (c *Cluster) Kafka() string { return c.kafka }
+func (c *Cluster) Kafka() string { return c.cluster.Kafka }
 
-// Crash kills the daemon that leads, which is made that by which the members of the group reach their coordinator. It returns
-// once another one leads.
+// Crash hands leadership to the daemon that the group's members are connected to, kills it, and returns once another daemon leads.
 func (c *Cluster) Crash(ctx context.Context, group string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.cluster.Bootstrap(), ",")...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.cluster.Addrs()...))
 	if err != nil {
 		return err
 	}
@@ -71,7 +61,7 @@ func (c *Cluster) Crash(ctx context.Context, group string) error {
 	if at.Err != nil {
 		return fmt.Errorf("find the coordinator of %s: %w", group, at.Err)
 	}
-	if c.dead, err = c.cluster.Told(ctx, at.NodeID); err != nil {
+	if c.dead, err = c.cluster.Advertised(ctx, at.NodeID); err != nil {
 		return err
 	}
 	if err := c.cluster.Transfer(ctx, c.dead); err != nil {
@@ -92,7 +82,7 @@ func (c *Cluster) Mend(ctx context.Context) error {
 	return dead.Start(ctx)
 }
 
-// StartFollower starts three daemons beside a Kafka of one broker, of which clients reach one that follows, and no other.
+// StartFollower starts three daemons beside a Kafka of one broker. Clients reach only a follower.
 func StartFollower(ctx context.Context, bin, dir string, kafka *realkafka.Cluster, flags ...string) (*Cluster, error) {
 	broker := kafka.Brokers()[0].ID
 	c, err := StartCluster(ctx, bin, dir, kafka.Bootstrap(), broker, flags...)
@@ -106,20 +96,7 @@ func StartFollower(ctx context.Context, bin, dir string, kafka *realkafka.Cluste
 }
 
 // Roll stops and starts each daemon, one after another.
-func (c *Cluster) Roll(ctx context.Context) error {
-	for _, n := range c.cluster.Nodes {
-		if err := n.Stop(); err != nil {
-			return err
-		}
-		if c.Change != nil {
-			c.Change(n)
-		}
-		if err := n.Start(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (c *Cluster) Roll(ctx context.Context) error { return c.cluster.Roll(ctx, c.Change) }
 
 // Encrypt has clients come by TLS from now on, and trust an authority.
 func (c *Cluster) Encrypt(a *authority.Authority) { c.authority = a }

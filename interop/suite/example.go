@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 )
@@ -33,13 +32,10 @@ func RunExample(ctx context.Context, bin, dir string, example, worker *Client) (
 	python.handler, golang.handler = exampleHandler, exampleHandler
 	golang.args = []string{"--workers", fmt.Sprint(exampleWorkers)}
 	s.clients = map[string]*Client{"python": &python, "go": &golang}
-	if err := os.RemoveAll(filepath.Join(dir, "data")); err != nil {
-		return nil, err
-	}
 	begin := time.Now()
 	defer func() { s.result.Took = time.Since(begin) }()
 	if !s.step(ctx, "start", func(ctx context.Context) error {
-		dev, err := StartDev(ctx, bin, dir, "--topics", fmt.Sprintf("%s:%d", s.topic, rangePartitions))
+		dev, err := StartDev(ctx, bin, filepath.Join(dir, "daemon"), "--topics", fmt.Sprintf("%s:%d", s.topic, rangePartitions))
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package suite
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
-	"golang.org/x/sync/errgroup"
 )
 
 // Rollable is a target of several processes that can be restarted in order, one after another, as in an upgrade.
@@ -60,7 +61,7 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 		}
 	}()
 	for _, c := range clients {
-		s, err := settle(ctx, c, target, filepath.Join(dir, c.Name))
+		s, err := startPair(ctx, c, target, filepath.Join(dir, c.Name))
 		if s != nil {
 			crowds = append(crowds, s)
 		}
@@ -68,32 +69,23 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 			return nil, fmt.Errorf("%s, before the restart: %w", c.Name, err)
 		}
 	}
-	steady, stop := context.WithCancel(ctx)
-	defer stop()
-	g, steady := errgroup.WithContext(steady)
-	var groups []*load.Steady
 	var encryption *tls.Config
 	if c, ok := target.(*Cluster); ok && c.authority != nil {
 		encryption = c.authority.Client()
 	}
-	for i := range rollingGroups {
-		s := &load.Steady{
-			Group: fmt.Sprintf("steady-%d", i), Topic: crowds[0].topic, Partitions: Partitions, Addrs: strings.Split(target.Bootstrap(), ","), TLS: encryption,
-			Session: steadySession, Pace: steadyPace, Forgive: target.Kafka() == target.Bootstrap(),
-		}
-		groups = append(groups, s)
-		g.Go(func() error { return s.Run(steady) })
-	}
+	steady := lab.StartSteady(ctx, rollingGroups, load.SteadyConfig{
+		Group: "steady", Topic: crowds[0].topic, Partitions: Partitions, Addrs: strings.Split(target.Bootstrap(), ","), TLS: encryption,
+		Session: steadySession, Pace: steadyPace, Forgive: target.Kafka() == target.Bootstrap(),
+	})
+	defer func() { _ = steady.Stop() }()
 	again := func(ctx context.Context) error {
-		_, err := load.AllAgain(ctx, groups, time.Now())
+		_, err := steady.Served(ctx)
 		return err
 	}
 	if err := within(ctx, again); err != nil {
 		return nil, err
 	}
-	for _, s := range groups {
-		s.Forget() // what it took to find the coordinator
-	}
+	steady.ResetTally() // finding the coordinator does not count
 
 	marks, written := make([]int, len(crowds)), make([]int, len(crowds))
 	for i, s := range crowds {
@@ -105,11 +97,8 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 	if err == nil {
 		err = within(ctx, again)
 	}
-	stop()
-	err = errors.Join(g.Wait(), err)
-	for _, s := range groups {
-		r.Steady.Add(s.Tally())
-	}
+	err = cmp.Or(steady.Stop(), err)
+	r.Steady = steady.Tally()
 	for i, s := range crowds {
 		name := s.client.Name
 		err = errors.Join(err, within(ctx, func(ctx context.Context) error { return s.share(ctx, s.journal.mark(), "A", "B") }))
@@ -121,8 +110,8 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 	return r, err
 }
 
-// settle starts two members of a client and waits until they share a topic that is being filled.
-func settle(ctx context.Context, c *Client, target Target, dir string) (*scenario, error) {
+// startPair starts two members of a client and waits until they share a topic that is being filled.
+func startPair(ctx context.Context, c *Client, target Target, dir string) (*scenario, error) {
 	// Both runs of a comparison are on one Kafka: each has topics of its own, named after where its logs are.
 	name := filepath.Base(filepath.Dir(dir)) + "-" + strings.ReplaceAll(c.Name, ".", "-")
 	s, err := newScenario(c, target, Dynamic, dir, name)

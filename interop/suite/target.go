@@ -1,18 +1,16 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -101,57 +99,44 @@ func (b beside) Kafka() string                       { return b.cluster.Bootstra
 func (b beside) Crash(context.Context, string) error { return errors.New("others use this Kafka") }
 func (b beside) Close() error                        { return nil }
 
-// Daemon is a coordinatord of its own beside a Kafka that others use too.
+// Daemon is a single coordinatord.
 type Daemon struct {
 	lone
-	kafka  string
-	bin    string
-	dir    string
-	log    *os.File
-	server *proc.Server
-	daemon *proc.Daemon
+	lab  *lab.Cluster
+	node *lab.Node
 }
 
-// StartDaemon starts the daemon with a data directory and a log in dir, which
-// it empties. The flags are added.
+// StartDaemon starts a daemon beside a Kafka, with its data directory and log in dir, which it empties. The flags are added.
 func StartDaemon(ctx context.Context, bin, dir string, cluster *realkafka.Cluster, flags ...string) (*Daemon, error) {
 	return startDaemon(ctx, bin, dir, cluster.Bootstrap(), cluster.Brokers()[0].ID, flags...)
 }
 
 func startDaemon(ctx context.Context, bin, dir, kafka string, firstBroker int, flags ...string) (*Daemon, error) {
-	// What an earlier run left is of another Kafka.
-	if err := os.RemoveAll(dir); err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	log, err := os.Create(filepath.Join(dir, "coordinatord.log"))
+	return startOne(ctx, lab.Options{Mode: lab.Single, Bin: bin, Dir: dir, Kafka: kafka, FirstBroker: firstBroker, Args: append([]string{lab.NoInitialDelay}, flags...)})
+}
+
+// StartDev is StartDaemon for `coordinatord dev`, as `make run` starts it.
+func StartDev(ctx context.Context, bin, dir string, flags ...string) (*Daemon, error) {
+	return startOne(ctx, lab.Options{Mode: lab.Dev, Bin: bin, Dir: dir, Args: flags})
+}
+
+func startOne(ctx context.Context, o lab.Options) (*Daemon, error) {
+	c, err := lab.Start(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	d := &Daemon{kafka: kafka, bin: bin, dir: dir, log: log}
-	d.server, err = proc.NewServer(bin, filepath.Join(dir, "data"), kafka, firstBroker, log,
-		// As the brokers of realkafka have it.
-		append([]string{"--group.initial.rebalance.delay.ms=0"}, flags...)...)
-	if err != nil {
-		return nil, err
-	}
-	if d.daemon, err = d.server.Start(ctx); err != nil {
-		return nil, fmt.Errorf("%w; see %s", err, log.Name())
-	}
-	return d, nil
+	return &Daemon{lab: c, node: c.Nodes[0]}, nil
 }
 
 // Bootstrap is the address of the daemon.
-func (d *Daemon) Bootstrap() string { return d.server.Bootstrap }
+func (d *Daemon) Bootstrap() string { return d.node.Bootstrap }
 
-// Kafka is the address of the brokers.
-func (d *Daemon) Kafka() string { return d.kafka }
+// Kafka is the address of the brokers. The stand-in of dev is reached only through the daemon.
+func (d *Daemon) Kafka() string { return cmp.Or(d.lab.Kafka, d.node.Bootstrap) }
 
 // Ask runs a command of the operator against the daemon and decodes the JSON that it prints.
 func (d *Daemon) Ask(ctx context.Context, to any, args ...string) error {
-	out, err := exec.CommandContext(ctx, d.bin, append(args, "--http", d.server.HTTP, "--output", "json")...).Output()
+	out, err := exec.CommandContext(ctx, d.node.Bin, append(args, "--http", d.node.HTTP, "--output", "json")...).Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		err = fmt.Errorf("%w: %s", err, exit.Stderr)
 	}
@@ -166,25 +151,16 @@ func (d *Daemon) Ask(ctx context.Context, to any, args ...string) error {
 
 // Crash kills the daemon and starts it again.
 func (d *Daemon) Crash(ctx context.Context, _ string) error {
-	d.daemon.Kill()
-	_, _ = io.WriteString(d.log, "---- killed ----\n")
-	var err error
-	d.daemon, err = d.server.Start(ctx)
-	return err
+	d.node.Kill()
+	fmt.Fprintln(d.node.Log, "---- killed ----")
+	return d.node.Start(ctx)
 }
-
-// Took is how long the last start took until it was ready.
-func (d *Daemon) Took() time.Duration { return d.daemon.Took }
 
 // Close ends the daemon with SIGTERM and says whether it exits 0.
 func (d *Daemon) Close() error {
-	defer d.server.Close()
-	defer func() { _ = d.log.Close() }()
-	if d.daemon == nil {
-		return nil
-	}
-	if err := d.daemon.Stop(15 * time.Second); err != nil {
-		return fmt.Errorf("the daemon on SIGTERM: %w; see %s", err, d.log.Name())
+	defer d.lab.Close()
+	if err := d.node.Daemon().Stop(15 * time.Second); err != nil {
+		return fmt.Errorf("the daemon on SIGTERM: %w; see %s.log", err, d.node.Dir)
 	}
 	return nil
 }

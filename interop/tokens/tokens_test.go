@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,15 +32,15 @@ const (
 // session is how long brokers take requests after a login.
 const session = 6 * time.Second
 
-// lab is a Kafka with rules, and a daemon that asks clients for certificates.
-type lab struct {
+// fixture is a Kafka with rules, and a daemon that asks clients for certificates.
+type fixture struct {
 	t     *testing.T
 	kafka *realkafka.Cluster
-	node  *proc.Node
+	node  *lab.Node
 	ca    *authority.Authority
 }
 
-func start(t *testing.T, brokers int, properties map[string]string) *lab {
+func start(t *testing.T, brokers int, properties map[string]string) *fixture {
 	t.Helper()
 	if os.Getenv("COORDINATORD_KAFKA") == "" {
 		t.Skip("set COORDINATORD_KAFKA=1 to start a real Kafka")
@@ -63,35 +63,24 @@ func start(t *testing.T, brokers int, properties map[string]string) *lab {
 	require.NoError(t, err)
 	files, err := ca.Issue("server")
 	require.NoError(t, err)
-	bin, err := proc.Build(t.Context(), dir)
-	require.NoError(t, err)
-	c, err := proc.NewCluster(proc.Options{
-		Bin: bin, Dir: dir, Kafka: kafka.Bootstrap(), FirstBroker: 1, Nodes: 1,
+	c := lab.StartForTest(t, lab.Options{
+		Kafka: kafka.Bootstrap(), FirstBroker: 1, Nodes: 1,
 		Args: []string{
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-client-auth", "required", "--tls-client-ca", ca.File,
 			"--tls-client-principal", "certificate", "--tls-principal-mapping-rules", "RULE:^CN=(.*)$/$1/L", "--group.initial.rebalance.delay.ms", "0",
 		},
 	})
-	require.NoError(t, err)
-	l := &lab{t, kafka, c.Nodes[0], ca}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the end of the daemon's log:\n%s", l.node.Tail(60))
-		}
-		c.Close()
-	})
-	require.NoError(t, c.Start(t.Context()))
-	return l
+	return &fixture{t, kafka, c.Nodes[0], ca}
 }
 
 // admin is a client of Kafka itself that may do everything.
-func (l *lab) admin() *kgo.Client {
+func (l *fixture) admin() *kgo.Client {
 	return l.open(kgo.SeedBrokers(strings.Split(l.kafka.Bootstrap(), ",")...), kgo.SASL(plain.Auth{User: admin, Pass: admin}.AsMechanism()), kgo.DefaultProduceTopic(topic))
 }
 
 // client comes through the daemon with a certificate for a name.
-func (l *lab) client(name string, opts ...kgo.Opt) *kgo.Client {
+func (l *fixture) client(name string, opts ...kgo.Opt) *kgo.Client {
 	files, err := l.ca.IssueFor(name)
 	require.NoError(l.t, err)
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
@@ -101,7 +90,7 @@ func (l *lab) client(name string, opts ...kgo.Opt) *kgo.Client {
 	return l.open(append(opts, kgo.SeedBrokers(l.node.Bootstrap), kgo.DialTLSConfig(config))...)
 }
 
-func (l *lab) open(opts ...kgo.Opt) *kgo.Client {
+func (l *fixture) open(opts ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(opts...)
 	require.NoError(l.t, err)
 	l.t.Cleanup(c.Close)
@@ -109,7 +98,7 @@ func (l *lab) open(opts ...kgo.Opt) *kgo.Client {
 }
 
 // allow adds a rule of a user.
-func (l *lab) allow(user string, kind kmsg.ACLResourceType, name string, op kmsg.ACLOperation) {
+func (l *fixture) allow(user string, kind kmsg.ACLResourceType, name string, op kmsg.ACLOperation) {
 	l.t.Helper()
 	req := kmsg.NewPtrCreateACLsRequest()
 	c := kmsg.NewCreateACLsRequestCreation()
@@ -122,14 +111,14 @@ func (l *lab) allow(user string, kind kmsg.ACLResourceType, name string, op kmsg
 }
 
 // closed has a client ask something, which ends its connection, and waits for the sentence in the daemon's log.
-func (l *lab) closed(name, sentence string) {
+func (l *fixture) closed(name, sentence string) {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
 	defer cancel()
 	c := l.client(name, kgo.RequestRetries(0))
 	require.Error(l.t, c.Ping(ctx))
 	require.NoError(l.t, ctx.Err())
-	require.Eventually(l.t, func() bool { return strings.Contains(l.node.Tail(200), sentence) }, patience, 10*time.Millisecond, sentence)
+	require.Eventually(l.t, func() bool { return strings.Contains(l.node.Log.Tail(200), sentence) }, patience, 10*time.Millisecond, sentence)
 }
 
 // TestCertificates: alice has rights, bob has none, and for carol the daemon gets no token.

@@ -12,41 +12,43 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
 func main() {
-	kills := flag.Int("kills", 100, "how often")
+	kills := flag.Int("kills", 100, "how many faults to inject")
+	faults := flag.String("faults", "", "the faults of internal/lab to inject in turn, a regular expression; default: the leader is killed, every tenth time all")
 	groups := flag.Int("groups", 60, "plain groups, beside a shared one")
 	target := flag.Duration("target", 2*time.Second, "how long the slowest group may take to commit again after the leader was killed; 0: any time")
 	binary := flag.String("binary", "", "the daemon to run; built from the source by default")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	seen, err := run(ctx, *kills, *groups, *binary)
+	seen, err := run(ctx, *faults, suite.ChaosOptions{Faults: suite.ChaosKills, Rounds: *kills, Groups: *groups, Binary: *binary, Out: os.Stdout})
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(1)
 	}
-	if worst := seen.Leader.Worst(); *target > 0 && worst > *target {
+	if worst := seen.Recovery[lab.LeaderKilled.Name].Worst(); *target > 0 && worst > *target {
 		fmt.Fprintf(os.Stdout, "FALLS SHORT: %v is more than %v\n", worst.Round(time.Millisecond), *target)
 		os.Exit(3)
 	}
 }
 
-func run(ctx context.Context, kills, groups int, binary string) (*suite.Chaos, error) {
+func run(ctx context.Context, faults string, o suite.ChaosOptions) (seen *suite.Chaos, err error) {
+	if faults != "" {
+		if o.Faults, err = lab.Faults(faults); err != nil {
+			return nil, err
+		}
+	}
 	dir, err := os.MkdirTemp("", "coordinatord-chaos-")
 	if err != nil {
 		return nil, err
 	}
-	if binary == "" {
-		if binary, err = proc.Build(ctx, dir); err != nil {
-			return nil, err
-		}
-	}
-	seen, err := suite.RunChaos(ctx, suite.ChaosOptions{Kills: kills, Groups: groups, Binary: binary, Dir: filepath.Join(dir, "run"), Out: os.Stdout})
+	o.Dir = filepath.Join(dir, "run")
+	seen, err = suite.RunChaos(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("%w; logs are in %s", err, dir)
 	}

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
@@ -62,7 +62,7 @@ func run(ctx context.Context, runs, binary, pattern, logs string) (err error) {
 		}()
 	}
 	if binary == "" {
-		if binary, err = proc.Build(ctx, logs); err != nil {
+		if binary, err = lab.Build(ctx, logs); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
@@ -32,7 +32,7 @@ func (r *runner) prepare(ctx context.Context) error {
 	}
 	var err error
 	if r.binary == "" {
-		if r.binary, err = proc.Build(ctx, r.logs); err != nil {
+		if r.binary, err = lab.Build(ctx, r.logs); err != nil {
 			return err
 		}
 	}

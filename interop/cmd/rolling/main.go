@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
@@ -52,7 +52,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 		}
 	}()
 	if bin == "" {
-		if bin, err = proc.Build(ctx, dir); err != nil {
+		if bin, err = lab.Build(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -73,7 +73,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 			return fmt.Errorf("the control, directly on Kafka: %w", err)
 		}
 	}
-	released, err := proc.BuildReleased(ctx, dir)
+	released, err := lab.BuildReleased(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -109,14 +109,14 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	for _, step := range []struct {
 		what      string
 		encrypted bool // the clients
-		change    func(*proc.Node)
+		change    func(*lab.Node)
 	}{
-		{"upgrade", false, func(n *proc.Node) { n.Bin = bin }},
+		{"upgrade", false, func(n *lab.Node) { n.Bin = bin }},
 		{"restart", false, nil},
-		{"tls-optional", false, func(n *proc.Node) {
+		{"tls-optional", false, func(n *lab.Node) {
 			n.Args = slices.Concat(n.Args, []string{"--tls-cert", files.Cert, "--tls-key", files.Key}, optional)
 		}},
-		{"tls-required", true, func(n *proc.Node) { n.Args = n.Args[:len(n.Args)-len(optional)] }},
+		{"tls-required", true, func(n *lab.Node) { n.Args = n.Args[:len(n.Args)-len(optional)] }},
 	} {
 		fmt.Fprintf(os.Stdout, "restarting the daemons: %s\n", step.what)
 		if cluster.Change = step.change; step.encrypted {

@@ -1,10 +1,11 @@
-package proc
+package lab
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,16 +18,16 @@ const brokerPorts = 8
 // Server is a daemon that can be started again and again on the same ports and data directory.
 type Server struct {
 	Bin  string
-	Log  io.Writer
 	Args []string
 	HTTP string // host:port
 	Raft string // host:port of --raft-listen
 	// Bootstrap is the address of the bootstrap listener; known before the daemon runs.
 	Bootstrap string
+	log       io.Writer
 	ports     *realkafka.Ports
 }
 
-// NewServer prepares `coordinatord serve` on reserved loopback ports beside the given Kafka.
+// NewServer prepares `coordinatord serve` on reserved loopback ports beside the given Kafka, or `coordinatord dev` if kafka is "".
 func NewServer(bin, dataDir, kafka string, firstBroker int, log io.Writer, args ...string) (*Server, error) {
 	ports, err := realkafka.ReservePorts(brokerPorts + 3)
 	if err != nil {
@@ -34,26 +35,29 @@ func NewServer(bin, dataDir, kafka string, firstBroker int, log io.Writer, args 
 	}
 	p := ports.Numbers
 	s := &Server{
-		Bin: bin, Log: log, ports: ports,
+		Bin: bin, log: log, ports: ports,
 		HTTP:      fmt.Sprintf("127.0.0.1:%d", p[1]),
 		Raft:      fmt.Sprintf("127.0.0.1:%d", p[2]),
 		Bootstrap: fmt.Sprintf("127.0.0.1:%d", p[0]),
 	}
-	s.Args = append([]string{
-		"serve", "--kafka-brokers", kafka, "--data-dir", dataDir,
-		"--listen", s.Bootstrap, "--advertise-host", "127.0.0.1",
-		"--broker-ports", fmt.Sprintf("%d-%d", p[3], p[len(p)-1]), "--first-broker-id", fmt.Sprint(firstBroker),
+	command := []string{"serve", "--kafka-brokers", kafka, "--first-broker-id", fmt.Sprint(firstBroker)}
+	if kafka == "" {
+		command = []string{"dev"}
+	}
+	s.Args = slices.Concat(command, []string{
+		"--data-dir", dataDir, "--listen", s.Bootstrap, "--advertise-host", "127.0.0.1",
+		"--broker-ports", fmt.Sprintf("%d-%d", p[3], p[len(p)-1]),
 		"--http", s.HTTP, "--raft-listen", s.Raft,
-	}, args...)
+	}, args)
 	return s, nil
 }
 
 // Start starts the daemon; the one started before must have ended.
 func (s *Server) Start(ctx context.Context) (*Daemon, error) {
-	return Start(ctx, s.Bin, s.Log, s.Args...)
+	return StartDaemon(ctx, s.Bin, s.log, s.Args...)
 }
 
-// Metric is the value of a metric that the daemon has once.
+// Metric returns the value of a metric that has a single series.
 func (s *Server) Metric(ctx context.Context, name string) (float64, error) {
 	text, err := get(ctx, http.DefaultClient, s.HTTP, "/metrics")
 	if err != nil {

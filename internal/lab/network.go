@@ -1,4 +1,4 @@
-package linear
+package lab
 
 import (
 	"encoding/binary"
@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// network carries all that daemons say to one another, and can hold it back by pair and direction, as a network does that
-// loses packets: connections stay open, and what was held back arrives when the way is free.
+// network proxies all traffic between daemons and can hold it back by pair and direction, like a network that loses packets:
+// connections stay open, and the held bytes arrive after heal.
 type network struct {
 	mu        sync.Mutex
 	changed   sync.Cond
@@ -25,8 +25,8 @@ func newNetwork() *network {
 	return n
 }
 
-// reach puts a way to a node's port into the network and returns its address.
-func (n *network) reach(id int, raft string) (string, error) {
+// proxy returns an address that leads through the network to a node's Raft port.
+func (n *network) proxy(id int, raft string) (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -50,7 +50,7 @@ const (
 	helloBytes = helloFrom + 8
 )
 
-// carry connects a dialling daemon, which says who it is, with the one that it wants.
+// carry connects a dialling daemon to node id. The hello names the dialler.
 func (n *network) carry(from net.Conn, id int, raft string) {
 	defer n.own(from)()
 	hello := make([]byte, helloBytes)
@@ -96,7 +96,7 @@ func (n *network) pump(src, dst net.Conn, from, to int) {
 	}
 }
 
-// pass waits until the way is free; false: the network is closed.
+// pass waits until the route is open; false: the network is closed.
 func (n *network) pass(from, to int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -122,16 +122,16 @@ func (n *network) own(c net.Conn) (release func()) {
 	}
 }
 
-// hold cuts the ways from one node to another, in these directions only.
-func (n *network) hold(ways ...[2]int) {
+// hold cuts the routes from one node to another, in these directions only.
+func (n *network) hold(routes ...[2]int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, w := range ways {
+	for _, w := range routes {
 		n.cut[w] = true
 	}
 }
 
-// heal frees all ways.
+// heal opens all routes.
 func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

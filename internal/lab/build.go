@@ -1,4 +1,4 @@
-package proc
+package lab
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
-// Build builds the daemon with the given build tags and returns the path of the binary, which is in dir. What was linked last
-// stays in bin/linked of the repository: the tests of several packages need the same binary, and linking takes seconds.
+// Build builds the daemon with the build tags and returns the path of the binary in dir. The tag plant_NAME plants the fault NAME of
+// internal/plant. Binaries are cached in bin/linked of the repository: several packages need the same one, and linking takes seconds.
 func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	root, err := realkafka.RepoDir()
 	if err != nil {
@@ -29,7 +29,7 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	name := strings.Join(append([]string{"coordinatord"}, tags...), "-")
 	linked := filepath.Join(shared, name)
 	args := append([]string{"build", "-o", linked}, buildFlags(tags)...)
-	if slices.Contains(tags, Clocks) {
+	if slices.Contains(tags, clocksTag) {
 		overlay, err := jumpingClock(ctx, dir)
 		if err != nil {
 			return "", err
@@ -50,7 +50,7 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	return bin, os.WriteFile(bin, binary, 0o755)
 }
 
-// buildFlags turns tags into flags of go build. The tag plant_NAME stands for the fault NAME of internal/plant.
+// buildFlags turns tags into flags of go build.
 func buildFlags(tags []string) (flags []string) {
 	tags = slices.Clone(tags)
 	for i, tag := range tags {

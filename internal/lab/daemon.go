@@ -1,6 +1,4 @@
-// Package proc builds and runs the daemon as a process of its own, for tests and benchmarks that kill it, restart it and
-// measure what it costs.
-package proc
+package lab
 
 import (
 	"bufio"
@@ -28,8 +26,8 @@ type Daemon struct {
 	Took      time.Duration // from the start of the process to the BOOTSTRAP line
 }
 
-// Start starts the binary with args and waits for its BOOTSTRAP line. Its log goes to log.
-func Start(ctx context.Context, bin string, log io.Writer, args ...string) (*Daemon, error) {
+// StartDaemon starts the binary with args and waits for its BOOTSTRAP line. Its log goes to log.
+func StartDaemon(ctx context.Context, bin string, log io.Writer, args ...string) (*Daemon, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	out, in, err := os.Pipe()

@@ -1,4 +1,4 @@
-package proc
+package lab
 
 import (
 	"bytes"
@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 )
 
-// Clocks is the build tag of daemons whose system clock can jump, as a fault; it needs the tag faults. Everything is compiled
+// clocksTag is the build tag of daemons whose system clock can jump, as a fault; it needs the tag faults. Everything is compiled
 // again for it.
-const Clocks = "clocks"
+const clocksTag = "clocks"
 
 // Jumps of the system clock are tried without touching it: these daemons get a package time whose wall clock, and only that,
 // is ahead by a variable. raftstore sets it.

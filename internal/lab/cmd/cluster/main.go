@@ -1,7 +1,7 @@
 // Command cluster starts a real Apache Kafka and a cluster of daemons beside it, as local processes, until it is
 // interrupted.
 //
-//	go run ./internal/proc/cmd/cluster --brokers 3 --nodes 3
+//	go run ./internal/lab/cmd/cluster --brokers 3 --nodes 3
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/coordinatord/coordinatord/internal/proc"
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
@@ -32,15 +32,6 @@ func main() {
 
 // run tells whether everything was started before it ended.
 func run(ctx context.Context, brokers, nodes int) (started bool, err error) {
-	dir, err := os.MkdirTemp("", "coordinatord-cluster-")
-	if err != nil {
-		return false, err
-	}
-	defer os.RemoveAll(dir)
-	bin, err := proc.Build(ctx, dir)
-	if err != nil {
-		return false, err
-	}
 	fmt.Fprintf(os.Stderr, "starting Apache Kafka %s with %d brokers; that may take a minute, and the first time it is fetched\n", realkafka.Version, brokers)
 	kafka, err := realkafka.Start(ctx, realkafka.Options{Brokers: brokers})
 	if err != nil {
@@ -48,30 +39,27 @@ func run(ctx context.Context, brokers, nodes int) (started bool, err error) {
 	}
 	defer kafka.Close()
 	fmt.Fprintf(os.Stderr, "starting %d daemons\n", nodes)
-	c, err := proc.NewCluster(proc.Options{Bin: bin, Dir: dir, Kafka: kafka.Bootstrap(), FirstBroker: kafka.Brokers()[0].ID, Nodes: nodes})
+	c, err := lab.Start(ctx, lab.Options{Kafka: kafka.Bootstrap(), FirstBroker: kafka.Brokers()[0].ID, Nodes: nodes})
 	if err != nil {
 		return false, err
 	}
 	defer c.Close()
-	if err := c.Start(ctx); err != nil {
-		return false, err
-	}
-	explain(c, bin, kafka.Bootstrap())
+	explain(c, c.Nodes[0].Bin, kafka.Bootstrap())
 	fmt.Fprintf(os.Stdout, "BOOTSTRAP=%s\n", c.Bootstrap())
 	bringBack(ctx, c)
 	fmt.Fprintln(os.Stderr, "stopping")
 	return true, c.Stop()
 }
 
-// bringBack starts the daemons that have ended whenever it is told to, until ctx is done.
-func bringBack(ctx context.Context, c *proc.Cluster) {
-	told := make(chan os.Signal, 1)
-	signal.Notify(told, syscall.SIGUSR1)
+// bringBack starts the daemons that have ended at each SIGUSR1, until ctx is done.
+func bringBack(ctx context.Context, c *lab.Cluster) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGUSR1)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-told:
+		case <-signals:
 		}
 		for _, n := range c.Nodes {
 			if n.Running() {
@@ -87,7 +75,7 @@ func bringBack(ctx context.Context, c *proc.Cluster) {
 }
 
 // explain says how to look at the daemons, and how to kill one and bring it back.
-func explain(c *proc.Cluster, bin, kafka string) {
+func explain(c *lab.Cluster, bin, kafka string) {
 	for _, n := range c.Nodes {
 		fmt.Fprintf(os.Stderr, "node %d: process %d, clients %s, http://%s, log %s.log\n", n.ID, n.Daemon().Pid(), n.Bootstrap, n.HTTP, n.Dir)
 	}

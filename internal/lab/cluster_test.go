@@ -1,4 +1,4 @@
-package proc
+package lab
 
 import (
 	"context"
@@ -6,31 +6,23 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 )
 
 // TestCluster kills, hangs, stops and starts nodes, as those who use the fixture do.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
-	require.NoError(t, err)
-	defer kafka.Close()
-	bin, err := Build(ctx, t.TempDir())
-	require.NoError(t, err)
-	c, err := NewCluster(Options{Bin: bin, Dir: t.TempDir(), Kafka: kafka.ListenAddrs()[0]})
-	require.NoError(t, err)
-	defer c.Close()
-	require.NoError(t, c.Start(ctx))
+	c := StartForTest(t, Options{})
 
 	leader := func() *Node {
 		n, err := c.Leader(ctx)
 		require.NoError(t, err)
 		return n
 	}
-	told, err := c.Told(ctx, 0)
+	advertised, err := c.Advertised(ctx, 0)
 	require.NoError(t, err)
-	for _, to := range append(c.Others(told), told) {
+	for _, to := range append(c.Others(advertised), advertised) {
 		require.NoError(t, c.Transfer(ctx, to))
 		require.Equal(t, to, leader())
 	}

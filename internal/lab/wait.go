@@ -1,0 +1,28 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Pause returns after d, or when ctx is done. It is for the duration of a fault, not for awaiting an event.
+func Pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// poll calls try until it succeeds. When ctx is done it returns the last error.
+func poll(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if Pause(ctx, 10*time.Millisecond); ctx.Err() != nil {
+			return fmt.Errorf("%w: %w", err, ctx.Err())
+		}
+	}
+}
