@@ -51,7 +51,7 @@ func (s *show) faults(ctx context.Context) error {
 	if s.report.committed, err = s.host.committed(ctx); err != nil {
 		return err
 	}
-	s.report.verdict = judge(t.snapshot())
+	s.report.verdict = verdictOf(t.snapshot())
 	return nil
 }
 

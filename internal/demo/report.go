@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/oracle"
 )
 
 // What the demo must show.
@@ -33,7 +35,7 @@ type Report struct {
 	added, killed          time.Duration
 	plainHandled           int
 	committed              int64 // what a plain client would resume at
-	verdict, plainVerdict  verdict
+	verdict, plainVerdict  oracle.Verdict
 }
 
 // speedUp is how many times as fast as the plain consumer beside them the workers were.
@@ -61,18 +63,18 @@ func (r *Report) checks() []check {
 	if r.shared.records > 0 {
 		window = float64(r.shared.counted) / float64(r.shared.records)
 	}
-	broken := len(v.violations) + len(r.plainVerdict.violations)
-	lost := len(v.lost) + len(r.plainVerdict.lost)
+	broken := len(v.Violations) + len(r.plainVerdict.Violations)
+	lost := len(v.Lost) + len(r.plainVerdict.Lost)
 	return []check{
 		{"speed-up", fmt.Sprintf("%.2f", r.speedUp()), fmt.Sprintf("at least %.2f", need), r.speedUp() >= need},
 		{"backlog processed in that time", fmt.Sprintf("%.0f %%", window*100), fmt.Sprintf("at least %.0f %%", needWindow*100), window >= needWindow},
 		{"order violations", fmt.Sprint(broken), "0", broken == 0},
-		{"records lost", fmt.Sprint(lost), "0", lost == 0 && v.records > 0},
-		{"duplicates without a cause", fmt.Sprint(v.unexplained() + r.plainVerdict.runs - r.plainVerdict.processed), "0", v.unexplained() == 0 && r.plainVerdict.runs == r.plainVerdict.processed},
+		{"records lost", fmt.Sprint(lost), "0", lost == 0 && v.Records > 0},
+		{"duplicates without a cause", fmt.Sprint(len(v.Unexplained) + r.plainVerdict.Handled - r.plainVerdict.Processed), "0", len(v.Unexplained) == 0 && r.plainVerdict.Handled == r.plainVerdict.Processed},
 		{"the hanging key held back others by", millis(max(0, held)), fmt.Sprintf("at most %v", mayHold), held <= mayHold && r.calm > 0},
 		{"the added worker took part after", millis(r.added), "-", r.added > 0},
 		{"the plain consumer processed", fmt.Sprintf("%d records", r.plainHandled), "some", r.plainHandled > 0},
-		{"committed at the end", fmt.Sprint(r.committed), fmt.Sprintf("%d, the log end", v.records), r.committed == int64(v.records)},
+		{"committed at the end", fmt.Sprint(r.committed), fmt.Sprintf("%d, the log end", v.Records), r.committed == int64(v.Records)},
 	}
 }
 
@@ -97,9 +99,9 @@ func (r *Report) String() string {
 	fmt.Fprintf(&b, "\nworst delay of the other keys: %s, with one key hanging %s; of that key %s\n", millis(r.calm), millis(r.hung), millis(r.hangingKey))
 	fmt.Fprintf(&b, "worst delay of the killed worker's keys: %s (session %v)\n", millis(r.killed), r.session)
 	v := &r.verdict
-	fmt.Fprintf(&b, "records %d, handled %d times\n", v.records, v.runs)
-	for _, c := range slices.Sorted(maps.Keys(v.duplicates)) {
-		fmt.Fprintf(&b, "duplicates: %d, %s\n", v.duplicates[c], c)
+	fmt.Fprintf(&b, "records %d, handled %d times\n", v.Records, v.Handled)
+	for _, c := range slices.Sorted(maps.Keys(v.Duplicates)) {
+		fmt.Fprintf(&b, "duplicates: %d, %s\n", v.Duplicates[c], c)
 	}
 	b.WriteString("\n")
 	w = tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -111,16 +113,15 @@ func (r *Report) String() string {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.what, c.got, c.need, verdict)
 	}
 	_ = w.Flush()
-	all := slices.Concat(r.plainVerdict.violations, v.violations)
+	all := slices.Concat(r.plainVerdict.Violations, v.Violations)
 	for _, x := range all[:min(len(all), shown)] {
 		fmt.Fprintf(&b, "order: %v\n", x)
 	}
-	without := slices.DeleteFunc(slices.Clone(v.again), func(d duplicate) bool { return d.cause != causeNone })
-	for _, d := range without[:min(len(without), shown)] {
+	for _, d := range v.Unexplained[:min(len(v.Unexplained), shown)] {
 		fmt.Fprintf(&b, "duplicate: %v\n", d)
 	}
-	for _, offset := range v.lost[:min(len(v.lost), shown)] {
-		fmt.Fprintf(&b, "lost: offset %d\n", offset)
+	for _, lost := range v.Lost[:min(len(v.Lost), shown)] {
+		fmt.Fprintf(&b, "lost: offset %d\n", lost.Offset)
 	}
 	if r.Log != "" {
 		fmt.Fprintf(&b, "the log is in %s\n", r.Log)

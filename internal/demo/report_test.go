@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/oracle"
 )
 
 func fine() *Report {
@@ -14,8 +16,8 @@ func fine() *Report {
 		beside: speed{records: 250, counted: 200, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
 		shared: speed{records: 2000, counted: 1600, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
 		calm:   50 * time.Millisecond, hung: 600 * time.Millisecond, added: time.Second, plainHandled: 10, committed: 3000,
-		verdict:      verdict{records: 3000, processed: 3000, runs: 3010, duplicates: map[cause]int{causeKill: 10}},
-		plainVerdict: verdict{records: 100, processed: 100, runs: 100},
+		verdict:      oracle.Verdict{Records: 3000, Processed: 3000, Handled: 3010, Duplicates: map[oracle.Cause]int{causeKill: 10}},
+		plainVerdict: oracle.Verdict{Records: 100, Processed: 100, Handled: 100},
 	}
 }
 
@@ -33,13 +35,13 @@ func TestReportFallsShort(t *testing.T) {
 		"slow":                     func(r *Report) { r.shared.to += 200 * time.Millisecond },
 		"no plain consumer":        func(r *Report) { r.beside = speed{} },
 		"a short window":           func(r *Report) { r.shared.counted, r.shared.to = 800, 2*time.Second },
-		"order":                    func(r *Report) { r.verdict.violations = []violation{{rule: ruleGap, key: "k", worker: "w"}} },
-		"order of the plain one":   func(r *Report) { r.plainVerdict.violations = []violation{{rule: ruleGap}} },
-		"lost":                     func(r *Report) { r.verdict.lost = []int64{7} },
-		"lost by the plain one":    func(r *Report) { r.plainVerdict.lost = []int64{7} },
-		"nothing at all":           func(r *Report) { r.verdict = verdict{}; r.committed = 0 },
-		"a duplicate":              func(r *Report) { r.verdict.duplicates[causeNone] = 1 },
-		"a plain duplicate":        func(r *Report) { r.plainVerdict.runs++ },
+		"order":                    func(r *Report) { r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
+		"order of the plain one":   func(r *Report) { r.plainVerdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
+		"lost":                     func(r *Report) { r.verdict.Lost = []oracle.Record{{Offset: 7}} },
+		"lost by the plain one":    func(r *Report) { r.plainVerdict.Lost = []oracle.Record{{Offset: 7}} },
+		"nothing at all":           func(r *Report) { r.verdict = oracle.Verdict{}; r.committed = 0 },
+		"a duplicate":              func(r *Report) { r.verdict.Unexplained = []oracle.Duplicate{{}} },
+		"a plain duplicate":        func(r *Report) { r.plainVerdict.Handled++ },
 		"held back":                func(r *Report) { r.hung = r.calm + mayHold + 1 },
 		"delays were not measured": func(r *Report) { r.calm = 0 },
 		"nobody was added":         func(r *Report) { r.added = 0 },
@@ -58,9 +60,11 @@ func TestReportFallsShort(t *testing.T) {
 func TestReportNamesFaults(t *testing.T) {
 	r := fine()
 	r.Log = "/somewhere/log"
-	r.verdict.violations = []violation{{ruleGap, 7, "k", "w1", "why"}}
-	r.verdict.lost = []int64{9}
-	r.verdict.again = []duplicate{{3, "d", "w1", "w2", causeNone}, {4, "e", "w1", "w2", causeKill}}
+	r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap, Handling: oracle.Handling{Offset: 7, Key: new("k"), Worker: "w1"}, Detail: "why"}}
+	r.verdict.Lost = []oracle.Record{{Offset: 9}}
+	s := (&story{}).write("a", "b", "c", "d", "e").do("w1", 1, 3).do("w0", 1, 4)
+	s.mishap(causeKill, "w0")
+	r.verdict.Unexplained = s.do("w2", 2, 3, 4).judge().Unexplained
 	text := r.String()
 	require.Contains(t, text, "order: no gap: offset 7, key k, worker w1: why\n")
 	require.Contains(t, text, "lost: offset 9\n")

@@ -40,14 +40,14 @@ func TestDemo(t *testing.T) {
 
 	// What does not depend on how busy the machine is.
 	v := &r.verdict
-	require.Empty(t, v.violations)
-	require.Empty(t, v.lost)
-	require.Zero(t, v.unexplained(), v.again)
-	require.Greater(t, v.records, 3*100)
-	require.Equal(t, v.records, v.processed)
-	require.Equal(t, int64(v.records), r.committed)
-	require.Empty(t, r.plainVerdict.violations)
-	require.Equal(t, 50+100, r.plainVerdict.processed)
+	require.Empty(t, v.Violations)
+	require.Empty(t, v.Lost)
+	require.Empty(t, v.Unexplained)
+	require.Greater(t, v.Records, 3*100)
+	require.Equal(t, v.Records, v.Processed)
+	require.Equal(t, int64(v.Records), r.committed)
+	require.Empty(t, r.plainVerdict.Violations)
+	require.Equal(t, 50+100, r.plainVerdict.Processed)
 	require.Equal(t, 3*100, r.shared.records)
 	require.Positive(t, r.added)
 	require.Positive(t, r.plainHandled)

@@ -52,7 +52,7 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 			return speed{}, err
 		}
 		records, runs, mishaps := t.snapshot()
-		s.report.plainVerdict = judge(records, runs, mishaps)
+		s.report.plainVerdict = verdictOf(records, runs, mishaps)
 		s.plainRuns = runs[len(before):]
 		return speedOf(s.plainRuns, []string{plainWorker}), nil
 	}, nil

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/oracle"
 )
 
 // event is when something happened. Events of a trace have numbers in the order in which they happened; 0: it has not.
@@ -31,7 +33,7 @@ type run struct {
 
 // mishap is something that explains why a record is handled twice.
 type mishap struct {
-	cause  cause
+	cause  oracle.Cause
 	worker string
 	reach  time.Duration // what the worker had finished longer before is not explained: it was committed
 	event
@@ -183,7 +185,7 @@ func (t *trace) processedUpTo(until time.Duration, key string) bool {
 	return true
 }
 
-// snapshot returns copies for those who judge.
+// snapshot returns copies for the oracle.
 func (t *trace) snapshot() ([]record, []run, []mishap) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

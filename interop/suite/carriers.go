@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/oracle"
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -186,38 +187,38 @@ func (r *carriersRun) consume(
 	if err := s.stop(ctx, slices.Sorted(maps.Keys(s.members))...); err != nil {
 		return 0, err
 	}
-	e := evidence{keys: r.keys, handlings: s.journal.handlings(s.killed, s.skew), killed: s.killed}
-	j := e.judge()
-	took := e.took()
-	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Records, FlightsTotal, took.Seconds(), j.Order, j.again())
-	r.say("%s: the last to be done were %s", name, e.lastKeys(4))
-	if err := j.err(); err != nil {
+	e := oracle.Evidence{Unit: time.Nanosecond, Keys: r.keys, Handlings: s.journal.handlings(s.killed, s.skew), Killed: s.killed}
+	j := e.Judge()
+	took := elapsed(&e)
+	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Processed, FlightsTotal, took.Seconds(), j.Count(oracle.Gap), j.Causes())
+	r.say("%s: the last to be done were %s", name, lastKeys(&e, 4))
+	if err := j.Err(); err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)
 	}
-	if j.Records != FlightsTotal {
-		return 0, fmt.Errorf("%s: %d records were handled, there are %d", name, j.Records, FlightsTotal)
+	if j.Processed != FlightsTotal {
+		return 0, fmt.Errorf("%s: %d records were handled, there are %d", name, j.Processed, FlightsTotal)
 	}
 	return took, nil
 }
 
-// took is the time from the first beginning to the last end.
-func (e *evidence) took() time.Duration {
-	if len(e.handlings) == 0 {
+// elapsed is the time from the first beginning to the last end.
+func elapsed(e *oracle.Evidence) time.Duration {
+	if len(e.Handlings) == 0 {
 		return 0
 	}
-	first, last := e.handlings[0].begun, e.handlings[0].ended
-	for i := range e.handlings {
-		first, last = min(first, e.handlings[i].begun), max(last, e.handlings[i].ended)
+	first, last := e.Handlings[0].Begun, e.Handlings[0].Ended
+	for i := range e.Handlings {
+		first, last = min(first, e.Handlings[i].Begun), max(last, e.Handlings[i].Ended)
 	}
 	return time.Duration(last - first)
 }
 
 // lastKeys says which keys were done last, and when.
-func (e *evidence) lastKeys(n int) string {
+func lastKeys(e *oracle.Evidence, n int) string {
 	first, ends := int64(math.MaxInt64), map[string]int64{}
-	for i := range e.handlings {
-		h := &e.handlings[i]
-		first, ends[*h.key] = min(first, h.begun), max(ends[*h.key], h.ended)
+	for i := range e.Handlings {
+		h := &e.Handlings[i]
+		first, ends[*h.Key] = min(first, h.Begun), max(ends[*h.Key], h.Ended)
 	}
 	keys := slices.SortedFunc(maps.Keys(ends), func(a, b string) int { return cmp.Compare(ends[b], ends[a]) })
 	var out []string

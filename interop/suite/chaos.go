@@ -193,8 +193,8 @@ func (c *chaos) drainAndJudge(ctx context.Context) error {
 		return c.leave(ctx, "A", "B", "C")
 	})
 	j := c.judgeAll()
-	c.seen.Records, c.seen.Again = j.Records, j.again()
-	return errors.Join(err, j.err(), c.journal.save(filepath.Join(c.Dir, "journal.jsonl")))
+	c.seen.Records, c.seen.Again = j.Processed, j.Causes()
+	return errors.Join(err, j.Err(), c.journal.save(filepath.Join(c.Dir, "journal.jsonl")))
 }
 
 // within gives f the time of a step.

@@ -3,6 +3,8 @@ package suite
 import (
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/oracle"
+
 	"github.com/coordinatord/coordinatord/interop/member"
 )
 
@@ -14,38 +16,44 @@ const (
 	readDelay = int64(250 * time.Millisecond)
 )
 
+// recordID is a record of the topic.
+type recordID struct {
+	partition int32
+	offset    int64
+}
+
 // handlings are the handlings in a journal. Those of members that were killed in the middle ended when they were killed;
 // skew is how far the time of day is ahead of the monotonic clock, in nanoseconds.
-func (j *journal) handlings(killed map[string]int64, skew int64) []handling {
+func (j *journal) handlings(killed map[string]int64, skew int64) []oracle.Handling {
 	type reader struct {
 		member string
 		recordID
 	}
 	entries, _ := j.since(0)
-	var out []handling
+	var out []oracle.Handling
 	open := map[reader]int{} // Where in out a handling is that has not ended.
 	for _, e := range entries {
 		l := &e.line
 		r := reader{e.member, recordID{l.Partition, l.Offset}}
-		h := handling{member: e.member, worker: l.Worker, lease: l.Lease, partition: l.Partition, offset: l.Offset, key: l.Key}
+		h := oracle.Handling{Member: e.member, Worker: l.Worker, Lease: l.Lease, Partition: l.Partition, Offset: l.Offset, Key: l.Key}
 		switch l.Event {
 		case "record":
 			at := e.at*1000 - skew
-			h.begun, h.ended, h.done = at+clockError, at-clockError, true
+			h.Begun, h.Ended, h.Done = at+clockError, at-clockError, true
 			if l.Time == 0 {
-				h.ended -= readDelay
+				h.Ended -= readDelay
 			}
 			out = append(out, h)
 		case "start":
-			h.begun, h.ended = l.Mono, l.Mono
+			h.Begun, h.Ended = l.Mono, l.Mono
 			if at, ok := killed[e.member]; ok {
-				h.ended = max(at, l.Mono)
+				h.Ended = max(at, l.Mono)
 			}
 			open[r] = len(out)
 			out = append(out, h)
 		case "end":
 			if i, ok := open[r]; ok {
-				out[i].ended, out[i].done = l.Mono, true
+				out[i].Ended, out[i].Done = l.Mono, true
 				delete(open, r)
 			}
 		}

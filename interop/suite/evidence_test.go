@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/oracle"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -65,13 +66,13 @@ func TestHandlingsOfAJournal(t *testing.T) {
 	line("A", "exit", 0, 0)
 	j.add(entry{member: "P", at: 9_000, line: member.Line{Event: "record", Time: 9_000, Offset: 2, Key: new("k")}})
 	j.add(entry{member: "K", at: 900_000, line: member.Line{Event: "record", Offset: 3, Key: new("k")}})
-	h := func(name string, offset, begun, ended int64, done bool) handling {
-		return handling{member: name, worker: "w", lease: 3, offset: offset, key: new("k"), begun: begun, ended: ended, done: done}
+	h := func(name string, offset, begun, ended int64, done bool) oracle.Handling {
+		return oracle.Handling{Member: name, Worker: "w", Lease: 3, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: done}
 	}
-	plain := func(name string, offset, begun, ended int64) handling {
-		return handling{member: name, offset: offset, key: new("k"), begun: begun, ended: ended, done: true}
+	plain := func(name string, offset, begun, ended int64) oracle.Handling {
+		return oracle.Handling{Member: name, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: true}
 	}
-	assert.Equal(t, []handling{
+	assert.Equal(t, []oracle.Handling{
 		h("A", 0, 100, 120, true),
 		h("B", 1, 110, 500, false),
 		h("A", 0, 130, 130, false),

@@ -91,7 +91,7 @@ func (s *crowd) playExample(ctx context.Context) {
 	}) && s.step(ctx, "end", func(ctx context.Context) error { return s.leave(ctx, "python", "go-1") })
 	j := s.judgeAll()
 	if ok {
-		s.step(ctx, "records", func(context.Context) error { return j.err() })
+		s.step(ctx, "records", func(context.Context) error { return j.Err() })
 	}
 }
 

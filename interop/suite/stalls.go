@@ -3,17 +3,19 @@ package suite
 import (
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/oracle"
+
 	"github.com/coordinatord/coordinatord/interop/member"
 )
 
 // watchStalls notes when the whole machine stands still for so long that members have to fence themselves, until the returned function
 // is called, once.
-func watchStalls() func() []span {
-	quit, seen := make(chan struct{}), make(chan []span, 1)
+func watchStalls() func() []oracle.Span {
+	quit, seen := make(chan struct{}), make(chan []oracle.Span, 1)
 	go func() {
 		t := time.NewTicker(tick)
 		defer t.Stop()
-		var stalls []span
+		var stalls []oracle.Span
 		for last := member.Monotonic(); ; {
 			select {
 			case <-quit:
@@ -23,10 +25,10 @@ func watchStalls() func() []span {
 			}
 			now := member.Monotonic()
 			if time.Duration(now-last) > longAway {
-				stalls = append(stalls, span{last, now})
+				stalls = append(stalls, oracle.Span{From: last, To: now})
 			}
 			last = now
 		}
 	}()
-	return func() []span { close(quit); return <-seen }
+	return func() []oracle.Span { close(quit); return <-seen }
 }

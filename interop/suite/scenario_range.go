@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/oracle"
+
 	"github.com/coordinatord/coordinatord/interop/member"
 )
 
@@ -41,8 +43,8 @@ type crowd struct {
 	clients map[string]*Client // by name
 	killed  map[string]int64   // when members were killed, in nanoseconds of the monotonic clock
 	drops   []string           // members that may have dropped a record when they were closed
-	away    []span
-	stalls  func() []span // ends the watch for them; nil: there is none
+	away    []oracle.Span
+	stalls  func() []oracle.Span // ends the watch for them; nil: there is none
 	skew    int64
 }
 
@@ -183,7 +185,7 @@ func (s *crowd) finishShared(ctx context.Context, ok bool, back string) {
 	if !ok {
 		return
 	}
-	s.step(ctx, "records", func(context.Context) error { return j.err() })
+	s.step(ctx, "records", func(context.Context) error { return j.Err() })
 	s.step(ctx, "offsets", func(ctx context.Context) error {
 		if err := s.admin.atEnd(ctx, s.group, s.topic, s.ends()); err != nil {
 			return err
@@ -229,7 +231,7 @@ func (s *crowd) crashShared(ctx context.Context) error {
 			return err
 		}
 		if to := member.Monotonic(); time.Duration(to-from) > longAway {
-			s.away = append(s.away, span{from, to})
+			s.away = append(s.away, oracle.Span{From: from, To: to})
 		}
 		if err := retry(ctx, func(ctx context.Context) error { return s.admin.passed(ctx, s.group, s.topic, before) }); err != nil {
 			return fmt.Errorf("committed before the crash: %w", err)
@@ -350,16 +352,16 @@ func (s *crowd) slay(name string) {
 }
 
 // judgeAll applies the oracle to all that was printed.
-func (s *crowd) judgeAll() *judgement {
+func (s *crowd) judgeAll() *oracle.Verdict {
 	if s.stalls != nil {
 		s.away = append(s.away, s.stalls()...)
 	}
-	e := evidence{
-		keys: s.feeder.content(), handlings: s.journal.handlings(s.killed, s.skew), killed: s.killed, closed: s.drops, away: s.away,
+	e := oracle.Evidence{
+		Unit: time.Nanosecond, Keys: s.feeder.content(), Handlings: s.journal.handlings(s.killed, s.skew), Killed: s.killed, Closed: s.drops, Away: s.away,
 	}
-	j := e.judge()
-	s.result.Verdict = verdict{Records: j.Handled, Duplicates: j.Handled - j.Records, Faults: j.faults}
-	s.result.Facts[againFact] = j.again()
+	j := e.Judge()
+	s.result.Verdict = verdict{Records: j.Handled, Duplicates: j.Handled - j.Processed, Faults: j.Examples()}
+	s.result.Facts[againFact] = j.Causes()
 	return j
 }
 

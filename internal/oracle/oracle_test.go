@@ -1,4 +1,4 @@
-package suite
+package oracle
 
 import (
 	"fmt"
@@ -16,216 +16,220 @@ import (
 //	MEMBER LEASE OFFSET BEGIN END
 //
 // where an END of x means that the handler did not come to it.
-func log(t *testing.T, keys string, lines ...string) *evidence {
+func log(t *testing.T, keys string, lines ...string) *Evidence {
 	t.Helper()
-	e := &evidence{keys: map[int32][]*string{0: nil}, killed: map[string]int64{}}
+	e := &Evidence{Keys: map[int32][]*string{0: nil}, Killed: map[string]int64{}}
 	for k := range strings.FieldsSeq(keys) {
 		if k == "-" {
-			e.keys[0] = append(e.keys[0], nil)
+			e.Keys[0] = append(e.Keys[0], nil)
 		} else {
-			e.keys[0] = append(e.keys[0], &k)
+			e.Keys[0] = append(e.Keys[0], &k)
 		}
 	}
 	for _, line := range lines {
-		h := handling{worker: "w", done: true}
+		h := Handling{Worker: "w", Done: true}
 		end := ""
-		_, err := fmt.Sscan(line, &h.member, &h.lease, &h.offset, &h.begun, &end)
+		_, err := fmt.Sscan(line, &h.Member, &h.Lease, &h.Offset, &h.Begun, &end)
 		require.NoError(t, err, line)
-		if h.ended = h.begun; end == "x" {
-			h.done = false
+		if h.Ended = h.Begun; end == "x" {
+			h.Done = false
 		} else {
-			_, err = fmt.Sscan(end, &h.ended)
+			_, err = fmt.Sscan(end, &h.Ended)
 			require.NoError(t, err, line)
 		}
-		if int(h.offset) < len(e.keys[0]) {
-			h.key = e.keys[0][h.offset]
+		if int(h.Offset) < len(e.Keys[0]) {
+			h.Key = e.Keys[0][h.Offset]
 		}
-		e.handlings = append(e.handlings, h)
+		e.Handlings = append(e.Handlings, h)
 	}
 	return e
 }
 
 func TestJudgeOfWhatIsRight(t *testing.T) {
 	t.Run("in order, keys side by side", func(t *testing.T) {
-		j := log(t, "a b a b", "A 1 0 0 10", "B 2 1 5 8", "A 1 2 10 20", "B 2 3 8 30").judge()
-		require.NoError(t, j.err())
-		assert.Equal(t, []int{4, 4}, []int{j.Handled, j.Records})
-		assert.Equal(t, "none", j.again())
+		v := log(t, "a b a b", "A 1 0 0 10", "B 2 1 5 8", "A 1 2 10 20", "B 2 3 8 30").Judge()
+		require.NoError(t, v.Err())
+		assert.Equal(t, []int{4, 4}, []int{v.Handled, v.Processed})
+		assert.Equal(t, "none", v.Causes())
 	})
 	t.Run("records without a key have no order", func(t *testing.T) {
-		require.NoError(t, log(t, "- - -", "A 1 2 0 10", "B 2 0 5 8", "A 1 1 6 20").judge().err())
+		require.NoError(t, log(t, "- - -", "A 1 2 0 10", "B 2 0 5 8", "A 1 1 6 20").Judge().Err())
 	})
 	t.Run("a crash rewinds a key", func(t *testing.T) {
 		e := log(t, "a a a", "A 1 0 0 10", "A 1 1 10 20", "A 1 2 20 x", "B 5 1 50 60", "B 5 2 60 70")
-		e.killed["A"] = 25
-		j := e.judge()
-		require.NoError(t, j.err())
-		assert.Equal(t, map[string]int{byKill: 1}, j.Again)
+		e.Killed["A"] = 25
+		v := e.Judge()
+		require.NoError(t, v.Err())
+		assert.Equal(t, map[Cause]int{ByKill: 1}, v.Duplicates)
 	})
 	t.Run("a plain consumer repeats", func(t *testing.T) {
-		j := log(t, "a a", "P 0 0 1 0", "P 0 1 2 1", "B 5 1 50 60").judge()
-		require.NoError(t, j.err())
-		assert.Equal(t, map[string]int{byPlain: 1}, j.Again)
+		v := log(t, "a a", "P 0 0 1 0", "P 0 1 2 1", "B 5 1 50 60").Judge()
+		require.NoError(t, v.Err())
+		assert.Equal(t, map[Cause]int{ByPlain: 1}, v.Duplicates)
 	})
 	t.Run("members fence themselves while the coordinator is away", func(t *testing.T) {
 		e := log(t, "a", "A 1 0 0 10", "B 5 0 50 60")
-		e.away = []span{{20, 40}}
-		require.NoError(t, e.judge().err())
+		e.Away = []Span{{20, 40}}
+		require.NoError(t, e.Judge().Err())
 	})
 	t.Run("a client drops what it was given at its close", func(t *testing.T) {
 		e := log(t, "a a a", "K 0 0 1 0", "B 5 2 50 60")
-		e.closed = []string{"K"}
-		require.NoError(t, e.judge().err())
+		e.Closed = []string{"K"}
+		require.NoError(t, e.Judge().Err())
 	})
 }
 
 func TestJudgeOfWhatIsWrong(t *testing.T) {
+	type counts struct {
+		Order, Overlap, Stale, Foreign, Lost int
+		Duplicates                           map[Cause]int
+	}
 	for _, c := range []struct {
 		name  string
 		keys  string
 		lines []string
-		edit  func(*evidence)
-		want  judgement // only its counts
+		edit  func(*Evidence)
+		want  counts
 		word  string
 	}{
 		{
 			"the next begins before the last has ended", "a a",
 			[]string{"A 1 0 0 10", "B 2 1 8 20"},
 			nil,
-			judgement{Order: 1, Overlap: 1},
+			counts{Order: 1, Overlap: 1},
 			"before offset 0 of its key was handled",
 		},
 		{
 			"two are swapped", "a a",
 			[]string{"A 1 1 0 10", "A 1 0 10 20"},
 			nil,
-			judgement{Order: 1},
+			counts{Order: 1},
 			"before offset 0 of its key was handled",
 		},
 		{
 			"one is skipped", "a b a a",
 			[]string{"A 1 0 0 10", "A 1 1 0 10", "A 1 3 20 30"},
 			nil,
-			judgement{Order: 1, Lost: 1},
+			counts{Order: 1, Lost: 1},
 			"offset 2 of its key was never handled",
 		},
 		{
 			"the first was begun and not ended", "a a",
 			[]string{"A 1 0 0 x", "B 2 1 20 30"},
-			func(e *evidence) { e.killed["A"] = 5 },
-			judgement{Order: 1, Lost: 1},
+			func(e *Evidence) { e.Killed["A"] = 5 },
+			counts{Order: 1, Lost: 1},
 			"was never handled",
 		},
 		{
 			"one is lost at the end", "a a",
 			[]string{"A 1 0 0 10"},
 			nil,
-			judgement{Lost: 1},
-			`1@0 of key "a" was never handled`,
+			counts{Lost: 1},
+			"offset 1, key a was never handled",
 		},
 		{
 			"one without a key is lost", "- a",
 			[]string{"A 1 1 0 10"},
 			nil,
-			judgement{Lost: 1},
-			"0@0 of key (none) was never handled",
+			counts{Lost: 1},
+			"offset 0, key (none) was never handled",
 		},
 		{
 			"one record in two handlers", "a",
 			[]string{"A 1 0 0 10", "B 2 0 5 15"},
-			func(e *evidence) { e.killed["A"] = 100 },
-			judgement{Overlap: 1},
+			func(e *Evidence) { e.Killed["A"] = 100 },
+			counts{Overlap: 1},
 			"before the end of",
 		},
 		{
 			"one record without a key in two handlers", "-",
 			[]string{"A 1 0 0 10", "B 2 0 5 15"},
-			func(e *evidence) { e.killed["A"] = 100 },
-			judgement{Overlap: 1},
+			func(e *Evidence) { e.Killed["A"] = 100 },
+			counts{Overlap: 1},
 			"before the end of",
 		},
 		{
 			"another handler runs on behind a short one", "a b a a",
 			[]string{"A 1 0 0 10", "A 1 1 0 10", "A 1 0 20 90", "B 1 2 30 40", "B 1 3 50 60"},
-			func(e *evidence) { e.killed["A"] = 100 },
-			judgement{Overlap: 2},
+			func(e *Evidence) { e.Killed["A"] = 100 },
+			counts{Overlap: 2},
 			"before the end of",
 		},
 		{
 			"a plain consumer in the middle of a handler", "a a",
 			[]string{"A 1 0 0 10", "A 1 1 20 50", "P 0 0 36 30"},
-			func(e *evidence) { e.killed["A"] = 60 },
-			judgement{Overlap: 1},
+			func(e *Evidence) { e.Killed["A"] = 60 },
+			counts{Overlap: 1},
 			"before the end of",
 		},
 		{
 			"an old lease", "a a a",
 			[]string{"A 3 0 0 10", "B 7 1 10 20", "A 3 2 20 30"},
 			nil,
-			judgement{Stale: 1},
+			counts{Stale: 1},
 			"under lease 3, after lease 7",
 		},
 		{
 			"again for no reason", "a a",
 			[]string{"A 1 0 0 10", "A 1 1 10 20", "B 2 1 30 40"},
 			nil,
-			judgement{Again: map[string]int{byNothing: 1}},
-			"which nothing explains",
+			counts{Duplicates: map[Cause]int{Unexplained: 1}},
+			": unexplained",
 		},
 		{
 			"again by a plain consumer, after a range was given back", "a",
 			[]string{"A 1 0 0 10", "P 0 0 31 30"},
 			nil,
-			judgement{Again: map[string]int{byNothing: 1}},
-			"which nothing explains",
+			counts{Duplicates: map[Cause]int{Unexplained: 1}},
+			": unexplained",
 		},
 		{
 			"again, though only another one was killed", "a",
 			[]string{"A 1 0 0 10", "B 2 0 30 40", "C 3 0 50 60"},
-			func(e *evidence) { e.killed["A"] = 20 },
-			judgement{Again: map[string]int{byNothing: 1, byKill: 1}},
-			"which nothing explains",
+			func(e *Evidence) { e.Killed["A"] = 20 },
+			counts{Duplicates: map[Cause]int{Unexplained: 1, ByKill: 1}},
+			": unexplained",
 		},
 		{
 			"again long after the coordinator was away", "a",
 			[]string{"A 1 0 30e9 31e9", "B 2 0 50e9 51e9"},
-			func(e *evidence) { e.away = []span{{1e9, 6e9}} },
-			judgement{Again: map[string]int{byNothing: 1}},
-			"which nothing explains",
+			func(e *Evidence) { e.Away = []Span{{1e9, 6e9}} },
+			counts{Duplicates: map[Cause]int{Unexplained: 1}},
+			": unexplained",
 		},
 		{
 			"beyond the end of the topic", "a",
 			[]string{"A 1 0 0 10", "A 1 1 10 20"},
 			nil,
-			judgement{Foreign: 1},
+			counts{Foreign: 1},
 			"not in the topic",
 		},
 		{
 			"another key", "a b",
 			[]string{"A 1 0 0 10", "A 1 1 10 20"},
-			func(e *evidence) { e.handlings[1].key = e.keys[0][0] },
-			judgement{Foreign: 1, Lost: 1},
-			`whose key is "b"`,
+			func(e *Evidence) { e.Handlings[1].Key = e.Keys[0][0] },
+			counts{Foreign: 1, Lost: 1},
+			"whose key is b",
 		},
 		{
 			"a partition that is not there", "a",
 			[]string{"A 1 0 0 10", "A 1 0 10 20"},
-			func(e *evidence) { e.handlings[1].partition = 7 },
-			judgement{Foreign: 1},
+			func(e *Evidence) { e.Handlings[1].Partition = 7 },
+			counts{Foreign: 1},
 			"not in the topic",
 		},
 		{
 			"a client drops two", "a a a a",
 			[]string{"K 0 0 1 0", "B 5 3 50 60"},
-			func(e *evidence) { e.closed = []string{"K"} },
-			judgement{Order: 1, Lost: 1},
+			func(e *Evidence) { e.Closed = []string{"K"} },
+			counts{Order: 1, Lost: 1},
 			"offset 2 of its key was never handled",
 		},
 		{
 			"a client that does not drop loses one", "a a a",
 			[]string{"P 0 0 1 0", "B 5 2 50 60"},
-			func(e *evidence) { e.closed = []string{"B"} },
-			judgement{Order: 1, Lost: 1},
+			func(e *Evidence) { e.Closed = []string{"B"} },
+			counts{Order: 1, Lost: 1},
 			"offset 1 of its key was never handled",
 		},
 	} {
@@ -237,14 +241,13 @@ func TestJudgeOfWhatIsWrong(t *testing.T) {
 			if c.edit != nil {
 				c.edit(e)
 			}
-			j := e.judge()
-			require.Error(t, j.err())
-			assert.Contains(t, j.err().Error(), c.word)
-			got := *j
-			got.Handled, got.Records, got.faults = 0, 0, nil
-			if c.want.Again == nil {
-				c.want.Again = got.Again
-				assert.Zero(t, got.Again[byNothing])
+			v := e.Judge()
+			require.Error(t, v.Err())
+			assert.Contains(t, v.Err().Error(), c.word)
+			got := counts{v.Count(Gap), v.Count(Overlap), v.Count(Stale), v.Count(Foreign), len(v.Lost), v.Duplicates}
+			if c.want.Duplicates == nil {
+				c.want.Duplicates = got.Duplicates
+				assert.Zero(t, got.Duplicates[Unexplained])
 			}
 			assert.Equal(t, c.want, got)
 		})
@@ -252,15 +255,15 @@ func TestJudgeOfWhatIsWrong(t *testing.T) {
 }
 
 // playedWell is evidence of a run that went well: workers that get keys, lose them to others, and are killed.
-func playedWell(seed uint64) *evidence {
+func playedWell(seed uint64) *Evidence {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	e := &evidence{keys: map[int32][]*string{}, killed: map[string]int64{}}
+	e := &Evidence{Keys: map[int32][]*string{}, Killed: map[string]int64{}}
 	names, owners, leases := []string{"a", "b", "c", "d"}, map[string]int{}, map[string]uint64{}
 	at, free, done, lease, generation := map[string]int64{}, map[int]int64{}, map[string]int{}, uint64(1), 0
 	offsets := map[string][]int64{}
 	for o := range int64(60) {
 		k := names[rng.IntN(len(names))]
-		e.keys[0] = append(e.keys[0], &k)
+		e.Keys[0] = append(e.Keys[0], &k)
 		offsets[k] = append(offsets[k], o)
 	}
 	for _, k := range names {
@@ -276,7 +279,7 @@ func playedWell(seed uint64) *evidence {
 			owners[k], leases[k] = rng.IntN(3), lease
 		case i == 1 && generation < 4: // A crash of all workers; new ones take over.
 			for w := range 3 {
-				e.killed[fmt.Sprint(generation, "-", w)] = slices.Max([]int64{free[0], free[1], free[2]})
+				e.Killed[fmt.Sprint(generation, "-", w)] = slices.Max([]int64{free[0], free[1], free[2]})
 			}
 			generation++
 			lease++
@@ -288,9 +291,9 @@ func playedWell(seed uint64) *evidence {
 			w := owners[k]
 			begin := max(at[k], free[w]) + rng.Int64N(5)
 			end := begin + 1 + rng.Int64N(20)
-			e.handlings = append(e.handlings, handling{
-				member: fmt.Sprint(generation, "-", w), worker: "w", lease: leases[k], offset: offsets[k][done[k]], key: &k,
-				begun: begin, ended: end, done: true,
+			e.Handlings = append(e.Handlings, Handling{
+				Member: fmt.Sprint(generation, "-", w), Worker: "w", Lease: leases[k], Offset: offsets[k][done[k]], Key: &k,
+				Begun: begin, Ended: end, Done: true,
 			})
 			at[k], free[w] = end, end
 			done[k]++
@@ -298,9 +301,9 @@ func playedWell(seed uint64) *evidence {
 	}
 	for _, k := range names {
 		for ; done[k] < len(offsets[k]); done[k]++ {
-			e.handlings = append(e.handlings, handling{
-				member: fmt.Sprint(generation, "-", owners[k]), worker: "w", lease: leases[k], offset: offsets[k][done[k]], key: &k,
-				begun: at[k], ended: at[k] + 5, done: true,
+			e.Handlings = append(e.Handlings, Handling{
+				Member: fmt.Sprint(generation, "-", owners[k]), Worker: "w", Lease: leases[k], Offset: offsets[k][done[k]], Key: &k,
+				Begun: at[k], Ended: at[k] + 5, Done: true,
 			})
 			at[k] += 5
 		}
@@ -310,64 +313,64 @@ func playedWell(seed uint64) *evidence {
 
 // TestJudgeFindsWhatIsPlanted plants one fault in runs that went well.
 func TestJudgeFindsWhatIsPlanted(t *testing.T) {
-	once := func(e *evidence) []int { // handlings of records that were handled once only
+	once := func(e *Evidence) []int { // handlings of records that were handled once only
 		n := map[int64]int{}
-		for _, h := range e.handlings {
-			n[h.offset]++
+		for _, h := range e.Handlings {
+			n[h.Offset]++
 		}
 		var out []int
-		for i, h := range e.handlings {
-			if n[h.offset] == 1 {
+		for i, h := range e.Handlings {
+			if n[h.Offset] == 1 {
 				out = append(out, i)
 			}
 		}
 		return out
 	}
-	plants := map[string]func(e *evidence, rng *rand.Rand) bool{
-		"a record is not handled": func(e *evidence, rng *rand.Rand) bool {
+	plants := map[string]func(e *Evidence, rng *rand.Rand) bool{
+		"a record is not handled": func(e *Evidence, rng *rand.Rand) bool {
 			o := once(e)
 			i := o[rng.IntN(len(o))]
-			e.handlings = slices.Delete(e.handlings, i, i+1)
+			e.Handlings = slices.Delete(e.Handlings, i, i+1)
 			return true
 		},
-		"a handler does not come to its end": func(e *evidence, rng *rand.Rand) bool {
+		"a handler does not come to its end": func(e *Evidence, rng *rand.Rand) bool {
 			o := once(e)
-			e.handlings[o[rng.IntN(len(o))]].done = false
+			e.Handlings[o[rng.IntN(len(o))]].Done = false
 			return true
 		},
-		"two records of a key change places": func(e *evidence, _ *rand.Rand) bool {
+		"two records of a key change places": func(e *Evidence, _ *rand.Rand) bool {
 			for _, i := range once(e) {
 				for _, k := range once(e) {
-					a, b := &e.handlings[i], &e.handlings[k]
-					if *a.key == *b.key && a.offset < b.offset {
-						a.offset, b.offset = b.offset, a.offset
+					a, b := &e.Handlings[i], &e.Handlings[k]
+					if *a.Key == *b.Key && a.Offset < b.Offset {
+						a.Offset, b.Offset = b.Offset, a.Offset
 						return true
 					}
 				}
 			}
 			return false
 		},
-		"a handler runs into the next one of the key": func(e *evidence, rng *rand.Rand) bool {
-			i := rng.IntN(len(e.handlings))
-			for k := range e.handlings {
-				if a, b := &e.handlings[i], &e.handlings[k]; *a.key == *b.key && b.begun >= a.ended {
-					a.ended = b.begun + 1
+		"a handler runs into the next one of the key": func(e *Evidence, rng *rand.Rand) bool {
+			i := rng.IntN(len(e.Handlings))
+			for k := range e.Handlings {
+				if a, b := &e.Handlings[i], &e.Handlings[k]; *a.Key == *b.Key && b.Begun >= a.Ended {
+					a.Ended = b.Begun + 1
 					return true
 				}
 			}
 			return false
 		},
-		"a record is handled again": func(e *evidence, _ *rand.Rand) bool {
-			h := e.handlings[len(e.handlings)-1] // of one that was not killed
-			h.member, h.begun, h.ended = "x", h.ended+1, h.ended+2
-			e.handlings = append(e.handlings, h)
+		"a record is handled again": func(e *Evidence, _ *rand.Rand) bool {
+			h := e.Handlings[len(e.Handlings)-1] // of one that was not killed
+			h.Member, h.Begun, h.Ended = "x", h.Ended+1, h.Ended+2
+			e.Handlings = append(e.Handlings, h)
 			return true
 		},
-		"an old lease": func(e *evidence, _ *rand.Rand) bool {
-			h := e.handlings[len(e.handlings)-1]
-			for i := range e.handlings {
-				if o := &e.handlings[i]; *o.key == *h.key && o.lease < h.lease {
-					e.handlings[len(e.handlings)-1].lease = o.lease
+		"an old lease": func(e *Evidence, _ *rand.Rand) bool {
+			h := e.Handlings[len(e.Handlings)-1]
+			for i := range e.Handlings {
+				if o := &e.Handlings[i]; *o.Key == *h.Key && o.Lease < h.Lease {
+					e.Handlings[len(e.Handlings)-1].Lease = o.Lease
 					return true
 				}
 			}
@@ -379,10 +382,10 @@ func TestJudgeFindsWhatIsPlanted(t *testing.T) {
 			planted := 0
 			for seed := range uint64(300) {
 				e := playedWell(seed)
-				require.NoError(t, e.judge().err(), "seed %d", seed)
+				require.NoError(t, e.Judge().Err(), "seed %d", seed)
 				if plant(e, rand.New(rand.NewPCG(seed, 2))) {
 					planted++
-					require.Error(t, e.judge().err(), "seed %d", seed)
+					require.Error(t, e.Judge().Err(), "seed %d", seed)
 				}
 			}
 			assert.Greater(t, planted, 100)

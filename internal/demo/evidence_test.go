@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/oracle"
 )
 
 // story builds a trace by hand: each step is an event.
@@ -48,16 +50,16 @@ func (s *story) do(worker string, lease uint64, offsets ...int64) *story {
 	return s
 }
 
-func (s *story) judge() verdict { return judge(s.records, s.runs, s.mishaps) }
+func (s *story) judge() oracle.Verdict { return verdictOf(s.records, s.runs, s.mishaps) }
 
-func (s *story) mishap(c cause, worker string) {
+func (s *story) mishap(c oracle.Cause, worker string) {
 	s.mishaps = append(s.mishaps, mishap{c, worker, time.Second, s.now()})
 }
 
-func rules(v verdict) []string {
-	var out []string
-	for _, x := range v.violations {
-		out = append(out, x.rule)
+func rules(v oracle.Verdict) []oracle.Rule {
+	var out []oracle.Rule
+	for _, x := range v.Violations {
+		out = append(out, x.Rule)
 	}
 	return out
 }
@@ -67,61 +69,61 @@ func TestOracleAcceptsOrderPerKey(t *testing.T) {
 	s.do("w0", 5, 1, 3).do("w1", 6, 0) // b overtakes a, which is in order
 	s.do("w2", 9, 2)                   // a moves
 	v := s.judge()
-	require.Empty(t, v.violations)
-	require.Empty(t, v.lost)
-	require.Empty(t, v.duplicates)
-	require.Equal(t, 4, v.processed)
-	require.Equal(t, 4, v.runs)
+	require.Empty(t, v.Violations)
+	require.Empty(t, v.Lost)
+	require.Empty(t, v.Duplicates)
+	require.Equal(t, 4, v.Processed)
+	require.Equal(t, 4, v.Handled)
 }
 
 func TestOracleFindsPlantedFaults(t *testing.T) {
 	for name, c := range map[string]struct {
 		plant func(s *story)
-		rules []string
+		rules []oracle.Rule
 		lost  []int64
 	}{
-		"a later record of a key first": {func(s *story) { s.do("w0", 5, 2, 0, 1, 3) }, []string{ruleGap}, nil},
-		"a record is skipped":           {func(s *story) { s.do("w0", 5, 0, 1, 4, 3) }, []string{ruleGap}, []int64{2}},
+		"a later record of a key first": {func(s *story) { s.do("w0", 5, 2, 0, 1, 3) }, []oracle.Rule{oracle.Gap}, nil},
+		"a record is skipped":           {func(s *story) { s.do("w0", 5, 0, 1, 4, 3) }, []oracle.Rule{oracle.Gap}, []int64{2}},
 		"a new owner begins too late": {func(s *story) {
 			s.do("w0", 5, 0, 1)
 			s.do("w1", 6, 4, 3)
-		}, []string{ruleGap}, []int64{2}},
+		}, []oracle.Rule{oracle.Gap}, []int64{2}},
 		"two handlers of a key": {func(s *story) {
 			first := s.begin("w0", 5, 0)
 			second := s.begin("w1", 6, 0)
 			s.end(first)
 			s.end(second)
 			s.do("w1", 6, 1, 2, 3)
-		}, []string{ruleOverlap}, nil},
+		}, []oracle.Rule{oracle.Overlap}, nil},
 		"the next record before the one that runs has ended": {func(s *story) {
 			first := s.begin("w0", 5, 0)
 			second := s.begin("w0", 5, 2)
 			s.end(first)
 			s.end(second)
 			s.do("w0", 5, 1, 3)
-		}, []string{ruleGap, ruleOverlap}, nil},
+		}, []oracle.Rule{oracle.Gap, oracle.Overlap}, nil},
 		"a handler that never ended is not done": {func(s *story) {
 			s.do("w0", 5, 1, 3)
 			s.begin("w0", 5, 0)
 			s.begin("w1", 6, 2)
-		}, []string{ruleGap, ruleOverlap}, []int64{0, 2}},
+		}, []oracle.Rule{oracle.Gap, oracle.Overlap}, []int64{0, 2}},
 		"an old owner goes on": {func(s *story) {
 			s.do("w0", 5, 0).do("w1", 6, 2).do("w0", 5, 2)
 			s.do("w0", 5, 1, 3)
-		}, []string{ruleLease}, nil},
+		}, []oracle.Rule{oracle.Stale}, nil},
 		"a record that nobody wrote": {func(s *story) {
 			s.do("w0", 5, 0, 1, 2, 3)
 			s.do("w0", 5, 99)
-		}, []string{ruleForeign}, nil},
+		}, []oracle.Rule{oracle.Foreign}, nil},
 		"another record at an offset": {func(s *story) {
 			s.do("w0", 5, 0, 1, 2, 3)
 			s.runs[3].key = "a"
-		}, []string{ruleForeign}, []int64{3}},
+		}, []oracle.Rule{oracle.Foreign}, []int64{3}},
 		"nobody handles a record": {func(s *story) { s.do("w0", 5, 0, 1, 2) }, nil, []int64{3}},
 		"a failed run is not done": {func(s *story) {
 			s.do("w0", 5, 0, 1, 2, 3)
 			s.runs[0].done = false
-		}, []string{ruleGap}, []int64{0}},
+		}, []oracle.Rule{oracle.Gap}, []int64{0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := (&story{}).write("a", "b", "a", "b")
@@ -130,9 +132,13 @@ func TestOracleFindsPlantedFaults(t *testing.T) {
 			}
 			c.plant(s)
 			v := s.judge()
-			require.Equal(t, c.rules, rules(v), "%v", v.violations)
-			require.Equal(t, c.lost, v.lost)
-			require.Equal(t, len(s.records)-len(c.lost), v.processed)
+			require.Equal(t, c.rules, rules(v), "%v", v.Violations)
+			var lost []int64
+			for _, r := range v.Lost {
+				lost = append(lost, r.Offset)
+			}
+			require.Equal(t, c.lost, lost)
+			require.Equal(t, len(s.records)-len(c.lost), v.Processed)
 		})
 	}
 }
@@ -140,56 +146,56 @@ func TestOracleFindsPlantedFaults(t *testing.T) {
 func TestOracleExplainsDuplicates(t *testing.T) {
 	for name, c := range map[string]struct {
 		plant func(s *story)
-		want  map[cause]int
+		want  map[oracle.Cause]int
 	}{
 		"killed": {func(s *story) {
 			s.do("w0", 5, 0, 1)
 			s.mishap(causeKill, "w0")
 			s.do("w1", 6, 0, 1)
-		}, map[cause]int{causeKill: 2}},
+		}, map[oracle.Cause]int{causeKill: 2}},
 		"another worker was killed": {func(s *story) {
 			s.do("w0", 5, 0, 1)
 			s.mishap(causeKill, "w7")
 			s.do("w1", 6, 0, 1)
-		}, map[cause]int{causeNone: 2}},
+		}, map[oracle.Cause]int{oracle.Unexplained: 2}},
 		"killed before": {func(s *story) {
 			s.mishap(causeKill, "w0")
 			s.do("w0", 5, 0, 1).do("w1", 6, 0)
-		}, map[cause]int{causeNone: 1}},
+		}, map[oracle.Cause]int{oracle.Unexplained: 1}},
 		"killed long after it had committed": {func(s *story) {
 			s.do("w0", 5, 0)
 			s.seq += 1001
 			s.do("w0", 5, 1)
 			s.mishap(causeKill, "w0")
 			s.do("w1", 6, 0, 1)
-		}, map[cause]int{causeKill: 1, causeNone: 1}},
+		}, map[oracle.Cause]int{causeKill: 1, oracle.Unexplained: 1}},
 		"a session ended while the handler ran": {func(s *story) {
 			i := s.begin("w0", 5, 0)
 			s.mishap(causeSession, "w0")
 			s.end(i)
 			s.do("w1", 6, 0, 1)
-		}, map[cause]int{causeSession: 1}},
+		}, map[oracle.Cause]int{causeSession: 1}},
 		"a plain consumer": {func(s *story) {
 			s.do("w0", 5, 0, 1).do("plain", 0, 0, 1)
-		}, map[cause]int{causePlain: 2}},
+		}, map[oracle.Cause]int{causePlain: 2}},
 		"after a plain consumer": {func(s *story) {
 			s.do("plain", 0, 0, 1).do("w0", 5, 1)
-		}, map[cause]int{causeNone: 1}},
+		}, map[oracle.Cause]int{oracle.Unexplained: 1}},
 		"a rewind of a key is no reordering": {func(s *story) {
 			s.records = []record{{key: "a"}, {key: "a"}}
 			s.do("w0", 5, 0, 1)
 			s.mishap(causeKill, "w0")
 			s.do("w1", 6, 0, 1)
-		}, map[cause]int{causeKill: 2}},
+		}, map[oracle.Cause]int{causeKill: 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := (&story{}).write("a", "b")
 			c.plant(s)
 			v := s.judge()
-			require.Empty(t, v.violations)
-			require.Empty(t, v.lost)
-			require.Equal(t, c.want, v.duplicates)
-			require.Equal(t, c.want[causeNone], v.unexplained())
+			require.Empty(t, v.Violations)
+			require.Empty(t, v.Lost)
+			require.Equal(t, c.want, v.Duplicates)
+			require.Len(t, v.Unexplained, c.want[oracle.Unexplained])
 		})
 	}
 }
@@ -201,14 +207,14 @@ func TestOracleOnRandomHistories(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := history(r)
 		v := s.judge()
-		require.Empty(t, v.violations, "seed %d", seed)
-		require.Empty(t, v.lost, "seed %d", seed)
-		require.Empty(t, v.duplicates, "seed %d", seed)
+		require.Empty(t, v.Violations, "seed %d", seed)
+		require.Empty(t, v.Lost, "seed %d", seed)
+		require.Empty(t, v.Duplicates, "seed %d", seed)
 
 		s = history(r)
 		what := plantOne(s, r)
 		v = s.judge()
-		require.True(t, len(v.violations) > 0 || len(v.lost) > 0 || v.unexplained() > 0, "seed %d: %s is not found", seed, what)
+		require.True(t, len(v.Violations) > 0 || len(v.Lost) > 0 || len(v.Unexplained) > 0, "seed %d: %s is not found", seed, what)
 	}
 }
 

@@ -1,0 +1,54 @@
+package oracle
+
+import (
+	"strings"
+	"time"
+)
+
+// Evidence is all that is known of a run. Its instants are nanoseconds of one clock; with Explain they may be any ordered numbers.
+type Evidence struct {
+	Keys      map[int32][]*string // of the topic's records, by partition and offset; nil: no key
+	Handlings []Handling
+	Unit      time.Duration // of the instants, for messages; 0: they only give an order
+	// Closed are members that may each have committed and dropped one record when they were closed, as kcat does.
+	Closed []string
+
+	Killed map[string]int64 // members that were ended with SIGKILL, and when
+	Away   []Span           // outages of the coordinator that made members fence themselves
+	// Explain gives the cause of a duplicate, for a caller that knows more than Killed and Away. It replaces the default causes.
+	Explain func(before, again *Handling) Cause
+}
+
+// Handling is one run of a handler over one record, or the moment at which a plain consumer was given a record.
+type Handling struct {
+	Member    string // the process
+	Worker    string
+	Lease     uint64 // 0: a plain consumer
+	Partition int32
+	Offset    int64
+	Key       *string // nil: none
+	Begun     int64   // the latest instant at which it may have begun
+	Ended     int64   // the earliest instant at which it may have ended, or was killed
+	Done      bool    // the record counts as processed
+}
+
+func (h *Handling) who() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
+
+func (h *Handling) record() Record { return Record{h.Partition, h.Offset, h.Key} }
+
+// Span is the time between two instants.
+type Span struct{ From, To int64 }
+
+// outageReach is how long around an outage a finished record may have stayed uncommitted, in nanoseconds.
+const outageReach = 10e9
+
+// Cause is why a processed record was handled again.
+type Cause string
+
+// The default causes.
+const (
+	ByKill      Cause = "kill"        // the previous handler was killed before it could commit
+	ByPlain     Cause = "plain"       // the previous handler was a plain consumer that had not committed
+	ByOutage    Cause = "outage"      // the coordinator was away
+	Unexplained Cause = "unexplained" // a broken promise
+)

@@ -1,0 +1,128 @@
+package oracle
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Verdict is what the evidence shows. Each entry of the three lists is a broken promise.
+type Verdict struct {
+	Records    int           // in the topic
+	Processed  int           // different records that were processed
+	Handled    int           // finished handlings
+	Duplicates map[Cause]int // handlings of records that were already processed
+
+	Violations  []Violation
+	Lost        []Record
+	Unexplained []Duplicate
+}
+
+// Rule is a promise about a single handling.
+type Rule string
+
+// The rules.
+const (
+	Gap     Rule = "no gap"      // each earlier record of the key is processed
+	Overlap Rule = "one at once" // no other handler of the key runs
+	Stale   Rule = "lease"       // the key does not go back to an older lease
+	Foreign Rule = "foreign"     // the record is in the topic
+)
+
+// Record is a record of the topic.
+type Record struct {
+	Partition int32
+	Offset    int64
+	Key       *string // nil: none
+}
+
+// String omits partition 0.
+func (r Record) String() string {
+	text := fmt.Sprintf("offset %d, key %s", r.Offset, keyText(r.Key))
+	if r.Partition != 0 {
+		return fmt.Sprintf("partition %d, %s", r.Partition, text)
+	}
+	return text
+}
+
+func keyText(k *string) string {
+	if k == nil {
+		return "(none)"
+	}
+	return *k
+}
+
+// Violation is a handling that breaks a rule.
+type Violation struct {
+	Rule     Rule
+	Handling Handling
+	Detail   string
+}
+
+func (v Violation) String() string {
+	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.Handling.record(), v.Handling.who(), v.Detail)
+}
+
+// Duplicate is a second handling of a record without a cause.
+type Duplicate struct{ Before, Again Handling }
+
+func (d Duplicate) String() string {
+	return fmt.Sprintf("%v, first by %s, again by %s: %s", d.Again.record(), d.Before.who(), d.Again.who(), Unexplained)
+}
+
+func (v *Verdict) violate(rule Rule, h *Handling, format string, args ...any) {
+	v.Violations = append(v.Violations, Violation{rule, *h, fmt.Sprintf(format, args...)})
+}
+
+// Count returns the number of violations of a rule.
+func (v *Verdict) Count(rule Rule) (n int) {
+	for i := range v.Violations {
+		if v.Violations[i].Rule == rule {
+			n++
+		}
+	}
+	return n
+}
+
+// Examples describes the first four broken promises of each kind.
+func (v *Verdict) Examples() (out []string) {
+	const each = 4
+	seen := map[Rule]int{}
+	for _, x := range v.Violations {
+		if seen[x.Rule]++; seen[x.Rule] <= each {
+			out = append(out, x.String())
+		}
+	}
+	for _, r := range v.Lost[:min(each, len(v.Lost))] {
+		out = append(out, r.String()+" was never handled")
+	}
+	for _, d := range v.Unexplained[:min(each, len(v.Unexplained))] {
+		out = append(out, d.String())
+	}
+	return out
+}
+
+// Err returns an error if a promise was broken.
+func (v *Verdict) Err() error {
+	examples := v.Examples()
+	if len(examples) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d out of order, %d overlapping, %d under an old lease, %d not of the topic, %d lost, %d repeated without a cause: %s",
+		v.Count(Gap), v.Count(Overlap), v.Count(Stale), v.Count(Foreign), len(v.Lost), len(v.Unexplained), strings.Join(examples, "; "))
+}
+
+// Causes lists the number of duplicates by cause, or says "none".
+func (v *Verdict) Causes() string {
+	var out []string
+	for _, cause := range slices.Sorted(maps.Keys(v.Duplicates)) {
+		by := "by "
+		if cause == Unexplained {
+			by = ""
+		}
+		out = append(out, fmt.Sprintf("%d %s%s", v.Duplicates[cause], by, cause))
+	}
+	return cmp.Or(strings.Join(out, ", "), "none")
+}
