@@ -183,9 +183,9 @@ func TestOnlyTheAdvertisedAddressIsBlanked(t *testing.T) {
 
 func TestSuiteIsWellFormed(t *testing.T) {
 	ids := map[string]bool{}
-	for _, l := range allLines() {
+	for _, l := range allRules() {
 		if ids[l.id] {
-			t.Errorf("line %s twice", l.id)
+			t.Errorf("rule %s twice", l.id)
 		}
 		ids[l.id] = true
 	}
@@ -199,19 +199,19 @@ func TestSuiteIsWellFormed(t *testing.T) {
 			t.Errorf("two sequences %q", s.Name)
 		}
 		names[s.Name] = true
-		if len(s.Lines) == 0 {
-			t.Errorf("%q covers no line", s.Name)
+		if len(s.Rules) == 0 {
+			t.Errorf("%q covers no rule", s.Name)
 		}
-		for _, l := range s.Lines {
+		for _, l := range s.Rules {
 			used[l] = true
 			if !ids[l] {
-				t.Errorf("%q covers %s, which is no line", s.Name, l)
+				t.Errorf("%q covers %s, which is no rule", s.Name, l)
 			}
 		}
 	}
-	for _, l := range allLines() {
+	for _, l := range allRules() {
 		if !used[l.id] && l.reason == "" {
-			t.Errorf("line %s (%s) has neither a sequence nor a reason", l.id, l.title)
+			t.Errorf("rule %s (%s) has neither a sequence nor a reason", l.id, l.title)
 		}
 	}
 	for _, p := range plants {

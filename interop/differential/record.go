@@ -12,7 +12,7 @@ import (
 // Answer waits for the answer and records it. Without one the sequence ends.
 func (c *Call) Answer() kmsg.Response { return c.settle("", "") }
 
-// Want is Answer, and says what the reference expects: the error codes in the order of the message. A single code
+// Want is Answer, and says what the sequence expects: the error codes in the order of the message. A single code
 // stands for all of them.
 func (c *Call) Want(want ...int16) kmsg.Response {
 	resp := c.settle("", "")
@@ -36,7 +36,7 @@ func (c *Call) expect(resp kmsg.Response, want []int16) {
 		}
 	}
 	if !ok {
-		c.conn.script.last().Mismatch = fmt.Sprintf("error codes %v, the reference says %v", got, want)
+		c.conn.script.last().Mismatch = fmt.Sprintf("error codes %v, the sequence expects %v", got, want)
 	}
 }
 
@@ -50,7 +50,7 @@ func (c *Call) WantClosed() {
 	}
 	c.fill(&step)
 	if step.Kind != "closed" {
-		step.Mismatch = step.Kind + ", the reference says closed"
+		step.Mismatch = step.Kind + ", the sequence expects closed"
 	}
 	s.steps = append(s.steps, step)
 }
@@ -67,7 +67,7 @@ func (c *Call) EitherOf(outcomes ...string) {
 	if slices.Contains(outcomes, got) {
 		step.Kind, step.Fields = strings.Join(outcomes, " or "), nil
 	} else {
-		step.Mismatch = fmt.Sprintf("%s, the reference says %v", got, outcomes)
+		step.Mismatch = fmt.Sprintf("%s, the sequence expects %v", got, outcomes)
 	}
 	c.conn.script.steps = append(c.conn.script.steps, step)
 }
@@ -78,7 +78,7 @@ func (c *Call) Silent(d time.Duration) {
 	select {
 	case <-c.done:
 		c.fill(&step)
-		step.Mismatch = "answered, the reference says parked"
+		step.Mismatch = "answered, the sequence expects parked"
 	case <-time.After(d):
 		step.Kind = "parked"
 		c.awaitParked()

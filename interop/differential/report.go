@@ -32,8 +32,8 @@ func (r *report) add(res Result) {
 	}
 	for _, d := range res.Differences {
 		r.differences++
-		fmt.Fprintf(r.out, "DIFFERENCE %s (lines %v)\n  step    %s\n  request %s\n  kafka   %s\n  other   %s\n",
-			res.Sequence.Name, res.Sequence.Lines, d.Step, renderFields(d.Request), d.A, d.B)
+		fmt.Fprintf(r.out, "DIFFERENCE %s (%s)\n  step    %s\n  request %s\n  kafka   %s\n  other   %s\n",
+			res.Sequence.Name, titles(res.Sequence.Rules), d.Step, renderFields(d.Request), d.A, d.B)
 		if d.Why != "" {
 			fmt.Fprintf(r.out, "  why     %s\n", d.Why)
 		}

@@ -13,8 +13,8 @@ import (
 type Sequence struct {
 	Name    string
 	Profile Profile
-	Lines   []string // numbered lines of the behaviour reference
-	Focus   []int16  // the APIs of which the lines speak
+	Rules   []string // ids from rules.go and rules_cases.go
+	Focus   []int16  // the APIs that the rules are about
 	// Exclusive names something that two plays on one broker may not share, e.g. the group with the empty name.
 	Exclusive string
 	// Long sequences wait more than they work; they do not count among the parallel ones.
@@ -31,11 +31,11 @@ type Result struct {
 	A, B        []Step
 	Cells       [][2]int16 // API and version of the focus that were sent
 	Differences []Difference
-	Mismatches  []string // where target A (Kafka) is not what the reference says
+	Mismatches  []string // where target A (Kafka) is not what the sequence expects
 	Explained   map[string]int
 	Took        time.Duration
 	Plays       int  // see playBoth
-	unfit       bool // Kafka was not as the reference says
+	unfit       bool // Kafka was not as the sequence expects
 }
 
 // A Difference is one step at which the targets differ and no divergence explains it.
@@ -77,7 +77,7 @@ func Run(ctx context.Context, seqs []Sequence, pairs map[Profile]Pair, parallel 
 }
 
 // playBoth plays a sequence against both targets. It plays again, with new groups, when the script itself was late, when
-// Kafka was not as the reference says, or when it left a question of the daemon unanswered: on a loaded machine a broker may
+// Kafka was not as the sequence expects, or when it left a question of the daemon unanswered: on a loaded machine a broker may
 // stall past a timer, and such a play says nothing about the daemon. What is always so comes back at every try and is
 // reported.
 func playBoth(seq Sequence, pair Pair, locks *sync.Map, known map[string]bool) Result {
@@ -154,7 +154,7 @@ func playOnce(seq Sequence, try int, pair Pair, locks *sync.Map, known map[strin
 	return r, slowA || slowB
 }
 
-// unfit says in which way a step is not what the sequence needs to exercise its lines, "" if it is.
+// unfit says in which way a step is not what the sequence needs to exercise its rules, "" if it is.
 func (st *Step) unfit() string {
 	switch {
 	case st.Mismatch != "":

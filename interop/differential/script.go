@@ -30,8 +30,8 @@ type Step struct {
 	Request []Field // as sent, normalised
 	Kind    string  // "answer", "closed", "no answer", or what went wrong
 	Fields  []Field // of the answer
-	// Mismatch is not empty when the answer is not what the reference says; on Kafka it means that the sequence does
-	// not exercise its line or that the reference is wrong.
+	// Mismatch is not empty when the answer is not what the sequence expects; on Kafka it means that the sequence does
+	// not exercise its rule or that its expectation is wrong.
 	Mismatch string
 	// Divergence names an entry of docs/divergences.md; Want is what that entry says for this kind of target.
 	Divergence, Want string
@@ -130,7 +130,7 @@ func (s *Script) OnTime(start time.Time, limit time.Duration) {
 	}
 }
 
-// Check records a mismatch with the reference when ok is false.
+// Check records a mismatch with the expectation when ok is false.
 func (s *Script) Check(ok bool, format string, args ...any) {
 	if !ok && s.last().Mismatch == "" {
 		s.last().Mismatch = fmt.Sprintf(format, args...)

@@ -15,7 +15,7 @@ func adminSequences(add adder) {
 			r.Version, r.Groups, r.IncludeAuthorizedOperations = int16(e), groups, ops
 			return c.Do(r)
 		}
-		add(at("missing"), "1.17 2.6 6.8 6.12 6.17 8.88 9.T2 9.T27", only(keyDescribeGroups), func(s *Script) {
+		add(at("missing"), "1.17 2.6 6.8 6.12 6.17 7.88 8.2 8.27", only(keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			describe(c, false, g.ID)
@@ -23,14 +23,14 @@ func adminSequences(add adder) {
 			describe(c, false)
 			describe(c, true, "")
 		})
-		add(at("authorized operations"), "6.16 6.17 8.90", only(keyDescribeGroups), func(s *Script) {
+		add(at("authorized operations"), "6.16 6.17 7.90", only(keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			g.Stable(m)
 			describe(m.conn, true, g.ID, "~"+g.ID, g.ID)
 			describe(m.conn, false, g.ID)
 		})
-		add(at("through the states"), "6.9 6.10 6.11 6.12 6.13 8.88 3.1 9.T21 9.T26", only(keyDescribeGroups), func(s *Script) {
+		add(at("through the states"), "6.9 6.10 6.11 6.12 6.13 7.88 3.1 8.21 8.26", only(keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", max(e, 5))
 			look := s.Conn("look")
 			a, b, c := g.Static("a", "i1"), g.Member("b"), g.Member("c")
@@ -78,7 +78,7 @@ func adminSequences(add adder) {
 	}
 	for _, e := range eras(0, 5) {
 		at := func(name string) string { return fmt.Sprintf("list/%s/v%d", name, e) }
-		add(at("all states"), "1.18 3.60 6.1 6.3 6.4 6.5 6.6 8.87 9.T26", only(keyListGroups), func(s *Script) {
+		add(at("all states"), "1.18 3.60 6.1 6.3 6.4 6.5 6.6 7.87 8.26", only(keyListGroups), func(s *Script) {
 			c := s.Conn("c")
 			g := func(name string) *Group { return s.Group(name, 5) }
 			g("simple").CommitSimple(c, "orders", 0, 1).Want(0)
@@ -150,7 +150,7 @@ func adminSequences(add adder) {
 			r.Version, r.Groups = int16(e), groups
 			return c.Send(r)
 		}
-		add(at("in every state"), "1.19 2.6 6.14 6.15 8.89 9.T2", only(keyDeleteGroups), func(s *Script) {
+		add(at("in every state"), "1.19 2.6 6.14 6.15 7.89 8.2", only(keyDeleteGroups), func(s *Script) {
 			g := s.Group("g", 9)
 			a, b := g.Member("a"), g.Member("b")
 			c := s.Conn("c")
@@ -176,7 +176,7 @@ func adminSequences(add adder) {
 			g.Stable(n)
 			s.Check(n.Gen == 1, "generation %d", n.Gen)
 		})
-		add(at("many at once"), "6.14 8.89", only(keyDeleteGroups), func(s *Script) {
+		add(at("many at once"), "6.14 7.89", only(keyDeleteGroups), func(s *Script) {
 			c := s.Conn("c")
 			g, h, i := s.Group("g", 9), s.Group("h", 9), s.Group("i", 9)
 			a := h.Member("a")
@@ -197,7 +197,7 @@ func adminSequences(add adder) {
 			g.CommitSimple(c, "orders", 1, 2).Want(0)
 			g.Fetch(c)
 		})
-		add(at("pending members only"), "6.14 8.89", only(keyDeleteGroups), func(s *Script) {
+		add(at("pending members only"), "6.14 7.89", only(keyDeleteGroups), func(s *Script) {
 			g := s.Group("g", 9)
 			p := g.Member("p")
 			p.FetchID()

@@ -11,7 +11,7 @@ func commitSequences(add adder) {
 	for _, e := range eras(2, 10) {
 		at := func(name string) string { return fmt.Sprintf("commit/%s/v%d", name, e) }
 		both := only(keyOffsetCommit, keyOffsetFetch)
-		add(at("simple commit creates the group"), "1.14 2.33 4.1 4.6 4.7 8.69 6.5", only(keyOffsetCommit, keyOffsetFetch, keyListGroups, keyDescribeGroups), func(s *Script) {
+		add(at("simple commit creates the group"), "1.14 2.33 4.1 4.6 4.7 7.69 6.5", only(keyOffsetCommit, keyOffsetFetch, keyListGroups, keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			g.CommitSimple(c, "orders", 1, 42).Want(0)
@@ -24,7 +24,7 @@ func commitSequences(add adder) {
 			g.List(c)
 			g.Fetch(c)
 		})
-		add(at("missing group with a generation"), "2.33 8.68 9.T2", only(keyOffsetCommit), func(s *Script) {
+		add(at("missing group with a generation"), "2.33 7.68 8.2", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			want := int16(22)
@@ -37,7 +37,7 @@ func commitSequences(add adder) {
 			c.Send(g.CommitRequest(-1, "someone", nil, "orders", 0, 1)).Want(0)
 			g.List(c)
 		})
-		add(at("empty group"), "2.34 2.35 4.3 8.69 8.71 9.T9", only(keyOffsetCommit), func(s *Script) {
+		add(at("empty group"), "2.34 2.35 4.3 7.69 7.71 8.9", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			g.Stable(m)
@@ -53,7 +53,7 @@ func commitSequences(add adder) {
 			g.Describe(m.conn)
 			g.Fetch(m.conn)
 		})
-		add(at("stable group"), "2.34 2.35 2.38 4.2 4.3 8.70", both, func(s *Script) {
+		add(at("stable group"), "2.34 2.35 2.38 4.2 4.3 7.70", both, func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			g.Stable(m)
@@ -74,7 +74,7 @@ func commitSequences(add adder) {
 			g.Fetch(c)
 		})
 		if e >= 7 {
-			add(at("static member"), "2.34 3.37 3.38 1.P4 9.T20", only(keyOffsetCommit), func(s *Script) {
+			add(at("static member"), "2.34 3.37 3.38 2.53 8.20", only(keyOffsetCommit), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Static("a", "i1"), g.Static("b", "i2")
 				g.Stable(a, b)
@@ -88,7 +88,7 @@ func commitSequences(add adder) {
 				g.Fetch(c)
 			})
 		}
-		add(at("rebalancing"), "2.34 2.35 4.3 8.72 3.28", only(keyOffsetCommit), func(s *Script) {
+		add(at("rebalancing"), "2.34 2.35 4.3 7.72 3.28", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -115,7 +115,7 @@ func commitSequences(add adder) {
 			p.conn.Send(h.CommitRequest(1, p.ID, nil, "orders", 0, 1)).Want(25)
 			p.conn.Send(h.CommitRequest(-1, p.ID, nil, "orders", 0, 1)).Want(25)
 		})
-		add(at("metadata"), "2.36 4.1 4.8 8.73 8.74 9.T23", both, func(s *Script) {
+		add(at("metadata"), "2.36 4.1 4.8 7.73 7.74 8.23", both, func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			text := func(t string, n int) *string { return new(strings.Repeat(t, n)) }
@@ -130,7 +130,7 @@ func commitSequences(add adder) {
 			)).Want(0, 12, 0, 0)
 			g.Fetch(c)
 		})
-		add(at("unknown topics and partitions"), "2.32 2.39 8.75 9.T22", only(keyOffsetCommit), func(s *Script) {
+		add(at("unknown topics and partitions"), "2.32 2.39 7.75 8.22", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			unknown := int16(3)
@@ -152,7 +152,7 @@ func commitSequences(add adder) {
 			g.Fetch(c)
 			c.Send(g.CommitAll(7, "nobody", nil, commit{"no-such-topic", 0, 1, nil, -1}, commit{"orders", 0, 9, nil, -1})).Answer()
 		})
-		add(at("unknown topic first and last"), "2.32 8.75", only(keyOffsetCommit), func(s *Script) {
+		add(at("unknown topic first and last"), "2.32 7.75", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			c.Send(g.CommitAll(-1, "", nil, commit{"orders", 0, 1, nil, -1}, commit{"no-such-topic", 0, 1, nil, -1})).Answer()
@@ -191,7 +191,7 @@ func commitSequences(add adder) {
 			g.CommitSimple(c, "orders", 3, 50).Want(0)
 			g.Fetch(c)
 		})
-		add(at("leader epoch"), "1.14 1.15 4.1 8.78", both, func(s *Script) {
+		add(at("leader epoch"), "1.14 1.15 4.1 7.78", both, func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			c.Send(g.CommitAll(-1, "", nil, commit{"orders", 0, 1, nil, 5}, commit{"orders", 1, 1, nil, -1},
@@ -200,7 +200,7 @@ func commitSequences(add adder) {
 			c.Send(g.CommitAll(-1, "", nil, commit{"orders", 0, 2, nil, -1})).Want(0)
 			g.Fetch(c)
 		})
-		add(at("keeps the session"), "3.48 4.4 8.61", only(keyOffsetCommit), func(s *Script) {
+		add(at("keeps the session"), "3.48 4.4 7.61", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			a.Session = 4000

@@ -16,7 +16,7 @@ func delaySequences(add adder) {
 			g.CommitSimple(s.Conn("keep"), "orders", 0, 1).Want(0)
 			return g
 		}
-		add(at("one member"), "3.8 3.10 8.11 9.T18", only(keyJoinGroup), func(s *Script) {
+		add(at("one member"), "3.8 3.10 7.11 8.18", only(keyJoinGroup), func(s *Script) {
 			g := group(s)
 			a := g.Member("a")
 			a.ready()
@@ -25,7 +25,7 @@ func delaySequences(add adder) {
 			r := asJoin(j.Between(start, d, d))
 			s.Check(r.Generation == 1, "generation %d", r.Generation)
 		})
-		add(at("extended by new members"), "3.8 3.10 8.12", only(keyJoinGroup), func(s *Script) {
+		add(at("extended by new members"), "3.8 3.10 7.12", only(keyJoinGroup), func(s *Script) {
 			g := group(s)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			for _, m := range []*Member{a, b, c} {
@@ -51,7 +51,7 @@ func delaySequences(add adder) {
 			jc.Joined()
 		})
 		if e > 0 {
-			add(at("capped by the rebalance timeout"), "3.8 8.12", only(keyJoinGroup), func(s *Script) {
+			add(at("capped by the rebalance timeout"), "3.8 7.12", only(keyJoinGroup), func(s *Script) {
 				g := group(s)
 				a, b := g.Member("a"), g.Member("b")
 				a.Rebalance, b.Rebalance = int32((d + d/2).Milliseconds()), 100
@@ -77,7 +77,7 @@ func delaySequences(add adder) {
 				j.Between(start, d/4, d)
 			})
 		}
-		add(at("applies again after empty"), "3.9 8.13 9.T18", only(keyJoinGroup), func(s *Script) {
+		add(at("applies again after empty"), "3.9 7.13 8.18", only(keyJoinGroup), func(s *Script) {
 			g := group(s)
 			a := g.Member("a")
 			a.Enter().Joined()

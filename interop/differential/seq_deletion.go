@@ -12,7 +12,7 @@ func deletionSequences(add adder) {
 				return !g.hasTopicOffset(topic, 0) && !g.hasTopicOffset(topic, 1)
 			})
 		}
-		add(at("offsets go with their topic"), "4.24 8.86", both, func(s *Script) {
+		add(at("offsets go with their topic"), "4.24 7.86", both, func(s *Script) {
 			topic := s.ownTopic()
 			g := s.Group("g", e)
 			c := s.Conn("c")
@@ -31,7 +31,7 @@ func deletionSequences(add adder) {
 			g.CommitSimple(c, topic, 0, 9).Want(unknown)
 			g.List(c)
 		})
-		add(at("a live group loses them too"), "4.24 4.22 8.86", both, func(s *Script) {
+		add(at("a live group loses them too"), "4.24 4.22 7.86", both, func(s *Script) {
 			topic := s.ownTopic()
 			g := s.Group("g", e)
 			m := g.Member("m")
@@ -46,7 +46,7 @@ func deletionSequences(add adder) {
 			m.Heartbeat().Want(0)
 			g.Describe(m.conn)
 		})
-		add(at("a topic of the same name starts anew"), "4.24 8.86", both, func(s *Script) {
+		add(at("a topic of the same name starts anew"), "4.24 7.86", both, func(s *Script) {
 			topic := s.ownTopic()
 			g := s.Group("g", e)
 			c := s.Conn("c")
@@ -61,7 +61,7 @@ func deletionSequences(add adder) {
 			})
 			g.Fetch(c)
 		})
-		add(at("a topic is created anew at once"), "4.24 8.86", both, func(s *Script) {
+		add(at("a topic is created anew at once"), "4.24 7.86", both, func(s *Script) {
 			topic := s.ownTopic()
 			g := s.Group("g", e)
 			c := s.Conn("c")

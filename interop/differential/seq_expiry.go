@@ -14,7 +14,7 @@ func sweepSequences(add adder) {
 		return func() bool { return g.describe().State == "Dead" }
 	}
 	for _, e := range eras(2, 4) {
-		add(fmt.Sprintf("expiry/explicit retention/v%d", e), "1.14 4.1 4.17 4.18 4.21 8.76", only(keyOffsetCommit), func(s *Script) {
+		add(fmt.Sprintf("expiry/explicit retention/v%d", e), "1.14 4.1 4.17 4.18 4.21 7.76", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			commit := func(partition int32, retention int64) {
@@ -31,7 +31,7 @@ func sweepSequences(add adder) {
 			g.Fetch(c)
 			g.Describe(c)
 		})
-		add(fmt.Sprintf("expiry/explicit retention, all gone/v%d", e), "4.18 4.21 8.85", only(keyOffsetCommit), func(s *Script) {
+		add(fmt.Sprintf("expiry/explicit retention, all gone/v%d", e), "4.18 4.21 7.85", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			r := g.CommitRequest(-1, "", nil, "orders", 0, 7)
@@ -42,7 +42,7 @@ func sweepSequences(add adder) {
 			g.Describe(c)
 			g.List(c)
 		})
-		add(fmt.Sprintf("expiry/explicit retention in a live group/v%d", e), "4.17 4.18 4.22 8.84", only(keyOffsetCommit), func(s *Script) {
+		add(fmt.Sprintf("expiry/explicit retention in a live group/v%d", e), "4.17 4.18 4.22 7.84", only(keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.Protos = protos("range", subscription(0, "orders"))
@@ -61,7 +61,7 @@ func sweepSequences(add adder) {
 	}
 	for _, e := range []era{0, 5, 9} {
 		at := func(name string) string { return fmt.Sprintf("expiry/%s/v%d", name, e) }
-		add(at("an empty group without offsets goes"), "4.21 8.85 6.15", only(keyJoinGroup, keyDescribeGroups, keyListGroups), func(s *Script) {
+		add(at("an empty group without offsets goes"), "4.21 7.85 6.15", only(keyJoinGroup, keyDescribeGroups, keyListGroups), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.oldJoin().Joined()
@@ -77,7 +77,7 @@ func sweepSequences(add adder) {
 			n.oldJoin().Joined()
 			s.Check(n.Gen == 1, "generation %d", n.Gen)
 		})
-		add(at("offsets of a simple group go a minute after the commit"), "4.17 4.18 4.21 8.84 5.1", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
+		add(at("offsets of a simple group go a minute after the commit"), "4.17 4.18 4.21 7.84 5.1", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			g.CommitSimple(c, "orders", 0, 1).Want(0)
@@ -92,7 +92,7 @@ func sweepSequences(add adder) {
 			s.Timed("the retention of the second offset", start, 80*time.Second)
 			g.Fetch(c)
 		})
-		add(at("offsets of an empty group go a minute after it became empty"), "3.5 4.17 4.19 4.21 8.84 9.T12", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
+		add(at("offsets of an empty group go a minute after it became empty"), "3.5 4.17 4.19 4.21 7.84 8.12", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.oldJoin().Joined()
@@ -108,7 +108,7 @@ func sweepSequences(add adder) {
 			s.Timed("the retention of the empty group", start, 60*time.Second)
 			g.Fetch(m.conn)
 		})
-		add(at("a live group keeps subscribed topics"), "4.17 4.20 4.22 4.25 8.84", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
+		add(at("a live group keeps subscribed topics"), "4.17 4.20 4.22 4.25 7.84", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.Protos = protos("range", subscription(0, "orders"))
@@ -129,7 +129,7 @@ func sweepSequences(add adder) {
 			g.Fetch(m.conn)
 			g.Describe(m.conn)
 		})
-		add(at("unparsable subscriptions and other types keep all"), "4.17 4.20 4.22 8.84", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
+		add(at("unparsable subscriptions and other types keep all"), "4.17 4.20 4.22 7.84", only(keyOffsetCommit, keyOffsetFetch), func(s *Script) {
 			var ms []*Member
 			for i, kind := range []string{"consumer", "connect"} {
 				g := s.Group(fmt.Sprint("g", i), e)

@@ -10,7 +10,7 @@ import (
 func fetchSequences(add adder) {
 	for _, e := range eras(1, 10) {
 		at := func(name string) string { return fmt.Sprintf("fetch/%s/v%d", name, e) }
-		add(at("missing group"), "2.41 2.42 4.8 4.9 8.77 1.15 6.15 9.T2", only(keyOffsetFetch), func(s *Script) {
+		add(at("missing group"), "2.41 2.42 4.8 4.9 7.77 1.15 6.15 8.2", only(keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			c.Send(g.FetchRequest(tp{"orders", []int32{0, 3, 0, 77, -1}}, tp{"extra", nil})).Answer()
@@ -19,7 +19,7 @@ func fetchSequences(add adder) {
 			}
 			g.List(c)
 		})
-		add(at("named partitions"), "2.42 4.8 4.9 8.78", only(keyOffsetFetch), func(s *Script) {
+		add(at("named partitions"), "2.42 4.8 4.9 7.78", only(keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			c.Send(g.CommitAll(-1, "", nil, commit{"orders", 0, 10, new("m"), 3}, commit{"extra", 1, 11, nil, -1})).Want(0)
@@ -39,7 +39,7 @@ func fetchSequences(add adder) {
 			c.Send(g.FetchRequest(tp{"no-such-topic", []int32{0, 1}}, tp{"orders", []int32{0, 9}})).Answer()
 			c.Send(g.FetchRequest(tp{"orders", []int32{0}}, tp{"no-such-topic", []int32{0}}, tp{"extra", []int32{0}})).Answer()
 		})
-		add(at("null topics"), "4.9 8.78", only(keyOffsetFetch), func(s *Script) {
+		add(at("null topics"), "4.9 7.78", only(keyOffsetFetch), func(s *Script) {
 			g := s.Group("g", e)
 			c := s.Conn("c")
 			if e == 1 {
@@ -88,7 +88,7 @@ func fetchSequences(add adder) {
 			})
 		}
 		if e >= 8 {
-			add(at("many groups"), "4.10 8.78 2.41 2.44", only(keyOffsetFetch), func(s *Script) {
+			add(at("many groups"), "4.10 7.78 2.41 2.44", only(keyOffsetFetch), func(s *Script) {
 				g, h, miss := s.Group("g", e), s.Group("h", e), s.Group("missing", e)
 				c := s.Conn("c")
 				g.CommitSimple(c, "orders", 1, 5).Want(0)
@@ -134,7 +134,7 @@ func offsetDeleteSequences(add adder) {
 	e := era(9)
 	one := only(keyOffsetDelete)
 	all := tp{"orders", []int32{0, 1}}
-	add("offset-delete/missing group/v0", "1.16 2.47 2.48 2.49 8.83 9.T2", one, func(s *Script) {
+	add("offset-delete/missing group/v0", "1.16 2.47 2.48 2.49 7.83 8.2", one, func(s *Script) {
 		g := s.Group("g", e)
 		c := s.Conn("c")
 		c.Send(g.DeleteOffsetsRequest(all)).Want(69)
@@ -145,7 +145,7 @@ func offsetDeleteSequences(add adder) {
 		c.Send(g.DeleteOffsetsRequest(tp{"no-such-topic", []int32{0}})).Want(24)
 		c.Send(g.DeleteOffsetsRequest()).Want(24)
 	})
-	add("offset-delete/simple group/v0", "1.16 2.47 8.83", one, func(s *Script) {
+	add("offset-delete/simple group/v0", "1.16 2.47 7.83", one, func(s *Script) {
 		g := s.Group("g", e)
 		c := s.Conn("c")
 		g.CommitSimple(c, "orders", 0, 1).Want(0)
@@ -159,7 +159,7 @@ func offsetDeleteSequences(add adder) {
 		g.Fetch(c)
 		g.List(c)
 	})
-	add("offset-delete/unknown topics/v0", "2.47 2.49 8.83 9.T22", one, func(s *Script) {
+	add("offset-delete/unknown topics/v0", "2.47 2.49 7.83 8.22", one, func(s *Script) {
 		g := s.Group("g", e)
 		c := s.Conn("c")
 		g.CommitSimple(c, "orders", 0, 1).Want(0)
@@ -168,7 +168,7 @@ func offsetDeleteSequences(add adder) {
 		c.Send(g.DeleteOffsetsRequest(tp{"orders", []int32{9}}, tp{"extra", []int32{0, 1, 2}})).Answer()
 		g.Fetch(c)
 	})
-	add("offset-delete/group of another type/v0", "2.47 2.48 8.83", one, func(s *Script) {
+	add("offset-delete/group of another type/v0", "2.47 2.48 7.83", one, func(s *Script) {
 		g := s.Group("g", e)
 		m := g.Member("m")
 		m.Type = "connect"
@@ -179,7 +179,7 @@ func offsetDeleteSequences(add adder) {
 		m.Leave().Want(0)
 		m.conn.Send(g.DeleteOffsetsRequest(all)).Want(0)
 	})
-	add("offset-delete/subscribed/v0", "2.47 4.20 8.83", one, func(s *Script) {
+	add("offset-delete/subscribed/v0", "2.47 4.20 7.83", one, func(s *Script) {
 		g := s.Group("g", e)
 		m := g.Member("m")
 		m.Protos = protos("range", subscription(0, "orders"))

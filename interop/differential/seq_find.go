@@ -57,7 +57,7 @@ func findSequences(add adder) {
 		}
 	}
 	for v := int16(0); v <= 5; v++ {
-		add(fmt.Sprintf("versions/own apis/v%d", v), "1.1 1.3 1.4 1.5 9.T17", only(keyAPIVersions), func(s *Script) {
+		add(fmt.Sprintf("versions/own apis/v%d", v), "1.1 1.3 1.4 1.5 8.17", only(keyAPIVersions), func(s *Script) {
 			r := kmsg.NewPtrApiVersionsRequest()
 			r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = v, "differential", "1.0"
 			s.Conn("c").Send(r).Want(0)

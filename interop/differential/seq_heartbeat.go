@@ -9,7 +9,7 @@ import (
 func heartbeatSequences(add adder) {
 	for _, e := range eras(0, 4) {
 		at := func(name string) string { return fmt.Sprintf("heartbeat/%s/v%d", name, e) }
-		add(at("refusals in order"), "2.24 2.6 1.12 8.57 9.T2", only(keyHeartbeat), func(s *Script) {
+		add(at("refusals in order"), "2.24 2.6 1.12 7.57 8.2", only(keyHeartbeat), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			a.ID, a.Gen = "nobody", 1
@@ -33,7 +33,7 @@ func heartbeatSequences(add adder) {
 			a.Leave().Want(0)
 			a.Heartbeat().Want(25)
 		})
-		add(at("in every state"), "2.24 3.28 8.58 9.T1", only(keyHeartbeat), func(s *Script) {
+		add(at("in every state"), "2.24 3.28 7.58 8.1", only(keyHeartbeat), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -51,7 +51,7 @@ func heartbeatSequences(add adder) {
 			r.Generation = 1
 			b.conn.Send(r).Want(22)
 		})
-		add(at("session expires"), "3.48 3.6 8.19 8.60", only(keyHeartbeat), func(s *Script) {
+		add(at("session expires"), "3.48 3.6 7.19 7.60", only(keyHeartbeat), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			b.Session = 3000
@@ -64,7 +64,7 @@ func heartbeatSequences(add adder) {
 			a.Join().Joined()
 			s.Check(a.Gen == 3, "generation %d", a.Gen)
 		})
-		add(at("keeps the session"), "3.48 2.25 8.58", only(keyHeartbeat), func(s *Script) {
+		add(at("keeps the session"), "3.48 2.25 7.58", only(keyHeartbeat), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			b.Session = 4000
@@ -89,7 +89,7 @@ func heartbeatSequences(add adder) {
 			b.Join().Joined()
 			ja.Joined()
 		})
-		add(at("a parked join outlives the session"), "3.49 8.60 9.T4 3.15", only(keyHeartbeat, keyJoinGroup), func(s *Script) {
+		add(at("a parked join outlives the session"), "3.49 7.60 8.4 3.15", only(keyHeartbeat, keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Session = 3000
@@ -131,7 +131,7 @@ func heartbeatSequences(add adder) {
 	}
 	for _, e := range eras(0, 9) {
 		at := func(name string) string { return fmt.Sprintf("timer/%s/v%d", name, e) }
-		add(at("the absent are dropped at the rebalance timeout"), "3.11 3.12 8.29 1.9 3.54 9.T5", only(keyJoinGroup), func(s *Script) {
+		add(at("the absent are dropped at the rebalance timeout"), "3.11 3.12 7.29 1.9 3.54 8.5", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			a.Rebalance, b.Rebalance, c.Rebalance = 3000, 4000, 2500
@@ -161,7 +161,7 @@ func heartbeatSequences(add adder) {
 			b.Heartbeat().Want(25)
 			c.Heartbeat().Want(25)
 		})
-		add(at("the leader is dropped, another leads"), "3.12 3.13 3.16 8.30", only(keyJoinGroup), func(s *Script) {
+		add(at("the leader is dropped, another leads"), "3.12 3.13 3.16 7.30", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Rebalance, b.Rebalance = 4000, 4000
@@ -175,7 +175,7 @@ func heartbeatSequences(add adder) {
 			s.Check(b.Leader == b.ID && len(b.Members) == 1, "leader %q, %d members", b.Leader, len(b.Members))
 			a.Heartbeat().Want(25)
 		})
-		add(at("a new member waits longer than its session"), "3.50 3.49 9.T4", only(keyJoinGroup), func(s *Script) {
+		add(at("a new member waits longer than its session"), "3.50 3.49 8.4", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, n := g.Member("a"), g.Member("n")
 			n.Session = 3000
@@ -185,7 +185,7 @@ func heartbeatSequences(add adder) {
 			a.Join().Joined()
 			jn.Joined()
 		})
-		add(at("expiry of the absent completes the join phase"), "3.52 9.T6 3.7", only(keyJoinGroup), func(s *Script) {
+		add(at("expiry of the absent completes the join phase"), "3.52 8.6 3.7", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			b.Session = 3000

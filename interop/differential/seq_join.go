@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// adder registers a sequence: name, numbered lines (separated by spaces), the APIs they are about, and the script.
-type adder func(name, lines string, focus []int16, run func(*Script))
+// adder registers a sequence: name, rules (separated by spaces), the APIs they are about, and the script.
+type adder func(name, rules string, focus []int16, run func(*Script))
 
 func only(keys ...int16) []int16 { return keys }
 
@@ -14,7 +14,7 @@ func only(keys ...int16) []int16 { return keys }
 func joinSequences(add adder) {
 	for _, e := range eras(0, 9) {
 		at := func(name string) string { return fmt.Sprintf("join/%s/v%d", name, e) }
-		add(at("first member"), "1.1 1.9 1.10 1.11 1.12 1.13 1.17 1.18 2.9 2.11 2.14 2.17 3.1 3.2 3.3 3.14 3.16 6.9 6.10 8.1 8.2 8.27 9.T8",
+		add(at("first member"), "1.1 1.9 1.10 1.11 1.12 1.13 1.17 1.18 2.9 2.11 2.14 2.17 3.1 3.2 3.3 3.14 3.16 6.9 6.10 7.1 7.2 7.27 8.8",
 			only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyLeaveGroup, keyDescribeGroups, keyListGroups), func(s *Script) {
 				g := s.Group("g", e)
 				look := s.Conn("look")
@@ -40,7 +40,7 @@ func joinSequences(add adder) {
 				d = g.Describe(look)
 				s.Check(d.State == "Empty", "state %s", d.State)
 			})
-		add(at("unknown member, missing group"), "2.10 2.18 1.10 8.4 8.26 9.T2", only(keyJoinGroup), func(s *Script) {
+		add(at("unknown member, missing group"), "2.10 2.18 1.10 7.4 7.26 8.2", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.ID = "never-issued"
@@ -57,7 +57,7 @@ func joinSequences(add adder) {
 			r.MemberID = "x"
 			m.conn.Send(r).Want(24)
 		})
-		add(at("session timeout bounds"), "2.9 2.18 8.10", only(keyJoinGroup), func(s *Script) {
+		add(at("session timeout bounds"), "2.9 2.18 7.10", only(keyJoinGroup), func(s *Script) {
 			for _, ms := range []int32{-1, 0, minSession - 1, minSession, maxSession, maxSession + 1, 1 << 30} {
 				g := s.Group(fmt.Sprint("g", ms), e)
 				m := g.Member("m")
@@ -75,7 +75,7 @@ func joinSequences(add adder) {
 			m.Session, m.ID = 1, "never-issued"
 			m.Join().Want(26)
 		})
-		add(at("empty protocol type"), "2.11 2.16 2.14 8.5 8.9 8.26", only(keyJoinGroup), func(s *Script) {
+		add(at("empty protocol type"), "2.11 2.16 2.14 7.5 7.9 7.26", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.Type = ""
@@ -85,7 +85,7 @@ func joinSequences(add adder) {
 			g.List(m.conn)
 			g.Describe(m.conn)
 		})
-		add(at("empty protocol list"), "2.11 2.16 2.14 8.6 8.9 8.26", only(keyJoinGroup), func(s *Script) {
+		add(at("empty protocol list"), "2.11 2.16 2.14 7.6 7.9 7.26", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.Protos = nil
@@ -95,7 +95,7 @@ func joinSequences(add adder) {
 			g.List(m.conn)
 			g.Describe(m.conn)
 		})
-		add(at("other protocol type"), "2.14 2.15 2.16 2.18 8.7", only(keyJoinGroup), func(s *Script) {
+		add(at("other protocol type"), "2.14 2.15 2.16 2.18 7.7", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a)
@@ -107,7 +107,7 @@ func joinSequences(add adder) {
 			a.Join().Want(23)
 			g.Describe(b.conn)
 		})
-		add(at("no common protocol"), "2.14 2.15 2.16 2.18 8.8", only(keyJoinGroup), func(s *Script) {
+		add(at("no common protocol"), "2.14 2.15 2.16 2.18 7.8", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			a.Protos = protos("range", "r", "sticky", "s")
@@ -124,7 +124,7 @@ func joinSequences(add adder) {
 			g.Describe(c.conn)
 			g.List(c.conn)
 		})
-		add(at("unknown member, known group"), "2.15 2.18 3.24 1.P4", only(keyJoinGroup), func(s *Script) {
+		add(at("unknown member, known group"), "2.15 2.18 3.24 2.53", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a)
@@ -184,7 +184,7 @@ func joinSequences(add adder) {
 			s.Check(b.Gen == 3, "generation %d", b.Gen)
 			g.Describe(b.conn)
 		})
-		add(at("vote"), "3.17 3.18 8.28", only(keyJoinGroup), func(s *Script) {
+		add(at("vote"), "3.17 3.18 7.28", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			a.Protos = protos("one", "1a", "two", "2a", "only a", "x")
@@ -212,7 +212,7 @@ func joinSequences(add adder) {
 			d = g.Describe(a.conn)
 			s.Check(d.Protocol == "new", "protocol %q", d.Protocol)
 		})
-		add(at("generation grows"), "3.4 8.25 3.6 8.65", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
+		add(at("generation grows"), "3.4 7.25 3.6 7.65", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			m.Enter().Joined()

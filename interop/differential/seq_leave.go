@@ -6,7 +6,7 @@ import "fmt"
 func leaveSequences(add adder) {
 	for _, e := range eras(0, 5) {
 		at := func(name string) string { return fmt.Sprintf("leave/%s/v%d", name, e) }
-		add(at("refusals"), "2.27 2.28 2.29 2.6 1.13 8.62 9.T2 9.T14", only(keyLeaveGroup), func(s *Script) {
+		add(at("refusals"), "2.27 2.28 2.29 2.6 1.13 7.62 8.2 8.14", only(keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			unknown := []int16{25}
@@ -28,7 +28,7 @@ func leaveSequences(add adder) {
 			d := g.Describe(a.conn)
 			s.Check(d.State == "Empty", "state %s", d.State)
 		})
-		add(at("last member"), "3.4 3.6 8.65", only(keyLeaveGroup), func(s *Script) {
+		add(at("last member"), "3.4 3.6 7.65", only(keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			g.Stable(a)
@@ -53,7 +53,7 @@ func leaveSequences(add adder) {
 		if e < 3 {
 			continue
 		}
-		add(at("batch of all kinds"), "2.29 2.30 2.31 8.63 8.64", only(keyLeaveGroup), func(s *Script) {
+		add(at("batch of all kinds"), "2.29 2.30 2.31 7.63 7.64", only(keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", max(e, 5))
 			a, b, c := g.Static("a", "i1"), g.Static("b", "i2"), g.Member("c")
 			g.Stable(a, b, c)

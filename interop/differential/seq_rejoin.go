@@ -11,7 +11,7 @@ import (
 func rejoinSequences(add adder) {
 	for _, e := range eras(0, 9) {
 		at := func(name string) string { return fmt.Sprintf("rejoin/%s/v%d", name, e) }
-		add(at("follower unchanged, stable"), "3.23 3.25 8.20", only(keyJoinGroup), func(s *Script) {
+		add(at("follower unchanged, stable"), "3.23 3.25 7.20", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -20,7 +20,7 @@ func rejoinSequences(add adder) {
 			a.Heartbeat().Want(0)
 			b.Sync().Want(0)
 		})
-		add(at("leader unchanged, stable"), "3.22 3.28 8.21", only(keyJoinGroup), func(s *Script) {
+		add(at("leader unchanged, stable"), "3.22 3.28 7.21", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -35,7 +35,7 @@ func rejoinSequences(add adder) {
 			jb.Joined()
 		})
 		for _, change := range []string{"bytes", "order", "name", "one more"} {
-			add(at("follower changed "+change), "3.24 3.26 3.62 8.22", only(keyJoinGroup), func(s *Script) {
+			add(at("follower changed "+change), "3.24 3.26 3.62 7.22", only(keyJoinGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Protos = protos("x", "ax", "y", "ay")
@@ -60,7 +60,7 @@ func rejoinSequences(add adder) {
 				jb.Joined()
 			})
 		}
-		add(at("unchanged while completing"), "3.21 3.25 8.23", only(keyJoinGroup), func(s *Script) {
+		add(at("unchanged while completing"), "3.21 3.25 7.23", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -70,7 +70,7 @@ func rejoinSequences(add adder) {
 			s.Check(r.Generation == 2 && len(r.Members) == 0, "generation %d, %d members", r.Generation, len(r.Members))
 			g.SyncAll(a, b)
 		})
-		add(at("changed while completing"), "3.21 3.27 8.24 2.20", only(keyJoinGroup, keySyncGroup), func(s *Script) {
+		add(at("changed while completing"), "3.21 3.27 7.24 2.20", only(keyJoinGroup, keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -119,7 +119,7 @@ func rejoinSequences(add adder) {
 			jb.Joined()
 			jc.Joined()
 		})
-		add(at("superseded join"), "2.19 8.35 9.T25", only(keyJoinGroup), func(s *Script) {
+		add(at("superseded join"), "2.19 7.35 8.25", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -132,7 +132,7 @@ func rejoinSequences(add adder) {
 			b.Join().Joined()
 			second.Joined()
 		})
-		add(at("superseded sync"), "2.19 9.T25", only(keySyncGroup), func(s *Script) {
+		add(at("superseded sync"), "2.19 8.25", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -145,7 +145,7 @@ func rejoinSequences(add adder) {
 			a.Sync(a.ID, "a", b.ID, "b").Want(0)
 			second.Want(0)
 		})
-		add(at("parked join mutes the connection"), "3.64 9.T19", only(keyJoinGroup), func(s *Script) {
+		add(at("parked join mutes the connection"), "3.64 8.19", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -163,7 +163,7 @@ func rejoinSequences(add adder) {
 			ls.Answer()
 			jb.Joined()
 		})
-		add(at("leave answers the parked join"), "3.29 3.6 3.52 8.66 8.67 9.T6", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
+		add(at("leave answers the parked join"), "3.29 3.6 3.52 7.66 7.67 8.6", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -176,7 +176,7 @@ func rejoinSequences(add adder) {
 			b.Join().Joined()
 			s.Check(b.Gen == 3 && b.Leader == b.ID, "generation %d", b.Gen)
 		})
-		add(at("leave of the absent completes the join phase"), "3.52 8.66 9.T6", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
+		add(at("leave of the absent completes the join phase"), "3.52 7.66 8.6", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			g.Stable(a, b, c)
@@ -209,7 +209,7 @@ func rejoinSequences(add adder) {
 	}
 	for _, e := range eras(4, 9) {
 		at := func(name string) string { return fmt.Sprintf("pending/%s/v%d", name, e) }
-		add(at("blocks completion until it joins"), "3.7 2.13 2.26 6.12 8.14", only(keyJoinGroup, keyHeartbeat, keyDescribeGroups), func(s *Script) {
+		add(at("blocks completion until it joins"), "3.7 2.13 2.26 6.12 7.14", only(keyJoinGroup, keyHeartbeat, keyDescribeGroups), func(s *Script) {
 			g := s.Group("g", e)
 			a, p := g.Member("a"), g.Member("p")
 			g.Stable(a)
@@ -225,7 +225,7 @@ func rejoinSequences(add adder) {
 			ja.Joined()
 			jp.Joined()
 		})
-		add(at("times out"), "3.51 3.7 8.15 8.17 9.T3", only(keyJoinGroup), func(s *Script) {
+		add(at("times out"), "3.51 3.7 7.15 7.17 8.3", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, p := g.Member("a"), g.Member("p")
 			g.Stable(a)
@@ -237,7 +237,7 @@ func rejoinSequences(add adder) {
 			ja.Between(start, 4*time.Second, 4*time.Second)
 			p.Join().Want(25)
 		})
-		add(at("leaves"), "2.29 3.52 8.16", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
+		add(at("leaves"), "2.29 3.52 7.16", only(keyJoinGroup, keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, p := g.Member("a"), g.Member("p")
 			g.Stable(a)
@@ -249,7 +249,7 @@ func rejoinSequences(add adder) {
 			p.Join().Want(25)
 			p.Leave().Want(25)
 		})
-		add(at("every empty id gets one of its own"), "2.14 2.17 3.51 8.1", only(keyJoinGroup), func(s *Script) {
+		add(at("every empty id gets one of its own"), "2.14 2.17 3.51 7.1", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			m := g.Member("m")
 			for range 3 {
@@ -264,7 +264,7 @@ func rejoinSequences(add adder) {
 			d := g.Describe(s.Conn("look"))
 			s.Check(d.State == "PreparingRebalance" && len(d.Members) == 1, "state %s", d.State)
 		})
-		add(at("last member leaves while one is pending"), "3.6 9.T5", only(keyLeaveGroup, keyJoinGroup), func(s *Script) {
+		add(at("last member leaves while one is pending"), "3.6 8.5", only(keyLeaveGroup, keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, p := g.Member("a"), g.Member("p")
 			g.Stable(a)

@@ -10,7 +10,7 @@ func restartSequences(add adder) {
 	all := only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyOffsetCommit, keyOffsetFetch, keyDescribeGroups, keyListGroups, keyLeaveGroup)
 	for _, e := range eras(0, 10) {
 		at := func(name string) string { return fmt.Sprintf("restart/%s/v%d", name, e) }
-		add(at("a stable group goes on"), "3.55 3.56 4.5 8.91 8.95", all, func(s *Script) {
+		add(at("a stable group goes on"), "3.55 3.56 4.5 7.91 7.95", all, func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Session, b.Session = maxSession, maxSession
@@ -36,7 +36,7 @@ func restartSequences(add adder) {
 			g.SyncAll(a, b)
 			a.Leave().Want(0)
 		})
-		add(at("offsets of a simple and of an empty group"), "3.55 4.5 8.95 6.14", all, func(s *Script) {
+		add(at("offsets of a simple and of an empty group"), "3.55 4.5 7.95 6.14", all, func(s *Script) {
 			g, h, d := s.Group("g", e), s.Group("h", e), s.Group("deleted", e)
 			c := s.Conn("c")
 			g.CommitSimple(c, "orders", 3, 1<<40).Want(0)
@@ -63,7 +63,7 @@ func restartSequences(add adder) {
 	}
 	for _, e := range []era{0, 3, 4, 9} {
 		at := func(name string) string { return fmt.Sprintf("restart/%s/v%d", name, e) }
-		add(at("sessions start in full"), "3.56 8.91 3.48", only(keyHeartbeat, keyJoinGroup), func(s *Script) {
+		add(at("sessions start in full"), "3.56 7.91 3.48", only(keyHeartbeat, keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Session, b.Session = maxSession, maxSession
@@ -87,7 +87,7 @@ func restartSequences(add adder) {
 			b.Heartbeat().Want(25)
 			a.Heartbeat().Want(27)
 		})
-		add(at("joined but not synced"), "3.55 3.56 8.92", only(keySyncGroup, keyHeartbeat, keyJoinGroup), func(s *Script) {
+		add(at("joined but not synced"), "3.55 3.56 7.92", only(keySyncGroup, keyHeartbeat, keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Session, b.Session = maxSession, maxSession
@@ -104,7 +104,7 @@ func restartSequences(add adder) {
 			// There the leader of generation 2 starts a rebalance; here it is still the same join phase that it asks about.
 			a.Join().Diverges("D3", "none", "0", time.Second)
 		})
-		add(at("parked requests are answered"), "3.59 8.93", only(keyJoinGroup, keySyncGroup), func(s *Script) {
+		add(at("parked requests are answered"), "3.59 7.93", only(keyJoinGroup, keySyncGroup), func(s *Script) {
 			g, h := s.Group("g", e), s.Group("h", e)
 			a, b := g.Member("a"), g.Member("b")
 			c, d := h.Member("c"), h.Member("d")
@@ -129,7 +129,7 @@ func restartSequences(add adder) {
 	}
 	for _, e := range []era{4, 5, 9} {
 		at := func(name string) string { return fmt.Sprintf("restart/%s/v%d", name, e) }
-		add(at("pending ids are forgotten"), "3.56 8.94 3.51", only(keyJoinGroup), func(s *Script) {
+		add(at("pending ids are forgotten"), "3.56 7.94 3.51", only(keyJoinGroup), func(s *Script) {
 			g, h := s.Group("g", e), s.Group("h", e)
 			p, q, a := g.Member("p"), h.Member("q"), h.Member("a")
 			a.Session, p.Session, q.Session = maxSession, maxSession, maxSession
@@ -148,7 +148,7 @@ func restartSequences(add adder) {
 	}
 	for _, e := range []era{5, 7, 9} {
 		at := func(name string) string { return fmt.Sprintf("restart/%s/v%d", name, e) }
-		add(at("static members"), "3.30 3.31 3.55 3.56 8.91 9.T7", only(keyJoinGroup, keyHeartbeat), func(s *Script) {
+		add(at("static members"), "3.30 3.31 3.55 3.56 7.91 8.7", only(keyJoinGroup, keyHeartbeat), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			a.Session, b.Session = maxSession, maxSession

@@ -16,7 +16,7 @@ const (
 // sessionSequences are those of what renews a member's session and what does not.
 func sessionSequences(add adder) {
 	type action struct {
-		name, lines string
+		name, rules string
 		state       string // the group's state at the time: Stable, Preparing or Completing
 		renews      bool
 		do          func(s *Script, a, b *Member)
@@ -28,14 +28,14 @@ func sessionSequences(add adder) {
 	actions := []action{
 		{"nothing", "3.48", "Stable", false, func(*Script, *Member, *Member) {}},
 		{"heartbeat", "3.48", "Stable", true, func(_ *Script, _, b *Member) { b.Heartbeat().Want(0) }},
-		{"heartbeat while preparing", "2.25 3.48 8.58", "Preparing", true, func(_ *Script, _, b *Member) { b.Heartbeat().Want(27) }},
-		{"heartbeat while completing", "3.48 8.58", "Completing", true, func(_ *Script, _, b *Member) { b.Heartbeat().Want(0) }},
+		{"heartbeat while preparing", "2.25 3.48 7.58", "Preparing", true, func(_ *Script, _, b *Member) { b.Heartbeat().Want(27) }},
+		{"heartbeat while completing", "3.48 7.58", "Completing", true, func(_ *Script, _, b *Member) { b.Heartbeat().Want(0) }},
 		{"heartbeat of another generation", "2.25", "Stable", false, func(_ *Script, _, b *Member) {
 			r := b.HeartbeatRequest()
 			r.Generation = 99
 			b.conn.Send(r).Want(22)
 		}},
-		{"commit", "3.48 8.61", "Stable", true, commit(good, 0)},
+		{"commit", "3.48 7.61", "Stable", true, commit(good, 0)},
 		{"commit while preparing", "3.48 4.4", "Preparing", true, commit(good, 0)},
 		{"commit while completing", "3.48", "Completing", false, commit(good, 27)},
 		{"commit of another generation", "3.48 4.4", "Stable", false, commit(func(_ *Script, b *Member) *Call {
@@ -75,7 +75,7 @@ func sessionSequences(add adder) {
 	for _, e := range []era{0, 4, 9} {
 		for _, act := range actions {
 			name := fmt.Sprintf("session/%s/v%d", act.name, e)
-			add(name, act.lines, only(keyHeartbeat, keyOffsetCommit, keyJoinGroup, keySyncGroup), func(s *Script) {
+			add(name, act.rules, only(keyHeartbeat, keyOffsetCommit, keyJoinGroup, keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Session, b.Session = maxSession, int32(session.Milliseconds())

@@ -14,7 +14,7 @@ func sizeSequences(add adder) {
 			g.Stable(ms...)
 			return ms
 		}
-		add(at("full and stable"), "2.12 2.18 8.32", only(keyJoinGroup), func(s *Script) {
+		add(at("full and stable"), "2.12 2.18 7.32", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			ms := four(g)
 			n := g.Member("n")
@@ -38,7 +38,7 @@ func sizeSequences(add adder) {
 				n.Join().Want(79)
 			}
 		})
-		add(at("existing members rejoin while preparing"), "2.12 8.33", only(keyJoinGroup), func(s *Script) {
+		add(at("existing members rejoin while preparing"), "2.12 7.33", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			ms := four(g)
 			var calls []*Call
@@ -77,7 +77,7 @@ func sizeSequences(add adder) {
 				}
 			}
 		})
-		add(at("full while completing"), "2.12 8.32", only(keyJoinGroup), func(s *Script) {
+		add(at("full while completing"), "2.12 7.32", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			ms := four(g)
 			var calls []*Call
@@ -96,7 +96,7 @@ func sizeSequences(add adder) {
 			g.Describe(n.conn)
 		})
 		if e >= 4 {
-			add(at("pending ids do not count"), "2.13 8.32", only(keyJoinGroup), func(s *Script) {
+			add(at("pending ids do not count"), "2.13 7.32", only(keyJoinGroup), func(s *Script) {
 				g := s.Group("g", e)
 				ms := []*Member{g.Member("m0"), g.Member("m1"), g.Member("m2")}
 				g.Stable(ms...)

@@ -17,7 +17,7 @@ func staticSequences(add adder) {
 			n.Instance, n.Protos = m.Instance, m.Protos
 			return n
 		}
-		add(at("first join gets no 79"), "2.14 3.38 8.3 9.T17 2.17", only(keyJoinGroup), func(s *Script) {
+		add(at("first join gets no 79"), "2.14 3.38 7.3 8.17 2.17", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Static("a", "i1")
 			r := a.Join().Joined()
@@ -26,7 +26,7 @@ func staticSequences(add adder) {
 			g.Describe(a.conn)
 			g.List(a.conn)
 		})
-		add(at("follower comes back, stable"), "3.30 3.31 3.32 6.13 8.36 8.44", only(keyJoinGroup), func(s *Script) {
+		add(at("follower comes back, stable"), "3.30 3.31 3.32 6.13 7.36 7.44", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			g.Stable(a, b)
@@ -42,7 +42,7 @@ func staticSequences(add adder) {
 			again.Sync().Want(0)
 			n.Heartbeat().Want(82)
 		})
-		add(at("leader comes back, stable"), "3.30 3.31 3.32 3.33 8.37 8.38", only(keyJoinGroup), func(s *Script) {
+		add(at("leader comes back, stable"), "3.30 3.31 3.32 3.33 7.37 7.38", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			g.Stable(a, b)
@@ -76,7 +76,7 @@ func staticSequences(add adder) {
 			a.Heartbeat().Want(0)
 			g.Describe(n.conn)
 		})
-		add(at("selected protocol changes"), "3.35 8.39", only(keyJoinGroup), func(s *Script) {
+		add(at("selected protocol changes"), "3.35 7.39", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			a.Protos = protos("one", "a1", "two", "a2")
@@ -92,7 +92,7 @@ func staticSequences(add adder) {
 			s.Check(r.Generation == 3 && *r.Protocol == "two", "generation %d", r.Generation)
 			j.Joined()
 		})
-		add(at("comes back while completing"), "3.36 3.27 8.40 8.41 9.T7", only(keyJoinGroup, keySyncGroup), func(s *Script) {
+		add(at("comes back while completing"), "3.36 3.27 7.40 7.41 8.7", only(keyJoinGroup, keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			g.completing(a, b)
@@ -107,7 +107,7 @@ func staticSequences(add adder) {
 			j.Joined()
 			s.Check(n.Gen == 3, "generation %d", n.Gen)
 		})
-		add(at("comes back while preparing"), "3.36 3.30 8.41 8.47 3.41", only(keyJoinGroup), func(s *Script) {
+		add(at("comes back while preparing"), "3.36 3.30 7.41 7.47 3.41", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Static("a", "i1"), g.Static("b", "i2"), g.Member("c")
 			g.Stable(a, b)
@@ -125,7 +125,7 @@ func staticSequences(add adder) {
 			jn.Joined()
 			jc.Joined()
 		})
-		add(at("the old one is fenced"), "3.30 3.39 2.20 2.24 2.29 2.34 1.P4 8.42 9.T20 3.37 3.38", only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyLeaveGroup, keyOffsetCommit), func(s *Script) {
+		add(at("the old one is fenced"), "3.30 3.39 2.20 2.24 2.29 2.34 2.53 7.42 8.20 3.37 3.38", only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyLeaveGroup, keyOffsetCommit), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			g.Stable(a, b)
@@ -157,7 +157,7 @@ func staticSequences(add adder) {
 			n.conn.Send(hb).Want(25)
 			n.Heartbeat().Want(0)
 		})
-		add(at("wrong pairs of id and instance"), "3.37 2.15 8.43 1.P4", only(keyJoinGroup), func(s *Script) {
+		add(at("wrong pairs of id and instance"), "3.37 2.15 7.43 2.53", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, d := g.Static("a", "i1"), g.Static("b", "i2"), g.Member("d")
 			g.Stable(a, b, d)
@@ -190,7 +190,7 @@ func staticSequences(add adder) {
 			n.Join().Want(23)
 			b.Heartbeat().Want(0)
 		})
-		add(at("removed by instance or id alone"), "2.29 2.30 3.40 8.64", only(keyLeaveGroup), func(s *Script) {
+		add(at("removed by instance or id alone"), "2.29 2.30 3.40 7.64", only(keyLeaveGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Static("a", "i1"), g.Static("b", "i2"), g.Static("c", "i3")
 			g.Stable(a, b, c)
@@ -204,7 +204,7 @@ func staticSequences(add adder) {
 			c.Join().Joined()
 			s.Check(c.Gen == 4 && c.Leader == c.ID, "generation %d", c.Gen)
 		})
-		add(at("a session that expires removes it"), "3.40 3.48 8.45 8.60", only(keyJoinGroup), func(s *Script) {
+		add(at("a session that expires removes it"), "3.40 3.48 7.45 7.60", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			b.Session = 3000
@@ -215,7 +215,7 @@ func staticSequences(add adder) {
 			b.Heartbeat().Want(25)
 			a.Join().Joined()
 		})
-		add(at("not rejoined at the rebalance timeout, stays"), "3.12 3.13 8.45", only(keyJoinGroup), func(s *Script) {
+		add(at("not rejoined at the rebalance timeout, stays"), "3.12 3.13 7.45", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, d := g.Static("a", "i1"), g.Static("b", "i2"), g.Member("d")
 			for _, m := range []*Member{a, b, d} {
@@ -232,7 +232,7 @@ func staticSequences(add adder) {
 			b.Heartbeat().Want(22)
 			b.Join().Joined()
 		})
-		add(at("leader stays away"), "3.13 3.16 8.30", only(keyJoinGroup), func(s *Script) {
+		add(at("leader stays away"), "3.13 3.16 7.30", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Static("a", "i1"), g.Static("b", "i2")
 			a.Rebalance, b.Rebalance = 4000, 4000
@@ -244,7 +244,7 @@ func staticSequences(add adder) {
 			jb.adopt(r)
 			s.Check(r.LeaderID == b.ID && len(r.Members) == 2, "leader %q, %d members", r.LeaderID, len(r.Members))
 		})
-		add(at("nobody rejoins, the phase goes on"), "3.13 8.31", only(keyJoinGroup), func(s *Script) {
+		add(at("nobody rejoins, the phase goes on"), "3.13 7.31", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, d := g.Static("a", "i1"), g.Static("b", "i2"), g.Member("d")
 			a.Rebalance, b.Rebalance, d.Rebalance = 2500, 2500, 2500
@@ -259,7 +259,7 @@ func staticSequences(add adder) {
 			ja.Joined()
 			jb.Joined()
 		})
-		add(at("the same instance twice at once"), "3.41 8.47", only(keyJoinGroup), func(s *Script) {
+		add(at("the same instance twice at once"), "3.41 7.47", only(keyJoinGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, d := g.Member("a"), g.Static("d", "i9")
 			g.Stable(a)

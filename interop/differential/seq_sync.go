@@ -11,7 +11,7 @@ import (
 func syncSequences(add adder) {
 	for _, e := range eras(0, 5) {
 		at := func(name string) string { return fmt.Sprintf("sync/%s/v%d", name, e) }
-		add(at("refusals in order"), "2.20 2.6 1.11 8.48 8.57 9.T2", only(keySyncGroup), func(s *Script) {
+		add(at("refusals in order"), "2.20 2.6 1.11 7.48 7.57 8.2", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			a.ID, a.Gen = "nobody", 1
@@ -35,7 +35,7 @@ func syncSequences(add adder) {
 			a.Leave().Want(0)
 			a.Sync().Want(25)
 		})
-		add(at("generation before state while preparing"), "2.20 2.22 8.50 3.28", only(keySyncGroup), func(s *Script) {
+		add(at("generation before state while preparing"), "2.20 2.22 7.50 3.28", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.Stable(a, b)
@@ -48,7 +48,7 @@ func syncSequences(add adder) {
 			r.Generation = 3
 			b.conn.Send(r).Want(22)
 		})
-		add(at("follower first"), "2.20 2.23 3.42 3.45 3.47 8.51 8.55", only(keySyncGroup), func(s *Script) {
+		add(at("follower first"), "2.20 2.23 3.42 3.45 3.47 7.51 7.55", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -64,7 +64,7 @@ func syncSequences(add adder) {
 			b.Sync().Want(0)
 			g.Describe(a.conn)
 		})
-		add(at("leader first"), "3.42 3.45 8.51", only(keySyncGroup), func(s *Script) {
+		add(at("leader first"), "3.42 3.45 7.51", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			g.completing(a, b)
@@ -72,7 +72,7 @@ func syncSequences(add adder) {
 			g.Describe(a.conn)
 			b.Sync(b.ID, "ignored").Want(0)
 		})
-		add(at("assignments missing, unknown, empty"), "2.23 8.52 9.T15 9.T16", only(keySyncGroup), func(s *Script) {
+		add(at("assignments missing, unknown, empty"), "2.23 7.52 8.15 8.16", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b, c := g.Member("a"), g.Member("b"), g.Member("c")
 			g.Stable(a)
@@ -88,7 +88,7 @@ func syncSequences(add adder) {
 			c.Sync().Want(0)
 			g.Describe(a.conn)
 		})
-		add(at("leader without assignments"), "2.23 8.52", only(keySyncGroup), func(s *Script) {
+		add(at("leader without assignments"), "2.23 7.52", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a := g.Member("a")
 			a.Enter().Joined()
@@ -96,7 +96,7 @@ func syncSequences(add adder) {
 			a.Heartbeat().Want(0)
 			g.Describe(a.conn)
 		})
-		add(at("leader fails, members hear of the next rebalance"), "3.27 8.53 3.48 3.52", only(keySyncGroup), func(s *Script) {
+		add(at("leader fails, members hear of the next rebalance"), "3.27 7.53 3.48 3.52", only(keySyncGroup), func(s *Script) {
 			g := s.Group("g", e)
 			a, b := g.Member("a"), g.Member("b")
 			a.Session = 4000
@@ -124,7 +124,7 @@ func syncSequences(add adder) {
 			s.Check(b.Leader == b.ID, "leader %q", b.Leader)
 		})
 		if e > 0 {
-			add(at("those who do not sync are removed"), "3.46 8.54", only(keySyncGroup), func(s *Script) {
+			add(at("those who do not sync are removed"), "3.46 7.54", only(keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Rebalance, b.Rebalance = 4000, 4000
@@ -142,7 +142,7 @@ func syncSequences(add adder) {
 				s.inTime(ja, gone, 3500*time.Millisecond)
 				ja.Joined()
 			})
-			add(at("nobody syncs"), "3.46 8.54 3.4", only(keySyncGroup), func(s *Script) {
+			add(at("nobody syncs"), "3.46 7.54 3.4", only(keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Rebalance, b.Rebalance = 4000, 4000
@@ -155,7 +155,7 @@ func syncSequences(add adder) {
 				n.Enter().Joined()
 				s.Check(n.Gen == 4, "generation %d", n.Gen)
 			})
-			add(at("the leader does not sync"), "3.46 8.54", only(keySyncGroup), func(s *Script) {
+			add(at("the leader does not sync"), "3.46 7.54", only(keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Rebalance, b.Rebalance = 4000, 4000
@@ -167,7 +167,7 @@ func syncSequences(add adder) {
 				b.Join().Joined()
 				s.Check(b.Leader == b.ID, "leader %q", b.Leader)
 			})
-			add(at("all synced, the timer is off"), "3.46 8.55", only(keySyncGroup), func(s *Script) {
+			add(at("all synced, the timer is off"), "3.46 7.55", only(keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a, b := g.Member("a"), g.Member("b")
 				a.Rebalance, b.Rebalance = 3000, 3000
@@ -178,7 +178,7 @@ func syncSequences(add adder) {
 			})
 		}
 		if e < 5 {
-			add(at("protocol is not checked"), "2.21 8.49", only(keySyncGroup), func(s *Script) {
+			add(at("protocol is not checked"), "2.21 7.49", only(keySyncGroup), func(s *Script) {
 				g := s.Group("g", e)
 				a := g.Member("a")
 				a.Enter().Joined()
@@ -188,7 +188,7 @@ func syncSequences(add adder) {
 			})
 		}
 	}
-	add("sync/protocol is checked/v5", "2.20 2.5 1.11 8.49", only(keySyncGroup), func(s *Script) {
+	add("sync/protocol is checked/v5", "2.20 2.5 1.11 7.49", only(keySyncGroup), func(s *Script) {
 		g := s.Group("g", 5)
 		a := g.Member("a")
 		a.Enter().Joined()

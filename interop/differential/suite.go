@@ -6,9 +6,9 @@ import "strings"
 func Suite() []Sequence {
 	var out []Sequence
 	add := func(s Sequence) adder {
-		return func(name, lines string, focus []int16, run func(*Script)) {
+		return func(name, rules string, focus []int16, run func(*Script)) {
 			q := s
-			q.Name, q.Lines, q.Focus, q.Run = name, strings.Fields(lines), focus, run
+			q.Name, q.Rules, q.Focus, q.Run = name, strings.Fields(rules), focus, run
 			out = append(out, q)
 		}
 	}

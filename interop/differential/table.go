@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// A cell is one API in one version under one numbered line.
+// A cell is one API in one version under one rule.
 type cell struct {
-	line    string
+	rule    string
 	key     int16
 	version int16
 }
@@ -19,7 +19,7 @@ type cell struct {
 func coverage(results []Result) map[cell]int {
 	n := map[cell]int{}
 	for _, r := range results {
-		for _, l := range r.Sequence.Lines {
+		for _, l := range r.Sequence.Rules {
 			for _, c := range r.Cells {
 				n[cell{l, c[0], c[1]}]++
 			}
@@ -28,14 +28,25 @@ func coverage(results []Result) map[cell]int {
 	return n
 }
 
-// allLines are the numbered lines in the order of the reference.
-func allLines() []line { return append(slices.Clone(lines), behaviours...) }
+// allRules are the rules in the order of their ids.
+func allRules() []rule { return append(slices.Clone(rules), cases...) }
 
-// unexplainedCells are cells that have neither a case nor a reason: versions of an API that a line has cases for, and
-// lines without any.
+// titles spells out the rules with the ids.
+func titles(ids []string) string {
+	var out []string
+	for _, r := range allRules() {
+		if slices.Contains(ids, r.id) {
+			out = append(out, r.id+" "+r.title)
+		}
+	}
+	return strings.Join(out, "; ")
+}
+
+// unexplainedCells are cells that have neither a case nor a reason: versions of an API that a rule has cases for, and
+// rules without any.
 func unexplainedCells(n map[cell]int) []string {
 	var out []string
-	for _, l := range allLines() {
+	for _, l := range allRules() {
 		if l.reason != "" {
 			continue
 		}
@@ -54,7 +65,7 @@ func unexplainedCells(n map[cell]int) []string {
 	return out
 }
 
-// versionsOf splits the served versions of an API into those with a case under a line and those without.
+// versionsOf splits the served versions of an API into those with a case under a rule and those without.
 func versionsOf(n map[cell]int, id string, key int16) (have, miss []int16) {
 	r := versions[key]
 	for v := r[0]; v <= r[1]; v++ {
@@ -67,12 +78,12 @@ func versionsOf(n map[cell]int, id string, key int16) (have, miss []int16) {
 	return have, miss
 }
 
-// table prints line × API × version: the number of sequences of each cell, "-" where the reason at the end of the row
+// table prints rule × API × version: the number of sequences of each cell, "-" where the reason at the end of the row
 // stands for a case.
 func (r *report) table() {
 	n := coverage(r.results)
-	fmt.Fprintln(r.out, "line   API                 cases by version (v:sequences, - for the reason)")
-	for _, l := range allLines() {
+	fmt.Fprintln(r.out, "rule   API                 cases by version (v:sequences, - for the reason)")
+	for _, l := range allRules() {
 		fmt.Fprintf(r.out, "%-6s %s\n", l.id, l.title)
 		rows := 0
 		for _, key := range apiOrder {

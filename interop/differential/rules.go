@@ -1,9 +1,10 @@
 package differential
 
-// A line is one numbered line of the behaviour that the suite stands for.
-type line struct {
+// A rule is one aspect of Kafka's behaviour that the suite compares. This file and rules_cases.go define the ids. The sequences
+// that name an id state the expected answers, and Kafka itself is held to them.
+type rule struct {
 	id, title string
-	// reason is why a version of an API of this line has no case, or why the whole line has none.
+	// reason is why a version of an API of this rule has no case, or why the whole rule has none.
 	reason string
 }
 
@@ -17,9 +18,9 @@ const (
 	client      = "a fact about clients; the client matrix runs them"
 )
 
-// lines are all numbered lines about classic groups: sections 1 to 6, 8 (named behaviours) and 9 (traps).
-var lines = []line{
-	{"1.P4", "member check: instance first, then member", byEra},
+// rules cover classic groups, by subject.
+var rules = []rule{
+	// 1: versions and layouts.
 	{"1.1", "served versions and header layouts", ""},
 	{"1.2", "unsupported versions and unknown keys", "met at the first version below and above the range, 999 and -1; served versions do not close"},
 	{"1.3", "JoinGroup from v0 is advertised", "asked through ApiVersions"},
@@ -46,6 +47,8 @@ var lines = []line{
 	{"1.24", "versions of librdkafka", client},
 	{"1.25", "versions of sarama, franz-go, Java", client},
 	{"1.26", "subscription marked with a later version", ""},
+
+	// 2: error codes and the order of checks.
 	{"2.1", "15 while shutting down", inside},
 	{"2.2", "16 and 14; heartbeat while loading", inside},
 	{"2.2a", "SyncGroup while loading", inside},
@@ -100,6 +103,9 @@ var lines = []line{
 	{"2.50", "TxnOffsetCommit order", transaction},
 	{"2.51", "TxnOffsetCommit validation", transaction},
 	{"2.52", "TxnOffsetCommit in a consumer group", transaction},
+	{"2.53", "member check: instance first, then member", byEra},
+
+	// 3: group states, members and timers.
 	{"3.1", "state names", byEra},
 	{"3.2", "allowed transitions", byEra},
 	{"3.3", "new group, first generation", byEra},
@@ -162,8 +168,10 @@ var lines = []line{
 	{"3.60", "uncommitted groups are invisible", ""},
 	{"3.61", "reason", "the field exists from v8 on"},
 	{"3.62", "cooperative rebalancing", ""},
-	{"3.63", "duplicate protocol names", "the reference advises against asserting it: Kafka's own votes differ by hash order"},
+	{"3.63", "duplicate protocol names", "Kafka's own votes differ by hash order"},
 	{"3.64", "muted connection, order of answers", byEra},
+
+	// 4: offsets and their expiry.
 	{"4.1", "what is stored", byEra},
 	{"4.2", "topics that are not subscribed", byEra},
 	{"4.3", "acceptance by state", byEra},
@@ -189,8 +197,12 @@ var lines = []line{
 	{"4.23", "pending offsets do not expire", transaction},
 	{"4.24", "deleted topics", "takes a minute per case; the rule does not read the version"},
 	{"4.25", "unstable groups keep offsets", "takes a minute per case; the rule does not read the version"},
+
+	// 5: settings.
 	{"5.1", "client defaults; settings by name", "the settings of both sides are given by Kafka's names; client defaults are met by the client matrix"},
 	{"5.2", "defaults of other clients", client},
+
+	// 6: listing, describing and deleting groups.
 	{"6.1", "ListGroups of this node", "one broker; the interop suite asks three"},
 	{"6.2", "ListGroups authorization", acl},
 	{"6.3", "states filter", "the filter exists from v4 on"},
