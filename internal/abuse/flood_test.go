@@ -196,7 +196,7 @@ func TestStopUnderLoad(t *testing.T) {
 }
 
 // TestSleepLongerThanASession: a daemon that was stopped (SIGSTOP) for longer than its members' sessions wakes up without
-// throwing out those who come right then.
+// expelling the members whose requests arrive right then.
 func TestSleepLongerThanASession(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.min.session.timeout.ms", "100")

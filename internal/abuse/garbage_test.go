@@ -71,7 +71,7 @@ func TestStrangersOnThePort(t *testing.T) {
 	d.stop(t)
 }
 
-// TestRandomBytes: connections that say random things, of which most begin like a request, and then end.
+// TestRandomBytes: connections send random bytes and end. Most begin like a request.
 func TestRandomBytes(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)

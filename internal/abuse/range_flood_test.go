@@ -198,7 +198,7 @@ func (g *target) liveHeap(t *testing.T) float64 {
 	return 0
 }
 
-// TestConversionLoop: range members and plain ones come and go by turns, so that the group becomes a shared one and a classic
+// TestConversionLoop: range members and plain ones come and go by turns, so that the group becomes a range group and a classic
 // one again and again; no offset goes back, and nothing of it stays in memory.
 func TestConversionLoop(t *testing.T) {
 	t.Parallel()
@@ -242,9 +242,9 @@ func TestConversionLoop(t *testing.T) {
 	d.stop(t)
 }
 
-// TestToolsOnSharedGroups: what operators do to groups with Kafka's own requests is refused of a group that is in use, and done
+// TestToolsOnRangeGroups: what operators do to groups with Kafka's own requests is refused of a group that is in use, and done
 // of one that is not; its members are not disturbed.
-func TestToolsOnSharedGroups(t *testing.T) {
+func TestToolsOnRangeGroups(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	produceTo(t, d.Bootstrap, "steady", 0, 100)
@@ -325,9 +325,9 @@ func progressOf(t *testing.T, addr, group, topic string, partition int32) *krfra
 	return f
 }
 
-// TestKillUnderSharedGroups: kill -9 in the middle of joins, moves and commits: what was acknowledged is there afterwards, no
+// TestKillUnderRangeGroups: kill -9 in the middle of joins, moves and commits: what was acknowledged is there afterwards, no
 // slot has two holders, and all go on.
-func TestKillUnderSharedGroups(t *testing.T) {
+func TestKillUnderRangeGroups(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.keyrange.rebalance.pause.ms", "20")
 	produceTo(t, d.Bootstrap, "steady", 0, 100_000)

@@ -120,7 +120,7 @@ func TestJoinFrames(t *testing.T) {
 	d.stop(t)
 }
 
-// TestJoinFramesAreExplained: the reasons of the test above, of which the log keeps the first few.
+// TestJoinFramesAreExplained: the log gives the reason for each of the first few refused frames.
 func TestJoinFramesAreExplained(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)

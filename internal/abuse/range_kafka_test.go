@@ -15,9 +15,9 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// TestSharedGroupWithoutKafka: while Kafka does not answer, workers come and go, get their ranges, and commit what is known to be
+// TestRangeGroupWithoutKafka: while Kafka does not answer, workers come and go, get their ranges, and commit what is known to be
 // in the log; what is not known is refused as something to repeat. Afterwards everything goes on.
-func TestSharedGroupWithoutKafka(t *testing.T) {
+func TestRangeGroupWithoutKafka(t *testing.T) {
 	t.Parallel()
 	k := startSick(t)
 	d := startServe(t, k.addr, "--group.keyrange.rebalance.pause.ms", "20")
@@ -61,9 +61,9 @@ func TestSharedGroupWithoutKafka(t *testing.T) {
 	d.stop(t)
 }
 
-// TestTopicsUnderSharedGroups: a topic grows, loses the records that the group has not read, is deleted and created anew, all
+// TestTopicsUnderRangeGroups: a topic grows, loses the records that the group has not read, is deleted and created anew, all
 // while workers hold it.
-func TestTopicsUnderSharedGroups(t *testing.T) {
+func TestTopicsUnderRangeGroups(t *testing.T) {
 	t.Parallel()
 	d := startDevWith(t, "steady:8,moving:1", "--group.keyrange.rebalance.pause.ms", "20", "--group.keyrange.log.check.ms", "1000")
 	s := startSteady(t, d.Bootstrap)

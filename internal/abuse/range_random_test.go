@@ -36,7 +36,7 @@ func TestFrameTooLargeForTheLog(t *testing.T) {
 	d.stop(t)
 }
 
-// TestRandomFrames: members of a shared group whose frames have a few bytes changed. Whatever is made of them, no offset gets
+// TestRandomFrames: members of a range group whose frames have a few bytes changed. Whatever is made of them, no offset gets
 // beyond the log, and a member that comes afterwards gets all slots.
 func TestRandomFrames(t *testing.T) {
 	t.Parallel()

@@ -89,7 +89,7 @@ func startServe(t *testing.T, kafka string, args ...string) *target {
 	return startTarget(t, lab.Options{Mode: lab.Single, Kafka: kafka, Args: args})
 }
 
-// TestSickKafka: a Kafka that hangs, dies or talks nonsense ends the connections of those who asked it something. Groups go
+// TestSickKafka: a Kafka that hangs, dies or talks nonsense ends the connections of clients that wait for it. Groups go
 // on, and when it is well again so is everything.
 func TestSickKafka(t *testing.T) {
 	t.Parallel()

@@ -149,7 +149,7 @@ func (t *trio) commits(ctx context.Context) error {
 	follower := side{"follower", []string{t.daemons.Others(leader)[0].Bootstrap}}
 	alone := side{"alone", []string{t.alone}}
 	run := func(s side, inFlight int, rate float64, d time.Duration) (load.Result, error) {
-		if err := t.settle(ctx); err != nil {
+		if err := t.flushDisk(ctx); err != nil {
 			return load.Result{}, err
 		}
 		sources := load.CommitsOf(t.theirs, "commits", commitPartitions)
@@ -185,7 +185,7 @@ func (t *trio) commits(ctx context.Context) error {
 	}
 	add := func(what, ours, theirs string, goal float64) {
 		ratio := rate[ours].over(rate[theirs])
-		t.table.add(row{what, fmt.Sprintf("%.0f", rate[ours].median()), fmt.Sprintf("%.0f", rate[theirs].median()), ratio.String(), fmt.Sprintf(">= %v x", goal), judge(ratio.median() >= goal)})
+		t.table.add(row{what, fmt.Sprintf("%.0f", rate[ours].median()), fmt.Sprintf("%.0f", rate[theirs].median()), ratio.String(), fmt.Sprintf(">= %v x", goal), verdictIf(ratio.median() >= goal)})
 	}
 	add("three nodes: OffsetCommit/s, 8 in flight", "three8", "Kafka8", 10)
 	add("… through a follower's port, against the leader's", "follower8", "three8", 0.8)
@@ -207,7 +207,7 @@ func (t *trio) commits(ctx context.Context) error {
 	ratio := late["three"].over(late["Kafka"])
 	t.table.add(row{
 		fmt.Sprintf("… p99 ms at %.0f/s, half of what Kafka can do", half), fmt.Sprintf("%.2f", late["three"].median()), fmt.Sprintf("%.2f", late["Kafka"].median()),
-		ratio.String(), "<= 0.33 x", judge(ratio.median() <= 1.0/3),
+		ratio.String(), "<= 0.33 x", verdictIf(ratio.median() <= 1.0/3),
 	})
 	t.table.note("Three nodes: all on this machine and on one disk, as Kafka's three brokers (RF 3, min ISR 2). A daemon acknowledges when a majority has the commit on disk.")
 	return nil
@@ -233,7 +233,7 @@ func (t *trio) kills(ctx context.Context) error {
 	}
 	worst := func(s spread) string { return fmt.Sprintf("%.2f, worst %.2f", s.median(), slices.Max(s)) }
 	t.table.add(row{
-		fmt.Sprintf("kill -9 until each of %d groups commits again, s", killGroups), worst(ours), worst(theirs), "", "worst <= 2", judge(slices.Max(ours) <= 2),
+		fmt.Sprintf("kill -9 until each of %d groups commits again, s", killGroups), worst(ours), worst(theirs), "", "worst <= 2", verdictIf(slices.Max(ours) <= 2),
 	})
 	return nil
 }

@@ -33,7 +33,7 @@ func commits(ctx context.Context, e *env) error {
 		sides[i+1].addr = d.Bootstrap
 	}
 	commitLoad := func(side, addr string, inFlight int, d time.Duration) (load.Result, error) {
-		if err := e.settle(ctx); err != nil {
+		if err := e.flushDisk(ctx); err != nil {
 			return load.Result{}, err
 		}
 		sources := load.Commits("bench-"+side, "commits", commitConns, commitGroups, commitPartitions)
@@ -72,7 +72,7 @@ func commits(ctx context.Context, e *env) error {
 		}
 		for _, s := range []string{"bbolt", "wal"} {
 			ratio := rate[s].over(rate["kafka"])
-			v := judge(ratio.median() >= goal)
+			v := verdictIf(ratio.median() >= goal)
 			target := fmt.Sprintf(">= %v x", goal)
 			if inFlight == 1 && e.fdatasync > 300*time.Microsecond {
 				target += " where fdatasync <= 0.3 ms"
@@ -82,7 +82,7 @@ func commits(ctx context.Context, e *env) error {
 			}
 			e.table.add(row{fmt.Sprintf("OffsetCommit/s, %s, %d in flight", s, inFlight), fmt.Sprintf("%.0f", rate[s].median()), fmt.Sprintf("%.0f", rate["kafka"].median()), ratio.String(), target, v})
 			late := p99[s].over(p99["kafka"])
-			e.table.add(row{fmt.Sprintf("  p99 ms (p50 %.2f / %.2f)", p50[s].median(), p50["kafka"].median()), fmt.Sprintf("%.2f", p99[s].median()), fmt.Sprintf("%.2f", p99["kafka"].median()), late.String(), "<= 1 x", judge(late.median() <= 1)})
+			e.table.add(row{fmt.Sprintf("  p99 ms (p50 %.2f / %.2f)", p50[s].median(), p50["kafka"].median()), fmt.Sprintf("%.2f", p99[s].median()), fmt.Sprintf("%.2f", p99["kafka"].median()), late.String(), "<= 1 x", verdictIf(late.median() <= 1)})
 		}
 	}
 	e.table.note("OffsetCommit: %d connections, %d groups, %d partitions a request, closed loop. Kafka acknowledges from the page cache of one broker; the daemon after fdatasync.", commitConns, commitGroups, commitPartitions)

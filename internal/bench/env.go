@@ -82,7 +82,7 @@ func (e *env) open(ctx context.Context) (err error) {
 	return e.coordinates(ctx)
 }
 
-// another starts a Kafka that takes the place of the one that all share, until done is called.
+// another starts a Kafka that replaces the common one until done is called.
 func (e *env) another(ctx context.Context, o realkafka.Options) (done func(), err error) {
 	cluster, err := realkafka.Start(ctx, o)
 	if err != nil {
@@ -174,8 +174,8 @@ func (e *env) rounds(n int) int {
 	return n
 }
 
-// settle waits until the disk has what earlier measurements have written: whoever syncs next would wait for it.
-func (e *env) settle(ctx context.Context) error {
+// flushDisk waits until the disk has what earlier measurements have written: the next sync would wait for it.
+func (e *env) flushDisk(ctx context.Context) error {
 	if err := exec.CommandContext(ctx, "sync").Run(); err != nil {
 		return fmt.Errorf("sync: %w", err)
 	}

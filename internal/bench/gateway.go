@@ -79,7 +79,7 @@ func smallRequests(ctx context.Context, e *env, through string) error {
 		direct, ours = append(direct, ms(a.Latency.Quantile(0.99))), append(ours, ms(b.Latency.Quantile(0.99)))
 		added = append(added, ms(b.Latency.Quantile(0.99)-a.Latency.Quantile(0.99)))
 	}
-	e.table.add(row{"small request, p99 ms", fmt.Sprintf("%.3f", ours.median()), fmt.Sprintf("%.3f", direct.median()), "added " + added.String(), "added <= 0.3", judge(added.median() <= 0.3)})
+	e.table.add(row{"small request, p99 ms", fmt.Sprintf("%.3f", ours.median()), fmt.Sprintf("%.3f", direct.median()), "added " + added.String(), "added <= 0.3", verdictIf(added.median() <= 0.3)})
 	return nil
 }
 
@@ -110,7 +110,7 @@ func produce(ctx context.Context, e *env, through string) error {
 		}
 	}
 	ratio := ours.over(direct)
-	e.table.add(row{"produce 200 B, records/s", fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), ">= 0.95 x", judge(ratio.median() >= 0.95)})
+	e.table.add(row{"produce 200 B, records/s", fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), ">= 0.95 x", verdictIf(ratio.median() >= 0.95)})
 	return nil
 }
 
@@ -145,8 +145,8 @@ func consume(ctx context.Context, e *env, through string, size int) error {
 		}
 	}
 	ratio, toPump := ours.over(direct), ours.over(pumped)
-	e.table.add(row{fmt.Sprintf("consume %d B, records/s", size), fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), fmt.Sprintf(">= %.2f x", goal), judge(ratio.median() >= goal)})
-	e.table.add(row{"  against the bare pump", fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f (pump)", pumped.median()), toPump.String(), ">= 0.90 x", judge(toPump.median() >= 0.90)})
+	e.table.add(row{fmt.Sprintf("consume %d B, records/s", size), fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), fmt.Sprintf(">= %.2f x", goal), verdictIf(ratio.median() >= goal)})
+	e.table.add(row{"  against the bare pump", fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f (pump)", pumped.median()), toPump.String(), ">= 0.90 x", verdictIf(toPump.median() >= 0.90)})
 	return nil
 }
 

@@ -49,7 +49,7 @@ func heartbeats(ctx context.Context, e *env) error {
 		}
 	}
 	ratio := rate["ours"].over(rate["kafka"])
-	e.table.add(row{fmt.Sprintf("Heartbeat/s, %d connections, %d in flight", heartbeatConns, heartbeatInFlight), fmt.Sprintf("%.0f", rate["ours"].median()), fmt.Sprintf("%.0f", rate["kafka"].median()), ratio.String(), ">= 3 x", judge(ratio.median() >= 3)})
+	e.table.add(row{fmt.Sprintf("Heartbeat/s, %d connections, %d in flight", heartbeatConns, heartbeatInFlight), fmt.Sprintf("%.0f", rate["ours"].median()), fmt.Sprintf("%.0f", rate["kafka"].median()), ratio.String(), ">= 3 x", verdictIf(ratio.median() >= 3)})
 	e.table.add(row{what: "  p99 ms", ours: fmt.Sprintf("%.2f", p99["ours"].median()), theirs: fmt.Sprintf("%.2f", p99["kafka"].median()), ratio: p99["ours"].over(p99["kafka"]).String()})
 	return nil
 }

@@ -39,7 +39,7 @@ func logins(ctx context.Context, e *env) error {
 	took := map[string]spread{}
 	for round := range e.rounds(7) + 1 {
 		for _, addr := range turns([]string{e.kafka, d.Bootstrap}, round) {
-			if err := e.settle(ctx); err != nil {
+			if err := e.flushDisk(ctx); err != nil {
 				return err
 			}
 			begin := time.Now()
@@ -57,7 +57,7 @@ func logins(ctx context.Context, e *env) error {
 	ratio := ours.over(theirs)
 	e.table.add(row{
 		fmt.Sprintf("%d clients log in at once, ms until all are served", clients), fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", theirs.median()),
-		ratio.String(), "<= 1.2 x", judge(ratio.median() <= 1.2),
+		ratio.String(), "<= 1.2 x", verdictIf(ratio.median() <= 1.2),
 	})
 	return nil
 }

@@ -56,7 +56,7 @@ func manyMembers(ctx context.Context, e *env) error {
 		return err
 	}
 	cores := (after - before).Seconds() / time.Since(begin).Seconds()
-	e.table.add(row{what: "10,000 members in 100 groups, cores used", ours: fmt.Sprintf("%.2f", cores), target: "< 1", holds: judge(cores < 1)})
+	e.table.add(row{what: "10,000 members in 100 groups, cores used", ours: fmt.Sprintf("%.2f", cores), target: "< 1", holds: verdictIf(cores < 1)})
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (l keyLaw) top() float64 {
 	return upTo[0] / upTo[len(upTo)-1]
 }
 
-// backlog writes so many records to a topic of one partition, in one transaction: whoever reads what is committed finds all
+// backlog writes so many records to a topic of one partition, in one transaction: a read_committed consumer finds all
 // of them at once. They are the same each time.
 func backlog(ctx context.Context, addr, topic string, law keyLaw, records int) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic),

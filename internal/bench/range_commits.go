@@ -39,7 +39,7 @@ func rangeCommits(ctx context.Context, e *env) error {
 		rate, p99 := map[string]spread{}, map[string]spread{}
 		for round := range e.rounds(5) + 1 {
 			for _, kind := range turns([]string{"plain", "range"}, round) {
-				if err := e.settle(ctx); err != nil {
+				if err := e.flushDisk(ctx); err != nil {
 					return err
 				}
 				res, err := load.Closed(ctx, d.Bootstrap, sources[kind], inFlight, e.seconds(3))
@@ -56,7 +56,7 @@ func rangeCommits(ctx context.Context, e *env) error {
 		ratio := rate["range"].over(rate["plain"])
 		e.table.add(row{
 			fmt.Sprintf("Range commits/s against plain ones, %d in flight", inFlight), fmt.Sprintf("%.0f", rate["range"].median()),
-			fmt.Sprintf("%.0f", rate["plain"].median()), ratio.String(), ">= 0.8 x", judge(ratio.median() >= 0.8),
+			fmt.Sprintf("%.0f", rate["plain"].median()), ratio.String(), ">= 0.8 x", verdictIf(ratio.median() >= 0.8),
 		})
 		e.table.add(row{
 			what: "  p99 ms", ours: fmt.Sprintf("%.2f", p99["range"].median()), theirs: fmt.Sprintf("%.2f", p99["plain"].median()),

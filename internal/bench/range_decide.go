@@ -24,10 +24,10 @@ func rangeDecide(ctx context.Context, e *env) error {
 		return err
 	}
 	for _, c := range target {
-		e.table.add(row{what: "1,000 partitions x 10,000 workers, " + c.name + ", ms", ours: c.took.String(), target: "< 50", holds: judge(c.took.median() < 50)})
+		e.table.add(row{what: "1,000 partitions x 10,000 workers, " + c.name + ", ms", ours: c.took.String(), target: "< 50", holds: verdictIf(c.took.median() < 50)})
 	}
 	for _, c := range join {
-		e.table.add(row{what: "a join to " + c.name + ", ms", ours: c.took.String(), target: "< 5", holds: judge(c.took.median() < 5)})
+		e.table.add(row{what: "a join to " + c.name + ", ms", ours: c.took.String(), target: "< 5", holds: verdictIf(c.took.median() < 5)})
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type herd struct {
 type herdMember struct {
 	*realkafka.Process
 	quiet chan struct{} // closed when it says no more
-	read  int64         // bytes that it has fetched; for those who saw quiet closed
+	read  int64         // bytes that it has fetched; valid once quiet is closed
 	err   error         // likewise: what it said that has no sense
 }
 
@@ -34,7 +34,7 @@ func newHerd(flags memberFlags, heard func(handling)) *herd {
 	return &herd{flags: flags, heard: heard, members: map[string]*herdMember{}}
 }
 
-// start starts a member with these workers; its name is that of the first.
+// start starts a member with these workers; it is named after the first worker.
 func (h *herd) start(workers ...string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -88,7 +88,7 @@ func (m *herdMember) listen(out io.Reader, heard func(handling)) error {
 	}
 }
 
-// anyEnded returns a channel that is closed when one of those that were started has ended.
+// anyEnded returns a channel that is closed when any member has ended.
 func (h *herd) anyEnded() <-chan struct{} {
 	ended := make(chan struct{})
 	once := sync.OnceFunc(func() { close(ended) })
@@ -141,7 +141,7 @@ func (h *herd) leave(ctx context.Context) (read int64, err error) {
 	return read, nil
 }
 
-// close kills those that still run.
+// close kills the running members.
 func (h *herd) close() {
 	for _, m := range h.members {
 		m.Kill()

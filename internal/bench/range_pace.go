@@ -113,7 +113,7 @@ func (t *tally) pace(workers int, bytes int64) pace {
 func outOfOrder(all []handling) (n int) {
 	type last struct {
 		offset int64
-		end    time.Duration // the latest of those that have begun
+		end    time.Duration // the latest end among the runs that have begun
 	}
 	keys := map[string]*last{}
 	for _, h := range slices.SortedFunc(slices.Values(all), func(a, b handling) int { return cmp.Compare(a.begin, b.begin) }) {

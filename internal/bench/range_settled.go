@@ -70,7 +70,7 @@ func rangesOf(ctx context.Context, api, group string) ([]httpapi.Range, error) {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK || g.Shared == nil || len(g.Shared.Partitions) != 1 {
-		return nil, fmt.Errorf("the daemon says of group %s: %s, and no one partition that is shared", group, resp.Status)
+		return nil, fmt.Errorf("the daemon says of group %s: %s, and not exactly one partition with ranges", group, resp.Status)
 	}
 	return g.Shared.Partitions[0].Ranges, nil
 }

@@ -61,9 +61,9 @@ func rangeSize(_ context.Context, e *env) error {
 	if steps != sizeSteps {
 		return fmt.Errorf("the frontiers have %d steps and not %d", steps, sizeSteps)
 	}
-	e.table.add(row{what: fmt.Sprintf("frontier of %d steps, bytes in memory", sizeSteps), ours: fmt.Sprintf("%.0f", inMemory), target: "<= 4096", holds: judge(inMemory <= 4096)})
-	e.table.add(row{what: "  bytes of the record that commits all of it", ours: fmt.Sprint(inLog), target: "<= 3072", holds: judge(inLog <= 3072)})
-	e.table.add(row{what: "  bytes in snapshots", ours: fmt.Sprint(stored), target: "<= 3072", holds: judge(stored <= 3072)})
+	e.table.add(row{what: fmt.Sprintf("frontier of %d steps, bytes in memory", sizeSteps), ours: fmt.Sprintf("%.0f", inMemory), target: "<= 4096", holds: verdictIf(inMemory <= 4096)})
+	e.table.add(row{what: "  bytes of the record that commits all of it", ours: fmt.Sprint(inLog), target: "<= 3072", holds: verdictIf(inLog <= 3072)})
+	e.table.add(row{what: "  bytes in snapshots", ours: fmt.Sprint(stored), target: "<= 3072", holds: verdictIf(stored <= 3072)})
 	return nil
 }
 

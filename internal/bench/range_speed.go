@@ -141,7 +141,7 @@ func (e *env) addSpeed(what string, all, one pace, goal float64, toLast bool) {
 	if toLast {
 		judged, got = &whole, all.overall/one.overall
 	}
-	judged.target, judged.holds = fmt.Sprintf(">= %.2f x", goal), judge(got >= goal)
+	judged.target, judged.holds = fmt.Sprintf(">= %.2f x", goal), verdictIf(got >= goal)
 	e.table.add(whole)
 	e.table.add(busy)
 	e.table.add(row{what: "  bytes read a record", ours: fmt.Sprintf("%.0f", all.read), theirs: fmt.Sprintf("%.0f (plain)", one.read), ratio: fmt.Sprintf("%.1f", all.read/one.read)})

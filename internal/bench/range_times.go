@@ -71,7 +71,7 @@ func rangeTimes(ctx context.Context, e *env) (err error) {
 	}
 	within := func(what string, took spread, limit time.Duration) {
 		worst := slices.Max(took)
-		e.table.add(row{what: what, ours: took.String(), target: fmt.Sprintf("worst <= %g", limit.Seconds()), holds: judge(worst <= limit.Seconds())})
+		e.table.add(row{what: what, ours: took.String(), target: fmt.Sprintf("worst <= %g", limit.Seconds()), holds: verdictIf(worst <= limit.Seconds())})
 	}
 	within("worker added to handling its first record, s", added, 2*timesHeartbeat+time.Second)
 	within("worker killed to all its keys handled by others, s", killed, timesSession+timesHeartbeat+time.Second)

@@ -39,7 +39,7 @@ func rebalance(ctx context.Context, e *env) error {
 			e.say("rebalance of %d members, %s: %v ms", n, side, took[side])
 		}
 		ratio := took["ours"].median() / took["kafka"].median()
-		e.table.add(row{fmt.Sprintf("%d members, last join to stable, ms", n), took["ours"].String(), took["kafka"].String(), fmt.Sprintf("%.2f", ratio), "<= 1 x", judge(ratio <= 1)})
+		e.table.add(row{fmt.Sprintf("%d members, last join to stable, ms", n), took["ours"].String(), took["kafka"].String(), fmt.Sprintf("%.2f", ratio), "<= 1 x", verdictIf(ratio <= 1)})
 	}
 	return nil
 }

@@ -65,9 +65,9 @@ func restart(ctx context.Context, e *env) error {
 		return err
 	}
 	perHeap, perResident := float64(full.heap-empty.heap)/offsets, float64(full.resident-empty.resident)/offsets
-	e.table.add(row{what: fmt.Sprintf("kill -9 to ready with %.0f offsets, ms", offsets), ours: took.String(), target: "< 1000", holds: judge(took.median() < 1000)})
-	e.table.add(row{what: "live heap, bytes an offset", ours: fmt.Sprintf("%.1f", perHeap), target: "<= 48", holds: judge(perHeap <= 48)})
-	e.table.add(row{what: "resident memory, bytes an offset", ours: fmt.Sprintf("%.1f", perResident), target: "<= 160", holds: judge(perResident <= 160)})
+	e.table.add(row{what: fmt.Sprintf("kill -9 to ready with %.0f offsets, ms", offsets), ours: took.String(), target: "< 1000", holds: verdictIf(took.median() < 1000)})
+	e.table.add(row{what: "live heap, bytes an offset", ours: fmt.Sprintf("%.1f", perHeap), target: "<= 48", holds: verdictIf(perHeap <= 48)})
+	e.table.add(row{what: "resident memory, bytes an offset", ours: fmt.Sprintf("%.1f", perResident), target: "<= 160", holds: verdictIf(perResident <= 160)})
 	return nil
 }
 

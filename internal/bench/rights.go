@@ -35,7 +35,7 @@ func rights(ctx context.Context, e *env) error {
 	rates := map[string]spread{}
 	for round := range e.rounds(7) + 1 {
 		for _, mode := range turns(modes, round) {
-			if err := e.settle(ctx); err != nil {
+			if err := e.flushDisk(ctx); err != nil {
 				return err
 			}
 			sources := load.Commits("rights", "guarded", commitConns, commitGroups, commitPartitions)
@@ -52,7 +52,7 @@ func rights(ctx context.Context, e *env) error {
 	ratio := rates["kafka"].over(rates["off"])
 	e.table.add(row{
 		"OffsetCommit/s with rights asked for, and without", fmt.Sprintf("%.0f", rates["kafka"].median()), fmt.Sprintf("%.0f", rates["off"].median()),
-		ratio.String(), ">= 0.95 x", judge(ratio.median() >= 0.95),
+		ratio.String(), ">= 0.95 x", verdictIf(ratio.median() >= 0.95),
 	})
 	return nil
 }

@@ -67,7 +67,7 @@ func encryption(ctx context.Context, e *env) error {
 			}
 		}
 		ratio := ours.over(direct)
-		e.table.add(row{fmt.Sprintf("%s 1 kB over TLS, records/s", m.what), fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), fmt.Sprintf(">= %.2f x", m.goal), judge(ratio.median() >= m.goal)})
+		e.table.add(row{fmt.Sprintf("%s 1 kB over TLS, records/s", m.what), fmt.Sprintf("%.0f", ours.median()), fmt.Sprintf("%.0f", direct.median()), ratio.String(), fmt.Sprintf(">= %.2f x", m.goal), verdictIf(ratio.median() >= m.goal)})
 	}
 	return nil
 }

@@ -40,8 +40,8 @@ func soak(ctx context.Context, e *env) error {
 		e.say("soak: live heap %.1f MiB, own memory %.1f MiB, resident %.1f MiB", mib(f.heap), mib(f.own), mib(f.resident))
 	}
 	grown := func(s spread) float64 { return s[steps/2:].median() - s[:steps/2].median() }
-	e.table.add(row{fmt.Sprintf("live heap over %v of load, MiB", steps*step), heaps.String(), "", fmt.Sprintf("second half %+.1f", grown(heaps)), "<= + 4", judge(grown(heaps) <= 4)})
-	e.table.add(row{"  own memory, MiB", owns.String(), "", fmt.Sprintf("second half %+.1f", grown(owns)), "<= + 16", judge(grown(owns) <= 16)})
+	e.table.add(row{fmt.Sprintf("live heap over %v of load, MiB", steps*step), heaps.String(), "", fmt.Sprintf("second half %+.1f", grown(heaps)), "<= + 4", verdictIf(grown(heaps) <= 4)})
+	e.table.add(row{"  own memory, MiB", owns.String(), "", fmt.Sprintf("second half %+.1f", grown(owns)), "<= + 16", verdictIf(grown(owns) <= 16)})
 	e.table.add(row{what: "  resident with the mapped log, MiB", ours: residents.String()})
 	e.table.note("the mapped log is page cache: it grows with the log until the next snapshot cuts it, and is given back under pressure.")
 	return nil

@@ -23,7 +23,7 @@ const (
 
 func (v verdict) String() string { return [...]string{"", "holds", "FALLS SHORT"}[v] }
 
-func judge(ok bool) verdict {
+func verdictIf(ok bool) verdict {
 	if ok {
 		return holds
 	}

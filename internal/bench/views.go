@@ -94,16 +94,16 @@ func (e *env) readViews(ctx context.Context, s *lab.Server, d *lab.Daemon, recor
 		}
 	}
 	ratio := view.over(kafka)
-	e.table.add(row{"view, " + what + ", records/s", fmt.Sprintf("%.0f", view.median()), fmt.Sprintf("%.0f (real topic)", kafka.median()), ratio.String(), fmt.Sprintf(">= %.2f x", goal), judge(ratio.median() >= goal)})
+	e.table.add(row{"view, " + what + ", records/s", fmt.Sprintf("%.0f", view.median()), fmt.Sprintf("%.0f (real topic)", kafka.median()), ratio.String(), fmt.Sprintf(">= %.2f x", goal), verdictIf(ratio.median() >= goal)})
 	e.table.add(row{what: "  processor seconds for each GB of records", ours: cost.String()})
 	if consumers > 1 {
 		all, own, err := d.Resident()
 		if err != nil {
 			return err
 		}
-		e.table.add(row{"  the topic read from Kafka, times", fetched.String(), "1", "", "<= 1.2", judge(fetched.median() <= 1.2)})
+		e.table.add(row{"  the topic read from Kafka, times", fetched.String(), "1", "", "<= 1.2", verdictIf(fetched.median() <= 1.2)})
 		const bound = 256 + 100
-		e.table.add(row{"  resident memory, MiB", fmt.Sprintf("%d (own %d)", all>>20, own>>20), "", "", fmt.Sprintf("<= %d", bound), judge(all>>20 <= bound)})
+		e.table.add(row{"  resident memory, MiB", fmt.Sprintf("%d (own %d)", all>>20, own>>20), "", "", fmt.Sprintf("<= %d", bound), verdictIf(all>>20 <= bound)})
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 
 // faults lets things happen to the workers under a steady feed, and judges all of it.
 func (s *show) faults(ctx context.Context) error {
-	s.watch(s.sharedTrace)
-	each := s.report.shared.perSecond() / float64(s.cfg.Workers)
+	s.watch(s.rangeTrace)
+	each := s.report.ranged.perSecond() / float64(s.cfg.Workers)
 	perSecond := load * each * float64(s.cfg.Workers-1)
 	stop := s.feed.steady(perSecond)
 	s.cleanup(func() { _ = stop(context.Background()) })
@@ -28,7 +28,7 @@ func (s *show) faults(ctx context.Context) error {
 		return err
 	}
 	s.enter("the feed has ended; what is left is processed, and the workers leave")
-	t := s.sharedTrace
+	t := s.rangeTrace
 	if err := s.await(ctx, t, "all is processed", func() bool { return t.handled == len(t.records) }); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func others(hanging string) func(string) bool { return func(key string) bool { r
 
 // hanging lets the most frequent key hang, and measures what that does to the others.
 func (s *show) hanging(ctx context.Context) error {
-	t := s.sharedTrace
+	t := s.rangeTrace
 	key, _ := s.keys.top()
 	from := t.now()
 	if err := watchFor(ctx, s.cfg.Sizes.Calm); err != nil {
@@ -111,7 +111,7 @@ func (s *show) hanging(ctx context.Context) error {
 
 // adding lets one more worker join.
 func (s *show) adding(ctx context.Context) error {
-	t := s.sharedTrace
+	t := s.rangeTrace
 	name := fmt.Sprintf("w%d", s.cfg.Workers)
 	s.enter("a worker is added: %s", name)
 	from := t.now()
@@ -128,10 +128,10 @@ func (s *show) adding(ctx context.Context) error {
 
 // killing kills a worker: the group hears of it when its session ends.
 func (s *show) killing(ctx context.Context) error {
-	t := s.sharedTrace
+	t := s.rangeTrace
 	victim := s.members[s.workers()[1]]
 	name := victim.name
-	// It may be giving all that it has to the one that has just joined.
+	// The worker may be handing all its ranges to the new worker.
 	if err := s.poll(ctx, name+" has something to keep", func(ctx context.Context) bool {
 		shared, err := s.host.view(ctx)
 		return err == nil && shared != nil && slices.ContainsFunc(shared.Partitions[0].Ranges, func(r httpapi.Range) bool {
@@ -185,7 +185,7 @@ func holds(ranges []worker.RangeStatus, key string) bool {
 
 // plainBeside lets a plain consumer join, which takes the partition from the workers, and leave.
 func (s *show) plainBeside(ctx context.Context) error {
-	t := s.sharedTrace
+	t := s.rangeTrace
 	s.enter("a plain consumer joins the same group: it gets the whole partition")
 	s.mu.Lock()
 	s.names = append(s.names, plainWorker)

@@ -25,7 +25,7 @@ type host struct {
 	http      string
 	cancel    context.CancelFunc
 	ended     chan struct{}
-	err       error // why it ended; for those who saw ended closed
+	err       error // why it ended; valid once ended is closed
 }
 
 // portTries is how often a daemon is started whose ports somebody else takes in the moment before it binds them.

@@ -27,7 +27,7 @@ func rate(n int, in time.Duration) float64 {
 	return float64(n) / in.Seconds()
 }
 
-// speedOf measures the runs of a backlog of which each worker has processed a part. The window begins when the last worker
+// speedOf measures the runs of a backlog that the workers have shared. The window begins when the last worker
 // has begun, and ends when the first one has ended.
 func speedOf(runs []run, workers []string) speed {
 	type span struct {

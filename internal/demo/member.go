@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker"
 )
 
-// member is a range member with one worker. Its name is that of the worker.
+// member is a range member with one worker. It is named after the worker.
 type member struct {
 	name   string
 	client *worker.Client
@@ -19,7 +19,7 @@ type member struct {
 	t      *trace
 	cancel context.CancelFunc
 	ended  chan struct{}
-	err    error // for those who saw ended closed
+	err    error // valid once ended is closed
 }
 
 // startMember lets a worker join the group. failed is called if it ends by itself.

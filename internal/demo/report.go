@@ -29,7 +29,7 @@ type Report struct {
 	workers int
 	session time.Duration
 	// The plain consumer alone, the workers, and the plain consumer at the same time.
-	alone, shared, beside speed
+	alone, ranged, beside speed
 
 	calm, hung, hangingKey time.Duration // worst delays: of the other keys without and with the hanging one, and of that
 	added, killed          time.Duration
@@ -43,7 +43,7 @@ func (r *Report) speedUp() float64 {
 	if r.beside.perSecond() == 0 {
 		return 0
 	}
-	return r.shared.perSecond() / r.beside.perSecond()
+	return r.ranged.perSecond() / r.beside.perSecond()
 }
 
 // check is one promise of the demo.
@@ -60,8 +60,8 @@ func (r *Report) checks() []check {
 	}
 	held := r.hung - r.calm
 	window := 0.0
-	if r.shared.records > 0 {
-		window = float64(r.shared.counted) / float64(r.shared.records)
+	if r.ranged.records > 0 {
+		window = float64(r.ranged.counted) / float64(r.ranged.records)
 	}
 	broken := len(v.Violations) + len(r.plainVerdict.Violations)
 	lost := len(v.Lost) + len(r.plainVerdict.Lost)
@@ -91,10 +91,10 @@ func (r *Report) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "\n\tplain consumer alone\tplain consumer beside\t%d workers, key ranges\n", r.workers)
-	fmt.Fprintf(w, "backlog, records\t%d\t%d\t%d\n", r.alone.records, r.beside.records, r.shared.records)
-	fmt.Fprintf(w, "records/s while all have work\t%.1f\t%.1f\t%.1f\n", r.alone.perSecond(), r.beside.perSecond(), r.shared.perSecond())
+	fmt.Fprintf(w, "backlog, records\t%d\t%d\t%d\n", r.alone.records, r.beside.records, r.ranged.records)
+	fmt.Fprintf(w, "records/s while all have work\t%.1f\t%.1f\t%.1f\n", r.alone.perSecond(), r.beside.perSecond(), r.ranged.perSecond())
 	fmt.Fprintf(w, "records/s up to the last record\t%.1f\t%.1f\t%.1f (the busiest worker had %.1f %% of them)\n",
-		r.alone.overallPerSecond(), r.beside.overallPerSecond(), r.shared.overallPerSecond(), r.shared.heaviest*100)
+		r.alone.overallPerSecond(), r.beside.overallPerSecond(), r.ranged.overallPerSecond(), r.ranged.heaviest*100)
 	_ = w.Flush()
 	fmt.Fprintf(&b, "\nworst delay of the other keys: %s, with one key hanging %s; of that key %s\n", millis(r.calm), millis(r.hung), millis(r.hangingKey))
 	fmt.Fprintf(&b, "worst delay of the killed worker's keys: %s (session %v)\n", millis(r.killed), r.session)

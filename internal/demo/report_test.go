@@ -14,7 +14,7 @@ func fine() *Report {
 		workers: 8, session: 3 * time.Second,
 		alone:  speed{records: 50, counted: 50, to: time.Second, overall: time.Second},
 		beside: speed{records: 250, counted: 200, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
-		shared: speed{records: 2000, counted: 1600, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
+		ranged: speed{records: 2000, counted: 1600, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
 		calm:   50 * time.Millisecond, hung: 600 * time.Millisecond, added: time.Second, plainHandled: 10, committed: 3000,
 		verdict:      oracle.Verdict{Records: 3000, Processed: 3000, Handled: 3010, Duplicates: map[oracle.Cause]int{causeKill: 10}},
 		plainVerdict: oracle.Verdict{Records: 100, Processed: 100, Handled: 100},
@@ -32,9 +32,9 @@ func TestReportHolds(t *testing.T) {
 
 func TestReportFallsShort(t *testing.T) {
 	for name, spoil := range map[string]func(r *Report){
-		"slow":                     func(r *Report) { r.shared.to += 200 * time.Millisecond },
+		"slow":                     func(r *Report) { r.ranged.to += 200 * time.Millisecond },
 		"no plain consumer":        func(r *Report) { r.beside = speed{} },
-		"a short window":           func(r *Report) { r.shared.counted, r.shared.to = 800, 2*time.Second },
+		"a short window":           func(r *Report) { r.ranged.counted, r.ranged.to = 800, 2*time.Second },
 		"order":                    func(r *Report) { r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
 		"order of the plain one":   func(r *Report) { r.plainVerdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
 		"lost":                     func(r *Report) { r.verdict.Lost = []oracle.Record{{Offset: 7}} },

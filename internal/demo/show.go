@@ -30,16 +30,16 @@ type show struct {
 	plainTrace *trace
 	plainFeed  *feed
 	plainRuns  []run // of its last backlog
-	// Of the shared topic.
-	sharedTrace *trace
-	handling    *handling
-	feed        *feed
+	// Of the range group's topic.
+	rangeTrace *trace
+	handling   *handling
+	feed       *feed
 
 	mu      sync.Mutex // of what the screen shows
 	phase   string
 	shown   *trace
 	since   tally    // of shown, when it was first shown
-	names   []string // of those that work on the shared topic
+	names   []string // of the workers of the range group
 	gone    map[string]string
 	members map[string]*member
 
@@ -68,7 +68,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	began := time.Now()
 	s := &show{
 		cfg: cfg, keys: table, screen: newScreen(cfg.Out, cfg.Terminal), fail: fail, gone: map[string]string{}, members: map[string]*member{},
-		plainTrace: newTrace(began), sharedTrace: newTrace(began), report: Report{workers: cfg.Workers, session: cfg.Sizes.Session},
+		plainTrace: newTrace(began), rangeTrace: newTrace(began), report: Report{workers: cfg.Workers, session: cfg.Sizes.Session},
 	}
 	err = s.all(ctx, dir)
 	cause := context.Cause(ctx) // before everything is ended
@@ -152,7 +152,7 @@ func (s *show) enter(format string, args ...any) {
 	s.screen.say("%s", text)
 }
 
-// watch makes the trace of a topic the one that is shown.
+// watch puts a topic's trace on the screen.
 func (s *show) watch(t *trace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,7 +177,7 @@ func (s *show) draw(ctx context.Context) (stop func()) {
 			shared, _ := s.host.view(ctx) // without an answer the rest is shown
 			s.mu.Lock()
 			f := &frame{phase: s.phase}
-			if s.shown == s.sharedTrace {
+			if s.shown == s.rangeTrace {
 				f.shared, f.workers, f.gone = shared, slices.Clone(s.names), maps.Clone(s.gone)
 			}
 			if s.shown != of {

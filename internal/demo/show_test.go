@@ -48,7 +48,7 @@ func TestDemo(t *testing.T) {
 	require.Equal(t, int64(v.Records), r.committed)
 	require.Empty(t, r.plainVerdict.Violations)
 	require.Equal(t, 50+100, r.plainVerdict.Processed)
-	require.Equal(t, 3*100, r.shared.records)
+	require.Equal(t, 3*100, r.ranged.records)
 	require.Positive(t, r.added)
 	require.Positive(t, r.plainHandled)
 	require.GreaterOrEqual(t, r.hangingKey, time.Second, "it has hung")

@@ -61,7 +61,7 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 // together measures the workers on a backlog. The plain consumer has as much to do as each of them at the same time, so that
 // whatever else the machine does slows all of them alike.
 func (s *show) together(ctx context.Context) error {
-	t := s.sharedTrace
+	t := s.rangeTrace
 	s.watch(t)
 	s.handling = newHandling(t, s.cfg.Handler)
 	f, err := newFeed(s.host.bootstrap, topic, t, s.keys, s.cfg.Seed)
@@ -98,10 +98,10 @@ func (s *show) together(ctx context.Context) error {
 		return err
 	}
 	_, runs, _ := t.snapshot()
-	s.report.shared = speedOf(runs, s.workers())
-	s.report.beside = beside.within(s.plainRuns, s.report.shared)
+	s.report.ranged = speedOf(runs, s.workers())
+	s.report.beside = beside.within(s.plainRuns, s.report.ranged)
 	s.screen.say("%d workers: %.1f records/s while all have work; the plain consumer beside them %.1f: %.2f times as fast", s.cfg.Workers,
-		s.report.shared.perSecond(), s.report.beside.perSecond(), s.report.speedUp())
+		s.report.ranged.perSecond(), s.report.beside.perSecond(), s.report.speedUp())
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (s *show) stopMembers() {
 	}
 }
 
-// workers returns the names of those that were started and not killed.
+// workers returns the names of the running workers.
 func (s *show) workers() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ type event struct {
 	at  time.Duration // since the trace began
 }
 
-// record is one that the topic has.
+// record is a record of the topic.
 type record struct {
 	key string
 	at  time.Duration // when it was sent

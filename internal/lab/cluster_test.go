@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCluster kills, hangs, stops and starts nodes, as those who use the fixture do.
+// TestCluster kills, hangs, stops and starts nodes.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

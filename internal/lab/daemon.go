@@ -65,7 +65,7 @@ func StartDaemon(ctx context.Context, bin string, log io.Writer, args ...string)
 	}
 }
 
-// Stop ends the daemon with SIGTERM; the error is that of an exit status other than 0, or that it took too long.
+// Stop ends the daemon with SIGTERM. A timeout or an exit status other than 0 is an error.
 func (d *Daemon) Stop(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -37,7 +37,7 @@ type Options struct {
 
 	Bin    string   // default: built from the source
 	Tags   []string // for that build; see [Build]
-	Faults []Fault  // those that will be injected: some need build tags, or a proxy between the nodes
+	Faults []Fault  // to be injected; some need build tags, or a proxy between the nodes
 
 	Kafka       string      // host:port,… of the brokers; default: a stand-in in this process
 	FirstBroker int         // the lowest broker id of that Kafka

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// RangeMember is a range member of a shared group, driven step by step. It reads no records.
+// RangeMember is a range member of a range group, driven step by step. It reads no records.
 type RangeMember struct {
 	Group    string
 	Topics   []string

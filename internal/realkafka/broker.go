@@ -22,7 +22,7 @@ type Broker struct {
 	// Addr is the host:port of the listener of the clients. It stays the
 	// same over restarts.
 	Addr string
-	// Encrypted is that of the listener with TLS, if there is a keystore.
+	// Encrypted is the address of the listener with TLS, if there is a keystore.
 	Encrypted string
 
 	inner       string // The listener between brokers, never authenticated.

@@ -55,7 +55,7 @@ type Options struct {
 	Listeners []Listener
 }
 
-// Listener is a listener whose clients are told another address: that of something that stands before the broker.
+// Listener is a listener whose clients are given the address of a proxy before the broker.
 type Listener struct {
 	Name       string
 	Addr       string // host:port where the broker listens

@@ -134,7 +134,7 @@ func hiddenSequences(add adder) {
 	}
 }
 
-// closeSequences are those that end with a closed connection: versions and keys that are not served, broken bodies.
+// closeSequences end with a closed connection: versions and keys that are not served, broken bodies.
 func closeSequences(add adder) {
 	for _, key := range apiOrder {
 		if key == keyAPIVersions {

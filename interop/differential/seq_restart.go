@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// restartSequences are those that see the coordinator stopped and started again in their middle.
+// restartSequences restart the coordinator halfway.
 func restartSequences(add adder) {
 	all := only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyOffsetCommit, keyOffsetFetch, keyDescribeGroups, keyListGroups, keyLeaveGroup)
 	for _, e := range eras(0, 10) {

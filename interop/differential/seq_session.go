@@ -13,7 +13,7 @@ const (
 	session = 12 * time.Second
 )
 
-// sessionSequences are those of what renews a member's session and what does not.
+// sessionSequences test which requests renew a member's session.
 func sessionSequences(add adder) {
 	type action struct {
 		name, rules string

@@ -14,7 +14,7 @@ const (
 	codeTopicRefused = int16(29)
 )
 
-// refusedThroughout commits for two topics, one of which the user may not read, while the leader dies. What was refused must not take
+// refusedThroughout commits for a permitted and a forbidden topic while the leader dies. What was refused must not take
 // effect on the way to the next one.
 func refusedThroughout(t *testing.T, k *kafka, c *lab.Cluster, leader, follower *lab.Node) {
 	g := newTarget(t, follower.Bootstrap, k.ids)
@@ -82,7 +82,7 @@ func revoke(t *testing.T, k *kafka) {
 	require.Len(t, resp.(*kmsg.DeleteACLsResponse).Results[0].MatchingACLs, 1)
 }
 
-// kafkaAway kills Kafka for longer than anything is remembered: whoever was allowed stays so, and nobody is refused. Once it is back, its
+// kafkaAway kills Kafka for longer than anything is remembered: permissions stay, and nobody is refused. Once it is back, its
 // word counts at once: a right that it has taken away meanwhile has not outlived that.
 func kafkaAway(t *testing.T, k *kafka, node *lab.Node) {
 	reader := as(t, node.Bootstrap, "reader")

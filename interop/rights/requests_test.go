@@ -12,7 +12,7 @@ const (
 	ghost    = "t-ghost" // no topic has this name
 )
 
-// topics are those that exist, with their ids at the target.
+// topics are the existing topics, with their ids at the target.
 type topics map[string][16]byte
 
 // question is a request of the table.

@@ -10,7 +10,7 @@ import (
 // Orders are what applications work on: whose each one is, in the order in which they are written.
 type Orders []string
 
-// Customers returns names of which a topic with so many partitions has equally many in each. Those of the partitions come in turn.
+// Customers returns names that hash evenly over the partitions, taking the partitions in turn.
 func Customers(partitions, each int) []string {
 	names, have := make([]string, partitions*each), make([]int, partitions)
 	for n, left := 0, len(names); left > 0; n++ {

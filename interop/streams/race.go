@@ -21,7 +21,7 @@ const (
 	first   = 8 // orders, one in each virtual partition: when they are counted, both applications are ready
 	// atLeast is how many times as fast the view must be: half of what is possible, since the machine may be busy.
 	atLeast = factor / 2.0
-	// raceLimit bounds the whole race, of which the slower application needs about 70 seconds.
+	// raceLimit bounds the whole race. The slower application needs about 70 seconds.
 	raceLimit = 5 * time.Minute
 )
 

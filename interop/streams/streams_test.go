@@ -177,7 +177,7 @@ func requireJoined(t *testing.T, orders Orders, from int, results []*kgo.Record)
 func TestSpeed(t *testing.T) {
 	const (
 		partitions = 8
-		step       = 50  // milliseconds, beside which those that a busy machine takes are few
+		step       = 50  // milliseconds; long enough to hide the delays of a busy machine
 		part       = 0.8 // of the bound
 	)
 	customers := Customers(partitions, 25)

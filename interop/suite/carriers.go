@@ -66,7 +66,7 @@ func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	r := &carriersRun{report: report, dir: dir, keys: map[int32][]*string{}, ends: map[int32]int64{}, skew: clockSkew()}
 	if r.daemon, err = StartDaemon(ctx, bin, filepath.Join(dir, "carriers"), cluster,
-		append(slices.Clone(SharedFlags), fmt.Sprintf("--group.min.session.timeout.ms=%d", carriersSession.Milliseconds()))...); err != nil {
+		append(slices.Clone(RangeFlags), fmt.Sprintf("--group.min.session.timeout.ms=%d", carriersSession.Milliseconds()))...); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.daemon.Close()) }()

@@ -31,7 +31,7 @@ const (
 var ChaosFlags = append([]string{
 	"--group.initial.rebalance.delay.ms=0", "--raft-snapshot-interval=5ms", "--raft-snapshot-threshold=20", "--raft-trailing-logs=100",
 	"--raft-write-behind=50ms", "--advertise-return-delay=1s",
-}, SharedFlags...)
+}, RangeFlags...)
 
 // ChaosKills is the default schedule: every tenth kill takes all daemons.
 var ChaosKills = append(slices.Repeat([]lab.Fault{lab.LeaderKilled}, 9), lab.AllKilled)
@@ -63,7 +63,7 @@ func (c *Chaos) String() string {
 	}
 	return b.String() + fmt.Sprintf(`%d daemons were killed in the middle of a snapshot
 plain groups: %d commits acknowledged, 0 lost; 0 generations given out twice; %d members had to join again
-shared group: %d records handled, 0 lost, 0 out of order; again: %s
+range group: %d records handled, 0 lost, 0 out of order; again: %s
 `, c.Snapshots, c.Plain.Commits, c.Plain.Joins, c.Records, c.Again)
 }
 
@@ -129,7 +129,7 @@ func (c *chaos) run(ctx context.Context, target Target) (err error) {
 	defer c.disconnect()
 	defer c.killAll()
 	c.feeder.keys, c.feeder.partitions = rangeKeys, rangePartitions
-	if err := within(ctx, c.fillShared); err != nil {
+	if err := within(ctx, c.fillRange); err != nil {
 		return err
 	}
 	c.feeder.run()

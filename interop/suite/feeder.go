@@ -14,7 +14,7 @@ const (
 	// Partitions is how many partitions the topics of the suite have.
 	Partitions = 6
 	prefill    = 1000 // Records by partition before the members start.
-	keys       = 16   // How many keys each partition has, but in shared groups; one record in 50 has none.
+	keys       = 16   // How many keys each partition has, but in range groups; one record in 50 has none.
 	burst      = 5    // Records by partition and tick.
 	tick       = 50 * time.Millisecond
 )

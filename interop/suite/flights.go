@@ -81,7 +81,7 @@ func RunFlights(ctx context.Context, bin, dir string, clients []*Client, report 
 	if err := r.drain(ctx); err != nil {
 		return err
 	}
-	return r.judge(ctx, flights)
+	return r.checkGroups(ctx, flights)
 }
 
 func (r *flightsRun) say(format string, args ...any) {
@@ -216,9 +216,9 @@ func (r *flightsRun) drain(ctx context.Context) error {
 	return nil
 }
 
-// judge says of every group what it saw, and what kafka-consumer-groups says
+// checkGroups says of every group what it saw, and what kafka-consumer-groups says
 // of it.
-func (r *flightsRun) judge(ctx context.Context, flights []Flight) error {
+func (r *flightsRun) checkGroups(ctx context.Context, flights []Flight) error {
 	var short []error
 	for _, g := range r.groups {
 		v := g.journal.judge(r.ends, g.closed*g.client.Drops, g.client.Stale)

@@ -95,9 +95,9 @@ func owners(entries []entry) map[int32]string {
 	return owner
 }
 
-// shared says whether all partitions are read by exactly the members, evenly
+// dividedAmong says whether all partitions are read by exactly the members, evenly
 // if asked, otherwise each by at least one.
-func shared(entries []entry, partitions int, members []string, even bool) error {
+func dividedAmong(entries []entry, partitions int, members []string, even bool) error {
 	have := owners(entries)
 	if len(have) < partitions {
 		return fmt.Errorf("records of only %d of %d partitions arrive: %v", len(have), partitions, have)

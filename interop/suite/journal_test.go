@@ -95,7 +95,7 @@ func TestJudgeGoesByTheTimeOfTheDrivers(t *testing.T) {
 	}
 }
 
-func TestSharedWantsEveryPartitionWithExactlyTheMembers(t *testing.T) {
+func TestDividedAmongWantsEveryPartitionWithExactlyTheMembers(t *testing.T) {
 	read := func(owner map[int32]string) []entry {
 		var out []entry
 		for p := range int32(Partitions) {
@@ -126,7 +126,7 @@ func TestSharedWantsEveryPartitionWithExactlyTheMembers(t *testing.T) {
 		{"not yet steady", read(even)[1:], []string{"A", "B"}, true, false},
 		{"nothing", nil, []string{"A"}, true, false},
 	} {
-		if err := shared(c.entries, Partitions, c.members, c.even); (err == nil) != c.want {
+		if err := dividedAmong(c.entries, Partitions, c.members, c.even); (err == nil) != c.want {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
@@ -136,7 +136,7 @@ func TestWaitEndsWithWhatIsMissing(t *testing.T) {
 	j := newJournal()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	err := j.wait(ctx, 0, func(entries []entry) error { return shared(entries, Partitions, []string{"A"}, true) })
+	err := j.wait(ctx, 0, func(entries []entry) error { return dividedAmong(entries, Partitions, []string{"A"}, true) })
 	if err == nil || !strings.Contains(err.Error(), "0 of 6 partitions") {
 		t.Errorf("the error does not say what is missing: %v", err)
 	}
@@ -148,7 +148,7 @@ func TestWaitEndsWithWhatIsMissing(t *testing.T) {
 			}
 		}
 	}()
-	if err := j.wait(t.Context(), 0, func(entries []entry) error { return shared(entries, Partitions, []string{"A"}, true) }); err != nil {
+	if err := j.wait(t.Context(), 0, func(entries []entry) error { return dividedAmong(entries, Partitions, []string{"A"}, true) }); err != nil {
 		t.Error(err)
 	}
 }

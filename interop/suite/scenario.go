@@ -263,7 +263,7 @@ func (s *scenario) stop(ctx context.Context, names ...string) error {
 // share waits until the members read all partitions among them.
 func (s *scenario) share(ctx context.Context, mark int, members ...string) error {
 	return s.journal.wait(ctx, mark, func(entries []entry) error {
-		return errors.Join(s.alive(), shared(entries, int(s.partitions()), members, s.client.Even))
+		return errors.Join(s.alive(), dividedAmong(entries, int(s.partitions()), members, s.client.Even))
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	rangePartitions = 2   // of the scenario Range: fewer than it has members
-	rangeKeys       = 64  // of each partition of a shared group
+	rangeKeys       = 64  // of each partition of a range group
 	mixedBurst      = 2   // records by partition and tick
 	mixedPrefill    = 100 // records by partition before the members start
 	// enough is how many records a member must have handled to count as one that works.
@@ -28,16 +28,16 @@ const (
 	longAway = 4 * time.Second
 )
 
-// What a result of a shared group says beyond its steps.
+// What a result of a range group says beyond its steps.
 const (
 	againFact = "handled again"    // records that were handled more than once, by cause
 	shareFact = "did of its share" // of Example: a fraction
 )
 
-// SharedFlags are the flags of a daemon whose group is a shared one: as it is by default, but that ranges move more often.
-var SharedFlags = []string{"--group.keyrange.rebalance.pause.ms=500"}
+// RangeFlags are the flags of a daemon for a range group: ranges move more often than by default.
+var RangeFlags = []string{"--group.keyrange.rebalance.pause.ms=500"}
 
-// crowd is one run of a scenario of a shared group.
+// crowd is one run of a scenario of a range group.
 type crowd struct {
 	scenario
 	clients map[string]*Client // by name
@@ -48,9 +48,9 @@ type crowd struct {
 	skew    int64
 }
 
-// RunShared plays a scenario of a shared group: Range with a client that is a range member, Mixed with plain clients too.
+// RunRange plays a scenario of a range group: Range with a client that is a range member, Mixed with plain clients too.
 // The logs of the members stay in dir. An error is one of the suite itself; what goes wrong is in the result.
-func RunShared(ctx context.Context, kind Kind, name string, clients []*Client, target Target, dir string) (*Result, error) {
+func RunRange(ctx context.Context, kind Kind, name string, clients []*Client, target Target, dir string) (*Result, error) {
 	s, err := newCrowd(kind, name, dir)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func RunShared(ctx context.Context, kind Kind, name string, clients []*Client, t
 		s.feeder.burst = mixedBurst // what two workers can do
 	}
 	begin := time.Now()
-	if s.step(ctx, "fill", s.fillShared) {
+	if s.step(ctx, "fill", s.fillRange) {
 		s.stalls = watchStalls()
 		s.feeder.run()
 		if kind == Mixed {
@@ -97,7 +97,7 @@ func newCrowd(kind Kind, name, dir string) (*crowd, error) {
 	}, os.MkdirAll(dir, 0o755)
 }
 
-func (s *crowd) fillShared(ctx context.Context) error {
+func (s *crowd) fillRange(ctx context.Context) error {
 	if err := s.admin.create(ctx, s.feeder.partitions, nil, s.topic); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (s *crowd) playRange(ctx context.Context, client string) {
 	}) && s.step(ctx, "rejoin", func(ctx context.Context) error {
 		return s.works(ctx, func() error { return s.join(client, "F", "G") })
 	})
-	s.finishShared(ctx, ok, client)
+	s.finishRange(ctx, ok, client)
 }
 
 // playMixed has range members in all languages, and plain members that come and go one by one. kafkajs has no assignor in
@@ -153,13 +153,13 @@ func (s *crowd) playMixed(ctx context.Context) {
 		s.step(ctx, "rejoin", func(ctx context.Context) error {
 			return errors.Join(all(plain, 2, start)(ctx), all(ranged[:1], 2, start)(ctx))
 		})
-	s.finishShared(ctx, ok, plain[0])
+	s.finishRange(ctx, ok, plain[0])
 }
 
-// finishShared plays what both scenarios end with: the coordinator dies, everything is handled and committed, the members
+// finishRange plays what both scenarios end with: the coordinator dies, everything is handled and committed, the members
 // leave, another one comes and begins where they ended.
-func (s *crowd) finishShared(ctx context.Context, ok bool, back string) {
-	ok = ok && s.step(ctx, "crash", s.crashShared) && s.step(ctx, "drain", func(ctx context.Context) error {
+func (s *crowd) finishRange(ctx context.Context, ok bool, back string) {
+	ok = ok && s.step(ctx, "crash", s.crashRange) && s.step(ctx, "drain", func(ctx context.Context) error {
 		if err := s.feeder.halt(ctx); err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (s *crowd) finishShared(ctx context.Context, ok bool, back string) {
 		}
 		return nil
 	}) && s.step(ctx, "resume", func(ctx context.Context) error {
-		return s.resumeShared(ctx, back)
+		return s.resumeRange(ctx, back)
 	})
 	j := s.judgeAll()
 	if !ok {
@@ -194,8 +194,8 @@ func (s *crowd) finishShared(ctx context.Context, ok bool, back string) {
 	})
 }
 
-// resumeShared lets one member read what came after all had ended: nothing else, each once, in order of the keys.
-func (s *crowd) resumeShared(ctx context.Context, client string) error {
+// resumeRange lets one member read what came after all had ended: nothing else, each once, in order of the keys.
+func (s *crowd) resumeRange(ctx context.Context, client string) error {
 	at, mark := s.ends(), s.journal.mark()
 	s.feeder.feed(10)
 	if err := s.feeder.flush(ctx); err != nil {
@@ -219,8 +219,8 @@ func (s *crowd) resumeShared(ctx context.Context, client string) error {
 	return nil
 }
 
-// crashShared kills the coordinator while members handle records.
-func (s *crowd) crashShared(ctx context.Context) error {
+// crashRange kills the coordinator while members handle records.
+func (s *crowd) crashRange(ctx context.Context) error {
 	before, err := s.admin.committed(ctx, s.group, s.topic)
 	if err != nil {
 		return err
@@ -297,7 +297,7 @@ func busy(entries []entry, names []string) error {
 	return nil
 }
 
-// shown is an error if the group is not shown as a shared one with its members.
+// shown is an error if the group is not shown as a range group with its members.
 func (s *crowd) shown(ctx context.Context) error {
 	g, err := s.admin.group(ctx, s.group)
 	if err != nil {

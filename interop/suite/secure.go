@@ -113,8 +113,8 @@ func (s *Guarded) member() *login { return loginOf(s.authority, reader) }
 
 func (s *Guarded) options() []kgo.Opt { return options(s.authority, owner) }
 
-// Grant lets members read a topic in a group; or, for those that have topics of their own, do everything to topics and groups whose names begin
-// with that of the topic. It returns once Kafka does so, and the error is also that it lets others read.
+// Grant lets members read a topic in a group; or, for clients with topics of their own, do everything to topics and groups whose names begin
+// with that of the topic. It returns once Kafka applies the ACLs, and fails if other users can read.
 func (s *Guarded) Grant(ctx context.Context, topic, group string, own bool) error {
 	rights := kadm.NewACLs().Allow("User:" + reader).AllowHosts("*").Topics(topic).Groups(group).
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)

@@ -28,11 +28,11 @@ var codecs = []struct {
 const (
 	skewedKeys    = 200
 	sparseRounds  = 500 // batches in a row of one key: nothing for all other virtual partitions
-	inTransaction = 5   // every so many rounds are a transaction, of which every third is aborted
+	inTransaction = 5   // every so many rounds are a transaction; every third transaction is aborted
 )
 
 // A viewFeeder produces to the topic behind a view, as a producer does that knows nothing of views: skewed keys and none, with all codecs
-// in turn, and transactions of which some are aborted.
+// in turn, and transactions, some aborted.
 type viewFeeder struct {
 	pace
 	topic   string
@@ -83,7 +83,7 @@ func newViewFeeder(bootstrap, topic string, size int32, lacks []string) (*viewFe
 	return f, nil
 }
 
-// evenKeys are keys of which each virtual partition has one.
+// evenKeys returns one key for each virtual partition.
 func evenKeys(size int32) []string {
 	keyed := kgo.StickyKeyPartitioner(nil).ForTopic("")
 	out := make([]string, size)

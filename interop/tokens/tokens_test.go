@@ -137,7 +137,7 @@ func TestCertificates(t *testing.T) {
 	l.allow("alice", kmsg.ACLResourceTypeGroup, group, kmsg.ACLOperationRead)
 
 	alice := l.client("Alice", kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
-	// Longer than two sessions at the brokers, of which the client knows nothing.
+	// Longer than two sessions at the brokers. The client does not see these sessions.
 	n := 0
 	for begin := time.Now(); time.Since(begin) < 2*session+session/2; n++ {
 		require.NoError(t, root.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr())

@@ -1,4 +1,4 @@
-// Command chaos kills daemons of a cluster with -9, most often the one that leads, while plain and range members commit. It
+// Command chaos kills daemons of a cluster with -9, most often the leader, while plain and range members commit. It
 // exits 1 when a promise is broken and 3 when groups took too long to commit again.
 package main
 
@@ -20,7 +20,7 @@ import (
 func main() {
 	kills := flag.Int("kills", 100, "how many faults to inject")
 	faults := flag.String("faults", "", "the faults of internal/lab to inject in turn, a regular expression; default: the leader is killed, every tenth time all")
-	groups := flag.Int("groups", 60, "plain groups, beside a shared one")
+	groups := flag.Int("groups", 60, "plain groups, beside a range group")
 	target := flag.Duration("target", 2*time.Second, "how long the slowest group may take to commit again after the leader was killed; 0: any time")
 	binary := flag.String("binary", "", "the daemon to run; built from the source by default")
 	flag.Parse()

@@ -12,7 +12,7 @@ type place string
 
 const (
 	onDaemon  place = "daemon"  // one daemon beside the Kafka of all
-	onCluster place = "cluster" // three of them, of which the one that leads dies
+	onCluster place = "cluster" // three daemons, whose leader is killed
 	onKafka   place = "direct"  // a Kafka of its own: the control
 )
 

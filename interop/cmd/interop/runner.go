@@ -22,7 +22,7 @@ type runner struct {
 
 	mu     sync.Mutex
 	secure *suite.SecureKafka // Behind those with TLS; nil: none was needed yet.
-	mortal *realkafka.Cluster // Behind those whose brokers die; nil: none was needed yet.
+	mortal *realkafka.Cluster // For scenarios that kill brokers; nil: none was needed yet.
 }
 
 // prepare builds the daemon and starts the Kafka behind it.
@@ -56,7 +56,7 @@ func (r *runner) secured(ctx context.Context) (kafka *suite.SecureKafka, err err
 	return r.secure, err
 }
 
-// dying is the Kafka whose brokers die, started as that of secured is.
+// dying is the Kafka whose brokers die. It starts at first use.
 func (r *runner) dying(ctx context.Context) (kafka *realkafka.Cluster, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,7 +80,7 @@ func (r *runner) close() error {
 	return errors.Join(errs...)
 }
 
-// play runs jobs, several at once; but those whose brokers die have one Kafka, so that they come one after another.
+// play runs jobs, several at once. Jobs that kill brokers share one Kafka and run in turn.
 func (r *runner) play(ctx context.Context, all []*job) ([]suite.Pair, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -179,10 +179,10 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 	if j.kind == suite.Example {
 		return suite.RunExample(ctx, r.binary, dir, j.clients[0], j.clients[1])
 	}
-	shared := j.kind == suite.Range || j.kind == suite.Mixed
+	ranged := j.kind == suite.Range || j.kind == suite.Mixed
 	var flags []string
-	if shared {
-		flags = suite.SharedFlags
+	if ranged {
+		flags = suite.RangeFlags
 	}
 	var target suite.Target
 	switch on {
@@ -211,8 +211,8 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, target.Close()) }()
-	if shared {
-		return suite.RunShared(ctx, j.kind, j.name, j.clients, target, dir)
+	if ranged {
+		return suite.RunRange(ctx, j.kind, j.name, j.clients, target, dir)
 	}
 	if j.kind == suite.Pattern {
 		return suite.RunPattern(ctx, j.clients[0], target, dir)

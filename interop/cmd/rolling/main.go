@@ -86,7 +86,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 		return err
 	}
 	show(os.Stdout, clients, ours, theirs)
-	return judge(ours, theirs, target)
+	return checkTargets(ours, theirs, target)
 }
 
 // rolled is a rolling restart of the daemons, and what it was for.
@@ -160,7 +160,7 @@ func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Ro
 	_ = w.Flush()
 }
 
-func judge(ours []rolled, theirs *suite.Rolled, target time.Duration) error {
+func checkTargets(ours []rolled, theirs *suite.Rolled, target time.Duration) error {
 	var short []string
 	for _, r := range ours {
 		if n := r.Moved(); n > 0 {
