@@ -57,6 +57,9 @@ func (b *Board) Commits(now time.Duration, o CommitOptions) []Commit {
 				Range: st.r, Lease: st.sp.lease, Release: st.sp.giving && o.Release, Reset: p.reset, Position: st.pos,
 			})
 			p.claimed.Raise(st.r, st.pos)
+			if p.reset { // The coordinator goes down to this position, whether its answer arrives or not.
+				p.acked.Lower(st.r, st.pos)
+			}
 		}
 		if o.Loads {
 			b.addLoads(p, &c, now, o.LoadsEvery)

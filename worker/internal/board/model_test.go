@@ -82,7 +82,7 @@ func againstAModel(t *testing.T, round int) {
 			require.Positive(t, w.doneBy[r], "record %d was never handled\n%s", r.Offset, w.dump())
 		}
 		for _, c := range w.cells {
-			require.GreaterOrEqual(t, c.committed, lastOf(w.log), "%v is committed at %d of %d", c.r, c.committed, w.end)
+			require.GreaterOrEqual(t, c.committed, lastOf(w.log), "%v is committed at %d of %d\n%s", c.r, c.committed, w.end, w.dump())
 		}
 	})
 }

@@ -1,0 +1,40 @@
+package board
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The commit after a truncation puts a whole range at its oldest open record, and with it slots that were committed further.
+// Their progress has to be committed again, even if the range is divided meanwhile and they get no new record.
+func TestProgressThatAResetTookBackIsCommittedAgain(t *testing.T) {
+	b, w, p, running := held(t, "slow")
+	var stored keyrange.Frontier
+	commit := func(stuck time.Duration) {
+		for _, c := range b.Commits(time.Minute, CommitOptions{MaxSteps: 8, Stuck: stuck}) {
+			for _, r := range c.Ranges {
+				if r.Reset {
+					stored.Reset(r.Range, r.Position)
+				} else {
+					stored.Raise(r.Range, r.Position)
+				}
+			}
+			b.Acked(&c, make([]Answer, len(c.Ranges)))
+		}
+	}
+	b.Offer(p, &p.Main, []*kgo.Record{{Offset: 19, Key: []byte("slow")}}, 0)
+	commit(time.Second)
+	require.EqualValues(t, 20, stored.At(0).Offset)
+	b.Truncated(p, keyrange.Position{Offset: 10})
+	commit(time.Hour)
+	require.Zero(t, stored.At(0).Offset)
+
+	b.Apply(0, map[Part][]Grant{part0: {{Range: keyrange.Range{Hi: running.Slot - 1}, Worker: w, Lease: 1, Until: -1}}})
+	commit(time.Hour)
+	require.EqualValues(t, 10, stored.At(0).Offset)
+}
