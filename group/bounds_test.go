@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"strconv"
@@ -7,26 +7,30 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // busyGroup is a leader with the Stable group "g" of n members that has an offset for each of them.
-func busyGroup(t *testing.T, n int) (*Machine, time.Time) {
+func busyGroup(t *testing.T, n int) (*group.Machine, time.Time) {
 	t.Helper()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	m := New(DefaultConfig())
-	image := &GroupImage{Meta: GroupMeta{
-		Group: "g", Sequence: 1, Phase: PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "m-0",
-	}, Topics: []StoredTopic{{Name: "t"}}}
+	m := group.New(group.DefaultConfig())
+	stored := &image.GroupImage{Meta: image.GroupMeta{
+		Group: "g", Sequence: 1, Phase: image.PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "m-0",
+	}, Topics: []image.StoredTopic{{Name: "t"}}}
 	for i := range n {
-		image.Meta.Members = append(image.Meta.Members, MemberImage{
+		stored.Meta.Members = append(stored.Meta.Members, image.MemberImage{
 			MemberID: "m-" + strconv.Itoa(i), SessionTimeout: 30_000, RebalanceTimeout: 60_000,
-			Protocols: []Protocol{{Name: "range"}},
+			Protocols: []image.Protocol{{Name: "range"}},
 		})
-		image.Topics[0].Partitions = append(image.Topics[0].Partitions, StoredOffset{
-			OffsetPartition: OffsetPartition{Partition: int32(i), Offset: 1}, ExpireTime: -1,
+		stored.Topics[0].Partitions = append(stored.Topics[0].Partitions, image.StoredOffset{
+			OffsetPartition: image.OffsetPartition{Partition: int32(i), Offset: 1}, ExpireTime: -1,
 		})
 	}
-	m.Apply(image)
+	m.Apply(stored)
 	m.Lead(now)
 	return m, now
 }
@@ -36,31 +40,31 @@ func TestNamingAGroupAgainAndAgainHasABound(t *testing.T) {
 	const members, times = 1000, 2000
 	m, now := busyGroup(t, members)
 	names := make([]string, times)
-	fetch := Fetch{Req: 1}
+	fetch := event.Fetch{Req: 1}
 	for i := range names {
 		names[i] = "g"
-		fetch.Groups = append(fetch.Groups, FetchGroup{Group: "g", All: true, MemberEpoch: -1})
+		fetch.Groups = append(fetch.Groups, event.FetchGroup{Group: "g", All: true, MemberEpoch: -1})
 	}
-	described := m.Step(now, Describe{Req: 1, Version: 5, Groups: names}).Replies[0].Result.(DescribeResult).Groups
+	described := m.Step(now, event.Describe{Req: 1, Version: 5, Groups: names}).Replies[0].Result.(event.DescribeResult).Groups
 	require.Len(t, described, times)
 	items := 0
 	for i := range described {
 		items += len(described[i].Members)
 	}
-	require.Less(t, items, repeatedItems+3*members)
+	require.Less(t, items, group.RepeatedItems+3*members)
 	require.Len(t, described[1].Members, members, "Kafka answers twice")
-	require.Equal(t, UnknownServerError, described[times-1].Code)
+	require.Equal(t, image.UnknownServerError, described[times-1].Code)
 
-	fetched := m.Step(now, fetch).Replies[0].Result.(FetchResult).Groups
+	fetched := m.Step(now, fetch).Replies[0].Result.(event.FetchResult).Groups
 	items = 0
 	for i := range fetched {
 		for j := range fetched[i].Topics {
 			items += len(fetched[i].Topics[j].Partitions)
 		}
 	}
-	require.Less(t, items, repeatedItems+3*members)
+	require.Less(t, items, group.RepeatedItems+3*members)
 	require.Len(t, fetched[1].Topics[0].Partitions, members)
-	require.Equal(t, UnknownServerError, fetched[times-1].Code)
+	require.Equal(t, image.UnknownServerError, fetched[times-1].Code)
 }
 
 // One request must not hold up all groups for long, whatever it lists.
@@ -69,28 +73,28 @@ func TestLongListsTakeTimeInProportion(t *testing.T) {
 	start := processorTime(t)
 	m, now := busyGroup(t, 1)
 	for i := range 2000 {
-		m.Apply(&GroupImage{Meta: GroupMeta{Group: "g-" + strconv.Itoa(i), Sequence: 1}})
+		m.Apply(&image.GroupImage{Meta: image.GroupMeta{Group: "g-" + strconv.Itoa(i), Sequence: 1}})
 	}
-	offered := make([]Protocol, long)
+	offered := make([]image.Protocol, long)
 	filter := make([]string, long)
 	for i := range offered {
 		offered[i].Name = "p-" + strconv.Itoa(i)
 		filter[i] = "s-" + strconv.Itoa(i)
 	}
-	join := m.Step(now, Join{
+	join := m.Step(now, event.Join{
 		Req: 1, Version: 3, Group: "h", FreshID: "x", SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute,
 		ProtocolType: "consumer", Protocols: offered,
 	})
-	land := func(fx Effects) Effects {
+	land := func(fx event.Effects) event.Effects {
 		require.Len(t, fx.Proposals, 1)
-		return m.Step(now, Committed{Token: fx.Proposals[0].Token, Outcome: m.Apply(fx.Proposals[0].Record)})
+		return m.Step(now, event.Committed{Token: fx.Proposals[0].Token, Outcome: m.Apply(fx.Proposals[0].Record)})
 	}
 	land(join)                     // the group is created
 	now = now.Add(4 * time.Second) // the initial delay
-	answers := land(m.Step(now, Tick{})).Replies
+	answers := land(m.Step(now, event.Tick{})).Replies
 	require.Len(t, answers, 1)
-	require.Equal(t, "p-0", *answers[0].Result.(JoinResult).ProtocolName)
-	list := m.Step(now, List{Req: 2, States: filter}).Replies[0].Result.(ListResult)
+	require.Equal(t, "p-0", *answers[0].Result.(event.JoinResult).ProtocolName)
+	list := m.Step(now, event.List{Req: 2, States: filter}).Replies[0].Result.(event.ListResult)
 	require.Empty(t, list.Groups)
 	require.Less(t, processorTime(t)-start, 20*time.Second)
 }

@@ -1,84 +1,33 @@
 package group
 
-import (
-	"time"
+import "github.com/coordinatord/coordinatord/group/internal/kind"
 
-	"github.com/coordinatord/coordinatord/assignment"
-)
+// Config holds the settings of the group coordinator; docs/ lists them under Kafka's own names. All kinds of group read it, so
+// it is declared below them.
+type Config = kind.Config
+
+// DefaultConfig returns Kafka's defaults.
+func DefaultConfig() Config { return kind.DefaultConfig() }
+
+// NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
+const NewMemberJoinTimeout = kind.NewMemberJoinTimeout
 
 // DrainPolicy says what happens to a range that is not given back in time.
-type DrainPolicy string
+type DrainPolicy = kind.DrainPolicy
 
 // The drain policies.
 const (
-	DrainWait  DrainPolicy = "wait"  // it stays with its owner, and only it is withheld
-	DrainSteal DrainPolicy = "steal" // it is taken at the committed frontier: duplicates and a short overlap are possible
+	DrainWait  = kind.DrainWait
+	DrainSteal = kind.DrainSteal
 )
 
 // PlainJoin says how a plain member gets a partition that range members share.
-type PlainJoin string
+type PlainJoin = kind.PlainJoin
 
 // The policies of plain joins.
 const (
-	PlainAlign  PlainJoin = "align"  // all ranges are first brought to one offset: nothing is repeated
-	PlainLW     PlainJoin = "lw"     // at once, from the low watermark: what is above it is repeated
-	PlainReject PlainJoin = "reject" // a plain member cannot join a shared group
-	PlainTake   PlainJoin = "take"   // as align, and plain members may take the last partition of range members
+	PlainAlign  = kind.PlainAlign
+	PlainLW     = kind.PlainLW
+	PlainReject = kind.PlainReject
+	PlainTake   = kind.PlainTake
 )
-
-// Config holds the settings of the group coordinator under Kafka's own names. What Apply needs of them travels in records: it
-// reads none. All nodes of a cluster run with the same, which package membership sees to.
-type Config struct {
-	MinSessionTimeout      time.Duration // group.min.session.timeout.ms, default 6000
-	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms, default 1800000
-	InitialRebalanceDelay  time.Duration // group.initial.rebalance.delay.ms, default 3000
-	MaxSize                int           // group.max.size, default 2147483647, at least 1
-	OffsetMetadataMaxBytes int           // offset.metadata.max.bytes, default 4096, counted in UTF-16 code units
-	OffsetsRetention       time.Duration // offsets.retention.minutes, default 10080
-	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms, default 600000
-	OffsetCommitTimeout    time.Duration // offsets.commit.timeout.ms, default 5000
-
-	// The settings of shared groups.
-	Assign          assignment.Func // decides who should hold what; nil: range members are refused
-	DrainTimeout    time.Duration   // group.keyrange.drain.timeout.ms, default 60000
-	DrainPolicy     DrainPolicy     // group.keyrange.drain.policy, default wait
-	PlainJoin       PlainJoin       // group.keyrange.plain.join, default align
-	AlignTimeout    time.Duration   // group.keyrange.align.timeout.ms, default 60000: how long a hand-over to a plain member may be prepared
-	MaxSteps        int             // group.keyrange.max.steps, default 256: of the frontier of a partition
-	MaxRanges       int             // group.keyrange.max.ranges, default 256: of a partition
-	MaxOwners       int             // group.keyrange.max.owners.per.partition, default 32
-	ReadCommitted   bool            // group.keyrange.isolation=read_committed; default read_uncommitted
-	HotSlotPerMille int             // group.keyrange.hot.slot.permille, default 300: of its worker's time, beyond which a slot gets a range of its own; 0: never
-	RebalancePause  time.Duration   // group.keyrange.rebalance.pause.ms, default 3000: least time between two decisions that take ranges from live workers
-	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often the ends of the logs are asked for
-
-	// IsView tells whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
-	IsView func(topic string) bool
-}
-
-// NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
-const NewMemberJoinTimeout = 5 * time.Minute
-
-// DefaultConfig returns Kafka's defaults.
-func DefaultConfig() Config {
-	return Config{
-		MinSessionTimeout:      6 * time.Second,
-		MaxSessionTimeout:      30 * time.Minute,
-		InitialRebalanceDelay:  3 * time.Second,
-		MaxSize:                1<<31 - 1,
-		OffsetMetadataMaxBytes: 4096,
-		OffsetsRetention:       7 * 24 * time.Hour,
-		RetentionCheckInterval: 10 * time.Minute,
-		OffsetCommitTimeout:    5 * time.Second,
-		DrainTimeout:           time.Minute,
-		DrainPolicy:            DrainWait,
-		PlainJoin:              PlainAlign,
-		AlignTimeout:           time.Minute,
-		MaxSteps:               256,
-		MaxRanges:              256,
-		MaxOwners:              32,
-		HotSlotPerMille:        300,
-		RebalancePause:         3 * time.Second,
-		LogCheck:               30 * time.Second,
-	}
-}

@@ -3,121 +3,82 @@ package group
 import (
 	"maps"
 	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
 )
 
 // deleteCall is a DeleteGroups request whose groups are decided one by one.
 type deleteCall struct {
-	req    ReqID
-	groups []DeletedGroup
+	req    event.ReqID
+	groups []event.DeletedGroup
 	open   int
 }
 
-// deleteOne is the part of a [deleteCall] about one group. It waits in that group's queue.
-type deleteOne struct {
-	call  *deleteCall
-	entry int
-}
-
-func (deleteOne) event() {}
-
 // answer takes the code for one group and, with the last one, answers the request.
-func (c *deleteCall) answer(m *Machine, entry int, code Code) {
+func (c *deleteCall) answer(m *Machine, entry int, code image.Code) {
 	c.groups[entry].Code = code
 	if c.open--; c.open == 0 {
-		m.parked--
-		m.reply(c.req, DeleteGroupsResult{Groups: c.groups})
+		m.reign.Parked--
+		m.reign.Reply(c.req, event.DeleteGroupsResult{Groups: c.groups})
 	}
 }
 
 // deleteGroups answers DeleteGroups (key 42) when all its groups are decided.
-func (m *Machine) deleteGroups(d *DeleteGroups) {
+func (m *Machine) deleteGroups(d *event.DeleteGroups) {
 	call := &deleteCall{req: d.Req, groups: uniqueGroups(d.Groups)}
-	m.parked++
+	m.reign.Parked++
 	call.open = len(call.groups) + 1 // one for this function, so that the answer comes last
 	for i := range call.groups {
-		m.deleteOne(deleteOne{call: call, entry: i})
+		m.deleteOne(call, i)
 	}
 	if call.open--; call.open == 0 {
-		m.parked--
-		m.reply(call.req, DeleteGroupsResult{Groups: call.groups})
+		m.reign.Parked--
+		m.reign.Reply(call.req, event.DeleteGroupsResult{Groups: call.groups})
 	}
 }
 
 // uniqueGroups lists each name once, in the order of first mention.
-func uniqueGroups(names []string) []DeletedGroup {
-	var out []DeletedGroup
+func uniqueGroups(names []string) []event.DeletedGroup {
+	var out []event.DeletedGroup
 	seen := make(map[string]struct{}, len(names))
 	for _, name := range names {
 		if _, ok := seen[name]; !ok {
 			seen[name] = struct{}{}
-			out = append(out, DeletedGroup{Group: name})
+			out = append(out, event.DeletedGroup{Group: name})
 		}
 	}
 	return out
 }
 
-func (m *Machine) deleteOne(d deleteOne) {
-	g := m.groups[d.call.groups[d.entry].Group]
-	if g != nil && g.live != nil && g.live.flight != flightDone {
-		m.enqueue(g.live, d)
-		return
-	}
-	switch {
-	case g == nil || g.image == nil:
-		d.call.answer(m, d.entry, GroupIDNotFound)
-	case g.state() != stateEmpty:
-		d.call.answer(m, d.entry, NonEmptyGroup)
-	default:
-		m.awake(g)
-		f := m.proposeMeta(g, flightDrop, &GroupDelete{Group: g.name})
-		f.call, f.entry = d.call, d.entry
-	}
-}
-
-// groupDropped answers for a group that is deleted, or that turned out not to be there or to have members.
-func (m *Machine) groupDropped(f *flight, o Outcome) {
-	if o.Code == None {
-		m.notice(Notice{Kind: GroupDeleted, Group: f.group.name, Reason: "on request", Count: o.Removed})
-	}
-	f.call.answer(m, f.entry, o.Code)
-	if f.group.image == nil {
-		m.vanished(f.group)
-	}
-}
-
-// vanished forgets what is volatile of a group that is gone; ids that it issued are unknown from here on.
-func (m *Machine) vanished(g *group) {
-	for _, id := range slices.Sorted(maps.Keys(g.live.tickets)) {
-		m.useTicket(g.live, g.live.tickets[id])
-	}
-}
-
 // deleteOffsets answers OffsetDelete (key 47).
-func (m *Machine) deleteOffsets(d *DeleteOffsets) {
+func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	if d.Group == "" {
-		m.reply(d.Req, DeleteOffsetsResult{Code: InvalidGroupID})
+		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.InvalidGroupID})
 		return
 	}
-	g := m.find(d.Group)
-	if g == nil {
-		m.reply(d.Req, DeleteOffsetsResult{Code: GroupIDNotFound})
+	im := m.image.Group(d.Group)
+	if im == nil {
+		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.GroupIDNotFound})
 		return
 	}
-	var inUse subscribed
-	if g.state() != stateEmpty {
-		if g.live.protocolType != consumerProtocol {
-			m.reply(d.Req, DeleteOffsetsResult{Code: NonEmptyGroup})
+	var inUse image.Subscribed
+	if m.stateOf(im) != kind.StateEmpty {
+		if m.protocolTypeOf(im) != consumerproto.Type {
+			m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
 			return
 		}
-		inUse = g.image.subscribed()
+		inUse = im.Subscribed()
 	}
-	var topics []PartitionSet
-	var codes []Code
+	var topics []image.PartitionSet
+	var codes []image.Code
 	refused := false
 	for _, t := range d.Topics {
-		code := None
-		if inUse.has(t.Topic) {
-			code, refused = GroupSubscribedToTopic, true
+		code := image.None
+		if inUse.Has(t.Topic) {
+			code, refused = image.GroupSubscribedToTopic, true
 		} else if len(t.Partitions) > 0 {
 			topics = append(topics, t)
 		}
@@ -129,17 +90,58 @@ func (m *Machine) deleteOffsets(d *DeleteOffsets) {
 		codes = nil
 	}
 	if len(topics) == 0 {
-		m.reply(d.Req, DeleteOffsetsResult{Partitions: codes})
+		m.reign.Reply(d.Req, event.DeleteOffsetsResult{Partitions: codes})
 		return
 	}
-	f := m.propose(&OffsetDelete{Group: g.name, Topics: topics})
-	f.kind, f.req, f.group, f.codes = flightDelete, d.Req, g, codes
-	m.parked++
+	m.proposeOffsetDelete(d.Req, &image.OffsetDelete{Group: im.Name, Topics: topics}, codes)
 }
 
-func (m *Machine) offsetsDeleted(f *flight, o Outcome) {
-	if o.Removed > 0 {
-		m.notice(Notice{Kind: OffsetsDeleted, Group: f.group.name, Count: o.Removed})
+// deleteOne decides about one group of a DeleteGroups, or waits in the group's queue.
+func (m *Machine) deleteOne(call *deleteCall, entry int) {
+	name := call.groups[entry].Group
+	answer := func(code image.Code) { call.answer(m, entry, code) }
+	switch g, im := m.enter(name), m.image.Group(name); {
+	case g != nil && g.Busy:
+		g.Queue = append(g.Queue, kind.Queued{Retry: func() { m.deleteOne(call, entry) }, Refuse: answer})
+	case im == nil:
+		answer(image.GroupIDNotFound)
+	case m.stateOf(im) != kind.StateEmpty:
+		answer(image.NonEmptyGroup)
+	default:
+		if g == nil {
+			g = m.wake(name)
+		}
+		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: answer, Abandoned: answer, Landed: func(o image.Outcome) {
+			if o.Code == image.None {
+				m.reign.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "on request", Count: o.Removed})
+			}
+			answer(o.Code)
+			if g.Image == nil {
+				g.revokeTickets()
+			}
+		}})
 	}
-	m.reply(f.req, DeleteOffsetsResult{Code: o.Code, Partitions: f.codes})
+}
+
+// revokeTickets forgets the member ids that a deleted group has issued.
+func (g *awakeGroup) revokeTickets() {
+	for _, id := range slices.Sorted(maps.Keys(g.Tickets)) {
+		g.UseTicket(g.Tickets[id])
+	}
+}
+
+// proposeOffsetDelete parks an OffsetDelete until its record lands. The codes are those of all its partitions; nil if none is refused.
+func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, codes []image.Code) {
+	m.reign.Parked++
+	answer := func(result event.DeleteOffsetsResult) {
+		m.reign.Parked--
+		m.reign.Reply(req, result)
+	}
+	refuse := func(code image.Code) { answer(event.DeleteOffsetsResult{Code: code}) }
+	m.reign.Propose(r, &kind.Waiter{Failed: refuse, Abandoned: refuse, Landed: func(o image.Outcome) {
+		if o.Removed > 0 {
+			m.reign.Notice(event.Notice{Kind: event.OffsetsDeleted, Group: r.Group, Count: o.Removed})
+		}
+		answer(event.DeleteOffsetsResult{Code: o.Code, Partitions: codes})
+	}})
 }

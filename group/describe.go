@@ -1,14 +1,20 @@
 package group
 
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
 // describe answers DescribeGroups (key 15). A group that is named again and again is described again and again, as in Kafka,
 // but not without end: a few bytes of a request must not become a large group each.
-func (m *Machine) describe(d *Describe) {
-	r := DescribeResult{Groups: make([]DescribedGroup, len(d.Groups))}
+func (m *Machine) describe(d *event.Describe) {
+	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(d.Groups))}
 	again := repeats{room: repeatedItems}
 	for i, name := range d.Groups {
 		twice := again.named(name)
 		if twice && again.room < 0 {
-			r.Groups[i] = DescribedGroup{Group: name, Code: UnknownServerError, State: stateDead}
+			r.Groups[i] = event.DescribedGroup{Group: name, Code: image.UnknownServerError, State: kind.StateDead}
 			continue
 		}
 		r.Groups[i] = m.described(name, d.Version)
@@ -16,7 +22,7 @@ func (m *Machine) describe(d *Describe) {
 			again.room -= len(r.Groups[i].Members)
 		}
 	}
-	m.reply(d.Req, r)
+	m.reign.Reply(d.Req, r)
 }
 
 // repeatedItems is how many members or offsets an answer may hold because groups are named more than once.
@@ -39,43 +45,18 @@ func (r *repeats) named(name string) (before bool) {
 	return false
 }
 
-func (m *Machine) described(name string, version int16) DescribedGroup {
-	g := m.find(name)
-	if g == nil {
-		d := DescribedGroup{Group: name, State: stateDead}
+func (m *Machine) described(name string, version int16) event.DescribedGroup {
+	im := m.image.Group(name)
+	if im == nil {
+		d := event.DescribedGroup{Group: name, State: kind.StateDead}
 		if version >= 6 { // KIP-1043
-			d.Code, d.Message = GroupIDNotFound, "Group "+name+" not found."
+			d.Code, d.Message = image.GroupIDNotFound, "Group "+name+" not found."
 		}
 		return d
 	}
-	im, lv := g.image, g.live
-	d := DescribedGroup{Group: name, State: g.state().String(), ProtocolType: im.protocolType, Generation: im.generation}
-	if lv == nil {
-		return d
-	}
-	if g.shared() {
-		m.describeShared(g, &d)
-		return d
-	}
-	d.ProtocolType, d.Generation, d.Leader = lv.protocolType, lv.generation, lv.leader
-	stable := lv.state == stateStable
-	if stable {
-		d.Protocol = lv.protocol
-	}
-	d.Members = make([]DescribedMember, len(lv.members))
-	for i, mb := range lv.members {
-		d.Members[i] = DescribedMember{MemberID: mb.id, InstanceID: mb.instance, Client: mb.client, Assignment: mb.assignment}
-		d.Members[i].Heard, d.Members[i].Silent = m.heardOf(mb)
-		if stable {
-			d.Members[i].Metadata = mb.metadata(lv.protocol)
-		}
+	d := event.DescribedGroup{Group: name, State: kind.StateEmpty.String(), ProtocolType: im.ProtocolType, Generation: im.Generation}
+	if k := m.reader(im); k != nil {
+		k.Describe(&d)
 	}
 	return d
-}
-
-// heardOf returns when a member was last heard of, or was given a full session, and whether it has been silent since: for half
-// its session, in which a client sends a heartbeat or more. One that waits for an answer of ours is not.
-func (m *Machine) heardOf(mb *member) (unixMilli int64, silent bool) {
-	ago := m.now - (mb.expiry.due - mb.session)
-	return m.wall - ago.Milliseconds(), !mb.parked() && ago >= mb.session/2
 }

@@ -1,6 +1,13 @@
 package group
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
 
 // sweepStep is how many groups one tick looks at, so that a sweep never holds up the loop.
 const sweepStep = 128
@@ -8,91 +15,70 @@ const sweepStep = 128
 // expireOffsets looks at the next groups of the sweep (KIP-211), or begins one.
 func (m *Machine) expireOffsets() {
 	if len(m.sweeps) == 0 {
-		for _, g := range m.order {
-			if g.image != nil {
-				m.sweeps = append(m.sweeps, g.name)
-			}
+		for _, im := range m.image.Groups() {
+			m.sweeps = append(m.sweeps, im.Name)
 		}
 		slices.Sort(m.sweeps)
 	}
 	n := min(sweepStep, len(m.sweeps))
 	for _, name := range m.sweeps[:n] {
-		if g := m.find(name); g != nil {
-			m.sweepGroup(g)
+		if im := m.image.Group(name); im != nil {
+			m.sweepGroup(im)
 		}
 	}
 	m.sweeps = m.sweeps[n:]
 	if len(m.sweeps) > 0 {
-		m.timers.arm(&m.sweep, m.now)
+		m.reign.Timers.Arm(&m.sweep, m.reign.Now)
 		return
 	}
 	m.sweeps = nil
-	m.timers.arm(&m.sweep, m.now+max(m.cfg.RetentionCheckInterval, retryDelay))
-}
-
-// sweepGroup asks to remove the offsets of a group that have expired, and the group if then nothing is left of it. A
-// group with a proposal in flight is left to the next sweep.
-func (m *Machine) sweepGroup(g *group) {
-	if g.live != nil && g.live.flight != flightDone {
-		return
-	}
-	empty := g.state() == stateEmpty
-	topics, count, newest := m.expired(g)
-	if count == 0 && (!empty || len(g.image.topics) > 0) {
-		return
-	}
-	m.awake(g)
-	f := m.proposeMeta(g, flightExpire, &OffsetDelete{
-		Group: g.name, Topics: topics, Expired: true, Before: newest, DropEmpty: empty,
-	})
-	f.count = count
+	m.reign.Timers.Arm(&m.sweep, m.reign.Now+max(m.reign.Config.RetentionCheckInterval, kind.RetryDelay))
 }
 
 // expired lists the offsets of a group that have expired by now, with their number and the newest of their commit times:
 // a commit that is still on its way to the log is newer, and the removal that comes behind it there must leave it.
-func (m *Machine) expired(g *group) (out []PartitionSet, count int, newest int64) {
-	im := g.image
-	if len(im.topics) == 0 {
+func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int, newest int64) {
+	if len(im.Topics) == 0 {
 		return nil, 0, 0
 	}
 	since := int64(-1) // -1: each offset counts from its own commit
-	var topicsInUse subscribed
-	switch state := g.state(); {
-	case state == stateEmpty && im.protocolType == "": // assigned by hand, or by an admin
-	case state == stateEmpty:
-		since = im.stateTime
-	case state == stateStable && im.protocolType == consumerProtocol:
-		if topicsInUse = im.subscribed(); topicsInUse.unknown {
+	var topicsInUse image.Subscribed
+	switch state := m.stateOf(im); {
+	case state == kind.StateEmpty && im.ProtocolType == "": // assigned by hand, or by an admin
+	case state == kind.StateEmpty:
+		since = im.StateTime
+	case state == kind.StateStable && im.ProtocolType == consumerproto.Type:
+		if topicsInUse = im.Subscribed(); topicsInUse.Unknown {
 			return nil, 0, 0
 		}
 	default:
 		return nil, 0, 0
 	}
-	retention := m.cfg.OffsetsRetention.Milliseconds()
-	isExpired := func(o *offsets, p offset) bool {
-		if _, expire := o.extra(p); expire >= 0 {
-			return m.wall >= expire
+	retention := m.reign.Config.OffsetsRetention.Milliseconds()
+	isExpired := func(o *image.Offsets, p image.Offset) bool {
+		if _, expire := o.Extra(p); expire >= 0 {
+			return m.reign.Wall >= expire
 		}
 		base := since
 		if base < 0 {
-			base = p.commitTime
+			base = p.CommitTime
 		}
-		return m.wall-base >= retention
+		return m.reign.Wall-base >= retention
 	}
-	for i := 0; i < len(im.topics); {
-		name := im.topics[i].topic.name
-		same := im.named(name)
+	for i := 0; i < len(im.Topics); {
+		name := im.Topics[i].Topic.Name
+		same := im.OffsetsNamed(name)
 		i += len(same)
-		if topicsInUse.has(name) {
+		if topicsInUse.Has(name) {
 			continue
 		}
 		if set := expiredPartitions(same, isExpired); len(set) > 0 {
-			out = append(out, PartitionSet{Topic: name, Partitions: set})
+			out = append(out, image.PartitionSet{Topic: name, Partitions: set})
 			count += len(set)
 			for _, o := range same {
 				for _, partition := range set {
-					if p, ok := o.get(partition); ok {
-						newest = max(newest, p.commitTime)
+					if p, ok := o.Get(partition); ok {
+						newest = max(newest, p.CommitTime)
 					}
 				}
 			}
@@ -102,10 +88,10 @@ func (m *Machine) expired(g *group) (out []PartitionSet, count int, newest int64
 }
 
 // expiredPartitions lists the partitions of one topic that have expired under each id that they are held by.
-func expiredPartitions(same []*offsets, isExpired func(*offsets, offset) bool) []int32 {
+func expiredPartitions(same []*image.Offsets, isExpired func(*image.Offsets, image.Offset) bool) []int32 {
 	var set []int32
 	for _, o := range same {
-		o.each(func(partition int32, p offset) {
+		o.Each(func(partition int32, p image.Offset) {
 			if isExpired(o, p) {
 				set = append(set, partition)
 			}
@@ -116,20 +102,42 @@ func expiredPartitions(same []*offsets, isExpired func(*offsets, offset) bool) [
 	}
 	slices.Sort(set)
 	return slices.DeleteFunc(slices.Compact(set), func(partition int32) bool {
-		return slices.ContainsFunc(same, func(o *offsets) bool {
-			p, ok := o.get(partition)
+		return slices.ContainsFunc(same, func(o *image.Offsets) bool {
+			p, ok := o.Get(partition)
 			return ok && !isExpired(o, p)
 		})
 	})
 }
 
-// offsetsSwept tells what a sweep removed.
-func (m *Machine) offsetsSwept(g *group, o Outcome) {
-	if o.Removed > 0 {
-		m.notice(Notice{Kind: OffsetsExpired, Group: g.name, Count: o.Removed})
+// sweepGroup asks to remove the offsets of a group that have expired, and the group if then nothing is left of it. A busy
+// group is left to the next sweep.
+func (m *Machine) sweepGroup(im *image.Group) {
+	g := m.enter(im.Name)
+	if g == nil && len(im.Members) > 0 {
+		g = m.wake(im.Name) // a record that was reported as failed brought members, whose sessions have to run
 	}
-	if g.image == nil {
-		m.notice(Notice{Kind: GroupDeleted, Group: g.name, Reason: "empty and without offsets"})
-		m.vanished(g)
+	if g != nil && g.Busy {
+		return
 	}
+	empty := m.stateOf(im) == kind.StateEmpty
+	topics, count, newest := m.expired(im)
+	if count == 0 && (!empty || len(im.Topics) > 0) {
+		return
+	}
+	if g == nil {
+		g = m.wake(im.Name)
+	}
+	g.proposeExpiry(&image.OffsetDelete{Group: im.Name, Topics: topics, Expired: true, Before: newest, DropEmpty: empty})
+}
+
+func (g *awakeGroup) proposeExpiry(r *image.OffsetDelete) {
+	g.ProposeAlone(r, &kind.Waiter{Landed: func(o image.Outcome) {
+		if o.Removed > 0 {
+			g.Notice(event.Notice{Kind: event.OffsetsExpired, Group: g.Name, Count: o.Removed})
+		}
+		if g.Image == nil {
+			g.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "empty and without offsets"})
+			g.revokeTickets()
+		}
+	}})
 }

@@ -4,40 +4,35 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // fetch answers OffsetFetch (key 9) from the image. A group that does not exist has no offsets, which is no error. Like
 // [Machine.describe] it does not list everything of the same group without end.
-func (m *Machine) fetch(f *Fetch) {
-	r := FetchResult{Groups: make([]FetchedGroup, len(f.Groups))}
+func (m *Machine) fetch(f *event.Fetch) {
+	r := event.FetchResult{Groups: make([]event.FetchedGroup, len(f.Groups))}
 	again := repeats{room: repeatedItems}
 	for i := range f.Groups {
 		from := &f.Groups[i]
 		to := &r.Groups[i]
 		to.Group = from.Group
-		var im *image
-		if g := m.find(from.Group); g != nil {
-			im = g.image
-		}
+		im := m.image.Group(from.Group)
 		switch {
 		case plant.FetchMissingGroup && im == nil:
-			to.Code = GroupIDNotFound
+			to.Code = image.GroupIDNotFound
 		case !from.All:
 			to.Topics = m.fetchTopics(im, from.Topics, from.IDs)
-			if im != nil && im.isShared() {
-				m.fetchShared(m.groups[from.Group], to.Topics, from.Progress)
-			}
+			m.completeFetched(im, to.Topics, from.Progress)
 		case im != nil:
 			twice := again.named(from.Group)
 			if twice && again.room < 0 {
-				to.Code = UnknownServerError
+				to.Code = image.UnknownServerError
 				continue
 			}
 			to.Topics = m.fetchAll(im)
-			if im.isShared() {
-				m.fetchShared(m.groups[from.Group], to.Topics, from.Progress)
-			}
+			m.completeFetched(im, to.Topics, from.Progress)
 			for j := range to.Topics {
 				if twice {
 					again.room -= len(to.Topics[j].Partitions)
@@ -45,32 +40,32 @@ func (m *Machine) fetch(f *Fetch) {
 			}
 		}
 	}
-	m.reply(f.Req, r)
+	m.reign.Reply(f.Req, r)
 }
 
 // fetchTopics lists the partitions that were asked for. Where Kafka's id for a topic is given, an offset of another topic of
 // that name does not count, whatever the image still says.
-func (m *Machine) fetchTopics(im *image, sets []PartitionSet, ids []TopicID) []FetchedTopic {
-	out := make([]FetchedTopic, len(sets))
+func (m *Machine) fetchTopics(im *image.Group, sets []image.PartitionSet, ids []image.TopicID) []event.FetchedTopic {
+	out := make([]event.FetchedTopic, len(sets))
 	for i := range sets {
 		set, to := &sets[i], &out[i]
 		to.Topic = set.Topic
-		var held []*offsets
+		var held []*image.Offsets
 		if im != nil {
-			held = im.named(set.Topic)
+			held = im.OffsetsNamed(set.Topic)
 		}
-		t := m.topics[set.Topic]
-		known := t != nil && t.known
+		t := m.image.Topic(set.Topic)
+		known := t != nil && t.Known
 		switch {
-		case i < len(ids) && ids[i] != (TopicID{}) && (!known || t.id != ids[i]):
+		case i < len(ids) && ids[i] != (image.TopicID{}) && (!known || t.ID != ids[i]):
 			// The image has yet to hear of this id: of a topic that it does not know, or of one that was created anew.
 			to.ID = ids[i]
-			held = slices.Concat(withID(held, TopicID{}), withID(held, to.ID))
+			held = slices.Concat(withID(held, image.TopicID{}), withID(held, to.ID))
 		case known:
-			to.ID = t.id
-			held = withID(held, t.id)
+			to.ID = t.ID
+			held = withID(held, t.ID)
 		}
-		to.Partitions = make([]FetchedPartition, len(set.Partitions))
+		to.Partitions = make([]event.FetchedPartition, len(set.Partitions))
 		for j, partition := range set.Partitions {
 			to.Partitions[j] = fetched(held, partition)
 		}
@@ -79,9 +74,9 @@ func (m *Machine) fetchTopics(im *image, sets []PartitionSet, ids []TopicID) []F
 }
 
 // withID keeps what is held under the topic's own id: a topic that was created anew does not inherit.
-func withID(held []*offsets, id TopicID) []*offsets {
+func withID(held []*image.Offsets, id image.TopicID) []*image.Offsets {
 	for i, o := range held {
-		if o.id == id {
+		if o.ID == id {
 			return held[i : i+1]
 		}
 	}
@@ -90,38 +85,38 @@ func withID(held []*offsets, id TopicID) []*offsets {
 
 // fetched is the offset of a partition. When Kafka has not told which of several ids is the topic's, the last one
 // committed counts.
-func fetched(held []*offsets, partition int32) FetchedPartition {
-	r := FetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1}
+func fetched(held []*image.Offsets, partition int32) event.FetchedPartition {
+	r := event.FetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1}
 	latest := int64(-1 << 63)
 	for _, o := range held {
-		p, ok := o.get(partition)
-		if !ok || p.commitTime < latest {
+		p, ok := o.Get(partition)
+		if !ok || p.CommitTime < latest {
 			continue
 		}
-		latest = p.commitTime
-		r.Offset, r.LeaderEpoch = p.offset, p.epoch
-		r.Metadata, _ = o.extra(p)
+		latest = p.CommitTime
+		r.Offset, r.LeaderEpoch = p.Offset, p.Epoch
+		r.Metadata, _ = o.Extra(p)
 	}
 	return r
 }
 
 // fetchAll lists all partitions that have an offset.
-func (m *Machine) fetchAll(im *image) []FetchedTopic {
-	var out []FetchedTopic
-	for i := 0; i < len(im.topics); {
-		t := im.topics[i].topic
-		held := im.named(t.name)
+func (m *Machine) fetchAll(im *image.Group) []event.FetchedTopic {
+	var out []event.FetchedTopic
+	for i := 0; i < len(im.Topics); {
+		t := im.Topics[i].Topic
+		held := im.OffsetsNamed(t.Name)
 		i += len(held)
-		id := held[len(held)-1].id
-		if t.known {
-			id = t.id
+		id := held[len(held)-1].ID
+		if t.Known {
+			id = t.ID
 			held = withID(held, id)
 		}
-		to := FetchedTopic{Topic: t.name, ID: id}
+		to := event.FetchedTopic{Topic: t.Name, ID: id}
 		for k, o := range held {
-			o.each(func(partition int32, _ offset) {
+			o.Each(func(partition int32, _ image.Offset) {
 				for _, before := range held[:k] {
-					if _, ok := before.get(partition); ok {
+					if _, ok := before.Get(partition); ok {
 						return // listed already
 					}
 				}
@@ -129,11 +124,21 @@ func (m *Machine) fetchAll(im *image) []FetchedTopic {
 			})
 		}
 		if len(held) > 1 {
-			slices.SortFunc(to.Partitions, func(a, b FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+			slices.SortFunc(to.Partitions, func(a, b event.FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 		}
 		if len(to.Partitions) > 0 {
 			out = append(out, to)
 		}
 	}
 	return out
+}
+
+// completeFetched adds what the kind of a group, which may be nil, knows beyond the offsets of the image.
+func (m *Machine) completeFetched(im *image.Group, topics []event.FetchedTopic, progress bool) {
+	if im == nil {
+		return
+	}
+	if k := m.reader(im); k != nil {
+		k.Fetched(topics, progress)
+	}
 }

@@ -3,32 +3,32 @@ package group
 import (
 	"slices"
 	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// classic is the type of all groups here, as ListGroups v5 says it.
-const classic = "classic"
+// classicType is the type of all groups here, as ListGroups v5 says it.
+const classicType = "classic"
 
 // list answers ListGroups (key 16).
-func (m *Machine) list(l *List) {
-	var r ListResult
-	if len(l.Types) == 0 || slices.ContainsFunc(l.Types, func(t string) bool { return strings.EqualFold(t, classic) }) {
-		var wanted [stateCount]bool
+func (m *Machine) list(l *event.List) {
+	var r event.ListResult
+	if len(l.Types) == 0 || slices.ContainsFunc(l.Types, func(t string) bool { return strings.EqualFold(t, classicType) }) {
+		var wanted [kind.StateCount]bool
 		for s := range wanted {
-			wanted[s] = matches(l.States, state(s).String())
+			wanted[s] = matches(l.States, kind.State(s).String())
 		}
-		for _, g := range m.order {
-			if g.image == nil || !wanted[g.state()] {
+		for _, im := range m.image.Groups() {
+			if !wanted[m.stateOf(im)] {
 				continue
 			}
-			listed := ListedGroup{Group: g.name, ProtocolType: g.image.protocolType, State: g.state().String(), Type: classic}
-			if g.live != nil {
-				listed.ProtocolType = g.live.protocolType
-			}
+			listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String(), Type: classicType}
 			r.Groups = append(r.Groups, listed)
 		}
 	}
-	slices.SortFunc(r.Groups, func(a, b ListedGroup) int { return strings.Compare(a.Group, b.Group) })
-	m.reply(l.Req, r)
+	slices.SortFunc(r.Groups, func(a, b event.ListedGroup) int { return strings.Compare(a.Group, b.Group) })
+	m.reign.Reply(l.Req, r)
 }
 
 // matches tells whether a filter of states lets a state through; values that nothing has match nothing. States are

@@ -1,62 +1,68 @@
 package group
 
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
 // answerLoading answers a request before this node leads. Java has no branch for COORDINATOR_LOAD_IN_PROGRESS in its
 // SyncGroup and Heartbeat handlers and would fail; what it gets instead makes it try again.
-func (m *Machine) answerLoading(ev Event) {
-	const code = CoordinatorLoadInProgress
+func (m *Machine) answerLoading(ev event.Event) {
+	const code = image.CoordinatorLoadInProgress
 	switch ev := ev.(type) {
-	case *Heartbeat:
-		m.reply(ev.Req, HeartbeatResult{Code: noGroup(ev.Group, None)})
-	case Heartbeat:
-		m.reply(ev.Req, HeartbeatResult{Code: noGroup(ev.Group, None)})
-	case Join:
+	case *event.Heartbeat:
+		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
+	case event.Heartbeat:
+		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
+	case event.Join:
 		switch {
 		case ev.Group == "":
-			m.reply(ev.Req, refusedJoin(InvalidGroupID, ev.MemberID))
-		case ev.SessionTimeout < m.cfg.MinSessionTimeout || ev.SessionTimeout > m.cfg.MaxSessionTimeout:
-			m.reply(ev.Req, refusedJoin(InvalidSessionTimeout, ev.MemberID))
+			m.reign.Reply(ev.Req, kind.RefusedJoin(image.InvalidGroupID, ev.MemberID))
+		case ev.SessionTimeout < m.reign.Config.MinSessionTimeout || ev.SessionTimeout > m.reign.Config.MaxSessionTimeout:
+			m.reign.Reply(ev.Req, kind.RefusedJoin(image.InvalidSessionTimeout, ev.MemberID))
 		default:
-			m.reply(ev.Req, refusedJoin(code, ev.MemberID))
+			m.reign.Reply(ev.Req, kind.RefusedJoin(code, ev.MemberID))
 		}
-	case Sync:
+	case event.Sync:
 		if ev.Version >= 5 && (ev.ProtocolType == nil || ev.ProtocolName == nil) {
-			m.reply(ev.Req, SyncResult{Code: InconsistentGroupProtocol})
+			m.reign.Reply(ev.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
 			return
 		}
-		m.reply(ev.Req, SyncResult{Code: noGroup(ev.Group, RebalanceInProgress)})
-	case Leave:
-		m.reply(ev.Req, LeaveResult{Code: noGroup(ev.Group, code)})
-	case *Commit:
-		m.reply(ev.Req, commitResult(code))
-	case Fetch:
-		r := FetchResult{Groups: make([]FetchedGroup, len(ev.Groups))}
+		m.reign.Reply(ev.Req, event.SyncResult{Code: noGroup(ev.Group, image.RebalanceInProgress)})
+	case event.Leave:
+		m.reign.Reply(ev.Req, event.LeaveResult{Code: noGroup(ev.Group, code)})
+	case *event.Commit:
+		m.reign.Reply(ev.Req, kind.CommitResult(code))
+	case event.Fetch:
+		r := event.FetchResult{Groups: make([]event.FetchedGroup, len(ev.Groups))}
 		for i := range ev.Groups {
-			r.Groups[i] = FetchedGroup{Group: ev.Groups[i].Group, Code: code}
+			r.Groups[i] = event.FetchedGroup{Group: ev.Groups[i].Group, Code: code}
 		}
-		m.reply(ev.Req, r)
-	case DeleteOffsets:
-		m.reply(ev.Req, DeleteOffsetsResult{Code: noGroup(ev.Group, code)})
-	case Describe:
-		r := DescribeResult{Groups: make([]DescribedGroup, len(ev.Groups))}
+		m.reign.Reply(ev.Req, r)
+	case event.DeleteOffsets:
+		m.reign.Reply(ev.Req, event.DeleteOffsetsResult{Code: noGroup(ev.Group, code)})
+	case event.Describe:
+		r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(ev.Groups))}
 		for i, name := range ev.Groups {
-			r.Groups[i] = DescribedGroup{Group: name, Code: code}
+			r.Groups[i] = event.DescribedGroup{Group: name, Code: code}
 		}
-		m.reply(ev.Req, r)
-	case List:
-		m.reply(ev.Req, ListResult{Code: code})
-	case DeleteGroups:
+		m.reign.Reply(ev.Req, r)
+	case event.List:
+		m.reign.Reply(ev.Req, event.ListResult{Code: code})
+	case event.DeleteGroups:
 		call := uniqueGroups(ev.Groups)
 		for i := range call {
 			call[i].Code = code
 		}
-		m.reply(ev.Req, DeleteGroupsResult{Groups: call})
+		m.reign.Reply(ev.Req, event.DeleteGroupsResult{Groups: call})
 	}
 }
 
 // noGroup is the code for a request that needs a group id.
-func noGroup(id string, otherwise Code) Code {
+func noGroup(id string, otherwise image.Code) image.Code {
 	if id == "" {
-		return InvalidGroupID
+		return image.InvalidGroupID
 	}
 	return otherwise
 }

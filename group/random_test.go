@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"fmt"
@@ -8,17 +8,24 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/classic"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/build"
+	"github.com/coordinatord/coordinatord/group/internal/grouptest"
 )
 
 // player makes events of bytes: whatever they are, they mean something, and the same bytes mean the same.
 type player struct {
-	*world
+	*grouptest.World
 	data   []byte
-	ids    []string // member ids that were told to clients
-	gens   []int32  // generations, likewise
-	doubt  []Record // proposals that were reported failed, and nobody knows
-	copied map[Key]Record
-	untold []Committed // applied, and the leader has not heard
+	ids    []string       // member ids that were told to clients
+	gens   []int32        // generations, likewise
+	doubt  []image.Record // proposals that were reported failed, and nobody knows
+	copied grouptest.Copy
+	untold []event.Committed // applied, and the leader has not heard
 }
 
 // Seeds that once found a fault, or that reach far.
@@ -41,7 +48,7 @@ func TestRandomEventsKeepTheInvariants(t *testing.T) {
 	switch {
 	case testing.Short():
 		runs = 40
-	case raceEnabled: // there is nothing to race with; it only takes ten times as long
+	case build.Race: // there is nothing to race with; it only takes ten times as long
 		runs = 100
 	}
 	for seed := range runs {
@@ -59,15 +66,15 @@ func randomBytes(seed uint64, n int) []byte {
 }
 
 func play(t *testing.T, data []byte) {
-	cfg := DefaultConfig()
+	cfg := group.DefaultConfig()
 	cfg.InitialRebalanceDelay = time.Second
 	cfg.OffsetsRetention = 2 * time.Minute
 	cfg.RetentionCheckInterval = 30 * time.Second
 	cfg.OffsetMetadataMaxBytes = 8
-	p := &player{world: newWorld(t, cfg), data: data, ids: []string{""}, gens: []int32{-1, 0}, copied: make(map[Key]Record)}
-	p.seen = p.learn
-	p.hold = true
-	p.take(p.leader.Lead(p.now))
+	p := &player{World: grouptest.NewWorld(t, cfg), data: data, ids: []string{""}, gens: []int32{-1, 0}, copied: make(grouptest.Copy)}
+	p.OnReply = p.learn
+	p.Hold = true
+	p.TakeEffects(p.Leader.Lead(p.Now))
 	for len(p.data) > 0 {
 		p.move()
 	}
@@ -76,35 +83,35 @@ func play(t *testing.T, data []byte) {
 
 // finish stops all faults: then every request that is parked must end, and no group may be left preparing.
 func (p *player) finish() {
-	p.t.Helper()
+	p.T.Helper()
 	p.settleDoubts(true)
 	p.landAll()
 	for range 400 { // longer than any session, join phase and sync phase
-		p.advance(time.Second)
+		p.Advance(time.Second)
 		p.landAll()
 	}
-	for id, label := range p.labels {
-		require.True(p.t, p.answered[id], "request %d (%s) was never answered", id, label)
+	for id, label := range p.Labels {
+		require.True(p.T, p.Answered[id], "request %d (%s) was never answered", id, label)
 	}
-	require.Zero(p.t, p.leader.Stats().Parked)
+	require.Zero(p.T, p.Leader.Stats().Parked)
 	p.compareCopy()
-	p.take(p.leader.Resign())
-	require.Zero(p.t, p.leader.Stats().Parked)
+	p.TakeEffects(p.Leader.Resign())
+	require.Zero(p.T, p.Leader.Stats().Parked)
 }
 
 func (p *player) landAll() {
 	p.tell()
-	for len(p.pending) > 0 {
-		next := p.pending[0]
-		p.pending = p.pending[1:]
-		p.land(next)
+	for len(p.Pending) > 0 {
+		next := p.Pending[0]
+		p.Pending = p.Pending[1:]
+		p.Land(next)
 	}
 }
 
 // tell gives the leader the outcomes that it has not heard.
 func (p *player) tell() {
 	for _, c := range p.untold {
-		p.step(&c)
+		p.Step(&c)
 	}
 	p.untold = nil
 }
@@ -113,7 +120,7 @@ func (p *player) tell() {
 func (p *player) settleDoubts(committed bool) {
 	for _, r := range p.doubt {
 		if committed {
-			p.apply(r)
+			p.Apply(r)
 		}
 	}
 	p.doubt = nil
@@ -121,19 +128,19 @@ func (p *player) settleDoubts(committed bool) {
 
 // compareCopy checks that what TakeDirty told so far rebuilds the image.
 func (p *player) compareCopy() {
-	p.t.Helper()
-	materialise(p.leader, p.copied)
-	copied := make(map[Key]Record)
+	p.T.Helper()
+	grouptest.Materialise(p.Leader, p.copied)
+	copied := make(grouptest.Copy)
 	maps.Copy(copied, p.copied)
-	m := rebuilt(copied, p.cfg)
-	require.NoError(p.t, m.check())
-	require.Equal(p.t, p.leader.Hash(), m.Hash())
-	require.Equal(p.t, p.leader.offsets, m.offsets)
-	p.replica = m // what follows is applied to the copy as well: a snapshot and the tail of the log give the whole
+	m := grouptest.Rebuilt(copied, p.Config)
+	require.NoError(p.T, m.Check())
+	require.Equal(p.T, p.Leader.Hash(), m.Hash())
+	require.Equal(p.T, p.Leader.Stats().Offsets, m.Stats().Offsets)
+	p.Replica = m // what follows is applied to the copy as well: a snapshot and the tail of the log give the whole
 }
 
-func (p *player) learn(r Reply) {
-	if j, ok := r.Result.(JoinResult); ok && j.MemberID != "" {
+func (p *player) learn(r event.Reply) {
+	if j, ok := r.Result.(event.JoinResult); ok && j.MemberID != "" {
 		p.ids = append(p.ids, j.MemberID)
 		p.gens = append(p.gens, j.Generation)
 		if len(p.ids) > 12 {
@@ -171,18 +178,18 @@ func (p *player) instance() *string {
 
 // instanceOf is mostly the one that the member has.
 func (p *player) instanceOf(id string) *string {
-	if g := p.leader.groups["g"]; g != nil && g.live != nil && p.next()%8 != 0 {
-		if mb := g.live.byID[id]; mb != nil {
-			return mb.instance
+	if g := p.Leader.Volatile("g"); g != nil && p.next()%8 != 0 {
+		if mb := g.Kind.(*classic.Group).ByID[id]; mb != nil {
+			return mb.Instance
 		}
 	}
 	return p.instance()
 }
 
-func (p *player) protocols() []Protocol {
-	x := Protocol{Name: "range", Metadata: subscription(int16(p.next()%2), pick(p, "t", "u"))}
-	y := Protocol{Name: "rr", Metadata: []byte{byte(p.next() % 2)}}
-	return pick(p, []Protocol{x}, []Protocol{x}, []Protocol{x}, []Protocol{x, y}, []Protocol{y, x}, []Protocol{y}, nil)
+func (p *player) protocols() []image.Protocol {
+	x := image.Protocol{Name: "range", Metadata: grouptest.Subscription(int16(p.next()%2), pick(p, "t", "u"))}
+	y := image.Protocol{Name: "rr", Metadata: []byte{byte(p.next() % 2)}}
+	return pick(p, []image.Protocol{x}, []image.Protocol{x}, []image.Protocol{x}, []image.Protocol{x, y}, []image.Protocol{y, x}, []image.Protocol{y}, nil)
 }
 
 // move makes one event.
@@ -193,7 +200,7 @@ func (p *player) move() {
 	case op < 18:
 		p.moveOffsets(op)
 	case op < 22:
-		p.advance(pick(p, 0, 100*time.Millisecond, time.Second, 5*time.Second, 7*time.Second, 20*time.Second))
+		p.Advance(pick(p, 0, 100*time.Millisecond, time.Second, 5*time.Second, 7*time.Second, 20*time.Second))
 	case op < 28:
 		p.moveLog(op)
 	default:
@@ -204,38 +211,38 @@ func (p *player) move() {
 func (p *player) moveMember(op int) {
 	switch op {
 	case 0, 1:
-		p.fresh++
-		p.step(Join{
-			Req: p.request("join"), Version: int16(pick(p, 0, 3, 4, 8, 9)), Group: p.group(), InstanceID: p.instance(),
-			Client: Client{ID: "c"}, SessionTimeout: pick(p, 6*time.Second, 20*time.Second), RebalanceTimeout: pick(p, 10*time.Second, time.Second, 0),
-			ProtocolType: pick(p, "consumer", "consumer", "consumer", "x", ""), Protocols: p.protocols(), FreshID: fmt.Sprint(p.fresh),
+		p.Fresh++
+		p.Step(event.Join{
+			Req: p.Request("join"), Version: int16(pick(p, 0, 3, 4, 8, 9)), Group: p.group(), InstanceID: p.instance(),
+			Client: image.Client{ID: "c"}, SessionTimeout: pick(p, 6*time.Second, 20*time.Second), RebalanceTimeout: pick(p, 10*time.Second, time.Second, 0),
+			ProtocolType: pick(p, "consumer", "consumer", "consumer", "x", ""), Protocols: p.protocols(), FreshID: fmt.Sprint(p.Fresh),
 		})
 	case 2, 3:
 		id := p.id()
-		p.fresh++
-		p.step(Join{
-			Req: p.request("rejoin"), Version: int16(pick(p, 3, 9)), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id),
-			Client: Client{ID: "c"}, SessionTimeout: pick(p, 6*time.Second, 20*time.Second, time.Second), RebalanceTimeout: 10 * time.Second,
-			ProtocolType: "consumer", Protocols: p.protocols(), FreshID: fmt.Sprint(p.fresh),
+		p.Fresh++
+		p.Step(event.Join{
+			Req: p.Request("rejoin"), Version: int16(pick(p, 3, 9)), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id),
+			Client: image.Client{ID: "c"}, SessionTimeout: pick(p, 6*time.Second, 20*time.Second, time.Second), RebalanceTimeout: 10 * time.Second,
+			ProtocolType: "consumer", Protocols: p.protocols(), FreshID: fmt.Sprint(p.Fresh),
 		})
 	case 4, 5:
-		s := Sync{Req: p.request("sync"), Group: p.group(), MemberID: p.id(), Generation: p.gen()}
+		s := event.Sync{Req: p.Request("sync"), Group: p.group(), MemberID: p.id(), Generation: p.gen()}
 		s.InstanceID = p.instanceOf(s.MemberID)
 		for _, id := range p.ids {
-			s.Assignments = append(s.Assignments, Assignment{MemberID: id, Bytes: []byte(id)})
+			s.Assignments = append(s.Assignments, image.Assignment{MemberID: id, Bytes: []byte(id)})
 		}
-		p.step(s)
+		p.Step(s)
 	case 6, 7:
 		id := p.id()
-		h := Heartbeat{Req: p.request("heartbeat"), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id), Generation: p.gen()}
-		p.step(&h)
+		h := event.Heartbeat{Req: p.Request("heartbeat"), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id), Generation: p.gen()}
+		p.Step(&h)
 	default:
-		l := Leave{Req: p.request("leave"), Version: 3, Group: p.group()}
+		l := event.Leave{Req: p.Request("leave"), Version: 3, Group: p.group()}
 		for range p.next() % 3 {
 			id := p.id()
-			l.Members = append(l.Members, LeaveMember{MemberID: id, InstanceID: p.instanceOf(id)})
+			l.Members = append(l.Members, event.LeaveMember{MemberID: id, InstanceID: p.instanceOf(id)})
 		}
-		p.step(l)
+		p.Step(l)
 	}
 }
 
@@ -243,92 +250,87 @@ func (p *player) moveOffsets(op int) {
 	switch op {
 	case 9, 10, 11, 12:
 		id := p.id()
-		c := &Commit{
-			Req: p.request("commit"), Version: int16(pick(p, 4, 8, 9)), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id),
+		c := &event.Commit{
+			Req: p.Request("commit"), Version: int16(pick(p, 4, 8, 9)), Group: p.group(), MemberID: id, InstanceID: p.instanceOf(id),
 			Generation: p.gen(), Retention: pick(p, -1, 10*time.Second),
 		}
 		for range 1 + p.next()%2 {
-			topic := OffsetTopic{Name: pick(p, "t", "u", "v"), ID: topicID(pick(p, 0, 0, 1, 2))}
+			topic := image.OffsetTopic{Name: pick(p, "t", "u", "v"), ID: topicID(pick(p, 0, 0, 1, 2))}
 			for range 1 + p.next()%3 {
-				topic.Partitions = append(topic.Partitions, OffsetPartition{
+				topic.Partitions = append(topic.Partitions, image.OffsetPartition{
 					Partition: pick(p, int32(0), 1, 5, 40, 1000, 1<<31-1, -1), Offset: int64(p.next()), LeaderEpoch: -1,
 					Metadata: pick(p, "", "", "m", "too much of it"),
 				})
 			}
 			c.Topics = append(c.Topics, topic)
 		}
-		p.step(c)
+		p.Step(c)
 	case 13, 14:
-		p.step(Fetch{Req: p.request("fetch"), Groups: []FetchGroup{
+		p.Step(event.Fetch{Req: p.Request("fetch"), Groups: []event.FetchGroup{
 			{Group: p.group(), All: true},
-			{Group: p.group(), Topics: []PartitionSet{{Topic: "t", Partitions: []int32{0, 1, 1000, -1}}}},
+			{Group: p.group(), Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{0, 1, 1000, -1}}}},
 		}})
 	case 15:
-		p.step(DeleteOffsets{Req: p.request("delete-offsets"), Group: p.group(), Topics: []PartitionSet{
+		p.Step(event.DeleteOffsets{Req: p.Request("delete-offsets"), Group: p.group(), Topics: []image.PartitionSet{
 			{Topic: pick(p, "t", "u"), Partitions: []int32{pick(p, int32(0), 1, 1000, -1), 0}},
 		}})
 	case 16:
-		p.step(TopicSeen{Name: pick(p, "t", "u"), ID: topicID(pick(p, 0, 1, 2)), Partitions: 6})
+		p.Step(event.TopicSeen{Name: pick(p, "t", "u"), ID: topicID(pick(p, 0, 1, 2)), Partitions: 6})
 	default:
-		p.step(TopicGone{Name: pick(p, "t", "u"), ID: topicID(pick(p, 0, 1, 2))})
+		p.Step(event.TopicGone{Name: pick(p, "t", "u"), ID: topicID(pick(p, 0, 1, 2))})
 	}
 }
 
 // moveLog decides what becomes of the oldest proposal.
 func (p *player) moveLog(op int) {
-	if len(p.pending) == 0 {
+	if len(p.Pending) == 0 {
 		p.tell()
 		return
 	}
 	switch op {
 	case 25: // a whole batch is applied before the leader hears of its parts
 		p.settleDoubts(p.next()%2 == 0)
-		first := p.pending[0]
-		p.pending = p.pending[1:]
-		p.untold = append(p.untold, Committed{Token: first.Token, Outcome: p.apply(first.Record)})
+		first := p.Pending[0]
+		p.Pending = p.Pending[1:]
+		p.untold = append(p.untold, event.Committed{Token: first.Token, Outcome: p.Apply(first.Record)})
 	case 26: // it was sent, and no answer came
-		first := p.pending[0]
-		p.pending = p.pending[1:]
+		first := p.Pending[0]
+		p.Pending = p.Pending[1:]
 		p.doubt = append(p.doubt, first.Record)
-		p.step(ProposalFailed{Token: first.Token, Err: CoordinatorNotAvailable})
+		p.Step(event.ProposalFailed{Token: first.Token, Err: image.CoordinatorNotAvailable})
 	case 27: // the last one found the queue full
-		last := p.pending[len(p.pending)-1]
-		p.pending = p.pending[:len(p.pending)-1]
-		p.step(ProposalFailed{Token: last.Token, Err: CoordinatorNotAvailable})
+		last := p.Pending[len(p.Pending)-1]
+		p.Pending = p.Pending[:len(p.Pending)-1]
+		p.Step(event.ProposalFailed{Token: last.Token, Err: image.CoordinatorNotAvailable})
 	default:
 		p.tell()
-		if len(p.pending) == 0 {
+		if len(p.Pending) == 0 {
 			return
 		}
 		p.settleDoubts(p.next()%2 == 0)
-		first := p.pending[0]
-		p.pending = p.pending[1:]
-		p.land(first)
+		first := p.Pending[0]
+		p.Pending = p.Pending[1:]
+		p.Land(first)
 	}
 }
 
 func (p *player) moveAdmin(op int) {
 	switch op {
 	case 28:
-		p.step(DeleteGroups{Req: p.request("delete"), Groups: []string{p.group(), p.group()}})
+		p.Step(event.DeleteGroups{Req: p.Request("delete"), Groups: []string{p.group(), p.group()}})
 	case 29:
-		p.step(Describe{Req: p.request("describe"), Version: 6, Groups: []string{"g", "h"}})
-		p.step(List{Req: p.request("list")})
+		p.Step(event.Describe{Req: p.Request("describe"), Version: 6, Groups: []string{"g", "h"}})
+		p.Step(event.List{Req: p.Request("list")})
 	case 30:
 		p.compareCopy()
-		p.leader.cfg.MaxSize = pick(p, 2, 3, 1<<31-1)
+		p.Leader.Config().MaxSize = pick(p, 2, 3, 1<<31-1)
 	default:
 		if p.next()%4 == 0 {
 			p.settleDoubts(p.next()%2 == 0)
 			p.untold = nil
-			p.failover(p.next()%2 == 0)
-			p.copied = make(map[Key]Record)
-			for _, g := range p.leader.order {
-				p.leader.touch(g)
-			}
-			for _, t := range p.leader.names {
-				p.leader.dirtyTopics = append(p.leader.dirtyTopics, t.name)
-			}
+			p.Failover(p.next()%2 == 0)
+			p.copied = make(grouptest.Copy)
+			p.Leader.Image().MarkAllDirty()
 		}
 	}
 }

@@ -1,16 +1,19 @@
-package group
+package group_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // TestCommittedOffsetsMoveOn: where nobody has committed meanwhile, and with all else of the offset as it was.
 func TestCommittedOffsetsMoveOn(t *testing.T) {
-	m := New(DefaultConfig())
-	id := TopicID{7}
-	m.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []OffsetTopic{{Name: "v", ID: id, Partitions: []OffsetPartition{
+	m := group.New(group.DefaultConfig())
+	id := image.TopicID{7}
+	m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{Name: "v", ID: id, Partitions: []image.OffsetPartition{
 		{Partition: 0, Offset: 10, Metadata: "kept"}, {Partition: 1, Offset: 20},
 	}}}})
 	at := func() map[int32]int64 {
@@ -21,23 +24,23 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 		})
 		return all
 	}
-	m.TakeDirty(func(Key, Record) {})
-	rest := func(topic TopicID, partition int32, from, to int64) Outcome {
-		return m.Apply(&OffsetRest{Group: "g", Topics: []RestedTopic{{Name: "v", ID: topic, Partitions: []RestedPartition{{Partition: partition, From: from, To: to, LeaderEpoch: 3}}}}})
+	m.TakeDirty(func(image.Key, image.Record) {})
+	rest := func(topic image.TopicID, partition int32, from, to int64) image.Outcome {
+		return m.Apply(&image.OffsetRest{Group: "g", Topics: []image.RestedTopic{{Name: "v", ID: topic, Partitions: []image.RestedPartition{{Partition: partition, From: from, To: to, LeaderEpoch: 3}}}}})
 	}
-	for _, o := range []Outcome{rest(id, 0, 9, 50), rest(id, 0, 10, 9), rest(id, 5, 0, 9), rest(TopicID{8}, 0, 10, 50)} {
+	for _, o := range []image.Outcome{rest(id, 0, 9, 50), rest(id, 0, 10, 9), rest(id, 5, 0, 9), rest(image.TopicID{8}, 0, 10, 50)} {
 		require.True(t, o.Stale)
 	}
 	require.Equal(t, map[int32]int64{0: 10, 1: 20}, at())
 	require.Zero(t, rest(id, 0, 10, 50))
 	require.Equal(t, map[int32]int64{0: 50, 1: 20}, at())
-	m.TakeDirty(func(_ Key, r Record) {
-		kept := r.(*GroupImage).Topics[0].Partitions[0]
-		require.Equal(t, StoredOffset{OffsetPartition{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept"}, 5, -1}, kept)
+	m.TakeDirty(func(_ image.Key, r image.Record) {
+		kept := r.(*image.GroupImage).Topics[0].Partitions[0]
+		require.Equal(t, image.StoredOffset{image.OffsetPartition{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept"}, 5, -1}, kept)
 	})
-	require.True(t, m.Apply(&OffsetRest{Group: "none"}).Stale)
+	require.True(t, m.Apply(&image.OffsetRest{Group: "none"}).Stale)
 	require.Empty(t, func() (n []int) {
-		m.OffsetsOf("v", TopicID{8}, func(string, int32, int64) { n = append(n, 1) })
+		m.OffsetsOf("v", image.TopicID{8}, func(string, int32, int64) { n = append(n, 1) })
 		return n
 	}())
 }

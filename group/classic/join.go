@@ -1,0 +1,183 @@
+package classic
+
+import (
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
+
+// Join answers JoinGroup (key 11) or parks it. A range member is not taken: it needs a range group.
+func (g *Group) Join(j *event.Join) bool {
+	switch {
+	case g.Busy:
+		g.EnqueueJoin(j)
+	case !g.hasRoom(j.MemberID):
+		if mb := g.ByID[j.MemberID]; mb != nil {
+			// As in Kafka, the join phase ends by its timer even if it waited for this member alone.
+			g.remove(mb)
+			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Member: mb.ID, Reason: "group is full"})
+		}
+		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+	case j.OffersRanges():
+		return false
+	default:
+		g.admit(j)
+	}
+	return true
+}
+
+// admit decides about the join of a classic member to a group that has room.
+func (g *Group) admit(j *event.Join) {
+	if !g.supports(j.ProtocolType, j.Protocols) {
+		g.RefuseJoin(j, image.InconsistentGroupProtocol, j.MemberID)
+		return
+	}
+	if j.MemberID == "" {
+		g.admitNew(j)
+		return
+	}
+	if g.Tickets[j.MemberID] != nil {
+		if j.InstanceID != nil {
+			// Kafka issues no such ids to static members and calls this a server error.
+			g.RefuseJoin(j, image.UnknownServerError, "")
+			return
+		}
+		g.addMember(j, j.MemberID)
+		return
+	}
+	mb, code := g.Find(j.MemberID, j.InstanceID)
+	if code != image.None {
+		g.RefuseJoin(j, code, j.MemberID)
+		return
+	}
+	g.rejoin(mb, j)
+}
+
+// hasRoom is the check of group.max.size. While a rebalance is prepared, those who come first stay.
+func (g *Group) hasRoom(id string) bool {
+	mb := g.ByID[id]
+	switch g.State {
+	case kind.StatePreparing:
+		return mb != nil && mb.join != 0 || g.joins < g.Config.MaxSize
+	case kind.StateCompleting, kind.StateStable:
+		return mb != nil || len(g.Members) < g.Config.MaxSize
+	case kind.StateEmpty:
+	}
+	return true
+}
+
+func (g *Group) admitNew(j *event.Join) {
+	if j.InstanceID != nil {
+		id := *j.InstanceID + "-" + j.FreshID
+		if old := g.ByInstance[*j.InstanceID]; old != nil {
+			g.replaceStatic(old, id, j)
+		} else {
+			g.addMember(j, id)
+		}
+		return
+	}
+	id := j.Client.ID + "-" + j.FreshID
+	if j.Version >= 4 || plant.JoinV3 { // KIP-394
+		g.IssueTicket(j, id)
+		return
+	}
+	g.addMember(j, id)
+}
+
+// addMember takes in a member and parks its join.
+func (g *Group) addMember(j *event.Join, id string) {
+	mb := &member{fresh: true, Member: kind.Member{
+		ID:        strings.Clone(id),
+		Instance:  image.CloneInstance(j.InstanceID),
+		Client:    image.Client{ID: strings.Clone(j.Client.ID), Host: strings.Clone(j.Client.Host)},
+		Session:   j.SessionTimeout,
+		Rebalance: j.RebalanceTimeout,
+		Protocols: image.CloneProtocols(j.Protocols),
+	}}
+	g.addToRoster(mb, strings.Clone(j.ProtocolType))
+	g.parkJoin(mb, j)
+	if g.State == kind.StatePreparing && g.initial {
+		g.extended = true
+	}
+	// Until its first join is answered the member may be slow: it gets a fixed time, whatever session it asked for.
+	g.Timers.Arm(&mb.Expiry, g.Now+kind.NewMemberJoinTimeout)
+	if t := g.Tickets[id]; t != nil {
+		g.UseTicket(t)
+	}
+	g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(j.Reason)})
+	g.prepareOrComplete("member " + mb.ID + " joined")
+}
+
+// rejoin is the join of a member that the group has.
+func (g *Group) rejoin(mb *member, j *event.Join) {
+	same := image.EqualProtocols(mb.Protocols, j.Protocols)
+	switch g.State {
+	case kind.StatePreparing:
+		g.updateMember(mb, j)
+		g.maybeComplete()
+	case kind.StateCompleting:
+		if same { // the answer was lost; it did not see the assignment yet
+			g.Reply(j.Req, g.joined(mb, g.leader == mb.ID, false))
+			return
+		}
+		g.updateMember(mb, j)
+		g.prepare("member " + mb.ID + " changed its protocols: " + kind.Reason(j.Reason))
+	case kind.StateStable:
+		if same && g.leader != mb.ID && !plant.FollowerRejoin {
+			g.Reply(j.Req, g.joined(mb, false, false))
+			return
+		}
+		g.updateMember(mb, j)
+		g.prepare("member " + mb.ID + " joined again: " + kind.Reason(j.Reason))
+	case kind.StateEmpty:
+		g.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
+	}
+}
+
+func (g *Group) updateMember(mb *member, j *event.Join) {
+	if !image.EqualProtocols(mb.Protocols, j.Protocols) {
+		g.replaceProtocols(mb, image.CloneProtocols(j.Protocols))
+	}
+	mb.Session, mb.Rebalance = j.SessionTimeout, j.RebalanceTimeout
+	g.parkJoin(mb, j)
+}
+
+// parkJoin keeps a join until the phase ends. One that the member sent before is superseded.
+func (g *Group) parkJoin(mb *member, j *event.Join) {
+	if mb.join != 0 {
+		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))
+	}
+	mb.join, mb.joinVersion, mb.oldGeneration = j.Req, j.Version, 0
+	g.joins++
+	g.Parked++
+}
+
+// answerJoin answers the parked join of a member, if there is one.
+func (g *Group) answerJoin(mb *member, r event.JoinResult) {
+	if mb.join == 0 {
+		return
+	}
+	g.Reply(mb.join, r)
+	mb.join = 0
+	g.joins--
+	g.Parked--
+}
+
+// joined is the answer to a member of the current generation.
+func (g *Group) joined(mb *member, withMembers, skipAssignment bool) event.JoinResult {
+	r := event.JoinResult{
+		Generation:     g.Generation,
+		ProtocolType:   g.answerType,
+		ProtocolName:   g.answerProtocol,
+		Leader:         g.leader,
+		SkipAssignment: skipAssignment,
+		MemberID:       mb.ID,
+	}
+	if withMembers {
+		r.Members = g.joinMembers()
+	}
+	return r
+}

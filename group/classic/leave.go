@@ -1,0 +1,83 @@
+package classic
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// Leave answers LeaveGroup (key 13). However many members leave, one rebalance begins.
+func (g *Group) Leave(l *event.Leave) {
+	if g.Busy {
+		g.EnqueueLeave(l)
+		return
+	}
+	r := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
+	left := false
+	for i := range l.Members {
+		lm := &l.Members[i]
+		code := g.leaveOne(lm)
+		left = left || code == image.None
+		r.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: code}
+	}
+	if !left {
+		g.Reply(l.Req, r)
+		return
+	}
+	if g.State == kind.StateStable || g.State == kind.StateCompleting {
+		g.prepare("members left") // an issued id that is given back counts too, as in Kafka
+	} else {
+		g.maybeComplete()
+	}
+	if g.flight == flightEmptied {
+		// Whoever hears that the last member has left may rely on an Empty group: a tool resets its offsets next.
+		g.farewells = append(g.farewells, farewell{l.Req, r})
+		g.Parked++
+		return
+	}
+	g.Reply(l.Req, r)
+}
+
+// farewell is the answer to a LeaveGroup of the last members, kept until the group is Empty for everyone.
+type farewell struct {
+	req    event.ReqID
+	result event.LeaveResult
+}
+
+// sayFarewell answers those who left last; a code other than None says that this could not be stored.
+func (g *Group) sayFarewell(code image.Code) {
+	for _, f := range g.farewells {
+		if code != image.None {
+			f.result = event.LeaveResult{Code: code}
+		}
+		g.Reply(f.req, f.result)
+		g.Parked--
+	}
+	g.farewells = nil
+}
+
+func (g *Group) leaveOne(l *event.LeaveMember) image.Code {
+	var mb *member
+	switch t := g.Tickets[l.MemberID]; {
+	case l.MemberID == "":
+		if l.InstanceID != nil {
+			mb = g.ByInstance[*l.InstanceID]
+		}
+		if mb == nil {
+			return image.UnknownMemberID
+		}
+	case t != nil:
+		g.UseTicket(t)
+		g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(l.Reason)})
+		return image.None
+	default:
+		var code image.Code
+		if mb, code = g.Find(l.MemberID, l.InstanceID); code != image.None {
+			g.NoticeFenced(code, g.Generation, l.MemberID, "leave")
+			return code
+		}
+	}
+	g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: kind.Reason(l.Reason)})
+	g.remove(mb)
+	return image.None
+}

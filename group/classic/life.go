@@ -1,0 +1,119 @@
+package classic
+
+import (
+	"cmp"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// New returns a classic group as its image has it. No deadline runs before [Group.Begin].
+func New(base *kind.Group) *Group {
+	g := &Group{Group: base, Roster: kind.NewRoster[member](), offered: make(kind.Offers)}
+	g.joinEnd, g.syncEnd = g.NewDeadline(g.joinTimeout), g.NewDeadline(g.syncTimeout)
+	g.load()
+	return g
+}
+
+// load takes the members and the state of the image into a group without members.
+func (g *Group) load() {
+	g.State = kind.StateEmpty
+	if im := g.Image; im != nil {
+		g.State = kind.StateOf(im.Phase)
+		for i := range im.Members {
+			mb := &member{assignment: im.Members[i].Assignment, durable: true}
+			mb.Load(&im.Members[i])
+			g.addToRoster(mb, im.ProtocolType)
+		}
+	}
+	g.adopt(g.Image)
+}
+
+// Create stores a group that has no image yet. Kafka too stores a new group, Empty, before it decides on the first join.
+func (g *Group) Create() {
+	g.propose(flightCreate, &image.GroupMeta{Group: g.Name, Sequence: 1, Phase: image.PhaseEmpty, StateTime: g.Wall}, nil)
+}
+
+// Begin starts the sessions of the members. After a conversion they rebalance, so that one of them assigns.
+func (g *Group) Begin(from *kind.Legacy) {
+	if from != nil {
+		g.inherit(from)
+		return
+	}
+	if len(g.Members) == 0 {
+		return
+	}
+	for _, mb := range g.Members {
+		g.owe(mb, g.State == kind.StateCompleting)
+		g.Renew(&mb.Member)
+	}
+	if g.State == kind.StateCompleting {
+		g.Timers.Arm(&g.syncEnd, g.Now+g.rebalanceTimeout())
+	}
+	switch {
+	case len(g.Members) > g.Config.MaxSize:
+		g.prepare("group is larger than group.max.size")
+	case g.Image.OwesRebalance():
+		g.prepare(afterConversion)
+	}
+}
+
+const afterConversion = "the last range member has left"
+
+// inherit goes on with the sessions and generations that the members had before the conversion.
+func (g *Group) inherit(from *kind.Legacy) {
+	if len(g.Members) == 0 {
+		g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
+		return
+	}
+	for _, mb := range g.Members {
+		was := from.Members[mb.ID]
+		mb.oldGeneration = was.Generation
+		g.Timers.Arm(&mb.Expiry, cmp.Or(was.SessionEnd, g.Now+mb.Session))
+		if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
+			g.UseTicket(t)
+		}
+	}
+	g.Notice(event.Notice{Kind: event.RangeGroupEnded, Group: g.Name, Generation: g.Generation, Count: len(g.Members)})
+	g.prepare(afterConversion)
+}
+
+// Retire tells all clients that wait to try again.
+func (g *Group) Retire() kind.Legacy {
+	g.Timers.Disarm(&g.joinEnd)
+	g.Timers.Disarm(&g.syncEnd)
+	for _, mb := range g.Members {
+		g.Timers.Disarm(&mb.Expiry)
+	}
+	g.refuseParked(image.RebalanceInProgress)
+	g.sayFarewell(image.CoordinatorNotAvailable)
+	return kind.Legacy{}
+}
+
+// Resign answers all parked requests with NotCoordinator.
+func (g *Group) Resign() {
+	g.refuseParked(image.NotCoordinator)
+	g.sayFarewell(image.NotCoordinator)
+}
+
+func (g *Group) refuseParked(code image.Code) {
+	for _, mb := range g.Members {
+		g.answerJoin(mb, kind.RefusedJoin(code, mb.ID))
+		g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+	}
+}
+
+// Idle tells whether the group is Empty and nobody waits to hear so.
+func (g *Group) Idle() bool {
+	return g.State == kind.StateEmpty && len(g.Members) == 0 && len(g.farewells) == 0
+}
+
+// Proceed has nothing to take up: the requests of a classic group wait in the queue.
+func (*Group) Proceed() {}
+
+// TopicLost changes nothing: the member that assigns watches the topics.
+func (*Group) TopicLost(string) {}
+
+// OffsetsListed changes nothing: a classic group asks Kafka for no offsets.
+func (*Group) OffsetsListed([]event.ListedOffset) {}

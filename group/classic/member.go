@@ -1,0 +1,49 @@
+package classic
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// member is a member of a classic group.
+type member struct {
+	kind.Member
+	assignment    []byte
+	join          event.ReqID // the parked JoinGroup; 0: none
+	joinVersion   int16
+	fresh         bool  // added, and its first join not yet completed
+	unsynced      bool  // has not sent SyncGroup in this generation
+	durable       bool  // the image has it
+	oldGeneration int32 // from before the group was converted; 0: the member has joined since
+}
+
+func (mb *member) parked() bool { return mb.join != 0 || mb.Sync != 0 }
+
+// stillUses tells whether a generation is the member's from before a conversion, which is valid until its next join.
+func (mb *member) stillUses(generation int32) bool {
+	return mb.oldGeneration > 0 && generation == mb.oldGeneration
+}
+
+// metadata returns the member's metadata for a protocol.
+func (mb *member) metadata(protocol string) []byte {
+	for i := range mb.Protocols {
+		if mb.Protocols[i].Name == protocol {
+			return mb.Protocols[i].Metadata
+		}
+	}
+	return nil
+}
+
+// image returns the durable part of the member.
+func (mb *member) image() image.MemberImage {
+	return image.MemberImage{
+		MemberID:         mb.ID,
+		InstanceID:       mb.Instance,
+		Client:           mb.Client,
+		SessionTimeout:   kind.Milliseconds(mb.Session),
+		RebalanceTimeout: kind.Milliseconds(mb.Rebalance),
+		Protocols:        mb.Protocols,
+		Assignment:       mb.assignment,
+	}
+}

@@ -1,0 +1,216 @@
+package classic
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// prepareOrComplete begins a rebalance, or ends the join phase if it was the last one missing.
+func (g *Group) prepareOrComplete(why string) {
+	if g.State == kind.StatePreparing {
+		g.maybeComplete()
+		return
+	}
+	g.prepare(why)
+}
+
+// prepare begins the join phase of the next generation.
+func (g *Group) prepare(why string) {
+	if g.State == kind.StateCompleting {
+		g.failSyncs(image.RebalanceInProgress)
+	}
+	for _, mb := range g.Members {
+		g.owe(mb, false)
+	}
+	g.Timers.Disarm(&g.syncEnd)
+	g.initial = g.State == kind.StateEmpty
+	g.setState(kind.StatePreparing)
+	g.Notice(event.Notice{Kind: event.RebalanceStarted, Group: g.Name, Generation: g.Generation, Reason: why, Count: len(g.Members)})
+	if g.initial {
+		g.extended = false
+		g.delay = g.Config.InitialRebalanceDelay
+		g.budget = max(0, g.rebalanceTimeout()-g.delay)
+		g.Timers.Arm(&g.joinEnd, g.Now+g.delay)
+		return
+	}
+	if g.allJoined() {
+		g.complete()
+		return
+	}
+	g.Timers.Arm(&g.joinEnd, g.Now+g.rebalanceTimeout())
+}
+
+// maybeComplete ends the join phase early when all have joined. The first one after Empty waits for its whole delay.
+func (g *Group) maybeComplete() {
+	if g.State == kind.StatePreparing && !g.initial && !g.Busy && g.allJoined() {
+		g.complete()
+	}
+}
+
+// joinTimeout ends the join phase, or extends the initial delay (KIP-134).
+func (g *Group) joinTimeout() {
+	if g.State != kind.StatePreparing {
+		return
+	}
+	if g.initial && g.extended && g.budget > 0 {
+		g.extended = false
+		delay := min(g.Config.InitialRebalanceDelay, g.budget)
+		g.budget = max(0, g.budget-g.delay)
+		g.delay = delay
+		g.Timers.Arm(&g.joinEnd, g.Now+delay)
+		return
+	}
+	g.complete()
+}
+
+// complete ends the join phase: the members that joined, and the static ones whether they did or not, make the next
+// generation. It is committed before anyone hears of it, so that a generation is never handed out twice.
+func (g *Group) complete() {
+	g.Timers.Disarm(&g.joinEnd)
+	if g.joins < len(g.Members) {
+		g.removeAll(func(mb *member) bool {
+			if mb.join != 0 || mb.Instance != nil {
+				return false
+			}
+			g.Timers.Disarm(&mb.Expiry)
+			g.Notice(event.Notice{
+				Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID,
+				Reason: "did not join again within the rebalance timeout",
+			})
+			return true
+		})
+	}
+	next := &image.GroupMeta{
+		Group:        g.Name,
+		Sequence:     g.Image.NextSequence(),
+		Generation:   g.nextGeneration(),
+		ProtocolType: g.ProtocolType,
+		StateTime:    g.Wall,
+	}
+	if len(g.Members) == 0 {
+		g.propose(flightEmptied, next, nil)
+		return
+	}
+	if !g.electJoined() {
+		g.Timers.Arm(&g.joinEnd, g.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
+		return
+	}
+	next.Phase = image.PhaseCompleting
+	next.Protocol = g.vote()
+	next.Leader = g.leader
+	next.Members = g.memberImages()
+	g.propose(flightGeneration, next, nil)
+}
+
+// electJoined makes sure that the leader is one that has joined, and tells whether there is any.
+func (g *Group) electJoined() bool {
+	if mb := g.ByID[g.leader]; mb != nil && mb.join != 0 {
+		return true
+	}
+	i := slices.IndexFunc(g.Members, func(mb *member) bool { return mb.join != 0 })
+	if i < 0 {
+		return false
+	}
+	g.leader = g.Members[i].ID
+	return true
+}
+
+func (g *Group) memberImages() []image.MemberImage {
+	images := make([]image.MemberImage, len(g.Members))
+	for i, mb := range g.Members {
+		images[i] = mb.image()
+	}
+	return images
+}
+
+// nextGeneration is larger than any that was committed or handed out.
+func (g *Group) nextGeneration() int32 {
+	next := g.Generation
+	if g.Image != nil {
+		next = max(next, g.Image.Generation)
+	}
+	return next + 1
+}
+
+// generationBegun answers the joins of a generation that is committed.
+func (g *Group) generationBegun() {
+	g.adopt(g.Image)
+	g.shareImageMemory(g.Image)
+	g.setState(kind.StateCompleting)
+	g.initial = false
+	g.Notice(event.Notice{Kind: event.GenerationBegun, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
+	for _, mb := range g.Members {
+		mb.fresh = false
+		g.owe(mb, true)
+		g.Renew(&mb.Member)
+		g.answerJoin(mb, g.joined(mb, mb.ID == g.leader, false))
+	}
+	g.Timers.Arm(&g.syncEnd, g.Now+g.rebalanceTimeout())
+}
+
+// generationFailed answers the joins of a generation that was not committed. The members stay and are waited for anew.
+func (g *Group) generationFailed(code image.Code) {
+	g.initial = false
+	for _, mb := range g.Members {
+		if mb.join != 0 {
+			g.Renew(&mb.Member)
+			g.answerJoin(mb, kind.RefusedJoin(code, mb.ID))
+		}
+	}
+	g.Timers.Arm(&g.joinEnd, g.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
+}
+
+// emptied makes the group Empty once that is committed.
+func (g *Group) emptied() {
+	g.adopt(g.Image)
+	g.setState(kind.StateEmpty)
+	g.initial = false
+	g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
+	g.sayFarewell(image.None)
+}
+
+// remove takes a member out of the group. A client that still waits is told that it is unknown, so that it joins anew.
+func (g *Group) remove(mb *member) {
+	g.answerJoin(mb, kind.RefusedJoin(image.UnknownMemberID, ""))
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.UnknownMemberID})
+	g.Timers.Disarm(&mb.Expiry)
+	g.removeFromRoster(mb)
+}
+
+// expireMember removes a member whose session has ended, unless it waits for us.
+func (g *Group) expireMember(mb *member) {
+	if mb.parked() && !mb.fresh {
+		return
+	}
+	why := "session timed out"
+	if mb.fresh {
+		why = "did not complete its first join in time"
+	}
+	g.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: why})
+	g.remove(mb)
+	if g.State == kind.StatePreparing {
+		g.completeWithout()
+		return
+	}
+	g.prepare("member " + mb.ID + " " + why)
+}
+
+// completeWithout ends the join phase if it was only waiting for one that has expired, even before the initial delay has
+// passed, as Kafka does.
+func (g *Group) completeWithout() {
+	if g.State == kind.StatePreparing && g.allJoined() {
+		g.complete()
+	}
+}
+
+// TicketGone ends a join phase that waited for the issued id alone.
+func (g *Group) TicketGone(expired bool) {
+	if expired {
+		g.completeWithout()
+	} else {
+		g.maybeComplete()
+	}
+}

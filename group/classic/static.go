@@ -1,0 +1,96 @@
+package classic
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// replacement is what a static member was before a process that came back took its place (KIP-345).
+type replacement struct {
+	member    *member
+	oldID     string
+	oldLeader string
+	protocols []image.Protocol
+	session   time.Duration
+	rebalance time.Duration
+}
+
+// replaceStatic gives the place of a static member, with its assignment, to a new member id.
+func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
+	was := &replacement{
+		member: mb, oldID: mb.ID, oldLeader: g.leader,
+		protocols: mb.Protocols, session: mb.Session, rebalance: mb.Rebalance,
+	}
+	g.answerJoin(mb, kind.RefusedJoin(image.FencedInstanceID, mb.ID))
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
+	g.rename(mb, strings.Clone(id))
+	g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: g.Generation, Member: mb.ID, Reason: "in place of " + was.oldID})
+	g.updateMember(mb, j)
+	g.Renew(&mb.Member)
+	switch g.State {
+	case kind.StateStable:
+		if g.vote() != g.protocol {
+			g.prepare("static member " + mb.ID + " changed the protocol of the group")
+			return
+		}
+		g.propose(flightReplace, &image.GroupMeta{
+			Group:        g.Name,
+			Sequence:     g.Image.NextSequence(),
+			Phase:        image.PhaseStable,
+			Generation:   g.Generation,
+			ProtocolType: g.ProtocolType,
+			Protocol:     g.protocol,
+			Leader:       g.leader,
+			StateTime:    g.Image.StateTime,
+			Members:      g.memberImages(),
+		}, was)
+	case kind.StateCompleting:
+		g.prepare("static member " + mb.ID + " came back while assignments were awaited")
+	case kind.StatePreparing, kind.StateEmpty:
+		g.maybeComplete()
+	}
+}
+
+// rename gives a member another id; if it led, it leads on.
+func (g *Group) rename(mb *member, id string) {
+	delete(g.ByID, mb.ID)
+	if g.leader == mb.ID {
+		g.leader = id
+	}
+	mb.ID, mb.durable = id, false
+	g.ByID[id] = mb
+}
+
+// replaced answers the join of a static member that took its place without a rebalance.
+func (g *Group) replaced(was *replacement) {
+	mb := was.member
+	g.adopt(g.Image)
+	g.shareImageMemory(g.Image)
+	g.Renew(&mb.Member)
+	r := g.joined(mb, false, false)
+	if mb.joinVersion >= 9 { // KIP-814: the leader is told that it leads, and that there is nothing to assign
+		if g.leader == mb.ID {
+			r = g.joined(mb, true, true)
+		}
+	} else {
+		// An older client that finds itself the leader would assign anew; with the id from before it acts as a follower.
+		r.Leader = was.oldLeader
+	}
+	g.answerJoin(mb, r)
+}
+
+// replaceFailed puts the member back as it was.
+func (g *Group) replaceFailed(was *replacement, code image.Code) {
+	mb := was.member
+	g.rename(mb, was.oldID)
+	g.replaceProtocols(mb, was.protocols)
+	mb.Session, mb.Rebalance, mb.durable = was.session, was.rebalance, true
+	g.Renew(&mb.Member)
+	r := g.joined(mb, false, false)
+	r.Code, r.MemberID, r.Leader = code, "", was.oldLeader
+	g.answerJoin(mb, r)
+}

@@ -1,0 +1,131 @@
+package classic
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// Sync answers SyncGroup (key 14) or parks it until the leader's assignment is committed.
+func (g *Group) Sync(s *event.Sync) {
+	mb, code := g.checkSync(s)
+	if code != image.None {
+		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
+		g.Reply(s.Req, event.SyncResult{Code: code})
+		return
+	}
+	g.owe(mb, false)
+	if g.unsynced == 0 {
+		g.Timers.Disarm(&g.syncEnd)
+	}
+	if g.State == kind.StateStable {
+		g.Reply(s.Req, g.assigned(mb))
+		return
+	}
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
+	mb.Sync = s.Req
+	g.Parked++
+	if mb.ID == g.leader && !g.Busy {
+		g.assign(s.Assignments)
+	}
+}
+
+func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
+	mb, code := g.Find(s.MemberID, s.InstanceID)
+	switch {
+	case code != image.None:
+		return nil, code
+	case s.Generation != g.Generation && g.State == kind.StatePreparing && mb.stillUses(s.Generation):
+		return nil, image.RebalanceInProgress
+	case s.Generation != g.Generation:
+		return nil, image.IllegalGeneration
+	case s.ProtocolType != nil && *s.ProtocolType != g.ProtocolType,
+		s.ProtocolName != nil && g.protocol != "" && *s.ProtocolName != g.protocol:
+		return nil, image.InconsistentGroupProtocol
+	case g.State == kind.StatePreparing:
+		return nil, image.RebalanceInProgress
+	}
+	return mb, image.None
+}
+
+// assign asks to store what the leader assigned. Members that it left out get nothing; ids that it made up are ignored.
+func (g *Group) assign(given []image.Assignment) {
+	images := g.memberImages()
+	place := make(map[string]int, len(images))
+	for i := range images {
+		images[i].Assignment = nil
+		place[images[i].MemberID] = i
+	}
+	for _, a := range given {
+		if i, ok := place[a.MemberID]; ok {
+			images[i].Assignment = slices.Clone(a.Bytes)
+		}
+	}
+	g.propose(flightAssignment, &image.GroupMeta{
+		Group:        g.Name,
+		Sequence:     g.Image.NextSequence(),
+		Phase:        image.PhaseStable,
+		Generation:   g.Generation,
+		ProtocolType: g.ProtocolType,
+		Protocol:     g.protocol,
+		Leader:       g.leader,
+		StateTime:    g.Wall,
+		Members:      images,
+	}, nil)
+}
+
+// assignmentStored answers the syncs of a generation whose assignment is committed.
+func (g *Group) assignmentStored() {
+	g.adopt(g.Image)
+	g.shareImageMemory(g.Image)
+	g.setState(kind.StateStable)
+	g.Notice(event.Notice{Kind: event.AssignmentStored, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
+	for _, mb := range g.Members {
+		if mb.Sync != 0 {
+			g.Renew(&mb.Member)
+			g.AnswerSync(&mb.Member, g.assigned(mb))
+		}
+	}
+}
+
+// assignmentFailed answers the syncs of a generation whose assignment was not committed, and rebalances.
+func (g *Group) assignmentFailed(code image.Code) {
+	g.failSyncs(code)
+	g.prepare("the assignment could not be stored: " + code.String())
+}
+
+// failSyncs answers all parked syncs with a code and forgets the assignments.
+func (g *Group) failSyncs(code image.Code) {
+	for _, mb := range g.Members {
+		mb.assignment = nil
+		if mb.Sync != 0 {
+			g.Renew(&mb.Member)
+			g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+		}
+	}
+}
+
+func (g *Group) assigned(mb *member) event.SyncResult {
+	return event.SyncResult{ProtocolType: g.answerType, ProtocolName: g.answerProtocol, Assignment: mb.assignment}
+}
+
+// syncTimeout removes the members of a generation that did not ask for their assignment in time.
+func (g *Group) syncTimeout() {
+	if g.State != kind.StateCompleting && g.State != kind.StateStable || g.unsynced == 0 {
+		return
+	}
+	for _, mb := range g.Members {
+		if !mb.unsynced {
+			continue
+		}
+		g.Timers.Disarm(&mb.Expiry)
+		g.Notice(event.Notice{
+			Kind: event.MemberExpired, Group: g.Name, Generation: g.Generation, Member: mb.ID,
+			Reason: "did not sync within the rebalance timeout",
+		})
+	}
+	g.removeAll(func(mb *member) bool { return mb.unsynced })
+	g.prepare("members did not sync in time")
+}

@@ -1,0 +1,59 @@
+package group
+
+import (
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// Image returns the durable half of the machine.
+func (m *Machine) Image() *image.State { return m.image }
+
+// Apply is [image.State.Apply]: for records that have no place in a log.
+func (m *Machine) Apply(r image.Record) image.Outcome { return m.image.Apply(r) }
+
+// ApplyAt is [image.State.ApplyAt]: it remembers a record that stands in the log entry with this index.
+func (m *Machine) ApplyAt(index uint64, r image.Record) image.Outcome {
+	return m.image.ApplyAt(index, r)
+}
+
+// TakeDirty is [image.State.TakeDirty]: it calls f for every group and topic that changed since the last call.
+func (m *Machine) TakeDirty(f func(key image.Key, r image.Record)) { m.image.TakeDirty(f) }
+
+// Hash is [image.State.Hash]: equal for machines that hold the same durable state.
+func (m *Machine) Hash() uint64 { return m.image.Hash() }
+
+// stateOf returns the state of a group as clients see it.
+func (m *Machine) stateOf(im *image.Group) kind.State {
+	if g := m.awake[im.Name]; g != nil && !g.outdated() {
+		return g.State
+	}
+	return kind.StateOf(im.Phase)
+}
+
+// protocolTypeOf returns the protocol type of a group as clients see it.
+func (m *Machine) protocolTypeOf(im *image.Group) string {
+	if g := m.awake[im.Name]; g != nil && !g.outdated() {
+		return g.ProtocolType
+	}
+	return im.ProtocolType
+}
+
+// Stats counts what the image and the volatile half hold, for metrics.
+type Stats struct {
+	Groups, Members, Offsets, Parked int
+	GroupsByState                    map[string]int
+}
+
+// Stats returns the counts; its cost does not grow with the number of offsets.
+func (m *Machine) Stats() Stats {
+	var states [kind.StateCount]int
+	for _, im := range m.image.Groups() {
+		states[m.stateOf(im)]++
+	}
+	s := Stats{Parked: m.reign.Parked, GroupsByState: make(map[string]int, kind.StateCount)}
+	s.Groups, s.Members, s.Offsets = m.image.Size()
+	for i, n := range states {
+		s.GroupsByState[kind.State(i).String()] = n
+	}
+	return s
+}

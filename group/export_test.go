@@ -1,0 +1,12 @@
+package group
+
+const RepeatedItems = repeatedItems
+
+func (m *Machine) Config() *Config { return &m.reign.Config }
+
+// Sweep looks at all groups for expired offsets.
+func (m *Machine) Sweep() {
+	for m.expireOffsets(); len(m.sweeps) > 0; {
+		m.expireOffsets()
+	}
+}

@@ -1,0 +1,355 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/internal/build"
+)
+
+// Apply is [State.ApplyAt] with an index one above the last: for records that have no place in a log, as those of the
+// materialised copy.
+func (st *State) Apply(r Record) Outcome { return st.ApplyAt(st.index+1, r) }
+
+// ApplyAt remembers a record that stands in the entry of the log with this index. It is total, deterministic, and the same
+// on every node. It keeps nothing of the record's memory. Several records may stand in one entry.
+func (st *State) ApplyAt(index uint64, r Record) Outcome {
+	st.index = max(st.index, index)
+	var o Outcome
+	switch r := r.(type) {
+	case *OffsetCommit:
+		o = st.applyCommit(r)
+	case *OffsetDelete:
+		o = st.applyOffsetDelete(r)
+	case *GroupMeta:
+		o = st.applyMeta(r)
+	case *GroupDelete:
+		o = st.applyGroupDelete(r)
+	case *TopicUpsert:
+		st.applyTopicUpsert(r)
+	case *TopicDrop:
+		o = st.applyTopicDrop(r)
+	case *ViewUpdate:
+		o = st.applyViewUpdate(r)
+	case *RangeUpdate:
+		o = st.applyRangeUpdate(index, r)
+	case *RangeCommit:
+		o = st.applyRangeCommit(r)
+	case *OffsetRest:
+		o = st.applyRest(r)
+	case *GroupImage:
+		st.applyImage(r)
+	}
+	if build.Invariants {
+		st.mustHold()
+	}
+	return o
+}
+
+func (st *State) applyMeta(r *GroupMeta) Outcome {
+	sequence := uint64(0)
+	if im := st.groups[r.Group]; im != nil {
+		sequence = im.Sequence
+	}
+	if r.Sequence != sequence+1 {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	im := st.imageOf(r.Group)
+	if im.IsRange() {
+		im.Ranges.deactivate()
+	}
+	st.setMeta(im, r)
+	st.touch(im)
+	return Outcome{}
+}
+
+// setMeta copies a GroupMeta into an image. What a member still has as before is not copied again.
+func (st *State) setMeta(im *Group, r *GroupMeta) {
+	members := make([]MemberImage, len(r.Members))
+	for i := range r.Members {
+		from, old := &r.Members[i], (*MemberImage)(nil)
+		if j := im.MemberIndex(from.MemberID); j >= 0 {
+			old = &im.Members[j]
+		}
+		members[i] = cloneMember(from, old)
+	}
+	st.members += len(members) - len(im.Members)
+	im.setMembers(members)
+	im.Sequence, im.Phase, im.Generation, im.StateTime = r.Sequence, r.Phase, r.Generation, r.StateTime
+	im.ProtocolType = keepString(im.ProtocolType, r.ProtocolType)
+	im.Protocol = keepString(im.Protocol, r.Protocol)
+	im.Leader = keepString(im.Leader, r.Leader)
+}
+
+func (st *State) applyGroupDelete(r *GroupDelete) Outcome {
+	im := st.groups[r.Group]
+	switch {
+	case im == nil:
+		return Outcome{Code: GroupIDNotFound, Stale: true}
+	case len(im.Members) > 0:
+		return Outcome{Code: NonEmptyGroup, Stale: true}
+	}
+	return Outcome{Removed: st.dropImage(im)}
+}
+
+func (st *State) applyImage(r *GroupImage) {
+	if im := st.groups[r.Meta.Group]; im != nil {
+		st.dropImage(im)
+	}
+	im := st.imageOf(r.Meta.Group)
+	st.setMeta(im, &r.Meta)
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		if len(t.Partitions) == 0 {
+			continue
+		}
+		o := st.offsetsOf(im, t.Name, t.ID)
+		top := int32(-1)
+		for j := range t.Partitions {
+			top = max(top, t.Partitions[j].Partition)
+		}
+		o.grow(int(top)+1, len(t.Partitions))
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if p.Partition >= 0 && o.put(&p.OffsetPartition, p.CommitTime, p.ExpireTime) {
+				st.offsets++
+			}
+		}
+		st.dropIfNone(im, o)
+	}
+	if r.Shared != nil {
+		st.restoreRanges(im, r.Shared, r.Meta.StateTime)
+	}
+}
+
+// guard tells whether a commit is still what its group would accept.
+func (im *Group) guard(d *Guard) Code {
+	if im == nil {
+		if d.Simple {
+			return None
+		}
+		return GroupIDNotFound
+	}
+	if d.Simple {
+		if len(im.Members) > 0 {
+			return UnknownMemberID
+		}
+		return None
+	}
+	if len(im.Members) == 0 && (d.MemberID != "" || d.InstanceID != nil || d.Generation != im.Generation) {
+		return UnknownMemberID // but a member of a group that forms its first generation may commit in the one before
+	}
+	if d.MemberID != "" || d.InstanceID != nil {
+		i := im.MemberIndex(d.MemberID)
+		if d.InstanceID != nil && (i < 0 || im.Members[i].InstanceID == nil || *im.Members[i].InstanceID != *d.InstanceID) {
+			if im.InstanceIndex(*d.InstanceID) >= 0 {
+				return FencedInstanceID
+			}
+			return UnknownMemberID
+		}
+		if i < 0 {
+			return UnknownMemberID
+		}
+	}
+	if d.Generation != im.Generation {
+		return IllegalGeneration
+	}
+	return None
+}
+
+func (st *State) applyCommit(r *OffsetCommit) Outcome {
+	im := st.groups[r.Group]
+	if im.IsRange() {
+		return st.applyCommitToRanges(im, r)
+	}
+	if code := im.guard(&r.Guard); code != None {
+		return Outcome{Code: code, Stale: true}
+	}
+	if im == nil {
+		im = st.imageOf(r.Group)
+	}
+	refused := false
+	for i := range r.Topics {
+		if !st.putTopic(im, &r.Topics[i], r.CommitTime, r.ExpireTime, r.Guard.Simple) {
+			refused = true
+		}
+	}
+	st.touch(im)
+	if refused {
+		return Outcome{Partitions: negativeCodes(r.Topics)}
+	}
+	return Outcome{}
+}
+
+// putTopic stores the partitions of one topic and tells whether all have a number that a partition can have. A rewind takes
+// frontiers that are left from when the group was a range group to the offset, whatever they say.
+func (st *State) putTopic(im *Group, t *OffsetTopic, commitTime, expire int64, rewind bool) bool {
+	top := int32(-1)
+	for i := range t.Partitions {
+		top = max(top, t.Partitions[i].Partition)
+	}
+	if top < 0 {
+		return len(t.Partitions) == 0
+	}
+	id := st.PresentID(t.Name, t.ID)
+	o := st.offsetsOf(im, t.Name, id)
+	o.grow(int(top)+1, len(t.Partitions))
+	valid := true
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		switch {
+		case p.Partition < 0:
+			valid = false
+		case o.put(p, commitTime, expire):
+			st.offsets++
+		}
+	}
+	if im.Ranges != nil && len(im.Ranges.Partitions) > 0 {
+		for i := range t.Partitions {
+			im.Ranges.raiseLeftFrontier(t.Name, id, &t.Partitions[i], commitTime, rewind)
+		}
+	}
+	if st.withoutID > 0 && id != (TopicID{}) {
+		st.supersede(im, t)
+	}
+	return valid
+}
+
+// supersede removes what was committed before the topic's id was known.
+func (st *State) supersede(im *Group, t *OffsetTopic) {
+	at, ok := im.TopicIndex(t.Name, TopicID{})
+	if !ok {
+		return
+	}
+	o := im.Topics[at]
+	for i := range t.Partitions {
+		if o.remove(t.Partitions[i].Partition) {
+			st.offsets--
+		}
+		im.dropFrontier(t.Name, TopicID{}, t.Partitions[i].Partition)
+	}
+	st.dropIfNone(im, o)
+}
+
+func negativeCodes(topics []OffsetTopic) []Code {
+	var codes []Code
+	for i := range topics {
+		for _, p := range topics[i].Partitions {
+			if p.Partition < 0 {
+				codes = append(codes, UnknownTopicOrPartition)
+			} else {
+				codes = append(codes, None)
+			}
+		}
+	}
+	return codes
+}
+
+// offsetsOf returns a group's offsets of a topic, new if need be.
+func (st *State) offsetsOf(im *Group, name string, id TopicID) *Offsets {
+	at, ok := im.TopicIndex(name, id)
+	if ok {
+		return im.Topics[at]
+	}
+	t := st.topicNamed(name)
+	st.hold(t, id)
+	o := &Offsets{Topic: t, ID: id}
+	im.Topics = slices.Insert(im.Topics, at, o)
+	return o
+}
+
+// dropIfNone lets go of a topic of a group when no offset is left in it.
+func (st *State) dropIfNone(im *Group, o *Offsets) {
+	if o.count > 0 {
+		return
+	}
+	at, _ := im.TopicIndex(o.Topic.Name, o.ID)
+	im.Topics = slices.Delete(im.Topics, at, at+1)
+	st.unhold(o.Topic, o.ID)
+}
+
+func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
+	im := st.groups[r.Group]
+	if im == nil {
+		return Outcome{Code: GroupIDNotFound, Stale: true}
+	}
+	removed := 0
+	for i := range r.Topics {
+		for _, o := range slices.Clone(im.OffsetsNamed(r.Topics[i].Topic)) {
+			for _, partition := range r.Topics[i].Partitions {
+				if p, ok := o.Get(partition); !ok || r.Expired && p.CommitTime > r.Before {
+					continue
+				}
+				o.remove(partition)
+				im.dropFrontier(o.Topic.Name, o.ID, partition)
+				removed++
+			}
+			st.dropIfNone(im, o)
+		}
+	}
+	st.offsets -= removed
+	if removed > 0 {
+		st.touch(im)
+	}
+	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 {
+		st.dropImage(im)
+	}
+	return Outcome{Removed: removed}
+}
+
+func (st *State) applyTopicUpsert(r *TopicUpsert) {
+	st.topicChanges++
+	t := st.topicNamed(r.Name)
+	t.Known, t.ID, t.Partitions = true, r.ID, r.Partitions
+	st.dirtyTopics = append(st.dirtyTopics, t.Name)
+	if r.ID == (TopicID{}) || st.withoutID == 0 {
+		return
+	}
+	for _, im := range st.order {
+		st.adoptID(im, t)
+	}
+}
+
+// adoptID moves what a group committed before the topic's id was known to that id.
+func (st *State) adoptID(im *Group, t *Topic) {
+	at, ok := im.TopicIndex(t.Name, TopicID{})
+	if !ok {
+		return
+	}
+	from, to := im.Topics[at], st.offsetsOf(im, t.Name, t.ID)
+	to.grow(len(from.dense), from.count)
+	from.Each(func(partition int32, p Offset) {
+		if _, ok := to.Get(partition); ok {
+			st.offsets--
+			im.dropFrontier(t.Name, TopicID{}, partition)
+			return
+		}
+		im.moveFrontier(t.Name, partition, t.ID)
+		metadata, expire := from.Extra(p)
+		to.put(&OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata}, p.CommitTime, expire)
+	})
+	from.count = 0
+	st.dropIfNone(im, from)
+	st.touch(im)
+}
+
+func (st *State) applyTopicDrop(r *TopicDrop) Outcome {
+	removed := 0
+	for _, im := range st.order {
+		if at, ok := im.TopicIndex(r.Name, r.ID); ok {
+			o := im.Topics[at]
+			removed += o.count
+			o.count = 0
+			st.dropIfNone(im, o)
+			im.dropFrontiers(r.Name, r.ID)
+			st.touch(im)
+		}
+	}
+	st.offsets -= removed
+	st.topicChanges++
+	if t := st.topics[r.Name]; t != nil && t.Known && t.ID == r.ID {
+		t.Known, t.ID, t.Partitions = false, TopicID{}, 0
+		st.dirtyTopics = append(st.dirtyTopics, t.Name)
+		st.forgetTopic(t)
+	}
+	return Outcome{Removed: removed}
+}

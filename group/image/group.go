@@ -1,0 +1,127 @@
+package image
+
+import "slices"
+
+// Group is the durable half of a group. Only records change it.
+type Group struct {
+	Name         string
+	Sequence     uint64 // of the last GroupMeta or RangeUpdate
+	Phase        Phase
+	Generation   int32
+	ProtocolType string
+	Protocol     string
+	Leader       string
+	StateTime    int64 // Unix milliseconds when the phase began
+	Members      []MemberImage
+	Topics       []*Offsets // sorted by name and id
+	Ranges       *Ranges    // nil: the group never was a range group
+
+	index map[string]int // of Members by id; nil while they are few
+	place int            // in State.order
+	dirty bool           // listed in State.dirty
+}
+
+// IsRange tells whether the group, which may be nil, is a range group.
+func (im *Group) IsRange() bool { return im != nil && im.Ranges != nil && im.Ranges.active }
+
+// OwesRebalance tells whether a classic group still has the assignment with which it ceased to be a range group.
+func (im *Group) OwesRebalance() bool {
+	return im.Phase == PhaseStable && im.Ranges != nil && im.Ranges.Generation == im.Generation
+}
+
+// NextSequence is the sequence of the next GroupMeta or RangeUpdate of the group, which may be nil.
+func (im *Group) NextSequence() uint64 {
+	if im == nil {
+		return 1
+	}
+	return im.Sequence + 1
+}
+
+// few is how many members are looked for one after another.
+const few = 8
+
+// MemberIndex returns the index of a member, or -1.
+func (im *Group) MemberIndex(id string) int {
+	if im.index != nil {
+		if i, ok := im.index[id]; ok {
+			return i
+		}
+		return -1
+	}
+	for i := range im.Members {
+		if im.Members[i].MemberID == id {
+			return i
+		}
+	}
+	return -1
+}
+
+// InstanceIndex returns the index of a static member, or -1.
+func (im *Group) InstanceIndex(id string) int {
+	return slices.IndexFunc(im.Members, func(mi MemberImage) bool { return mi.InstanceID != nil && *mi.InstanceID == id })
+}
+
+func (im *Group) setMembers(members []MemberImage) {
+	im.Members, im.index = members, nil
+	if len(members) > few {
+		im.index = make(map[string]int, len(members))
+		for i := range members {
+			im.index[members[i].MemberID] = i
+		}
+	}
+}
+
+// addMember adds a member that is not there yet.
+func (im *Group) addMember(mi MemberImage) {
+	im.Members = append(im.Members, mi)
+	if im.index == nil {
+		im.setMembers(im.Members)
+		return
+	}
+	im.index[mi.MemberID] = len(im.Members) - 1
+}
+
+// replaceMember puts a member, who may have another id, in the place of one that is there.
+func (im *Group) replaceMember(i int, mi MemberImage) {
+	if im.index != nil {
+		delete(im.index, im.Members[i].MemberID)
+		im.index[mi.MemberID] = i
+	}
+	im.Members[i] = mi
+}
+
+// fill writes the whole group into r, whose slices are used again.
+func (im *Group) fill(r *GroupImage) {
+	r.Meta = GroupMeta{
+		Group: im.Name, Sequence: im.Sequence, Phase: im.Phase, Generation: im.Generation,
+		ProtocolType: im.ProtocolType, Protocol: im.Protocol, Leader: im.Leader, StateTime: im.StateTime, Members: im.Members,
+	}
+	topics := r.Topics[:0]
+	for _, o := range im.Topics {
+		if len(topics) < cap(topics) {
+			topics = topics[:len(topics)+1]
+		} else {
+			topics = append(topics, StoredTopic{})
+		}
+		t := &topics[len(topics)-1]
+		t.Name, t.ID, t.Partitions = o.Topic.Name, o.ID, t.Partitions[:0]
+		o.Each(func(partition int32, p Offset) {
+			metadata, expire := o.Extra(p)
+			t.Partitions = append(t.Partitions, StoredOffset{
+				OffsetPartition: OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata},
+				CommitTime:      p.CommitTime,
+				ExpireTime:      expire,
+			})
+		})
+	}
+	r.Topics = topics
+	r.Shared = im.Ranges.image()
+}
+
+// Refusal is what a member is told that the image no longer has: whether it may come back, or has been replaced.
+func (im *Group) Refusal(instance *string) Code {
+	if im != nil && instance != nil && im.InstanceIndex(*instance) >= 0 {
+		return FencedInstanceID
+	}
+	return UnknownMemberID
+}

@@ -1,0 +1,116 @@
+package image
+
+import "fmt"
+
+// The invariants of the state. Those of the leader's volatile half are in package group.
+//
+//	I1  A group is found under its name, and stands in order at its place.
+//	I2  The counts of members and offsets are those of the groups.
+//	I3  A group has members if and only if its phase is not PhaseEmpty; their ids differ; its leader is one of them, but a
+//	    range group has none.
+//	I4  Offsets are sorted by topic and id, none is counted twice, and each topic knows how many groups hold it.
+//	I13 Partitions with a frontier are sorted, and each has an offset among the group's: the low watermark.
+//	I14 In a classic group nothing is held, nothing drains, and each frontier that is left says more than an offset.
+//	I15 In a range group workers have distinct numbers, each held range belongs to one of them under a lease that the clock has
+//	    passed, and each draining range is still held by the worker that has to give it back.
+
+// mustHold panics when an invariant is broken. A check looks at the whole state, so a large one is not checked each time.
+func (st *State) mustHold() {
+	if st.unchecked++; st.unchecked < (len(st.order)+st.members+st.offsets)/256 {
+		return
+	}
+	st.unchecked = 0
+	if err := st.Check(); err != nil {
+		panic(err)
+	}
+}
+
+// Check returns which invariant is broken, if any. Its cost grows with the whole state.
+func (st *State) Check() error {
+	members, count, withoutID := 0, 0, 0
+	if len(st.order) != len(st.groups) {
+		return fmt.Errorf("I1: %d groups in order, %d by name", len(st.order), len(st.groups))
+	}
+	held := make(map[*Topic]int)
+	for i, im := range st.order {
+		if st.groups[im.Name] != im || im.place != i {
+			return fmt.Errorf("I1: group %q at %d", im.Name, i)
+		}
+		members += len(im.Members)
+		if err := im.check(); err != nil {
+			return fmt.Errorf("group %q: %w", im.Name, err)
+		}
+		for _, o := range im.Topics {
+			count += o.count
+			held[o.Topic]++
+			if o.ID == (TopicID{}) {
+				withoutID++
+			}
+			if st.topics[o.Topic.Name] != o.Topic {
+				return fmt.Errorf("I4: group %q holds a forgotten topic %q", im.Name, o.Topic.Name)
+			}
+		}
+	}
+	if members != st.members || count != st.offsets || withoutID != st.withoutID {
+		return fmt.Errorf("I2: counted %d %d %d, images have %d %d %d",
+			st.members, st.offsets, st.withoutID, members, count, withoutID)
+	}
+	for i, t := range st.names {
+		sum := 0
+		for _, h := range t.held {
+			sum += h.groups
+		}
+		if st.topics[t.Name] != t || t.place != i || sum != held[t] || sum == 0 && !t.Known {
+			return fmt.Errorf("I4: topic %q is held %d times, counted %d", t.Name, held[t], sum)
+		}
+	}
+	return nil
+}
+
+func (im *Group) check() error {
+	if (im.Phase == PhaseEmpty) != (len(im.Members) == 0) {
+		return fmt.Errorf("I3: phase %d with %d members", im.Phase, len(im.Members))
+	}
+	for i := range im.Members {
+		if im.MemberIndex(im.Members[i].MemberID) != i {
+			return fmt.Errorf("I3: member %q", im.Members[i].MemberID)
+		}
+	}
+	if len(im.Members) > 0 && !im.IsRange() && im.MemberIndex(im.Leader) < 0 {
+		return fmt.Errorf("I3: leader %q is no member", im.Leader)
+	}
+	for i, o := range im.Topics {
+		if i > 0 && compareTopics(im.Topics[i-1], o.Topic.Name, o.ID) >= 0 {
+			return fmt.Errorf("I4: topic %q is out of order", o.Topic.Name)
+		}
+		if err := o.check(); err != nil {
+			return fmt.Errorf("I4: topic %q: %w", o.Topic.Name, err)
+		}
+	}
+	if im.Ranges != nil {
+		return im.Ranges.check()
+	}
+	return nil
+}
+
+func (o *Offsets) check() error {
+	n, extras, last := 0, 0, int32(-1)
+	bad := ""
+	o.Each(func(partition int32, p Offset) {
+		n++
+		if p.slot >= firstExtra {
+			extras++
+		}
+		if partition <= last || p.slot == absent {
+			bad = fmt.Sprintf("partition %d after %d", partition, last)
+		}
+		last = partition
+	})
+	if len(o.sparse) > 0 && int(o.sparse[0].partition) < len(o.dense) {
+		bad = "sparse below dense"
+	}
+	if bad != "" || n != o.count || n == 0 || extras+len(o.free) != len(o.extras) {
+		return fmt.Errorf("%d offsets counted %d, %d of %d extras and %d free %s", n, o.count, extras, len(o.extras), len(o.free), bad)
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package image
+
+import (
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// AssignmentOf returns all that a member of a range group holds by the image; nil if it is no member. What is draining is
+// shown as the member was told; a range that is to stay is shown so from when it has its new lease.
+func AssignmentOf(im *Group, memberID string, maxSteps int, readCommitted bool) *RangeAssignment {
+	if !im.IsRange() {
+		return nil
+	}
+	s := im.Ranges
+	mb := s.Member(memberID)
+	if mb == nil {
+		return nil
+	}
+	a := &RangeAssignment{Range: !mb.Plain, Epoch: mb.Applied, ReadCommitted: readCommitted, MaxSteps: maxSteps}
+	places := make(map[keyrange.Worker]int, len(mb.Workers))
+	for i := range mb.Workers {
+		a.Workers = append(a.Workers, mb.Workers[i].ID)
+		places[mb.Workers[i].Number] = i
+	}
+	var last *PartitionImage
+	outdated := false
+	for _, p := range s.Partitions {
+		if last == nil || last.Topic != p.Topic || last.ID != p.ID {
+			outdated = im.outdated(p)
+		}
+		last = p
+		if outdated {
+			continue
+		}
+		ranges := p.assigned(mb, places)
+		if len(ranges) == 0 {
+			continue
+		}
+		if n := len(a.Topics); n == 0 || a.Topics[n-1].Topic != p.Topic {
+			a.Topics = append(a.Topics, AssignedTopic{Topic: p.Topic})
+		}
+		t := &a.Topics[len(a.Topics)-1]
+		t.Partitions = append(t.Partitions, AssignedPartition{Partition: p.Partition, Ranges: ranges})
+	}
+	return a
+}
+
+// outdated tells whether a partition is of a topic whose name has passed on to another one.
+func (im *Group) outdated(p *PartitionImage) bool {
+	i, ok := im.TopicIndex(p.Topic, p.ID)
+	if !ok {
+		return true
+	}
+	t := im.Topics[i].Topic
+	return t.Known && t.ID != p.ID
+}
+
+// assigned lists what a member's workers hold of the partition. A plain member holds all of it or nothing.
+func (p *PartitionImage) assigned(mb *RangeMember, places map[keyrange.Worker]int) []AssignedRange {
+	if mb.Plain {
+		lease, whole := p.WholeOf(mb)
+		if !whole {
+			return nil
+		}
+		r := AssignedRange{Range: keyrange.Whole(), Lease: lease, Until: -1, Steps: p.Steps(keyrange.Whole())}
+		if len(p.Drains) > 0 {
+			r.Draining, r.Until = true, p.Drains[0].Until
+		}
+		return []AssignedRange{r}
+	}
+	var out []AssignedRange
+	for r, owner := range p.Owners.All() {
+		worker, ok := places[owner.Worker]
+		if !ok {
+			continue
+		}
+		for _, cut := range p.cutByDrains(r) {
+			cut.Worker, cut.Lease, cut.Steps = worker, owner.Lease, p.Steps(cut.Range)
+			out = append(out, cut)
+		}
+	}
+	return out
+}
+
+// WholeOf tells whether a member's workers hold all of the partition, and the newest of the leases.
+func (p *PartitionImage) WholeOf(mb *RangeMember) (lease keyrange.Lease, whole bool) {
+	for _, owner := range p.Owners.All() {
+		if !mb.Has(owner.Worker) {
+			return 0, false
+		}
+		lease = max(lease, owner.Lease)
+	}
+	return lease, true
+}
+
+// Has tells whether a worker is one of the member's.
+func (mb *RangeMember) Has(w keyrange.Worker) bool {
+	for i := range mb.Workers {
+		if mb.Workers[i].Number == w {
+			return true
+		}
+	}
+	return false
+}
+
+// worker returns the number of a worker-id of the member; 0 if it has none such.
+func (mb *RangeMember) worker(id string) keyrange.Worker {
+	for i := range mb.Workers {
+		if mb.Workers[i].ID == id {
+			return mb.Workers[i].Number
+		}
+	}
+	return 0
+}
+
+// cutByDrains divides a range where a drain begins or ends.
+func (p *PartitionImage) cutByDrains(r keyrange.Range) []AssignedRange {
+	if len(p.Drains) == 0 {
+		return []AssignedRange{{Range: r, Until: -1}}
+	}
+	var out []AssignedRange
+	from := uint64(r.Lo) // of what is not in out; one beyond the last slot in the end
+	quiet := func(to uint64) {
+		if from < to {
+			out = append(out, AssignedRange{Range: keyrange.Range{Lo: uint32(from), Hi: uint32(to - 1)}, Until: -1})
+		}
+	}
+	for i := range p.Drains {
+		d := &p.Drains[i]
+		in := d.Range.Overlap(r)
+		if in.Empty() {
+			continue
+		}
+		quiet(uint64(in.Lo))
+		out = append(out, AssignedRange{Range: in, Draining: true, Until: d.Until})
+		from = uint64(in.Hi) + 1
+	}
+	quiet(uint64(r.Hi) + 1)
+	return out
+}
+
+// Steps is the frontier within r.
+func (p *PartitionImage) Steps(r keyrange.Range) []AssignedStep {
+	var out []AssignedStep
+	for in, at := range p.Frontier.In(r) {
+		if plant.StartAboveFrontier {
+			at.Offset++
+		}
+		out = append(out, AssignedStep{Lo: in.Lo, Position: at})
+	}
+	return out
+}
+
+// AssignedStep is a position from slot Lo on to the next step, or to the end of the range.
+type AssignedStep struct {
+	Lo       uint32
+	Position keyrange.Position
+}
+
+// AssignedRange is a range that a member holds.
+type AssignedRange struct {
+	Range    keyrange.Range
+	Worker   int // index of RangeAssignment.Workers
+	Lease    keyrange.Lease
+	Draining bool
+	Until    int64 // with Draining: the offset up to which to go on; -1: stop at once
+	Steps    []AssignedStep
+}
+
+// AssignedPartition is what a member holds of a partition. A plain member holds all of it: one range.
+type AssignedPartition struct {
+	Partition int32
+	Ranges    []AssignedRange
+}
+
+// AssignedTopic is what a member holds of a topic.
+type AssignedTopic struct {
+	Topic      string
+	Partitions []AssignedPartition
+}
+
+// RangeAssignment is all that a member of a range group holds.
+type RangeAssignment struct {
+	Range         bool // the member is a range member: a frame goes with the assignment
+	Epoch         keyrange.Lease
+	ReadCommitted bool
+	MaxSteps      int
+	Workers       []string
+	Topics        []AssignedTopic
+}

@@ -1,0 +1,363 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// applyRangeCommit raises the frontiers of a range group, and frees what is given back with it. What is refused is
+// refused alone.
+func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
+	im := st.groups[r.Group]
+	if !im.IsRange() {
+		return st.applyStrayCommit(im, r)
+	}
+	mb, code := im.Ranges.guard(&r.Guard)
+	if code != None {
+		return Outcome{Code: code, Stale: true}
+	}
+	out, at, taken, next := refusals{topics: r.Topics}, 0, false, 0
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		id := st.PresentID(t.Name, t.ID)
+		for j := range t.Partitions {
+			out.at = at
+			if p := im.Ranges.findNear(&next, t.Name, id, t.Partitions[j].Partition); st.commitRanges(im, mb, p, &t.Partitions[j], r, &out) {
+				taken = true
+			}
+			at++
+		}
+	}
+	if taken {
+		st.touch(im)
+	}
+	return Outcome{Partitions: out.codes, Refused: out.ranges}
+}
+
+// commitRanges commits one partition, nil if it has no frontier, and tells whether any of it was taken.
+func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartition, r *RangeCommit, out *refusals) bool {
+	if p == nil {
+		p = &unopenedPartition
+	}
+	taken, metadata := false, ""
+	switch c.Form {
+	case CommitFine:
+		for i := range c.Entries {
+			took, code := p.commitEntry(mb, &c.Entries[i], c.End)
+			taken = taken || took
+			if code != None {
+				out.add(i, code)
+			}
+		}
+	case CommitCoarse:
+		code := p.commitCoarse(mb, c)
+		if taken = code == None; !taken {
+			out.add(0, code)
+		}
+	case CommitPlain:
+		code := p.commitPlain(mb, c)
+		metadata = c.Metadata
+		if taken = code == None; !taken {
+			out.partition(code)
+		}
+	default:
+		out.partition(InvalidRequest)
+	}
+	if taken {
+		if plant.DroppedStep || plant.MergeHigher {
+			plantCap(&p.Frontier, r.MaxSteps)
+		}
+		p.Frontier.Cap(r.MaxSteps)
+		st.storeLowWatermark(im, p, r.CommitTime, metadata)
+	}
+	return taken
+}
+
+// unopenedPartition stands for a partition without a frontier: nobody holds any of it, so it is never written to.
+var unopenedPartition PartitionImage
+
+// guard finds the member that commits.
+func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
+	if d.Simple {
+		return nil, UnknownMemberID
+	}
+	i := s.im.MemberIndex(d.MemberID)
+	if d.InstanceID != nil {
+		if i < 0 || s.im.Members[i].InstanceID == nil || *s.im.Members[i].InstanceID != *d.InstanceID {
+			if s.im.InstanceIndex(*d.InstanceID) >= 0 {
+				return nil, FencedInstanceID
+			}
+			return nil, UnknownMemberID
+		}
+	}
+	switch {
+	case i < 0:
+		return nil, UnknownMemberID
+	case s.Members[i].Generation != d.Generation:
+		return nil, IllegalGeneration
+	}
+	return &s.Members[i], None
+}
+
+// commitEntry commits a range of the fine form, and tells whether the raise was taken: a release may be refused alone.
+func (p *PartitionImage) commitEntry(mb *RangeMember, e *RangeEntry, end int64) (bool, Code) {
+	in, owner := p.Owners.At(e.Range.Lo)
+	switch {
+	case e.Range.Empty():
+		return false, InvalidRequest
+	case plant.RaiseWithoutLease && !e.Release && !owner.Free():
+	case plant.ReleaseAfterReturn && e.Release && in.Covers(e.Range) && mb.Has(owner.Worker):
+	case owner.Free() || owner.Lease != e.Lease || !in.Covers(e.Range) || !mb.Has(owner.Worker):
+		if p.partlyOf(mb, e.Range) {
+			return false, RebalanceInProgress // it is the member's, under a lease that it has yet to learn
+		}
+		return false, IllegalGeneration
+	}
+	if code := p.bound(e.Position, end); code != None {
+		return false, code
+	}
+	if e.Reset {
+		p.Frontier.Reset(e.Range, e.Position)
+	} else {
+		p.Frontier.Raise(e.Range, e.Position)
+	}
+	if !e.Release || plant.LostRelease {
+		return true, None
+	}
+	if p.returningIn(e.Range) && !plant.ReleaseAfterReturn {
+		return true, RebalanceInProgress // it stays with its owner, who has yet to learn that
+	}
+	if in.Lo < e.Range.Lo && e.Range.Hi < in.Hi && p.Owners.Len() >= MaxPieces {
+		return true, RebalanceInProgress // it would leave one more piece
+	}
+	if err := p.Owners.Release(e.Range, owner); err != nil {
+		return true, IllegalGeneration
+	}
+	p.endDrains(e.Range)
+	return true, None
+}
+
+// MaxPieces is how many ranges of a partition may be held, beyond which none is given back out of the middle of another: a
+// frame would have no room for what is left.
+const MaxPieces = 256
+
+// partlyOf tells whether any of r is held by the member.
+func (p *PartitionImage) partlyOf(mb *RangeMember, r keyrange.Range) bool {
+	for _, owner := range p.Owners.In(r) {
+		if mb.Has(owner.Worker) {
+			return true
+		}
+	}
+	return false
+}
+
+// bound tells why an offset cannot be one up to which all is processed.
+func (p *PartitionImage) bound(at keyrange.Position, end int64) Code {
+	switch {
+	case at.Offset < 0 || end >= 0 && at.Offset > end:
+		return OffsetOutOfRange
+	case end < 0:
+		if known, _ := p.Frontier.High(keyrange.Whole()); at.Offset > known.Offset {
+			return CoordinatorLoadInProgress
+		}
+	}
+	return None
+}
+
+// commitCoarse raises what a worker holds under leases that it knew. What it was granted meanwhile is not skipped.
+func (p *PartitionImage) commitCoarse(mb *RangeMember, c *RangePartition) Code {
+	w := mb.worker(c.Worker)
+	if w == 0 {
+		return IllegalGeneration
+	}
+	if code := p.bound(c.Position, c.End); code != None {
+		return code
+	}
+	covered := false
+	for r, lease := range p.Owners.HeldBy(w) {
+		if lease <= min(c.Applied, mb.Applied) || plant.CoarseLaterGrant {
+			covered = true
+			p.Frontier.Raise(r, c.Position)
+		}
+	}
+	if !covered {
+		return RebalanceInProgress
+	}
+	return None
+}
+
+// commitPlain commits one offset for all that the member holds of the partition. Of a plain member that is all of it, and
+// a commit below its last one takes all of it back: a rewind.
+func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
+	if c.Partition < 0 {
+		return UnknownTopicOrPartition
+	}
+	synced := mb.Applied
+	if c.Applied != 0 {
+		synced = min(synced, c.Applied)
+	}
+	if mb.Plain {
+		if lease, whole := p.WholeOf(mb); !whole || lease > synced {
+			return RebalanceInProgress
+		}
+	}
+	if code := p.bound(c.Position, c.End); code != None {
+		return code
+	}
+	if mb.Plain {
+		last := p.PlainAt
+		if last < 0 {
+			last = p.Frontier.LowWatermark().Offset
+		}
+		if c.Position.Offset < last {
+			p.Frontier.Reset(keyrange.Whole(), c.Position)
+		} else {
+			p.Frontier.Raise(keyrange.Whole(), c.Position)
+		}
+		p.PlainAt = c.Position.Offset
+		return None
+	}
+	covered := false
+	for r, owner := range p.Owners.All() {
+		if owner.Lease <= synced && mb.Has(owner.Worker) {
+			covered = true
+			p.Frontier.Raise(r, c.Position)
+		}
+	}
+	if !covered {
+		return RebalanceInProgress
+	}
+	return None
+}
+
+// applyStrayCommit takes a commit that was decided on while the group was a range group, or that creates a group: its plain
+// partitions go the classic way, and nobody holds a range.
+func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
+	if code := im.guard(&r.Guard); code != None {
+		return Outcome{Code: code, Stale: true}
+	}
+	if im == nil {
+		im = st.imageOf(r.Group)
+	}
+	out, at := refusals{topics: r.Topics}, 0
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		for j := range t.Partitions {
+			c := &t.Partitions[j]
+			out.at = at
+			at++
+			switch c.Form {
+			case CommitPlain:
+				plain := OffsetTopic{Name: t.Name, ID: t.ID, Partitions: []OffsetPartition{{
+					Partition: c.Partition, LeaderEpoch: c.Position.LeaderEpoch, Offset: c.Position.Offset, Metadata: c.Metadata,
+				}}}
+				if !st.putTopic(im, &plain, r.CommitTime, -1, r.Guard.Simple) {
+					out.partition(UnknownTopicOrPartition)
+				}
+			case CommitCoarse:
+				out.add(0, IllegalGeneration)
+			case CommitFine:
+				for k := range c.Entries {
+					out.add(k, IllegalGeneration)
+				}
+			default:
+				out.partition(InvalidRequest)
+			}
+		}
+	}
+	st.touch(im)
+	return Outcome{Partitions: out.codes, Refused: out.ranges}
+}
+
+// applyCommitToRanges takes a classic commit that found its group a range group: each partition is committed as a plain one.
+func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
+	mb, code := im.Ranges.guard(&r.Guard)
+	if code != None {
+		return Outcome{Code: code, Stale: true}
+	}
+	rc, at, taken := RangeCommit{CommitTime: r.CommitTime, MaxSteps: maxClassicSteps}, 0, false
+	total := 0
+	for i := range r.Topics {
+		total += len(r.Topics[i].Partitions)
+	}
+	out := refusals{total: total}
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		id := st.PresentID(t.Name, t.ID)
+		for j := range t.Partitions {
+			from := &t.Partitions[j]
+			c := RangePartition{
+				Partition: from.Partition, Form: CommitPlain, Metadata: from.Metadata, End: max(from.Offset, 0),
+				Position: keyrange.Position{Offset: from.Offset, LeaderEpoch: from.LeaderEpoch},
+			}
+			out.at = at
+			at++
+			taken = st.commitRanges(im, mb, im.Ranges.Partition(t.Name, id, c.Partition), &c, &rc, &out) || taken
+		}
+	}
+	if taken {
+		st.touch(im)
+	}
+	return Outcome{Partitions: out.codes}
+}
+
+// maxClassicSteps is beyond what a plain commit could leave of steps.
+const maxClassicSteps = 1<<31 - 1
+
+// refusals collects what a commit is refused, and costs nothing as long as that is nothing.
+type refusals struct {
+	topics []RangeTopic
+	total  int // of partitions; 0: to be counted
+	at     int // the partition that is being committed, topics one after another
+	codes  []Code
+	ranges [][]RefusedRange
+}
+
+// partition refuses the partition as a whole.
+func (f *refusals) partition(code Code) {
+	if f.codes == nil {
+		f.codes = make([]Code, f.count())
+	}
+	f.codes[f.at] = moreSevere(f.codes[f.at], code)
+}
+
+// add refuses one range of the partition.
+func (f *refusals) add(index int, code Code) {
+	onPartition := code
+	if code == IllegalGeneration {
+		onPartition = RebalanceInProgress // the other would make clients give up all that they hold
+	}
+	f.partition(onPartition)
+	if f.ranges == nil {
+		f.ranges = make([][]RefusedRange, f.count())
+	}
+	f.ranges[f.at] = append(f.ranges[f.at], RefusedRange{Index: index, Code: code})
+}
+
+func (f *refusals) count() int {
+	if f.total == 0 {
+		for i := range f.topics {
+			f.total += len(f.topics[i].Partitions)
+		}
+	}
+	return f.total
+}
+
+// transientCodes are the codes that a client recovers from by itself, mildest first.
+var transientCodes = [...]Code{None, RebalanceInProgress, CoordinatorLoadInProgress}
+
+// moreSevere picks the code that the client gets: its own mistake outranks a transient code.
+func moreSevere(a, b Code) Code {
+	rank := func(c Code) int {
+		if i := slices.Index(transientCodes[:], c); i >= 0 {
+			return i
+		}
+		return len(transientCodes)
+	}
+	if rank(b) > rank(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,98 @@
+package image
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Ranges is the durable half of a range group beyond that of a classic one. It stays when the group becomes classic
+// again, not active: with the frontiers that say more than an offset, and with what must never be given twice.
+type Ranges struct {
+	im         *Group
+	active     bool
+	Generation int32           // the highest generation given to a member so far
+	clock      keyrange.Lease  // the newest lease that was given
+	NextWorker keyrange.Worker // the lowest number that no worker ever had; 0 is as good as 1
+	Members    []RangeMember   // parallel to image.members, which has what RangeMember.Member says
+	Holders    map[keyrange.Worker]Holder
+	Partitions []*PartitionImage // by topic, id and partition
+}
+
+// Holder says where a worker is: indexes of Ranges.Members and of the member's Workers.
+type Holder struct{ Member, Worker int32 }
+
+// Epoch returns the group's epoch as frames carry it: the newest lease that was given.
+func (s *Ranges) Epoch() keyrange.Lease { return s.clock }
+
+// Partition returns a partition that has a frontier, or nil.
+func (s *Ranges) Partition(topic string, id TopicID, partition int32) *PartitionImage {
+	if i, ok := s.search(topic, id, partition); ok {
+		return s.Partitions[i]
+	}
+	return nil
+}
+
+// findNear is Partition for callers that go through partitions in order. It tries the index *next first, and advances it.
+func (s *Ranges) findNear(next *int, topic string, id TopicID, partition int32) *PartitionImage {
+	i := *next
+	if i >= len(s.Partitions) || comparePartition(s.Partitions[i], topic, id, partition) != 0 {
+		var ok bool
+		if i, ok = s.search(topic, id, partition); !ok {
+			return nil
+		}
+	}
+	*next = i + 1
+	return s.Partitions[i]
+}
+
+// search returns where a partition is, or would be.
+func (s *Ranges) search(topic string, id TopicID, partition int32) (int, bool) {
+	low, high := 0, len(s.Partitions)
+	for low < high {
+		mid := int(uint(low+high) >> 1)
+		c := comparePartition(s.Partitions[mid], topic, id, partition)
+		if c == 0 {
+			return mid, true
+		}
+		if c < 0 {
+			low = mid + 1
+		} else {
+			high = mid
+		}
+	}
+	return low, false
+}
+
+func comparePartition(p *PartitionImage, topic string, id TopicID, partition int32) int {
+	if p.Topic != topic {
+		return strings.Compare(p.Topic, topic)
+	}
+	if p.ID != id {
+		return slices.Compare(p.ID[:], id[:])
+	}
+	return cmp.Compare(p.Partition, partition)
+}
+
+// Member returns a member of an active group, or nil. It is valid until the next record is applied.
+func (s *Ranges) Member(id string) *RangeMember { return s.MemberAt(s.im.MemberIndex(id)) }
+
+// MemberAt returns a member by the index that image.member gives for its id; nil for -1.
+func (s *Ranges) MemberAt(i int) *RangeMember {
+	if i < 0 || i >= len(s.Members) {
+		return nil
+	}
+	return &s.Members[i]
+}
+
+// index builds holders anew.
+func (s *Ranges) index() {
+	s.Holders = make(map[keyrange.Worker]Holder, len(s.Members))
+	for i := range s.Members {
+		for j := range s.Members[i].Workers {
+			s.Holders[s.Members[i].Workers[j].Number] = Holder{int32(i), int32(j)}
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package image
+
+import (
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// check returns which of the invariants 13 to 15 is broken, if any.
+func (s *Ranges) check() error {
+	im := s.im
+	for i, p := range s.Partitions {
+		if p.Partition < 0 || i > 0 && comparePartition(s.Partitions[i-1], p.Topic, p.ID, p.Partition) >= 0 {
+			return fmt.Errorf("I13: partition %d of %q is out of order", p.Partition, p.Topic)
+		}
+		place, ok := im.TopicIndex(p.Topic, p.ID)
+		if !ok {
+			return fmt.Errorf("I13: partition %d of %q has no offset", p.Partition, p.Topic)
+		}
+		low := p.Frontier.LowWatermark()
+		if o, ok := im.Topics[place].Get(p.Partition); !ok || o.Offset != low.Offset || low.Offset < 0 {
+			return fmt.Errorf("I13: partition %d of %q stands at %d and shows %d", p.Partition, p.Topic, low.Offset, o.Offset)
+		}
+		if err := s.checkPartition(p); err != nil {
+			return fmt.Errorf("partition %d of %q: %w", p.Partition, p.Topic, err)
+		}
+	}
+	if !s.active {
+		if len(s.Members)+len(s.Holders) > 0 {
+			return fmt.Errorf("I14: %d members", len(s.Members))
+		}
+		return nil
+	}
+	return s.checkMembers()
+}
+
+func (s *Ranges) checkMembers() error {
+	im, workers := s.im, 0
+	if len(s.Members) != len(im.Members) || im.Generation != s.Generation || im.Phase != PhaseStable {
+		return fmt.Errorf("I15: %d members of %d, generation %d of %d", len(s.Members), len(im.Members), s.Generation, im.Generation)
+	}
+	for i := range s.Members {
+		mb := &s.Members[i]
+		for j := range mb.Workers {
+			workers++
+			if h, ok := s.Holders[mb.Workers[j].Number]; !ok || mb.Workers[j].Number == 0 || h != (Holder{int32(i), int32(j)}) {
+				return fmt.Errorf("I15: worker %d of %q", mb.Workers[j].Number, im.Members[i].MemberID)
+			}
+		}
+		if mb.Applied > s.clock || mb.Generation > s.Generation || im.Members[i].Assignment != nil {
+			return fmt.Errorf("I15: member %q is in generation %d of %d and applied %d of %d", im.Members[i].MemberID, mb.Generation, s.Generation, mb.Applied, s.clock)
+		}
+	}
+	if workers != len(s.Holders) {
+		return fmt.Errorf("I15: %d workers, %d by number", workers, len(s.Holders))
+	}
+	return nil
+}
+
+func (s *Ranges) checkPartition(p *PartitionImage) error {
+	if !s.active {
+		if p.Owners.Len() > 0 || p.Drains != nil || p.Frontier.Len() == 1 {
+			return fmt.Errorf("I14: %d ranges, %d drains, %d steps", p.Owners.Len(), len(p.Drains), p.Frontier.Len())
+		}
+		return nil
+	}
+	for r, owner := range p.Owners.All() {
+		if _, ok := s.Holders[owner.Worker]; !ok && !owner.Free() || owner.Lease > s.clock {
+			return fmt.Errorf("I15: %v is of %v at clock %d", r, owner, s.clock)
+		}
+	}
+	for i, d := range p.Drains {
+		if !p.Owners.Holds(d.Range, keyrange.Owner{Worker: d.Worker, Lease: d.Lease}) || i > 0 && p.Drains[i-1].Range.Hi >= d.Range.Lo {
+			return fmt.Errorf("I15: %v drains from worker %d with lease %d", d.Range, d.Worker, d.Lease)
+		}
+	}
+	if p.Drains != nil && len(p.Drains) == 0 {
+		return fmt.Errorf("I15: an empty list of drains is not nil")
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Each partition with a frontier has an offset among the group's ordinary ones, which is the low watermark. So all that
+// knows offsets only (OffsetFetch, expiry, deletion, a plain client) needs to know nothing of frontiers.
+
+// PresentID returns the id of a topic that a record names: its own, or else the one that Kafka has told.
+func (st *State) PresentID(topic string, id TopicID) TopicID {
+	if id == (TopicID{}) {
+		if known := st.topics[topic]; known != nil && known.Known {
+			return known.ID
+		}
+	}
+	return id
+}
+
+// storeLowWatermark puts the low watermark of a partition into the group's offsets.
+func (st *State) storeLowWatermark(im *Group, p *PartitionImage, now int64, metadata string) {
+	low := p.Frontier.LowWatermark()
+	o := st.offsetsOf(im, p.Topic, p.ID)
+	if before, ok := o.Get(p.Partition); !ok || before.Offset != low.Offset {
+		p.LowSince = now
+	}
+	o.grow(int(p.Partition)+1, 1)
+	at := OffsetPartition{Partition: p.Partition, LeaderEpoch: low.LeaderEpoch, Offset: low.Offset, Metadata: metadata}
+	if o.put(&at, now, -1) {
+		st.offsets++
+	}
+}
+
+// closePartition forgets a partition and its offset.
+func (st *State) closePartition(im *Group, p *PartitionImage) {
+	topic, id, partition := p.Topic, p.ID, p.Partition
+	im.dropFrontier(topic, id, partition)
+	place, ok := im.TopicIndex(topic, id)
+	if !ok {
+		return
+	}
+	o := im.Topics[place]
+	if o.remove(partition) {
+		st.offsets--
+	}
+	st.dropIfNone(im, o)
+}
+
+// insert adds a partition that is not there yet.
+func (s *Ranges) insert(p *PartitionImage) {
+	i, _ := s.search(p.Topic, p.ID, p.Partition)
+	s.Partitions = slices.Insert(s.Partitions, i, p)
+}
+
+// dropFrontier forgets the frontier of a partition, and with it who holds what of it. Its offset stays.
+func (im *Group) dropFrontier(topic string, id TopicID, partition int32) {
+	if im.Ranges == nil {
+		return
+	}
+	if i, ok := im.Ranges.search(topic, id, partition); ok {
+		im.Ranges.Partitions = slices.Delete(im.Ranges.Partitions, i, i+1)
+	}
+}
+
+// dropFrontiers forgets the frontiers of a topic under one id.
+func (im *Group) dropFrontiers(topic string, id TopicID) {
+	if im.Ranges != nil {
+		im.Ranges.Partitions = slices.DeleteFunc(im.Ranges.Partitions, func(p *PartitionImage) bool { return p.Topic == topic && p.ID == id })
+	}
+}
+
+// moveFrontier moves the frontier of a partition from the topic without an id to the one with it, if there is none.
+func (im *Group) moveFrontier(topic string, partition int32, id TopicID) {
+	s := im.Ranges
+	if s == nil || s.Partition(topic, id, partition) != nil {
+		return
+	}
+	if i, ok := s.search(topic, TopicID{}, partition); ok {
+		p := s.Partitions[i]
+		s.Partitions = slices.Delete(s.Partitions, i, i+1)
+		p.ID = id
+		s.insert(p)
+	}
+}
+
+// raiseLeftFrontier takes a plain commit of a classic group to a partition that was shared before: ranges that are ahead stay ahead,
+// and a commit below the last one takes all of them back (a rewind). It reports no code, as a classic commit is taken
+// whatever it says. A frontier that says no more than the offset is forgotten.
+func (s *Ranges) raiseLeftFrontier(topic string, id TopicID, at *OffsetPartition, commitTime int64, rewind bool) {
+	i, ok := s.search(topic, id, at.Partition)
+	if !ok {
+		return
+	}
+	p := s.Partitions[i]
+	low := p.Frontier.LowWatermark()
+	if !rewind && at.Offset >= low.Offset {
+		p.Frontier.Raise(keyrange.Whole(), keyrange.Position{Offset: at.Offset, LeaderEpoch: at.LeaderEpoch})
+		if p.Frontier.Len() > 1 {
+			if at.Offset > low.Offset {
+				p.LowSince = commitTime
+			}
+			return
+		}
+	}
+	s.Partitions = slices.Delete(s.Partitions, i, i+1)
+}
+
+// Committed returns the group's offset of a partition.
+func (im *Group) Committed(topic string, id TopicID, partition int32) (keyrange.Position, bool) {
+	at, ok := im.TopicIndex(topic, id)
+	if !ok {
+		return keyrange.Position{}, false
+	}
+	p, ok := im.Topics[at].Get(partition)
+	if !ok || p.Offset < 0 {
+		return keyrange.Position{}, false
+	}
+	return keyrange.Position{Offset: p.Offset, LeaderEpoch: max(p.Epoch, keyrange.NoLeaderEpoch)}, true
+}
+
+// HighestPartition returns the highest partition of a topic that has a frontier or an offset, or -1.
+func (im *Group) HighestPartition(topic string, id TopicID) int32 {
+	top := im.Ranges.highest(topic, id)
+	if at, ok := im.TopicIndex(topic, id); ok {
+		im.Topics[at].Each(func(partition int32, _ Offset) { top = max(top, partition) })
+	}
+	return top
+}
+
+// highest returns the highest partition of a topic that has a frontier, or -1.
+func (s *Ranges) highest(topic string, id TopicID) int32 {
+	if s == nil {
+		return -1
+	}
+	at, _ := s.search(topic, id, 1<<31-1)
+	if at == 0 || s.Partitions[at-1].Topic != topic || s.Partitions[at-1].ID != id {
+		return -1
+	}
+	return s.Partitions[at-1].Partition
+}

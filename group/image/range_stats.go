@@ -1,0 +1,89 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// RangeGroups calls f for each range group, with the topics that its members subscribe to, each once, by name.
+func (st *State) RangeGroups(f func(name string, topics []string)) {
+	for _, im := range st.order {
+		if im.IsRange() {
+			f(im.Name, im.Ranges.subscriptions())
+		}
+	}
+}
+
+// RangeTopics returns what RangeGroups says of one group; shared is false if the group is none, or does not exist.
+func (st *State) RangeTopics(name string) (topics []string, shared bool) {
+	im := st.groups[name]
+	if !im.IsRange() {
+		return nil, false
+	}
+	return im.Ranges.subscriptions(), true
+}
+
+func (s *Ranges) subscriptions() []string {
+	var topics []string
+	for i := range s.Members {
+		topics = append(topics, s.Members[i].Topics...)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// RangeStats sums up the range groups, for metrics. Each bound has the most that there is of any partition.
+type RangeStats struct {
+	Groups, Workers, Partitions int
+
+	Drains      int   // ranges that are draining at present
+	OldestDrain int64 // Unix milliseconds when the oldest of them began; 0: there is none
+	MostSteps   int   // steps of a frontier
+	MostRanges  int   // ranges of a partition that are held
+	WidestGap   int64 // spread: offsets between the least and the greatest of a frontier
+	// OldestLow is since when a low watermark has stood while other slots of its partition are further, in Unix
+	// milliseconds; 0: none does.
+	OldestLow int64
+}
+
+// RangeStats returns the sums; its cost grows with the steps of all frontiers.
+func (st *State) RangeStats() RangeStats {
+	var s RangeStats
+	for _, im := range st.order {
+		if !im.IsRange() {
+			continue
+		}
+		s.Groups++
+		for i := range im.Ranges.Members {
+			s.Workers += len(im.Ranges.Members[i].Workers)
+		}
+		for _, p := range im.Ranges.Partitions {
+			s.add(p)
+		}
+	}
+	return s
+}
+
+func (s *RangeStats) add(p *PartitionImage) {
+	s.Partitions++
+	s.Drains += len(p.Drains)
+	for i := range p.Drains {
+		s.OldestDrain = earlier(s.OldestDrain, p.Drains[i].Since)
+	}
+	s.MostSteps = max(s.MostSteps, p.Frontier.Len())
+	s.MostRanges = max(s.MostRanges, p.Owners.Len())
+	high, _ := p.Frontier.High(keyrange.Whole())
+	if gap := high.Offset - p.Frontier.LowWatermark().Offset; gap > 0 {
+		s.WidestGap = max(s.WidestGap, gap)
+		s.OldestLow = earlier(s.OldestLow, p.LowSince)
+	}
+}
+
+// earlier returns the earlier of two instants, of which a is 0 if there is none.
+func earlier(a, b int64) int64 {
+	if a == 0 {
+		return b
+	}
+	return min(a, b)
+}

@@ -1,0 +1,151 @@
+package image
+
+import (
+	"hash/fnv"
+	"slices"
+	"strings"
+)
+
+// State is the durable state of all groups of a shard. It is not safe for concurrent use.
+type State struct {
+	groups map[string]*Group
+	order  []*Group // so that the groups can be walked without the order of a map
+	topics map[string]*Topic
+	names  []*Topic // all topics, likewise
+
+	index        uint64 // of the newest log entry that was applied; leases are made of it
+	members      int
+	offsets      int
+	withoutID    int // topics of groups that are held under the zero id
+	topicChanges uint64
+
+	dirty       []string // names of groups
+	dirtyTopics []string
+	scratch     GroupImage
+
+	watch     func(name string, im *Group)
+	unchecked int // records since the invariants were last checked, under their build tag
+}
+
+// New returns an empty state. Unless nil, watch is called when a record creates a group, and with a nil group when one removes it.
+func New(watch func(name string, im *Group)) *State {
+	if watch == nil {
+		watch = func(string, *Group) {}
+	}
+	return &State{groups: make(map[string]*Group), topics: make(map[string]*Topic), watch: watch}
+}
+
+// Group returns the group of this name, or nil.
+func (st *State) Group(name string) *Group { return st.groups[name] }
+
+// Groups lists all groups. The list is valid until the next record is applied.
+func (st *State) Groups() []*Group { return st.order }
+
+// Topic returns the topic of this name, or nil if Kafka has not told of it and no group has offsets of it.
+func (st *State) Topic(name string) *Topic { return st.topics[name] }
+
+// TopicChanges grows with each record about topics.
+func (st *State) TopicChanges() uint64 { return st.topicChanges }
+
+// Size counts groups, their members and their offsets, in constant time.
+func (st *State) Size() (groups, members, offsets int) { return len(st.order), st.members, st.offsets }
+
+// imageOf returns a group, new if need be.
+func (st *State) imageOf(name string) *Group {
+	im := st.groups[name]
+	if im == nil {
+		im = &Group{Name: strings.Clone(name), place: len(st.order)}
+		st.groups[im.Name] = im
+		st.order = append(st.order, im)
+		st.watch(im.Name, im)
+	}
+	return im
+}
+
+// dropImage removes a group and returns how many offsets it had.
+func (st *State) dropImage(im *Group) int {
+	removed := 0
+	for _, o := range im.Topics {
+		removed += o.count
+		st.unhold(o.Topic, o.ID)
+	}
+	st.offsets -= removed
+	st.members -= len(im.Members)
+	st.touch(im)
+	delete(st.groups, im.Name)
+	last := len(st.order) - 1
+	st.order[last].place = im.place
+	st.order[im.place] = st.order[last]
+	st.order[last] = nil
+	st.order = st.order[:last]
+	st.watch(im.Name, nil)
+	return removed
+}
+
+// MarkAllDirty makes the next [State.TakeDirty] give the whole state.
+func (st *State) MarkAllDirty() {
+	for _, im := range st.order {
+		st.touch(im)
+	}
+	for _, t := range st.names {
+		st.dirtyTopics = append(st.dirtyTopics, t.Name)
+	}
+}
+
+// touch marks a group for the materialised copy.
+func (st *State) touch(im *Group) {
+	if !im.dirty {
+		im.dirty = true
+		st.dirty = append(st.dirty, im.Name)
+	}
+}
+
+// TakeDirty calls f for every group and topic that changed since the last call, with the record that rebuilds it, in the
+// order of their keys; a nil record means it is gone. The records may share memory with the image: encode them at once.
+// What a GroupImage record brought is not a change: it comes from the copy.
+func (st *State) TakeDirty(f func(key Key, r Record)) {
+	slices.Sort(st.dirty)
+	for _, name := range slices.Compact(st.dirty) {
+		key := Key{Kind: KindGroup, Name: name}
+		im := st.groups[name]
+		if im == nil {
+			f(key, nil)
+			continue
+		}
+		im.dirty = false
+		im.fill(&st.scratch)
+		f(key, &st.scratch)
+	}
+	slices.Sort(st.dirtyTopics)
+	for _, name := range slices.Compact(st.dirtyTopics) {
+		key := Key{Kind: KindTopic, Name: name}
+		if t := st.topics[name]; t != nil && t.Known {
+			f(key, &TopicUpsert{Name: t.Name, ID: t.ID, Partitions: t.Partitions})
+		} else {
+			f(key, nil)
+		}
+	}
+	clear(st.dirty)
+	clear(st.dirtyTopics)
+	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
+}
+
+// Hash sums up the image: two machines that hold the same durable state have the same hash, however they came by it.
+func (st *State) Hash() uint64 {
+	h := hasher{fnv.New64a()}
+	groups := slices.Clone(st.order)
+	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
+	var r GroupImage
+	for _, im := range groups {
+		im.fill(&r)
+		h.group(&r)
+	}
+	for _, t := range st.sortedTopics() {
+		if t.Known {
+			h.text(t.Name)
+			h.bytes(t.ID[:])
+			h.number(int64(t.Partitions))
+		}
+	}
+	return h.Sum64()
+}

@@ -1,0 +1,46 @@
+package image
+
+import "github.com/coordinatord/coordinatord/internal/consumerproto"
+
+// Subscribed are the topics that a group is subscribed to. Unknown stands for any topic.
+type Subscribed struct {
+	Unknown bool
+	topics  map[string]struct{}
+}
+
+func (s Subscribed) Has(topic string) bool {
+	if s.Unknown {
+		return true
+	}
+	_, ok := s.topics[topic]
+	return ok
+}
+
+// Subscribed reads the topics from the members' metadata as they were when the generation began.
+func (im *Group) Subscribed() Subscribed {
+	if im.ProtocolType != consumerproto.Type {
+		return Subscribed{}
+	}
+	s := Subscribed{topics: make(map[string]struct{})}
+	if im.IsRange() {
+		for i := range im.Ranges.Members {
+			for _, topic := range im.Ranges.Members[i].Topics {
+				s.topics[topic] = struct{}{}
+			}
+		}
+		return s
+	}
+	for i := range im.Members {
+		at := -1
+		for j := range im.Members[i].Protocols {
+			if im.Members[i].Protocols[j].Name == im.Protocol {
+				at = j
+				break
+			}
+		}
+		if at < 0 || !consumerproto.ReadTopics(im.Members[i].Protocols[at].Metadata, s.topics) {
+			return Subscribed{Unknown: true}
+		}
+	}
+	return s
+}

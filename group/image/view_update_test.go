@@ -1,0 +1,87 @@
+package image
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestNothingIsLostWhenAViewGrows: whatever a group has not read of a view lies behind its new offsets, however the records were spread before
+// and are now; what all partitions had read does not come again.
+func TestNothingIsLostWhenAViewGrows(t *testing.T) {
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 5))
+		before, factor := 1+r.Int32N(5), 2+r.Int32N(5)
+		now := before + 1 + r.Int32N(5)
+		virtual := func(partition, hash, size int32) int32 { return partition + size*(hash%(size*factor)/size) }
+		u := &ViewUpdate{Name: "v", From: TopicID{1}, ID: TopicID{2}, Size: now * factor, Partitions: before, Starts: make([]int64, now)}
+		for p := range u.Starts {
+			u.Starts[p] = r.Int64N(5)
+		}
+		const end = 40
+		committed := map[int32]int64{}
+		commit := &OffsetCommit{Group: "g", Guard: Guard{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}}}}
+		for v := range before * factor {
+			if r.IntN(8) == 0 {
+				continue
+			}
+			committed[v] = r.Int64N(end)
+			commit.Topics[0].Partitions = append(commit.Topics[0].Partitions, OffsetPartition{Partition: v, Offset: committed[v], Metadata: "m"})
+		}
+		m := New(nil)
+		m.Apply(&TopicUpsert{Name: "v", ID: TopicID{1}, Partitions: before * factor})
+		m.Apply(&OffsetCommit{Group: "other", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "t", ID: TopicID{3}, Partitions: []OffsetPartition{{Offset: 5}}}}})
+		m.Apply(commit)
+		m.Apply(u)
+		require.NoError(t, m.Check())
+		im := m.groups["g"]
+		_, old := im.TopicIndex("v", u.From)
+		require.False(t, old)
+		at, some := im.TopicIndex("v", u.ID)
+		if len(committed) == 0 {
+			require.False(t, some)
+			continue
+		}
+		for p := range now {
+			least, missing := int64(end), p >= before
+			for v := p; v < before*factor && p < before; v += before {
+				if o, ok := committed[v]; ok {
+					least = min(least, o)
+				} else {
+					missing = true
+				}
+			}
+			for range 50 {
+				hash, offset := r.Int32(), u.Starts[p]+r.Int64N(end)
+				o, ok := im.Topics[at].Get(virtual(p, hash, now))
+				if !ok {
+					require.Equal(t, int64(end), least, "something was committed of partition %d", p)
+					continue
+				}
+				if p >= before {
+					require.Equal(t, u.Starts[p], o.Offset, "nobody has read a new partition")
+					continue
+				}
+				if from, had := committed[virtual(p, hash, before)]; !had || from <= offset {
+					require.LessOrEqual(t, o.Offset, offset, "seed %d: the record %d of partition %d is lost", seed, offset, p)
+				}
+				if !missing {
+					require.Equal(t, max(least, u.Starts[p]), o.Offset)
+				}
+			}
+		}
+		require.Equal(t, "v", im.Topics[at].Topic.Name)
+		require.Equal(t, u.ID, m.topics["v"].ID, "whoever asks for all offsets gets these")
+		require.Equal(t, 1, m.groups["other"].Topics[0].count)
+	}
+}
+
+// TestNothingIsCarriedOverToAnotherTopic: offsets of a topic that was deleted would skip records of the next one of its name.
+func TestNothingIsCarriedOverToAnotherTopic(t *testing.T) {
+	m := New(nil)
+	m.Apply(&OffsetCommit{Group: "g", Guard: Guard{Simple: true}, Topics: []OffsetTopic{{Name: "v", ID: TopicID{1}, Partitions: []OffsetPartition{{Offset: 5}}}}})
+	require.Equal(t, 1, m.Apply(&ViewUpdate{Name: "v", From: TopicID{1}, ID: TopicID{2}, Size: 4, Partitions: 2}).Removed)
+	require.Empty(t, m.groups["g"].Topics)
+	require.NoError(t, m.Check())
+}

@@ -1,0 +1,6 @@
+//go:build invariants
+
+package build
+
+// Invariants tells whether the machine checks its invariants after steps and records.
+const Invariants = true

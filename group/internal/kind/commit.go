@@ -1,0 +1,204 @@
+package kind
+
+import (
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// CommitWithoutMembers takes a commit to a group that is Empty, or missing (im is nil). Only a commit without a generation is
+// taken, whatever member it names: that of an admin, or of a consumer that assigns itself.
+func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
+	switch {
+	case c.Generation < 0 && im == nil:
+		r.CommitOffsets(c.Group, c, image.Guard{Generation: c.Generation, Simple: true})
+	case c.Generation < 0:
+		r.CommitOffsets(im.Name, c, image.Guard{Generation: c.Generation, Simple: true})
+	case im != nil:
+		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
+	case c.Version >= 9:
+		r.Reply(c.Req, CommitResult(image.GroupIDNotFound))
+	default:
+		r.Reply(c.Req, CommitResult(image.IllegalGeneration))
+	}
+}
+
+// CommitOffsets proposes the plain offsets of a commit whose sender may commit. Any number of a group's commits may be in
+// flight; the guard of each is checked again when it is applied.
+func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
+	topics, codes := c.Topics, []image.Code(nil)
+	if c.Ranges != nil || r.anyTooLarge(topics) {
+		if topics, codes = r.withoutRefused(c); len(topics) == 0 {
+			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
+			return
+		}
+	}
+	record := &image.OffsetCommit{Group: group, Guard: guard, CommitTime: r.Wall, ExpireTime: -1, Topics: topics}
+	if c.Retention >= 0 && c.Version < 5 {
+		record.ExpireTime = r.Wall + c.Retention.Milliseconds()
+	}
+	r.AwaitCommit(r.Propose(record, nil), group, c, codes)
+}
+
+// AwaitCommit parks a commit until its flight lands. The codes are those of all its partitions; nil if all were proposed.
+func (r *Reign) AwaitCommit(f *Flight, group string, c *event.Commit, codes []image.Code) {
+	f.commit, f.req, f.version, f.name, f.codes = true, c.Req, c.Version, group, codes
+	r.Parked++
+}
+
+func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
+	r.Parked--
+	if code := o.Code; o.Stale || code != image.None {
+		if code == image.GroupIDNotFound && f.version < 9 {
+			code = image.IllegalGeneration
+		}
+		if o.Stale {
+			r.Notice(event.Notice{Kind: event.CommitStale, Group: strings.Clone(f.name), Reason: code.String()})
+		}
+		r.Reply(f.req, CommitResult(code))
+		return
+	}
+	codes, refused := o.Partitions, o.Refused
+	if f.codes != nil {
+		refused = spread(f.codes, refused)
+		mergeCodes(f.codes, codes)
+		codes = f.codes
+	}
+	if codes == nil && refused == nil {
+		r.Reply(f.req, committed)
+		return
+	}
+	r.noticeRefused(f.name, refused)
+	r.Reply(f.req, &event.CommitResult{Partitions: codes, Refused: refused})
+}
+
+func (r *Reign) refuseCommit(f *Flight, code image.Code) {
+	if f.commit {
+		r.Parked--
+		r.Reply(f.req, CommitResult(code))
+	}
+}
+
+// CommitResult is the answer to a commit whose partitions all have one code.
+func CommitResult(code image.Code) *event.CommitResult {
+	if code == image.None {
+		return committed
+	}
+	return &event.CommitResult{Code: code}
+}
+
+// mergeCodes puts the outcome of the partitions that were proposed into the places that are not refused already.
+func mergeCodes(codes, proposed []image.Code) {
+	i := 0
+	for at := range codes {
+		if codes[at] == image.None {
+			if i < len(proposed) {
+				codes[at] = proposed[i]
+			}
+			i++
+		}
+	}
+}
+
+// committed is the answer that nearly all commits get. It is shared and never written to.
+var committed = &event.CommitResult{}
+
+func (r *Reign) anyTooLarge(topics []image.OffsetTopic) bool {
+	for i := range topics {
+		for j := range topics[i].Partitions {
+			if r.MetadataTooLarge(topics[i].Partitions[j].Metadata) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// MetadataTooLarge tells whether metadata exceeds the limit, which Kafka counts in UTF-16 code units.
+func (r *Reign) MetadataTooLarge(metadata string) bool {
+	limit := r.Config.OffsetMetadataMaxBytes
+	if len(metadata) <= limit { // a string has at least as many bytes as units
+		return false
+	}
+	units := 0
+	for _, c := range metadata {
+		units++
+		if c > 0xFFFF {
+			units++
+		}
+	}
+	return units > limit
+}
+
+// metadataPrefix begins a metadata string that holds a frame.
+const metadataPrefix = "KR1:"
+
+// noticeRefused reports ranges that only a faulty client commits: under leases that it never had, or beyond the log. Stale ranges
+// come with every move, and are not reported.
+func (r *Reign) noticeRefused(group string, refused [][]image.RefusedRange) {
+	count, code := 0, image.None
+	for _, list := range refused {
+		for _, one := range list {
+			if one.Code != image.RebalanceInProgress && one.Code != image.CoordinatorLoadInProgress {
+				count++
+				code = one.Code
+			}
+		}
+	}
+	if count > 0 {
+		r.Notice(event.Notice{Kind: event.RequestRefused, Group: group, Reason: "commit of ranges: " + code.String(), Count: count})
+	}
+}
+
+// spread puts what the proposed partitions were refused into the places of all partitions.
+func spread(codes []image.Code, proposed [][]image.RefusedRange) [][]image.RefusedRange {
+	if proposed == nil {
+		return nil
+	}
+	out := make([][]image.RefusedRange, len(codes))
+	i := 0
+	for at := range codes {
+		if codes[at] == image.None {
+			if i < len(proposed) {
+				out[at] = proposed[i]
+			}
+			i++
+		}
+	}
+	return out
+}
+
+// withoutRefused copies the partitions of a plain commit that can be stored, and gives the codes of all. It refuses metadata that
+// is too large, and tagged frames, since nobody holds a range. A frame in the metadata string is the client's own text.
+func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes []image.Code) {
+	at, bad := 0, 0
+	for i := range c.Topics {
+		t := image.OffsetTopic{Name: c.Topics[i].Name, ID: c.Topics[i].ID}
+		for _, p := range c.Topics[i].Partitions {
+			code := image.None
+			if at < len(c.Ranges) && (c.Ranges[at].Form != image.CommitPlain || c.Ranges[at].Bad != "") &&
+				!strings.HasPrefix(p.Metadata, metadataPrefix) {
+				code = image.InvalidRequest
+				bad++
+			} else if r.MetadataTooLarge(p.Metadata) {
+				code = image.OffsetMetadataTooLarge
+			}
+			codes = append(codes, code)
+			if code == image.None {
+				t.Partitions = append(t.Partitions, p)
+			}
+			at++
+		}
+		if len(t.Partitions) > 0 {
+			kept = append(kept, t)
+		}
+	}
+	if bad > 0 {
+		r.Notice(event.Notice{
+			Kind: event.RequestRefused, Group: c.Group, Generation: c.Generation, Member: c.MemberID,
+			Reason: "commit: key ranges, but this is no range group", Count: bad,
+		})
+	}
+	return kept, codes
+}

@@ -1,0 +1,175 @@
+package kind
+
+import (
+	"fmt"
+	"time"
+)
+
+// Deadline is a timer that is data: an instant on the clock of the reign, and what happens then. Renewing it later than its
+// place in the heap leaves it there; it moves when it comes to the front. So a heartbeat costs one store.
+type Deadline struct {
+	at  time.Duration // its place in the heap; never later than due
+	due time.Duration // when it takes effect
+	seq uint64        // breaks ties in the order of arming
+	pos int           // index in the heap plus one; 0: not armed; overdue: has come, and waits to take effect
+
+	Group  *Group // the deadline waits while this group is busy; nil: none
+	Action func()
+}
+
+// Due returns the instant for which the deadline was last armed.
+func (d *Deadline) Due() time.Duration { return d.due }
+
+// Armed tells whether the deadline has yet to take effect.
+func (d *Deadline) Armed() bool { return d.pos != 0 }
+
+// Overdue tells whether the deadline has come, and was neither fired, renewed nor disarmed since.
+func (d *Deadline) Overdue() bool { return d.pos == overdue }
+
+// Fire runs the action if the deadline is still overdue.
+func (d *Deadline) Fire() {
+	if d.pos == overdue {
+		d.pos = 0
+		d.Action()
+	}
+}
+
+// TakeOverdue takes the deadlines that have come by now out of the heap, earliest first.
+func (h *Deadlines) TakeOverdue(now time.Duration) []*Deadline {
+	var due []*Deadline
+	for d := h.expired(now); d != nil; d = h.expired(now) {
+		d.pos = overdue
+		due = append(due, d)
+	}
+	return due
+}
+
+// Len counts the deadlines in the heap.
+func (h *Deadlines) Len() int { return len(h.heap) }
+
+// overdue is the place of a deadline that has come and can still be called off.
+const overdue = -1
+
+// Deadlines is a binary heap, ordered by at and then by seq.
+type Deadlines struct {
+	heap []*Deadline
+	seq  uint64
+}
+
+func (h *Deadlines) less(i, j int) bool {
+	a, b := h.heap[i], h.heap[j]
+	if a.at != b.at {
+		return a.at < b.at
+	}
+	return a.seq < b.seq
+}
+
+func (h *Deadlines) swap(i, j int) {
+	h.heap[i], h.heap[j] = h.heap[j], h.heap[i]
+	h.heap[i].pos, h.heap[j].pos = i+1, j+1
+}
+
+func (h *Deadlines) up(i int) {
+	for i > 0 {
+		parent := (i - 1) / 2
+		if !h.less(i, parent) {
+			return
+		}
+		h.swap(i, parent)
+		i = parent
+	}
+}
+
+func (h *Deadlines) down(i int) {
+	for {
+		child := 2*i + 1
+		if child >= len(h.heap) {
+			return
+		}
+		if right := child + 1; right < len(h.heap) && h.less(right, child) {
+			child = right
+		}
+		if !h.less(child, i) {
+			return
+		}
+		h.swap(i, child)
+		i = child
+	}
+}
+
+// Arm sets when d takes effect, whether it was armed or not.
+func (h *Deadlines) Arm(d *Deadline, due time.Duration) {
+	d.due = due
+	switch {
+	case d.pos <= 0:
+		h.seq++
+		d.at, d.seq = due, h.seq
+		h.heap = append(h.heap, d)
+		d.pos = len(h.heap)
+		h.up(d.pos - 1)
+	case due < d.at:
+		d.at = due
+		h.up(d.pos - 1)
+	}
+}
+
+// Disarm calls d off.
+func (h *Deadlines) Disarm(d *Deadline) {
+	if d.pos <= 0 {
+		d.pos = 0
+		return
+	}
+	i, last := d.pos-1, len(h.heap)-1
+	if i != last {
+		h.swap(i, last)
+	}
+	h.heap[last] = nil
+	h.heap = h.heap[:last]
+	d.pos = 0
+	if i != last {
+		h.down(i)
+		h.up(i)
+	}
+}
+
+// Next returns the earliest deadline with its place brought up to date, or nil.
+func (h *Deadlines) Next() *Deadline {
+	for len(h.heap) > 0 {
+		d := h.heap[0]
+		if d.due == d.at {
+			return d
+		}
+		d.at = d.due
+		h.down(0)
+	}
+	return nil
+}
+
+// expired takes out and returns the earliest deadline that has come by now, or nil.
+func (h *Deadlines) expired(now time.Duration) *Deadline {
+	d := h.Next()
+	if d == nil || d.due > now {
+		return nil
+	}
+	h.Disarm(d)
+	return d
+}
+
+// Reset disarms all deadlines.
+func (h *Deadlines) Reset() {
+	for i, d := range h.heap {
+		d.pos = 0
+		h.heap[i] = nil
+	}
+	h.heap = h.heap[:0]
+}
+
+// Check verifies the order of the heap.
+func (h *Deadlines) Check() error {
+	for i, d := range h.heap {
+		if d.pos != i+1 || d.due < d.at || i > 0 && h.less(i, (i-1)/2) {
+			return fmt.Errorf("I12: deadline %d is out of place", i)
+		}
+	}
+	return nil
+}

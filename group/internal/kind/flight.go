@@ -1,0 +1,121 @@
+package kind
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Flight is a proposal whose outcome is awaited.
+type Flight struct {
+	Waiter *Waiter // nil: none
+	Group  *Group  // that is busy until the flight lands; nil: none
+
+	// A commit is answered from these fields: a Waiter would cost each commit an allocation.
+	name    string       // of the group
+	codes   []image.Code // of the partitions, when some were refused before proposing
+	req     event.ReqID
+	version int16
+	commit  bool
+
+	open bool // false: landed, or never there
+}
+
+// Waiter goes on from a proposal. At most one of its functions is called; each may be nil.
+type Waiter struct {
+	Landed    func(image.Outcome) // the record was applied, though perhaps as stale
+	Failed    func(image.Code)    // the record was not committed in time, and may be later
+	Abandoned func(image.Code)    // the reign ends: answer, and propose nothing
+}
+
+// Landed answers what waited for a flight whose record was applied.
+func (r *Reign) Landed(f *Flight, o *image.Outcome) {
+	if f.commit {
+		r.commitLanded(f, o)
+	}
+	if w := f.Waiter; w != nil && w.Landed != nil {
+		w.Landed(*o)
+	}
+}
+
+// Failed answers what waited for a flight that failed.
+func (r *Reign) Failed(f *Flight, code image.Code) {
+	r.refuseCommit(f, code)
+	if w := f.Waiter; w != nil && w.Failed != nil {
+		w.Failed(code)
+	}
+}
+
+// AbandonFlights answers what waits for any flight with NotCoordinator, and forgets them all.
+func (r *Reign) AbandonFlights() {
+	r.Flights.Each(func(f *Flight) {
+		r.refuseCommit(f, image.NotCoordinator)
+		if w := f.Waiter; w != nil && w.Abandoned != nil {
+			w.Abandoned(image.NotCoordinator)
+		}
+	})
+	r.Flights.forget()
+}
+
+// NewFlights returns an empty table, whose first token is 1.
+func NewFlights() Flights { return Flights{first: 1, next: 1} }
+
+// Flights finds a flight by its token. Tokens are given in sequence and land nearly in order, so a ring does.
+type Flights struct {
+	ring  []Flight    // its length is a power of two
+	first event.Token // the oldest that has not landed
+	next  event.Token
+}
+
+// add returns the place of a new flight and its token.
+func (f *Flights) add() (*Flight, event.Token) {
+	if int(f.next-f.first) == len(f.ring) {
+		f.grow()
+	}
+	token := f.next
+	f.next++
+	place := f.at(token)
+	place.open = true
+	return place, token
+}
+
+func (f *Flights) at(t event.Token) *Flight { return &f.ring[uint64(t)&uint64(len(f.ring)-1)] }
+
+func (f *Flights) grow() {
+	bigger := make([]Flight, max(64, 2*len(f.ring)))
+	for t := f.first; t < f.next; t++ {
+		bigger[uint64(t)&uint64(len(bigger)-1)] = *f.at(t)
+	}
+	f.ring = bigger
+}
+
+// Land takes out the flight with this token. A token that is unknown, because it was forgotten or has landed, gives a
+// flight that nothing waits for.
+func (f *Flights) Land(t event.Token) Flight {
+	if t < f.first || t >= f.next {
+		return Flight{}
+	}
+	place := f.at(t)
+	landed := *place
+	*place = Flight{}
+	for f.first < f.next && !f.at(f.first).open {
+		f.first++
+	}
+	return landed
+}
+
+// Each calls fn for all flights, oldest first.
+func (f *Flights) Each(fn func(*Flight)) {
+	for t := f.first; t < f.next; t++ {
+		if place := f.at(t); place.open {
+			fn(place)
+		}
+	}
+}
+
+// forget lets all flights land unseen.
+func (f *Flights) forget() {
+	for t := f.first; t < f.next; t++ {
+		*f.at(t) = Flight{}
+	}
+	f.first = f.next
+}

@@ -1,0 +1,121 @@
+package kind
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Group is the volatile half of a group, as far as it outlives a change of kind. It exists on the leader while the group is awake:
+// as long as there is something to know that the image does not say.
+type Group struct {
+	*Reign
+	Kind  Kind         // nil: the group has gone to sleep, and this value is no longer in use
+	Image *image.Group // nil: nothing is committed
+	Name  string
+
+	// What clients see. The kind keeps these up to date; they run ahead of the image while a rebalance is prepared.
+	ProtocolType string
+	Generation   int32
+	State        State
+
+	Busy    bool        // a record that changes the group's structure is in flight; there is one at most
+	Queue   []Queued    // requests that wait for that record, in order
+	Overdue []*Deadline // deadlines that wait for it
+
+	Tickets map[string]*Ticket // by member id
+}
+
+// Queued is a request that waits until its group is no longer busy. One of its functions is called, once.
+type Queued struct {
+	Retry  func()
+	Refuse func(image.Code)
+	Join   bool
+}
+
+// Ticket is a member id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
+type Ticket struct {
+	ID     string
+	expiry Deadline
+}
+
+// NewGroup returns the volatile half of a group, without a kind yet.
+func (r *Reign) NewGroup(name string) Group {
+	g := Group{Reign: r, Name: strings.Clone(name), Image: r.Durable.Group(name), Tickets: make(map[string]*Ticket)}
+	if im := g.Image; im != nil {
+		g.State, g.Generation, g.ProtocolType = StateOf(im.Phase), im.Generation, im.ProtocolType
+	}
+	return g
+}
+
+// ProposeAlone asks for a record that changes the group's structure. The group is busy until the record has landed or failed.
+func (g *Group) ProposeAlone(record image.Record, w *Waiter) {
+	g.Busy = true
+	g.Propose(record, w).Group = g
+}
+
+// NewDeadline returns a deadline of the group that is not armed.
+func (g *Group) NewDeadline(action func()) Deadline { return Deadline{Group: g, Action: action} }
+
+// EnqueueJoin keeps a JoinGroup until the group is no longer busy.
+func (g *Group) EnqueueJoin(j *event.Join) {
+	g.enqueue(j.Req, *j, func(code image.Code) event.Result { return RefusedJoin(code, j.MemberID) })
+}
+
+// EnqueueLeave keeps a LeaveGroup until the group is no longer busy.
+func (g *Group) EnqueueLeave(l *event.Leave) {
+	g.enqueue(l.Req, *l, func(code image.Code) event.Result { return event.LeaveResult{Code: code} })
+}
+
+func (g *Group) enqueue(req event.ReqID, ev event.Event, refusal func(image.Code) event.Result) {
+	_, join := ev.(event.Join)
+	g.Parked++
+	g.Queue = append(g.Queue, Queued{
+		Join: join,
+		Retry: func() {
+			g.Parked--
+			g.Dispatch(ev)
+		},
+		Refuse: func(code image.Code) {
+			g.Parked--
+			g.Reply(req, refusal(code))
+		},
+	})
+}
+
+// IssueTicket answers a JoinGroup with the member id under which the client has to join again.
+func (g *Group) IssueTicket(j *event.Join, id string) {
+	g.AddTicket(id, j.SessionTimeout)
+	g.Notice(event.Notice{Kind: event.MemberIDIssued, Group: g.Name, Generation: g.Generation, Member: id})
+	g.Reply(j.Req, RefusedJoin(image.MemberIDRequired, id))
+}
+
+// AddTicket makes a member id valid for one join within the given time.
+func (g *Group) AddTicket(id string, within time.Duration) {
+	t := &Ticket{ID: id}
+	t.expiry = g.NewDeadline(func() {
+		g.UseTicket(t)
+		g.Notice(event.Notice{
+			Kind: event.MemberIDExpired, Group: g.Name, Generation: g.Generation, Member: id,
+			Reason: "did not use its member id in time",
+		})
+		g.Kind.TicketGone(true)
+	})
+	g.Tickets[id] = t
+	g.Timers.Arm(&t.expiry, g.Now+within)
+}
+
+// UseTicket takes an issued id out.
+func (g *Group) UseTicket(t *Ticket) {
+	g.Timers.Disarm(&t.expiry)
+	delete(g.Tickets, t.ID)
+}
+
+// NoticeFenced reports a request that was refused because another process has taken its member's place. Other codes are no news.
+func (g *Group) NoticeFenced(code image.Code, generation int32, memberID, request string) {
+	if code == image.FencedInstanceID {
+		g.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Reason: request})
+	}
+}

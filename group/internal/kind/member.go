@@ -1,0 +1,70 @@
+package kind
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Member is what the leader knows of a member in every kind of group.
+type Member struct {
+	Expiry    Deadline // the end of its session
+	Session   time.Duration
+	Rebalance time.Duration
+	Sync      event.ReqID // the parked SyncGroup; 0: none
+	ID        string
+	Instance  *string      // nil: a dynamic member
+	Client    image.Client // of the join that added the member
+	Protocols []image.Protocol
+}
+
+// Load takes over what the image says of the member, and shares its memory.
+func (mb *Member) Load(mi *image.MemberImage) {
+	mb.ID, mb.Instance, mb.Client = mi.MemberID, mi.InstanceID, mi.Client
+	mb.Refresh(mi)
+}
+
+// Refresh takes over from the image what a later join of the member may change.
+func (mb *Member) Refresh(mi *image.MemberImage) {
+	mb.Protocols = mi.Protocols
+	mb.Session = time.Duration(mi.SessionTimeout) * time.Millisecond
+	mb.Rebalance = time.Duration(mi.RebalanceTimeout) * time.Millisecond
+}
+
+// Renew gives a member a full session from now, be that later or sooner than what it had.
+func (r *Reign) Renew(mb *Member) { r.Timers.Arm(&mb.Expiry, r.Now+mb.Session) }
+
+// AnswerSync answers the parked SyncGroup of a member, if there is one.
+func (r *Reign) AnswerSync(mb *Member, result event.SyncResult) {
+	if mb.Sync == 0 {
+		return
+	}
+	r.Reply(mb.Sync, result)
+	mb.Sync = 0
+	r.Parked--
+}
+
+// LastHeard returns when a member last got a full session, and whether it has been silent for half a session since. A member
+// with a parked request waits for the coordinator, and is not silent.
+func (r *Reign) LastHeard(mb *Member, parked bool) (unixMilli int64, silent bool) {
+	if mb.Expiry.due == 0 { // its first session has yet to begin
+		return r.Wall, false
+	}
+	ago := r.Now - (mb.Expiry.due - mb.Session)
+	return r.Wall - ago.Milliseconds(), !parked && ago >= mb.Session/2
+}
+
+// Reason is the client's own reason (KIP-800), for logs.
+func Reason(given string) string {
+	if given == "" {
+		return "not provided"
+	}
+	return strings.Clone(given)
+}
+
+// Milliseconds is a timeout as records hold it, cut to 32 bits.
+func Milliseconds(d time.Duration) int32 {
+	return int32(min(max(d.Milliseconds(), -1<<31), 1<<31-1))
+}

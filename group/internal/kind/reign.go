@@ -1,0 +1,56 @@
+package kind
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Reign is what all groups share while this node leads.
+type Reign struct {
+	Now     time.Duration // since the reign began; it never goes back
+	Wall    int64         // Unix milliseconds of the last step
+	Effects event.Effects // of the step under way
+	Timers  Deadlines
+	Flights Flights
+	Parked  int // requests that wait for their answer
+
+	Durable  *image.State
+	Dispatch func(event.Event) // takes a request that has waited as if it had just come
+	Config   Config
+}
+
+// RetryDelay is the least time before a proposal that failed is made again without a client asking.
+const RetryDelay = time.Second
+
+// Reply answers a request.
+func (r *Reign) Reply(req event.ReqID, result event.Result) {
+	r.Effects.Replies = append(r.Effects.Replies, event.Reply{Req: req, Result: result})
+}
+
+// Notice reports to logs and metrics.
+func (r *Reign) Notice(n event.Notice) { r.Effects.Notices = append(r.Effects.Notices, n) }
+
+// Propose asks for a record to be replicated. The waiter may be nil. The flight is valid until the next proposal.
+func (r *Reign) Propose(record image.Record, w *Waiter) *Flight {
+	f, token := r.Flights.add()
+	f.Waiter = w
+	r.Effects.Proposals = append(r.Effects.Proposals, event.Proposal{Token: token, Record: record})
+	return f
+}
+
+// RefuseJoin answers a JoinGroup with an error and reports it.
+func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
+	if code == image.FencedInstanceID {
+		r.Notice(event.Notice{Kind: event.MemberFenced, Group: j.Group, Member: memberID, Reason: "join"})
+	} else {
+		r.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: memberID, Reason: "join: " + code.String()})
+	}
+	r.Reply(j.Req, RefusedJoin(code, memberID))
+}
+
+// RefusedJoin is the answer to a JoinGroup that failed.
+func RefusedJoin(code image.Code, memberID string) event.JoinResult {
+	return event.JoinResult{Code: code, Generation: -1, MemberID: memberID}
+}

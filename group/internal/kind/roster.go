@@ -1,0 +1,70 @@
+package kind
+
+import (
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Roster finds the members of a group, whose type is the kind's own.
+type Roster[M any] struct {
+	Members    []*M // in the order of joining
+	ByID       map[string]*M
+	ByInstance map[string]*M
+}
+
+// NewRoster returns a roster without members.
+func NewRoster[M any]() Roster[M] {
+	return Roster[M]{ByID: make(map[string]*M), ByInstance: make(map[string]*M)}
+}
+
+// Enrol adds a member; as is its common part.
+func (r *Roster[M]) Enrol(mb *M, as *Member) {
+	r.Members = append(r.Members, mb)
+	r.ByID[as.ID] = mb
+	if as.Instance != nil {
+		r.ByInstance[*as.Instance] = mb
+	}
+}
+
+// Unindex forgets the ids of a member that the caller takes out of Members.
+func (r *Roster[M]) Unindex(mb *M, as *Member) {
+	delete(r.ByID, as.ID)
+	if as.Instance != nil && r.ByInstance[*as.Instance] == mb {
+		delete(r.ByInstance, *as.Instance)
+	}
+}
+
+// Find returns the member that a request names. The instance id decides first (KIP-345).
+func (r *Roster[M]) Find(id string, instance *string) (*M, image.Code) {
+	mb := r.ByID[id]
+	if instance != nil {
+		static := r.ByInstance[*instance]
+		if static != nil && static != mb {
+			return nil, image.FencedInstanceID
+		}
+		mb = static
+	}
+	if mb == nil {
+		return nil, image.UnknownMemberID
+	}
+	return mb, image.None
+}
+
+// CheckIndex verifies that the list and both maps hold the same members.
+func (r *Roster[M]) CheckIndex(common func(*M) *Member) error {
+	instances := 0
+	for _, mb := range r.Members {
+		as := common(mb)
+		if found, _ := r.Find(as.ID, as.Instance); found != mb {
+			return fmt.Errorf("I6: member %q", as.ID)
+		}
+		if as.Instance != nil {
+			instances++
+		}
+	}
+	if len(r.ByID) != len(r.Members) || len(r.ByInstance) != instances {
+		return fmt.Errorf("I6: %d members, %d ids, %d instances", len(r.Members), len(r.ByID), len(r.ByInstance))
+	}
+	return nil
+}

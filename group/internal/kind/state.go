@@ -1,0 +1,70 @@
+package kind
+
+import "github.com/coordinatord/coordinatord/group/image"
+
+// State is the state of a group as the leader sees it (KIP-62, Kafka's ClassicGroupState).
+//
+//	        first join                all joined, committed
+//	Empty ─────────────▶ Preparing ─────────────────────────▶ Completing
+//	  ▲                   │  ▲  ▲                               │    │ leader's sync, committed
+//	  └───────────────────┘  │  └───────────────────────────────┘    ▼
+//	   nobody joined         └────────────────────────────────── Stable
+//
+// Kafka's Dead is not a state here: a group that is gone is not found.
+type State uint8
+
+const (
+	StateEmpty State = iota
+	StatePreparing
+	StateCompleting
+	StateStable
+)
+
+const StateCount = int(StateStable) + 1
+
+// StateDead is what DescribeGroups says of a group that is missing.
+const StateDead = "Dead"
+
+// String returns the name that the state has on the wire.
+func (s State) String() string {
+	switch s {
+	case StateEmpty:
+		return "Empty"
+	case StatePreparing:
+		return "PreparingRebalance"
+	case StateCompleting:
+		return "CompletingRebalance"
+	case StateStable:
+		return "Stable"
+	default:
+		return "Unknown"
+	}
+}
+
+// MayFollow tells whether a group may go from the state before to s.
+func (s State) MayFollow(before State) bool {
+	switch s {
+	case StateEmpty, StateCompleting:
+		return before == StatePreparing
+	case StatePreparing:
+		return before == StateEmpty || before == StateCompleting || before == StateStable
+	case StateStable:
+		return before == StateCompleting
+	default:
+		return false
+	}
+}
+
+// StateOf is the state in which a group of this durable phase begins a leadership.
+func StateOf(p image.Phase) State {
+	switch p {
+	case image.PhaseCompleting:
+		return StateCompleting
+	case image.PhaseStable:
+		return StateStable
+	case image.PhaseEmpty:
+		return StateEmpty
+	default:
+		return StateEmpty
+	}
+}

@@ -1,5 +1,0 @@
-//go:build invariants
-
-package group
-
-const invariantsEnabled = true

@@ -1,0 +1,89 @@
+package group
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// The requests of members: what is the same for all kinds is checked here, and a sleeping group is answered for.
+
+// join takes a JoinGroup (key 11).
+func (m *Machine) join(j event.Join) {
+	if j.Group == "" {
+		m.reign.RefuseJoin(&j, image.InvalidGroupID, j.MemberID)
+		return
+	}
+	if cfg := &m.reign.Config; j.SessionTimeout < cfg.MinSessionTimeout || j.SessionTimeout > cfg.MaxSessionTimeout {
+		m.reign.RefuseJoin(&j, image.InvalidSessionTimeout, j.MemberID)
+		return
+	}
+	g := m.enter(j.Group)
+	switch {
+	case g != nil:
+	case m.image.Group(j.Group) != nil:
+		g = m.wake(j.Group)
+	case j.MemberID == "":
+		g = m.create(j.Group)
+	default:
+		m.reign.RefuseJoin(&j, image.UnknownMemberID, j.MemberID)
+		return
+	}
+	if !g.Kind.Join(&j) {
+		g.convertFor(&j)
+	}
+	m.sleepIfIdle(g)
+}
+
+// sync takes a SyncGroup (key 14).
+func (m *Machine) sync(s event.Sync) {
+	switch g := m.enter(s.Group); {
+	case s.Version >= 5 && (s.ProtocolType == nil || s.ProtocolName == nil):
+		m.reign.Reply(s.Req, event.SyncResult{Code: image.InconsistentGroupProtocol})
+	case g == nil || s.Group == "":
+		m.reign.Reply(s.Req, event.SyncResult{Code: noGroup(s.Group, image.UnknownMemberID)})
+	default:
+		g.Kind.Sync(&s)
+	}
+}
+
+// heartbeat answers a Heartbeat (key 12).
+func (m *Machine) heartbeat(h *event.Heartbeat) {
+	code := image.UnknownMemberID
+	if h.Group == "" {
+		code = image.InvalidGroupID
+	} else if g := m.enter(h.Group); g != nil {
+		code = g.Kind.Heartbeat(h.MemberID, h.InstanceID, h.Generation)
+	}
+	if code == image.None {
+		m.reign.Reply(h.Req, event.HeartbeatResult{}) // a constant becomes an interface value at no cost
+		return
+	}
+	m.reign.Reply(h.Req, event.HeartbeatResult{Code: code})
+}
+
+// leave takes a LeaveGroup (key 13).
+func (m *Machine) leave(l event.Leave) {
+	if l.Group == "" {
+		m.reign.Reply(l.Req, event.LeaveResult{Code: image.InvalidGroupID})
+		return
+	}
+	if g := m.enter(l.Group); g != nil {
+		g.Kind.Leave(&l)
+		m.sleepIfIdle(g)
+		return
+	}
+	r := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
+	for i, lm := range l.Members {
+		r.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.UnknownMemberID}
+	}
+	m.reign.Reply(l.Req, r)
+}
+
+// commit takes an OffsetCommit (key 8).
+func (m *Machine) commit(c *event.Commit) {
+	if g := m.enter(c.Group); g != nil {
+		g.Kind.Commit(c)
+		return
+	}
+	m.reign.CommitWithoutMembers(m.image.Group(c.Group), c)
+}

@@ -1,0 +1,221 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// awaitConversion takes the join of a range member to a classic group. It waits until the group is Stable or Empty, which then
+// becomes a range group.
+func (g *Group) awaitConversion(j *event.Join) {
+	if why := g.unfit(j); why != "" {
+		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
+		return
+	}
+	in := &joining{Join: *j, id: j.MemberID}
+	fresh, done := g.identify(in)
+	switch {
+	case done:
+		return
+	case in.ticket:
+		g.Kind.TicketGone(false) // the join phase does not wait for it any more
+	case !fresh:
+		if code := g.Kind.Vouch(j.MemberID, j.InstanceID); code != image.None {
+			g.RefuseJoin(j, code, j.MemberID)
+			return
+		}
+	}
+	g.waiting = append(g.waiting, in)
+	g.Parked++
+	g.convert()
+}
+
+// convert makes a classic group a range group for the range members that wait, if it is Stable or Empty and the starts of
+// what its members hold are known.
+func (g *Group) convert() {
+	for {
+		if len(g.waiting) == 0 || g.Busy || g.Image == nil {
+			return
+		}
+		if g.State != kind.StateStable && g.State != kind.StateEmpty {
+			return
+		}
+		in := g.waiting[0]
+		c := g.newComposer()
+		why, ready := g.composeBegin(c, in)
+		if why != "" {
+			g.waiting = g.waiting[1:]
+			g.Parked--
+			g.refuseJoinBecause(&in.Join, image.InconsistentGroupProtocol, why)
+			continue
+		}
+		if !ready {
+			// The starts are asked for. The client is not kept waiting for ever.
+			g.Timers.Arm(&g.timer, g.Now+max(syncPatience, kind.RetryDelay))
+			return
+		}
+		g.waiting = g.waiting[1:]
+		c.fl.begin = true
+		g.propose(c)
+		return
+	}
+}
+
+// convertTimeout refuses the joins that wait for starts that Kafka does not tell.
+func (g *Group) convertTimeout() {
+	if g.Busy || g.State != kind.StateStable && g.State != kind.StateEmpty {
+		return
+	}
+	for _, in := range g.waiting {
+		g.Parked--
+		g.Notice(event.Notice{
+			Kind: event.RequestRefused, Group: g.Name, Member: in.MemberID,
+			Reason: "join: the offsets of partitions without a commit could not be listed in time",
+		})
+		g.reissue(in)
+		g.Reply(in.Req, kind.RefusedJoin(image.CoordinatorLoadInProgress, in.MemberID))
+	}
+	g.waiting = nil
+}
+
+// composeBegin makes the record that converts the group for one range member. It says why it cannot be done, or whether it is
+// ready to be proposed.
+func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) {
+	im := c.im
+	c.r.Begin, c.r.Generation = true, im.Generation
+	if s := im.Ranges; s != nil {
+		c.r.Generation = max(c.r.Generation, s.Generation)
+	}
+	if len(im.Members) > 0 && (im.ProtocolType != consumerproto.Type || !isStandard(im.Protocol)) {
+		return "the group's assignor is " + im.Protocol, false
+	}
+	type taking struct {
+		key    partKey
+		number keyrange.Worker
+	}
+	var takes []taking
+	seen := make(map[heldKey]struct{})
+	for i := range im.Members {
+		mi := &im.Members[i]
+		if mi.MemberID == in.id || mi.InstanceID != nil && in.InstanceID != nil && *mi.InstanceID == *in.InstanceID {
+			c.count--
+			continue // the range member comes in its place, and it has given up what it had
+		}
+		sm, ok := plainMember(mi, im.Generation)
+		if !ok {
+			return "the subscription of member " + mi.MemberID + " cannot be read", false
+		}
+		if v := g.viewAmong(sm.Topics); v != "" {
+			return "member " + mi.MemberID + " reads the view " + v, false
+		}
+		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: usualWeight}}
+		c.next++
+		held, ok := consumerproto.ReadAssignment(mi.Assignment)
+		if !ok {
+			return "the assignment of member " + mi.MemberID + " cannot be read", false
+		}
+		for _, set := range held {
+			id := image.TopicID{}
+			if t := g.Durable.Topic(set.Topic); t != nil && t.Known {
+				id = t.ID
+			}
+			for _, p := range set.Partitions {
+				k := heldKey{set.Topic, p}
+				if _, twice := seen[k]; twice || p < 0 {
+					return "two members hold partition " + partText(partKey{set.Topic, id, p}), false
+				}
+				seen[k] = struct{}{}
+				takes = append(takes, taking{partKey{set.Topic, id, p}, sm.Workers[0].Number})
+			}
+		}
+		c.r.Members = append(c.r.Members, sm)
+		c.r.Applied = append(c.r.Applied, sm.Member.MemberID)
+	}
+	// What a cooperative generation gives to nobody is with whoever had it before, until that member joins without it.
+	for i := range c.r.Members {
+		sm := &c.r.Members[i]
+		if !sm.Cooperative {
+			continue
+		}
+		for _, set := range consumerproto.ReadOwned(sm.Member.Protocols[0].Metadata) {
+			t := g.Durable.Topic(set.Topic)
+			for _, p := range set.Partitions {
+				k := heldKey{set.Topic, p}
+				if _, given := seen[k]; given || t == nil || !t.Known || p < 0 || p >= t.Partitions {
+					continue
+				}
+				seen[k] = struct{}{}
+				takes = append(takes, taking{partKey{t.Name, t.ID, p}, sm.Workers[0].Number})
+			}
+		}
+	}
+	ready = true
+	for _, t := range takes {
+		of := g.Durable.Topic(t.key.topic)
+		current := of != nil && of.Known && of.ID == t.key.id
+		if current {
+			c.g.notePartitionCount(of, im)
+		}
+		kept := im.Ranges != nil && im.Ranges.Partition(t.key.topic, t.key.id, t.key.partition) != nil
+		at, known := g.startOf(t.key)
+		if !known && !kept {
+			if current { // else the start could be that of another topic of this name
+				// The plain member's client may have seen a new partition first: like those that come later, it begins at its start.
+				unseen := t.key.partition >= of.Partitions && im.HighestPartition(t.key.topic, t.key.id) >= 0
+				g.askConversion(t.key, in.Range, unseen)
+			}
+			ready = false
+			continue
+		}
+		open := changeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
+		open.Position = at
+		c.r.Changes = append(c.r.Changes, open, changeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
+	}
+	if !ready {
+		return "", false
+	}
+	if c.count >= g.Config.MaxSize {
+		return image.GroupMaxSizeReached.String(), false
+	}
+	c.composeJoin(in)
+	return "", true
+}
+
+// askConversion asks where a partition begins that a plain member consumes without having committed anything. A policy of
+// none does not help here, as somebody has begun already.
+func (g *Group) askConversion(key partKey, r *event.RangeSubscription, unseen bool) {
+	s := g.starts[key]
+	if s == nil {
+		s = &start{ask: event.AskEarliest}
+		if !unseen {
+			s.ask = g.askFor(resetPolicy{r.Reset, r.ResetAge.Milliseconds()})
+		}
+		g.starts[key] = s
+	}
+	g.askStart(key, s)
+}
+
+// plainMember is a classic member as one of a range group: it keeps its generation and runs on.
+func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bool) {
+	sm := image.RangeMember{Member: *mi, Plain: true, Generation: generation, Cooperative: len(mi.Protocols) > 0}
+	sm.Member.Assignment = nil
+	topics := make(map[string]struct{})
+	for i := range mi.Protocols {
+		if !consumerproto.IsCooperative(mi.Protocols[i].Name) {
+			sm.Cooperative = false
+		}
+		if i == 0 && !consumerproto.ReadTopics(mi.Protocols[i].Metadata, topics) {
+			return sm, false
+		}
+	}
+	for t := range topics { // the order is not seen
+		sm.Topics = append(sm.Topics, t)
+	}
+	slices.Sort(sm.Topics)
+	return sm, len(mi.Protocols) > 0
+}

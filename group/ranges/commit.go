@@ -1,0 +1,131 @@
+package ranges
+
+import (
+	"cmp"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Commit takes an OffsetCommit (key 8). Each range is checked again when the record is applied, against what is held by then.
+func (g *Group) Commit(c *event.Commit) {
+	mb, code := g.findMember(c.MemberID, c.InstanceID)
+	if code == image.None && !mb.inGeneration(c.Generation) {
+		code = image.IllegalGeneration
+	}
+	if code != image.None {
+		g.NoticeFenced(code, c.Generation, c.MemberID, "commit")
+		g.Reply(c.Req, kind.CommitResult(code))
+		return
+	}
+	g.Renew(&mb.Member)
+	r, codes, releases := g.rangeCommit(mb, c)
+	if len(r.Topics) == 0 {
+		g.Reply(c.Req, &event.CommitResult{Partitions: codes})
+		return
+	}
+	var then *kind.Waiter
+	if releases {
+		then = &kind.Waiter{Landed: g.released}
+	}
+	g.AwaitCommit(g.Propose(r, then), g.Name, c, codes)
+}
+
+// released passes on the ranges that a commit has given back.
+func (g *Group) released(o image.Outcome) {
+	if g.active && !o.Stale && o.Code == image.None {
+		g.version++
+		g.Proceed()
+	}
+}
+
+// rangeCommit makes the record of a commit. Partitions that are refused before have their code in codes, which is nil if
+// there are none.
+func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, codes []image.Code, releases bool) {
+	r = &image.RangeCommit{Group: g.Name, CommitTime: g.Wall, MaxSteps: max(1, g.Config.MaxSteps)}
+	// The member's own generation of now: what it may commit is a matter of leases.
+	r.Guard = image.Guard{Generation: mb.generation, MemberID: mb.ID, InstanceID: c.InstanceID}
+	total := 0
+	for i := range c.Topics {
+		total += len(c.Topics[i].Partitions)
+	}
+	partitions := c.Room[:0]
+	if cap(partitions) < total {
+		partitions = make([]image.RangePartition, 0, total)
+	}
+	r.Topics = make([]image.RangeTopic, 0, len(c.Topics))
+	at, bad, why := 0, 0, ""
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		first := len(partitions)
+		for j := range t.Partitions {
+			partitions = append(partitions, image.RangePartition{Partition: t.Partitions[j].Partition, End: image.EndUnknown})
+			p := &partitions[len(partitions)-1]
+			code, refused := g.rangePartition(mb, c, &t.Partitions[j], at, p)
+			if refused != "" {
+				if bad++; why == "" {
+					why = refused
+				}
+			}
+			if code == image.None {
+				for k := range p.Entries {
+					releases = releases || p.Entries[k].Release
+				}
+			} else {
+				partitions = partitions[:len(partitions)-1]
+				if codes == nil {
+					codes = make([]image.Code, total)
+				}
+				codes[at] = code
+			}
+			if at < len(c.Ranges) && (len(c.Ranges[at].Loads) > 0 || len(g.hot) > 0) {
+				g.noteLoads(mb, g.commitKey(t, t.Partitions[j].Partition), c.Ranges[at].Loads)
+			}
+			at++
+		}
+		if len(partitions) > first {
+			r.Topics = append(r.Topics, image.RangeTopic{Name: t.Name, ID: t.ID, Partitions: partitions[first:len(partitions):len(partitions)]})
+		}
+	}
+	if bad > 0 {
+		g.Notice(event.Notice{
+			Kind: event.RequestRefused, Group: c.Group, Generation: c.Generation, Member: mb.ID, Reason: "commit: " + why, Count: bad,
+		})
+	}
+	return r, codes, releases
+}
+
+// commitKey names a partition of a commit.
+func (g *Group) commitKey(t *image.OffsetTopic, partition int32) partKey {
+	return partKey{t.Name, g.Durable.PresentID(t.Name, t.ID), partition}
+}
+
+// rangePartition fills in p, one partition of a commit, or returns the code with which it is refused; why is told of frames.
+func (g *Group) rangePartition(mb *member, c *event.Commit, from *image.OffsetPartition, at int, p *image.RangePartition) (code image.Code, why string) {
+	if at < len(c.Ends) {
+		p.End = c.Ends[at]
+	}
+	if at < len(c.Ranges) {
+		if fr := &c.Ranges[at]; fr.Form != image.CommitPlain || fr.Bad != "" {
+			if fr.Bad != "" || mb.plain {
+				return image.InvalidRequest, cmp.Or(fr.Bad, "a plain member commits no ranges")
+			}
+			p.Form, p.Entries, p.Worker, p.Applied, p.Position = fr.Form, fr.Entries, fr.Worker, fr.Applied, fr.Position
+			return image.None, ""
+		}
+	}
+	if g.MetadataTooLarge(from.Metadata) {
+		return image.OffsetMetadataTooLarge, ""
+	}
+	// What a sync under way grants is not what the client speaks of, though it may be granted when this is applied.
+	if sm := g.Image.Ranges.Member(mb.ID); sm != nil {
+		if p.Applied = sm.Applied; p.Applied == 0 && from.Partition >= 0 {
+			return image.RebalanceInProgress, ""
+		}
+	}
+	p.Metadata = from.Metadata
+	p.Position = keyrange.Position{Offset: from.Offset, LeaderEpoch: max(from.LeaderEpoch, keyrange.NoLeaderEpoch)}
+	return image.None, ""
+}

@@ -1,0 +1,166 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// update is what a RangeUpdate in flight is for.
+type update struct {
+	joins  []*joining
+	had    map[string][]partKey // by member, what an eager one gave up
+	leaves []*leaving
+	gone   []*member
+	syncs  []syncing
+	lost   []string // members that have lost a worker to another one
+	begin  bool
+	roster bool // the record changes members
+	counts changeCounts
+}
+
+// syncing is a SyncGroup that the record in flight serves.
+type syncing struct {
+	mb  *member
+	req event.ReqID
+}
+
+// changeCounts are how many changes of a kind a record holds, for the log.
+type changeCounts struct{ granted, drained, returned, stolen int }
+
+// composer makes one RangeUpdate of all that waits. What it decides, it decides on the image as it is: nothing else of the
+// group is in flight, and what commits do meanwhile is looked at again when the record is applied.
+type composer struct {
+	g  *Group
+	im *image.Group
+	r  *image.RangeUpdate
+	fl *update
+
+	next      keyrange.Worker
+	count     int // members after the record
+	touched   map[string]bool
+	instances map[string]bool
+	removed   map[string]bool
+	claims    map[string]string // by worker-id the member that has it
+	rejoins   []rejoining
+	omittedBy map[string]int
+	had       map[string][]partKey
+	lost      []string
+	opened    map[partKey]bool
+}
+
+func (g *Group) newComposer() *composer {
+	im := g.Image
+	c := &composer{
+		g: g, im: im,
+		r: &image.RangeUpdate{
+			Group: g.Name, Sequence: g.Image.NextSequence(), Time: g.Wall, ProtocolType: consumerproto.Type,
+		},
+		fl: &update{}, next: 1, count: len(im.Members),
+		touched: make(map[string]bool), instances: make(map[string]bool), removed: make(map[string]bool),
+		omittedBy: make(map[string]int), had: make(map[string][]partKey), opened: make(map[partKey]bool),
+	}
+	if s := im.Ranges; s != nil {
+		c.next = max(1, s.NextWorker)
+		c.r.Generation = s.Generation
+	}
+	return c
+}
+
+// compose proposes one record for all waiting requests and due changes. Requests that need no record are answered at once.
+func (g *Group) compose() {
+	unasked := len(g.dueChanges)+len(g.logChanges) > 0 || g.canOpen
+	if unasked && g.Now < g.retryAt {
+		unasked = false // the last record has just failed, and no client waits for these changes
+	}
+	if len(g.joins)+len(g.leaves)+len(g.gone) == 0 && !unasked && !g.syncsWait() {
+		return
+	}
+	c := g.newComposer()
+	c.composeLeaves()
+	if !c.endsRangeGroup(true) && len(g.joins) > 0 {
+		c.composeJoins()
+	}
+	if c.endsRangeGroup(false) {
+		c.composeEnd()
+		g.propose(c)
+		return
+	}
+	c.openPartitions()
+	c.r.Changes = append(append(c.r.Changes, g.logChanges...), g.dueChanges...)
+	c.fl.counts.stolen = g.steals
+	c.lost = append(c.lost, g.revokedFrom...)
+	for i := range g.dueChanges {
+		if g.dueChanges[i].Kind == image.ChangeReturn {
+			c.fl.counts.returned++
+		}
+	}
+	g.logChanges, g.dueChanges, g.canOpen, g.steals = nil, g.dueChanges[:0], false, 0
+	c.composeSyncs()
+	if len(c.r.Members)+len(c.r.Removed)+len(c.r.Changes)+len(c.r.Applied) == 0 {
+		g.answerLeaves(c.fl.leaves) // their members are gone already
+		return
+	}
+	g.propose(c)
+}
+
+// syncsWait tells whether a SyncGroup is parked.
+func (g *Group) syncsWait() bool {
+	for _, mb := range g.Members {
+		if mb.Sync != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// remove lets the record remove a member.
+func (c *composer) remove(id string) {
+	if !c.removed[id] && c.im.MemberIndex(id) >= 0 {
+		c.removed[id] = true
+		c.r.Removed = append(c.r.Removed, id)
+		c.count--
+	}
+}
+
+// claimant returns the member that has a worker-id, as of the record; "" if none has.
+func (c *composer) claimant(worker string) string {
+	if c.claims == nil {
+		c.claims = make(map[string]string)
+		for i := range c.im.Members {
+			if !c.im.IsRange() {
+				break
+			}
+			sm := c.im.Ranges.MemberAt(i)
+			if sm == nil || sm.Plain || c.removed[c.im.Members[i].MemberID] {
+				continue
+			}
+			for _, w := range sm.Workers {
+				c.claims[w.ID] = c.im.Members[i].MemberID
+			}
+		}
+	}
+	return c.claims[worker]
+}
+
+func (c *composer) claim(worker, id string) {
+	if c.claims != nil {
+		c.claims[worker] = id
+	}
+}
+
+// openPartitions gives a frontier to the partitions whose start is known by now and that somebody is to have.
+func (c *composer) openPartitions() {
+	for i, key := range c.g.target.parts {
+		if c.im.Ranges.Partition(key.topic, key.id, key.partition) != nil || !hasTarget(c.g.target.pieces[i]) {
+			continue
+		}
+		if p, ok := c.g.startOf(key); ok {
+			ch := changeOf(image.ChangeOpen, key, keyrange.Whole(), 0, 0)
+			ch.Position = p
+			c.r.Changes = append(c.r.Changes, ch)
+			c.opened[key] = true
+		}
+	}
+}

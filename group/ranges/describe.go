@@ -1,0 +1,272 @@
+package ranges
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Describe fills in what is to be said of a range group.
+func (g *Group) Describe(d *event.DescribedGroup) {
+	im := g.Image
+	d.State, d.ProtocolType, d.Protocol = kind.StateStable.String(), consumerproto.Type, image.RangeProtocol
+	d.Generation, d.Leader = im.Ranges.Generation, coordinatorID
+	d.Members = make([]event.DescribedMember, len(im.Members))
+	for i := range im.Members {
+		mi := &im.Members[i]
+		d.Members[i] = event.DescribedMember{
+			MemberID: mi.MemberID, InstanceID: mi.InstanceID, Client: mi.Client, Shared: g.assignmentFor(mi.MemberID),
+		}
+		for k := range mi.Protocols {
+			if mi.Protocols[k].Name == protocolOf(mi.Protocols, im.Ranges.MemberAt(i).Plain) {
+				d.Members[i].Metadata = mi.Protocols[k].Metadata
+				break
+			}
+		}
+		if mb := g.ByID[mi.MemberID]; mb != nil {
+			d.Members[i].Heard, d.Members[i].Silent = g.LastHeard(&mb.Member, mb.parked())
+			if len(d.Members[i].Shared.Topics) == 0 {
+				d.Members[i].Idle = g.idleness(mb)
+			}
+		}
+	}
+	sd := &event.RangeDescription{Epoch: im.Ranges.Epoch()}
+	for i := range im.Members {
+		sm := im.Ranges.MemberAt(i)
+		for _, w := range sm.Workers {
+			sd.Workers = append(sd.Workers, event.DescribedWorker{
+				Worker: w.ID, MemberID: im.Members[i].MemberID, Weight: w.Weight, Plain: sm.Plain,
+			})
+		}
+	}
+	for _, pi := range im.Ranges.Partitions {
+		sd.Partitions = append(sd.Partitions, g.describePartition(pi))
+	}
+	if g.target != nil {
+		for i, key := range g.target.parts {
+			if im.Ranges.Partition(key.topic, key.id, key.partition) == nil {
+				sd.Partitions = append(sd.Partitions, g.describeUnopened(key, hasTarget(g.target.pieces[i])))
+			}
+		}
+		for _, key := range sortedKeys(g.starts) {
+			if g.starts[key].none && im.Ranges.Partition(key.topic, key.id, key.partition) == nil {
+				sd.Partitions = append(sd.Partitions, g.describeUnopened(key, true))
+			}
+		}
+	}
+	d.Shared = sd
+}
+
+// describeUnopened describes a partition that has no frontier yet.
+func (g *Group) describeUnopened(key partKey, wanted bool) event.DescribedPartition {
+	d := event.DescribedPartition{Topic: key.topic, ID: key.id, Partition: key.partition, LowSince: g.Wall, LogStart: -1, LogEnd: -1}
+	d.Low.Offset, d.High.Offset = -1, -1
+	why := "start offset not known yet: Kafka was asked"
+	switch s := g.starts[key]; {
+	case !wanted:
+		why = "no worker subscribes to it"
+	case s != nil && s.none:
+		why = "no offset committed, and the reset policy is none"
+	}
+	d.Ranges = []event.DescribedRange{{Range: keyrange.Whole(), State: event.RangeFree, Until: -1, Reason: why}}
+	return d
+}
+
+// describePartition describes a partition that has a frontier.
+func (g *Group) describePartition(pi *image.PartitionImage) event.DescribedPartition {
+	key := keyOf(pi)
+	d := event.DescribedPartition{
+		Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition, Low: pi.Frontier.LowWatermark(), LowSince: pi.LowSince,
+		Steps: pi.Steps(keyrange.Whole()), LogStart: -1, LogEnd: -1,
+	}
+	d.High, _ = pi.Frontier.High(keyrange.Whole())
+	if l := g.logs[key]; l != nil {
+		d.LogStart, d.LogEnd = l.start, l.end
+	}
+	overlay(pi, g.target.of(key), func(r keyrange.Range, owner keyrange.Owner, to keyrange.Worker) {
+		base := event.DescribedRange{Range: r, State: event.RangeOwned, Until: -1, Lease: owner.Lease}
+		base.Since = g.since[owner.Lease]
+		if owner.Free() {
+			base.State = event.RangeFree
+		}
+		base.Worker, base.MemberID, base.Plain = nameOf(g.Image, owner.Worker)
+		if to != owner.Worker {
+			base.Target, _, _ = nameOf(g.Image, to)
+			if _, id, isPlain := nameOf(g.Image, to); isPlain {
+				base.Target = id
+			}
+		}
+		base.Reason = g.reasonOf(pi, &base, to)
+		at := uint64(r.Lo)
+		for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
+			dr := &pi.Drains[i]
+			o := dr.Range.Overlap(r)
+			if uint64(o.Lo) > at {
+				d.Ranges = append(d.Ranges, cutTo(base, keyrange.Range{Lo: uint32(at), Hi: o.Lo - 1}))
+			}
+			draining := cutTo(base, o)
+			draining.State, draining.Since, draining.Until = event.RangeDraining, dr.Since, dr.Until
+			draining.Reason = "waiting for " + whoText(&base) + " to release it since " + moment(dr.Since)
+			if dr.Until >= 0 {
+				draining.Reason = "waiting for " + whoText(&base) + " to reach offset " + strconv.FormatInt(dr.Until, 10) + " and release it since " + moment(dr.Since)
+			}
+			if quiet := g.silence(owner.Worker); quiet != "" && !dr.Returning {
+				draining.Reason += "; " + quiet
+			}
+			if dr.Returning {
+				draining.State = event.RangeReturning
+				draining.Reason = "stays with " + whoText(&base) + ", which gets a new lease when it joins again"
+			}
+			d.Ranges = append(d.Ranges, draining)
+			at = uint64(o.Hi) + 1
+		}
+		if at <= uint64(r.Hi) {
+			d.Ranges = append(d.Ranges, cutTo(base, keyrange.Range{Lo: uint32(at), Hi: r.Hi}))
+		}
+	})
+	d.Ranges = joinRanges(d.Ranges)
+	return d
+}
+
+func cutTo(d event.DescribedRange, r keyrange.Range) event.DescribedRange {
+	d.Range = r
+	return d
+}
+
+// joinRanges makes neighbours that say the same one.
+func joinRanges(list []event.DescribedRange) []event.DescribedRange {
+	out := list[:0]
+	for _, d := range list {
+		if n := len(out); n > 0 {
+			last := out[n-1]
+			last.Range = d.Range
+			if last == d {
+				out[n-1].Range.Hi = d.Range.Hi
+				continue
+			}
+		}
+		out = append(out, d)
+	}
+	return out
+}
+
+func whoText(d *event.DescribedRange) string {
+	if d.Worker != "" {
+		return d.Worker
+	}
+	return d.MemberID
+}
+
+// nameOf names a worker and its member; a plain member has no worker-id.
+func nameOf(im *image.Group, n keyrange.Worker) (worker, member string, isPlain bool) {
+	h, ok := im.Ranges.Holders[n]
+	if !ok || n == 0 {
+		return "", "", false
+	}
+	sm := &im.Ranges.Members[h.Member]
+	return sm.Workers[h.Worker].ID, im.Members[h.Member].MemberID, sm.Plain
+}
+
+// reasonOf says why a range that is not draining is where it is, if it waits for something.
+func (g *Group) reasonOf(pi *image.PartitionImage, d *event.DescribedRange, to keyrange.Worker) string {
+	if g.target == nil {
+		return ""
+	}
+	key := keyOf(pi)
+	h := g.handovers[key]
+	_, planned := g.target.index[key]
+	switch {
+	case !planned:
+		return "its topic is not known, or was created anew"
+	case d.State == event.RangeFree && h != nil && pi.Owners.Len() == 0:
+		return "kept for a plain member, who takes it when it joins again"
+	case d.State == event.RangeFree && h != nil:
+		return "kept for a plain member until all of the partition is free"
+	case d.State == event.RangeFree && to == 0:
+		return "no worker subscribes to it"
+	case d.State == event.RangeFree:
+		return "free: " + d.Target + " gets it when it joins again"
+	case d.Target != "" && g.adopted != g.target:
+		return "goes to " + d.Target + " with the next rebalance"
+	case d.Target != "":
+		return "goes to " + d.Target + " when its owner has joined again"
+	}
+	return g.silence(to)
+}
+
+// silence says that a worker's member is silent, and how long it may be; "" if it is not.
+func (g *Group) silence(w keyrange.Worker) string {
+	if g.workers[w] == nil {
+		return ""
+	}
+	mb := g.workers[w]
+	at, silent := g.LastHeard(&mb.Member, mb.parked())
+	if !silent {
+		return ""
+	}
+	return "its member is silent since " + moment(at) + "; its session ends at " + moment(at+mb.Session.Milliseconds())
+}
+
+func moment(unixMilli int64) string { return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339) }
+
+// workersOf lists those who hold something of a partition.
+func workersOf(im *image.Group, pi *image.PartitionImage) []event.DescribedWorker {
+	var out []event.DescribedWorker
+	seen := make(map[keyrange.Worker]struct{})
+	for _, owner := range pi.Owners.All() {
+		if _, twice := seen[owner.Worker]; twice || owner.Free() {
+			continue
+		}
+		seen[owner.Worker] = struct{}{}
+		if h, ok := im.Ranges.Holders[owner.Worker]; ok {
+			sm := &im.Ranges.Members[h.Member]
+			w := &sm.Workers[h.Worker]
+			out = append(out, event.DescribedWorker{Worker: w.ID, MemberID: im.Members[h.Member].MemberID, Weight: w.Weight, Plain: sm.Plain})
+		}
+	}
+	return out
+}
+
+// forgetLeases drops what is known of leases that nobody has any more.
+func (g *Group) forgetLeases(im *image.Group) {
+	held := make(map[keyrange.Lease]struct{})
+	for _, pi := range im.Ranges.Partitions {
+		for _, owner := range pi.Owners.All() {
+			held[owner.Lease] = struct{}{}
+		}
+	}
+	for lease := range g.since { // the order is not seen
+		if _, ok := held[lease]; !ok {
+			delete(g.since, lease)
+		}
+	}
+}
+
+// Fetched fills in what an OffsetFetch of a range group says beyond a classic one: nothing is offered below the log
+// start, and the progress of each partition if it was asked for.
+func (g *Group) Fetched(topics []event.FetchedTopic, progress bool) {
+	for i := range topics {
+		t := &topics[i]
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			key := partKey{t.Topic, t.ID, p.Partition}
+			if p.Offset >= 0 {
+				if l := g.logs[key]; l != nil && l.start > p.Offset {
+					p.Offset, p.LeaderEpoch = l.start, -1
+				}
+			}
+			if !progress {
+				continue
+			}
+			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil {
+				d := g.describePartition(pi)
+				p.Progress, p.Workers = &d, workersOf(g.Image, pi)
+			}
+		}
+	}
+}

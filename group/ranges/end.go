@@ -1,0 +1,90 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// endsRangeGroup tells whether no range member is left after the record, and the plain members, if there are any, can go on
+// without the coordinator: one of them will assign, by a protocol that all of them know.
+func (c *composer) endsRangeGroup(withJoins bool) bool {
+	if len(c.r.Removed) == 0 && len(c.r.Members) == 0 {
+		return false
+	}
+	if withJoins && slices.ContainsFunc(c.g.joins, func(in *joining) bool { return in.Range != nil && !c.removed[in.id] }) {
+		return false
+	}
+	members := c.members()
+	if slices.ContainsFunc(members, func(sm *image.RangeMember) bool { return !sm.Plain }) {
+		return false
+	}
+	return len(members) == 0 || commonProtocol(members) != ""
+}
+
+// members lists the members after the record.
+func (c *composer) members() []*image.RangeMember {
+	put := make(map[string]*image.RangeMember, len(c.r.Members))
+	for i := range c.r.Members {
+		sm := &c.r.Members[i]
+		put[sm.Member.MemberID] = sm
+		if sm.Replaces != "" {
+			put[sm.Replaces] = sm
+		}
+	}
+	var out []*image.RangeMember
+	for i := range c.im.Members {
+		id := c.im.Members[i].MemberID
+		switch sm := put[id]; {
+		case c.removed[id]:
+		case sm != nil:
+			out = append(out, sm)
+		default:
+			sm := *c.im.Ranges.MemberAt(i)
+			sm.Member = c.im.Members[i]
+			out = append(out, &sm)
+		}
+	}
+	for i := range c.r.Members {
+		if sm := &c.r.Members[i]; c.im.MemberIndex(sm.Member.MemberID) < 0 && sm.Replaces == "" {
+			out = append(out, sm)
+		}
+	}
+	return out
+}
+
+// composeEnd makes the record one that ends the range group: the plain members that are left are told to rebalance, and until then
+// run on with what they hold.
+func (c *composer) composeEnd() {
+	c.r.End = true
+	members := c.members()
+	if len(members) == 0 {
+		return
+	}
+	c.r.Protocol = commonProtocol(members)
+	c.r.Leader = members[0].Member.MemberID
+	for _, sm := range members {
+		var held []image.PartitionSet
+		for _, pi := range c.im.Ranges.Partitions {
+			if _, whole := pi.WholeOf(sm); !whole || c.g.outdated(pi) {
+				continue
+			}
+			if n := len(held); n == 0 || held[n-1].Topic != pi.Topic {
+				held = append(held, image.PartitionSet{Topic: pi.Topic})
+			}
+			held[len(held)-1].Partitions = append(held[len(held)-1].Partitions, pi.Partition)
+		}
+		c.r.Assignments = append(c.r.Assignments, image.Assignment{MemberID: sm.Member.MemberID, Bytes: consumerproto.EncodeAssignment(held)})
+	}
+}
+
+// commonProtocol is the protocol that these members would choose in a classic group; "" if they have none in common.
+func commonProtocol(members []*image.RangeMember) string {
+	offered := make(kind.Offers)
+	for _, sm := range members {
+		offered.Count(sm.Member.Protocols, 1)
+	}
+	return offered.Vote(len(members), func(i int) []image.Protocol { return members[i].Member.Protocols })
+}

@@ -1,0 +1,45 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// What the tests that go through the whole machine see of the inside.
+
+const (
+	CoordinatorID = coordinatorID
+	HotAfter      = hotAfter
+	HotLasts      = hotLasts
+	SyncPatience  = syncPatience
+)
+
+var Moment = moment
+
+type Member = member
+
+func (mb *member) Generation() int32 { return mb.generation }
+
+func (mb *member) FirstWorker() keyrange.Worker { return mb.workers[0].Number }
+
+func (g *Group) EndPause() { g.roundAt = 0 }
+
+func (g *Group) AssignmentFor(id string) *image.RangeAssignment { return g.assignmentFor(id) }
+
+func (g *Group) Carve(topic string, id image.TopicID, slot uint32) {
+	g.carves[partKey{topic, id, 0}] = []uint32{slot}
+}
+
+// HandedOver returns a partition that is on its way to a plain member, or -1.
+func (g *Group) HandedOver() int32 {
+	for key := range g.handovers {
+		return key.partition
+	}
+	return -1
+}
+
+func (g *Group) RecordOf(c *event.Commit) (*image.RangeCommit, []image.Code) {
+	r, codes, _ := g.rangeCommit(g.ByID[c.MemberID], c)
+	return r, codes
+}

@@ -1,0 +1,106 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// isStandard tells whether an assignor is one of those that divide partitions among consumers and do nothing else, so that
+// the coordinator may do it in its place.
+func isStandard(name string) bool {
+	switch name {
+	case "range", "roundrobin", "sticky", "cooperative-sticky", "uniform", "RoundRobinAssigner":
+		return true
+	}
+	return false
+}
+
+// protocolOf is the protocol that a member of a range group is answered with.
+func protocolOf(list []image.Protocol, plain bool) string {
+	for i := range list {
+		if list[i].Name == image.RangeProtocol && !plain || isStandard(list[i].Name) && plain {
+			return list[i].Name
+		}
+	}
+	return ""
+}
+
+// unfit says why a join cannot be let into a group that is shared, or becomes it; "" if it can.
+func (g *Group) unfit(j *event.Join) string {
+	switch {
+	case j.RangeBad != "":
+		return "unreadable frame: " + j.RangeBad
+	case j.ProtocolType != consumerproto.Type:
+		return "not a consumer"
+	case j.Subscription == nil:
+		return "unreadable subscription"
+	case j.Range == nil:
+		if protocolOf(j.Protocols, true) == "" {
+			return "no standard assignor"
+		}
+		return ""
+	case g.Config.Assign == nil:
+		return "key ranges are not enabled"
+	case protocolOf(j.Protocols, false) == "":
+		return "does not offer the protocol keyrange"
+	case len(j.Range.Workers) == 0:
+		return "declares no worker"
+	}
+	seen := make(map[string]struct{}, len(j.Range.Workers))
+	for _, w := range j.Range.Workers {
+		if w.ID == "" || len(w.ID) > 255 {
+			return "a worker-id must have 1 to 255 bytes"
+		}
+		if _, twice := seen[w.ID]; twice {
+			return "declares a worker-id twice"
+		}
+		seen[w.ID] = struct{}{}
+	}
+	if v := g.viewAmong(j.Subscription.Topics); v != "" {
+		return v + " is a view, and workers share the topic itself"
+	}
+	return ""
+}
+
+// viewAmong returns the first view among topics, "" where there is none. A key range ends at an offset that all who read the
+// partition go by; the partitions of a view are committed one by one.
+func (g *Group) viewAmong(topics []string) string {
+	if g.Config.IsView != nil {
+		for _, t := range topics {
+			if g.Config.IsView(t) {
+				return t
+			}
+		}
+	}
+	return ""
+}
+
+// unfitFor says why a join cannot be let into this range group.
+func (g *Group) unfitFor(j *event.Join) string {
+	if why := g.unfit(j); why != "" || j.Range != nil {
+		return why
+	}
+	if g.Config.PlainJoin == kind.PlainReject && g.ByID[j.MemberID] == nil {
+		return "plain members may not join a range group"
+	}
+	if v := g.viewAmong(j.Subscription.Topics); v != "" {
+		return v + " is a view, and the group has range members"
+	}
+	return ""
+}
+
+// hasRoom is the check of group.max.size for one that is not a member.
+func (g *Group) hasRoom(j *event.Join) bool {
+	if j.InstanceID != nil && g.ByInstance[*j.InstanceID] != nil {
+		return true
+	}
+	n := len(g.Members)
+	for _, in := range g.joins {
+		if !in.known {
+			n++
+		}
+	}
+	return n < g.Config.MaxSize
+}

@@ -1,0 +1,239 @@
+package ranges
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// handover is the preparation of a partition that range members share for a plain member, who takes it as a whole.
+type handover struct {
+	to         keyrange.Worker
+	since      time.Duration
+	until      int64              // the offset that all ranges are brought to; -1: they stop at once
+	from       keyrange.Ownership // who had what when it began
+	reconciled uint64             // the version of the last reconciliation that found it going on
+}
+
+// outdates tells whether the holder of a drain was told another offset than it is to be brought to now. None of a hand-over
+// that has ended is brought anywhere.
+func (h *handover) outdates(d *image.DrainImage) bool {
+	return d.Until >= 0 && (h == nil || d.Until < h.until)
+}
+
+// advanceHandover begins, continues or ends the hand-over of a partition to the plain member whole, which may be nil. With free,
+// nobody holds any of the partition; with gives, a holder has yet to be told to give up a range.
+func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *member, free, gives bool) {
+	if whole == nil {
+		return
+	}
+	to := whole.workers[0].Number
+	h := g.handovers[key]
+	if h == nil && (gives || len(pi.Drains) > 0) && !holds(pi, to) {
+		h = g.beginHandover(key, pi, whole)
+	}
+	if free && !g.catchUp(h, pi) {
+		whole.get = true
+		g.wantLogStart(key)
+	}
+	if h == nil {
+		return
+	}
+	if holds(pi, to) {
+		delete(g.handovers, key)
+		g.Notice(event.Notice{Kind: event.HandOverDone, Group: g.Name, Generation: g.Generation, Member: whole.ID, Reason: partText(key)})
+		return
+	}
+	h.to, h.reconciled = to, g.reconciled
+}
+
+// holds tells whether a worker holds a partition, which only a plain member's does as a whole.
+func holds(pi *image.PartitionImage, w keyrange.Worker) bool {
+	_, owner := pi.Owners.At(0)
+	return owner.Worker == w
+}
+
+func (g *Group) beginHandover(key partKey, pi *image.PartitionImage, whole *member) *handover {
+	h := &handover{since: g.Now, until: -1, from: pi.Owners.Clone()}
+	if g.Config.PlainJoin != kind.PlainLW {
+		high, _ := pi.Frontier.High(keyrange.Whole())
+		h.until = high.Offset
+		for i := range pi.Drains { // of a hand-over that another leader has begun
+			h.until = max(h.until, pi.Drains[i].Until)
+		}
+	}
+	g.handovers[key] = h
+	g.Notice(event.Notice{
+		Kind: event.HandOverBegun, Group: g.Name, Generation: g.Generation, Member: whole.ID, Reason: partText(key),
+	})
+	return h
+}
+
+// catchUp lets those who have given back a range before all had been told, and so below the offset that all are brought to,
+// take it once more up to there. It tells whether there are any. Nobody holds anything, so what is furthest by now stays
+// the furthest.
+func (g *Group) catchUp(h *handover, pi *image.PartitionImage) bool {
+	if h != nil && h.until >= 0 {
+		high, _ := pi.Frontier.High(keyrange.Whole())
+		h.until = max(h.until, high.Offset)
+	}
+	found := false
+	h.behind(g, pi, keyrange.Whole(), func(_ keyrange.Range, w keyrange.Worker) {
+		g.workers[w].get = true
+		found = true
+	})
+	return found
+}
+
+// behind calls f for what is free of r, below the offset that all is brought to, with the worker that had it.
+func (h *handover) behind(g *Group, pi *image.PartitionImage, r keyrange.Range, f func(keyrange.Range, keyrange.Worker)) {
+	if h == nil || h.until < 0 {
+		return
+	}
+	for free, owner := range pi.Owners.In(r) {
+		if !owner.Free() {
+			continue
+		}
+		for step, p := range pi.Frontier.In(free) {
+			if p.Offset >= h.until {
+				continue
+			}
+			for part, was := range h.from.In(step) {
+				if mb := g.workers[was.Worker]; mb != nil && !mb.plain {
+					f(part, was.Worker)
+				}
+			}
+		}
+	}
+}
+
+// forgetHandovers drops the preparations that the target no longer asks for.
+func (g *Group) forgetHandovers() {
+	for key, h := range g.handovers { // the order is not seen
+		if h.reconciled != g.reconciled {
+			delete(g.handovers, key)
+		}
+	}
+}
+
+// untilOf is the offset up to which a range goes on that is to be given back now; -1: it stops at once.
+func (g *Group) untilOf(key partKey, pi *image.PartitionImage) int64 {
+	h := g.handovers[key]
+	if h == nil || h.until < 0 {
+		return -1
+	}
+	// Those who were not told yet have gone on meanwhile.
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	h.until = max(h.until, high.Offset)
+	return h.until
+}
+
+// endHandovers gives up the preparations that take too long: every range goes back, and it is tried again later.
+func (g *Group) endHandovers() {
+	for _, key := range sortedKeys(g.handovers) {
+		h := g.handovers[key]
+		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		if g.Now < h.since+g.Config.AlignTimeout {
+			continue
+		}
+		if pi != nil && pi.Owners.Len() == 0 {
+			h.until = -1 // it only waits for the plain member, which has its own time; nothing is brought further for it
+			continue
+		}
+		delete(g.handovers, key)
+		g.backoff[key] = g.Now + g.Config.AlignTimeout
+		g.structure++
+		id := ""
+		if mb := g.workers[h.to]; mb != nil {
+			id = mb.ID
+		}
+		g.Notice(event.Notice{
+			Kind: event.HandOverTimedOut, Group: g.Name, Generation: g.Generation, Member: id,
+			Reason: partText(key) + ": not all ranges were given back in time",
+		})
+	}
+}
+
+// endBackoffs lets hand-overs that timed out be tried again.
+func (g *Group) endBackoffs() {
+	for key, until := range g.backoff { // the order is not seen
+		if g.Now >= until {
+			delete(g.backoff, key)
+			g.structure++
+		}
+	}
+}
+
+func (g *Group) nextBackoffEnd() time.Duration {
+	next := never
+	for _, until := range g.backoff { // the order is not seen
+		next = min(next, until)
+	}
+	return next
+}
+
+func (g *Group) nextHandover() time.Duration {
+	next := never
+	for _, h := range g.handovers { // the order is not seen
+		if due := h.since + g.Config.AlignTimeout; due > g.Now {
+			next = min(next, due)
+		}
+	}
+	return next
+}
+
+// findLateDrains finds the ranges that were not given back in time. Under the policy steal they are taken; otherwise it is said
+// once, and only they are withheld. What is brought to an offset for a plain member has its own time.
+func (g *Group) findLateDrains() {
+	g.steals = 0
+	timeout := g.Config.DrainTimeout.Milliseconds()
+	for _, pi := range g.Image.Ranges.Partitions {
+		key := keyOf(pi)
+		if len(pi.Drains) == 0 {
+			delete(g.late, key)
+			continue
+		}
+		if g.handovers[key] != nil {
+			continue
+		}
+		for i := range pi.Drains {
+			d := &pi.Drains[i]
+			if d.Returning || g.Wall-d.Since < timeout {
+				continue
+			}
+			if g.Config.DrainPolicy == kind.DrainSteal {
+				g.takeAway(changeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
+				g.steals++
+				continue
+			}
+			if !g.late[key] {
+				g.late[key] = true
+				id := ""
+				if mb := g.workers[d.Worker]; mb != nil {
+					id = mb.ID
+				}
+				g.Notice(event.Notice{
+					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id,
+					Reason: partText(key) + ": range " + d.Range.String() + " is not given back; it alone is withheld",
+				})
+			}
+		}
+	}
+}
+
+// nextDrain is when a drain is next late.
+func (g *Group) nextDrain() time.Duration {
+	next := never
+	for _, pi := range g.Image.Ranges.Partitions {
+		for i := range pi.Drains {
+			d := &pi.Drains[i]
+			if left := d.Since + g.Config.DrainTimeout.Milliseconds() - g.Wall; !d.Returning && left > 0 {
+				next = min(next, g.Now+time.Duration(left)*time.Millisecond)
+			}
+		}
+	}
+	return next
+}

@@ -1,0 +1,101 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Heartbeat answers a Heartbeat to a range group. Only a member that has something to give, to receive or to get back
+// is told to join again; the others keep running.
+func (g *Group) Heartbeat(memberID string, instance *string, generation int32) image.Code {
+	mb, code := g.findMember(memberID, instance)
+	if code != image.None {
+		g.NoticeFenced(code, generation, memberID, "heartbeat")
+		return code
+	}
+	if !mb.inGeneration(generation) {
+		return image.IllegalGeneration
+	}
+	g.Renew(&mb.Member)
+	if !g.Busy && (g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges()) {
+		g.Proceed()
+		if g.ByID[mb.ID] != mb {
+			return g.Image.Refusal(mb.Instance) // a record that was reported as failed has removed or replaced it
+		}
+	}
+	if generation != mb.generation {
+		return image.RebalanceInProgress // it joined again, and has not heard of it: it would never sync
+	}
+	if g.mustRejoin(mb) {
+		g.demandRejoin(mb)
+		return image.RebalanceInProgress
+	}
+	return image.None
+}
+
+// inGeneration tells whether a generation is the member's own. Until its next sync a member that has joined again may still have
+// requests under way in the generation before.
+func (mb *member) inGeneration(generation int32) bool {
+	return generation == mb.generation || mb.joined && generation == mb.oldGeneration && generation > 0
+}
+
+// mustRejoin tells whether a member is to be told to join again. One that is in the middle of it is not.
+func (g *Group) mustRejoin(mb *member) bool {
+	switch {
+	case mb.joined || mb.joining > 0 || mb.Sync != 0:
+		return false
+	case mb.rejoinDemanded || mb.give || mb.back:
+		return true
+	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
+		return true // it may never have known what it was told to give back; its next join says
+	case mb.plain && !mb.cooperative && mb.holds: // each grant stops it, so they come in batches
+		return mb.get && g.Now >= mb.syncedAt+g.Config.RebalancePause
+	}
+	return mb.get
+}
+
+// demandRejoin makes sure that a member is told to join again until it does, or its rebalance timeout has passed.
+func (g *Group) demandRejoin(mb *member) {
+	if !mb.rejoinDemanded {
+		mb.rejoinDemanded = true
+		g.Timers.Arm(&mb.limit, g.Now+mb.Rebalance)
+	}
+}
+
+// memberLimit removes a member that did not join again, or did not sync, in time.
+func (g *Group) memberLimit(mb *member) {
+	if mb.joining > 0 || mb.Sync != 0 || !mb.joined && !mb.rejoinDemanded {
+		return
+	}
+	why := "did not join again within the rebalance timeout"
+	if mb.joined {
+		why = "did not sync within the rebalance timeout"
+	}
+	g.expel(mb, why)
+}
+
+// expel lets the next record remove a member whose time has run out.
+func (g *Group) expel(mb *member, why string) {
+	if mb.expelled {
+		return
+	}
+	mb.expelled = true
+	g.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: why})
+	g.gone = append(g.gone, mb)
+	g.Proceed()
+}
+
+// revive gives a member a session again that ended while it waited for us.
+func (g *Group) revive(mb *member) {
+	if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
+		g.Renew(&mb.Member)
+	}
+}
+
+// expireMember removes a member whose session has ended, unless it waits for us.
+func (g *Group) expireMember(mb *member) {
+	if mb.parked() {
+		return // the answer gives it a new session
+	}
+	g.expel(mb, "session timed out")
+}

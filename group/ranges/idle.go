@@ -1,0 +1,45 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// idleness says why a member of a range group has nothing of any partition.
+func (g *Group) idleness(mb *member) string {
+	if g.target == nil {
+		return "" // the leader is new, and has not looked yet
+	}
+	can, waits := false, "" // whether there is anything for its like; what it is refused for a while
+	for i, key := range g.target.parts {
+		if !slices.Contains(mb.topics, key.topic) {
+			continue
+		}
+		can = true
+		if slices.ContainsFunc(g.target.pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb }) {
+			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil && pi.Owners.Len() > 0 {
+				return "waits until " + partText(key) + " is given back"
+			}
+			return "gets " + partText(key) + " when it has joined again"
+		}
+		if until, backingOff := g.backoff[key]; backingOff && waits == "" {
+			waits = partText(key) + " was not given back in time; it is tried again at " + moment(g.Wall+(until-g.Now).Milliseconds())
+		}
+	}
+	switch known := func(topic string) bool { return g.Durable.Topic(topic) != nil && g.Durable.Topic(topic).Known }; {
+	case !slices.ContainsFunc(mb.topics, known):
+		return "none of its topics is known"
+	case !can:
+		return "nobody has committed an offset of its topics, and the reset policy is none"
+	case !mb.plain:
+		return "there is no place for it: " + strconv.Itoa(g.Config.MaxOwners) + " workers at most share a partition (group.keyrange.max.owners.per.partition)"
+	case waits != "":
+		return waits
+	case g.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.plain }):
+		return "plain members have all but one partition of each topic, which stays with the range members (group.keyrange.plain.join)"
+	}
+	return "there are more members than partitions"
+}

@@ -1,0 +1,259 @@
+package ranges
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// joining is a JoinGroup to a range group that waits for the next RangeUpdate, or for the one in flight.
+type joining struct {
+	event.Join
+	id         string // the member's id
+	known      bool   // it was a member when it sent the request
+	ticket     bool   // it has used an issued id
+	generation int32  // as proposed
+	held       map[heldKey][]event.HeldRange
+}
+
+// heldKey names a partition in a frame, which knows no topic ids.
+type heldKey struct {
+	topic     string
+	partition int32
+}
+
+// Join takes a JoinGroup (key 11) of any member. Before the group is a range group, the join waits for the conversion.
+func (g *Group) Join(j *event.Join) bool {
+	if g.active {
+		g.admit(j)
+	} else {
+		g.awaitConversion(j)
+	}
+	return true
+}
+
+// admit takes a JoinGroup to a range group. Nobody waits for anyone: it is answered alone once its record is committed.
+func (g *Group) admit(j *event.Join) {
+	in := &joining{Join: *j, id: j.MemberID}
+	mb := g.ByID[j.MemberID]
+	if mb == nil && !g.hasRoom(j) {
+		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+		return
+	}
+	if why := g.unfitFor(j); why != "" {
+		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
+		return
+	}
+	fresh, done := g.identify(in)
+	if done {
+		return
+	}
+	if !fresh {
+		var code image.Code
+		if mb, code = g.findMember(j.MemberID, j.InstanceID); code != image.None {
+			g.RefuseJoin(j, code, j.MemberID)
+			return
+		}
+		in.known = true
+		g.AnswerSync(&mb.Member, event.SyncResult{Code: image.RebalanceInProgress}) // one that it sent before is superseded
+		mb.joining++
+		g.Renew(&mb.Member)
+	}
+	g.joins = append(g.joins, in)
+	g.Parked++
+	g.Proceed()
+}
+
+// identify gives a join that is not one of a member the id of the member that it is to be. Such a join is fresh; done tells that
+// it was answered instead.
+func (g *Group) identify(in *joining) (fresh, done bool) {
+	switch t := g.Tickets[in.MemberID]; {
+	case in.MemberID == "" && in.InstanceID != nil:
+		in.id = *in.InstanceID + "-" + in.FreshID
+	case in.MemberID == "":
+		in.id = in.Client.ID + "-" + in.FreshID
+		if in.Version >= 4 { // KIP-394
+			g.IssueTicket(&in.Join, in.id)
+			return true, true
+		}
+	case t != nil:
+		if in.InstanceID != nil {
+			g.RefuseJoin(&in.Join, image.UnknownServerError, "")
+			return true, true
+		}
+		g.UseTicket(t)
+		in.ticket = true
+	default:
+		return false, false
+	}
+	return true, false
+}
+
+// findMember finds the member that a request names, and fences those whose workers others have claimed.
+func (g *Group) findMember(id string, instance *string) (*member, image.Code) {
+	mb, code := g.Find(id, instance)
+	if code == image.UnknownMemberID {
+		if _, ok := g.fenced[id]; ok && id != "" {
+			return nil, image.FencedInstanceID
+		}
+	}
+	return mb, code
+}
+
+// fence remembers a member whose workers were all claimed by others, so that it ends instead of claiming them back.
+func (g *Group) fence(id string) {
+	const most = 1024 // beyond it, whoever comes back is let in again
+	if len(g.fenced) >= most {
+		clear(g.fenced)
+	}
+	g.fenced[strings.Clone(id)] = struct{}{}
+}
+
+func (g *Group) refuseJoinBecause(j *event.Join, code image.Code, why string) {
+	g.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: j.MemberID, Reason: "join: " + code.String() + ": " + why})
+	g.Reply(j.Req, kind.RefusedJoin(code, j.MemberID))
+}
+
+// composeJoins puts the joins that wait into the record. One that meets what the record already does with its member, or
+// with one of its workers, waits for the next record.
+func (c *composer) composeJoins() {
+	waiting := c.g.joins
+	c.g.joins = nil
+	for _, in := range waiting {
+		if !c.composeJoin(in) {
+			c.g.joins = append(c.g.joins, in)
+		}
+	}
+	c.omissions()
+}
+
+// composeJoin puts one join into the record, or answers it, and tells whether it is dealt with.
+func (c *composer) composeJoin(in *joining) bool {
+	im := c.im
+	old := -1
+	if !c.r.Begin {
+		old = im.MemberIndex(in.id)
+	}
+	if in.known && old < 0 || c.removed[in.id] {
+		code := image.UnknownMemberID
+		if old < 0 && !c.r.Begin {
+			code = im.Refusal(in.InstanceID) // it may have been replaced while it waited
+		}
+		c.g.answerJoining(in, kind.RefusedJoin(code, in.id))
+		return true
+	}
+	replaces := ""
+	if in.InstanceID != nil && !c.r.Begin {
+		if i := im.InstanceIndex(*in.InstanceID); i >= 0 && im.Members[i].MemberID != in.id {
+			old, replaces = i, im.Members[i].MemberID
+		}
+	}
+	if c.touched[in.id] || replaces != "" && (c.touched[replaces] || c.removed[replaces]) ||
+		in.InstanceID != nil && c.instances[*in.InstanceID] {
+		return false
+	}
+	if old < 0 {
+		if c.count >= c.g.Config.MaxSize {
+			c.g.Notice(event.Notice{Kind: event.RequestRefused, Group: c.g.Name, Reason: "join: " + image.GroupMaxSizeReached.String()})
+			c.g.answerJoining(in, kind.RefusedJoin(image.GroupMaxSizeReached, ""))
+			return true
+		}
+	}
+	sm := image.RangeMember{
+		Member: image.MemberImage{
+			MemberID: strings.Clone(in.id), InstanceID: image.CloneInstance(in.InstanceID), Client: in.Client,
+			SessionTimeout: kind.Milliseconds(in.SessionTimeout), RebalanceTimeout: kind.Milliseconds(in.RebalanceTimeout),
+			Protocols: in.Protocols,
+		},
+		Plain:    in.Range == nil,
+		Topics:   topicsOf(in.Subscription),
+		Replaces: replaces,
+	}
+	var before *image.RangeMember
+	if old >= 0 {
+		before = c.im.Ranges.MemberAt(old)
+		if replaces == "" {
+			sm.Member.Client, sm.Applied = im.Members[old].Client, before.Applied
+		}
+	}
+	if in.Range != nil {
+		sm.Reset, sm.ResetAge = in.Range.Reset, max(0, int64(in.Range.ResetAge/time.Millisecond))
+	} else {
+		sm.Cooperative = in.Subscription.Cooperative
+	}
+	done, ok := c.takeWorkers(in, &sm, before, replaces)
+	if !ok {
+		return done
+	}
+	if old < 0 {
+		c.count++
+	}
+	c.r.Generation++
+	sm.Generation, in.generation = c.r.Generation, c.r.Generation
+	c.r.Members = append(c.r.Members, sm)
+	c.touched[in.id] = true
+	if replaces != "" {
+		c.touched[replaces] = true
+	}
+	if in.InstanceID != nil {
+		c.instances[*in.InstanceID] = true
+	}
+	c.fl.joins = append(c.fl.joins, in)
+	switch {
+	case replaces != "":
+		c.endDrains(before)
+	case old >= 0:
+		c.rejoins = append(c.rejoins, rejoining{in, before})
+	}
+	return true
+}
+
+// topicsOf lists the topics of a subscription, sorted and each once.
+func topicsOf(s *event.Subscription) []string {
+	out := make([]string, len(s.Topics))
+	for i, t := range s.Topics {
+		out[i] = strings.Clone(t)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// answerJoining answers a join that waited for a record.
+func (g *Group) answerJoining(in *joining, r event.JoinResult) {
+	if mb := g.ByID[in.id]; mb != nil && in.known {
+		mb.joining--
+		g.revive(mb)
+	}
+	g.Parked--
+	g.Reply(in.Req, r)
+}
+
+// answerJoined answers a join whose record is committed.
+func (g *Group) answerJoined(in *joining, had []partKey) {
+	mb := g.ByID[in.id]
+	if mb == nil {
+		g.answerJoining(in, kind.RefusedJoin(g.Image.Refusal(in.InstanceID), in.id))
+		return
+	}
+	if !in.known {
+		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
+	}
+	mb.joined, mb.rejoinDemanded, mb.had = true, false, had
+	mb.declared = mb.declared[:0]
+	if in.Range != nil {
+		for _, w := range in.Range.Workers {
+			mb.declared = append(mb.declared, strings.Clone(w.ID))
+		}
+	}
+	g.Renew(&mb.Member)
+	g.Timers.Arm(&mb.limit, g.Now+mb.Rebalance)
+	protocolType, protocol := consumerproto.Type, mb.protocol
+	g.answerJoining(in, event.JoinResult{
+		Generation: in.generation, ProtocolType: &protocolType, ProtocolName: &protocol, Leader: coordinatorID, MemberID: mb.ID,
+	})
+}

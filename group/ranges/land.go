@@ -1,0 +1,154 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// propose asks for the record that was composed.
+func (g *Group) propose(c *composer) {
+	fl := c.fl
+	fl.roster = len(c.r.Members)+len(c.r.Removed) > 0
+	fl.had, fl.lost = c.had, c.lost
+	g.converting = fl.begin
+	g.ProposeAlone(c.r, &kind.Waiter{
+		Landed: func(o image.Outcome) {
+			g.converting = false
+			g.landed(fl, o)
+		},
+		Failed: func(code image.Code) {
+			g.converting = false
+			g.failed(fl, code)
+		},
+		Abandoned: func(code image.Code) { g.refuseUpdate(fl, code) },
+	})
+}
+
+// landed goes on from a RangeUpdate that is committed.
+func (g *Group) landed(fl *update, o image.Outcome) {
+	if o.Stale {
+		g.stale(fl)
+		return
+	}
+	if !g.active { // this record, or the one of a leave of all, has ended it
+		g.answerLeaves(fl.leaves)
+		for _, in := range fl.joins {
+			g.Parked--
+			in.MemberID = in.id // the member that it has become joins the rebalance that begins
+			g.Dispatch(in.Join)
+		}
+		return
+	}
+	if fl.begin {
+		g.Notice(event.Notice{Kind: event.RangeGroupBegun, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: len(g.Image.Members)})
+	}
+	for _, in := range fl.joins {
+		g.noticeReplaced(in)
+	}
+	if fl.roster || g.seen+1 != g.Image.Sequence {
+		g.mirror()
+	} else {
+		g.seen = g.Image.Sequence
+		g.version++
+	}
+	if clock := g.Image.Ranges.Epoch(); clock > g.clock {
+		g.clock = clock
+		g.since[clock] = g.Wall
+	}
+	for _, in := range fl.joins {
+		g.answerJoined(in, fl.had[in.id])
+	}
+	g.answerLeaves(fl.leaves)
+	for _, s := range fl.syncs {
+		if s.mb.Sync == s.req && g.ByID[s.mb.ID] == s.mb {
+			g.answerAssignment(s.mb)
+		}
+	}
+	for _, id := range fl.lost {
+		if mb := g.ByID[id]; mb != nil {
+			g.demandRejoin(mb)
+		}
+	}
+	if n := fl.counts; n != (changeCounts{}) {
+		g.noticeChanges(n)
+	}
+}
+
+// noticeChanges reports what a record did with ranges.
+func (g *Group) noticeChanges(n changeCounts) {
+	say := func(what event.NoticeKind, count int) {
+		if count > 0 {
+			g.Notice(event.Notice{Kind: what, Group: g.Name, Generation: g.Image.Ranges.Generation, Count: count})
+		}
+	}
+	say(event.RangesGranted, n.granted)
+	say(event.RangesDraining, n.drained)
+	say(event.RangesReturned, n.returned)
+	say(event.RangesStolen, n.stolen)
+}
+
+// noticeReplaced reports the static member whose place a join has taken; mirror fences it.
+func (g *Group) noticeReplaced(in *joining) {
+	if in.InstanceID == nil {
+		return
+	}
+	if old := g.ByInstance[*in.InstanceID]; old != nil && old.ID != in.id {
+		g.Notice(event.Notice{Kind: event.MemberReplaced, Group: g.Name, Generation: in.generation, Member: in.id, Reason: "in place of " + old.ID})
+	}
+}
+
+// stale puts the requests of a stale record back, to be decided anew: an earlier record, reported as failed, was committed after all.
+func (g *Group) stale(fl *update) {
+	if fl.begin || !g.active {
+		g.refuseUpdate(fl, image.CoordinatorNotAvailable)
+		return
+	}
+	g.joins = append(fl.joins, g.joins...)
+	g.leaves = append(fl.leaves, g.leaves...)
+	g.gone = append(fl.gone, g.gone...)
+	g.version++
+}
+
+// failed answers those whose record failed. It may be committed all the same; the members are then found in the image.
+func (g *Group) failed(fl *update, code image.Code) {
+	g.refuseUpdate(fl, code)
+	if !g.active {
+		return
+	}
+	g.version++
+	g.retryAt = g.Now + kind.RetryDelay
+	for _, s := range fl.syncs {
+		if s.mb.Sync == s.req {
+			g.AnswerSync(&s.mb.Member, event.SyncResult{Code: code})
+			g.revive(s.mb)
+		}
+	}
+	// Those whose time had run out are still members: they get as long as a proposal may take, and go then.
+	for _, mb := range fl.gone {
+		if g.ByID[mb.ID] == mb {
+			mb.expelled = false
+			g.Timers.Arm(&mb.Expiry, g.Now+kind.RetryDelay)
+		}
+	}
+}
+
+// refuseUpdate answers the joins and leaves of a record that did not make it.
+func (g *Group) refuseUpdate(fl *update, code image.Code) {
+	for _, in := range fl.joins {
+		g.reissue(in)
+		g.answerJoining(in, kind.RefusedJoin(code, in.MemberID))
+	}
+	for _, l := range fl.leaves {
+		g.Parked--
+		g.Reply(l.req, event.LeaveResult{Code: code})
+	}
+}
+
+// reissue makes the issued id of a join valid again, if the join has used it and did not become a member.
+func (g *Group) reissue(in *joining) {
+	awake := g.Kind != nil
+	if in.ticket && awake && g.Tickets[in.id] == nil && (g.Image == nil || g.Image.MemberIndex(in.id) < 0) {
+		g.AddTicket(in.id, in.SessionTimeout)
+	}
+}

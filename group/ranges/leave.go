@@ -1,0 +1,87 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// leaving is a LeaveGroup to a range group that waits for the record which removes its members.
+type leaving struct {
+	event.Leave
+	req     event.ReqID
+	result  event.LeaveResult
+	members []*member
+}
+
+// Leave takes a LeaveGroup to a range group. It is answered when what the members held is free.
+func (g *Group) Leave(l *event.Leave) {
+	out := &leaving{Leave: *l, req: l.Req, result: event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}}
+	for i := range l.Members {
+		lm := &l.Members[i]
+		out.result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.None}
+		t := g.Tickets[lm.MemberID]
+		if t != nil && lm.MemberID != "" {
+			g.UseTicket(t)
+			g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: g.Generation, Member: t.ID, Reason: kind.Reason(lm.Reason)})
+			continue
+		}
+		mb, code := g.leaver(lm)
+		if code == image.None && slices.Contains(out.members, mb) {
+			code = image.UnknownMemberID
+		}
+		out.result.Members[i].Code = code
+		if code != image.None {
+			g.NoticeFenced(code, g.Generation, lm.MemberID, "leave")
+			continue
+		}
+		g.Notice(event.Notice{Kind: event.MemberLeft, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: kind.Reason(lm.Reason)})
+		out.members = append(out.members, mb)
+	}
+	if len(out.members) == 0 {
+		g.Reply(l.Req, out.result)
+		return
+	}
+	g.leaves = append(g.leaves, out)
+	g.Parked++
+	g.Proceed()
+}
+
+// leaver finds the member that an entry of a LeaveGroup names, by its instance alone if need be.
+func (g *Group) leaver(lm *event.LeaveMember) (*member, image.Code) {
+	if lm.MemberID != "" {
+		return g.findMember(lm.MemberID, lm.InstanceID)
+	}
+	if lm.InstanceID != nil {
+		if mb := g.ByInstance[*lm.InstanceID]; mb != nil {
+			return mb, image.None
+		}
+	}
+	return nil, image.UnknownMemberID
+}
+
+// composeLeaves lets the record remove those who leave and those whose time has run out.
+func (c *composer) composeLeaves() {
+	for _, l := range c.g.leaves {
+		for _, mb := range l.members {
+			c.remove(mb.ID)
+		}
+	}
+	for _, mb := range c.g.gone {
+		if c.g.ByID[mb.ID] == mb {
+			c.remove(mb.ID)
+			c.fl.gone = append(c.fl.gone, mb)
+		}
+	}
+	c.fl.leaves, c.g.leaves, c.g.gone = c.g.leaves, nil, nil
+}
+
+// answerLeaves answers those who have left.
+func (g *Group) answerLeaves(list []*leaving) {
+	for _, l := range list {
+		g.Parked--
+		g.Reply(l.req, l.result)
+	}
+}

@@ -1,0 +1,90 @@
+package ranges
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// New returns a range group without members. Until [Group.Begin] it takes joins only, and converts the group for them.
+func New(base *kind.Group) *Group {
+	g := &Group{
+		Group:     base,
+		Roster:    kind.NewRoster[member](),
+		fenced:    make(map[string]struct{}),
+		starts:    make(map[partKey]*start),
+		sizes:     make(map[partKey]int32),
+		logs:      make(map[partKey]*logEnds),
+		handovers: make(map[partKey]*handover),
+		backoff:   make(map[partKey]time.Duration),
+		hot:       make(map[hotKey]*hotSlot),
+		carves:    make(map[partKey][]uint32),
+		late:      make(map[partKey]bool),
+		since:     make(map[keyrange.Lease]int64),
+	}
+	g.timer = g.NewDeadline(g.timerDue)
+	return g
+}
+
+// Begin seats the members of the image, each with a full session.
+func (g *Group) Begin(*kind.Legacy) {
+	g.active = true
+	g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	g.mirror()
+	g.joins, g.waiting = g.waiting, nil
+}
+
+// Retire answers the parked syncs, and leaves the joins and leaves that wait to the next kind.
+func (g *Group) Retire() kind.Legacy {
+	g.active = false
+	g.Timers.Disarm(&g.timer)
+	g.unseatRemoved()
+	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members))}
+	for _, mb := range g.Members {
+		was := kind.FormerMember{Generation: mb.generation}
+		if mb.Expiry.Armed() {
+			was.SessionEnd = mb.Expiry.Due()
+		}
+		legacy.Members[mb.ID] = was
+		g.unseat(mb, image.RebalanceInProgress)
+	}
+	for _, in := range g.joins {
+		g.reissue(in)
+		legacy.Requests = append(legacy.Requests, in.Join)
+	}
+	for _, l := range g.leaves {
+		legacy.Requests = append(legacy.Requests, l.Leave)
+	}
+	g.Parked -= len(legacy.Requests)
+	g.Members, g.joins, g.leaves = nil, nil, nil
+	return legacy
+}
+
+// Resign answers all parked requests with NotCoordinator.
+func (g *Group) Resign() {
+	for _, mb := range g.Members {
+		g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator})
+	}
+	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
+}
+
+// Idle tells whether the group was prepared for a conversion that nobody waits for any more. A range group always has members.
+func (g *Group) Idle() bool { return !g.active && !g.converting && len(g.waiting) == 0 }
+
+// TicketGone changes nothing: no member of a range group waits for another.
+func (*Group) TicketGone(bool) {}
+
+// Check returns which of the invariants I6 and I11 of package group is broken, if any.
+func (g *Group) Check() error {
+	for _, mb := range g.Members {
+		if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
+			return fmt.Errorf("I11: no deadline for %s", mb.ID)
+		}
+	}
+	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })
+}

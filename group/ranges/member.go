@@ -1,0 +1,140 @@
+package ranges
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// member is a member of a range group: a range member, or a plain one that holds whole partitions.
+type member struct {
+	kind.Member
+	generation    int32 // its own: each member has one
+	oldGeneration int32 // before its last join
+
+	joining        int  // its joins that wait or are in flight
+	joined         bool // its join was answered, its sync not yet
+	rejoinDemanded bool
+	expelled       bool // the next record removes it, or the one in flight
+
+	// What reconcile has found.
+	give  bool // it holds a range that the target gives to another worker
+	get   bool // a range that the target gives to it is free
+	back  bool // it holds a range that is returning
+	holds bool // it holds any range
+	owes  bool // it is a plain member with a partition that was left out of its last assignment
+
+	plain       bool
+	cooperative bool
+	protocol    string // as it was answered
+	workers     []image.WorkerImage
+	topics      []string
+	reset       image.Reset
+	resetAge    int64     // milliseconds
+	declared    []string  // worker-ids of its last join, even if another member has claimed them since
+	had         []partKey // what an eager member gave up with its join and may get back with its sync
+
+	syncAt   time.Duration // when its last sync came
+	syncedAt time.Duration // when its last sync was answered
+	limit    kind.Deadline // by when it has to join, or to sync
+}
+
+func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }
+
+// mirror brings the members up to the image: a record that was reported as failed may have been committed.
+func (g *Group) mirror() {
+	im := g.Image
+	if g.seen == im.Sequence && g.workers != nil {
+		return
+	}
+	g.seen = im.Sequence
+	g.version++
+	g.State, g.Generation, g.ProtocolType = kind.StateStable, im.Generation, consumerproto.Type
+	changed := g.unseatRemoved() || g.workers == nil
+	for i := range im.Members {
+		changed = g.mirrorMember(&im.Members[i], im.Ranges.MemberAt(i)) || changed
+	}
+	if !changed {
+		return
+	}
+	g.structure++
+	g.policies = nil
+	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })
+	g.workers = make(map[keyrange.Worker]*member)
+	for _, mb := range g.Members {
+		for _, w := range mb.workers {
+			g.workers[w.Number] = mb
+		}
+	}
+}
+
+// mirrorMember brings one member up to the image and tells whether the target depends on what has changed.
+func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool {
+	mb := g.ByID[mi.MemberID]
+	changed := mb == nil || mb.plain != sm.Plain || !slices.Equal(mb.workers, sm.Workers) || !slices.Equal(mb.topics, sm.Topics) ||
+		mb.reset != sm.Reset || mb.resetAge != sm.ResetAge
+	if mb == nil {
+		mb = g.seat(mi, sm)
+	}
+	mb.Refresh(mi)
+	if mb.generation != sm.Generation {
+		mb.oldGeneration = mb.generation
+	}
+	mb.generation, mb.plain, mb.cooperative, mb.workers, mb.topics = sm.Generation, sm.Plain, sm.Cooperative, sm.Workers, sm.Topics
+	mb.reset, mb.resetAge = sm.Reset, sm.ResetAge
+	mb.protocol = protocolOf(mb.Protocols, sm.Plain)
+	return changed
+}
+
+// seat adds a member of the image, with a full session.
+func (g *Group) seat(mi *image.MemberImage, sm *image.RangeMember) *member {
+	mb := new(member)
+	mb.Load(mi)
+	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
+	mb.limit = g.NewDeadline(func() { g.memberLimit(mb) })
+	for _, w := range sm.Workers { // all that a new leader knows of what the member declared
+		mb.declared = append(mb.declared, w.ID)
+	}
+	g.Enrol(mb, &mb.Member)
+	g.Renew(&mb.Member)
+	if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again
+		g.UseTicket(t)
+	}
+	return mb
+}
+
+// unseatRemoved takes out the members that the image no longer has, and tells whether there were any.
+func (g *Group) unseatRemoved() bool {
+	before := len(g.Members)
+	g.Members = slices.DeleteFunc(g.Members, func(mb *member) bool {
+		removed := g.Image == nil || g.Image.MemberIndex(mb.ID) < 0
+		if removed {
+			g.unseat(mb, g.Image.Refusal(mb.Instance))
+		}
+		return removed
+	})
+	return len(g.Members) < before
+}
+
+// unseat lets go of a member that the caller takes out of Members. Its parked sync is answered with the code.
+func (g *Group) unseat(mb *member, code image.Code) {
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+	g.Timers.Disarm(&mb.Expiry)
+	g.Timers.Disarm(&mb.limit)
+	g.Unindex(mb, &mb.Member)
+}
+
+// Vouch renews the session of a member whose join waits for a conversion.
+func (g *Group) Vouch(memberID string, instance *string) image.Code {
+	mb, code := g.findMember(memberID, instance)
+	if code == image.None {
+		g.Renew(&mb.Member)
+	}
+	return code
+}

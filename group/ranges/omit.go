@@ -1,0 +1,89 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/plant"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// rejoining is a join of a member that holds something by the image.
+type rejoining struct {
+	in     *joining
+	before *image.RangeMember
+}
+
+// omissions frees what the members that join again no longer hold, as far as they knew of it: a frame that was delayed must
+// not free what a later answer granted.
+func (c *composer) omissions() {
+	if len(c.rejoins) == 0 {
+		return
+	}
+	by := make(map[keyrange.Worker]*rejoining)
+	for i := range c.rejoins {
+		for _, w := range c.rejoins[i].before.Workers {
+			by[w.Number] = &c.rejoins[i]
+		}
+	}
+	for _, pi := range c.im.Ranges.Partitions {
+		for r, owner := range pi.Owners.All() {
+			if re := by[owner.Worker]; re != nil && !owner.Free() {
+				c.omitted(re, pi, r, owner)
+			}
+		}
+	}
+}
+
+// omitted frees the parts of a range that its holder does not list.
+func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.Range, owner keyrange.Owner) {
+	in, key := re.in, keyOf(pi)
+	free := func(r keyrange.Range) {
+		c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease))
+		c.omittedBy[in.id]++
+	}
+	switch {
+	case re.before.Plain && in.Range == nil && !in.Subscription.Cooperative:
+		free(r) // an eager member gives up all that it had
+		c.had[in.id] = append(c.had[in.id], key)
+	case re.before.Plain && in.Range == nil:
+		if owner.Lease <= re.before.Applied && !owns(in.Subscription.Owned, key) {
+			free(r)
+		}
+	case re.before.Plain || in.Range == nil: // it has become another kind of member, with another worker
+	case owner.Lease <= min(in.Range.Applied, re.before.Applied) || plant.DelayedOmission: // it cannot have applied more than it was told
+		if in.held == nil {
+			in.held = make(map[heldKey][]event.HeldRange, len(in.Range.Held))
+			for _, h := range in.Range.Held {
+				k := heldKey{h.Topic, h.Partition}
+				in.held[k] = append(in.held[k], h)
+			}
+		}
+		unlisted(in.held[heldKey{key.topic, key.partition}], r, owner.Lease, free)
+	}
+}
+
+// unlisted calls f for the parts of r that are not held under the lease; the ranges are ascending.
+func unlisted(held []event.HeldRange, r keyrange.Range, lease keyrange.Lease, f func(keyrange.Range)) {
+	at := uint64(r.Lo)
+	for i := range held {
+		o := held[i].Range.Overlap(r)
+		if held[i].Lease != lease || o.Empty() || uint64(o.Hi) < at {
+			continue
+		}
+		if uint64(o.Lo) > at {
+			f(keyrange.Range{Lo: uint32(at), Hi: o.Lo - 1})
+		}
+		at = uint64(o.Hi) + 1
+	}
+	if at <= uint64(r.Hi) {
+		f(keyrange.Range{Lo: uint32(at), Hi: r.Hi})
+	}
+}
+
+func owns(owned []image.PartitionSet, key partKey) bool {
+	return slices.ContainsFunc(owned, func(s image.PartitionSet) bool {
+		return s.Topic == key.topic && slices.Contains(s.Partitions, key.partition)
+	})
+}

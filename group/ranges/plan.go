@@ -1,0 +1,328 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// plan is a target: who should hold what.
+type plan struct {
+	parts  []partKey // by topic and number
+	index  map[partKey]int
+	pieces [][]assignment.Piece // parallel to parts
+}
+
+// of returns the pieces of a partition; nil if the plan says nothing of it.
+func (p *plan) of(key partKey) []assignment.Piece {
+	if p == nil {
+		return nil
+	}
+	if i, ok := p.index[key]; ok {
+		return p.pieces[i]
+	}
+	return nil
+}
+
+// plan computes the target if what it depends on has changed, and adopts it for taking ranges from live workers if the
+// last time is long enough ago: so a burst of joins moves a slot a bounded number of times.
+func (g *Group) plan() {
+	if g.topics != g.Durable.TopicChanges() {
+		if topics := g.knownTopics(); !slices.Equal(topics, g.known) {
+			g.known = topics
+			g.structure++
+		}
+		g.topics = g.Durable.TopicChanges()
+	}
+	if g.target == nil || g.planned != g.structure {
+		g.planned = g.structure
+		in, p := g.planInput()
+		p.pieces = g.divide(in)
+		g.pinHot(p)
+		g.target = p
+		g.version++
+	}
+	if g.adopted != g.target && g.Now >= g.roundAt {
+		if g.takesFromLiveWorker(g.target) {
+			g.roundAt = g.Now + g.Config.RebalancePause
+		}
+		g.adopted = g.target
+		g.version++
+	}
+}
+
+// pinHot keeps hot slots where they are, except in partitions that go to a plain member as a whole.
+func (g *Group) pinHot(p *plan) {
+	if len(g.hot) == 0 {
+		return
+	}
+	yields := g.yielding(g.Image)
+	for i, key := range p.parts {
+		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		if pi == nil || len(p.pieces[i]) == 0 {
+			continue
+		}
+		if mb := g.workers[p.pieces[i][0].Worker]; mb != nil && mb.plain {
+			continue
+		}
+		p.pieces[i] = g.pin(key, pi, p.pieces[i], yields)
+	}
+}
+
+// divide asks the assignor. Without one, in a group from before it was taken out of the settings, everything stays.
+func (g *Group) divide(in *assignment.Input) [][]assignment.Piece {
+	if g.Config.Assign != nil {
+		return g.Config.Assign(in).Partitions
+	}
+	out := make([][]assignment.Piece, len(in.Partitions))
+	for i := range in.Partitions {
+		out[i] = in.Partitions[i].Now
+	}
+	return out
+}
+
+// takesFromLiveWorker tells whether a plan takes something from a live worker that is not draining yet.
+func (g *Group) takesFromLiveWorker(p *plan) bool {
+	for i, key := range p.parts {
+		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		if pi == nil {
+			continue
+		}
+		found := false
+		overlay(pi, p.pieces[i], func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+			if !found && !owner.Free() && owner.Worker != target {
+				g.undrained(key, pi, r, func(keyrange.Range) { found = true })
+			}
+		})
+		if found {
+			return true
+		}
+	}
+	return false
+}
+
+// planInput puts together what the assignor decides on.
+func (g *Group) planInput() (*assignment.Input, *plan) {
+	im := g.Image
+	in := &assignment.Input{MaxOwners: max(1, g.Config.MaxOwners), Take: g.Config.PlainJoin == kind.PlainTake}
+	in.Topics = g.planTopics()
+	busy := g.hotLoads(im)
+	subscribed := make([][]int, len(g.Members))
+	free := make([]int, len(in.Topics)) // workers that have time, by topic
+	for k, mb := range g.Members {
+		for _, name := range mb.topics {
+			if i, ok := slices.BinarySearch(in.Topics, name); ok {
+				subscribed[k] = append(subscribed[k], i)
+			}
+		}
+		for _, w := range mb.workers {
+			if busy[w.Number] < allHot && !mb.plain {
+				for _, t := range subscribed[k] {
+					free[t]++
+				}
+			}
+		}
+	}
+	for k, mb := range g.Members {
+		for _, w := range mb.workers {
+			name := w.ID
+			if mb.plain {
+				name = mb.ID
+			}
+			in.Workers = append(in.Workers, assignment.Worker{
+				Worker: w.Number, Name: name, Weight: g.capacity(w.Weight, busy, w.Number), Whole: mb.plain,
+				Topics: g.eligibleTopics(mb, busy, w.Number, subscribed[k], free),
+			})
+		}
+	}
+	p := &plan{}
+	for i, name := range in.Topics {
+		t := g.Durable.Topic(name)
+		g.notePartitionCount(t, im)
+		for n := range t.Partitions {
+			key := partKey{t.Name, t.ID, n}
+			if s := g.starts[key]; s != nil && s.none && im.Ranges.Partition(t.Name, t.ID, n) == nil {
+				if _, ok := g.startOf(key); !ok {
+					continue // nobody can begin it
+				}
+			}
+			_, backingOff := g.backoff[key]
+			part := assignment.Partition{Topic: i, Partition: n, Shared: backingOff, Load: evenLoad}
+			if pi := im.Ranges.Partition(t.Name, t.ID, n); pi != nil {
+				part.Now = currentPieces(pi)
+			}
+			in.Partitions = append(in.Partitions, part)
+			p.parts = append(p.parts, key)
+		}
+	}
+	p.index = make(map[partKey]int, len(p.parts))
+	for i, key := range p.parts {
+		p.index[key] = i
+	}
+	g.keepForEager(in, p)
+	return in, p
+}
+
+// knownTopic is what the target depends on of a topic.
+type knownTopic struct {
+	name       string
+	id         image.TopicID
+	partitions int32
+}
+
+// knownTopics lists what the target of a group depends on of topics.
+func (g *Group) knownTopics() []knownTopic {
+	names := g.planTopics()
+	out := make([]knownTopic, len(names))
+	for i, name := range names {
+		t := g.Durable.Topic(name)
+		out[i] = knownTopic{name: t.Name, id: t.ID, partitions: t.Partitions}
+	}
+	return out
+}
+
+// planTopics lists the topics that are known and that anyone subscribes to or holds something of.
+func (g *Group) planTopics() []string {
+	var names []string
+	add := func(name string) {
+		if t := g.Durable.Topic(name); t != nil && t.Known && t.Partitions > 0 {
+			names = append(names, t.Name)
+		}
+	}
+	for _, mb := range g.Members {
+		for _, name := range mb.topics {
+			add(name)
+		}
+	}
+	last := ""
+	for _, pi := range g.Image.Ranges.Partitions {
+		if pi.Topic != last {
+			last = pi.Topic
+			add(pi.Topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// currentPieces is who holds a partition, in the assignor's words. What is on its way from its holder counts as nobody's, so that the
+// target completes what was begun instead of being content with half of it.
+func currentPieces(pi *image.PartitionImage) []assignment.Piece {
+	var out []assignment.Piece
+	add := func(r keyrange.Range, w keyrange.Worker) {
+		if n := len(out); n > 0 && out[n-1].Worker == w {
+			out[n-1].Range.Hi = r.Hi // the assignor does not care about leases
+			return
+		}
+		out = append(out, assignment.Piece{Range: r, Worker: w})
+	}
+	drains := pi.Drains
+	for r, owner := range pi.Owners.All() {
+		from := uint64(r.Lo)
+		for len(drains) > 0 && drains[0].Range.Lo <= r.Hi {
+			d, returning := drains[0].Range, drains[0].Returning
+			drains = drains[1:]
+			if returning {
+				continue // it is its holder's again
+			}
+			if from < uint64(d.Lo) {
+				add(keyrange.Range{Lo: uint32(from), Hi: d.Lo - 1}, owner.Worker)
+			}
+			add(d, 0)
+			from = uint64(d.Hi) + 1
+		}
+		if from <= uint64(r.Hi) {
+			add(keyrange.Range{Lo: uint32(from), Hi: r.Hi}, owner.Worker)
+		}
+	}
+	return out
+}
+
+// keepForEager counts what eager members gave up with a join that is not followed by their sync yet as held by them still:
+// they take it up again if nobody else is to have it.
+func (g *Group) keepForEager(in *assignment.Input, p *plan) {
+	for _, mb := range g.Members {
+		if len(mb.had) == 0 || len(mb.workers) != 1 {
+			continue
+		}
+		for _, key := range mb.had {
+			i, ok := p.index[key]
+			if ok && (len(in.Partitions[i].Now) == 0 || len(in.Partitions[i].Now) == 1 && in.Partitions[i].Now[0].Worker == 0) {
+				in.Partitions[i].Now = []assignment.Piece{{Range: keyrange.Whole(), Worker: mb.workers[0].Number}}
+			}
+		}
+	}
+}
+
+// overlay calls f for the longest ranges of one owner and one target, in the order of their slots.
+func overlay(pi *image.PartitionImage, pieces []assignment.Piece, f func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker)) {
+	if pi == nil {
+		eachTarget(pieces, keyrange.Whole(), func(r keyrange.Range, target keyrange.Worker) { f(r, keyrange.Owner{}, target) })
+		return
+	}
+	rest := pieces
+	for r, owner := range pi.Owners.All() {
+		for len(rest) > 1 && rest[0].Range.Hi < r.Lo {
+			rest = rest[1:]
+		}
+		eachTarget(rest, r, func(sub keyrange.Range, target keyrange.Worker) { f(sub, owner, target) })
+	}
+}
+
+// eachTarget calls f for the parts of r by target; what no piece covers has target 0.
+func eachTarget(pieces []assignment.Piece, r keyrange.Range, f func(r keyrange.Range, target keyrange.Worker)) {
+	at := uint64(r.Lo)
+	for i := range pieces {
+		p := &pieces[i]
+		if p.Range.Hi < r.Lo {
+			continue
+		}
+		if p.Range.Lo > r.Hi {
+			break
+		}
+		o := p.Range.Overlap(r)
+		if uint64(o.Lo) > at {
+			f(keyrange.Range{Lo: uint32(at), Hi: o.Lo - 1}, 0)
+		}
+		f(o, p.Worker)
+		at = uint64(o.Hi) + 1
+	}
+	if at <= uint64(r.Hi) {
+		f(keyrange.Range{Lo: uint32(at), Hi: r.Hi}, 0)
+	}
+}
+
+// firstDrain returns the first drain of a partition that ends at the slot or above.
+func firstDrain(pi *image.PartitionImage, slot uint32) int {
+	i, _ := slices.BinarySearchFunc(pi.Drains, slot, func(d image.DrainImage, slot uint32) int {
+		if d.Range.Hi < slot {
+			return -1
+		}
+		return 1
+	})
+	return i
+}
+
+// undrained calls f for the parts of r whose holder was not told to give them back, or was told otherwise than is wanted
+// now. What returns is not draining.
+func (g *Group) undrained(key partKey, pi *image.PartitionImage, r keyrange.Range, f func(keyrange.Range)) {
+	h := g.handovers[key]
+	at := uint64(r.Lo)
+	for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
+		d := &pi.Drains[i]
+		if d.Returning || h.outdates(d) {
+			continue
+		}
+		o := d.Range.Overlap(r)
+		if uint64(o.Lo) > at {
+			f(keyrange.Range{Lo: uint32(at), Hi: o.Lo - 1})
+		}
+		at = uint64(o.Hi) + 1
+	}
+	if at <= uint64(r.Hi) {
+		f(keyrange.Range{Lo: uint32(at), Hi: r.Hi})
+	}
+}

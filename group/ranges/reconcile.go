@@ -1,0 +1,150 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// reconcile finds out from the image and the target what each member has to give, to receive and to get back, and what the
+// group has to do whoever syncs (dueChanges).
+func (g *Group) reconcile() {
+	im := g.Image
+	if g.reconciled == g.version {
+		return
+	}
+	g.reconciled = g.version
+	g.dueChanges, g.revokedFrom, g.canOpen = g.dueChanges[:0], g.revokedFrom[:0], false
+	for _, mb := range g.Members {
+		mb.give, mb.get, mb.back, mb.holds, mb.owes = false, false, false, false, false
+	}
+	for i, key := range g.target.parts {
+		pieces := g.target.pieces[i]
+		if pi := im.Ranges.Partition(key.topic, key.id, key.partition); pi != nil {
+			g.reconcilePartition(key, pi, pieces)
+		} else if hasTarget(pieces) {
+			g.resolveStart(key)
+		}
+	}
+	for _, pi := range im.Ranges.Partitions {
+		for i := range pi.Drains {
+			d := &pi.Drains[i]
+			if mb := g.workers[d.Worker]; mb != nil {
+				mb.back = mb.back || d.Returning
+				mb.owes = mb.owes || mb.plain
+			}
+		}
+		if t := g.Durable.Topic(pi.Topic); t != nil && t.Known && t.ID != pi.ID {
+			g.freeOld(pi)
+		}
+	}
+	g.forgetHandovers()
+	g.scheduleCarves()
+	g.findLateDrains()
+}
+
+// hasTarget tells whether anyone is to have any of a partition.
+func hasTarget(pieces []assignment.Piece) bool {
+	for i := range pieces {
+		if pieces[i].Worker != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// freeOld takes what is held of a topic that has been created anew: its log is gone. The frontier stays until Kafka has
+// confirmed that the topic is gone.
+func (g *Group) freeOld(pi *image.PartitionImage) {
+	for r, owner := range pi.Owners.All() {
+		if !owner.Free() {
+			g.takeAway(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
+		}
+	}
+}
+
+// takeAway lets the next record take a range from its holder, who is told then.
+func (g *Group) takeAway(ch image.RangeChange) {
+	g.dueChanges = append(g.dueChanges, ch)
+	if mb := g.workers[ch.Worker]; mb != nil {
+		g.revokedFrom = append(g.revokedFrom, mb.ID)
+	}
+}
+
+// changeOf is a change of a range.
+func changeOf(kind image.ChangeKind, key partKey, r keyrange.Range, w keyrange.Worker, lease keyrange.Lease) image.RangeChange {
+	return image.RangeChange{
+		Kind: kind, Topic: key.topic, ID: key.id, Partition: key.partition, Range: r, Worker: w, Lease: lease, Until: -1,
+	}
+}
+
+// reconcilePartition does so for one partition that has a frontier.
+func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces []assignment.Piece) {
+	whole := g.wholeFor(pieces)
+	free, gives := true, false
+	overlay(pi, pieces, func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+		if owner.Free() {
+			if mb := g.workers[target]; mb != nil && whole == nil {
+				mb.get = true
+			}
+			return
+		}
+		free = false
+		mb := g.workers[owner.Worker]
+		if mb == nil {
+			return
+		}
+		mb.holds = true
+		if owner.Worker == target {
+			g.cancelDrains(key, pi, r)
+			return
+		}
+		if g.giving(key, pi, r, owner.Worker, func(keyrange.Range) {}) {
+			mb.give, gives = true, true
+		}
+	})
+	g.advanceHandover(key, pi, whole, free, gives)
+}
+
+// wholeFor returns the plain member that is to have a whole partition; nil if range members are to have it.
+func (g *Group) wholeFor(pieces []assignment.Piece) *member {
+	if len(pieces) != 1 {
+		return nil
+	}
+	if mb := g.workers[pieces[0].Worker]; mb != nil && mb.plain {
+		return mb
+	}
+	return nil
+}
+
+// giving calls f for the parts of r that their holder has to give up and was not told to yet, and tells whether there are
+// any: the target gives them to somebody else, and did so when it was last adopted for taking ranges from live workers.
+func (g *Group) giving(key partKey, pi *image.PartitionImage, r keyrange.Range, holder keyrange.Worker, f func(keyrange.Range)) bool {
+	found := false
+	g.undrained(key, pi, r, func(sub keyrange.Range) {
+		if g.adopted == g.target {
+			f(sub)
+			found = true
+			return
+		}
+		if _, ok := g.adopted.index[key]; !ok {
+			return
+		}
+		eachTarget(g.adopted.of(key), sub, func(part keyrange.Range, target keyrange.Worker) {
+			if target != holder {
+				f(part)
+				found = true
+			}
+		})
+	})
+	return found
+}
+
+// cancelDrains notes what is draining of r to stay with its holder.
+func (g *Group) cancelDrains(key partKey, pi *image.PartitionImage, r keyrange.Range) {
+	for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
+		if d := &pi.Drains[i]; !d.Returning {
+			g.dueChanges = append(g.dueChanges, changeOf(image.ChangeReturn, key, d.Range.Overlap(r), d.Worker, d.Lease))
+		}
+	}
+}

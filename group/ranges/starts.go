@@ -1,0 +1,214 @@
+package ranges
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// start is where a partition begins that has no frontier yet. It is asked for once and becomes durable with ChangeOpen, so
+// that all who share the partition begin at the same place.
+type start struct {
+	policy     resetPolicy
+	ask        int64 // Ask.At
+	position   keyrange.Position
+	known      bool
+	none       bool // the group's policy is to wait until somebody commits an offset
+	asked      bool
+	due        time.Duration // when it is asked again
+	delay      time.Duration // between the last two times
+	reconciled uint64        // the version of the last reconciliation that wanted it
+}
+
+// resetPolicy says where the members of a group want to begin.
+type resetPolicy struct {
+	reset image.Reset
+	age   int64 // milliseconds
+}
+
+// askFor is what Kafka is asked for where a policy is followed; the start of the log where it says nothing.
+func (g *Group) askFor(p resetPolicy) int64 {
+	switch p.reset {
+	case image.ResetLatest:
+		return event.AskLatest
+	case image.ResetDuration:
+		return max(0, g.Wall-p.age)
+	case image.ResetEarliest, image.ResetNone:
+	}
+	return event.AskEarliest
+}
+
+// startOf returns where a partition without a frontier begins, if that is known.
+func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
+	if p, ok := g.Image.Committed(key.topic, key.id, key.partition); ok {
+		return p, true
+	}
+	if s := g.starts[key]; s != nil && s.known {
+		return s.position, true
+	}
+	return keyrange.Position{}, false
+}
+
+// startPending tells whether the start of a partition is being asked for.
+func (g *Group) startPending(key partKey) bool {
+	s := g.starts[key]
+	return s != nil && !s.known && !s.none
+}
+
+// resolveStart finds out where a partition begins that somebody is to have.
+func (g *Group) resolveStart(key partKey) {
+	if _, ok := g.startOf(key); ok {
+		g.canOpen = true
+		return
+	}
+	policy := g.policyOf(key.topic)
+	s := g.starts[key]
+	if s == nil || !s.known && s.policy != policy {
+		s = &start{policy: policy, ask: g.askFor(policy), none: policy.reset == image.ResetNone}
+		g.starts[key] = s
+		if s.none {
+			g.structure++
+		}
+	}
+	s.reconciled = g.reconciled
+	g.askStart(key, s)
+}
+
+// askStart asks for a start if it is time.
+func (g *Group) askStart(key partKey, s *start) {
+	if s.known || s.none || g.Now < s.due {
+		return
+	}
+	s.asked, s.due = true, g.Now+askPatience
+	g.ask(key, s.ask)
+}
+
+func (g *Group) ask(key partKey, at int64) {
+	g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition, At: at})
+}
+
+// policyOf is the reset policy of the range members that subscribe to a topic, or of all if none does. Where they differ the
+// earliest is taken: it loses nothing.
+func (g *Group) policyOf(topic string) resetPolicy {
+	if p, ok := g.policies[topic]; ok {
+		return p
+	}
+	p, found, differ := resetPolicy{}, false, false
+	look := func(all bool) {
+		for _, mb := range g.Members {
+			if mb.plain {
+				continue
+			}
+			if _, subscribes := slices.BinarySearch(mb.topics, topic); !all && !subscribes {
+				continue
+			}
+			its := resetPolicy{reset: mb.reset}
+			if mb.reset == image.ResetDuration {
+				its.age = mb.resetAge
+			}
+			differ = differ || found && its != p
+			p, found = its, true
+		}
+	}
+	look(false)
+	if !found {
+		look(true)
+	}
+	if differ {
+		p = resetPolicy{reset: image.ResetEarliest}
+		g.Notice(event.Notice{
+			Kind: event.ResetPoliciesDiffer, Group: g.Name, Generation: g.Generation,
+			Reason: "topic " + topic + ": the earliest offset is taken",
+		})
+	}
+	if g.policies == nil {
+		g.policies = make(map[string]resetPolicy)
+	}
+	g.policies[topic] = p
+	return p
+}
+
+// notePartitionCount notes how many partitions a topic has. Those that come later begin at offset 0 if the group has consumed the topic
+// before: what is produced to them before anyone has noticed must not be lost to a policy of latest.
+func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
+	key := partKey{topic: t.Name, id: t.ID}
+	before, seen := g.sizes[key]
+	if seen && before >= t.Partitions {
+		return
+	}
+	g.sizes[key] = t.Partitions
+	first := before
+	if !seen {
+		// After a change of leader, or when the group begins anew: those above the highest that it has got are taken for new.
+		first = im.HighestPartition(t.Name, t.ID) + 1
+	}
+	if first == 0 || im.HighestPartition(t.Name, t.ID) < 0 {
+		return
+	}
+	for n := first; n < t.Partitions; n++ {
+		key.partition = n
+		if s := g.starts[key]; s == nil || !s.known {
+			g.starts[key] = &start{known: true, position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}
+		}
+	}
+}
+
+// startListed takes an answer about a partition without a frontier.
+func (g *Group) startListed(key partKey, a *event.ListedOffset) {
+	s := g.starts[key]
+	if s == nil || s.known || !s.asked || s.ask != a.At {
+		return
+	}
+	if a.Code != image.None || a.Offset < 0 {
+		s.asked = false
+		s.delay = min(max(2*s.delay, askRetryFirst), askRetryLast)
+		s.due = g.Now + s.delay
+		return
+	}
+	s.known, s.position = true, keyrange.Position{Offset: a.Offset, LeaderEpoch: max(a.LeaderEpoch, keyrange.NoLeaderEpoch)}
+}
+
+// nextStart is when a start is next to be asked for.
+func (g *Group) nextStart() time.Duration {
+	next := never
+	for _, s := range g.starts { // the order is not seen
+		if !s.known && !s.none && s.reconciled == g.reconciled { // others are of partitions that nobody is to have any more
+			next = min(next, s.due)
+		}
+	}
+	return next
+}
+
+// never is later than any instant on the machine's clock.
+const never = time.Duration(1<<63 - 1)
+
+// sortedKeys lists the partitions of a map in their order.
+func sortedKeys[V any](of map[partKey]V) []partKey {
+	keys := make([]partKey, 0, len(of))
+	for k := range of { // the order is not seen
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b partKey) int {
+		return cmp.Or(strings.Compare(a.topic, b.topic), slices.Compare(a.id[:], b.id[:]), cmp.Compare(a.partition, b.partition))
+	})
+	return keys
+}
+
+// OffsetsListed takes Kafka's answers about where partitions begin, and where their logs begin and end.
+func (g *Group) OffsetsListed(answers []event.ListedOffset) {
+	for i := range answers {
+		a := &answers[i]
+		key := partKey{a.Topic, a.ID, a.Partition}
+		g.startListed(key, a)
+		if g.active {
+			g.logListed(key, a)
+		}
+	}
+	g.version++
+	g.Proceed()
+}

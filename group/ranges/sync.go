@@ -1,0 +1,269 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Sync takes a SyncGroup of a member of a range group. It is answered with all that the member holds, once what is
+// free for it has been granted and what it has to give is marked; it waits for nobody's release.
+func (g *Group) Sync(s *event.Sync) {
+	mb, code := g.checkSync(s)
+	if code != image.None {
+		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
+		g.Reply(s.Req, event.SyncResult{Code: code})
+		return
+	}
+	g.Renew(&mb.Member)
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
+	mb.Sync = s.Req
+	g.Parked++
+	mb.syncAt = g.Now
+	g.Proceed()
+}
+
+func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
+	mb, code := g.findMember(s.MemberID, s.InstanceID)
+	switch {
+	case code != image.None:
+		return nil, code
+	case mb.joining > 0:
+		return nil, image.RebalanceInProgress
+	case s.Generation != mb.generation:
+		return nil, image.IllegalGeneration
+	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.protocol:
+		return nil, image.InconsistentGroupProtocol
+	}
+	return mb, image.None
+}
+
+// answerAssignment answers the parked sync of a member with what it holds by the image.
+func (g *Group) answerAssignment(mb *member) {
+	mb.joined, mb.rejoinDemanded, mb.had, mb.syncedAt = false, false, nil, g.Now
+	g.Timers.Disarm(&mb.limit)
+	g.Renew(&mb.Member)
+	protocolType, protocol := consumerproto.Type, mb.protocol
+	g.AnswerSync(&mb.Member, event.SyncResult{
+		ProtocolType: &protocolType, ProtocolName: &protocol, Shared: g.assignmentFor(mb.ID),
+	})
+}
+
+// assignmentFor returns what a member holds, as it is told. A plain member knows no draining: what it has to give back is
+// not in its assignment any more.
+func (g *Group) assignmentFor(id string) *image.RangeAssignment {
+	a := image.AssignmentOf(g.Image, id, g.stepShare(g.Image), g.Config.ReadCommitted)
+	if a == nil || a.Range {
+		return a
+	}
+	for i := range a.Topics {
+		t := &a.Topics[i]
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p image.AssignedPartition) bool {
+			return slices.ContainsFunc(p.Ranges, func(r image.AssignedRange) bool { return r.Draining })
+		})
+	}
+	a.Topics = slices.DeleteFunc(a.Topics, func(t image.AssignedTopic) bool { return len(t.Partitions) == 0 })
+	return a
+}
+
+// stepShare is how many of the steps of a partition one member may use, so that all that share it fit into the bound.
+func (g *Group) stepShare(im *image.Group) int {
+	partitions := max(1, len(im.Ranges.Partitions))
+	sharers := min((len(im.Members)+partitions-1)/partitions+1, g.Config.MaxOwners, len(im.Members))
+	return min(max(1, g.Config.MaxSteps/max(1, sharers)), 1<<16-1)
+}
+
+// syncState is what the record does for a member that syncs.
+type syncState struct {
+	mb      *member
+	relet   bool // all its leases are given anew: another process has come in its place
+	changed bool
+	leased  bool // something was granted or reletted
+	holds   bool
+	pending bool // something that is to be its own has no start yet
+}
+
+// composeSyncs lets the record do what the members that sync need, and answers those that need nothing.
+func (c *composer) composeSyncs() {
+	states := c.syncStates()
+	if len(states) == 0 {
+		return
+	}
+	by := make(map[keyrange.Worker]*syncState, len(states))
+	for _, st := range states {
+		for _, w := range st.mb.workers {
+			by[w.Number] = st
+		}
+	}
+	for _, pi := range c.im.Ranges.Partitions {
+		if _, planned := c.g.target.index[keyOf(pi)]; !planned {
+			c.relets(by, keyOf(pi), pi) // of a topic that is not known now
+		}
+	}
+	for i, key := range c.g.target.parts {
+		pi := c.im.Ranges.Partition(key.topic, key.id, key.partition)
+		switch {
+		case pi != nil:
+			c.syncPartition(by, i, key, pi)
+		case c.opened[key]:
+			c.grantWhole(by, i, key)
+		default:
+			for _, p := range c.g.target.pieces[i] {
+				if st := by[p.Worker]; st != nil && c.g.startPending(key) {
+					st.pending = true
+				}
+			}
+		}
+	}
+	for _, st := range states {
+		mb := st.mb
+		if st.pending && !st.changed && !st.holds && c.g.Now < mb.syncAt+syncPatience {
+			continue // it stays parked until the starts are known
+		}
+		if !st.changed {
+			c.g.answerAssignment(mb)
+			continue
+		}
+		if st.leased {
+			c.r.Applied = append(c.r.Applied, mb.ID)
+		}
+		c.fl.syncs = append(c.fl.syncs, syncing{mb, mb.Sync})
+	}
+}
+
+// syncStates lists the members whose parked sync can be served by this record.
+func (c *composer) syncStates() []*syncState {
+	var out []*syncState
+	for _, mb := range c.g.Members {
+		if mb.Sync == 0 || c.removed[mb.ID] || c.touched[mb.ID] {
+			continue
+		}
+		sm := c.im.Ranges.Member(mb.ID)
+		if sm == nil || mb.plain && c.g.awaitsLogStart(mb) {
+			continue
+		}
+		out = append(out, &syncState{mb: mb, relet: sm.Applied == 0})
+	}
+	return out
+}
+
+// syncPartition lets the record do, in one partition, what the members that sync need.
+func (c *composer) syncPartition(by map[keyrange.Worker]*syncState, i int, key partKey, pi *image.PartitionImage) {
+	pieces := c.g.target.pieces[i]
+	c.relets(by, key, pi)
+	overlay(pi, pieces, func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+		if owner.Free() {
+			c.grantFree(by, key, pi, r, target)
+			return
+		}
+		st := by[owner.Worker]
+		if st == nil {
+			return
+		}
+		st.holds = true
+		if target == owner.Worker || st.mb.plain && !st.mb.cooperative {
+			return // an eager member gives up what it has with its next join, and is told so
+		}
+		until := c.g.untilOf(key, pi)
+		c.g.giving(key, pi, r, owner.Worker, func(part keyrange.Range) {
+			c.drain(st, key, part, owner.Worker, until)
+		})
+	})
+}
+
+// grantFree lets the record grant what is free. A plain member takes a partition as a whole, and when all of it is where it
+// is to be; until then what is free is kept for it, or brought there.
+func (c *composer) grantFree(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage, r keyrange.Range, target keyrange.Worker) {
+	mb := c.g.workers[target]
+	if mb == nil || !mb.plain {
+		if st := by[target]; st != nil {
+			c.grant(st, key, r, target)
+		}
+		return
+	}
+	h, behind := c.g.handovers[key], false
+	h.behind(c.g, pi, r, func(part keyrange.Range, w keyrange.Worker) {
+		behind = true
+		if st := by[w]; st != nil {
+			c.grant(st, key, part, w)
+			c.drain(st, key, part, w, h.until)
+		}
+	})
+	if st := by[target]; st != nil && r == keyrange.Whole() && !behind {
+		c.grant(st, key, r, target)
+	}
+}
+
+func (c *composer) drain(st *syncState, key partKey, r keyrange.Range, w keyrange.Worker, until int64) {
+	ch := changeOf(image.ChangeDrain, key, r, w, 0)
+	ch.Until = until
+	c.r.Changes = append(c.r.Changes, ch)
+	c.fl.counts.drained++
+	st.changed = true
+}
+
+// grantWhole lets the record grant a partition that it opens to the members that sync.
+func (c *composer) grantWhole(by map[keyrange.Worker]*syncState, i int, key partKey) {
+	for _, p := range c.g.target.pieces[i] {
+		if st := by[p.Worker]; st != nil && (!st.mb.plain || p.Range == keyrange.Whole()) {
+			c.grant(st, key, p.Range, p.Worker)
+		}
+	}
+}
+
+func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyrange.Worker) {
+	c.r.Changes = append(c.r.Changes, changeOf(image.ChangeGrant, key, r, to, 0))
+	c.fl.counts.granted++
+	st.changed, st.leased = true, true
+}
+
+// relets gives new leases where the members that sync need them: for what returns to them, for what another process of a
+// static member held before, for a slot that gets a range of its own, and for neighbours where there are many ranges. The
+// holder learns of it with this very sync, which is why it happens nowhere else.
+func (c *composer) relets(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
+	merge := pi.Owners.Len() > max(1, min(c.g.Config.MaxRanges, image.MaxPieces)/2)
+	var run keyrange.Range // neighbours of one worker under several leases
+	var holder keyrange.Worker
+	leases := 0
+	end := func() {
+		if st := by[holder]; st != nil && leases > 1 {
+			c.relet(st, key, run, holder)
+		}
+		leases = 0
+	}
+	for r, owner := range pi.Owners.All() {
+		st := by[owner.Worker]
+		if st == nil || owner.Free() {
+			end()
+			continue
+		}
+		if st.relet {
+			c.relet(st, key, r, owner.Worker)
+			continue
+		}
+		for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
+			if pi.Drains[i].Returning {
+				c.relet(st, key, pi.Drains[i].Range.Overlap(r), owner.Worker)
+			}
+		}
+		if !merge {
+			continue
+		}
+		if leases == 0 || owner.Worker != holder {
+			end()
+			run, holder = r, owner.Worker
+		}
+		run.Hi = r.Hi
+		leases++
+	}
+	end()
+	c.carve(by, key, pi)
+}
+
+func (c *composer) relet(st *syncState, key partKey, r keyrange.Range, w keyrange.Worker) {
+	c.r.Changes = append(c.r.Changes, changeOf(image.ChangeRelet, key, r, w, 0))
+	st.changed, st.leased = true, true
+}

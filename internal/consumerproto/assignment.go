@@ -1,0 +1,39 @@
+package consumerproto
+
+import (
+	"encoding/binary"
+	"math"
+)
+
+// PartitionSet names partitions of a topic.
+type PartitionSet struct {
+	Topic      string
+	Partitions []int32
+}
+
+// ReadAssignment reads the partitions of an assignment, and tells whether they could be read. No bytes at all are an empty
+// assignment.
+func ReadAssignment(b []byte) ([]PartitionSet, bool) {
+	if len(b) == 0 {
+		return nil, true
+	}
+	r := reader{b: b}
+	r.int16() // all versions have the same fields
+	sets := r.partitionSets(math.MaxInt32, math.MaxInt32)
+	return sets, !r.failed
+}
+
+// EncodeAssignment writes an assignment in version 0, which every client reads, without user data.
+func EncodeAssignment(held []PartitionSet) []byte {
+	b := binary.BigEndian.AppendUint16(nil, 0)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(held)))
+	for _, set := range held {
+		b = binary.BigEndian.AppendUint16(b, uint16(len(set.Topic)))
+		b = append(b, set.Topic...)
+		b = binary.BigEndian.AppendUint32(b, uint32(len(set.Partitions)))
+		for _, p := range set.Partitions {
+			b = binary.BigEndian.AppendUint32(b, uint32(p))
+		}
+	}
+	return binary.BigEndian.AppendUint32(b, math.MaxUint32) // a length of -1: null
+}

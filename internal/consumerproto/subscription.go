@@ -1,0 +1,73 @@
+package consumerproto
+
+import (
+	"errors"
+	"math"
+)
+
+// Type is the protocol type of consumers. The metadata of other types is opaque.
+const Type = "consumer"
+
+// IsCooperative tells whether a member keeps its partitions while it joins under this assignor (KIP-429).
+func IsCooperative(assignor string) bool { return assignor == "cooperative-sticky" }
+
+// Subscription is the metadata of a consumer's protocol.
+//
+//	v0  topics, user data
+//	v1  partitions that are still held (KIP-429)
+//	v2  generation (KIP-792)
+//	v3  rack (KIP-881)
+//
+// No version is flexible. Clients mark versions whose fields they leave out, so it may end after the topics or the user data.
+type Subscription struct {
+	Topics   []string
+	UserData []byte // part of the bytes that were read; nil if null or left out
+	Owned    []PartitionSet
+}
+
+// MaxTopics bounds the topics of a subscription that [ReadSubscription] takes. Kafka has no such bound.
+const MaxTopics = 100_000
+
+// ErrSubscription tells that a subscription cannot be read.
+var ErrSubscription = errors.New("the consumer protocol subscription ends too early, or a length in it is wrong")
+
+// ReadSubscription reads a subscription that lists at most maxOwned partitions as held.
+func ReadSubscription(b []byte, maxOwned int) (Subscription, error) {
+	r := reader{b: b, strict: true}
+	s := r.subscription(MaxTopics, maxOwned)
+	if r.failed {
+		return Subscription{}, ErrSubscription
+	}
+	return s, nil
+}
+
+// ReadOwned returns the partitions that a subscription lists as held; none if it cannot be read.
+func ReadOwned(b []byte) []PartitionSet {
+	r := reader{b: b}
+	return r.subscription(math.MaxInt32, math.MaxInt32).Owned
+}
+
+// ReadTopics adds the topics of a subscription to a set, and tells whether they could be read. Like Kafka it looks at nothing else.
+func ReadTopics(b []byte, into map[string]struct{}) bool {
+	r := reader{b: b}
+	r.int16()
+	for _, topic := range r.topics(math.MaxInt32) {
+		into[topic] = struct{}{}
+	}
+	return !r.failed
+}
+
+func (r *reader) subscription(maxTopics, maxOwned int) Subscription {
+	version := r.int16()
+	if version < 0 {
+		r.fail()
+	}
+	s := Subscription{Topics: r.topics(maxTopics)}
+	if len(r.b) > 0 {
+		s.UserData = r.nullableBytes()
+	}
+	if version >= 1 && len(r.b) > 0 {
+		s.Owned = r.partitionSets(maxTopics, maxOwned)
+	}
+	return s
+}
