@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // The names of earlier releases that have moved to the packages event and image.
@@ -111,8 +112,8 @@ type (
 	Rest = event.Rest
 	// Deprecated: Use [event.Result].
 	Result = event.Result
-	// Deprecated: Use [event.SlotLoad].
-	SlotLoad = event.SlotLoad
+	// Deprecated: Use [keyrange.SlotLoad].
+	SlotLoad = keyrange.SlotLoad
 	// Deprecated: Use [event.Subscription].
 	Subscription = event.Subscription
 	// Deprecated: Use [event.Sync].
@@ -127,14 +128,14 @@ type (
 	TopicGone = event.TopicGone
 	// Deprecated: Use [event.TopicSeen].
 	TopicSeen = event.TopicSeen
-	// Deprecated: Use [event.WorkerDeclared].
-	WorkerDeclared = event.WorkerDeclared
+	// Deprecated: Use [keyrange.DeclaredWorker].
+	WorkerDeclared = keyrange.DeclaredWorker
 	// Deprecated: Use [image.AssignedPartition].
 	AssignedPartition = image.AssignedPartition
 	// Deprecated: Use [image.AssignedRange].
 	AssignedRange = image.AssignedRange
-	// Deprecated: Use [image.AssignedStep].
-	AssignedStep = image.AssignedStep
+	// Deprecated: Use [keyrange.Step].
+	AssignedStep = keyrange.Step
 	// Deprecated: Use [image.AssignedTopic].
 	AssignedTopic = image.AssignedTopic
 	// Deprecated: Use [image.Assignment].
@@ -189,8 +190,8 @@ type (
 	RangeChange = image.RangeChange
 	// Deprecated: Use [image.RangeCommit].
 	RangeCommit = image.RangeCommit
-	// Deprecated: Use [image.RangeEntry].
-	RangeEntry = image.RangeEntry
+	// Deprecated: Use [keyrange.CommitRange].
+	RangeEntry = keyrange.CommitRange
 	// Deprecated: Use [image.RangeImage].
 	SharedImage = image.RangeImage
 	// Deprecated: Use [image.RangeMember].
@@ -207,8 +208,8 @@ type (
 	Record = image.Record
 	// Deprecated: Use [image.RefusedRange].
 	RefusedRange = image.RefusedRange
-	// Deprecated: Use [image.Reset].
-	Reset = image.Reset
+	// Deprecated: Use [keyrange.Reset].
+	Reset = keyrange.Reset
 	// Deprecated: Use [image.RestedPartition].
 	RestedPartition = image.RestedPartition
 	// Deprecated: Use [image.RestedTopic].
@@ -385,14 +386,14 @@ const (
 	PhaseStable = image.PhaseStable
 	// Deprecated: Use [image.RebalanceInProgress].
 	RebalanceInProgress = image.RebalanceInProgress
-	// Deprecated: Use [image.ResetDuration].
-	ResetDuration = image.ResetDuration
-	// Deprecated: Use [image.ResetEarliest].
-	ResetEarliest = image.ResetEarliest
-	// Deprecated: Use [image.ResetLatest].
-	ResetLatest = image.ResetLatest
-	// Deprecated: Use [image.ResetNone].
-	ResetNone = image.ResetNone
+	// Deprecated: Use [keyrange.ResetDuration].
+	ResetDuration = keyrange.ResetDuration
+	// Deprecated: Use [keyrange.ResetEarliest].
+	ResetEarliest = keyrange.ResetEarliest
+	// Deprecated: Use [keyrange.ResetLatest].
+	ResetLatest = keyrange.ResetLatest
+	// Deprecated: Use [keyrange.ResetNone].
+	ResetNone = keyrange.ResetNone
 	// Deprecated: Use [image.UnknownMemberID].
 	UnknownMemberID = image.UnknownMemberID
 	// Deprecated: Use [image.UnknownServerError].

@@ -18,7 +18,7 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 	}}}})
 	at := func() map[int32]int64 {
 		all := map[int32]int64{}
-		m.OffsetsOf("v", id, func(group string, partition int32, offset int64) {
+		m.Image().OffsetsOf("v", id, func(group string, partition int32, offset int64) {
 			require.Equal(t, "g", group)
 			all[partition] = offset
 		})
@@ -36,11 +36,11 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 	require.Equal(t, map[int32]int64{0: 50, 1: 20}, at())
 	m.TakeDirty(func(_ image.Key, r image.Record) {
 		kept := r.(*image.GroupImage).Topics[0].Partitions[0]
-		require.Equal(t, image.StoredOffset{image.OffsetPartition{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept"}, 5, -1}, kept)
+		require.Equal(t, image.StoredOffset{OffsetPartition: image.OffsetPartition{Partition: 0, Offset: 50, LeaderEpoch: 3, Metadata: "kept"}, CommitTime: 5, ExpireTime: -1}, kept)
 	})
 	require.True(t, m.Apply(&image.OffsetRest{Group: "none"}).Stale)
 	require.Empty(t, func() (n []int) {
-		m.OffsetsOf("v", image.TopicID{8}, func(string, int32, int64) { n = append(n, 1) })
+		m.Image().OffsetsOf("v", image.TopicID{8}, func(string, int32, int64) { n = append(n, 1) })
 		return n
 	}())
 }

@@ -127,9 +127,9 @@ func (w script) control(a args) {
 		s := w.Leader.Stats()
 		fmt.Fprintf(&w.Out, "groups=%d members=%d offsets=%d parked=%d states=%v\n", s.Groups, s.Members, s.Offsets, s.Parked, s.GroupsByState)
 	case "held":
-		w.Leader.HeldTopics(func(name string, id image.TopicID) { fmt.Fprintf(&w.Out, "held %s id=%d\n", name, id[15]) })
+		w.Leader.Image().HeldTopics(func(name string, id image.TopicID) { fmt.Fprintf(&w.Out, "held %s id=%d\n", name, id[15]) })
 	case "topics":
-		w.Leader.Topics(func(name string, id image.TopicID, n int32) {
+		w.Leader.Image().Topics(func(name string, id image.TopicID, n int32) {
 			fmt.Fprintf(&w.Out, "topic %s id=%d partitions=%d\n", name, id[15], n)
 		})
 	default:

@@ -1,5 +1,5 @@
 // Package keyrange divides one topic partition among several workers by the hash of a record's key. It holds the slot of a
-// key, the range of slots, and the two functions over all slots that a shared group keeps for each partition: Ownership
+// key, the range of slots, and the two functions over all slots that a range group keeps for each partition: Ownership
 // (slot → worker and lease, or free) and Frontier (slot → offset up to which everything is processed). It is pure: no
 // goroutine, channel, clock, randomness or I/O, and no lock either; its caller is the one owner of a value.
 //

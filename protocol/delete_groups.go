@@ -10,25 +10,26 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 type deleteGroups struct {
 	version int16
-	ev      group.DeleteGroups
+	ev      event.DeleteGroups
 }
 
 func newDeleteGroups(msg *kmsg.DeleteGroupsRequest) *deleteGroups {
-	return &deleteGroups{version: msg.Version, ev: group.DeleteGroups{Groups: cloneAll(msg.Groups)}}
+	return &deleteGroups{version: msg.Version, ev: event.DeleteGroups{Groups: cloneAll(msg.Groups)}}
 }
 
-func (d *deleteGroups) Event(id group.ReqID) group.Event {
+func (d *deleteGroups) Event(id event.ReqID) event.Event {
 	d.ev.Req = id
 	return d.ev
 }
 
-func (d *deleteGroups) Answer(res group.Result) kmsg.Response {
-	r := res.(group.DeleteGroupsResult)
+func (d *deleteGroups) Answer(res event.Result) kmsg.Response {
+	r := res.(event.DeleteGroupsResult)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	resp.Version = d.version
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(r.Groups))
@@ -38,13 +39,13 @@ func (d *deleteGroups) Answer(res group.Result) kmsg.Response {
 	return resp
 }
 
-func (d *deleteGroups) Fail(code group.Code) kmsg.Response {
-	r := group.DeleteGroupsResult{}
+func (d *deleteGroups) Fail(code image.Code) kmsg.Response {
+	r := event.DeleteGroupsResult{}
 	seen := make(map[string]bool, len(d.ev.Groups))
 	for _, name := range d.ev.Groups {
 		if !seen[name] {
 			seen[name] = true
-			r.Groups = append(r.Groups, group.DeletedGroup{Group: name, Code: code})
+			r.Groups = append(r.Groups, event.DeletedGroup{Group: name, Code: code})
 		}
 	}
 	return d.Answer(r)

@@ -15,7 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 const (
@@ -32,24 +33,24 @@ const (
 type describeGroups struct {
 	version    int16
 	operations bool
-	ev         group.Describe
+	ev         event.Describe
 }
 
 func newDescribeGroups(msg *kmsg.DescribeGroupsRequest) *describeGroups {
 	return &describeGroups{
 		version:    msg.Version,
 		operations: msg.Version >= describeGroupsOps && msg.IncludeAuthorizedOperations,
-		ev:         group.Describe{Version: msg.Version, Groups: cloneAll(msg.Groups)},
+		ev:         event.Describe{Version: msg.Version, Groups: cloneAll(msg.Groups)},
 	}
 }
 
-func (d *describeGroups) Event(id group.ReqID) group.Event {
+func (d *describeGroups) Event(id event.ReqID) event.Event {
 	d.ev.Req = id
 	return d.ev
 }
 
-func (d *describeGroups) Answer(res group.Result) kmsg.Response {
-	r := res.(group.DescribeResult)
+func (d *describeGroups) Answer(res event.Result) kmsg.Response {
+	r := res.(event.DescribeResult)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Version = d.version
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(r.Groups))
@@ -59,7 +60,7 @@ func (d *describeGroups) Answer(res group.Result) kmsg.Response {
 	return resp
 }
 
-func (d *describeGroups) group(g *group.DescribedGroup) kmsg.DescribeGroupsResponseGroup {
+func (d *describeGroups) group(g *event.DescribedGroup) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.DescribeGroupsResponseGroup{
 		ErrorCode:            int16(g.Code),
 		Group:                g.Group,
@@ -72,7 +73,7 @@ func (d *describeGroups) group(g *group.DescribedGroup) kmsg.DescribeGroupsRespo
 	if d.version >= describeGroupsMessage && g.Message != "" {
 		out.ErrorMessage = &g.Message
 	}
-	if d.operations && g.Code == group.None {
+	if d.operations && g.Code == image.None {
 		out.AuthorizedOperations = allGroupOperations
 	}
 	for i, m := range g.Members {
@@ -92,10 +93,10 @@ func (d *describeGroups) group(g *group.DescribedGroup) kmsg.DescribeGroupsRespo
 	return out
 }
 
-func (d *describeGroups) Fail(code group.Code) kmsg.Response {
-	r := group.DescribeResult{Groups: make([]group.DescribedGroup, len(d.ev.Groups))}
+func (d *describeGroups) Fail(code image.Code) kmsg.Response {
+	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(d.ev.Groups))}
 	for i, name := range d.ev.Groups {
-		r.Groups[i] = group.DescribedGroup{Group: name, Code: code}
+		r.Groups[i] = event.DescribedGroup{Group: name, Code: code}
 	}
 	return d.Answer(r)
 }

@@ -11,7 +11,8 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 type heartbeat struct {
@@ -25,8 +26,8 @@ func newHeartbeat(msg *kmsg.HeartbeatRequest) *heartbeat {
 	return h
 }
 
-func (h *heartbeat) Event(id group.ReqID) group.Event {
-	return group.Heartbeat{
+func (h *heartbeat) Event(id event.ReqID) event.Event {
+	return event.Heartbeat{
 		Req:        id,
 		Group:      h.msg.Group,
 		MemberID:   h.msg.MemberID,
@@ -35,11 +36,11 @@ func (h *heartbeat) Event(id group.ReqID) group.Event {
 	}
 }
 
-func (h *heartbeat) Answer(res group.Result) kmsg.Response {
-	return h.Fail(res.(group.HeartbeatResult).Code)
+func (h *heartbeat) Answer(res event.Result) kmsg.Response {
+	return h.Fail(res.(event.HeartbeatResult).Code)
 }
 
-func (h *heartbeat) Fail(code group.Code) kmsg.Response {
+func (h *heartbeat) Fail(code image.Code) kmsg.Response {
 	h.resp.ErrorCode = int16(code)
 	return &h.resp
 }

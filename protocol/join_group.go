@@ -19,35 +19,36 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 type joinGroup struct {
 	version      int16
 	inRangeGroup bool
-	ev           group.Join
+	ev           event.Join
 }
 
-func newJoinGroup(msg *kmsg.JoinGroupRequest, client group.Client, freshID string) *joinGroup {
+func newJoinGroup(msg *kmsg.JoinGroupRequest, client image.Client, freshID string) *joinGroup {
 	rebalance := msg.RebalanceTimeoutMillis
 	if msg.Version == 0 {
 		rebalance = msg.SessionTimeoutMillis
 	}
-	ev := group.Join{
+	ev := event.Join{
 		Version:          msg.Version,
 		Group:            strings.Clone(msg.Group),
 		MemberID:         strings.Clone(msg.MemberID),
 		InstanceID:       clone(msg.InstanceID),
-		Client:           group.Client{ID: strings.Clone(client.ID), Host: strings.Clone(client.Host)},
+		Client:           image.Client{ID: strings.Clone(client.ID), Host: strings.Clone(client.Host)},
 		SessionTimeout:   millis(msg.SessionTimeoutMillis),
 		RebalanceTimeout: millis(rebalance),
 		ProtocolType:     strings.Clone(msg.ProtocolType),
-		Protocols:        make([]group.Protocol, len(msg.Protocols)),
+		Protocols:        make([]image.Protocol, len(msg.Protocols)),
 		Reason:           strings.Clone(orEmpty(msg.Reason)),
 		FreshID:          freshID,
 	}
 	for i, p := range msg.Protocols {
-		ev.Protocols[i] = group.Protocol{Name: strings.Clone(p.Name), Metadata: bytes.Clone(p.Metadata)}
+		ev.Protocols[i] = image.Protocol{Name: strings.Clone(p.Name), Metadata: bytes.Clone(p.Metadata)}
 	}
 	readConsumer(&ev)
 	return &joinGroup{version: msg.Version, ev: ev}
@@ -74,13 +75,13 @@ func (j *joinGroup) Question(q *Question, isRange func(group string) bool) {
 // Accept implements [Questioner]. A member may subscribe to what does not exist yet.
 func (j *joinGroup) Accept(Answer) {}
 
-func (j *joinGroup) Event(id group.ReqID) group.Event {
+func (j *joinGroup) Event(id event.ReqID) event.Event {
 	j.ev.Req = id
 	return j.ev
 }
 
-func (j *joinGroup) Answer(res group.Result) kmsg.Response {
-	r := res.(group.JoinResult)
+func (j *joinGroup) Answer(res event.Result) kmsg.Response {
+	r := res.(event.JoinResult)
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Version = j.version
 	resp.ErrorCode = int16(r.Code)
@@ -100,6 +101,6 @@ func (j *joinGroup) Answer(res group.Result) kmsg.Response {
 	return resp
 }
 
-func (j *joinGroup) Fail(code group.Code) kmsg.Response {
-	return j.Answer(group.JoinResult{Code: code, Generation: -1, MemberID: j.ev.MemberID})
+func (j *joinGroup) Fail(code image.Code) kmsg.Response {
+	return j.Answer(event.JoinResult{Code: code, Generation: -1, MemberID: j.ev.MemberID})
 }

@@ -14,7 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -22,18 +23,18 @@ const leaveGroupBatched = 3
 
 type leaveGroup struct {
 	version int16
-	ev      group.Leave
+	ev      event.Leave
 }
 
 func newLeaveGroup(msg *kmsg.LeaveGroupRequest) *leaveGroup {
-	ev := group.Leave{Version: msg.Version, Group: strings.Clone(msg.Group)}
+	ev := event.Leave{Version: msg.Version, Group: strings.Clone(msg.Group)}
 	if msg.Version < leaveGroupBatched {
-		ev.Members = []group.LeaveMember{{MemberID: strings.Clone(msg.MemberID)}}
+		ev.Members = []event.LeaveMember{{MemberID: strings.Clone(msg.MemberID)}}
 		return &leaveGroup{version: msg.Version, ev: ev}
 	}
-	ev.Members = make([]group.LeaveMember, len(msg.Members))
+	ev.Members = make([]event.LeaveMember, len(msg.Members))
 	for i, m := range msg.Members {
-		ev.Members[i] = group.LeaveMember{
+		ev.Members[i] = event.LeaveMember{
 			MemberID:   strings.Clone(m.MemberID),
 			InstanceID: clone(m.InstanceID),
 			Reason:     strings.Clone(orEmpty(m.Reason)),
@@ -42,18 +43,18 @@ func newLeaveGroup(msg *kmsg.LeaveGroupRequest) *leaveGroup {
 	return &leaveGroup{version: msg.Version, ev: ev}
 }
 
-func (l *leaveGroup) Event(id group.ReqID) group.Event {
+func (l *leaveGroup) Event(id event.ReqID) event.Event {
 	l.ev.Req = id
 	return l.ev
 }
 
-func (l *leaveGroup) Answer(res group.Result) kmsg.Response {
-	r := res.(group.LeaveResult)
+func (l *leaveGroup) Answer(res event.Result) kmsg.Response {
+	r := res.(event.LeaveResult)
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	resp.Version = l.version
 	resp.ErrorCode = int16(r.Code)
 	if l.version < leaveGroupBatched {
-		if r.Code == group.None && len(r.Members) > 0 {
+		if r.Code == image.None && len(r.Members) > 0 {
 			resp.ErrorCode = int16(r.Members[0].Code)
 		}
 		return resp
@@ -68,6 +69,6 @@ func (l *leaveGroup) Answer(res group.Result) kmsg.Response {
 	return resp
 }
 
-func (l *leaveGroup) Fail(code group.Code) kmsg.Response {
-	return l.Answer(group.LeaveResult{Code: code})
+func (l *leaveGroup) Fail(code image.Code) kmsg.Response {
+	return l.Answer(event.LeaveResult{Code: code})
 }

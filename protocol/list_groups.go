@@ -12,13 +12,14 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // ListGroups is a ListGroups request.
 type ListGroups struct {
 	version int16
-	ev      group.List
+	ev      event.List
 	// Keep says which groups belong into the answer; nil keeps all. An admin client asks every broker for its groups, so
 	// each port has to name only its own.
 	Keep func(group string) bool
@@ -36,14 +37,14 @@ func newListGroups(msg *kmsg.ListGroupsRequest) *ListGroups {
 }
 
 // Event implements [Request].
-func (l *ListGroups) Event(id group.ReqID) group.Event {
+func (l *ListGroups) Event(id event.ReqID) event.Event {
 	l.ev.Req = id
 	return l.ev
 }
 
 // Answer implements [Request].
-func (l *ListGroups) Answer(res group.Result) kmsg.Response {
-	r := res.(group.ListResult)
+func (l *ListGroups) Answer(res event.Result) kmsg.Response {
+	r := res.(event.ListResult)
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.Version = l.version
 	resp.ErrorCode = int16(r.Code)
@@ -60,7 +61,7 @@ func (l *ListGroups) Answer(res group.Result) kmsg.Response {
 }
 
 // Fail implements [Request].
-func (l *ListGroups) Fail(code group.Code) kmsg.Response {
+func (l *ListGroups) Fail(code image.Code) kmsg.Response {
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.Version = l.version
 	resp.ErrorCode = int16(code)

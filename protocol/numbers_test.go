@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // TestNumbersAreBounded: a request may name as much as its bound, and one that names more has no answer.
@@ -34,9 +34,9 @@ func TestNumbersAreBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fresh := func() string { return "" }
-			_, err := New(c.make(c.bound), group.Client{}, fresh)
+			_, err := New(c.make(c.bound), image.Client{}, fresh)
 			require.NoError(t, err)
-			_, err = New(c.make(c.bound+1), group.Client{}, fresh)
+			_, err = New(c.make(c.bound+1), image.Client{}, fresh)
 			require.ErrorContains(t, err, "more than")
 		})
 	}

@@ -19,7 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 // has nothing to do for a commit that succeeds, and a commit of one topic costs four allocations.
 type offsetCommit struct {
 	msg  *kmsg.OffsetCommitRequest
-	ev   group.Commit
+	ev   event.Commit
 	resp kmsg.OffsetCommitResponse
 
 	// places says where the event's partitions stand in the response, and sources where they came from (the topic, and the
@@ -44,13 +45,13 @@ type offsetCommit struct {
 	frames       FramedCommit // nil: they are in the unknown tags
 	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
 
-	topic     [1]group.OffsetTopic
+	topic     [1]image.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
 }
 
 func newOffsetCommit(msg *kmsg.OffsetCommitRequest) *offsetCommit {
 	c := &offsetCommit{msg: msg}
-	c.ev = group.Commit{
+	c.ev = event.Commit{
 		Version:    msg.Version,
 		Group:      msg.Group,
 		MemberID:   msg.MemberID,
@@ -118,7 +119,7 @@ func within(partition, count int32) bool { return partition >= 0 && partition < 
 func (c *offsetCommit) Accept(a Answer) {
 	c.ev.Topics, c.resp.Topics = c.topic[:0], c.respTopic[:0]
 	if len(c.msg.Topics) > 1 {
-		c.ev.Topics = make([]group.OffsetTopic, 0, len(c.msg.Topics))
+		c.ev.Topics = make([]image.OffsetTopic, 0, len(c.msg.Topics))
 		c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(c.msg.Topics))
 	}
 	clean := true
@@ -228,16 +229,16 @@ func (c *offsetCommit) addTopic(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
 	for i := range t.Partitions {
 		answers[i].Partition = t.Partitions[i].Partition
 	}
-	ps := make([]group.OffsetPartition, len(t.Partitions))
+	ps := make([]image.OffsetPartition, len(t.Partitions))
 	for i := range t.Partitions {
 		ps[i] = offsetPartition(&t.Partitions[i])
 		c.framed = c.framed || mayHaveFrame(&t.Partitions[i])
 	}
-	c.ev.Topics = append(c.ev.Topics, group.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: ps})
+	c.ev.Topics = append(c.ev.Topics, image.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: ps})
 }
 
-func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) group.OffsetPartition {
-	return group.OffsetPartition{
+func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) image.OffsetPartition {
+	return image.OffsetPartition{
 		Partition:   p.Partition,
 		LeaderEpoch: p.LeaderEpoch, // kmsg gives -1 before v6
 		Offset:      p.Offset,
@@ -246,7 +247,7 @@ func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) group.OffsetPart
 }
 
 // Event implements [Request]. There is none when no partition exists: the group is then not asked at all.
-func (c *offsetCommit) Event(id group.ReqID) group.Event {
+func (c *offsetCommit) Event(id event.ReqID) event.Event {
 	if len(c.ev.Topics) == 0 {
 		return nil
 	}

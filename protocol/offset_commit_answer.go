@@ -5,19 +5,20 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // resolveSome lays the response out as Kafka does when something does not exist: first the partitions that were refused,
 // each topic where it was first refused, then the partitions that the group is asked about, joined to their topic.
-func (c *offsetCommit) resolveSome(known Lookup, absent group.Code) {
+func (c *offsetCommit) resolveSome(known Lookup, absent image.Code) {
 	c.ev.Topics, c.resp.Topics, c.sources, c.framed = nil, nil, [][3]int{}, c.frames != nil
 	before := 0 // partitions of the topics before
 	type place struct{ topic, partition int }
 	var order []place
 	at := make(map[respKey]int, len(c.msg.Topics))
-	add := func(t *kmsg.OffsetCommitRequestTopic, partition int32, code group.Code) place {
+	add := func(t *kmsg.OffsetCommitRequestTopic, partition int32, code image.Code) place {
 		key := respKey{t.Topic, t.TopicID}
 		n, ok := at[key]
 		if !ok {
@@ -29,12 +30,12 @@ func (c *offsetCommit) resolveSome(known Lookup, absent group.Code) {
 		out.Partitions = append(out.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: partition, ErrorCode: int16(code)})
 		return place{n, len(out.Partitions) - 1}
 	}
-	unknown := group.UnknownTopicOrPartition
+	unknown := image.UnknownTopicOrPartition
 	if c.msg.Version >= offsetCommitTopicIDs {
-		unknown = group.UnknownTopicID
+		unknown = image.UnknownTopicID
 	}
-	beyond := group.UnknownTopicOrPartition
-	if absent != group.None {
+	beyond := image.UnknownTopicOrPartition
+	if absent != image.None {
 		unknown, beyond = absent, absent
 	}
 	for i := range c.msg.Topics {
@@ -43,7 +44,7 @@ func (c *offsetCommit) resolveSome(known Lookup, absent group.Code) {
 		for j := range t.Partitions {
 			switch {
 			case !ok && c.msg.Version >= offsetCommitTopicIDs && t.TopicID == noTopicID:
-				add(t, t.Partitions[j].Partition, group.UnknownTopicID)
+				add(t, t.Partitions[j].Partition, image.UnknownTopicID)
 			case !ok:
 				add(t, t.Partitions[j].Partition, unknown)
 			case !within(t.Partitions[j].Partition, topic.Partitions):
@@ -59,17 +60,17 @@ func (c *offsetCommit) resolveSome(known Lookup, absent group.Code) {
 		if !ok {
 			continue
 		}
-		var ps []group.OffsetPartition
+		var ps []image.OffsetPartition
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if within(p.Partition, topic.Partitions) {
 				ps = append(ps, offsetPartition(p))
 				c.sources, c.framed = append(c.sources, [3]int{i, j, first + j}), c.framed || mayHaveFrame(p)
-				order = append(order, add(t, p.Partition, group.None))
+				order = append(order, add(t, p.Partition, image.None))
 			}
 		}
 		if len(ps) > 0 {
-			c.ev.Topics = append(c.ev.Topics, group.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: ps})
+			c.ev.Topics = append(c.ev.Topics, image.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: ps})
 		}
 	}
 	c.places = make([]*kmsg.OffsetCommitResponseTopicPartition, len(order))
@@ -80,14 +81,14 @@ func (c *offsetCommit) resolveSome(known Lookup, absent group.Code) {
 
 type respKey struct {
 	name string
-	id   group.TopicID
+	id   image.TopicID
 }
 
 // Answer implements [Request].
-func (c *offsetCommit) Answer(res group.Result) kmsg.Response {
+func (c *offsetCommit) Answer(res event.Result) kmsg.Response {
 	defer c.release()
-	r, _ := res.(*group.CommitResult)
-	if r == nil || r.Code == group.None && r.Partitions == nil && r.Refused == nil {
+	r, _ := res.(*event.CommitResult)
+	if r == nil || r.Code == image.None && r.Partitions == nil && r.Refused == nil {
 		return &c.resp
 	}
 	if r.Refused != nil {
@@ -96,7 +97,7 @@ func (c *offsetCommit) Answer(res group.Result) kmsg.Response {
 	n := 0
 	c.each(func(p *kmsg.OffsetCommitResponseTopicPartition) {
 		code := r.Code
-		if code == group.None && n < len(r.Partitions) {
+		if code == image.None && n < len(r.Partitions) {
 			code = r.Partitions[n]
 		}
 		p.ErrorCode = int16(code)
@@ -106,7 +107,7 @@ func (c *offsetCommit) Answer(res group.Result) kmsg.Response {
 }
 
 // answerRefused lists the refused ranges for each partition that was committed with a tagged field.
-func (c *offsetCommit) answerRefused(refused [][]group.RefusedRange) {
+func (c *offsetCommit) answerRefused(refused [][]image.RefusedRange) {
 	tagged := make([]bool, 0, len(refused))
 	c.eachSource(func(i int, p *kmsg.OffsetCommitRequestTopicPartition) {
 		_, ok := c.frame(i, p)
@@ -138,7 +139,7 @@ func (c *offsetCommit) each(f func(p *kmsg.OffsetCommitResponseTopicPartition)) 
 }
 
 // Fail implements [Request]: the code stands on every partition, for there is no other place.
-func (c *offsetCommit) Fail(code group.Code) kmsg.Response {
+func (c *offsetCommit) Fail(code image.Code) kmsg.Response {
 	defer c.release()
 	c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(c.msg.Topics))
 	for i := range c.msg.Topics {

@@ -9,19 +9,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 type offsetDelete struct {
 	msg    *kmsg.OffsetDeleteRequest
-	ev     group.DeleteOffsets
-	failed group.Code // set when Kafka had to be asked and could not be
+	ev     event.DeleteOffsets
+	failed image.Code // set when Kafka had to be asked and could not be
 	resp   kmsg.OffsetDeleteResponse
 	order  []struct{ topic, partition int } // where the event's partitions stand in the response
 }
 
 func newOffsetDelete(msg *kmsg.OffsetDeleteRequest) *offsetDelete {
-	d := &offsetDelete{msg: msg, ev: group.DeleteOffsets{Group: strings.Clone(msg.Group)}}
+	d := &offsetDelete{msg: msg, ev: event.DeleteOffsets{Group: strings.Clone(msg.Group)}}
 	d.resp.Version = msg.Version
 	return d
 }
@@ -44,7 +45,7 @@ func (d *offsetDelete) Question(q *Question, _ func(group string) bool) {
 // Accept implements [Questioner]. The refused partitions come first, as in OffsetCommit.
 func (d *offsetDelete) Accept(a Answer) {
 	at := make(map[string]int, len(d.msg.Topics))
-	add := func(name string, partition int32, code group.Code) (topic, index int) {
+	add := func(name string, partition int32, code image.Code) (topic, index int) {
 		n, ok := at[name]
 		if !ok {
 			n = len(d.resp.Topics)
@@ -60,7 +61,7 @@ func (d *offsetDelete) Accept(a Answer) {
 		for _, p := range t.Partitions {
 			if !ok || !within(p.Partition, topic.Partitions) {
 				d.failed = a.Absent
-				add(t.Topic, p.Partition, group.UnknownTopicOrPartition)
+				add(t.Topic, p.Partition, image.UnknownTopicOrPartition)
 			}
 		}
 	}
@@ -69,10 +70,10 @@ func (d *offsetDelete) Accept(a Answer) {
 		if !ok {
 			continue
 		}
-		set := group.PartitionSet{Topic: topic.Name}
+		set := image.PartitionSet{Topic: topic.Name}
 		for _, p := range t.Partitions {
 			if within(p.Partition, topic.Partitions) {
-				n, i := add(t.Topic, p.Partition, group.None)
+				n, i := add(t.Topic, p.Partition, image.None)
 				d.order = append(d.order, struct{ topic, partition int }{n, i})
 				set.Partitions = append(set.Partitions, p.Partition)
 			}
@@ -84,8 +85,8 @@ func (d *offsetDelete) Accept(a Answer) {
 }
 
 // Event implements [Request]. Unlike OffsetCommit the group is asked even when no partition exists.
-func (d *offsetDelete) Event(id group.ReqID) group.Event {
-	if d.failed != group.None {
+func (d *offsetDelete) Event(id event.ReqID) event.Event {
+	if d.failed != image.None {
 		return nil
 	}
 	d.ev.Req = id
@@ -93,12 +94,12 @@ func (d *offsetDelete) Event(id group.ReqID) group.Event {
 }
 
 // Answer implements [Request]. A top-level error discards the rest.
-func (d *offsetDelete) Answer(res group.Result) kmsg.Response {
-	if d.failed != group.None {
+func (d *offsetDelete) Answer(res event.Result) kmsg.Response {
+	if d.failed != image.None {
 		return d.Fail(d.failed)
 	}
-	r := res.(group.DeleteOffsetsResult)
-	if r.Code != group.None {
+	r := res.(event.DeleteOffsetsResult)
+	if r.Code != image.None {
 		return d.Fail(r.Code)
 	}
 	for i, o := range d.order {
@@ -110,7 +111,7 @@ func (d *offsetDelete) Answer(res group.Result) kmsg.Response {
 }
 
 // Fail implements [Request].
-func (d *offsetDelete) Fail(code group.Code) kmsg.Response {
+func (d *offsetDelete) Fail(code image.Code) kmsg.Response {
 	d.resp.ErrorCode = int16(code)
 	d.resp.Topics = nil
 	return &d.resp

@@ -20,7 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -32,31 +33,31 @@ const (
 
 type offsetFetch struct {
 	version int16
-	ev      group.Fetch
+	ev      event.Fetch
 	msg     *kmsg.OffsetFetchRequest
-	failed  group.Code      // v10: Kafka had to be asked for an id and could not be
+	failed  image.Code      // v10: Kafka had to be asked for an id and could not be
 	unknown [][]fetchedByID // v10, by group: topics whose id does not exist
 	known   Lookup          // what Kafka has told of topics; nil: nothing
 	refused map[int]string  // groups that ask for progress with a frame that cannot be read, and why
 }
 
 type fetchedByID struct {
-	id         group.TopicID
+	id         image.TopicID
 	partitions []int32
 }
 
 func newOffsetFetch(msg *kmsg.OffsetFetchRequest) *offsetFetch {
-	f := &offsetFetch{version: msg.Version, msg: msg, ev: group.Fetch{RequireStable: msg.RequireStable}}
+	f := &offsetFetch{version: msg.Version, msg: msg, ev: event.Fetch{RequireStable: msg.RequireStable}}
 	if msg.Version < offsetFetchBatched {
-		g := group.FetchGroup{Group: strings.Clone(msg.Group), MemberEpoch: -1, All: msg.Topics == nil}
+		g := event.FetchGroup{Group: strings.Clone(msg.Group), MemberEpoch: -1, All: msg.Topics == nil}
 		for _, t := range msg.Topics {
 			g.Topics = append(g.Topics, partitionSet(t.Topic, t.Partitions))
 		}
-		f.ev.Groups = []group.FetchGroup{g}
+		f.ev.Groups = []event.FetchGroup{g}
 		f.readProgress(0, &msg.UnknownTags)
 		return f
 	}
-	f.ev.Groups = make([]group.FetchGroup, len(msg.Groups))
+	f.ev.Groups = make([]event.FetchGroup, len(msg.Groups))
 	for i, in := range msg.Groups {
 		g := &f.ev.Groups[i]
 		g.Group, g.MemberID, g.MemberEpoch, g.All = strings.Clone(in.Group), clone(in.MemberID), in.MemberEpoch, in.Topics == nil
@@ -87,8 +88,8 @@ func (f *offsetFetch) readProgress(i int, tags *kmsg.Tags) {
 	f.ev.Groups[i].Progress = true
 }
 
-func partitionSet(topic string, partitions []int32) group.PartitionSet {
-	return group.PartitionSet{Topic: strings.Clone(topic), Partitions: partitions}
+func partitionSet(topic string, partitions []int32) image.PartitionSet {
+	return image.PartitionSet{Topic: strings.Clone(topic), Partitions: partitions}
 }
 
 // Question implements [Questioner].
@@ -152,8 +153,8 @@ func (f *offsetFetch) resolveNames(known Lookup) {
 }
 
 // Event implements [Request].
-func (f *offsetFetch) Event(id group.ReqID) group.Event {
-	if f.failed != group.None {
+func (f *offsetFetch) Event(id event.ReqID) event.Event {
+	if f.failed != image.None {
 		return nil
 	}
 	f.ev.Req = id
@@ -161,14 +162,14 @@ func (f *offsetFetch) Event(id group.ReqID) group.Event {
 }
 
 // Answer implements [Request].
-func (f *offsetFetch) Answer(res group.Result) kmsg.Response {
-	if f.failed != group.None {
+func (f *offsetFetch) Answer(res event.Result) kmsg.Response {
+	if f.failed != image.None {
 		return f.Fail(f.failed)
 	}
-	r := res.(group.FetchResult)
+	r := res.(event.FetchResult)
 	for i := range r.Groups {
-		if _, bad := f.refused[i]; bad && r.Groups[i].Code == group.None {
-			r.Groups[i] = group.FetchedGroup{Group: r.Groups[i].Group, Code: group.InvalidRequest}
+		if _, bad := f.refused[i]; bad && r.Groups[i].Code == image.None {
+			r.Groups[i] = event.FetchedGroup{Group: r.Groups[i].Group, Code: image.InvalidRequest}
 		}
 		switch {
 		case f.known == nil:
@@ -192,8 +193,8 @@ func (f *offsetFetch) Answer(res group.Result) kmsg.Response {
 
 // Present removes, in place, the topics that known has as deleted or under a new id. A recreated topic inherits no offsets, even
 // before the image has its new id.
-func Present(topics []group.FetchedTopic, known Lookup) []group.FetchedTopic {
-	return slices.DeleteFunc(topics, func(t group.FetchedTopic) bool {
+func Present(topics []event.FetchedTopic, known Lookup) []event.FetchedTopic {
+	return slices.DeleteFunc(topics, func(t event.FetchedTopic) bool {
 		now, ok := known.ByName(t.Topic)
 		if !ok {
 			return known.Deleted(t.ID)
@@ -203,22 +204,22 @@ func Present(topics []group.FetchedTopic, known Lookup) []group.FetchedTopic {
 }
 
 // hideDeleted says of topics that were asked for and that are deleted that nothing is committed.
-func hideDeleted(topics []group.FetchedTopic, known Lookup) {
+func hideDeleted(topics []event.FetchedTopic, known Lookup) {
 	for i := range topics {
 		if _, ok := known.ByName(topics[i].Topic); ok || !known.Deleted(topics[i].ID) {
 			continue
 		}
 		for j := range topics[i].Partitions {
-			topics[i].Partitions[j] = group.FetchedPartition{Partition: topics[i].Partitions[j].Partition, Offset: -1, LeaderEpoch: -1}
+			topics[i].Partitions[j] = event.FetchedPartition{Partition: topics[i].Partitions[j].Partition, Offset: -1, LeaderEpoch: -1}
 		}
 	}
 }
 
 // single is the layout before v8.
-func (f *offsetFetch) single(g *group.FetchedGroup) kmsg.Response {
+func (f *offsetFetch) single(g *event.FetchedGroup) kmsg.Response {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.Version = f.version
-	if g.Code != group.None {
+	if g.Code != image.None {
 		if f.version >= offsetFetchTopError {
 			resp.ErrorCode = int16(g.Code)
 			return resp
@@ -251,7 +252,7 @@ func (f *offsetFetch) single(g *group.FetchedGroup) kmsg.Response {
 }
 
 // setProgress adds a partition's progress as a tagged field, if the client asked for it.
-func setProgress(tags *kmsg.Tags, p *group.FetchedPartition) {
+func setProgress(tags *kmsg.Tags, p *event.FetchedPartition) {
 	if p.Progress == nil {
 		return
 	}
@@ -261,9 +262,9 @@ func setProgress(tags *kmsg.Tags, p *group.FetchedPartition) {
 }
 
 // group is one group of the layout from v8 on.
-func (f *offsetFetch) group(i int, g *group.FetchedGroup) kmsg.OffsetFetchResponseGroup {
+func (f *offsetFetch) group(i int, g *event.FetchedGroup) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: int16(g.Code)}
-	if g.Code != group.None {
+	if g.Code != image.None {
 		return out
 	}
 	out.Topics = make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(g.Topics))
@@ -296,7 +297,7 @@ func (f *offsetFetch) group(i int, g *group.FetchedGroup) kmsg.OffsetFetchRespon
 		topic := kmsg.OffsetFetchResponseGroupTopic{TopicID: u.id}
 		for _, p := range u.partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
-				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: int16(group.UnknownTopicID),
+				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: int16(image.UnknownTopicID),
 			})
 		}
 		out.Topics = append(out.Topics, topic)
@@ -306,14 +307,14 @@ func (f *offsetFetch) group(i int, g *group.FetchedGroup) kmsg.OffsetFetchRespon
 
 // Fail implements [Request]. COORDINATOR_NOT_AVAILABLE becomes NOT_COORDINATOR: older consumers do not know the former in
 // this answer, and both make a client look for the coordinator again.
-func (f *offsetFetch) Fail(code group.Code) kmsg.Response {
-	if code == group.CoordinatorNotAvailable {
-		code = group.NotCoordinator
+func (f *offsetFetch) Fail(code image.Code) kmsg.Response {
+	if code == image.CoordinatorNotAvailable {
+		code = image.NotCoordinator
 	}
-	r := group.FetchResult{Groups: make([]group.FetchedGroup, len(f.ev.Groups))}
+	r := event.FetchResult{Groups: make([]event.FetchedGroup, len(f.ev.Groups))}
 	for i, g := range f.ev.Groups {
-		r.Groups[i] = group.FetchedGroup{Group: g.Group, Code: code}
+		r.Groups[i] = event.FetchedGroup{Group: g.Group, Code: code}
 	}
-	f.failed = group.None
+	f.failed = image.None
 	return f.Answer(r)
 }

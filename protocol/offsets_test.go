@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -25,7 +26,7 @@ func commitTopic(topic Topic, partitions ...int32) kmsg.OffsetCommitRequestTopic
 // code is one partition of an OffsetCommit answer.
 type code struct {
 	topic     string
-	id        group.TopicID
+	id        image.TopicID
 	partition int32
 	code      int16
 }
@@ -41,7 +42,7 @@ func commitCodes(resp *kmsg.OffsetCommitResponse) []code {
 }
 
 // named is the topic as an answer of the version has it.
-func named(v int16, t Topic, partition int32, c group.Code) code {
+func named(v int16, t Topic, partition int32, c image.Code) code {
 	if v >= 10 {
 		return code{id: t.ID, partition: partition, code: int16(c)}
 	}
@@ -64,26 +65,26 @@ func TestOffsetCommit(t *testing.T) {
 			retention = -1
 		}
 		req := translate(t, in, v)
-		require.Equal(t, &group.Commit{
+		require.Equal(t, &event.Commit{
 			Req: reqID, Version: v, Group: "g", MemberID: "m", InstanceID: from(v, 7, new("i")), Generation: 7, Retention: retention,
-			Topics: []group.OffsetTopic{
-				{Name: "orders", ID: orders.ID, Partitions: []group.OffsetPartition{
+			Topics: []image.OffsetTopic{
+				{Name: "orders", ID: orders.ID, Partitions: []image.OffsetPartition{
 					{Partition: 0, LeaderEpoch: epoch, Offset: 100, Metadata: "m"}, {Partition: 5, LeaderEpoch: epoch, Offset: 105, Metadata: "m"},
 				}},
-				{Name: "audit", ID: audit.ID, Partitions: []group.OffsetPartition{{Partition: 0, LeaderEpoch: epoch, Offset: 100}}},
+				{Name: "audit", ID: audit.ID, Partitions: []image.OffsetPartition{{Partition: 0, LeaderEpoch: epoch, Offset: 100}}},
 			},
 		}, req.Event(reqID))
 
-		all := func(codes ...group.Code) []code {
+		all := func(codes ...image.Code) []code {
 			return []code{named(v, orders, 0, codes[0]), named(v, orders, 5, codes[1]), named(v, audit, 0, codes[2])}
 		}
-		require.Equal(t, all(0, 0, 0), commitCodes(answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{}))))
+		require.Equal(t, all(0, 0, 0), commitCodes(answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{}))))
 		require.Equal(t, all(22, 22, 22), commitCodes(answered[*kmsg.OffsetCommitResponse](t,
-			translate(t, in, v).Answer(&group.CommitResult{Code: group.IllegalGeneration}))))
+			translate(t, in, v).Answer(&event.CommitResult{Code: image.IllegalGeneration}))))
 		require.Equal(t, all(0, 12, 0), commitCodes(answered[*kmsg.OffsetCommitResponse](t,
-			translate(t, in, v).Answer(&group.CommitResult{Partitions: []group.Code{0, group.OffsetMetadataTooLarge, 0}}))))
+			translate(t, in, v).Answer(&event.CommitResult{Partitions: []image.Code{0, image.OffsetMetadataTooLarge, 0}}))))
 		require.Equal(t, all(15, 15, 15), commitCodes(answered[*kmsg.OffsetCommitResponse](t,
-			translate(t, in, v).Fail(group.CoordinatorNotAvailable))))
+			translate(t, in, v).Fail(image.CoordinatorNotAvailable))))
 	})
 }
 
@@ -94,24 +95,24 @@ func TestOffsetCommitOfWhatDoesNotExist(t *testing.T) {
 		commitTopic(orders, 0, 6, 1), commitTopic(ghost, 3), commitTopic(audit, 0),
 	}}
 	eachVersion(t, 2, 10, func(t *testing.T, v int16) {
-		unknown := group.UnknownTopicOrPartition
+		unknown := image.UnknownTopicOrPartition
 		if v >= 10 {
-			unknown = group.UnknownTopicID
+			unknown = image.UnknownTopicID
 		}
 		req := translate(t, in, v).(TopicRequest)
-		ev := req.Event(reqID).(*group.Commit)
+		ev := req.Event(reqID).(*event.Commit)
 		require.Len(t, ev.Topics, 2)
 		require.Len(t, ev.Topics[0].Partitions, 2)
-		resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{Partitions: []group.Code{0, 12, 27}}))
+		resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{Partitions: []image.Code{0, 12, 27}}))
 		require.Equal(t, []code{
-			named(v, orders, 6, group.UnknownTopicOrPartition), named(v, orders, 0, 0), named(v, orders, 1, 12),
+			named(v, orders, 6, image.UnknownTopicOrPartition), named(v, orders, 0, 0), named(v, orders, 1, 12),
 			named(v, ghost, 3, unknown), named(v, audit, 0, 27),
 		}, commitCodes(resp))
 
 		names, ids := req.Missing(topics{orders, audit})
 		if v >= 10 {
 			require.Empty(t, names)
-			require.Equal(t, []group.TopicID{orders.ID, absent}, ids, "a partition beyond the count may be new")
+			require.Equal(t, []image.TopicID{orders.ID, absent}, ids, "a partition beyond the count may be new")
 		} else {
 			require.Empty(t, ids)
 			require.Equal(t, []string{"orders", "ghost"}, names)
@@ -141,17 +142,17 @@ func TestOffsetCommitWhileKafkaCannotBeAsked(t *testing.T) {
 	eachVersion(t, 2, 10, func(t *testing.T, v int16) {
 		req, err := New(overWire(t, in, v), client, freshID)
 		require.NoError(t, err)
-		req.(TopicRequest).Resolve(topics{orders}, group.CoordinatorNotAvailable)
-		require.Len(t, req.Event(reqID).(*group.Commit).Topics, 1)
+		req.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
+		require.Len(t, req.Event(reqID).(*event.Commit).Topics, 1)
 		require.Equal(t, []code{
 			named(v, orders, 9, 15), named(v, orders, 0, 0), named(v, Topic{Name: "new", ID: absent}, 1, 15),
-		}, commitCodes(answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{}))))
+		}, commitCodes(answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{}))))
 	})
 }
 
 // TestTheZeroTopicIDIsUnknownWithoutAsking: whether Kafka can be asked or not.
 func TestTheZeroTopicIDIsUnknownWithoutAsking(t *testing.T) {
-	for _, absent := range []group.Code{group.None, group.CoordinatorNotAvailable} {
+	for _, absent := range []image.Code{image.None, image.CoordinatorNotAvailable} {
 		old := Topic{Name: "old", Partitions: 3} // of a broker without ids
 		commit, err := New(overWire(t, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(old, 0)}}, 10), client, freshID)
 		require.NoError(t, err)
@@ -168,7 +169,7 @@ func TestTheZeroTopicIDIsUnknownWithoutAsking(t *testing.T) {
 		require.Nil(t, commit.Event(reqID))
 		require.Equal(t, []code{{code: 100}}, commitCodes(answered[*kmsg.OffsetCommitResponse](t, commit.Answer(nil))))
 		require.NotNil(t, fetch.Event(reqID))
-		g := answered[*kmsg.OffsetFetchResponse](t, fetch.Answer(group.FetchResult{Groups: []group.FetchedGroup{{Group: "g"}}})).Groups[0]
+		g := answered[*kmsg.OffsetFetchResponse](t, fetch.Answer(event.FetchResult{Groups: []event.FetchedGroup{{Group: "g"}}})).Groups[0]
 		require.Zero(t, g.ErrorCode)
 		require.EqualValues(t, 100, g.Topics[0].Partitions[0].ErrorCode)
 		require.EqualValues(t, -1, g.Topics[0].Partitions[0].Offset)
@@ -179,7 +180,7 @@ func TestRetentionDoesNotOverflow(t *testing.T) {
 	in := &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 0)}}
 	for ms, want := range map[int64]time.Duration{-1: -1, 0: 0, -7: -1, math.MaxInt64: math.MaxInt64 / time.Millisecond * time.Millisecond} {
 		in.RetentionTimeMillis = ms
-		require.Equal(t, want, translate(t, in, 2).Event(reqID).(*group.Commit).Retention)
+		require.Equal(t, want, translate(t, in, 2).Event(reqID).(*event.Commit).Retention)
 	}
 }
 
@@ -187,12 +188,12 @@ func TestOffsetFetchSingle(t *testing.T) {
 	in := &kmsg.OffsetFetchRequest{Group: "g", RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
 	eachVersion(t, 1, 7, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		require.Equal(t, group.Fetch{Req: reqID, RequireStable: v >= 7, Groups: []group.FetchGroup{{
-			Group: "g", MemberEpoch: -1, Topics: []group.PartitionSet{{Topic: "orders", Partitions: []int32{0, 1}}}, IDs: []group.TopicID{orders.ID},
+		require.Equal(t, event.Fetch{Req: reqID, RequireStable: v >= 7, Groups: []event.FetchGroup{{
+			Group: "g", MemberEpoch: -1, Topics: []image.PartitionSet{{Topic: "orders", Partitions: []int32{0, 1}}}, IDs: []image.TopicID{orders.ID},
 		}}}, req.Event(reqID))
-		resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(group.FetchResult{Groups: []group.FetchedGroup{{
-			Group: "g", Topics: []group.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []group.FetchedPartition{
-				{Partition: 0, LeaderEpoch: 4, Offset: 9, Metadata: "m"}, {Partition: 1, LeaderEpoch: -1, Offset: -1, Code: group.UnstableOffsetCommit},
+		resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(event.FetchResult{Groups: []event.FetchedGroup{{
+			Group: "g", Topics: []event.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []event.FetchedPartition{
+				{Partition: 0, LeaderEpoch: 4, Offset: 9, Metadata: "m"}, {Partition: 1, LeaderEpoch: -1, Offset: -1, Code: image.UnstableOffsetCommit},
 			}}},
 		}}}))
 		require.Zero(t, resp.ErrorCode)
@@ -206,7 +207,7 @@ func TestOffsetFetchSingle(t *testing.T) {
 		require.EqualValues(t, 88, ps[1].ErrorCode)
 
 		// A group's error stands on the partitions where there is no other place for it.
-		resp = answered[*kmsg.OffsetFetchResponse](t, translate(t, in, v).Answer(group.FetchResult{Groups: []group.FetchedGroup{{Group: "g", Code: 14}}}))
+		resp = answered[*kmsg.OffsetFetchResponse](t, translate(t, in, v).Answer(event.FetchResult{Groups: []event.FetchedGroup{{Group: "g", Code: 14}}}))
 		if v >= 2 {
 			require.EqualValues(t, 14, resp.ErrorCode)
 			require.Empty(t, resp.Topics)
@@ -220,9 +221,9 @@ func TestOffsetFetchSingle(t *testing.T) {
 		}
 	})
 	for v := int16(2); v <= 7; v++ {
-		all := translate(t, &kmsg.OffsetFetchRequest{Group: "g"}, v).Event(reqID).(group.Fetch)
+		all := translate(t, &kmsg.OffsetFetchRequest{Group: "g"}, v).Event(reqID).(event.Fetch)
 		require.True(t, all.Groups[0].All, "null topics mean all")
-		none := translate(t, &kmsg.OffsetFetchRequest{Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{}}, v).Event(reqID).(group.Fetch)
+		none := translate(t, &kmsg.OffsetFetchRequest{Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{}}, v).Event(reqID).(event.Fetch)
 		require.False(t, none.Groups[0].All, "no topics mean none")
 	}
 }
@@ -238,8 +239,8 @@ func TestOffsetFetchBatched(t *testing.T) {
 	}}
 	eachVersion(t, 8, 10, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		set := []group.PartitionSet{{Topic: "ghost", Partitions: []int32{7}}, {Topic: "orders", Partitions: []int32{0}}}
-		ids := []group.TopicID{{}, orders.ID}
+		set := []image.PartitionSet{{Topic: "ghost", Partitions: []int32{7}}, {Topic: "orders", Partitions: []int32{0}}}
+		ids := []image.TopicID{{}, orders.ID}
 		if v >= 10 {
 			set, ids = set[1:], ids[1:]
 		}
@@ -247,22 +248,22 @@ func TestOffsetFetchBatched(t *testing.T) {
 		if v >= 9 {
 			epoch = 3
 		}
-		require.Equal(t, group.Fetch{Req: reqID, RequireStable: true, Groups: []group.FetchGroup{
+		require.Equal(t, event.Fetch{Req: reqID, RequireStable: true, Groups: []event.FetchGroup{
 			{Group: "g", MemberID: from(v, 9, new("m")), MemberEpoch: epoch, Topics: set, IDs: ids},
 			{Group: "h", MemberEpoch: -1, All: true},
 			{Group: "bad", MemberEpoch: -1},
 		}}, req.Event(reqID))
 
-		res := group.FetchResult{Groups: []group.FetchedGroup{
-			{Group: "g", Topics: []group.FetchedTopic{
-				{Topic: "ghost", Partitions: []group.FetchedPartition{{Partition: 7, Offset: -1, LeaderEpoch: -1}}},
-				{Topic: "orders", Partitions: []group.FetchedPartition{{Partition: 0, Offset: 5, LeaderEpoch: 1, Metadata: "m"}}},
+		res := event.FetchResult{Groups: []event.FetchedGroup{
+			{Group: "g", Topics: []event.FetchedTopic{
+				{Topic: "ghost", Partitions: []event.FetchedPartition{{Partition: 7, Offset: -1, LeaderEpoch: -1}}},
+				{Topic: "orders", Partitions: []event.FetchedPartition{{Partition: 0, Offset: 5, LeaderEpoch: 1, Metadata: "m"}}},
 			}},
-			{Group: "h", Topics: []group.FetchedTopic{
-				{Topic: "audit", ID: audit.ID, Partitions: []group.FetchedPartition{{Offset: 6}}},
-				{Topic: "unnamed", Partitions: []group.FetchedPartition{{Offset: 7}}},
+			{Group: "h", Topics: []event.FetchedTopic{
+				{Topic: "audit", ID: audit.ID, Partitions: []event.FetchedPartition{{Offset: 6}}},
+				{Topic: "unnamed", Partitions: []event.FetchedPartition{{Offset: 7}}},
 			}},
-			{Group: "bad", Code: group.NotCoordinator},
+			{Group: "bad", Code: image.NotCoordinator},
 		}}
 		if v >= 10 {
 			res.Groups[0].Topics = res.Groups[0].Topics[1:]
@@ -287,7 +288,7 @@ func TestOffsetFetchBatched(t *testing.T) {
 			require.Len(t, h.Topics, 2)
 		}
 
-		resp = answered[*kmsg.OffsetFetchResponse](t, translate(t, in, v).Fail(group.CoordinatorNotAvailable))
+		resp = answered[*kmsg.OffsetFetchResponse](t, translate(t, in, v).Fail(image.CoordinatorNotAvailable))
 		require.Len(t, resp.Groups, 3)
 		for _, g := range resp.Groups {
 			require.EqualValues(t, 16, g.ErrorCode)
@@ -303,8 +304,8 @@ func TestOffsetFetchByIDWhileKafkaCannotBeAsked(t *testing.T) {
 	req, err := New(overWire(t, in, 10), client, freshID)
 	require.NoError(t, err)
 	_, ids := req.(TopicRequest).Missing(topics{orders})
-	require.Equal(t, []group.TopicID{absent}, ids)
-	req.(TopicRequest).Resolve(topics{orders}, group.CoordinatorNotAvailable)
+	require.Equal(t, []image.TopicID{absent}, ids)
+	req.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
 	require.Nil(t, req.Event(reqID))
 	resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(nil))
 	require.EqualValues(t, 16, resp.Groups[0].ErrorCode, "retriable, and known to every consumer")
@@ -316,8 +317,8 @@ func TestOffsetDelete(t *testing.T) {
 		{Topic: "ghost", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 2}}},
 	}}
 	req := translate(t, in, 0)
-	require.Equal(t, group.DeleteOffsets{Req: reqID, Group: "g", Topics: []group.PartitionSet{{Topic: "orders", Partitions: []int32{0, 1}}}}, req.Event(reqID))
-	resp := answered[*kmsg.OffsetDeleteResponse](t, req.Answer(group.DeleteOffsetsResult{Partitions: []group.Code{0, group.GroupSubscribedToTopic}}))
+	require.Equal(t, event.DeleteOffsets{Req: reqID, Group: "g", Topics: []image.PartitionSet{{Topic: "orders", Partitions: []int32{0, 1}}}}, req.Event(reqID))
+	resp := answered[*kmsg.OffsetDeleteResponse](t, req.Answer(event.DeleteOffsetsResult{Partitions: []image.Code{0, image.GroupSubscribedToTopic}}))
 	require.Zero(t, resp.ErrorCode)
 	require.Equal(t, []kmsg.OffsetDeleteResponseTopic{
 		{Topic: "orders", Partitions: []kmsg.OffsetDeleteResponseTopicPartition{{Partition: 6, ErrorCode: 3}, {Partition: 0}, {Partition: 1, ErrorCode: 86}}},
@@ -325,18 +326,18 @@ func TestOffsetDelete(t *testing.T) {
 	}, resp.Topics)
 
 	// The bytes: the error comes before the throttle time.
-	raw := translate(t, in, 0).Fail(group.GroupIDNotFound).AppendTo(nil)
+	raw := translate(t, in, 0).Fail(image.GroupIDNotFound).AppendTo(nil)
 	require.Equal(t, []byte{0, 69, 0, 0, 0, 0, 0, 0, 0, 0}, raw)
 
 	none := translate(t, &kmsg.OffsetDeleteRequest{Group: "g", Topics: in.Topics[1:]}, 0)
-	require.Equal(t, group.DeleteOffsets{Req: reqID, Group: "g"}, none.Event(reqID), "the group is asked all the same")
-	resp = answered[*kmsg.OffsetDeleteResponse](t, none.Answer(group.DeleteOffsetsResult{Code: group.GroupIDNotFound}))
+	require.Equal(t, event.DeleteOffsets{Req: reqID, Group: "g"}, none.Event(reqID), "the group is asked all the same")
+	resp = answered[*kmsg.OffsetDeleteResponse](t, none.Answer(event.DeleteOffsetsResult{Code: image.GroupIDNotFound}))
 	require.EqualValues(t, 69, resp.ErrorCode)
 	require.Empty(t, resp.Topics)
 
 	lost, err := New(overWire(t, in, 0), client, freshID)
 	require.NoError(t, err)
-	lost.(TopicRequest).Resolve(topics{orders}, group.CoordinatorNotAvailable)
+	lost.(TopicRequest).Resolve(topics{orders}, image.CoordinatorNotAvailable)
 	require.Nil(t, lost.Event(reqID))
 	require.EqualValues(t, 15, answered[*kmsg.OffsetDeleteResponse](t, lost.Answer(nil)).ErrorCode)
 }
@@ -348,7 +349,7 @@ func BenchmarkOffsetCommitTranslation(b *testing.B) {
 	in.Topics = []kmsg.OffsetCommitRequestTopic{commitTopic(big, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)}
 	raw := in.AppendTo(nil)
 	known := &topics{big}
-	res := &group.CommitResult{}
+	res := &event.CommitResult{}
 	b.ReportAllocs()
 	for b.Loop() {
 		msg, err := wire.Decode(in.Key(), 8, raw)
@@ -359,7 +360,7 @@ func BenchmarkOffsetCommitTranslation(b *testing.B) {
 		if names, ids := req.Missing(known); names != nil || ids != nil {
 			b.Fatal("missing")
 		}
-		req.Resolve(known, group.None)
+		req.Resolve(known, image.None)
 		req.Event(1)
 		req.Answer(res)
 	}
@@ -384,7 +385,7 @@ func TestTopicsThatHaveAged(t *testing.T) {
 			require.Nil(t, ids)
 		} else {
 			require.Nil(t, names)
-			require.Equal(t, []group.TopicID{audit.ID}, ids)
+			require.Equal(t, []image.TopicID{audit.ID}, ids)
 		}
 		names, ids = req.Aged(known, func(string) bool { return true })
 		require.Nil(t, names)

@@ -3,7 +3,7 @@ package protocol
 import (
 	"math"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // Questioner is a [Request] that names topics. Its event can be had only after its one question has been answered.
@@ -37,7 +37,7 @@ const (
 // TopicRef is a topic as a request names it.
 type TopicRef struct {
 	Name string
-	ID   group.TopicID // not zero: the request names the topic by this id, and Name does not count
+	ID   image.TopicID // not zero: the request names the topic by this id, and Name does not count
 
 	// The least partition counts with which any, and all, of the request's partitions exist.
 	needAny, needAll int64
@@ -51,14 +51,14 @@ type Answer struct {
 	Topics Lookup
 	// Absent is the code for a partition that Topics lacks, when Kafka could not be asked. None stands for Kafka's definite
 	// answer: UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id.
-	Absent group.Code
+	Absent image.Code
 	// Ends looks up log ends for a commit of a range group, and may wait for Kafka. offsets has the highest committed offset
-	// of each partition of topics, in order; each is replaced by the log end or by group.EndUnknown. nil: no end is known.
-	Ends func(group string, topics []group.OffsetTopic, offsets []int64)
+	// of each partition of topics, in order; each is replaced by the log end or by image.EndUnknown. nil: no end is known.
+	Ends func(group string, topics []image.OffsetTopic, offsets []int64)
 }
 
 // partitionsOf returns a reference that names no partition yet; see include.
-func partitionsOf(name string, id group.TopicID) TopicRef {
+func partitionsOf(name string, id image.TopicID) TopicRef {
 	return TopicRef{Name: name, ID: id, needAny: math.MaxInt64}
 }
 
@@ -86,7 +86,7 @@ func (q *Question) Reset() {
 
 // Missing returns the topics that known lacks, or knows with too few partitions: a topic may have grown. Both results are nil
 // in the ordinary case.
-func (q *Question) Missing(known Lookup) (names []string, ids []group.TopicID) {
+func (q *Question) Missing(known Lookup) (names []string, ids []image.TopicID) {
 	for i := range q.Topics {
 		r := &q.Topics[i]
 		switch t, ok := r.Find(known); {
@@ -101,7 +101,7 @@ func (q *Question) Missing(known Lookup) (names []string, ids []group.TopicID) {
 }
 
 // Stale returns the topics that are not fresh, named as in the request. Ids that known lacks are left to Missing.
-func (q *Question) Stale(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID) {
+func (q *Question) Stale(known Lookup, fresh func(name string) bool) (names []string, ids []image.TopicID) {
 	for i := range q.Topics {
 		r := &q.Topics[i]
 		if r.ID == noTopicID {

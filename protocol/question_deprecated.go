@@ -1,6 +1,6 @@
 package protocol
 
-import "github.com/coordinatord/coordinatord/group"
+import "github.com/coordinatord/coordinatord/group/image"
 
 // The interfaces that Questioner replaces. The requests implement them by way of Question and Accept.
 
@@ -11,12 +11,12 @@ type TopicRequest interface {
 	Request
 	// Missing returns what known cannot vouch for: names and ids that it lacks, and names with a partition beyond the
 	// known count, for a topic may have grown. Both are nil in the ordinary case.
-	Missing(known Lookup) (names []string, ids []group.TopicID)
+	Missing(known Lookup) (names []string, ids []image.TopicID)
 	// Resolve sorts the request's partitions into those that exist, which make up the event, and those that do not. It is
 	// called once, before Event. absent is what a partition gets that known lacks: None stands for Kafka's own definite
 	// answer (UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id); another code is used as it is, for when
 	// Kafka could not be asked.
-	Resolve(known Lookup, absent group.Code)
+	Resolve(known Lookup, absent image.Code)
 }
 
 // SharedRequest is a [TopicRequest] that is read differently where its group is a range group.
@@ -29,7 +29,7 @@ type SharedRequest interface {
 	Shared()
 }
 
-// EndsRequest is a commit that may need to know where logs end (group.Commit.Ends). Its methods are called after Resolve.
+// EndsRequest is a commit that may need to know where logs end (event.Commit.Ends). Its methods are called after Resolve.
 //
 // Deprecated: use [Questioner].
 type EndsRequest interface {
@@ -38,7 +38,7 @@ type EndsRequest interface {
 	Partitions() int
 	// Reaches calls f for each partition of the event, with the highest offset that is committed there; for none where no
 	// end is needed.
-	Reaches(f func(topic string, id group.TopicID, partition int32, reach int64))
+	Reaches(f func(topic string, id image.TopicID, partition int32, reach int64))
 	// SetEnds takes the ends in the order of Reaches.
 	SetEnds(ends []int64)
 }
@@ -50,7 +50,7 @@ type EndsRequest interface {
 type NamingRequest interface {
 	TopicRequest
 	// Aged returns the topics of the request that fresh is false for, in the way in which the request names them.
-	Aged(known Lookup, fresh func(name string) bool) (names []string, ids []group.TopicID)
+	Aged(known Lookup, fresh func(name string) bool) (names []string, ids []image.TopicID)
 }
 
 // FetchRequest is a [NamingRequest] that asks for committed offsets.
@@ -68,15 +68,15 @@ func questionOf(r Questioner, isRange bool) *Question {
 	return q
 }
 
-func (c *offsetCommit) Missing(known Lookup) ([]string, []group.TopicID) {
+func (c *offsetCommit) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(c, c.inRangeGroup).Missing(known)
 }
 
-func (c *offsetCommit) Resolve(known Lookup, absent group.Code) {
+func (c *offsetCommit) Resolve(known Lookup, absent image.Code) {
 	c.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (c *offsetCommit) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+func (c *offsetCommit) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
 	return questionOf(c, c.inRangeGroup).Stale(known, fresh)
 }
 
@@ -88,7 +88,7 @@ func (c *offsetCommit) SetEnds(ends []int64) { c.ev.Ends = ends }
 
 func (c *offsetCommit) Partitions() int { return c.partitionCount() }
 
-func (c *offsetCommit) Reaches(f func(topic string, id group.TopicID, partition int32, reach int64)) {
+func (c *offsetCommit) Reaches(f func(topic string, id image.TopicID, partition int32, reach int64)) {
 	if !c.inRangeGroup {
 		return
 	}
@@ -101,29 +101,29 @@ func (c *offsetCommit) Reaches(f func(topic string, id group.TopicID, partition 
 	}
 }
 
-func (f *offsetFetch) Missing(known Lookup) ([]string, []group.TopicID) {
+func (f *offsetFetch) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(f, false).Missing(known)
 }
 
-func (f *offsetFetch) Resolve(known Lookup, absent group.Code) {
+func (f *offsetFetch) Resolve(known Lookup, absent image.Code) {
 	f.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (f *offsetFetch) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+func (f *offsetFetch) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
 	return questionOf(f, false).Stale(known, fresh)
 }
 
 func (f *offsetFetch) Whole() []string { return questionOf(f, false).WholeGroups }
 
-func (j *joinGroup) Missing(known Lookup) ([]string, []group.TopicID) {
+func (j *joinGroup) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(j, j.inRangeGroup).Missing(known)
 }
 
-func (j *joinGroup) Resolve(known Lookup, absent group.Code) {
+func (j *joinGroup) Resolve(known Lookup, absent image.Code) {
 	j.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (j *joinGroup) Aged(known Lookup, fresh func(name string) bool) ([]string, []group.TopicID) {
+func (j *joinGroup) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
 	return questionOf(j, j.inRangeGroup).Stale(known, fresh)
 }
 
@@ -131,10 +131,10 @@ func (j *joinGroup) Group() string { return j.ev.Group }
 
 func (j *joinGroup) Shared() { j.inRangeGroup = true }
 
-func (d *offsetDelete) Missing(known Lookup) ([]string, []group.TopicID) {
+func (d *offsetDelete) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(d, false).Missing(known)
 }
 
-func (d *offsetDelete) Resolve(known Lookup, absent group.Code) {
+func (d *offsetDelete) Resolve(known Lookup, absent image.Code) {
 	d.Accept(Answer{Topics: known, Absent: absent})
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -15,11 +15,11 @@ const assignmentVersion = 0
 
 var errAssignmentTooLarge = errors.New("the assignment exceeds the bounds of a frame")
 
-// assignmentBytes encodes what a member of a shared group holds as a ConsumerProtocolAssignment, so that any client fetches
+// assignmentBytes encodes what a member of a range group holds as a ConsumerProtocolAssignment, so that any client fetches
 // the right partitions. One without partitions is encoded like any other: some clients take zero bytes for a rebalance that
 // has yet to end. A range member gets the frame as its user data. A plain member is not told of a partition that it is to
 // give back: leaving it out is how a cooperative client is told.
-func assignmentBytes(a *group.SharedAssignment) ([]byte, error) {
+func assignmentBytes(a *image.RangeAssignment) ([]byte, error) {
 	out := kmsg.NewConsumerMemberAssignment()
 	out.Version = assignmentVersion
 	for i := range a.Topics {
@@ -46,7 +46,7 @@ func assignmentBytes(a *group.SharedAssignment) ([]byte, error) {
 	return out.AppendTo(nil), nil
 }
 
-func leaves(p *group.AssignedPartition) bool {
+func leaves(p *image.AssignedPartition) bool {
 	for i := range p.Ranges {
 		if p.Ranges[i].Draining {
 			return true
@@ -55,7 +55,7 @@ func leaves(p *group.AssignedPartition) bool {
 	return false
 }
 
-func assignmentFrame(a *group.SharedAssignment) *krframe.Assignment {
+func assignmentFrame(a *image.RangeAssignment) *krframe.Assignment {
 	f := &krframe.Assignment{
 		Epoch:         uint64(a.Epoch),
 		ReadCommitted: a.ReadCommitted,
@@ -73,21 +73,13 @@ func assignmentFrame(a *group.SharedAssignment) *krframe.Assignment {
 			for k := range p.Ranges {
 				r := &p.Ranges[k]
 				ranges[k] = krframe.AssignedRange{
-					Range: r.Range, Worker: uint16(r.Worker), Lease: r.Lease, Draining: r.Draining, Until: r.Until, Steps: frameSteps(r.Steps),
+					Range: r.Range, Worker: uint16(r.Worker), Lease: r.Lease, Draining: r.Draining, Until: r.Until, Steps: r.Steps,
 				}
 			}
 			out.Partitions[j] = krframe.AssignedPartition{Partition: p.Partition, Ranges: ranges}
 		}
 	}
 	return f
-}
-
-func frameSteps(steps []group.AssignedStep) []krframe.Step {
-	out := make([]krframe.Step, len(steps))
-	for i, s := range steps {
-		out[i] = krframe.Step(s)
-	}
-	return out
 }
 
 // maxCount is the greatest number that a frame's two bytes hold.

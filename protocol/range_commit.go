@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -33,9 +34,9 @@ func mayHaveFrame(p *kmsg.OffsetCommitRequestTopicPartition) bool {
 // rangeReader reads the frames of a commit, partition after partition. Its memory is used again for other commits.
 type rangeReader struct {
 	shared  bool
-	ranges  []group.PartitionRanges
-	entries []group.RangeEntry // of all partitions, as far as one piece of memory goes
-	room    []group.RangePartition
+	ranges  []event.PartitionRanges
+	entries []keyrange.CommitRange // of all partitions, as far as one piece of memory goes
+	room    []image.RangePartition
 	found   bool
 	total   int  // ranges of all partitions, those that are refused too
 	alien   bool // ranges or room may point to memory of others
@@ -53,9 +54,9 @@ func (r *rangeReader) begin(shared bool) {
 }
 
 // lend returns memory for the record that is made of what was read.
-func (r *rangeReader) lend() []group.RangePartition {
+func (r *rangeReader) lend() []image.RangePartition {
 	if cap(r.room) < len(r.ranges) {
-		r.room = make([]group.RangePartition, 0, len(r.ranges))
+		r.room = make([]image.RangePartition, 0, len(r.ranges))
 	}
 	return r.room[:0]
 }
@@ -73,10 +74,10 @@ func (r *rangeReader) end() {
 	rangeReaders.Put(r)
 }
 
-// read reads the frame of one partition: that of the tagged field, if there is one, else, in a shared group, that of the
+// read reads the frame of one partition: that of the tagged field, if there is one, else, in a range group, that of the
 // metadata. In another group such a string is as good as any: it is the client's own.
 func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
-	r.ranges = append(r.ranges, group.PartitionRanges{})
+	r.ranges = append(r.ranges, event.PartitionRanges{})
 	out := &r.ranges[len(r.ranges)-1]
 	f := &r.scratch
 	var err error
@@ -91,7 +92,7 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 		return
 	}
 	r.found = true
-	out.Form = group.CommitFine
+	out.Form = image.CommitFine
 	r.alien = r.alien || err != nil || f.Coarse != nil || f.Loads != nil
 	if err == nil && f.Coarse == nil {
 		if r.total += len(f.Ranges); r.total > krframe.MaxCommitRanges {
@@ -103,27 +104,23 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 		return
 	}
 	if c := f.Coarse; c != nil {
-		out.Form, out.Worker, out.Applied, out.Position = group.CommitCoarse, c.Worker, keyrange.Lease(c.Applied), c.Position
+		out.Form, out.Worker, out.Applied, out.Position = image.CommitCoarse, c.Worker, keyrange.Lease(c.Applied), c.Position
 	} else {
 		from := len(r.entries)
-		for i := range f.Ranges {
-			r.entries = append(r.entries, group.RangeEntry(f.Ranges[i]))
-		}
+		r.entries = append(r.entries, f.Ranges...)
 		out.Entries = r.entries[from:len(r.entries):len(r.entries)]
 	}
-	for _, l := range f.Loads {
-		out.Loads = append(out.Loads, group.SlotLoad(l))
-	}
+	out.Loads = append(out.Loads, f.Loads...)
 }
 
 // reach is the highest offset that a partition of a commit names.
-func reach(offset int64, r *group.PartitionRanges) int64 {
+func reach(offset int64, r *event.PartitionRanges) int64 {
 	switch r.Form {
-	case group.CommitPlain:
+	case image.CommitPlain:
 		return offset
-	case group.CommitCoarse:
+	case image.CommitCoarse:
 		return r.Position.Offset
-	case group.CommitFine:
+	case image.CommitFine:
 	}
 	most := int64(-1)
 	for i := range r.Entries {
@@ -135,7 +132,7 @@ func reach(offset int64, r *group.PartitionRanges) int64 {
 var errTooManyRanges = fmt.Errorf("there are more than %d ranges in one request", krframe.MaxCommitRanges)
 
 // resultFrame is what a partition's answer tells of refused ranges.
-func resultFrame(refused []group.RefusedRange) []byte {
+func resultFrame(refused []image.RefusedRange) []byte {
 	f := krframe.CommitResult{Refused: make([]krframe.RefusedRange, 0, len(refused))}
 	for _, r := range refused {
 		f.Refused = append(f.Refused, krframe.RefusedRange{Index: uint16(r.Index), Code: int16(r.Code)})

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -16,11 +17,11 @@ import (
 
 func fineCommit() *krframe.Commit {
 	return &krframe.Commit{
-		Ranges: []krframe.CommitRange{
+		Ranges: []keyrange.CommitRange{
 			{Range: half[0], Lease: 5, Release: true, Position: keyrange.Position{Offset: 70, LeaderEpoch: 1}},
 			{Range: half[1], Lease: 6, Reset: true, Position: keyrange.Position{Offset: 60, LeaderEpoch: -1}},
 		},
-		Loads: []krframe.SlotLoad{{Slot: 4, PerMille: 900}},
+		Loads: []keyrange.SlotLoad{{Slot: 4, PerMille: 900}},
 	}
 }
 
@@ -30,8 +31,8 @@ func tagged(p kmsg.OffsetCommitRequestTopicPartition, frame []byte) kmsg.OffsetC
 	return p
 }
 
-// resolved is a commit of a group that is, or is not, a shared one, decoded as the listener does.
-func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared bool) (EndsRequest, *group.Commit) {
+// resolved is a commit of a group that is, or is not, a range group, decoded as the listener does.
+func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared bool) (EndsRequest, *event.Commit) {
 	t.Helper()
 	in.SetVersion(version)
 	msg, err := wire.Decode(in.Key(), version, in.AppendTo(nil))
@@ -39,7 +40,7 @@ func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared 
 	return resolvedMessage(t, msg, shared)
 }
 
-func resolvedMessage(t *testing.T, msg kmsg.Request, shared bool) (EndsRequest, *group.Commit) {
+func resolvedMessage(t *testing.T, msg kmsg.Request, shared bool) (EndsRequest, *event.Commit) {
 	t.Helper()
 	req, err := New(msg, client, freshID)
 	require.NoError(t, err)
@@ -48,8 +49,8 @@ func resolvedMessage(t *testing.T, msg kmsg.Request, shared bool) (EndsRequest, 
 	if shared {
 		e.Shared()
 	}
-	e.Resolve(topics{orders, audit}, group.None)
-	ev, _ := e.Event(reqID).(*group.Commit)
+	e.Resolve(topics{orders, audit}, image.None)
+	ev, _ := e.Event(reqID).(*event.Commit)
 	return e, ev
 }
 
@@ -73,27 +74,27 @@ func TestRangeCommit(t *testing.T) {
 			require.Len(t, ev.Topics, 2)
 			require.Equal(t, "m", ev.Topics[0].Partitions[0].Metadata)
 			require.Len(t, ev.Ranges, 4)
-			require.Equal(t, group.PartitionRanges{
-				Form: group.CommitFine, Loads: []group.SlotLoad{{Slot: 4, PerMille: 900}},
-				Entries: []group.RangeEntry{
+			require.Equal(t, event.PartitionRanges{
+				Form: image.CommitFine, Loads: []keyrange.SlotLoad{{Slot: 4, PerMille: 900}},
+				Entries: []keyrange.CommitRange{
 					{Range: half[0], Lease: 5, Release: true, Position: keyrange.Position{Offset: 70, LeaderEpoch: 1}},
 					{Range: half[1], Lease: 6, Reset: true, Position: keyrange.Position{Offset: 60, LeaderEpoch: -1}},
 				},
 			}, ev.Ranges[0])
-			require.Equal(t, group.PartitionRanges{}, ev.Ranges[1])
+			require.Equal(t, event.PartitionRanges{}, ev.Ranges[1])
 			require.Contains(t, ev.Ranges[2].Bad, "byte")
-			require.Equal(t, group.PartitionRanges{
-				Form: group.CommitCoarse, Worker: "w1", Applied: 33, Position: keyrange.Position{Offset: 50, LeaderEpoch: 4},
+			require.Equal(t, event.PartitionRanges{
+				Form: image.CommitCoarse, Worker: "w1", Applied: 33, Position: keyrange.Position{Offset: 50, LeaderEpoch: 4},
 			}, ev.Ranges[3])
 
 			type end struct {
 				topic     string
-				id        group.TopicID
+				id        image.TopicID
 				partition int32
 				reach     int64
 			}
 			var ends []end
-			req.Reaches(func(topic string, id group.TopicID, partition int32, reach int64) {
+			req.Reaches(func(topic string, id image.TopicID, partition int32, reach int64) {
 				ends = append(ends, end{topic, id, partition, reach})
 			})
 			if !shared {
@@ -104,16 +105,16 @@ func TestRangeCommit(t *testing.T) {
 				require.Equal(t, []int64{1, 2, 3, 4}, ev.Ends)
 			}
 
-			resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{
-				Partitions: []group.Code{27, 27, 42, 0},
-				Refused:    [][]group.RefusedRange{{{Index: 1, Code: 22}}, {{Index: 0, Code: 27}}, nil, nil},
+			resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{
+				Partitions: []image.Code{27, 27, 42, 0},
+				Refused:    [][]image.RefusedRange{{{Index: 1, Code: 22}}, {{Index: 0, Code: 27}}, nil, nil},
 			}))
-			unknown := group.UnknownTopicOrPartition
+			unknown := image.UnknownTopicOrPartition
 			if v >= 10 {
-				unknown = group.UnknownTopicID
+				unknown = image.UnknownTopicID
 			}
 			require.Equal(t, []code{
-				named(v, orders, 9, group.UnknownTopicOrPartition), named(v, orders, 0, 27), named(v, orders, 1, 27), named(v, orders, 2, 42),
+				named(v, orders, 9, image.UnknownTopicOrPartition), named(v, orders, 0, 27), named(v, orders, 1, 27), named(v, orders, 2, 42),
 				named(v, Topic{Name: "ghost", ID: absent}, 3, unknown), named(v, audit, 0, 0),
 			}, commitCodes(resp))
 			for i, want := range [][]krframe.RefusedRange{nil, {{Index: 1, Code: 22}}, nil, nil} {
@@ -129,7 +130,7 @@ func TestRangeCommit(t *testing.T) {
 	})
 }
 
-// TestRangeCommitInMetadata: the string means something in a shared group only, where nobody gets a frame for it.
+// TestRangeCommitInMetadata: the string means something in a range group only, where nobody gets a frame for it.
 func TestRangeCommitInMetadata(t *testing.T) {
 	s := string(krframe.AppendMetadata(nil, fineCommit()))
 	in := &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 0, 1)}}
@@ -146,8 +147,8 @@ func TestRangeCommitInMetadata(t *testing.T) {
 		require.Len(t, ev.Ranges[0].Entries, 2)
 		require.Contains(t, ev.Ranges[1].Bad, "base64url")
 		require.Equal(t, s, ev.Topics[0].Partitions[0].Metadata, "it stays as it was sent")
-		resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{
-			Partitions: []group.Code{27, 42}, Refused: [][]group.RefusedRange{{{Index: 1, Code: 27}}, nil},
+		resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{
+			Partitions: []image.Code{27, 42}, Refused: [][]image.RefusedRange{{{Index: 1, Code: 27}}, nil},
 		}))
 		require.EqualValues(t, 27, resp.Topics[0].Partitions[0].ErrorCode)
 		require.Zero(t, resp.Topics[0].Partitions[0].UnknownTags.Len())
@@ -159,7 +160,7 @@ func TestPlainCommitOfASharedGroup(t *testing.T) {
 	req, ev := resolved(t, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 2)}}, 8, true)
 	require.Nil(t, ev.Ranges)
 	n := 0
-	req.Reaches(func(_ string, _ group.TopicID, partition int32, reach int64) {
+	req.Reaches(func(_ string, _ image.TopicID, partition int32, reach int64) {
 		require.EqualValues(t, 2, partition)
 		require.EqualValues(t, 102, reach)
 		n++
@@ -175,7 +176,7 @@ func TestRangeCommitCuts(t *testing.T) {
 		_, ev := resolved(t, in, 8, true)
 		require.NotEmpty(t, ev.Ranges[0].Bad, n)
 		require.Empty(t, ev.Ranges[0].Entries)
-		require.Equal(t, group.PartitionRanges{}, ev.Ranges[1], "the rest goes through")
+		require.Equal(t, event.PartitionRanges{}, ev.Ranges[1], "the rest goes through")
 	}
 	for _, at := range []int{2, 3, 4} { // version, kind, hash
 		bad := bytes.Clone(whole)
@@ -188,11 +189,11 @@ func TestRangeCommitCuts(t *testing.T) {
 }
 
 // cutInto cuts the slots into n ranges.
-func cutInto(n int) []krframe.CommitRange {
-	out := make([]krframe.CommitRange, n)
+func cutInto(n int) []keyrange.CommitRange {
+	out := make([]keyrange.CommitRange, n)
 	width := uint64(1<<32) / uint64(n)
 	for i := range out {
-		out[i] = krframe.CommitRange{
+		out[i] = keyrange.CommitRange{
 			Range: keyrange.Range{Lo: uint32(uint64(i) * width), Hi: uint32(uint64(i+1)*width - 1)}, Lease: keyrange.Lease(i + 1),
 			Position: keyrange.Position{Offset: int64(i), LeaderEpoch: -1},
 		}
@@ -209,18 +210,18 @@ func TestTenThousandRanges(t *testing.T) {
 	}
 	req, err := New(overWire(t, in, 8), client, freshID)
 	require.NoError(t, err)
-	req.(TopicRequest).Resolve(topics{big}, group.None)
-	ev := req.Event(reqID).(*group.Commit)
-	var refused [][]group.RefusedRange
+	req.(TopicRequest).Resolve(topics{big}, image.None)
+	ev := req.Event(reqID).(*event.Commit)
+	var refused [][]image.RefusedRange
 	for _, r := range ev.Ranges {
 		require.Len(t, r.Entries, 1000)
-		var all []group.RefusedRange
+		var all []image.RefusedRange
 		for i := range r.Entries {
-			all = append(all, group.RefusedRange{Index: i, Code: 27})
+			all = append(all, image.RefusedRange{Index: i, Code: 27})
 		}
 		refused = append(refused, all)
 	}
-	resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&group.CommitResult{Partitions: make([]group.Code, 10), Refused: refused}))
+	resp := answered[*kmsg.OffsetCommitResponse](t, req.Answer(&event.CommitResult{Partitions: make([]image.Code, 10), Refused: refused}))
 	for i := range resp.Topics[0].Partitions {
 		frame, _ := frameTag(&resp.Topics[0].Partitions[i].UnknownTags)
 		f, err := krframe.ParseCommitResult(frame)
@@ -241,9 +242,9 @@ func TestTenThousandRanges(t *testing.T) {
 // BenchmarkRangeCommitTranslation is BenchmarkOffsetCommitTranslation with one range in each partition.
 // TestRangesOfARequestAreBounded: the partitions beyond the bound are refused, those before are taken.
 func TestRangesOfARequestAreBounded(t *testing.T) {
-	full := &krframe.Commit{Ranges: make([]krframe.CommitRange, krframe.MaxRanges)}
+	full := &krframe.Commit{Ranges: make([]keyrange.CommitRange, krframe.MaxRanges)}
 	for i := range full.Ranges {
-		full.Ranges[i] = krframe.CommitRange{Range: keyrange.Range{Lo: uint32(i), Hi: uint32(i)}, Lease: 1}
+		full.Ranges[i] = keyrange.CommitRange{Range: keyrange.Range{Lo: uint32(i), Hi: uint32(i)}, Lease: 1}
 	}
 	r := &rangeReader{}
 	r.begin(true)
@@ -255,7 +256,7 @@ func TestRangesOfARequestAreBounded(t *testing.T) {
 		if i < partitions {
 			require.Len(t, p.Entries, krframe.MaxRanges)
 		} else {
-			require.Equal(t, group.PartitionRanges{Form: group.CommitFine, Bad: "there are more than 16384 ranges in one request"}, p)
+			require.Equal(t, event.PartitionRanges{Form: image.CommitFine, Bad: "there are more than 16384 ranges in one request"}, p)
 		}
 	}
 }
@@ -271,7 +272,7 @@ func BenchmarkRangeCommitTranslation(b *testing.B) {
 			}
 			raw := in.AppendTo(nil)
 			known := &topics{big}
-			res := &group.CommitResult{}
+			res := &event.CommitResult{}
 			b.ReportAllocs()
 			for b.Loop() {
 				msg, err := wire.Decode(in.Key(), 8, raw)
@@ -280,8 +281,8 @@ func BenchmarkRangeCommitTranslation(b *testing.B) {
 				}
 				req := newFramedCommit(msg.(FramedCommit))
 				req.Shared()
-				req.Resolve(known, group.None)
-				if req.Event(1).(*group.Commit).Ranges == nil {
+				req.Resolve(known, image.None)
+				if req.Event(1).(*event.Commit).Ranges == nil {
 					b.Fatal("no ranges")
 				}
 				req.Answer(res)

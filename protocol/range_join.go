@@ -1,15 +1,16 @@
 package protocol
 
 import (
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // readConsumer fills in what a consumer says of itself in its metadata. A range member's is that of the protocol keyrange;
 // another one's is that of its first protocol. What is read shares no memory with the request.
-func readConsumer(ev *group.Join) {
-	if ev.ProtocolType != consumerProtocol || len(ev.Protocols) == 0 {
+func readConsumer(ev *event.Join) {
+	if ev.ProtocolType != consumerproto.Type || len(ev.Protocols) == 0 {
 		return
 	}
 	at, ranged := 0, false
@@ -22,7 +23,7 @@ func readConsumer(ev *group.Join) {
 			continue
 		}
 		others++
-		cooperative = cooperative && cooperativeProtocols[p.Name]
+		cooperative = cooperative && consumerproto.IsCooperative(p.Name)
 	}
 	sub, userData, err := readSubscription(ev.Protocols[at].Metadata)
 	if err != nil {
@@ -44,22 +45,28 @@ func readConsumer(ev *group.Join) {
 	ev.Range = rangeSubscription(f)
 }
 
-func rangeSubscription(f *krframe.Subscription) *group.RangeSubscription {
-	out := &group.RangeSubscription{
+// readSubscription reads a consumer's metadata. The user data shares memory with b; the subscription does not.
+func readSubscription(b []byte) (sub *event.Subscription, userData []byte, err error) {
+	s, err := consumerproto.ReadSubscription(b, maxPartitions)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &event.Subscription{Topics: s.Topics, Owned: s.Owned}, s.UserData, nil
+}
+
+func rangeSubscription(f *krframe.Subscription) *event.RangeSubscription {
+	out := &event.RangeSubscription{
 		Applied: keyrange.Lease(f.Applied),
-		Reset:   group.Reset(f.Reset), // the same numbers in both
-		Workers: make([]group.WorkerDeclared, len(f.Workers)),
+		Reset:   f.Reset,
+		Workers: f.Workers,
 	}
-	if f.Reset == krframe.ResetDuration {
+	if f.Reset == keyrange.ResetDuration {
 		out.ResetAge = durationOf(f.ResetMillis)
-	}
-	for i, w := range f.Workers {
-		out.Workers[i] = group.WorkerDeclared{ID: w.ID, Weight: w.Weight}
 	}
 	for _, t := range f.Held {
 		for _, p := range t.Partitions {
 			for _, r := range p.Ranges {
-				out.Held = append(out.Held, group.HeldRange{Topic: t.Topic, Partition: p.Partition, Range: r.Range, Lease: r.Lease})
+				out.Held = append(out.Held, event.HeldRange{Topic: t.Topic, Partition: p.Partition, Range: r.Range, Lease: r.Lease})
 			}
 		}
 	}

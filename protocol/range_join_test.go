@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -28,8 +30,8 @@ var half = []keyrange.Range{{Lo: 0, Hi: 1<<31 - 1}, {Lo: 1 << 31, Hi: math.MaxUi
 
 func subscriptionFrame() *krframe.Subscription {
 	return &krframe.Subscription{
-		Applied: 17, Reset: krframe.ResetDuration, ResetMillis: 60_000,
-		Workers: []krframe.Worker{{ID: "w1", Weight: 100}, {ID: "w2", Weight: 50}},
+		Applied: 17, Reset: keyrange.ResetDuration, ResetMillis: 60_000,
+		Workers: []keyrange.DeclaredWorker{{ID: "w1", Weight: 100}, {ID: "w2", Weight: 50}},
 		Held: []krframe.HeldTopic{
 			{Topic: "audit", Partitions: []krframe.HeldPartition{{Partition: 0, Ranges: []krframe.HeldRange{{Range: half[1], Lease: 9}}}}},
 			{Topic: "orders", Partitions: []krframe.HeldPartition{{Partition: 3, Ranges: []krframe.HeldRange{{Range: half[0], Lease: 8}, {Range: half[1], Lease: 9}}}}},
@@ -50,14 +52,14 @@ func TestRangeMemberJoins(t *testing.T) {
 	eachVersion(t, 0, 9, func(t *testing.T, v int16) {
 		for version := int16(0); version <= 3; version++ {
 			req := translate(t, join(offer("range", subscription(1, nil, "other")), offer("keyrange", subscription(version, frame, "orders", "audit"))), v)
-			ev := req.Event(reqID).(group.Join)
+			ev := req.Event(reqID).(event.Join)
 			require.Empty(t, ev.RangeBad)
 			require.Equal(t, []string{"orders", "audit"}, ev.Subscription.Topics, "what it says as a range member counts")
 			require.False(t, ev.Subscription.Cooperative)
-			require.Equal(t, &group.RangeSubscription{
-				Applied: 17, Reset: group.ResetDuration, ResetAge: time.Minute,
-				Workers: []group.WorkerDeclared{{ID: "w1", Weight: 100}, {ID: "w2", Weight: 50}},
-				Held: []group.HeldRange{
+			require.Equal(t, &event.RangeSubscription{
+				Applied: 17, Reset: keyrange.ResetDuration, ResetAge: time.Minute,
+				Workers: []keyrange.DeclaredWorker{{ID: "w1", Weight: 100}, {ID: "w2", Weight: 50}},
+				Held: []event.HeldRange{
 					{Topic: "audit", Partition: 0, Range: half[1], Lease: 9},
 					{Topic: "orders", Partition: 3, Range: half[0], Lease: 8},
 					{Topic: "orders", Partition: 3, Range: half[1], Lease: 9},
@@ -77,24 +79,24 @@ func TestRangeMemberJoins(t *testing.T) {
 	// An age that no duration holds is as good as for ever.
 	long := subscriptionFrame()
 	long.ResetMillis = math.MaxInt64
-	ev := translate(t, join(offer("keyrange", subscription(1, krframe.AppendSubscription(nil, long), "orders"))), 9).Event(reqID).(group.Join)
+	ev := translate(t, join(offer("keyrange", subscription(1, krframe.AppendSubscription(nil, long), "orders"))), 9).Event(reqID).(event.Join)
 	require.Greater(t, ev.Range.ResetAge, 200*365*24*time.Hour)
 }
 
 func TestPlainMemberJoins(t *testing.T) {
-	owned := []group.PartitionSet{{Topic: "orders", Partitions: []int32{0, 5}}, {Topic: "audit"}}
+	owned := []image.PartitionSet{{Topic: "orders", Partitions: []int32{0, 5}}, {Topic: "audit"}}
 	for name, tc := range map[string]struct {
 		protocols []kmsg.JoinGroupRequestProtocol
-		want      *group.Subscription
+		want      *event.Subscription
 	}{
-		"eager v0":          {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(0, nil, "orders"))}, &group.Subscription{Topics: []string{"orders"}}},
-		"eager v3":          {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(3, []byte{1}, "orders"))}, &group.Subscription{Topics: []string{"orders"}, Owned: owned}},
-		"cooperative":       {[]kmsg.JoinGroupRequestProtocol{offer("cooperative-sticky", subscription(1, nil, "orders"))}, &group.Subscription{Topics: []string{"orders"}, Owned: owned, Cooperative: true}},
-		"either":            {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(1, nil, "a")), offer("cooperative-sticky", subscription(1, nil, "b"))}, &group.Subscription{Topics: []string{"a"}, Owned: owned}},
-		"no topics":         {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(0, nil))}, &group.Subscription{}},
-		"ends after topics": {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{0, 1, 0, 0, 0, 1, 0, 1, 'a'})}, &group.Subscription{Topics: []string{"a"}}},
-		"v1 without owned":  {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{0, 1, 0, 0, 0, 1, 0, 1, 'a', 255, 255, 255, 255})}, &group.Subscription{Topics: []string{"a"}}},
-		"v99":               {[]kmsg.JoinGroupRequestProtocol{offer("range", append([]byte{0, 99}, subscription(3, nil, "a")[2:]...))}, &group.Subscription{Topics: []string{"a"}, Owned: owned}},
+		"eager v0":          {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(0, nil, "orders"))}, &event.Subscription{Topics: []string{"orders"}}},
+		"eager v3":          {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(3, []byte{1}, "orders"))}, &event.Subscription{Topics: []string{"orders"}, Owned: owned}},
+		"cooperative":       {[]kmsg.JoinGroupRequestProtocol{offer("cooperative-sticky", subscription(1, nil, "orders"))}, &event.Subscription{Topics: []string{"orders"}, Owned: owned, Cooperative: true}},
+		"either":            {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(1, nil, "a")), offer("cooperative-sticky", subscription(1, nil, "b"))}, &event.Subscription{Topics: []string{"a"}, Owned: owned}},
+		"no topics":         {[]kmsg.JoinGroupRequestProtocol{offer("range", subscription(0, nil))}, &event.Subscription{}},
+		"ends after topics": {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{0, 1, 0, 0, 0, 1, 0, 1, 'a'})}, &event.Subscription{Topics: []string{"a"}}},
+		"v1 without owned":  {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{0, 1, 0, 0, 0, 1, 0, 1, 'a', 255, 255, 255, 255})}, &event.Subscription{Topics: []string{"a"}}},
+		"v99":               {[]kmsg.JoinGroupRequestProtocol{offer("range", append([]byte{0, 99}, subscription(3, nil, "a")[2:]...))}, &event.Subscription{Topics: []string{"a"}, Owned: owned}},
 		"no protocols":      {nil, nil},
 		"garbage":           {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{1})}, nil},
 		"negative version":  {[]kmsg.JoinGroupRequestProtocol{offer("range", []byte{255, 255, 0, 0, 0, 0})}, nil},
@@ -106,7 +108,7 @@ func TestPlainMemberJoins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			req := translate(t, join(tc.protocols...), 9)
-			ev := req.Event(reqID).(group.Join)
+			ev := req.Event(reqID).(event.Join)
 			require.Nil(t, ev.Range)
 			require.Empty(t, ev.RangeBad)
 			if tc.want == nil {
@@ -117,7 +119,7 @@ func TestPlainMemberJoins(t *testing.T) {
 				require.ElementsMatch(t, tc.want.Topics, ev.Subscription.Topics)
 				require.ElementsMatch(t, tc.want.Owned, ev.Subscription.Owned)
 			}
-			// Topics are the members' own business, unless the group is a shared one.
+			// Topics are the members' own business, unless the group is a range group.
 			names, _ := req.(TopicRequest).Missing(topics{})
 			require.Empty(t, names)
 			req.(SharedRequest).Shared()
@@ -132,7 +134,7 @@ func TestPlainMemberJoins(t *testing.T) {
 	}
 	other := join(offer("keyrange", subscription(0, nil, "orders")))
 	other.ProtocolType = "connect"
-	ev := translate(t, other, 9).Event(reqID).(group.Join)
+	ev := translate(t, other, 9).Event(reqID).(event.Join)
 	require.Nil(t, ev.Subscription)
 	require.Empty(t, ev.RangeBad, "of another protocol type the name is just a name")
 }
@@ -144,7 +146,7 @@ func TestSubscriptionCuts(t *testing.T) {
 	afterTopics := 2 + 4 + 2 + len("orders") + 2 + len("audit")
 	afterData := afterTopics + 4 + len(frame)
 	for n := range whole {
-		ev := translate(t, join(offer("keyrange", whole[:n])), 9).Event(reqID).(group.Join)
+		ev := translate(t, join(offer("keyrange", whole[:n])), 9).Event(reqID).(event.Join)
 		switch n {
 		case afterTopics:
 			require.NotNil(t, ev.Subscription)
@@ -160,14 +162,14 @@ func TestSubscriptionCuts(t *testing.T) {
 		}
 	}
 	for n := range frame {
-		ev := translate(t, join(offer("keyrange", subscription(1, frame[:n], "orders"))), 9).Event(reqID).(group.Join)
+		ev := translate(t, join(offer("keyrange", subscription(1, frame[:n], "orders"))), 9).Event(reqID).(event.Join)
 		require.Nil(t, ev.Range, n)
 		require.NotEmpty(t, ev.RangeBad, n)
 	}
 	for at, what := range map[int]string{2: "version", 3: "kind", 4: "hash"} {
 		bad := bytes.Clone(frame)
 		bad[at] = 77
-		ev := translate(t, join(offer("keyrange", subscription(1, bad, "orders"))), 9).Event(reqID).(group.Join)
+		ev := translate(t, join(offer("keyrange", subscription(1, bad, "orders"))), 9).Event(reqID).(event.Join)
 		require.Nil(t, ev.Range)
 		require.Contains(t, ev.RangeBad, what)
 		require.Equal(t, []string{"orders"}, ev.Subscription.Topics)
@@ -179,10 +181,10 @@ func TestSubscriptionsAreBounded(t *testing.T) {
 		b := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(n))
 		return append(b, bytes.Repeat([]byte{0, 1, 'a'}, n)...)
 	}
-	sub, _, err := readSubscription(many(maxSubscribed))
+	sub, _, err := readSubscription(many(consumerproto.MaxTopics))
 	require.NoError(t, err)
-	require.Len(t, sub.Topics, maxSubscribed)
-	_, _, err = readSubscription(many(maxSubscribed + 1))
+	require.Len(t, sub.Topics, consumerproto.MaxTopics)
+	_, _, err = readSubscription(many(consumerproto.MaxTopics + 1))
 	require.Error(t, err)
 }
 
@@ -210,24 +212,24 @@ func FuzzSubscription(f *testing.F) {
 	})
 }
 
-func sharedAssignment() *group.SharedAssignment {
-	return &group.SharedAssignment{
+func sharedAssignment() *image.RangeAssignment {
+	return &image.RangeAssignment{
 		Range: true, Epoch: 40, ReadCommitted: true, MaxSteps: 32, Workers: []string{"w1", "w2"},
-		Topics: []group.AssignedTopic{{Topic: "orders", Partitions: []group.AssignedPartition{
-			{Partition: 1, Ranges: []group.AssignedRange{
-				{Range: half[0], Worker: 1, Lease: 40, Until: -1, Steps: []group.AssignedStep{{Lo: 0, Position: keyrange.Position{Offset: 5, LeaderEpoch: 2}}, {Lo: 9, Position: keyrange.Position{Offset: 7, LeaderEpoch: -1}}}},
-				{Range: half[1], Worker: 0, Lease: 12, Draining: true, Until: 99, Steps: []group.AssignedStep{{Lo: half[1].Lo, Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
+		Topics: []image.AssignedTopic{{Topic: "orders", Partitions: []image.AssignedPartition{
+			{Partition: 1, Ranges: []image.AssignedRange{
+				{Range: half[0], Worker: 1, Lease: 40, Until: -1, Steps: []keyrange.Step{{Lo: 0, Position: keyrange.Position{Offset: 5, LeaderEpoch: 2}}, {Lo: 9, Position: keyrange.Position{Offset: 7, LeaderEpoch: -1}}}},
+				{Range: half[1], Worker: 0, Lease: 12, Draining: true, Until: 99, Steps: []keyrange.Step{{Lo: half[1].Lo, Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
 			}},
-			{Partition: 4, Ranges: []group.AssignedRange{
-				{Range: keyrange.Whole(), Worker: 0, Lease: 13, Draining: true, Until: -1, Steps: []group.AssignedStep{{Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
+			{Partition: 4, Ranges: []image.AssignedRange{
+				{Range: keyrange.Whole(), Worker: 0, Lease: 13, Draining: true, Until: -1, Steps: []keyrange.Step{{Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
 			}},
 		}}},
 	}
 }
 
-func syncAnswer(t *testing.T, v int16, a *group.SharedAssignment) kmsg.ConsumerMemberAssignment {
+func syncAnswer(t *testing.T, v int16, a *image.RangeAssignment) kmsg.ConsumerMemberAssignment {
 	t.Helper()
-	resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(group.SyncResult{
+	resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(event.SyncResult{
 		ProtocolType: new("consumer"), ProtocolName: new("keyrange"), Shared: a,
 	}))
 	require.Zero(t, resp.ErrorCode)
@@ -250,65 +252,65 @@ func TestSharedAssignments(t *testing.T) {
 			Epoch: 40, ReadCommitted: true, MaxSteps: 32, Workers: []string{"w1", "w2"},
 			Topics: []krframe.AssignedTopic{{Topic: "orders", Partitions: []krframe.AssignedPartition{
 				{Partition: 1, Ranges: []krframe.AssignedRange{
-					{Range: half[0], Worker: 1, Lease: 40, Until: -1, Steps: []krframe.Step{{Lo: 0, Position: keyrange.Position{Offset: 5, LeaderEpoch: 2}}, {Lo: 9, Position: keyrange.Position{Offset: 7, LeaderEpoch: -1}}}},
-					{Range: half[1], Worker: 0, Lease: 12, Draining: true, Until: 99, Steps: []krframe.Step{{Lo: half[1].Lo, Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
+					{Range: half[0], Worker: 1, Lease: 40, Until: -1, Steps: []keyrange.Step{{Lo: 0, Position: keyrange.Position{Offset: 5, LeaderEpoch: 2}}, {Lo: 9, Position: keyrange.Position{Offset: 7, LeaderEpoch: -1}}}},
+					{Range: half[1], Worker: 0, Lease: 12, Draining: true, Until: 99, Steps: []keyrange.Step{{Lo: half[1].Lo, Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
 				}},
 				{Partition: 4, Ranges: []krframe.AssignedRange{
-					{Range: keyrange.Whole(), Lease: 13, Draining: true, Until: -1, Steps: []krframe.Step{{Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
+					{Range: keyrange.Whole(), Lease: 13, Draining: true, Until: -1, Steps: []keyrange.Step{{Position: keyrange.Position{Offset: 3, LeaderEpoch: -1}}}},
 				}},
 			}}},
 		}, f)
 
 		plain := sharedAssignment()
 		plain.Range = false
-		plain.Topics[0].Partitions[0].Ranges = []group.AssignedRange{{Range: keyrange.Whole(), Lease: 40}}
+		plain.Topics[0].Partitions[0].Ranges = []image.AssignedRange{{Range: keyrange.Whole(), Lease: 40}}
 		out = syncAnswer(t, v, plain)
 		require.Nil(t, out.UserData, "who never sent a frame never gets one")
 		require.Equal(t, []int32{1}, out.Topics[0].Partitions, "a plain member gives back what is left out")
 
 		// Nothing is encoded as an assignment, too.
-		out = syncAnswer(t, v, &group.SharedAssignment{})
+		out = syncAnswer(t, v, &image.RangeAssignment{})
 		require.Empty(t, out.Topics)
 		require.Nil(t, out.UserData)
-		out = syncAnswer(t, v, &group.SharedAssignment{Range: true, Epoch: 3, Workers: []string{"w"}})
+		out = syncAnswer(t, v, &image.RangeAssignment{Range: true, Epoch: 3, Workers: []string{"w"}})
 		require.Empty(t, out.Topics)
 		f, err = krframe.ParseAssignment(out.UserData)
 		require.NoError(t, err)
 		require.Equal(t, &krframe.Assignment{Epoch: 3, MaxSteps: 1, Workers: []string{"w"}, Topics: []krframe.AssignedTopic{}}, f)
 
 		// An error has no assignment.
-		resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(group.SyncResult{
-			Code: group.RebalanceInProgress, Shared: sharedAssignment(),
+		resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(event.SyncResult{
+			Code: image.RebalanceInProgress, Shared: sharedAssignment(),
 		}))
 		require.Empty(t, resp.MemberAssignment)
 
 		// What no frame can hold is an error, and no panic.
-		for _, spoil := range []func(a *group.SharedAssignment){
-			func(a *group.SharedAssignment) { a.Workers = make([]string, krframe.MaxWorkers+1) },
-			func(a *group.SharedAssignment) {
-				a.Topics[0].Partitions[0].Ranges = make([]group.AssignedRange, krframe.MaxRanges+1)
+		for _, spoil := range []func(a *image.RangeAssignment){
+			func(a *image.RangeAssignment) { a.Workers = make([]string, krframe.MaxWorkers+1) },
+			func(a *image.RangeAssignment) {
+				a.Topics[0].Partitions[0].Ranges = make([]image.AssignedRange, krframe.MaxRanges+1)
 			},
-			func(a *group.SharedAssignment) {
-				a.Topics[0].Partitions[0].Ranges[0].Steps = make([]group.AssignedStep, krframe.MaxSteps+1)
+			func(a *image.RangeAssignment) {
+				a.Topics[0].Partitions[0].Ranges[0].Steps = make([]keyrange.Step, krframe.MaxSteps+1)
 			},
-			func(a *group.SharedAssignment) { a.Topics[0].Partitions[0].Ranges[0].Worker = 2 },
-			func(a *group.SharedAssignment) { a.Topics = make([]group.AssignedTopic, 1<<16) },
-			func(a *group.SharedAssignment) {
-				a.Topics[0].Partitions = make([]group.AssignedPartition, 1<<16)
+			func(a *image.RangeAssignment) { a.Topics[0].Partitions[0].Ranges[0].Worker = 2 },
+			func(a *image.RangeAssignment) { a.Topics = make([]image.AssignedTopic, 1<<16) },
+			func(a *image.RangeAssignment) {
+				a.Topics[0].Partitions = make([]image.AssignedPartition, 1<<16)
 			},
 		} {
 			a := sharedAssignment()
 			spoil(a)
-			resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(group.SyncResult{Shared: a}))
-			require.EqualValues(t, group.UnknownServerError, resp.ErrorCode)
+			resp := answered[*kmsg.SyncGroupResponse](t, translate(t, &kmsg.SyncGroupRequest{Group: "g"}, v).Answer(event.SyncResult{Shared: a}))
+			require.EqualValues(t, image.UnknownServerError, resp.ErrorCode)
 		}
 	})
 }
 
 func TestDescribedAssignments(t *testing.T) {
 	eachVersion(t, 0, 6, func(t *testing.T, v int16) {
-		resp := answered[*kmsg.DescribeGroupsResponse](t, translate(t, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, v).Answer(group.DescribeResult{
-			Groups: []group.DescribedGroup{{Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "keyrange", Members: []group.DescribedMember{
+		resp := answered[*kmsg.DescribeGroupsResponse](t, translate(t, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, v).Answer(event.DescribeResult{
+			Groups: []event.DescribedGroup{{Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "keyrange", Members: []event.DescribedMember{
 				{MemberID: "m", Shared: sharedAssignment()},
 			}}},
 		}))

@@ -2,14 +2,15 @@ package protocol
 
 import (
 	"math"
+	"slices"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // progressFrame says how far a partition is processed, and by whom; nil if there is nothing to say, or more than a frame
 // may hold.
-func progressFrame(p *group.DescribedPartition, workers []group.DescribedWorker) []byte {
+func progressFrame(p *event.DescribedPartition, workers []event.DescribedWorker) []byte {
 	if p == nil {
 		return nil
 	}
@@ -22,8 +23,8 @@ func progressFrame(p *group.DescribedPartition, workers []group.DescribedWorker)
 
 // Progress derives worker → offset from who holds what of a partition and how far that is. Ranges that nobody holds are
 // left out.
-func Progress(p *group.DescribedPartition, workers []group.DescribedWorker) *krframe.Progress {
-	f := &krframe.Progress{Steps: frameSteps(p.Steps)}
+func Progress(p *event.DescribedPartition, workers []event.DescribedWorker) *krframe.Progress {
+	f := &krframe.Progress{Steps: slices.Clone(p.Steps)}
 	type key struct{ member, worker string }
 	at := make(map[key]int, len(workers))
 	place := func(k key) int {
@@ -40,13 +41,13 @@ func Progress(p *group.DescribedPartition, workers []group.DescribedWorker) *krf
 	}
 	for i := range p.Ranges {
 		r := &p.Ranges[i]
-		if r.State == group.RangeFree || r.Lease == 0 {
+		if r.State == event.RangeFree || r.Lease == 0 {
 			continue
 		}
 		n := place(key{r.MemberID, r.Worker})
 		w := &f.Workers[n]
 		w.Offset = min(w.Offset, p.Lowest(r.Range))
-		f.Ranges = append(f.Ranges, krframe.OwnedRange{Range: r.Range, Worker: uint16(n), Lease: r.Lease, Draining: r.State == group.RangeDraining})
+		f.Ranges = append(f.Ranges, krframe.OwnedRange{Range: r.Range, Worker: uint16(n), Lease: r.Lease, Draining: r.State == event.RangeDraining})
 	}
 	for i := range f.Workers {
 		if f.Workers[i].Offset == math.MaxInt64 {

@@ -8,23 +8,23 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-func described() (*group.DescribedPartition, []group.DescribedWorker) {
+func described() (*event.DescribedPartition, []event.DescribedWorker) {
 	pos := func(o int64) keyrange.Position { return keyrange.Position{Offset: o, LeaderEpoch: -1} }
-	return &group.DescribedPartition{
+	return &event.DescribedPartition{
 		Topic: "orders", Partition: 1,
-		Steps: []group.AssignedStep{{Lo: 0, Position: pos(5)}, {Lo: 10, Position: pos(9)}, {Lo: half[1].Lo + 5, Position: pos(3)}, {Lo: half[1].Lo + 6, Position: pos(12)}},
-		Ranges: []group.DescribedRange{
-			{Range: keyrange.Range{Lo: 0, Hi: 4}, State: group.RangeFree},
-			{Range: keyrange.Range{Lo: 5, Hi: half[0].Hi}, Worker: "w1", MemberID: "m1", Lease: 7, State: group.RangeOwned},
-			{Range: keyrange.Range{Lo: half[1].Lo, Hi: half[1].Lo + 4}, Worker: "w2", MemberID: "m2", Lease: 8, State: group.RangeDraining},
-			{Range: keyrange.Range{Lo: half[1].Lo + 5, Hi: math.MaxUint32}, Worker: "w1", MemberID: "m1", Lease: 9, State: group.RangeReturning},
+		Steps: []keyrange.Step{{Lo: 0, Position: pos(5)}, {Lo: 10, Position: pos(9)}, {Lo: half[1].Lo + 5, Position: pos(3)}, {Lo: half[1].Lo + 6, Position: pos(12)}},
+		Ranges: []event.DescribedRange{
+			{Range: keyrange.Range{Lo: 0, Hi: 4}, State: event.RangeFree},
+			{Range: keyrange.Range{Lo: 5, Hi: half[0].Hi}, Worker: "w1", MemberID: "m1", Lease: 7, State: event.RangeOwned},
+			{Range: keyrange.Range{Lo: half[1].Lo, Hi: half[1].Lo + 4}, Worker: "w2", MemberID: "m2", Lease: 8, State: event.RangeDraining},
+			{Range: keyrange.Range{Lo: half[1].Lo + 5, Hi: math.MaxUint32}, Worker: "w1", MemberID: "m1", Lease: 9, State: event.RangeReturning},
 		},
-	}, []group.DescribedWorker{{Worker: "w1", MemberID: "m1"}, {Worker: "w2", MemberID: "m2"}}
+	}, []event.DescribedWorker{{Worker: "w1", MemberID: "m1"}, {Worker: "w2", MemberID: "m2"}}
 }
 
 func TestProgress(t *testing.T) {
@@ -40,14 +40,14 @@ func TestProgress(t *testing.T) {
 	}, f.Ranges)
 
 	// A worker that the list lacks is added, and a plain member has an empty worker-id.
-	p.Ranges = []group.DescribedRange{{Range: keyrange.Whole(), MemberID: "plain", Plain: true, Lease: 3, State: group.RangeOwned}}
+	p.Ranges = []event.DescribedRange{{Range: keyrange.Whole(), MemberID: "plain", Plain: true, Lease: 3, State: event.RangeOwned}}
 	f, err = krframe.ParseProgress(progressFrame(p, nil))
 	require.NoError(t, err)
 	require.Equal(t, []krframe.WorkerProgress{{MemberID: "plain", Offset: 3}}, f.Workers)
 
-	p.Ranges = make([]group.DescribedRange, krframe.MaxRanges+1)
+	p.Ranges = make([]event.DescribedRange, krframe.MaxRanges+1)
 	for i := range p.Ranges {
-		p.Ranges[i] = group.DescribedRange{Range: keyrange.Range{Lo: uint32(i), Hi: uint32(i)}, Lease: 1, State: group.RangeOwned}
+		p.Ranges[i] = event.DescribedRange{Range: keyrange.Range{Lo: uint32(i), Hi: uint32(i)}, Lease: 1, State: event.RangeOwned}
 	}
 	require.Nil(t, progressFrame(p, nil), "more than a frame holds")
 	p.Steps = nil
@@ -75,9 +75,9 @@ func TestOffsetFetchOfProgress(t *testing.T) {
 	}
 	eachVersion(t, 1, 10, func(t *testing.T, v int16) {
 		req := translate(t, request(v, ask), v)
-		ev := req.Event(reqID).(group.Fetch)
+		ev := req.Event(reqID).(event.Fetch)
 		require.Equal(t, v >= 6, ev.Groups[0].Progress)
-		res := group.FetchResult{Groups: []group.FetchedGroup{{Group: "g", Topics: []group.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []group.FetchedPartition{
+		res := event.FetchResult{Groups: []event.FetchedGroup{{Group: "g", Topics: []event.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []event.FetchedPartition{
 			{Partition: 1, Offset: 3, LeaderEpoch: -1, Progress: p, Workers: workers},
 		}}}}}}
 		if v < 6 {
@@ -85,7 +85,7 @@ func TestOffsetFetchOfProgress(t *testing.T) {
 		}
 		if v >= 8 {
 			require.False(t, ev.Groups[1].Progress)
-			res.Groups = append(res.Groups, group.FetchedGroup{Group: "h", Topics: []group.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []group.FetchedPartition{{Partition: 1}}}}})
+			res.Groups = append(res.Groups, event.FetchedGroup{Group: "h", Topics: []event.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []event.FetchedPartition{{Partition: 1}}}}})
 		}
 		resp := answered[*kmsg.OffsetFetchResponse](t, req.Answer(res))
 		var frame []byte
@@ -110,7 +110,7 @@ func TestOffsetFetchOfProgress(t *testing.T) {
 		}
 		for n := range ask {
 			req = translate(t, request(v, ask[:n]), v)
-			require.False(t, req.Event(reqID).(group.Fetch).Groups[0].Progress)
+			require.False(t, req.Event(reqID).(event.Fetch).Groups[0].Progress)
 			var said []string
 			for _, r := range questionOf(req.(Questioner), false).Refused {
 				said = append(said, r.Group+": "+r.Reason)

@@ -7,19 +7,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // Request is one client's request on its way through the machine: an event on the way in, a response on the way back.
 // It is used by one goroutine at a time.
 type Request interface {
 	// Event returns the event under the given id, or nil when the machine is not needed; then Answer(nil) is the response.
-	Event(id group.ReqID) group.Event
+	Event(id event.ReqID) event.Event
 	// Answer returns the response for the machine's result, in the version of the request. It is called at most once.
-	Answer(res group.Result) kmsg.Response
+	Answer(res event.Result) kmsg.Response
 	// Fail returns the response that says code of the whole request, in the shape that its version has for it. It is called
 	// instead of Answer.
-	Fail(code group.Code) kmsg.Response
+	Fail(code image.Code) kmsg.Response
 }
 
 // FramedCommit is an OffsetCommit request whose frames of key ranges were found when it was decoded. In other requests they
@@ -35,7 +36,7 @@ type FramedCommit interface {
 // new UUID, from which a member id is made if one is needed. The strings of OffsetCommit and Heartbeat alias msg, so msg
 // has to live until they are answered; all others are copied. An error means that there is no answer: the connection has
 // to be closed.
-func New(msg kmsg.Request, client group.Client, freshID func() string) (Request, error) {
+func New(msg kmsg.Request, client image.Client, freshID func() string) (Request, error) {
 	if err := checkNumbers(msg); err != nil {
 		return nil, err
 	}

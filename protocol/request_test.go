@@ -8,16 +8,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 const reqID = 42
 
 var (
-	orders  = Topic{Name: "orders", ID: group.TopicID{1}, Partitions: 6}
-	audit   = Topic{Name: "audit", ID: group.TopicID{2}, Partitions: 1}
-	absent  = group.TopicID{9}
-	client  = group.Client{ID: "c", Host: "/10.0.0.1"}
+	orders  = Topic{Name: "orders", ID: image.TopicID{1}, Partitions: 6}
+	audit   = Topic{Name: "audit", ID: image.TopicID{2}, Partitions: 1}
+	absent  = image.TopicID{9}
+	client  = image.Client{ID: "c", Host: "/10.0.0.1"}
 	freshID = func() string { return "fresh" }
 )
 
@@ -32,9 +33,9 @@ func (ts topics) ByName(name string) (Topic, bool) {
 	return Topic{}, false
 }
 
-func (topics) Deleted(group.TopicID) bool { return false }
+func (topics) Deleted(image.TopicID) bool { return false }
 
-func (ts topics) ByID(id group.TopicID) (Topic, bool) {
+func (ts topics) ByID(id image.TopicID) (Topic, bool) {
 	for _, t := range ts {
 		if t.ID == id {
 			return t, true
@@ -59,7 +60,7 @@ func translate(t *testing.T, in kmsg.Request, version int16) Request {
 	req, err := New(overWire(t, in, version), client, freshID)
 	require.NoError(t, err)
 	if tr, ok := req.(TopicRequest); ok {
-		tr.Resolve(topics{orders, audit}, group.None)
+		tr.Resolve(topics{orders, audit}, image.None)
 	}
 	return req
 }
@@ -92,10 +93,10 @@ func TestHeartbeat(t *testing.T) {
 	eachVersion(t, 0, 4, func(t *testing.T, v int16) {
 		in := &kmsg.HeartbeatRequest{Group: "g", Generation: 7, MemberID: "m", InstanceID: new("i")}
 		req := translate(t, in, v)
-		require.Equal(t, group.Heartbeat{Req: reqID, Group: "g", MemberID: "m", InstanceID: from(v, 3, new("i")), Generation: 7}, req.Event(reqID))
-		resp := answered[*kmsg.HeartbeatResponse](t, req.Answer(group.HeartbeatResult{Code: group.RebalanceInProgress}))
+		require.Equal(t, event.Heartbeat{Req: reqID, Group: "g", MemberID: "m", InstanceID: from(v, 3, new("i")), Generation: 7}, req.Event(reqID))
+		resp := answered[*kmsg.HeartbeatResponse](t, req.Answer(event.HeartbeatResult{Code: image.RebalanceInProgress}))
 		require.EqualValues(t, 27, resp.ErrorCode)
-		require.EqualValues(t, 15, answered[*kmsg.HeartbeatResponse](t, translate(t, in, v).Fail(group.CoordinatorNotAvailable)).ErrorCode)
+		require.EqualValues(t, 15, answered[*kmsg.HeartbeatResponse](t, translate(t, in, v).Fail(image.CoordinatorNotAvailable)).ErrorCode)
 	})
 }
 
@@ -111,16 +112,16 @@ func TestJoinGroup(t *testing.T) {
 		if v == 0 {
 			rebalance = 45 * time.Second
 		}
-		require.Equal(t, group.Join{
+		require.Equal(t, event.Join{
 			Req: reqID, Version: v, Group: "g", MemberID: "m", InstanceID: from(v, 5, new("i")), Client: client,
 			SessionTimeout: 45 * time.Second, RebalanceTimeout: rebalance, ProtocolType: "consumer",
-			Protocols: []group.Protocol{{Name: "range", Metadata: []byte{1}}, {Name: "sticky", Metadata: []byte{}}},
+			Protocols: []image.Protocol{{Name: "range", Metadata: []byte{1}}, {Name: "sticky", Metadata: []byte{}}},
 			Reason:    from(v, 8, "why"), FreshID: "fresh",
 		}, req.Event(reqID))
 
-		resp := answered[*kmsg.JoinGroupResponse](t, req.Answer(group.JoinResult{
+		resp := answered[*kmsg.JoinGroupResponse](t, req.Answer(event.JoinResult{
 			Generation: 3, ProtocolType: new("consumer"), ProtocolName: new("range"), Leader: "m", SkipAssignment: true, MemberID: "m",
-			Members: []group.JoinMember{{MemberID: "m", InstanceID: new("i"), Metadata: []byte{1}}},
+			Members: []event.JoinMember{{MemberID: "m", InstanceID: new("i"), Metadata: []byte{1}}},
 		}))
 		require.EqualValues(t, 3, resp.Generation)
 		require.Equal(t, from(v, 7, new("consumer")), resp.ProtocolType)
@@ -133,8 +134,8 @@ func TestJoinGroup(t *testing.T) {
 		require.Equal(t, []byte{1}, resp.Members[0].ProtocolMetadata)
 
 		for _, failed := range []kmsg.Response{
-			translate(t, in, v).Fail(group.NotCoordinator),
-			translate(t, in, v).Answer(group.JoinResult{Code: group.NotCoordinator, Generation: -1, MemberID: "m", ProtocolName: new("")}),
+			translate(t, in, v).Fail(image.NotCoordinator),
+			translate(t, in, v).Answer(event.JoinResult{Code: image.NotCoordinator, Generation: -1, MemberID: "m", ProtocolName: new("")}),
 		} {
 			resp = answered[*kmsg.JoinGroupResponse](t, failed)
 			require.EqualValues(t, 16, resp.ErrorCode)
@@ -158,18 +159,18 @@ func TestSyncGroup(t *testing.T) {
 	}
 	eachVersion(t, 0, 5, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		require.Equal(t, group.Sync{
+		require.Equal(t, event.Sync{
 			Req: reqID, Version: v, Group: "g", MemberID: "m", InstanceID: from(v, 3, new("i")), Generation: 7,
 			ProtocolType: from(v, 5, new("consumer")), ProtocolName: from(v, 5, new("range")),
-			Assignments: []group.Assignment{{MemberID: "m", Bytes: []byte{5}}},
+			Assignments: []image.Assignment{{MemberID: "m", Bytes: []byte{5}}},
 		}, req.Event(reqID))
-		resp := answered[*kmsg.SyncGroupResponse](t, req.Answer(group.SyncResult{
+		resp := answered[*kmsg.SyncGroupResponse](t, req.Answer(event.SyncResult{
 			ProtocolType: new("consumer"), ProtocolName: new("range"), Assignment: []byte{5},
 		}))
 		require.Equal(t, from(v, 5, new("consumer")), resp.ProtocolType)
 		require.Equal(t, from(v, 5, new("range")), resp.Protocol)
 		require.Equal(t, []byte{5}, resp.MemberAssignment)
-		resp = answered[*kmsg.SyncGroupResponse](t, translate(t, in, v).Fail(group.RebalanceInProgress))
+		resp = answered[*kmsg.SyncGroupResponse](t, translate(t, in, v).Fail(image.RebalanceInProgress))
 		require.EqualValues(t, 27, resp.ErrorCode)
 		require.Nil(t, resp.Protocol)
 		require.Empty(t, resp.MemberAssignment)
@@ -181,14 +182,14 @@ func TestLeaveGroup(t *testing.T) {
 		{MemberID: "m", Reason: new("why")}, {InstanceID: new("i")},
 	}}
 	eachVersion(t, 0, 5, func(t *testing.T, v int16) {
-		want := []group.LeaveMember{{MemberID: "m", Reason: from(v, 5, "why")}, {InstanceID: new("i")}}
+		want := []event.LeaveMember{{MemberID: "m", Reason: from(v, 5, "why")}, {InstanceID: new("i")}}
 		if v < 3 {
-			want = []group.LeaveMember{{MemberID: "m"}}
+			want = []event.LeaveMember{{MemberID: "m"}}
 		}
 		req := translate(t, in, v)
-		require.Equal(t, group.Leave{Req: reqID, Version: v, Group: "g", Members: want}, req.Event(reqID))
+		require.Equal(t, event.Leave{Req: reqID, Version: v, Group: "g", Members: want}, req.Event(reqID))
 
-		res := group.LeaveResult{Members: []group.LeaveMemberResult{{MemberID: "m", Code: group.UnknownMemberID}, {InstanceID: new("i")}}}
+		res := event.LeaveResult{Members: []event.LeaveMemberResult{{MemberID: "m", Code: image.UnknownMemberID}, {InstanceID: new("i")}}}
 		if v < 3 {
 			res.Members = res.Members[:1]
 		}
@@ -200,7 +201,7 @@ func TestLeaveGroup(t *testing.T) {
 			require.Zero(t, resp.ErrorCode)
 			require.Equal(t, []kmsg.LeaveGroupResponseMember{{MemberID: "m", ErrorCode: 25}, {InstanceID: new("i")}}, resp.Members)
 		}
-		resp = answered[*kmsg.LeaveGroupResponse](t, translate(t, in, v).Fail(group.CoordinatorNotAvailable))
+		resp = answered[*kmsg.LeaveGroupResponse](t, translate(t, in, v).Fail(image.CoordinatorNotAvailable))
 		require.EqualValues(t, 15, resp.ErrorCode)
 		require.Empty(t, resp.Members)
 	})
@@ -211,13 +212,13 @@ func TestDescribeGroups(t *testing.T) {
 		in := &kmsg.DescribeGroupsRequest{Groups: []string{"g", "h"}, IncludeAuthorizedOperations: ops}
 		eachVersion(t, 0, 6, func(t *testing.T, v int16) {
 			req := translate(t, in, v)
-			require.Equal(t, group.Describe{Req: reqID, Version: v, Groups: []string{"g", "h"}}, req.Event(reqID))
-			resp := answered[*kmsg.DescribeGroupsResponse](t, req.Answer(group.DescribeResult{Groups: []group.DescribedGroup{
+			require.Equal(t, event.Describe{Req: reqID, Version: v, Groups: []string{"g", "h"}}, req.Event(reqID))
+			resp := answered[*kmsg.DescribeGroupsResponse](t, req.Answer(event.DescribeResult{Groups: []event.DescribedGroup{
 				{
 					Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "range", Generation: 4, Leader: "m",
-					Members: []group.DescribedMember{{MemberID: "m", InstanceID: new("i"), Client: client, Metadata: []byte{1}, Assignment: []byte{2}}},
+					Members: []event.DescribedMember{{MemberID: "m", InstanceID: new("i"), Client: client, Metadata: []byte{1}, Assignment: []byte{2}}},
 				},
-				{Group: "h", Code: group.GroupIDNotFound, Message: "not found", State: "Dead"},
+				{Group: "h", Code: image.GroupIDNotFound, Message: "not found", State: "Dead"},
 			}}))
 			g, h := resp.Groups[0], resp.Groups[1]
 			require.Equal(t, "Stable", g.State)
@@ -237,7 +238,7 @@ func TestDescribeGroups(t *testing.T) {
 			require.EqualValues(t, 69, h.ErrorCode)
 			require.Equal(t, from(v, 6, new("not found")), h.ErrorMessage)
 
-			resp = answered[*kmsg.DescribeGroupsResponse](t, translate(t, in, v).Fail(group.NotCoordinator))
+			resp = answered[*kmsg.DescribeGroupsResponse](t, translate(t, in, v).Fail(image.NotCoordinator))
 			require.Len(t, resp.Groups, 2)
 			for i, name := range []string{"g", "h"} {
 				require.Equal(t, name, resp.Groups[i].Group)
@@ -251,17 +252,17 @@ func TestListGroups(t *testing.T) {
 	in := &kmsg.ListGroupsRequest{StatesFilter: []string{"Stable"}, TypesFilter: []string{"classic"}}
 	eachVersion(t, 0, 5, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		require.Equal(t, group.List{Req: reqID, States: from(v, 4, []string{"Stable"}), Types: from(v, 5, []string{"classic"})}, req.Event(reqID))
+		require.Equal(t, event.List{Req: reqID, States: from(v, 4, []string{"Stable"}), Types: from(v, 5, []string{"classic"})}, req.Event(reqID))
 		req.(*ListGroups).Keep = func(name string) bool { return name != "other" }
-		resp := answered[*kmsg.ListGroupsResponse](t, req.Answer(group.ListResult{Groups: []group.ListedGroup{
+		resp := answered[*kmsg.ListGroupsResponse](t, req.Answer(event.ListResult{Groups: []event.ListedGroup{
 			{Group: "g", ProtocolType: "consumer", State: "Stable", Type: "classic"}, {Group: "other"},
 		}}))
 		require.Equal(t, []kmsg.ListGroupsResponseGroup{{
 			Group: "g", ProtocolType: "consumer", GroupState: from(v, 4, "Stable"), GroupType: from(v, 5, "classic"),
 		}}, resp.Groups)
 		for _, failed := range []kmsg.Response{
-			translate(t, in, v).Fail(group.CoordinatorLoadInProgress),
-			translate(t, in, v).Answer(group.ListResult{Code: group.CoordinatorLoadInProgress}),
+			translate(t, in, v).Fail(image.CoordinatorLoadInProgress),
+			translate(t, in, v).Answer(event.ListResult{Code: image.CoordinatorLoadInProgress}),
 		} {
 			resp = answered[*kmsg.ListGroupsResponse](t, failed)
 			require.EqualValues(t, 14, resp.ErrorCode)
@@ -274,15 +275,15 @@ func TestDeleteGroups(t *testing.T) {
 	in := &kmsg.DeleteGroupsRequest{Groups: []string{"g", "h", "g"}}
 	eachVersion(t, 0, 3, func(t *testing.T, v int16) {
 		req := translate(t, in, v)
-		require.Equal(t, group.DeleteGroups{Req: reqID, Groups: []string{"g", "h", "g"}}, req.Event(reqID))
-		resp := answered[*kmsg.DeleteGroupsResponse](t, req.Answer(group.DeleteGroupsResult{Groups: []group.DeletedGroup{
-			{Group: "g"}, {Group: "h", Code: group.NonEmptyGroup},
+		require.Equal(t, event.DeleteGroups{Req: reqID, Groups: []string{"g", "h", "g"}}, req.Event(reqID))
+		resp := answered[*kmsg.DeleteGroupsResponse](t, req.Answer(event.DeleteGroupsResult{Groups: []event.DeletedGroup{
+			{Group: "g"}, {Group: "h", Code: image.NonEmptyGroup},
 		}}))
 		require.Len(t, resp.Groups, 2)
 		require.Nil(t, resp.Groups[0].ErrorMessage)
 		require.EqualValues(t, 68, resp.Groups[1].ErrorCode)
 		require.Nil(t, resp.Groups[1].ErrorMessage)
-		resp = answered[*kmsg.DeleteGroupsResponse](t, translate(t, in, v).Fail(group.NotCoordinator))
+		resp = answered[*kmsg.DeleteGroupsResponse](t, translate(t, in, v).Fail(image.NotCoordinator))
 		require.Len(t, resp.Groups, 2, "each name once")
 		require.EqualValues(t, 16, resp.Groups[0].ErrorCode)
 	})

@@ -15,16 +15,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 type syncGroup struct {
 	version int16
-	ev      group.Sync
+	ev      event.Sync
 }
 
 func newSyncGroup(msg *kmsg.SyncGroupRequest) *syncGroup {
-	ev := group.Sync{
+	ev := event.Sync{
 		Version:      msg.Version,
 		Group:        strings.Clone(msg.Group),
 		MemberID:     strings.Clone(msg.MemberID),
@@ -34,37 +35,37 @@ func newSyncGroup(msg *kmsg.SyncGroupRequest) *syncGroup {
 		ProtocolName: clone(msg.Protocol),
 	}
 	if len(msg.GroupAssignment) > 0 {
-		ev.Assignments = make([]group.Assignment, len(msg.GroupAssignment))
+		ev.Assignments = make([]image.Assignment, len(msg.GroupAssignment))
 	}
 	for i, a := range msg.GroupAssignment {
-		ev.Assignments[i] = group.Assignment{MemberID: strings.Clone(a.MemberID), Bytes: bytes.Clone(a.MemberAssignment)}
+		ev.Assignments[i] = image.Assignment{MemberID: strings.Clone(a.MemberID), Bytes: bytes.Clone(a.MemberAssignment)}
 	}
 	return &syncGroup{version: msg.Version, ev: ev}
 }
 
-func (s *syncGroup) Event(id group.ReqID) group.Event {
+func (s *syncGroup) Event(id event.ReqID) event.Event {
 	s.ev.Req = id
 	return s.ev
 }
 
-func (s *syncGroup) Answer(res group.Result) kmsg.Response {
-	r := res.(group.SyncResult)
+func (s *syncGroup) Answer(res event.Result) kmsg.Response {
+	r := res.(event.SyncResult)
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.Version = s.version
 	resp.ErrorCode = int16(r.Code)
 	resp.ProtocolType = r.ProtocolType
 	resp.Protocol = r.ProtocolName
 	resp.MemberAssignment = r.Assignment
-	if r.Shared != nil && r.Code == group.None {
+	if r.Shared != nil && r.Code == image.None {
 		b, err := assignmentBytes(r.Shared)
 		if err != nil {
-			return s.Fail(group.UnknownServerError)
+			return s.Fail(image.UnknownServerError)
 		}
 		resp.MemberAssignment = b
 	}
 	return resp
 }
 
-func (s *syncGroup) Fail(code group.Code) kmsg.Response {
-	return s.Answer(group.SyncResult{Code: code})
+func (s *syncGroup) Fail(code image.Code) kmsg.Response {
+	return s.Answer(event.SyncResult{Code: code})
 }

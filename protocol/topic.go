@@ -1,26 +1,26 @@
 package protocol
 
-import "github.com/coordinatord/coordinatord/group"
+import "github.com/coordinatord/coordinatord/group/image"
 
 // Topic is what is known of a topic of Kafka.
 type Topic struct {
 	Name       string
-	ID         group.TopicID // zero: a broker older than topic ids (KIP-516), or a name that was learned without its id
+	ID         image.TopicID // zero: a broker older than topic ids (KIP-516), or a name that was learned without its id
 	Partitions int32         // its partitions are 0 up to, but not including, this number
 }
 
 // Lookup answers from what is known at once; it never blocks.
 type Lookup interface {
 	ByName(name string) (Topic, bool)
-	ByID(id group.TopicID) (Topic, bool)
+	ByID(id image.TopicID) (Topic, bool)
 	// Deleted says that Kafka has no topic of this id any more. What groups committed for it may still be kept.
-	Deleted(id group.TopicID) bool
+	Deleted(id image.TopicID) bool
 }
 
 // noTopicID is the id of no topic.
-var noTopicID group.TopicID
+var noTopicID image.TopicID
 
-func byID(known Lookup, id group.TopicID) (Topic, bool) {
+func byID(known Lookup, id image.TopicID) (Topic, bool) {
 	if id == noTopicID {
 		return Topic{}, false // topics of brokers without ids all have it
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 )
@@ -74,7 +75,7 @@ func (s *session) send(ctx context.Context, commits []board.Commit) error {
 		again := false
 		for i := range commits {
 			s.e.Unknown(&commits[i])
-			again = again || slices.ContainsFunc(commits[i].Ranges, func(r krframe.CommitRange) bool { return r.Release })
+			again = again || slices.ContainsFunc(commits[i].Ranges, func(r keyrange.CommitRange) bool { return r.Release })
 		}
 		s.log.Warn("a commit was not answered", "error", err)
 		if again { // Only the next assignment says whether it was taken.

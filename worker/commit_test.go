@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 )
@@ -13,7 +14,7 @@ func TestCommitsAreSplitWhereOneRequestMayNotHaveThemAll(t *testing.T) {
 	of := func(ranges ...int) []board.Commit {
 		var out []board.Commit
 		for _, n := range ranges {
-			out = append(out, board.Commit{Ranges: make([]krframe.CommitRange, n)})
+			out = append(out, board.Commit{Ranges: make([]keyrange.CommitRange, n)})
 		}
 		return out
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
@@ -42,21 +43,21 @@ func Workers(prefix string, n int) []Worker {
 
 // Reset says where a partition begins of which the group has no offset. The coordinator asks once and for all members.
 type Reset struct {
-	kind krframe.Reset
+	kind keyrange.Reset
 	age  time.Duration
 }
 
 // Earliest begins with the oldest record. It is the zero value.
-func Earliest() Reset { return Reset{kind: krframe.ResetEarliest} }
+func Earliest() Reset { return Reset{kind: keyrange.ResetEarliest} }
 
 // Latest begins with records that come from now on.
-func Latest() Reset { return Reset{kind: krframe.ResetLatest} }
+func Latest() Reset { return Reset{kind: keyrange.ResetLatest} }
 
 // NoReset leaves such partitions alone until somebody commits an offset of the group.
-func NoReset() Reset { return Reset{kind: krframe.ResetNone} }
+func NoReset() Reset { return Reset{kind: keyrange.ResetNone} }
 
 // Since begins with the first record that is younger than the age, which is counted in milliseconds.
-func Since(age time.Duration) Reset { return Reset{krframe.ResetDuration, age} }
+func Since(age time.Duration) Reset { return Reset{keyrange.ResetDuration, age} }
 
 // Fallback says what to do where nobody knows key ranges: brokers without coordinatord in front of them.
 type Fallback uint8
@@ -162,7 +163,7 @@ func (c *Config) check() error {
 		return errors.New("worker: no time may be negative")
 	case c.HeartbeatInterval > c.SessionTimeout/2:
 		return fmt.Errorf("worker: HeartbeatInterval %v is more than half of SessionTimeout %v", c.HeartbeatInterval, c.SessionTimeout)
-	case c.Reset.kind == krframe.ResetDuration && c.Reset.age < time.Millisecond:
+	case c.Reset.kind == keyrange.ResetDuration && c.Reset.age < time.Millisecond:
 		return fmt.Errorf("worker: Since(%v): the age must be at least a millisecond", c.Reset.age)
 	}
 	seen := map[string]bool{}

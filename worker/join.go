@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 )
@@ -117,7 +118,7 @@ func (s *session) subscription() []byte {
 	cfg := &s.c.cfg
 	f := &krframe.Subscription{Applied: s.epoch, Reset: cfg.Reset.kind, ResetMillis: cfg.Reset.age.Milliseconds()}
 	for _, w := range cfg.Workers {
-		f.Workers = append(f.Workers, krframe.Worker{ID: w.ID, Weight: w.Weight})
+		f.Workers = append(f.Workers, keyrange.DeclaredWorker{ID: w.ID, Weight: w.Weight})
 	}
 	held, _, _, _ := s.e.Held()
 	var last board.Held
@@ -154,7 +155,7 @@ func (s *session) grants(a *krframe.Assignment) (map[board.Part][]board.Grant, e
 				if w == nil {
 					return nil, fmt.Errorf("the assignment names the worker %q, which is not of this process", a.Workers[r.Worker])
 				}
-				g := board.Grant{Range: r.Range, Worker: w, Lease: r.Lease, Draining: r.Draining, Until: r.Until}
+				g := board.Grant{Range: r.Range, Worker: w, Lease: r.Lease, Draining: r.Draining, Until: r.Until, Steps: r.Steps}
 				if !r.Draining {
 					g.Until = -1
 				}
@@ -162,7 +163,6 @@ func (s *session) grants(a *krframe.Assignment) (map[board.Part][]board.Grant, e
 					if st.Position.Offset < 0 {
 						return nil, fmt.Errorf("the assignment begins %s-%d at offset %d", t.Topic, p.Partition, st.Position.Offset)
 					}
-					g.Steps = append(g.Steps, board.Step(st))
 				}
 				out[k] = append(out[k], g)
 			}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 func (s *script) config(log *runs, workers ...string) Config {
@@ -118,7 +117,7 @@ func TestANewLeaseBeyondWhatWasCommittedBeginsAnew(t *testing.T) {
 
 func TestARefusedRangeWaitsForTheNextAssignment(t *testing.T) {
 	s := newScript(t, 1, "t")
-	s.refuse = func(r krframe.CommitRange) int16 {
+	s.refuse = func(r keyrange.CommitRange) int16 {
 		if r.Lease == 11 {
 			return kerr.RebalanceInProgress.Code
 		}
@@ -145,7 +144,7 @@ func TestALostRangeEndsItsHandlersAndNoOthers(t *testing.T) {
 	low, high := in(lower, 0), in(upper, 0)
 	g := newGates(low, high)
 	lostKey := in(upper, 1)
-	s.refuse = func(r krframe.CommitRange) int16 {
+	s.refuse = func(r keyrange.CommitRange) int16 {
 		if r.Lease == 11 {
 			return kerr.IllegalGeneration.Code
 		}
@@ -306,7 +305,7 @@ func TestAHotSlotIsReported(t *testing.T) {
 	slot := keyrange.Slot([]byte(hang), 0)
 	s.await("the hanging slot is reported", func() bool {
 		return slices.ContainsFunc(s.commits, func(c seenCommit) bool {
-			return slices.ContainsFunc(c.frame.Loads, func(l krframe.SlotLoad) bool { return l.Slot == slot && l.PerMille > 900 })
+			return slices.ContainsFunc(c.frame.Loads, func(l keyrange.SlotLoad) bool { return l.Slot == slot && l.PerMille > 900 })
 		})
 	})
 	g.open(hang)

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
@@ -68,12 +67,12 @@ func (p *plain) options() []kgo.Opt {
 	cfg := &p.c.cfg
 	begin := kgo.NewOffset().AtStart()
 	switch cfg.Reset.kind {
-	case krframe.ResetEarliest:
-	case krframe.ResetLatest:
+	case keyrange.ResetEarliest:
+	case keyrange.ResetLatest:
 		begin = kgo.NewOffset().AtEnd()
-	case krframe.ResetNone:
+	case keyrange.ResetNone:
 		begin = kgo.NoResetOffset()
-	case krframe.ResetDuration:
+	case keyrange.ResetDuration:
 		begin = kgo.NewOffset().AfterMilli(time.Now().Add(-cfg.Reset.age).UnixMilli())
 	}
 	most := int32(min(max(cfg.MaxBytes/4, 1<<20), 50<<20))
@@ -167,7 +166,7 @@ func (p *plain) apply() {
 	for k, h := range p.held {
 		grants[k] = []board.Grant{{
 			Range: keyrange.Whole(), Worker: workers[int(k.Partition)%len(workers)], Lease: h.lease, Draining: h.drains, Until: -1,
-			Steps: []board.Step{{Position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}},
+			Steps: []keyrange.Step{{Position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}},
 		}}
 	}
 	p.e.Apply(grants)

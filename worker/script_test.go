@@ -35,7 +35,7 @@ type script struct {
 	commits    []seenCommit
 	left       int
 	refuseJoin *kerr.Error
-	refuse     func(krframe.CommitRange) int16
+	refuse     func(keyrange.CommitRange) int16
 	changed    chan struct{}
 }
 
@@ -228,7 +228,7 @@ func (s *script) await(what string, ok func() bool) {
 }
 
 // frontier returns how far each slot of the partition has been committed, and what was given back.
-func (s *script) frontier(topic string, partition int32) (f keyrange.Frontier, released []krframe.CommitRange) {
+func (s *script) frontier(topic string, partition int32) (f keyrange.Frontier, released []keyrange.CommitRange) {
 	for _, c := range s.commits {
 		if c.topic != topic || c.partition != partition {
 			continue
@@ -245,7 +245,7 @@ func (s *script) frontier(topic string, partition int32) (f keyrange.Frontier, r
 
 // gaveBack waits until a range of a partition has been given back, and returns its pieces: on a busy machine a handler may run
 // for longer than a commit interval, and then its slot comes after the others.
-func (s *script) gaveBack(topic string, partition int32, want keyrange.Range) (pieces []krframe.CommitRange) {
+func (s *script) gaveBack(topic string, partition int32, want keyrange.Range) (pieces []keyrange.CommitRange) {
 	s.t.Helper()
 	s.await(fmt.Sprintf("%v is given back", want), func() bool {
 		pieces = nil
@@ -272,7 +272,7 @@ func part(topic string, partition int32, epoch uint64, workers []string, ranges 
 func assigned(r keyrange.Range, worker uint16, lease keyrange.Lease, offset int64) krframe.AssignedRange {
 	return krframe.AssignedRange{
 		Range: r, Worker: worker, Lease: lease, Until: -1,
-		Steps: []krframe.Step{{Lo: r.Lo, Position: keyrange.Position{Offset: offset, LeaderEpoch: -1}}},
+		Steps: []keyrange.Step{{Lo: r.Lo, Position: keyrange.Position{Offset: offset, LeaderEpoch: -1}}},
 	}
 }
 

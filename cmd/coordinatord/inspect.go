@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -175,14 +175,14 @@ func (a *app) inspect(f *inspectFlags) (err error) {
 func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 	m := group.New(group.DefaultConfig())
 	groups, topics := make(map[string]inspectGroup), make(map[string]inspectTopic)
-	keep := func(key group.Key, rec group.Record) {
+	keep := func(key image.Key, rec image.Record) {
 		switch rec := rec.(type) {
-		case *group.GroupImage:
+		case *image.GroupImage:
 			groups[key.Name] = inspectedGroup(rec)
-		case *group.TopicUpsert:
+		case *image.TopicUpsert:
 			topics[key.Name] = inspectTopic{rec.Name, fmt.Sprintf("%x", rec.ID), rec.Partitions}
 		case nil:
-			if key.Kind == group.KindGroup {
+			if key.Kind == image.KindGroup {
 				delete(groups, key.Name)
 			} else {
 				delete(topics, key.Name)
@@ -194,11 +194,11 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 		if taken, err := whole.value(k, v); taken {
 			return err
 		}
-		key, err := protocol.DecodeKey(k)
+		key, err := image.DecodeKey(k)
 		if err != nil {
 			return err
 		}
-		rec, err := protocol.DecodeRecord(v)
+		rec, err := image.DecodeRecord(v)
 		if err != nil {
 			return fmt.Errorf("the value of %q: %w", key.Name, err)
 		}
@@ -236,8 +236,8 @@ func (out *inspection) applyLog(r *raftstore.Reader, m *group.Machine, whole *im
 		for i, cmd := range e.Envelope.Commands {
 			_, taken, err := whole.apply(cmd)
 			if err == nil && !taken {
-				var rec group.Record
-				if rec, err = protocol.DecodeRecord(cmd); err == nil {
+				var rec image.Record
+				if rec, err = image.DecodeRecord(cmd); err == nil {
 					m.ApplyAt(e.Index, rec)
 				}
 			}
@@ -249,11 +249,11 @@ func (out *inspection) applyLog(r *raftstore.Reader, m *group.Machine, whole *im
 	})
 }
 
-var stateNames = map[group.Phase]string{
-	group.PhaseEmpty: "Empty", group.PhaseCompleting: "CompletingRebalance", group.PhaseStable: "Stable",
+var stateNames = map[image.Phase]string{
+	image.PhaseEmpty: "Empty", image.PhaseCompleting: "CompletingRebalance", image.PhaseStable: "Stable",
 }
 
-func inspectedGroup(g *group.GroupImage) inspectGroup {
+func inspectedGroup(g *image.GroupImage) inspectGroup {
 	out := inspectGroup{
 		Group: g.Meta.Group, State: stateNames[g.Meta.Phase], Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
@@ -291,8 +291,8 @@ func (out *inspection) readEntries(r *raftstore.Reader) error {
 			for _, cmd := range e.Envelope.Commands {
 				text, taken, err := whole.apply(cmd)
 				if err == nil && !taken {
-					var rec group.Record
-					if rec, err = protocol.DecodeRecord(cmd); err == nil {
+					var rec image.Record
+					if rec, err = image.DecodeRecord(cmd); err == nil {
 						text = recordText(rec)
 					}
 				}
@@ -309,33 +309,33 @@ func (out *inspection) readEntries(r *raftstore.Reader) error {
 }
 
 // recordText is a record in a line.
-func recordText(rec group.Record) string {
+func recordText(rec image.Record) string {
 	switch r := rec.(type) {
-	case *group.OffsetCommit:
+	case *image.OffsetCommit:
 		n := 0
 		for _, t := range r.Topics {
 			n += len(t.Partitions)
 		}
 		return fmt.Sprintf("OffsetCommit group=%q generation=%d member=%q topics=%d partitions=%d", r.Group, r.Guard.Generation, r.Guard.MemberID, len(r.Topics), n)
-	case *group.OffsetDelete:
+	case *image.OffsetDelete:
 		return fmt.Sprintf("OffsetDelete group=%q topics=%d expired=%t", r.Group, len(r.Topics), r.Expired)
-	case *group.GroupMeta:
+	case *image.GroupMeta:
 		return fmt.Sprintf("GroupMeta group=%q sequence=%d state=%s generation=%d members=%d", r.Group, r.Sequence, stateNames[r.Phase], r.Generation, len(r.Members))
-	case *group.GroupDelete:
+	case *image.GroupDelete:
 		return fmt.Sprintf("GroupDelete group=%q", r.Group)
-	case *group.TopicUpsert:
+	case *image.TopicUpsert:
 		return fmt.Sprintf("TopicUpsert topic=%q id=%x partitions=%d", r.Name, r.ID, r.Partitions)
-	case *group.TopicDrop:
+	case *image.TopicDrop:
 		return fmt.Sprintf("TopicDrop topic=%q id=%x", r.Name, r.ID)
-	case *group.OffsetRest:
+	case *image.OffsetRest:
 		return fmt.Sprintf("OffsetRest group=%q topics=%d", r.Group, len(r.Topics))
-	case *group.ViewUpdate:
+	case *image.ViewUpdate:
 		return fmt.Sprintf("ViewUpdate view=%q from=%x id=%x partitions=%d", r.Name, r.From, r.ID, r.Size)
-	case *group.GroupImage:
+	case *image.GroupImage:
 		return fmt.Sprintf("GroupImage group=%q", r.Meta.Group)
-	case *group.SharedUpdate:
+	case *image.RangeUpdate:
 		return rangeUpdateText(r)
-	case *group.RangeCommit:
+	case *image.RangeCommit:
 		return rangeCommitText(r)
 	}
 	return fmt.Sprintf("%T", rec)

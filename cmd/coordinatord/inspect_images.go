@@ -7,7 +7,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // images is what the log and the copy hold beside groups and topics: each is replicated as a whole.
@@ -19,10 +18,10 @@ type images struct {
 // value takes a value of the copy, if it is one of these.
 func (im *images) value(key, value []byte) (taken bool, err error) {
 	switch {
-	case bytes.Equal(key, protocol.NodesKey):
-		im.nodes, err = protocol.DecodeNodes(value)
-	case bytes.Equal(key, protocol.ViewsKey):
-		im.views, err = protocol.DecodeViews(value)
+	case bytes.Equal(key, nodes.CopyKey):
+		im.nodes, err = nodes.Decode(value)
+	case bytes.Equal(key, view.CopyKey):
+		im.views, err = view.Decode(value)
 	default:
 		return false, nil
 	}
@@ -32,8 +31,8 @@ func (im *images) value(key, value []byte) (taken bool, err error) {
 // apply takes a command of the log, if it is one of these, and says in a line what it holds. One that also concerns groups is not taken.
 func (im *images) apply(cmd []byte) (text string, taken bool, err error) {
 	switch {
-	case protocol.IsNodes(cmd):
-		next, err := protocol.DecodeNodes(cmd)
+	case nodes.IsRecord(cmd):
+		next, err := nodes.Decode(cmd)
 		if err != nil {
 			return "", true, err
 		}
@@ -41,14 +40,14 @@ func (im *images) apply(cmd []byte) (text string, taken bool, err error) {
 			im.nodes = next
 		}
 		return nodesText(next), true, nil
-	case protocol.IsViews(cmd):
-		next, err := protocol.DecodeViews(cmd)
+	case view.IsRecord(cmd):
+		next, err := view.Decode(cmd)
 		if err != nil {
 			return "", true, err
 		}
 		if next.Follows(im.views) {
 			im.views = next
-			if protocol.IsViewsOfGroups(cmd) {
+			if view.ConcernsGroups(cmd) {
 				return "", false, nil
 			}
 		}

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // inspectRangeGroup is the extra state of a present or former range group.
@@ -48,12 +49,12 @@ type inspectRange struct {
 	Number uint32           `json:"number,omitempty"` // of the worker; absent: the range is free
 	Worker string           `json:"worker,omitempty"`
 	Lease  uint64           `json:"lease,omitempty"`
-	State  group.RangeState `json:"state"`
+	State  event.RangeState `json:"state"`
 	Since  string           `json:"since,omitempty"` // when its worker was told to give it back
 	Until  *int64           `json:"until,omitempty"` // the offset up to which the worker goes on
 }
 
-func inspectedRangeGroup(g *group.GroupImage) *inspectRangeGroup {
+func inspectedRangeGroup(g *image.GroupImage) *inspectRangeGroup {
 	s := g.Shared
 	if s == nil {
 		return nil
@@ -89,15 +90,15 @@ func inspectedRangeGroup(g *group.GroupImage) *inspectRangeGroup {
 }
 
 // inspectedRanges lists the ranges of a partition, divided where a drain begins or ends.
-func inspectedRanges(p *group.PartitionImage, ids map[uint32]string) []inspectRange {
+func inspectedRanges(p *image.PartitionImage, ids map[uint32]string) []inspectRange {
 	ranges := []inspectRange{}
 	for r, owner := range p.Owners.All() {
 		if owner.Free() {
-			ranges = append(ranges, inspectRange{Lo: r.Lo, Hi: r.Hi, State: group.RangeFree})
+			ranges = append(ranges, inspectRange{Lo: r.Lo, Hi: r.Hi, State: event.RangeFree})
 			continue
 		}
 		whole := inspectRange{
-			Lo: r.Lo, Hi: r.Hi, Number: uint32(owner.Worker), Worker: ids[uint32(owner.Worker)], Lease: uint64(owner.Lease), State: group.RangeOwned,
+			Lo: r.Lo, Hi: r.Hi, Number: uint32(owner.Worker), Worker: ids[uint32(owner.Worker)], Lease: uint64(owner.Lease), State: event.RangeOwned,
 		}
 		rest := uint64(r.Lo)
 		for i := range p.Drains {
@@ -112,9 +113,9 @@ func inspectedRanges(p *group.PartitionImage, ids map[uint32]string) []inspectRa
 				ranges = append(ranges, before)
 			}
 			drain := whole
-			drain.Lo, drain.Hi, drain.State, drain.Since = in.Lo, in.Hi, group.RangeDraining, millisText(d.Since)
+			drain.Lo, drain.Hi, drain.State, drain.Since = in.Lo, in.Hi, event.RangeDraining, millisText(d.Since)
 			if d.Returning {
-				drain.State = group.RangeReturning
+				drain.State = event.RangeReturning
 			}
 			if d.Until >= 0 {
 				drain.Until = &d.Until
@@ -179,13 +180,13 @@ func untilText(until *int64) string {
 }
 
 // changeNames are the kinds of changes in the words of an operator.
-var changeNames = map[group.ChangeKind]string{
-	group.ChangeOpen: "open", group.ChangeGrant: "grant", group.ChangeDrain: "drain", group.ChangeReturn: "return", group.ChangeRelet: "relet",
-	group.ChangeFree: "free", group.ChangeCarve: "carve", group.ChangeLower: "lower", group.ChangeRaise: "raise", group.ChangeClose: "close",
+var changeNames = map[image.ChangeKind]string{
+	image.ChangeOpen: "open", image.ChangeGrant: "grant", image.ChangeDrain: "drain", image.ChangeReturn: "return", image.ChangeRelet: "relet",
+	image.ChangeFree: "free", image.ChangeCarve: "carve", image.ChangeLower: "lower", image.ChangeRaise: "raise", image.ChangeClose: "close",
 }
 
 // rangeUpdateText is a SharedUpdate in a line, with how many changes of each kind it makes.
-func rangeUpdateText(r *group.SharedUpdate) string {
+func rangeUpdateText(r *image.RangeUpdate) string {
 	text := new(strings.Builder)
 	fmt.Fprintf(text, "SharedUpdate group=%q sequence=%d generation=%d members=%d removed=%d applied=%d",
 		r.Group, r.Sequence, r.Generation, len(r.Members), len(r.Removed), len(r.Applied))
@@ -195,11 +196,11 @@ func rangeUpdateText(r *group.SharedUpdate) string {
 	if r.End {
 		text.WriteString(" end")
 	}
-	counts := make(map[group.ChangeKind]int)
+	counts := make(map[image.ChangeKind]int)
 	for i := range r.Changes {
 		counts[r.Changes[i].Kind]++
 	}
-	for kind := group.ChangeOpen; kind <= group.ChangeClose; kind++ {
+	for kind := image.ChangeOpen; kind <= image.ChangeClose; kind++ {
 		if counts[kind] > 0 {
 			fmt.Fprintf(text, " %s=%d", changeNames[kind], counts[kind])
 		}
@@ -207,7 +208,7 @@ func rangeUpdateText(r *group.SharedUpdate) string {
 	return text.String()
 }
 
-func rangeCommitText(r *group.RangeCommit) string {
+func rangeCommitText(r *image.RangeCommit) string {
 	partitions, ranges, releases := 0, 0, 0
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {

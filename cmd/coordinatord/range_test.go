@@ -111,7 +111,7 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 	require.Equal(t, allSlots, a.Slots("t", 0))
 	ranges := a.Ranges("t", 0)
 	require.Len(t, ranges, 1)
-	require.Equal(t, []krframe.Step{{Position: keyrange.Position{LeaderEpoch: ranges[0].Steps[0].Position.LeaderEpoch}}}, ranges[0].Steps, "from the beginning of the log")
+	require.Equal(t, []keyrange.Step{{Position: keyrange.Position{LeaderEpoch: ranges[0].Steps[0].Position.LeaderEpoch}}}, ranges[0].Steps, "from the beginning of the log")
 	a.commitAll("t", 10)
 	a.quiet()
 
@@ -134,13 +134,13 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 
 	// The old lease is refused alone; an offset beyond the log is refused.
 	stale := b.Ranges("t", 0)[0]
-	code, refused, err := b.Commit(b.conn, "t", 0, &krframe.Commit{Ranges: []krframe.CommitRange{
+	code, refused, err := b.Commit(b.conn, "t", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: stale.Range, Lease: stale.Lease - 1, Position: keyrange.Position{Offset: 60, LeaderEpoch: -1}},
 	}})
 	require.NoError(t, err)
 	require.Equal(t, kerr.RebalanceInProgress.Code, code)
 	require.Len(t, refused, 1)
-	code, refused, err = b.Commit(b.conn, "t", 0, &krframe.Commit{Ranges: []krframe.CommitRange{
+	code, refused, err = b.Commit(b.conn, "t", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: stale.Range, Lease: stale.Lease, Position: keyrange.Position{Offset: 101, LeaderEpoch: -1}},
 	}})
 	require.NoError(t, err)
@@ -301,7 +301,7 @@ func TestRangeCommitInMetadata(t *testing.T) {
 	a := joinRange(t, d, "g", "t", 30*time.Second, "a")
 	held := a.Ranges("t", 0)[0]
 	middle := held.Range.Lo + uint32(held.Range.Size()/2)
-	frame := krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []krframe.CommitRange{
+	frame := krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: keyrange.Range{Lo: held.Range.Lo, Hi: middle - 1}, Lease: held.Lease, Position: keyrange.Position{Offset: 20, LeaderEpoch: -1}},
 		{Range: keyrange.Range{Lo: middle, Hi: held.Range.Hi}, Lease: held.Lease, Position: keyrange.Position{Offset: 30, LeaderEpoch: -1}},
 	}})

@@ -21,12 +21,6 @@ type Subscription struct {
 	Cooperative bool // all protocols that it offers are cooperative: it keeps what it holds while it joins
 }
 
-// WorkerDeclared is a worker as its member declares it.
-type WorkerDeclared struct {
-	ID     string
-	Weight uint32
-}
-
 // HeldRange is a range that a member says it holds.
 type HeldRange struct {
 	Topic     string
@@ -38,27 +32,21 @@ type HeldRange struct {
 // RangeSubscription is what a range member says of itself when it joins (docs/protocol.md, Subscription).
 type RangeSubscription struct {
 	Applied  keyrange.Lease // the epoch of the last assignment that it has applied; 0: none
-	Reset    image.Reset
+	Reset    keyrange.Reset
 	ResetAge time.Duration // for ResetDuration
-	Workers  []WorkerDeclared
+	Workers  []keyrange.DeclaredWorker
 	Held     []HeldRange // in the order of topics, partitions and slots
-}
-
-// SlotLoad tells of a slot that takes much of its worker's time.
-type SlotLoad struct {
-	Slot     uint32
-	PerMille uint16
 }
 
 // PartitionRanges is the frame of one partition of a commit. The zero value stands for a partition without one.
 type PartitionRanges struct {
 	Form     image.CommitForm
-	Bad      string             // why the frame cannot be read; the partition is refused with INVALID_REQUEST
-	Entries  []image.RangeEntry // fine
-	Worker   string             // coarse
-	Applied  keyrange.Lease     // coarse
-	Position keyrange.Position  // coarse
-	Loads    []SlotLoad
+	Bad      string                 // why the frame cannot be read; the partition is refused with INVALID_REQUEST
+	Entries  []keyrange.CommitRange // fine
+	Worker   string                 // coarse
+	Applied  keyrange.Lease         // coarse
+	Position keyrange.Position      // coarse
+	Loads    []keyrange.SlotLoad
 }
 
 // Ask asks for an offset of a partition at Kafka; the answer comes as [OffsetsListed].
@@ -132,7 +120,7 @@ type DescribedPartition struct {
 	Partition int32
 	Low, High keyrange.Position // least and greatest of the frontier
 	LowSince  int64             // Unix milliseconds since when Low is where it is
-	Steps     []image.AssignedStep
+	Steps     []keyrange.Step
 	Ranges    []DescribedRange
 	LogStart  int64 // as last heard; -1: not yet
 	LogEnd    int64 // likewise
@@ -141,7 +129,7 @@ type DescribedPartition struct {
 // Lowest returns the least offset of the steps that meet r; -1 if there is none.
 func (p *DescribedPartition) Lowest(r keyrange.Range) int64 {
 	least := int64(-1)
-	after, _ := slices.BinarySearchFunc(p.Steps, r.Lo, func(s image.AssignedStep, slot uint32) int {
+	after, _ := slices.BinarySearchFunc(p.Steps, r.Lo, func(s keyrange.Step, slot uint32) int {
 		if s.Lo <= slot {
 			return -1
 		}

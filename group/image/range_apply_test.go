@@ -141,7 +141,7 @@ func TestGrantTakesOnlyWhatIsFree(t *testing.T) {
 func TestChangesOfWhatIsNoLongerSo(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(0), grant(keyrange.Whole(), 1))
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: lowHalf, Lease: 101, Release: true, Position: place(7)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Release: true, Position: place(7)})))
 	d.change(
 		RangeChange{Kind: ChangeDrain, Range: keyrange.Whole(), Worker: 1, Lease: 101, Until: -1},
 		RangeChange{Kind: ChangeDrain, Range: keyrange.Whole(), Worker: 1, Lease: 99, Until: 5},
@@ -161,7 +161,7 @@ func TestDrainAgainAfterReturn(t *testing.T) {
 	require.Len(t, d.partition().Drains, 2)
 	d.change(RangeChange{Kind: ChangeDrain, Range: lowHalf, Worker: 1, Until: 40})
 	require.Equal(t, []DrainImage{{Range: keyrange.Whole(), Worker: 1, Lease: 101, Since: since, Until: 40}}, d.partition().Drains)
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: keyrange.Whole(), Lease: 101, Release: true, Position: place(9)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: keyrange.Whole(), Lease: 101, Release: true, Position: place(9)})))
 }
 
 func TestReletMakesOneOfNeighbours(t *testing.T) {
@@ -213,7 +213,7 @@ func TestStaticMemberIsReplaced(t *testing.T) {
 	require.EqualValues(t, 101, d.lease(0))
 	require.Equal(t, Holder{Member: 0, Worker: 0}, d.image().Ranges.Holders[1])
 	require.EqualValues(t, 6, d.image().Ranges.Members[0].Generation)
-	release := fine(RangeEntry{Range: lowHalf, Lease: 101, Release: true, Position: place(1)})
+	release := fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Release: true, Position: place(1)})
 	require.Equal(t, Outcome{Code: UnknownMemberID, Stale: true}, d.commit("a", 5, release))
 	guarded := &RangeCommit{Group: "g", MaxSteps: 9, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{release}}}}
 	guarded.Guard = Guard{Generation: 5, MemberID: "a", InstanceID: &instance}
@@ -262,22 +262,22 @@ func TestAssignmentOf(t *testing.T) {
 	whole := grant(keyrange.Whole(), 3)
 	whole.Partition = 1
 	d.begin(open(10), one, grant(lowHalf, 1), grant(highHalf, 2), whole)
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: keyrange.Range{Lo: 100, Hi: 199}, Lease: 101, Position: place(20)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: keyrange.Range{Lo: 100, Hi: 199}, Lease: 101, Position: place(20)})))
 	d.change(RangeChange{Kind: ChangeDrain, Range: keyrange.Range{Lo: 150, Hi: 299}, Worker: 1, Until: 40})
-	step := func(lo uint32, offset int64) AssignedStep { return AssignedStep{Lo: lo, Position: place(offset)} }
+	step := func(lo uint32, offset int64) keyrange.Step { return keyrange.Step{Lo: lo, Position: place(offset)} }
 	require.Equal(t, &RangeAssignment{
 		Range: true, Epoch: 101, ReadCommitted: true, MaxSteps: 256, Workers: []string{"w1", "w2"},
 		Topics: []AssignedTopic{{Topic: "t", Partitions: []AssignedPartition{{Partition: 0, Ranges: []AssignedRange{
-			{Range: keyrange.Range{Hi: 149}, Worker: 0, Lease: 101, Until: -1, Steps: []AssignedStep{step(0, 10), step(100, 20)}},
-			{Range: keyrange.Range{Lo: 150, Hi: 299}, Worker: 0, Lease: 101, Draining: true, Until: 40, Steps: []AssignedStep{step(150, 20), step(200, 10)}},
-			{Range: keyrange.Range{Lo: 300, Hi: 1<<31 - 1}, Worker: 0, Lease: 101, Until: -1, Steps: []AssignedStep{step(300, 10)}},
-			{Range: highHalf, Worker: 1, Lease: 101, Until: -1, Steps: []AssignedStep{step(1<<31, 10)}},
+			{Range: keyrange.Range{Hi: 149}, Worker: 0, Lease: 101, Until: -1, Steps: []keyrange.Step{step(0, 10), step(100, 20)}},
+			{Range: keyrange.Range{Lo: 150, Hi: 299}, Worker: 0, Lease: 101, Draining: true, Until: 40, Steps: []keyrange.Step{step(150, 20), step(200, 10)}},
+			{Range: keyrange.Range{Lo: 300, Hi: 1<<31 - 1}, Worker: 0, Lease: 101, Until: -1, Steps: []keyrange.Step{step(300, 10)}},
+			{Range: highHalf, Worker: 1, Lease: 101, Until: -1, Steps: []keyrange.Step{step(1<<31, 10)}},
 		}}}}},
 	}, AssignmentOf(d.image(), "a", 256, true))
 	require.Equal(t, &RangeAssignment{
 		Epoch: 101, MaxSteps: 256, Workers: []string{""},
 		Topics: []AssignedTopic{{Topic: "t", Partitions: []AssignedPartition{{Partition: 1, Ranges: []AssignedRange{
-			{Range: keyrange.Whole(), Lease: 101, Until: -1, Steps: []AssignedStep{step(0, 3)}},
+			{Range: keyrange.Whole(), Lease: 101, Until: -1, Steps: []keyrange.Step{step(0, 3)}},
 		}}}}},
 	}, AssignmentOf(d.image(), "p", 256, false))
 	require.Nil(t, AssignmentOf(d.image(), "z", 256, false))

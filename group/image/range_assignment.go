@@ -140,21 +140,15 @@ func (p *PartitionImage) cutByDrains(r keyrange.Range) []AssignedRange {
 }
 
 // Steps is the frontier within r.
-func (p *PartitionImage) Steps(r keyrange.Range) []AssignedStep {
-	var out []AssignedStep
+func (p *PartitionImage) Steps(r keyrange.Range) []keyrange.Step {
+	var out []keyrange.Step
 	for in, at := range p.Frontier.In(r) {
 		if plant.StartAboveFrontier {
 			at.Offset++
 		}
-		out = append(out, AssignedStep{Lo: in.Lo, Position: at})
+		out = append(out, keyrange.Step{Lo: in.Lo, Position: at})
 	}
 	return out
-}
-
-// AssignedStep is a position from slot Lo on to the next step, or to the end of the range.
-type AssignedStep struct {
-	Lo       uint32
-	Position keyrange.Position
 }
 
 // AssignedRange is a range that a member holds.
@@ -164,7 +158,7 @@ type AssignedRange struct {
 	Lease    keyrange.Lease
 	Draining bool
 	Until    int64 // with Draining: the offset up to which to go on; -1: stop at once
-	Steps    []AssignedStep
+	Steps    []keyrange.Step
 }
 
 // AssignedPartition is what a member holds of a partition. A plain member holds all of it: one range.

@@ -102,7 +102,7 @@ func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
 }
 
 // commitEntry commits a range of the fine form, and tells whether the raise was taken: a release may be refused alone.
-func (p *PartitionImage) commitEntry(mb *RangeMember, e *RangeEntry, end int64) (bool, Code) {
+func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, end int64) (bool, Code) {
 	in, owner := p.Owners.At(e.Range.Lo)
 	switch {
 	case e.Range.Empty():

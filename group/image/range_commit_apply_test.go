@@ -17,7 +17,7 @@ func (d *durable) commit(member string, generation int32, p RangePartition) Outc
 	})
 }
 
-func fine(entries ...RangeEntry) RangePartition {
+func fine(entries ...keyrange.CommitRange) RangePartition {
 	return RangePartition{Form: CommitFine, End: 1000, Entries: entries}
 }
 
@@ -39,9 +39,9 @@ func TestDrainEndsWithTheReleaseOfAPart(t *testing.T) {
 	d.change(RangeChange{Kind: ChangeDrain, Range: keyrange.Whole(), Worker: 1, Until: -1})
 	hung := keyrange.Range{Lo: 500, Hi: 500} // it stays, its neighbours go
 	require.Equal(t, Outcome{}, d.commit("a", 5, fine(
-		RangeEntry{Range: keyrange.Range{Hi: 499}, Lease: 101, Release: true, Position: place(50)},
-		RangeEntry{Range: hung, Lease: 101, Position: place(3)},
-		RangeEntry{Range: keyrange.Range{Lo: 501, Hi: math.MaxUint32}, Lease: 101, Release: true, Position: place(60)},
+		keyrange.CommitRange{Range: keyrange.Range{Hi: 499}, Lease: 101, Release: true, Position: place(50)},
+		keyrange.CommitRange{Range: hung, Lease: 101, Position: place(3)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 501, Hi: math.MaxUint32}, Lease: 101, Release: true, Position: place(60)},
 	)))
 	p := d.partition()
 	require.Equal(t, []DrainImage{{Range: hung, Worker: 1, Lease: 101, Since: 101, Until: -1}}, p.Drains)
@@ -58,7 +58,7 @@ func TestReturningRangeTakesRaisesAndNoRelease(t *testing.T) {
 	d.begin(open(0), grant(lowHalf, 1), grant(highHalf, 2))
 	d.change(RangeChange{Kind: ChangeDrain, Range: lowHalf, Worker: 1, Lease: 101, Until: -1})
 	d.change(RangeChange{Kind: ChangeReturn, Range: keyrange.Whole(), Worker: 1, Lease: 101})
-	release := fine(RangeEntry{Range: lowHalf, Lease: 101, Release: true, Position: place(9)})
+	release := fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Release: true, Position: place(9)})
 	require.Equal(t, refusedWith(RebalanceInProgress, RefusedRange{0, RebalanceInProgress}), d.commit("a", 5, release))
 	require.EqualValues(t, 9, d.partition().Frontier.At(0).Offset)
 	a := AssignmentOf(d.image(), "a", 256, false)
@@ -75,7 +75,7 @@ func TestReturningRangeTakesRaisesAndNoRelease(t *testing.T) {
 func TestZombieCommitIsRefused(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(0), grant(keyrange.Whole(), 1))
-	zombie := fine(RangeEntry{Range: keyrange.Whole(), Lease: 101, Position: place(500)})
+	zombie := fine(keyrange.CommitRange{Range: keyrange.Whole(), Lease: 101, Position: place(500)})
 	d.change(RangeChange{Kind: ChangeFree, Range: keyrange.Whole(), Worker: 1}, grant(keyrange.Whole(), 3))
 	require.Equal(t, refusedWith(RebalanceInProgress, RefusedRange{0, IllegalGeneration}), d.commit("a", 5, zombie))
 	require.Equal(t, Outcome{Code: IllegalGeneration, Stale: true}, d.commit("a", 4, zombie))
@@ -89,13 +89,13 @@ func TestRangesAreRefusedAlone(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(10), grant(lowHalf, 1), grant(highHalf, 2))
 	o := d.commit("a", 5, fine(
-		RangeEntry{Range: keyrange.Range{Hi: 9}, Lease: 101, Position: place(20)},
-		RangeEntry{Range: keyrange.Range{Lo: 10, Hi: 19}, Lease: 99, Position: place(20)},
-		RangeEntry{Range: keyrange.Range{Lo: 20, Hi: 29}, Lease: 101, Position: place(1001)},
-		RangeEntry{Range: keyrange.Range{Lo: 30, Hi: 39}, Lease: 101, Position: place(-1), Release: true},
-		RangeEntry{Range: keyrange.Whole(), Lease: 101, Position: place(20)},
-		RangeEntry{Range: keyrange.Range{Lo: 1, Hi: 0}, Lease: 101, Position: place(20)},
-		RangeEntry{Range: highHalf, Lease: 101, Position: place(5)},
+		keyrange.CommitRange{Range: keyrange.Range{Hi: 9}, Lease: 101, Position: place(20)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 10, Hi: 19}, Lease: 99, Position: place(20)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 20, Hi: 29}, Lease: 101, Position: place(1001)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 30, Hi: 39}, Lease: 101, Position: place(-1), Release: true},
+		keyrange.CommitRange{Range: keyrange.Whole(), Lease: 101, Position: place(20)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 1, Hi: 0}, Lease: 101, Position: place(20)},
+		keyrange.CommitRange{Range: highHalf, Lease: 101, Position: place(5)},
 	))
 	require.Equal(t, refusedWith(OffsetOutOfRange,
 		RefusedRange{1, RebalanceInProgress}, RefusedRange{2, OffsetOutOfRange}, RefusedRange{3, OffsetOutOfRange},
@@ -110,8 +110,8 @@ func TestRangesAreRefusedAlone(t *testing.T) {
 func TestUnknownEndRefusesWhatIsAboveTheFrontier(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(10), grant(lowHalf, 1), grant(highHalf, 2))
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: highHalf, Lease: 101, Position: place(30)})))
-	c := fine(RangeEntry{Range: lowHalf, Lease: 101, Position: place(30)})
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: highHalf, Lease: 101, Position: place(30)})))
+	c := fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Position: place(30)})
 	c.End = EndUnknown
 	require.Equal(t, Outcome{}, d.commit("a", 5, c), "the log reaches as far: somebody committed it")
 	c.Entries[0].Position.Offset = 31
@@ -121,7 +121,7 @@ func TestUnknownEndRefusesWhatIsAboveTheFrontier(t *testing.T) {
 func TestResetMovesARangeDown(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(10), grant(keyrange.Whole(), 1))
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: lowHalf, Lease: 101, Reset: true, Position: place(4)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Reset: true, Position: place(4)})))
 	offset, _ := d.offset()
 	require.EqualValues(t, 4, offset)
 	require.EqualValues(t, 10, d.partition().Frontier.At(1<<31).Offset)
@@ -152,7 +152,7 @@ func TestCoarseCommitCoversKnownLeasesOnly(t *testing.T) {
 func TestPlainMemberCommitsForAllSlots(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(10), grant(keyrange.Whole(), 1))
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: highHalf, Lease: 101, Position: place(40)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: highHalf, Lease: 101, Position: place(40)})))
 	require.Equal(t, refusedWith(RebalanceInProgress), d.commit("p", 4, plainly(20)), "it holds nothing")
 	d.change(RangeChange{Kind: ChangeFree, Range: keyrange.Whole(), Worker: 1}, grant(keyrange.Whole(), 3))
 	require.Equal(t, refusedWith(RebalanceInProgress), d.commit("p", 4, plainly(20)), "it has not been told of the grant")
@@ -186,7 +186,7 @@ func TestCommitIsCappedToTheLowerOffset(t *testing.T) {
 	d.begin(open(10), grant(keyrange.Whole(), 1))
 	c := fine()
 	for i := range 8 {
-		c.Entries = append(c.Entries, RangeEntry{Range: equalRange(i, 8), Lease: 101, Position: place(int64(100 + i*i))})
+		c.Entries = append(c.Entries, keyrange.CommitRange{Range: equalRange(i, 8), Lease: 101, Position: place(int64(100 + i*i))})
 	}
 	r := &RangeCommit{
 		Group: "g", Guard: Guard{Generation: 5, MemberID: "a"}, MaxSteps: 3, Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{c}}},
@@ -209,10 +209,10 @@ func TestCommitIsCappedToTheLowerOffset(t *testing.T) {
 func TestReleasesCutAPartitionIntoFewPieces(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(0), grant(keyrange.Whole(), 1))
-	var many []RangeEntry
+	var many []keyrange.CommitRange
 	for i := range uint32(1024) {
 		slot := 1 + 2*i
-		many = append(many, RangeEntry{Range: keyrange.Range{Lo: slot, Hi: slot}, Lease: 101, Release: true, Position: place(7)})
+		many = append(many, keyrange.CommitRange{Range: keyrange.Range{Lo: slot, Hi: slot}, Lease: 101, Release: true, Position: place(7)})
 	}
 	o := d.commit("a", 5, fine(many...))
 	require.Equal(t, RebalanceInProgress, o.Partitions[0])
@@ -223,8 +223,8 @@ func TestReleasesCutAPartitionIntoFewPieces(t *testing.T) {
 	require.EqualValues(t, 7, p.Frontier.At(2047).Offset, "the offset counts all the same")
 	r, _ := p.Owners.At(math.MaxUint32)
 	require.Equal(t, Outcome{}, d.commit("a", 5, fine(
-		RangeEntry{Range: keyrange.Range{Lo: r.Lo, Hi: 4000}, Lease: 101, Release: true, Position: place(7)},
-		RangeEntry{Range: keyrange.Range{Lo: 4001, Hi: math.MaxUint32}, Lease: 101, Release: true, Position: place(7)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: r.Lo, Hi: 4000}, Lease: 101, Release: true, Position: place(7)},
+		keyrange.CommitRange{Range: keyrange.Range{Lo: 4001, Hi: math.MaxUint32}, Lease: 101, Release: true, Position: place(7)},
 	)))
 	require.Equal(t, MaxPieces-1, p.Owners.Len())
 }

@@ -222,7 +222,7 @@ func (d sharedDraw) commit(now int64) *RangeCommit {
 		}
 		for range d.n(0, 3) {
 			slots, owner := d.arc(c.Partition, d.g.member(r.Guard.MemberID))
-			e := RangeEntry{Range: slots, Lease: owner.Lease, Release: d.once(3), Reset: d.once(5), Position: d.place()}
+			e := keyrange.CommitRange{Range: slots, Lease: owner.Lease, Release: d.once(3), Reset: d.once(5), Position: d.place()}
 			if d.once(10) {
 				e.Lease = keyrange.Lease(d.n(0, 200))
 			}

@@ -117,7 +117,7 @@ func (h *hostile) commit(group string) Record {
 				Position: h.place(), Metadata: "m", End: edge(h, EndUnknown, math.MaxInt64, h.offset()),
 			}
 			for range h.some(4) {
-				p.Entries = append(p.Entries, RangeEntry{
+				p.Entries = append(p.Entries, keyrange.CommitRange{
 					Range: h.slots(), Lease: h.lease(), Release: h.some(1) == 0, Reset: h.some(3) == 0, Position: h.place(),
 				})
 			}

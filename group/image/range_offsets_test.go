@@ -59,7 +59,7 @@ func TestConversionThereAndBack(t *testing.T) {
 
 	d.change(RangeChange{Kind: ChangeFree, Range: keyrange.Whole(), Worker: 1}, grant(keyrange.Whole(), 2))
 	lease := d.lease(0)
-	require.Equal(t, Outcome{}, d.commit("a", 9, fine(RangeEntry{Range: highHalf, Lease: lease, Position: place(50)})))
+	require.Equal(t, Outcome{}, d.commit("a", 9, fine(keyrange.CommitRange{Range: highHalf, Lease: lease, Position: place(50)})))
 
 	require.Equal(t, Outcome{}, d.update(RangeUpdate{
 		End: true, Generation: 11, Removed: []string{"a"}, Protocol: "range", Leader: "p", Assignments: []Assignment{{MemberID: "p", Bytes: []byte("y")}, {MemberID: "a"}},
@@ -75,7 +75,7 @@ func TestConversionThereAndBack(t *testing.T) {
 	require.EqualValues(t, 50, d.partition().Frontier.At(1<<31).Offset)
 	stray := RangeCommit{
 		Group: "g", Guard: Guard{Generation: 11, MemberID: "p"}, MaxSteps: 9,
-		Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{plainly(41), fine(RangeEntry{Lease: lease}), {Partition: 1, Form: CommitCoarse}}}},
+		Topics: []RangeTopic{{Name: "t", Partitions: []RangePartition{plainly(41), fine(keyrange.CommitRange{Lease: lease}), {Partition: 1, Form: CommitCoarse}}}},
 	}
 	require.Equal(t, Outcome{
 		Partitions: []Code{None, RebalanceInProgress, RebalanceInProgress},
@@ -104,7 +104,7 @@ func TestKeptFrontierIsForgotten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := newDurable(t)
 			d.begin(open(10), grant(keyrange.Whole(), 1))
-			require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: highHalf, Lease: 101, Position: place(40)})))
+			require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: highHalf, Lease: 101, Position: place(40)})))
 			require.Equal(t, Outcome{}, d.update(RangeUpdate{End: true, Removed: []string{"a"}, Protocol: "range", Leader: "p"}))
 			require.Len(t, d.image().Ranges.Partitions, 1)
 			require.Equal(t, Outcome{}, commit(d))
@@ -140,7 +140,7 @@ func TestPartitionsGoWithTheirOffsets(t *testing.T) {
 			require.Equal(t, 1, d.apply(r).Removed)
 			require.Empty(t, d.image().Ranges.Partitions)
 			require.Equal(t, refusedWith(RebalanceInProgress, RefusedRange{0, IllegalGeneration}),
-				d.commit("a", 5, fine(RangeEntry{Range: keyrange.Whole(), Lease: 101, Position: place(20)})))
+				d.commit("a", 5, fine(keyrange.CommitRange{Range: keyrange.Whole(), Lease: 101, Position: place(20)})))
 			d.change(grant(keyrange.Whole(), 1), RangeChange{Kind: ChangeClose})
 			require.Empty(t, d.image().Ranges.Partitions, "what has no frontier is not granted")
 		})
@@ -164,7 +164,7 @@ func TestTopicIDIsToldLater(t *testing.T) {
 	d.apply(&TopicUpsert{Name: "t", ID: TopicID{7}, Partitions: 3})
 	require.Len(t, d.image().Ranges.Partitions, 1)
 	require.EqualValues(t, 101, d.lease(0))
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: keyrange.Whole(), Lease: 101, Position: place(20)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: keyrange.Whole(), Lease: 101, Position: place(20)})))
 	offset, _ := d.offset()
 	require.EqualValues(t, 20, offset)
 
@@ -194,9 +194,9 @@ func TestLowSinceIsWhenTheLowWatermarkMoved(t *testing.T) {
 	d := newDurable(t)
 	d.begin(open(10), grant(keyrange.Whole(), 1))
 	began := d.partition().LowSince
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: highHalf, Lease: 101, Position: place(20)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: highHalf, Lease: 101, Position: place(20)})))
 	require.Equal(t, began, d.partition().LowSince)
-	require.Equal(t, Outcome{}, d.commit("a", 5, fine(RangeEntry{Range: lowHalf, Lease: 101, Position: place(20)})))
+	require.Equal(t, Outcome{}, d.commit("a", 5, fine(keyrange.CommitRange{Range: lowHalf, Lease: 101, Position: place(20)})))
 	require.Equal(t, int64(d.index-1), d.partition().LowSince)
 }
 

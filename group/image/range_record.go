@@ -17,7 +17,7 @@ type RangeMember struct {
 	Topics      []string
 	Generation  int32          // its generation
 	Applied     keyrange.Lease // the group's epoch when its last sync was answered, with what was granted then
-	Reset       Reset
+	Reset       keyrange.Reset
 	ResetAge    int64 // milliseconds
 	Workers     []WorkerImage
 	Replaces    string // the id of the static member in whose place it comes; its workers of the same id keep their numbers and ranges
@@ -81,12 +81,12 @@ type RangeUpdate struct {
 type RangePartition struct {
 	Partition int32
 	Form      CommitForm
-	Entries   []RangeEntry      // fine
-	Worker    string            // coarse
-	Applied   keyrange.Lease    // coarse and plain: newer leases are not meant; 0 in the plain form: it does not say
-	Position  keyrange.Position // plain and coarse
-	Metadata  string            // plain
-	End       int64             // the end of the log as it was known; EndUnknown refuses what is above the frontier
+	Entries   []keyrange.CommitRange // fine
+	Worker    string                 // coarse
+	Applied   keyrange.Lease         // coarse and plain: newer leases are not meant; 0 in the plain form: it does not say
+	Position  keyrange.Position      // plain and coarse
+	Metadata  string                 // plain
+	End       int64                  // the end of the log as it was known; EndUnknown refuses what is above the frontier
 }
 
 // RangeTopic is one topic of a RangeCommit.
@@ -144,17 +144,6 @@ func (*RangeCommit) record() {}
 // RangeProtocol is the protocol by which a range member is known.
 const RangeProtocol = "keyrange"
 
-// Reset says where a partition begins of which the group has no offset.
-type Reset uint8
-
-// The reset policies, as a range member declares them.
-const (
-	ResetEarliest Reset = iota
-	ResetLatest
-	ResetNone
-	ResetDuration
-)
-
 // CommitForm says how a partition of a commit is meant.
 type CommitForm uint8
 
@@ -164,15 +153,6 @@ const (
 	CommitFine                     // ranges with leases
 	CommitCoarse                   // a worker and an offset
 )
-
-// RangeEntry is one range of a commit in the fine form.
-type RangeEntry struct {
-	Range    keyrange.Range
-	Lease    keyrange.Lease
-	Release  bool
-	Reset    bool
-	Position keyrange.Position
-}
 
 // EndUnknown stands for the end of a log of which Kafka could not be asked.
 const EndUnknown = int64(-1)

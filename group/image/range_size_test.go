@@ -55,7 +55,7 @@ func raiseOf(member, members, partitions int) *RangeCommit {
 	for p := range int32(partitions) {
 		r.Topics[0].Partitions = append(r.Topics[0].Partitions, RangePartition{
 			Partition: p, Form: CommitFine, End: math.MaxInt64,
-			Entries: []RangeEntry{{Range: equalRange(member, members), Lease: 7, Position: keyrange.Position{Offset: 1, LeaderEpoch: 3}}},
+			Entries: []keyrange.CommitRange{{Range: equalRange(member, members), Lease: 7, Position: keyrange.Position{Offset: 1, LeaderEpoch: 3}}},
 		})
 	}
 	return r
@@ -103,7 +103,7 @@ func TestFrontierIsSmallInMemory(t *testing.T) {
 		r := raiseOf(0, 1, 0)
 		c := RangePartition{Partition: p, Form: CommitFine, End: math.MaxInt64}
 		for i := range 2 * steps {
-			c.Entries = append(c.Entries, RangeEntry{Range: equalRange(i, 2*steps), Lease: 7, Position: keyrange.Position{Offset: int64(1000 + i*i)}})
+			c.Entries = append(c.Entries, keyrange.CommitRange{Range: equalRange(i, 2*steps), Lease: 7, Position: keyrange.Position{Offset: int64(1000 + i*i)}})
 		}
 		r.Topics[0].Partitions = []RangePartition{c}
 		require.Equal(t, Outcome{}, m.ApplyAt(8, r))

@@ -55,7 +55,7 @@ func crowd(b *testing.B, members int, partitions int32) (*group.Machine, func(ev
 			SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute, ProtocolType: consumerproto.Type,
 			Protocols:    []image.Protocol{{Name: image.RangeProtocol, Metadata: grouptest.Subscription(0, "t")}},
 			Subscription: &event.Subscription{Topics: []string{"t"}},
-			Range:        &event.RangeSubscription{Workers: []event.WorkerDeclared{{ID: id, Weight: 100}}},
+			Range:        &event.RangeSubscription{Workers: []keyrange.DeclaredWorker{{ID: id, Weight: 100}}},
 		})
 	}
 	return m, do, joins
@@ -81,10 +81,10 @@ func rejoinAll(m *group.Machine, do func(event.Event) event.Result, mb *ranges.M
 	g := awake(m)
 	c := &event.Commit{Req: 1, Version: 8, Group: "g", MemberID: mb.ID, Generation: mb.Generation()}
 	for _, pi := range g.Image.Ranges.Partitions {
-		var e []image.RangeEntry
+		var e []keyrange.CommitRange
 		for _, d := range pi.Drains {
 			if d.Worker == mb.FirstWorker() {
-				e = append(e, image.RangeEntry{Range: d.Range, Lease: d.Lease, Release: true, Position: keyrange.Position{}})
+				e = append(e, keyrange.CommitRange{Range: d.Range, Lease: d.Lease, Release: true, Position: keyrange.Position{}})
 			}
 		}
 		if len(e) > 0 {

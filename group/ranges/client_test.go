@@ -22,8 +22,8 @@ type client struct {
 	plain      bool
 	protocols  []string
 	topics     []string
-	workers    []event.WorkerDeclared
-	reset      image.Reset
+	workers    []keyrange.DeclaredWorker
+	reset      keyrange.Reset
 	session    time.Duration
 	generation int32
 	protocol   string
@@ -36,7 +36,7 @@ type client struct {
 func (w *rangeWorld) worker(ids ...string) *client {
 	c := &client{w: w, name: ids[0], topics: []string{"t"}, session: 30 * time.Second, protocols: []string{image.RangeProtocol}}
 	for _, id := range ids {
-		c.workers = append(c.workers, event.WorkerDeclared{ID: id, Weight: 100})
+		c.workers = append(c.workers, keyrange.DeclaredWorker{ID: id, Weight: 100})
 	}
 	return c
 }
@@ -170,13 +170,13 @@ func (c *client) leave() {
 }
 
 // entries makes commit entries of all that the client holds of a partition that ok selects.
-func (c *client) entries(partition int32, offset int64, release bool, ok func(image.AssignedRange) bool) []image.RangeEntry {
-	var out []image.RangeEntry
+func (c *client) entries(partition int32, offset int64, release bool, ok func(image.AssignedRange) bool) []keyrange.CommitRange {
+	var out []keyrange.CommitRange
 	for _, t := range c.has.Topics {
 		for _, p := range t.Partitions {
 			for _, r := range p.Ranges {
 				if p.Partition == partition && ok(r) {
-					out = append(out, image.RangeEntry{Range: r.Range, Lease: r.Lease, Release: release, Position: keyrange.Position{Offset: offset, LeaderEpoch: 0}})
+					out = append(out, keyrange.CommitRange{Range: r.Range, Lease: r.Lease, Release: release, Position: keyrange.Position{Offset: offset, LeaderEpoch: 0}})
 				}
 			}
 		}
@@ -199,7 +199,7 @@ func (c *client) commitOf(partition int32) event.Commit {
 }
 
 // commit sends ranges of a partition and returns the answer.
-func (c *client) commit(partition int32, entries []image.RangeEntry) *event.CommitResult {
+func (c *client) commit(partition int32, entries []keyrange.CommitRange) *event.CommitResult {
 	c.w.T.Helper()
 	e := c.commitOf(partition)
 	e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: entries}}
@@ -208,7 +208,7 @@ func (c *client) commit(partition int32, entries []image.RangeEntry) *event.Comm
 }
 
 // mustCommit demands that everything is taken.
-func (c *client) mustCommit(partition int32, entries []image.RangeEntry) {
+func (c *client) mustCommit(partition int32, entries []keyrange.CommitRange) {
 	c.w.T.Helper()
 	if r := c.commit(partition, entries); r.Code != image.None || r.Partitions != nil || r.Refused != nil {
 		c.w.T.Fatalf("%s: commit: %+v", c.name, r)

@@ -60,7 +60,7 @@ func TestReleasesLeaveABoundedNumberOfRanges(t *testing.T) {
 		whole := a.entries(0, 10, true, all)[0]
 		refused := 0
 		for n := range uint32(4) {
-			var parts []image.RangeEntry
+			var parts []keyrange.CommitRange
 			for i := range uint32(1024) {
 				part := whole
 				slot := (n<<10+i)*4 + 1

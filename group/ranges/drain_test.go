@@ -27,7 +27,7 @@ func TestDrainEndsByReleaseOfParts(t *testing.T) {
 	hung := e.Range.Lo + 1000
 	below, above := e, e
 	below.Range.Hi, above.Range.Lo = hung-1, hung+1
-	a.mustCommit(0, []image.RangeEntry{below, above})
+	a.mustCommit(0, []keyrange.CommitRange{below, above})
 	require.Len(t, w.part(0).Drains, 1, "the hung slot stays")
 	require.Equal(t, keyrange.Range{Lo: hung, Hi: hung}, w.part(0).Drains[0].Range)
 	require.Equal(t, image.RebalanceInProgress, b.beat())
@@ -36,7 +36,7 @@ func TestDrainEndsByReleaseOfParts(t *testing.T) {
 	require.Equal(t, image.None, b.beat())
 	only := e
 	only.Range = keyrange.Range{Lo: hung, Hi: hung}
-	a.mustCommit(0, []image.RangeEntry{only})
+	a.mustCommit(0, []keyrange.CommitRange{only})
 	require.Equal(t, image.RebalanceInProgress, b.beat())
 	b.rejoin()
 	assert.Equal(t, allSlots/2, b.slots(0))

@@ -40,13 +40,15 @@ const (
 
 // noteLoads takes a member's report of a partition, which may be empty. A slot that is hot in all reports of a while, two
 // at least, gets a range of its own with its owner's next sync, so that its neighbours can go elsewhere and it alone stays.
-func (g *Group) noteLoads(mb *member, key partKey, loads []event.SlotLoad) {
+func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
 	if g.Config.HotSlotPerMille <= 0 || pi == nil {
 		return
 	}
 	cooled := func(slot uint32) bool { // well below what makes it hot, or it would be that again with the next report
-		return !slices.ContainsFunc(loads, func(l event.SlotLoad) bool { return l.Slot == slot && 3*int(l.PerMille) > 2*g.Config.HotSlotPerMille })
+		return !slices.ContainsFunc(loads, func(l keyrange.SlotLoad) bool {
+			return l.Slot == slot && 3*int(l.PerMille) > 2*g.Config.HotSlotPerMille
+		})
 	}
 	for hot, h := range g.hot { // the order is not seen
 		silent := len(loads) == 0 && g.Now-h.at < hotLasts // it is not said in each commit

@@ -14,7 +14,7 @@ import (
 )
 
 // reports is a commit of what a client keeps, with what it says of slots.
-func (c *client) reports(offset int64, loads ...event.SlotLoad) {
+func (c *client) reports(offset int64, loads ...keyrange.SlotLoad) {
 	c.w.T.Helper()
 	e := c.commitOf(0)
 	e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: c.entries(0, offset, false, keeping), Loads: loads}}
@@ -23,7 +23,7 @@ func (c *client) reports(offset int64, loads ...event.SlotLoad) {
 
 // rests lets half a minute pass in which the clients do what they are told; the first says the same of its slots again and
 // again.
-func rests(w *rangeWorld, loads []event.SlotLoad, clients ...*client) {
+func rests(w *rangeWorld, loads []keyrange.SlotLoad, clients ...*client) {
 	w.T.Helper()
 	for range 30 {
 		w.pass(time.Second)
@@ -44,7 +44,7 @@ func hanging(t *testing.T, perMille uint16) (w *rangeWorld, a, b *client, slot u
 	t.Helper()
 	w, a, b = pair(t, rangeConfig())
 	slot = a.entries(0, 0, false, all)[0].Range.Lo + 12345
-	rests(w, []event.SlotLoad{{Slot: slot, PerMille: perMille}}, a, b)
+	rests(w, []keyrange.SlotLoad{{Slot: slot, PerMille: perMille}}, a, b)
 	return w, a, b, slot
 }
 
@@ -61,7 +61,7 @@ func TestSlotThatHangsLeavesSomebodyTheRest(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a := w.worker("a")
 	a.rejoin()
-	rests(w, []event.SlotLoad{{Slot: 7, PerMille: 1000}}, a)
+	rests(w, []keyrange.SlotLoad{{Slot: 7, PerMille: 1000}}, a)
 	require.Equal(t, 1, w.noticed(event.SlotIsHot))
 	assert.Equal(t, allSlots, a.slots(0), "there is nobody else")
 }
@@ -70,7 +70,7 @@ func TestHotSlotThatBeginsToHang(t *testing.T) {
 	w, a, b, slot := hanging(t, 500)
 	require.Greater(t, a.slots(0), allSlots/8, w.picture())
 	require.Less(t, a.slots(0), allSlots/2, w.picture())
-	rests(w, []event.SlotLoad{{Slot: slot, PerMille: 1000}}, a, b)
+	rests(w, []keyrange.SlotLoad{{Slot: slot, PerMille: 1000}}, a, b)
 	assert.Equal(t, uint64(1), a.slots(0), w.picture())
 }
 
@@ -85,8 +85,8 @@ func TestSlotThatHungGetsItsNeighboursBack(t *testing.T) {
 	assert.InDelta(t, float64(allSlots/2), float64(a.slots(0)), float64(allSlots/8), w.picture())
 
 	w, a, b, _ = hanging(t, 1000)
-	a.reports(20, event.SlotLoad{Slot: 1, PerMille: 1}) // a report that does not name it
-	rests(w, []event.SlotLoad{{Slot: 1, PerMille: 1}}, a, b)
+	a.reports(20, keyrange.SlotLoad{Slot: 1, PerMille: 1}) // a report that does not name it
+	rests(w, []keyrange.SlotLoad{{Slot: 1, PerMille: 1}}, a, b)
 	assert.InDelta(t, float64(allSlots/2), float64(a.slots(0)), float64(allSlots/8), w.picture())
 }
 
@@ -103,13 +103,13 @@ func TestOneOfTwoHotSlotsOfAWorkerGoesElsewhere(t *testing.T) {
 		}
 		return nil
 	}
-	rests(w, []event.SlotLoad{{Slot: first, PerMille: 400}, {Slot: second, PerMille: 400}}, a, b)
+	rests(w, []keyrange.SlotLoad{{Slot: first, PerMille: 400}, {Slot: second, PerMille: 400}}, a, b)
 	require.Same(t, a, owner(first))
 	require.Same(t, a, owner(second), "there is time for both")
 	for range 20 { // now there is none
-		loads := []event.SlotLoad{{Slot: first, PerMille: 500}, {Slot: second, PerMille: 500}}
+		loads := []keyrange.SlotLoad{{Slot: first, PerMille: 500}, {Slot: second, PerMille: 500}}
 		if owner(second) != a {
-			loads = []event.SlotLoad{{Slot: first, PerMille: 1000}}
+			loads = []keyrange.SlotLoad{{Slot: first, PerMille: 1000}}
 		}
 		w.pass(time.Second)
 		a.reports(20, loads...)
@@ -130,11 +130,11 @@ func TestHotSlotStaysHotUntilItHasCooledDown(t *testing.T) {
 	require.Equal(t, 1, w.noticed(event.SlotIsHot))
 	alone := a.slots(0)
 	for range 10 { // around the bound, which is 300
-		rests(w, []event.SlotLoad{{Slot: slot, PerMille: 250}}, a, b)
-		rests(w, []event.SlotLoad{{Slot: slot, PerMille: 350}}, a, b)
+		rests(w, []keyrange.SlotLoad{{Slot: slot, PerMille: 250}}, a, b)
+		rests(w, []keyrange.SlotLoad{{Slot: slot, PerMille: 350}}, a, b)
 	}
 	assert.Equal(t, 1, w.noticed(event.SlotIsHot), "nothing has changed")
 	assert.InDelta(t, float64(alone), float64(a.slots(0)), float64(allSlots/16), w.picture())
-	rests(w, []event.SlotLoad{{Slot: slot, PerMille: 150}}, a, b)
+	rests(w, []keyrange.SlotLoad{{Slot: slot, PerMille: 150}}, a, b)
 	assert.InDelta(t, float64(allSlots/2), float64(a.slots(0)), float64(allSlots/8), w.picture())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // sendWithTicket joins as newer clients do: the first JoinGroup asks for an id.
@@ -122,7 +123,7 @@ func TestNeighboursMergeWithTheirOwnersSync(t *testing.T) {
 		part := e
 		part.Range.Lo += i << 28
 		part.Range.Hi = part.Range.Lo + 1<<28 - 1
-		a.mustCommit(0, []image.RangeEntry{part})
+		a.mustCommit(0, []keyrange.CommitRange{part})
 		require.Equal(t, image.RebalanceInProgress, b.beat())
 		b.rejoin()
 		assert.LessOrEqual(t, w.part(0).Owners.Len(), cfg.MaxRanges/2+2)

@@ -35,7 +35,7 @@ type member struct {
 	protocol    string // as it was answered
 	workers     []image.WorkerImage
 	topics      []string
-	reset       image.Reset
+	reset       keyrange.Reset
 	resetAge    int64     // milliseconds
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
 	had         []partKey // what an eager member gave up with its join and may get back with its sync

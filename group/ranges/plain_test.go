@@ -144,7 +144,7 @@ func TestAlignBringsAllRangesToOneOffset(t *testing.T) {
 	require.Equal(t, image.RebalanceInProgress, p.beat())
 	p.rejoin()
 	require.True(t, p.hasWhole(part))
-	assert.Equal(t, []image.AssignedStep{{Lo: 0, Position: keyrange.Position{Offset: high.Offset}}}, p.has.Topics[0].Partitions[0].Ranges[0].Steps)
+	assert.Equal(t, []keyrange.Step{{Lo: 0, Position: keyrange.Position{Offset: high.Offset}}}, p.has.Topics[0].Partitions[0].Ranges[0].Steps)
 }
 
 // A range that had gone further than was known when the others were told is caught up with.
@@ -184,7 +184,7 @@ func TestAlignCatchesUpWithWhoeverWasFurthest(t *testing.T) {
 	require.Equal(t, image.RebalanceInProgress, p.beat())
 	p.rejoin()
 	require.True(t, p.hasWhole(part))
-	assert.Equal(t, []image.AssignedStep{{Lo: 0, Position: keyrange.Position{Offset: further}}}, p.has.Topics[0].Partitions[0].Ranges[0].Steps)
+	assert.Equal(t, []keyrange.Step{{Lo: 0, Position: keyrange.Position{Offset: further}}}, p.has.Topics[0].Partitions[0].Ranges[0].Steps)
 }
 
 func TestLWStopsAtOnce(t *testing.T) {
@@ -199,7 +199,7 @@ func TestLWStopsAtOnce(t *testing.T) {
 		for _, e := range c.entries(part, 0, true, draining) {
 			require.Equal(t, int64(-1), w.part(part).Drains[0].Until)
 			e.Position = w.part(part).Frontier.At(e.Range.Lo)
-			c.mustCommit(part, []image.RangeEntry{e})
+			c.mustCommit(part, []keyrange.CommitRange{e})
 		}
 		c.forget(part)
 	}
@@ -317,7 +317,7 @@ func TestPlainCommitRewinds(t *testing.T) {
 	assert.Equal(t, int64(250), w.part(q).Frontier.LowWatermark().Offset)
 	assert.Equal(t, image.RebalanceInProgress, p.commitPlain(1-q, 10), "it does not hold that one")
 	e := p.commitOf(q)
-	e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: []image.RangeEntry{{Range: keyrange.Whole(), Lease: 1, Position: keyrange.Position{Offset: 900}}}}}
+	e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: 1, Position: keyrange.Position{Offset: 900}}}}}
 	e.Topics[0].Partitions[0].Metadata = "KR1:AAAA"
 	w.do(&e)
 	assert.Equal(t, []image.Code{image.InvalidRequest}, w.replies[e.Req].(*event.CommitResult).Partitions, "a plain member commits no frames")

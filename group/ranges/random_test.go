@@ -301,7 +301,7 @@ func (s *stage) startCommit(a *actor) {
 			released = false
 		}
 		if s.rnd.IntN(5) == 0 {
-			pr.Loads = []event.SlotLoad{{Slot: uint32(s.rnd.IntN(8)) << 28, PerMille: uint16(s.rnd.IntN(1001))}}
+			pr.Loads = []keyrange.SlotLoad{{Slot: uint32(s.rnd.IntN(8)) << 28, PerMille: uint16(s.rnd.IntN(1001))}}
 		}
 		ev.Ranges = []event.PartitionRanges{pr}
 	}

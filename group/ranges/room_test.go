@@ -16,7 +16,7 @@ func TestRangeCommitTakesTheRoomItIsGiven(t *testing.T) {
 	a := w.worker("a")
 	a.rejoin()
 	g, im := awake(w.Leader), w.image()
-	entries := []image.RangeEntry{{Range: keyrange.Whole(), Lease: im.Ranges.Epoch(), Position: keyrange.Position{Offset: 7}}}
+	entries := []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: im.Ranges.Epoch(), Position: keyrange.Position{Offset: 7}}}
 	commit := &event.Commit{
 		Group: "g", MemberID: a.id, Generation: 1,
 		Topics: []image.OffsetTopic{{Name: "t", Partitions: []image.OffsetPartition{{Partition: 0, Offset: 5, LeaderEpoch: -1}, {Partition: 1}, {Partition: 2}}}},

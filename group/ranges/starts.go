@@ -27,18 +27,18 @@ type start struct {
 
 // resetPolicy says where the members of a group want to begin.
 type resetPolicy struct {
-	reset image.Reset
+	reset keyrange.Reset
 	age   int64 // milliseconds
 }
 
 // askFor is what Kafka is asked for where a policy is followed; the start of the log where it says nothing.
 func (g *Group) askFor(p resetPolicy) int64 {
 	switch p.reset {
-	case image.ResetLatest:
+	case keyrange.ResetLatest:
 		return event.AskLatest
-	case image.ResetDuration:
+	case keyrange.ResetDuration:
 		return max(0, g.Wall-p.age)
-	case image.ResetEarliest, image.ResetNone:
+	case keyrange.ResetEarliest, keyrange.ResetNone:
 	}
 	return event.AskEarliest
 }
@@ -69,7 +69,7 @@ func (g *Group) resolveStart(key partKey) {
 	policy := g.policyOf(key.topic)
 	s := g.starts[key]
 	if s == nil || !s.known && s.policy != policy {
-		s = &start{policy: policy, ask: g.askFor(policy), none: policy.reset == image.ResetNone}
+		s = &start{policy: policy, ask: g.askFor(policy), none: policy.reset == keyrange.ResetNone}
 		g.starts[key] = s
 		if s.none {
 			g.structure++
@@ -108,7 +108,7 @@ func (g *Group) policyOf(topic string) resetPolicy {
 				continue
 			}
 			its := resetPolicy{reset: mb.reset}
-			if mb.reset == image.ResetDuration {
+			if mb.reset == keyrange.ResetDuration {
 				its.age = mb.resetAge
 			}
 			differ = differ || found && its != p
@@ -120,7 +120,7 @@ func (g *Group) policyOf(topic string) resetPolicy {
 		look(true)
 	}
 	if differ {
-		p = resetPolicy{reset: image.ResetEarliest}
+		p = resetPolicy{reset: keyrange.ResetEarliest}
 		g.Notice(event.Notice{
 			Kind: event.ResetPoliciesDiffer, Group: g.Name, Generation: g.Generation,
 			Reason: "topic " + topic + ": the earliest offset is taken",

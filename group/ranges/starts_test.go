@@ -16,12 +16,12 @@ import (
 
 func TestStartOffsets(t *testing.T) {
 	for name, c := range map[string]struct {
-		reset image.Reset
+		reset keyrange.Reset
 		want  int64
 	}{
-		"earliest": {image.ResetEarliest, 40},
-		"latest":   {image.ResetLatest, 1000},
-		"duration": {image.ResetDuration, 520},
+		"earliest": {keyrange.ResetEarliest, 40},
+		"latest":   {keyrange.ResetLatest, 1000},
+		"duration": {keyrange.ResetDuration, 520},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newRangeWorld(t, rangeConfig(), 1)
@@ -47,7 +47,7 @@ func TestResetPolicyNoneWaitsForAnOffset(t *testing.T) {
 	admin.generation = -1
 	require.Equal(t, image.None, admin.commitPlain(1, 77))
 	a := w.worker("a")
-	a.reset = image.ResetNone
+	a.reset = keyrange.ResetNone
 	a.rejoin()
 	assert.Zero(t, a.slots(0))
 	assert.Equal(t, allSlots, a.slots(1))
@@ -59,7 +59,7 @@ func TestResetPolicyNoneWaitsForAnOffset(t *testing.T) {
 	a.leave()
 	require.Equal(t, image.None, admin.commitPlain(0, 5))
 	b := w.worker("b")
-	b.reset = image.ResetNone
+	b.reset = keyrange.ResetNone
 	b.rejoin()
 	assert.Equal(t, allSlots, b.slots(0))
 }
@@ -68,10 +68,10 @@ func TestConflictingResetPolicies(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	w.silent = true
 	a := w.worker("a")
-	a.reset = image.ResetLatest
+	a.reset = keyrange.ResetLatest
 	a.join()
 	b := w.worker("b")
-	b.reset = image.ResetEarliest
+	b.reset = keyrange.ResetEarliest
 	b.join()
 	w.silent = false
 	w.answer()
@@ -138,7 +138,7 @@ func TestStartsAreAskedAgain(t *testing.T) {
 func TestNewPartitionsStartAtZero(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a := w.worker("a")
-	a.reset = image.ResetLatest
+	a.reset = keyrange.ResetLatest
 	a.rejoin()
 	w.topic("t", 1, 3)
 	w.settle(a)
@@ -224,7 +224,7 @@ func TestHotSlotGetsARangeOfItsOwn(t *testing.T) {
 	hot := a.entries(0, 0, false, all)[0].Range.Lo + 12345
 	report := func() {
 		e := a.commitOf(0)
-		e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: a.entries(0, 10, false, keeping), Loads: []event.SlotLoad{{Slot: hot, PerMille: 900}}}}
+		e.Ranges = []event.PartitionRanges{{Form: image.CommitFine, Entries: a.entries(0, 10, false, keeping), Loads: []keyrange.SlotLoad{{Slot: hot, PerMille: 900}}}}
 		w.do(&e)
 	}
 	report()
@@ -250,13 +250,13 @@ func TestHotSlotGetsARangeOfItsOwn(t *testing.T) {
 func TestPartitionsThatCameWhileTheGroupWasEmptyBeginAtZero(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a := w.worker("a")
-	a.reset = image.ResetLatest
+	a.reset = keyrange.ResetLatest
 	a.rejoin()
 	a.leave()
 	require.Empty(t, w.image().Members)
 	w.topic("t", 1, 2)
 	b := w.worker("b")
-	b.reset = image.ResetLatest
+	b.reset = keyrange.ResetLatest
 	b.rejoin()
 	require.Equal(t, allSlots, b.slots(1))
 	assert.Zero(t, w.part(1).Frontier.LowWatermark().Offset, "what was produced meanwhile is not skipped")
@@ -276,7 +276,7 @@ func TestPartitionsThatCameWhileTheGroupWasClassicBeginAtZero(t *testing.T) {
 	s.Assignments = []image.Assignment{{MemberID: list[0].id, Bytes: consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: []int32{0, 1}}})}}
 	w.do(s)
 	a := w.worker("a")
-	a.reset = image.ResetLatest
+	a.reset = keyrange.ResetLatest
 	a.rejoin()
 	assert.Zero(t, w.part(1).Frontier.LowWatermark().Offset, "nothing of it was committed, and nothing is skipped")
 	assert.Equal(t, int64(500), w.part(0).Frontier.LowWatermark().Offset)
@@ -296,7 +296,7 @@ func TestPartitionsThatAPlainMemberKnowsFirstBeginAtTheirStart(t *testing.T) {
 	s.Assignments = []image.Assignment{{MemberID: p.id, Bytes: consumerproto.EncodeAssignment([]image.PartitionSet{{Topic: "t", Partitions: []int32{0, 1}}})}}
 	w.do(s)
 	a := w.worker("a")
-	a.reset = image.ResetLatest
+	a.reset = keyrange.ResetLatest
 	a.rejoin()
 	assert.Zero(t, w.part(1).Frontier.LowWatermark().Offset, "nothing of it was committed, and nothing is skipped")
 }

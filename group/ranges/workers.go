@@ -7,12 +7,13 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // takeWorkers gives the workers of a join their numbers: those that it had keep theirs, and one that another member has is
 // taken from that one. If it cannot be done now, ok is false, and done tells whether the join was answered.
 func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, replaces string) (done, ok bool) {
-	declared := []event.WorkerDeclared{{Weight: usualWeight}}
+	declared := []keyrange.DeclaredWorker{{Weight: usualWeight}}
 	if in.Range != nil {
 		declared = in.Range.Workers
 	}

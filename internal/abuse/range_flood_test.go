@@ -50,7 +50,7 @@ func TestManyRangesAndPartitions(t *testing.T) {
 	lease := w.Ranges("steady", 0)[0].Lease
 	f := new(krframe.Commit)
 	for i := range uint32(krframe.MaxRanges) {
-		f.Ranges = append(f.Ranges, krframe.CommitRange{Range: keyrange.Range{Lo: 2 * i, Hi: 2 * i}, Lease: lease, Position: at(int64(i % 97))})
+		f.Ranges = append(f.Ranges, keyrange.CommitRange{Range: keyrange.Range{Lo: 2 * i, Hi: 2 * i}, Lease: lease, Position: at(int64(i % 97))})
 	}
 	again := func(req *kmsg.OffsetCommitRequest, n int) *kmsg.OffsetCommitRequest {
 		ps := &req.Topics[0].Partitions
@@ -96,7 +96,7 @@ func TestReleaseOfDust(t *testing.T) {
 		f := new(krframe.Commit)
 		for i := range uint32(krframe.MaxRanges) {
 			slot := round<<20 + 10*i
-			f.Ranges = append(f.Ranges, krframe.CommitRange{
+			f.Ranges = append(f.Ranges, keyrange.CommitRange{
 				Range: keyrange.Range{Lo: slot, Hi: slot}, Lease: lease, Release: true, Position: at(10),
 			})
 		}
@@ -275,7 +275,7 @@ func TestToolsOnRangeGroups(t *testing.T) {
 	require.Zero(t, hb)
 
 	// With its frontier in several steps the group is left, rewound, and joined again.
-	f := &krframe.Commit{Ranges: []krframe.CommitRange{{Range: keyrange.Range{Lo: 10, Hi: 20}, Lease: lease, Position: at(90)}}}
+	f := &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: keyrange.Range{Lo: 10, Hi: 20}, Lease: lease, Position: at(90)}}}
 	pc, refused, err := w.Commit(w.c, "steady", 0, f)
 	require.NoError(t, err)
 	require.Zero(t, pc, "%v", refused)

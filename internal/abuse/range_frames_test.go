@@ -75,7 +75,7 @@ func TestJoinFrames(t *testing.T) {
 
 	held := func(ranges ...krframe.HeldRange) []byte {
 		return krframe.AppendSubscription(nil, &krframe.Subscription{
-			Applied: 1, Workers: []krframe.Worker{{ID: "x", Weight: 1}},
+			Applied: 1, Workers: []keyrange.DeclaredWorker{{ID: "x", Weight: 1}},
 			Held: []krframe.HeldTopic{{Topic: "steady", Partitions: []krframe.HeldPartition{{Partition: 0, Ranges: ranges}}}},
 		})
 	}
@@ -155,7 +155,7 @@ func TestCommitFrames(t *testing.T) {
 	// send commits the bytes for partition 0, and one more record of partition 1.
 	send := func(name string, b []byte, metadata bool) int16 {
 		offset++
-		req := m.CommitRequest("steady", 1, &krframe.Commit{Ranges: []krframe.CommitRange{
+		req := m.CommitRequest("steady", 1, &krframe.Commit{Ranges: []keyrange.CommitRange{
 			{Range: keyrange.Whole(), Lease: m.Ranges("steady", 1)[0].Lease, Position: at(offset)},
 		}})
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
@@ -174,14 +174,14 @@ func TestCommitFrames(t *testing.T) {
 		require.Zero(t, ps[1].ErrorCode, name)
 		return ps[0].ErrorCode
 	}
-	fine := func(ranges ...krframe.CommitRange) []byte {
+	fine := func(ranges ...keyrange.CommitRange) []byte {
 		return krframe.AppendCommit(nil, &krframe.Commit{Ranges: ranges})
 	}
-	piece := func(lo, hi uint32) krframe.CommitRange {
-		return krframe.CommitRange{Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: lease, Position: at(9)}
+	piece := func(lo, hi uint32) keyrange.CommitRange {
+		return keyrange.CommitRange{Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: lease, Position: at(9)}
 	}
 	good := krframe.AppendCommit(nil, &krframe.Commit{
-		Ranges: []krframe.CommitRange{piece(0, 9), piece(10, 19)}, Loads: []krframe.SlotLoad{{Slot: 3, PerMille: 10}},
+		Ranges: []keyrange.CommitRange{piece(0, 9), piece(10, 19)}, Loads: []keyrange.SlotLoad{{Slot: 3, PerMille: 10}},
 	})
 	coarse := krframe.AppendCommit(nil, &krframe.Commit{Coarse: &krframe.CoarseCommit{Worker: "a", Applied: 1, Position: at(9)}})
 	tenThousand := binary.BigEndian.AppendUint16(bytes.Clone(fine()[:6]), 10_000)
@@ -230,8 +230,8 @@ func TestClaims(t *testing.T) {
 	}
 	require.NoError(t, a.CommitAll(a.c, "steady", 0, 5))
 	lease := a.Ranges("steady", 0)[0].Lease
-	commit := func(lo, hi uint32, lease keyrange.Lease, offset int64, release bool) krframe.CommitRange {
-		return krframe.CommitRange{Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: lease, Position: at(offset), Release: release}
+	commit := func(lo, hi uint32, lease keyrange.Lease, offset int64, release bool) keyrange.CommitRange {
+		return keyrange.CommitRange{Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: lease, Position: at(offset), Release: release}
 	}
 	for name, c := range map[string]struct {
 		offset     int64
@@ -245,7 +245,7 @@ func TestClaims(t *testing.T) {
 		"a lease that is no more": {6, max(1, lease-1), 27, 27},
 		"a lease that is to come": {6, keyrange.MaxLease, 27, 27},
 	} {
-		code, refused, err := a.Commit(a.c, "steady", 0, &krframe.Commit{Ranges: []krframe.CommitRange{
+		code, refused, err := a.Commit(a.c, "steady", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{
 			commit(0, 9, c.lease, c.offset, true), commit(10, 19, lease, 6, false), commit(20, 29, c.lease, c.offset, false),
 		}})
 		require.NoError(t, err)
@@ -261,7 +261,7 @@ func TestClaims(t *testing.T) {
 	b.Assignment.Epoch = uint64(keyrange.MaxLease)
 	require.NoError(t, b.Join(b.c))
 	require.Zero(t, b.Slots("steady", 0))
-	code, refused, err := b.Commit(b.c, "steady", 0, &krframe.Commit{Ranges: []krframe.CommitRange{commit(0, 1<<32-1, lease, 9, true)}})
+	code, refused, err := b.Commit(b.c, "steady", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{commit(0, 1<<32-1, lease, 9, true)}})
 	require.NoError(t, err)
 	require.Equal(t, int16(27), code)
 	require.Equal(t, []krframe.RefusedRange{{Index: 0, Code: 22}}, refused)
@@ -273,7 +273,7 @@ func TestClaims(t *testing.T) {
 		require.Equal(t, int16(27), code, worker)
 	}
 	require.EqualValues(t, 5, committed(t, d.Bootstrap, "g", "steady", 0))
-	code, refused, err = a.Commit(a.c, "steady", 0, &krframe.Commit{Ranges: []krframe.CommitRange{commit(0, 1<<32-1, lease, 7, false)}})
+	code, refused, err = a.Commit(a.c, "steady", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{commit(0, 1<<32-1, lease, 7, false)}})
 	require.NoError(t, err)
 	require.Zero(t, code, "%v", refused)
 	s.undisturbed(t)
@@ -310,7 +310,7 @@ func TestTextOfPlainClients(t *testing.T) {
 	c, err := load.Dial(d.Bootstrap)
 	require.NoError(t, err)
 	defer c.Close()
-	frame := string(krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []krframe.CommitRange{{Range: keyrange.Whole(), Lease: 1, Position: at(3)}}}))
+	frame := string(krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: 1, Position: at(3)}}}))
 	for _, text := range []string{frame, "KR1:", "KR1:not base64!", "KR1:" + string(bytes.Repeat([]byte{'A'}, 32_700))} {
 		req := load.CommitRequest("simple", "steady", 2, 1)
 		req.SetVersion(7)

@@ -41,7 +41,7 @@ func TestRangeGroupWithoutKafka(t *testing.T) {
 	for _, w := range append(members, a) {
 		for _, r := range w.Ranges("steady", 0) {
 			if held = r; w.Slots("steady", 0) > 0 {
-				code, _, err := w.Commit(w.c, "steady", 0, &krframe.Commit{Ranges: []krframe.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(101)}}})
+				code, _, err := w.Commit(w.c, "steady", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(101)}}})
 				require.NoError(t, err)
 				require.Equal(t, kerr.CoordinatorLoadInProgress.Code, code)
 			}
@@ -76,7 +76,7 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 	a := newWorker(t, d.Bootstrap, "g", "moving", "a")
 	b := newWorker(t, d.Bootstrap, "g", "moving", "b")
 	for _, w := range []*worker{a, b} {
-		w.Reset = krframe.ResetLatest
+		w.Reset = keyrange.ResetLatest
 		require.NoError(t, w.Join(w.c))
 	}
 	settle(t, "moving", 0, 100, a, b)
@@ -141,7 +141,7 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 	}, patience, 50*time.Millisecond)
 	for _, topic := range stale.Topics {
 		for _, r := range topic.Partitions[0].Ranges {
-			code, refused, err := a.Commit(a.c, "moving", 0, &krframe.Commit{Ranges: []krframe.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(0)}}})
+			code, refused, err := a.Commit(a.c, "moving", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(0)}}})
 			require.NoError(t, err)
 			require.Equal(t, kerr.RebalanceInProgress.Code, code, "%v", refused)
 		}
@@ -226,7 +226,7 @@ func TestSilentWorkers(t *testing.T) {
 		require.EqualValues(t, 10, r.Steps[0].Position.Offset)
 	}
 	// It goes on as if nothing had happened, then as a member that holds all that it had.
-	f := &krframe.Commit{Ranges: []krframe.CommitRange{{Range: keyrange.Whole(), Lease: lease, Position: at(99), Release: true}}}
+	f := &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: lease, Position: at(99), Release: true}}}
 	code, _, err := silent.Commit(silent.c, "steady", 0, f)
 	require.NoError(t, err)
 	require.Equal(t, kerr.UnknownMemberID.Code, code)

@@ -18,7 +18,7 @@ func TestFrameTooLargeForTheLog(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	s := startSteady(t, d.Bootstrap)
-	sub := krframe.Subscription{Workers: []krframe.Worker{{ID: "a", Weight: 1}}, Reset: krframe.ResetDuration, ResetMillis: 1<<63 - 1}
+	sub := krframe.Subscription{Workers: []keyrange.DeclaredWorker{{ID: "a", Weight: 1}}, Reset: keyrange.ResetDuration, ResetMillis: 1<<63 - 1}
 	for i := range 60_000 {
 		h := krframe.HeldTopic{Topic: fmt.Sprintf("t%06d", i)}
 		for p := range int32(10) {
@@ -64,10 +64,10 @@ func TestRandomFrames(t *testing.T) {
 		p := int32(rng.IntN(8))
 		f := new(krframe.Commit)
 		for _, r := range a.Ranges("steady", p) {
-			f.Ranges = append(f.Ranges, krframe.CommitRange{Range: r.Range, Lease: r.Lease, Position: at(rng.Int64N(end + 1))})
+			f.Ranges = append(f.Ranges, keyrange.CommitRange{Range: r.Range, Lease: r.Lease, Position: at(rng.Int64N(end + 1))})
 		}
 		if i%2 == 0 {
-			f.Loads = []krframe.SlotLoad{{Slot: rng.Uint32(), PerMille: uint16(rng.IntN(1001))}}
+			f.Loads = []keyrange.SlotLoad{{Slot: rng.Uint32(), PerMille: uint16(rng.IntN(1001))}}
 		}
 		req := a.CommitRequest("steady", p, f)
 		req.Topics[0].Partitions[0].UnknownTags = kmsg.Tags{}

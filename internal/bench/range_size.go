@@ -8,8 +8,8 @@ import (
 	"runtime"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // The shape of the frontiers that are measured.
@@ -23,24 +23,24 @@ const (
 func rangeSize(_ context.Context, e *env) error {
 	m := group.New(group.DefaultConfig())
 	index := uint64(1)
-	apply := func(r group.Record) error {
+	apply := func(r image.Record) error {
 		index++
-		if out := m.ApplyAt(index, r); out.Code != group.None || out.Partitions != nil {
+		if out := m.ApplyAt(index, r); out.Code != image.None || out.Partitions != nil {
 			return fmt.Errorf("a record was refused: %+v", out)
 		}
 		return nil
 	}
-	begin := &group.SharedUpdate{
+	begin := &image.RangeUpdate{
 		Group: "g", Sequence: 1, Generation: 1, ProtocolType: "consumer", Begin: true, Applied: []string{"m"},
-		Members: []group.SharedMember{{
-			Member: group.MemberImage{MemberID: "m"}, Topics: []string{"orders"}, Generation: 1,
-			Workers: []group.WorkerImage{{Number: 1, ID: "w", Weight: 1}},
+		Members: []image.RangeMember{{
+			Member: image.MemberImage{MemberID: "m"}, Topics: []string{"orders"}, Generation: 1,
+			Workers: []image.WorkerImage{{Number: 1, ID: "w", Weight: 1}},
 		}},
 	}
 	for p := range int32(sizePartitions) {
 		begin.Changes = append(begin.Changes,
-			group.RangeChange{Kind: group.ChangeOpen, Topic: "orders", Partition: p, Position: keyrange.Position{LeaderEpoch: -1}},
-			group.RangeChange{Kind: group.ChangeGrant, Topic: "orders", Partition: p, Range: keyrange.Whole(), Worker: 1})
+			image.RangeChange{Kind: image.ChangeOpen, Topic: "orders", Partition: p, Position: keyrange.Position{LeaderEpoch: -1}},
+			image.RangeChange{Kind: image.ChangeGrant, Topic: "orders", Partition: p, Range: keyrange.Whole(), Worker: 1})
 	}
 	if err := apply(begin); err != nil {
 		return err
@@ -50,7 +50,7 @@ func rangeSize(_ context.Context, e *env) error {
 	for p := range int32(sizePartitions) {
 		// A member that has them all commits them all: the most that a frontier can take in one record.
 		r := frontierCommit(p, lease, dice)
-		b := protocol.AppendRecord(nil, r)
+		b := image.AppendRecord(nil, r)
 		inLog = max(inLog, len(b))
 		if err := apply(r); err != nil {
 			return err
@@ -68,18 +68,18 @@ func rangeSize(_ context.Context, e *env) error {
 }
 
 // frontierCommit moves the parts of a partition to offsets around a billion that differ by up to twenty thousand.
-func frontierCommit(partition int32, lease keyrange.Lease, dice *rand.Rand) *group.RangeCommit {
-	c := group.RangePartition{Partition: partition, Form: group.CommitFine, End: math.MaxInt64}
+func frontierCommit(partition int32, lease keyrange.Lease, dice *rand.Rand) *image.RangeCommit {
+	c := image.RangePartition{Partition: partition, Form: image.CommitFine, End: math.MaxInt64}
 	width := uint64(1<<32) / sizeSteps
 	for i := range uint64(sizeSteps) {
-		c.Entries = append(c.Entries, group.RangeEntry{
+		c.Entries = append(c.Entries, keyrange.CommitRange{
 			Range: keyrange.Range{Lo: uint32(i * width), Hi: uint32((i+1)*width - 1)}, Lease: lease,
 			Position: keyrange.Position{Offset: 1_000_000_000 + int64(i%2)*10_000 + dice.Int64N(10_000), LeaderEpoch: 7},
 		})
 	}
-	return &group.RangeCommit{
-		Group: "g", Guard: group.Guard{Generation: 1, MemberID: "m"}, MaxSteps: sizeSteps,
-		Topics: []group.RangeTopic{{Name: "orders", Partitions: []group.RangePartition{c}}},
+	return &image.RangeCommit{
+		Group: "g", Guard: image.Guard{Generation: 1, MemberID: "m"}, MaxSteps: sizeSteps,
+		Topics: []image.RangeTopic{{Name: "orders", Partitions: []image.RangePartition{c}}},
 	}
 }
 
@@ -94,8 +94,8 @@ func liveHeap() uint64 {
 // frontierShape returns the fewest steps and the most bytes of the frontiers that the state machine holds.
 func frontierShape(m *group.Machine) (steps, bytes int) {
 	steps = math.MaxInt
-	m.TakeDirty(func(_ group.Key, r group.Record) {
-		image, ok := r.(*group.GroupImage)
+	m.TakeDirty(func(_ image.Key, r image.Record) {
+		image, ok := r.(*image.GroupImage)
 		if !ok || image.Shared == nil {
 			return
 		}

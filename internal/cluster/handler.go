@@ -5,12 +5,11 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/replicated"
-	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 var kind = replicated.Kind[nodes.Image]{
-	Name: "the nodes", Key: protocol.NodesKey, Is: protocol.IsNodes, Append: protocol.AppendNodes, Decode: protocol.DecodeNodes,
+	Name: "the nodes", Key: nodes.CopyKey, Is: nodes.IsRecord, Append: nodes.Append, Decode: nodes.Decode,
 	Follows: (*nodes.Image).Follows,
 }
 

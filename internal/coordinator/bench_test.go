@@ -16,9 +16,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	clients "github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -192,9 +193,9 @@ func BenchmarkCollect(b *testing.B) {
 		b.StopTimer()
 		require.NoError(b, loop.Load(1, copied.next()))
 		for i := range 10_000 {
-			loop.Apply(Batch{Index: 2, Commands: [][]byte{protocol.AppendRecord(nil, &group.OffsetCommit{
-				Group: fmt.Sprintf("group-%d", i), Guard: group.Guard{Generation: -1, Simple: true}, ExpireTime: -1,
-				Topics: []group.OffsetTopic{{Name: "orders", ID: orders.ID, Partitions: []group.OffsetPartition{{Offset: 3, LeaderEpoch: -1}}}},
+			loop.Apply(Batch{Index: 2, Commands: [][]byte{image.AppendRecord(nil, &image.OffsetCommit{
+				Group: fmt.Sprintf("group-%d", i), Guard: image.Guard{Generation: -1, Simple: true}, ExpireTime: -1,
+				Topics: []image.OffsetTopic{{Name: "orders", ID: orders.ID, Partitions: []image.OffsetPartition{{Offset: 3, LeaderEpoch: -1}}}},
 			})}})
 		}
 		b.StartTimer()
@@ -208,14 +209,14 @@ func million(b *testing.B) (*Loop, copyOf) {
 	copied := copyOf{}
 	for i := range 10_000 {
 		name := fmt.Sprintf("group-%d", i)
-		g := &group.GroupImage{Meta: group.GroupMeta{Group: name, Sequence: 1}, Topics: []group.StoredTopic{{Name: "orders", ID: orders.ID}}}
+		g := &image.GroupImage{Meta: image.GroupMeta{Group: name, Sequence: 1}, Topics: []image.StoredTopic{{Name: "orders", ID: orders.ID}}}
 		for p := range int32(100) {
-			g.Topics[0].Partitions = append(g.Topics[0].Partitions, group.StoredOffset{
-				OffsetPartition: group.OffsetPartition{Partition: p, LeaderEpoch: 3, Offset: int64(i) * 1000},
+			g.Topics[0].Partitions = append(g.Topics[0].Partitions, image.StoredOffset{
+				OffsetPartition: image.OffsetPartition{Partition: p, LeaderEpoch: 3, Offset: int64(i) * 1000},
 				CommitTime:      1764442800000 + int64(i), ExpireTime: -1,
 			})
 		}
-		copied[string(protocol.AppendKey(nil, group.Key{Kind: group.KindGroup, Name: name}))] = string(protocol.AppendRecord(nil, g))
+		copied[string(image.AppendKey(nil, image.Key{Kind: image.KindGroup, Name: name}))] = string(image.AppendRecord(nil, g))
 	}
 	return benchLoop(b), copied
 }
@@ -229,7 +230,7 @@ func BenchmarkRangeCommit(b *testing.B) {
 	for p := range int32(10) {
 		offsets := loop.cfg.Offsets.(*modelOffsets)
 		offsets.set(func() { offsets.ends = map[int32]int64{p: 1 << 40} })
-		loop.kafka.ListOffsets([]group.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: group.AskLatest}})
+		loop.kafka.ListOffsets([]event.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: event.AskLatest}})
 		offsets.set(func() { offsets.ends = nil })
 	}
 	var msgs []*wire.OffsetCommit
@@ -295,7 +296,7 @@ func rangeCommit(b *testing.B, loop *Loop, name string) *kmsg.OffsetCommitReques
 	for _, p := range f.Topics[0].Partitions {
 		rp := kmsg.NewOffsetCommitRequestTopicPartition()
 		rp.Partition, rp.Offset = p.Partition, -1
-		rp.UnknownTags.Set(krframe.Tag, krframe.AppendCommit(nil, &krframe.Commit{Ranges: []krframe.CommitRange{
+		rp.UnknownTags.Set(krframe.Tag, krframe.AppendCommit(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{
 			{Range: p.Ranges[0].Range, Lease: p.Ranges[0].Lease, Position: keyrange.Position{LeaderEpoch: -1}},
 		}}))
 		out.Topics[0].Partitions = append(out.Topics[0].Partitions, rp)

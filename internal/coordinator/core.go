@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/protocol"
 )
@@ -16,7 +18,7 @@ import (
 // so can a simulation.
 type Core struct {
 	m       *group.Machine
-	decoder protocol.Decoder
+	decoder image.Decoder
 	topics  *kafka.ImageTopics
 	ranges  *rangeGroups
 
@@ -49,9 +51,9 @@ type Request struct {
 }
 
 type pending struct {
-	token group.Token
+	token event.Token
 	at    time.Time
-	rec   group.Record // kept for the hot records only, to spare the decoding; see applyOne
+	rec   image.Record // kept for the hot records only, to spare the decoding; see applyOne
 }
 
 // seenTopic is a topic that was reported to the machine. Repeats are dropped for seenPause, so that a burst of commits proposes
@@ -66,16 +68,16 @@ const seenPause = 5 * time.Second
 type heldRead struct {
 	req  *Request
 	resp kmsg.Response
-	code group.Code
+	code image.Code
 }
 
 // Output is what the core wants done, in this order: notices, proposals, asks, replies. Notices and proposals may share memory
 // with requests, which is given back by their reply.
 type Output struct {
-	Notices   []group.Notice
+	Notices   []event.Notice
 	Proposals []Proposal
 	Replies   []Reply
-	Asks      []group.Ask // ask Kafka, and tell the answers with [Core.Listed]
+	Asks      []event.Ask // ask Kafka, and tell the answers with [Core.Listed]
 	Confirm   bool        // start a proof of leadership, and tell its end with [Core.Confirmed]
 }
 
@@ -90,10 +92,10 @@ type Reply struct {
 	To   Replier
 	Resp kmsg.Response
 	Key  int16
-	Code group.Code // for metrics
+	Code image.Code // for metrics
 	Fate fate
 	// Refused are the refused ranges of a commit, for metrics; nil: none.
-	Refused [][]group.RefusedRange
+	Refused [][]image.RefusedRange
 }
 
 // NewCore returns a core with an empty machine that does not lead.
@@ -142,10 +144,10 @@ func (c *Core) Serve(now time.Time, r *Request) {
 		return
 	}
 	id := c.waiting.add(r)
-	ev := r.Event(group.ReqID(id))
+	ev := r.Event(event.ReqID(id))
 	if ev == nil {
 		c.waiting.take(id)
-		c.reply(r, r.Answer(nil), group.None, fateAnswered)
+		c.reply(r, r.Answer(nil), image.None, fateAnswered)
 		return
 	}
 	c.effects(now, c.m.Step(now, ev))
@@ -157,19 +159,19 @@ func (c *Core) Seen(now time.Time, t Topic) {
 		return
 	}
 	c.seen[t.Name] = seenTopic{t, now.Add(seenPause)}
-	c.effects(now, c.m.Step(now, group.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions}))
+	c.effects(now, c.m.Step(now, event.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions}))
 }
 
 // Gone tells the machine that a topic does not exist any more.
 func (c *Core) Gone(now time.Time, t Topic) {
 	delete(c.seen, t.Name)
-	c.effects(now, c.m.Step(now, group.TopicGone{Name: t.Name, ID: t.ID}))
+	c.effects(now, c.m.Step(now, event.TopicGone{Name: t.Name, ID: t.ID}))
 }
 
 // Listed tells the answers to [Output.Asks], of one group or more, in any order.
-func (c *Core) Listed(now time.Time, answers []group.ListedOffset) {
+func (c *Core) Listed(now time.Time, answers []event.ListedOffset) {
 	var order []string
-	byGroup := make(map[string][]group.ListedOffset)
+	byGroup := make(map[string][]event.ListedOffset)
 	for _, a := range answers {
 		if byGroup[a.Group] == nil {
 			order = append(order, a.Group)
@@ -177,7 +179,7 @@ func (c *Core) Listed(now time.Time, answers []group.ListedOffset) {
 		byGroup[a.Group] = append(byGroup[a.Group], a)
 	}
 	for _, name := range order {
-		c.effects(now, c.m.Step(now, group.OffsetsListed{Group: name, Answers: byGroup[name]}))
+		c.effects(now, c.m.Step(now, event.OffsetsListed{Group: name, Answers: byGroup[name]}))
 	}
 }
 
@@ -188,10 +190,10 @@ func (c *Core) Tick(now time.Time) {
 		if !ok {
 			break
 		}
-		c.fail(now, ref, group.CoordinatorNotAvailable)
+		c.fail(now, ref, image.CoordinatorNotAvailable)
 	}
 	if at, ok := c.m.NextDeadline(); ok && !at.After(now) {
-		c.effects(now, c.m.Step(now, group.Tick{}))
+		c.effects(now, c.m.Step(now, event.Tick{}))
 	}
 }
 
@@ -226,7 +228,7 @@ func (c *Core) Resign(now time.Time) {
 	c.deadline = deadlines{timeout: c.deadline.timeout}
 	c.waiting.all(func(id uint64) {
 		r, _ := c.waiting.take(id)
-		c.reply(r, r.Fail(group.NotCoordinator), group.NotCoordinator, fateUnknown)
+		c.reply(r, r.Fail(image.NotCoordinator), image.NotCoordinator, fateUnknown)
 	})
 	c.failReads(&c.held)
 	c.failReads(&c.proving)
@@ -264,7 +266,7 @@ func (c *Core) Apply(now time.Time, b *Batch, took func(time.Duration)) error {
 
 func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(time.Duration)) error {
 	p, own := c.pending.take(ref)
-	var rec group.Record
+	var rec image.Record
 	if own && p.rec != nil {
 		// cmd was encoded from this record, so decoding would give an equal one. The record's memory lives until its request is
 		// answered.
@@ -282,13 +284,13 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 		if took != nil {
 			took(now.Sub(p.at))
 		}
-		c.effects(now, c.m.Step(now, group.Committed{Token: p.token, Outcome: out}))
+		c.effects(now, c.m.Step(now, event.Committed{Token: p.token, Outcome: out}))
 	}
 	return nil
 }
 
 // effects carries out what a step asked for. It does not call the machine, so that e stays valid.
-func (c *Core) effects(now time.Time, e group.Effects) {
+func (c *Core) effects(now time.Time, e event.Effects) {
 	c.out.Notices = append(c.out.Notices, e.Notices...)
 	c.out.Asks = append(c.out.Asks, e.Asks...)
 	for i := range e.Proposals {
@@ -296,7 +298,7 @@ func (c *Core) effects(now time.Time, e group.Effects) {
 		ref := c.pending.add(pending{token: p.Token, at: now, rec: hot(p.Record)})
 		c.deadline.add(ref, now)
 		from := len(c.arena)
-		c.arena = protocol.AppendRecord(c.arena, p.Record)
+		c.arena = image.AppendRecord(c.arena, p.Record)
 		c.out.Proposals = append(c.out.Proposals, Proposal{Ref: ref, from: from, to: len(c.arena)})
 	}
 	for i := range e.Replies {
@@ -307,7 +309,7 @@ func (c *Core) effects(now time.Time, e group.Effects) {
 		}
 		code := resultCode(res)
 		resp := r.Answer(res)
-		if commit, ok := res.(*group.CommitResult); ok {
+		if commit, ok := res.(*event.CommitResult); ok {
 			c.out.Replies = append(c.out.Replies, Reply{To: r.To, Resp: resp, Key: r.Key, Code: code, Fate: c.fateOf(r.Key, code), Refused: commit.Refused})
 			continue
 		}
@@ -320,63 +322,63 @@ func (c *Core) effects(now time.Time, e group.Effects) {
 }
 
 // hot keeps commits, which are frequent; other records are decoded again.
-func hot(r group.Record) group.Record {
+func hot(r image.Record) image.Record {
 	switch r.(type) {
-	case *group.OffsetCommit, *group.RangeCommit:
+	case *image.OffsetCommit, *image.RangeCommit:
 		return r
 	}
 	return nil
 }
 
-func (c *Core) reply(r *Request, resp kmsg.Response, code group.Code, f fate) {
+func (c *Core) reply(r *Request, resp kmsg.Response, code image.Code, f fate) {
 	c.out.Replies = append(c.out.Replies, Reply{To: r.To, Resp: resp, Key: r.Key, Code: code, Fate: f})
 }
 
 // resultCode is the code that a result is counted under: its own, or the first one inside that is not None.
-func resultCode(res group.Result) group.Code {
+func resultCode(res event.Result) image.Code {
 	switch r := res.(type) {
-	case *group.CommitResult:
+	case *event.CommitResult:
 		return firstCode(r.Code, r.Partitions)
-	case group.HeartbeatResult:
+	case event.HeartbeatResult:
 		return r.Code
-	case group.JoinResult:
+	case event.JoinResult:
 		return r.Code
-	case group.SyncResult:
+	case event.SyncResult:
 		return r.Code
-	case group.LeaveResult:
+	case event.LeaveResult:
 		code := r.Code
-		for i := 0; code == group.None && i < len(r.Members); i++ {
+		for i := 0; code == image.None && i < len(r.Members); i++ {
 			code = r.Members[i].Code
 		}
 		return code
-	case group.FetchResult:
+	case event.FetchResult:
 		for i := range r.Groups {
-			if r.Groups[i].Code != group.None {
+			if r.Groups[i].Code != image.None {
 				return r.Groups[i].Code
 			}
 		}
-	case group.DeleteOffsetsResult:
+	case event.DeleteOffsetsResult:
 		return firstCode(r.Code, r.Partitions)
-	case group.DescribeResult:
+	case event.DescribeResult:
 		for i := range r.Groups {
-			if r.Groups[i].Code != group.None {
+			if r.Groups[i].Code != image.None {
 				return r.Groups[i].Code
 			}
 		}
-	case group.ListResult:
+	case event.ListResult:
 		return r.Code
-	case group.DeleteGroupsResult:
+	case event.DeleteGroupsResult:
 		for _, g := range r.Groups {
-			if g.Code != group.None {
+			if g.Code != image.None {
 				return g.Code
 			}
 		}
 	}
-	return group.None
+	return image.None
 }
 
-func firstCode(code group.Code, rest []group.Code) group.Code {
-	for i := 0; code == group.None && i < len(rest); i++ {
+func firstCode(code image.Code, rest []image.Code) image.Code {
+	for i := 0; code == image.None && i < len(rest); i++ {
 		code = rest[i]
 	}
 	return code

@@ -5,7 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -30,7 +31,7 @@ func (c *Core) serves(r *Request) bool {
 
 // Failed tells that own proposals were not committed, or, with maybe, that nobody knows. Then the record may yet be applied;
 // the client has had a retriable error by then.
-func (c *Core) Failed(now time.Time, refs []uint64, code group.Code, maybe bool) {
+func (c *Core) Failed(now time.Time, refs []uint64, code image.Code, maybe bool) {
 	c.losing = fateUntouched
 	if maybe {
 		c.losing = fateUnknown
@@ -41,17 +42,17 @@ func (c *Core) Failed(now time.Time, refs []uint64, code group.Code, maybe bool)
 	c.losing = fateAnswered
 }
 
-func (c *Core) fail(now time.Time, ref uint64, code group.Code) {
+func (c *Core) fail(now time.Time, ref uint64, code image.Code) {
 	if p, ok := c.pending.take(ref); ok {
-		c.effects(now, c.m.Step(now, group.ProposalFailed{Token: p.token, Err: code}))
+		c.effects(now, c.m.Step(now, event.ProposalFailed{Token: p.token, Err: code}))
 	}
 }
 
 // fateOf returns the fate of a request with a result code. OffsetCommit, OffsetDelete and LeaveGroup share the fate of their one
 // record. (A LeaveGroup has also removed its member from memory, but a retry is harmless.) Any other request that waited for a
 // record has changed the machine.
-func (c *Core) fateOf(key int16, code group.Code) fate {
-	if c.losing == fateAnswered || code != group.NotCoordinator {
+func (c *Core) fateOf(key int16, code image.Code) fate {
+	if c.losing == fateAnswered || code != image.NotCoordinator {
 		return fateAnswered
 	}
 	switch kmsg.Key(key) { //nolint:exhaustive // everything else is the same.

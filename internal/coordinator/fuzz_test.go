@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	clients "github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/protocol"
@@ -77,10 +78,10 @@ func rangeSeeds() (out [][]byte) {
 	m := clients.NewRangeMember("g", "orders", "w", "v")
 	m.ID, m.Generation = "client-id-1", 1
 	anonymous := clients.NewRangeMember("g", "orders", "w", "v")
-	commit := &krframe.Commit{Ranges: []krframe.CommitRange{
+	commit := &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: keyrange.Range{Hi: 99}, Lease: 3, Position: keyrange.Position{Offset: 5, LeaderEpoch: -1}},
 		{Range: keyrange.Range{Lo: 100, Hi: math.MaxUint32}, Lease: 3, Release: true, Position: keyrange.Position{Offset: 7, LeaderEpoch: 2}},
-	}, Loads: []krframe.SlotLoad{{Slot: 7, PerMille: 900}}}
+	}, Loads: []keyrange.SlotLoad{{Slot: 7, PerMille: 900}}}
 	coarse := &krframe.Commit{Coarse: &krframe.CoarseCommit{Worker: "w", Applied: 4, Position: keyrange.Position{Offset: 6, LeaderEpoch: -1}}}
 	text := commitRequest("g", m.ID, 1, "orders", 1, 3)
 	text.Topics[0].Partitions[0].Metadata = new(string(krframe.AppendMetadata(nil, commit)))
@@ -168,11 +169,11 @@ func (b *bench) settle(now time.Time) {
 }
 
 // answered gives each log ten records.
-func answered(asks []group.Ask) []group.ListedOffset {
-	out := make([]group.ListedOffset, len(asks))
+func answered(asks []event.Ask) []event.ListedOffset {
+	out := make([]event.ListedOffset, len(asks))
 	for i, a := range asks {
-		out[i] = group.ListedOffset{Ask: a, Offset: 10, LeaderEpoch: 1}
-		if a.At == group.AskEarliest {
+		out[i] = event.ListedOffset{Ask: a, Offset: 10, LeaderEpoch: 1}
+		if a.At == event.AskEarliest {
 			out[i].Offset = 1
 		}
 	}
@@ -214,7 +215,7 @@ func FuzzServe(f *testing.F) {
 			now = now.Add(time.Duration(wait) * time.Second)
 			b.core.Tick(now)
 			b.settle(now)
-			req, err := protocol.New(msg, group.Client{ID: "client", Host: "/127.0.0.1"}, func() string {
+			req, err := protocol.New(msg, image.Client{ID: "client", Host: "/127.0.0.1"}, func() string {
 				fresh++
 				return "id-" + string(rune('0'+fresh%10))
 			})
@@ -227,7 +228,7 @@ func FuzzServe(f *testing.F) {
 				question.Missing(known)
 				answer := protocol.Answer{Topics: known}
 				if wait%2 == 1 {
-					answer.Absent = group.CoordinatorNotAvailable
+					answer.Absent = image.CoordinatorNotAvailable
 				}
 				if wait%4 != 3 {
 					answer.Ends = endsAt(10)
@@ -254,9 +255,9 @@ func FuzzServe(f *testing.F) {
 
 func dirty(c *Core) map[string]string {
 	out := map[string]string{}
-	c.m.TakeDirty(func(k group.Key, r group.Record) {
+	c.m.TakeDirty(func(k image.Key, r image.Record) {
 		if r != nil {
-			out[string(protocol.AppendKey(nil, k))] = string(protocol.AppendRecord(nil, r))
+			out[string(image.AppendKey(nil, k))] = string(image.AppendRecord(nil, r))
 		}
 	})
 	return out
@@ -265,25 +266,25 @@ func dirty(c *Core) map[string]string {
 // FuzzRestore: a value of a snapshot or of the copy, however damaged, is restored or refused; what is restored is written
 // again alike.
 func FuzzRestore(f *testing.F) {
-	add := func(k group.Key, r group.Record) { f.Add(protocol.AppendKey(nil, k), protocol.AppendRecord(nil, r)) }
-	add(group.Key{Kind: group.KindTopic, Name: "orders"}, &group.TopicUpsert{Name: "orders", ID: orders.ID, Partitions: 6})
+	add := func(k image.Key, r image.Record) { f.Add(image.AppendKey(nil, k), image.AppendRecord(nil, r)) }
+	add(image.Key{Kind: image.KindTopic, Name: "orders"}, &image.TopicUpsert{Name: "orders", ID: orders.ID, Partitions: 6})
 	instance := "i"
-	add(group.Key{Kind: group.KindGroup, Name: "g"}, &group.GroupImage{
-		Meta: group.GroupMeta{
-			Group: "g", Sequence: 4, Phase: group.PhaseStable, Generation: 3, ProtocolType: "consumer", Protocol: "range", Leader: "a",
-			Members: []group.MemberImage{
-				{MemberID: "a", SessionTimeout: 1000, RebalanceTimeout: 1000, Protocols: []group.Protocol{{Name: "range", Metadata: []byte{0, 1, 0, 0, 0, 0, 0, 0, 0, 0}}}},
+	add(image.Key{Kind: image.KindGroup, Name: "g"}, &image.GroupImage{
+		Meta: image.GroupMeta{
+			Group: "g", Sequence: 4, Phase: image.PhaseStable, Generation: 3, ProtocolType: "consumer", Protocol: "range", Leader: "a",
+			Members: []image.MemberImage{
+				{MemberID: "a", SessionTimeout: 1000, RebalanceTimeout: 1000, Protocols: []image.Protocol{{Name: "range", Metadata: []byte{0, 1, 0, 0, 0, 0, 0, 0, 0, 0}}}},
 				{MemberID: "b", InstanceID: &instance, Assignment: []byte{1}},
 			},
 		},
-		Topics: []group.StoredTopic{{Name: "orders", ID: orders.ID, Partitions: []group.StoredOffset{
-			{OffsetPartition: group.OffsetPartition{Offset: 7, LeaderEpoch: -1, Metadata: "m"}, CommitTime: 5, ExpireTime: -1},
-			{OffsetPartition: group.OffsetPartition{Partition: math.MaxInt32, Offset: 7}, CommitTime: 5, ExpireTime: 9},
+		Topics: []image.StoredTopic{{Name: "orders", ID: orders.ID, Partitions: []image.StoredOffset{
+			{OffsetPartition: image.OffsetPartition{Offset: 7, LeaderEpoch: -1, Metadata: "m"}, CommitTime: 5, ExpireTime: -1},
+			{OffsetPartition: image.OffsetPartition{Partition: math.MaxInt32, Offset: 7}, CommitTime: 5, ExpireTime: 9},
 		}}},
 	})
 	f.Fuzz(func(t *testing.T, k, v []byte) {
 		c := NewCore(groupConfig())
-		var dec protocol.Decoder
+		var dec image.Decoder
 		if load(c.m, &dec, k, v) != nil {
 			return
 		}

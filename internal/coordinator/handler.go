@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -52,13 +52,13 @@ func (l *Loop) Resign(leader uint64) {
 func (l *Loop) Collect() (index uint64, changes []raftstore.Change) {
 	err := l.call(func(time.Time) {
 		index = l.core.index
-		l.core.m.TakeDirty(func(key group.Key, rec group.Record) {
-			k := protocol.AppendKey(make([]byte, 0, 1+len(key.Name)), key)
+		l.core.m.TakeDirty(func(key image.Key, rec image.Record) {
+			k := image.AppendKey(make([]byte, 0, 1+len(key.Name)), key)
 			if rec == nil {
 				changes = append(changes, raftstore.Change{Key: k})
 				return
 			}
-			l.core.scratch = protocol.AppendRecord(l.core.scratch[:0], rec)
+			l.core.scratch = image.AppendRecord(l.core.scratch[:0], rec)
 			changes = append(changes, raftstore.Change{Key: k, Value: append([]byte(nil), l.core.scratch...)})
 		})
 	})
@@ -71,7 +71,7 @@ func (l *Loop) Collect() (index uint64, changes []raftstore.Change) {
 // Load replaces the whole state by the values that next yields. On an error the old state stays.
 func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err error)) error {
 	m := group.New(l.cfg.Group)
-	var dec protocol.Decoder
+	var dec image.Decoder
 	for {
 		k, v, ok, err := next()
 		if err != nil {
@@ -84,7 +84,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 			return err
 		}
 	}
-	m.TakeDirty(func(group.Key, group.Record) {})
+	m.TakeDirty(func(image.Key, image.Record) {})
 	return l.call(func(now time.Time) {
 		if l.core.leading {
 			l.core.Resign(now)
@@ -96,8 +96,8 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 }
 
 // load applies one value of the materialised copy.
-func load(m *group.Machine, dec *protocol.Decoder, k, v []byte) error {
-	key, err := protocol.DecodeKey(k)
+func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
+	key, err := image.DecodeKey(k)
 	if err != nil {
 		return err
 	}
@@ -106,18 +106,18 @@ func load(m *group.Machine, dec *protocol.Decoder, k, v []byte) error {
 		return fmt.Errorf("value of %q: %w", key.Name, err)
 	}
 	switch r := rec.(type) {
-	case *group.GroupImage:
-		if key != (group.Key{Kind: group.KindGroup, Name: r.Meta.Group}) {
+	case *image.GroupImage:
+		if key != (image.Key{Kind: image.KindGroup, Name: r.Meta.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the group %q", key.Name, r.Meta.Group)
 		}
-	case *group.TopicUpsert:
-		if key != (group.Key{Kind: group.KindTopic, Name: r.Name}) {
+	case *image.TopicUpsert:
+		if key != (image.Key{Kind: image.KindTopic, Name: r.Name}) {
 			return fmt.Errorf("coordinator: the key %q holds the topic %q", key.Name, r.Name)
 		}
 	default:
 		return fmt.Errorf("coordinator: the key %q holds a record of type %T", key.Name, rec)
 	}
-	if out := m.Apply(rec); out.Code != group.None || out.Stale {
+	if out := m.Apply(rec); out.Code != image.None || out.Stale {
 		return fmt.Errorf("coordinator: the value of %q cannot be restored (code %d, stale %t)", key.Name, out.Code, out.Stale)
 	}
 	return nil

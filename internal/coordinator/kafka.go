@@ -3,7 +3,8 @@ package coordinator
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // loopGroups implements [kafka.Groups].
@@ -13,10 +14,10 @@ func (l loopGroups) Leading() bool { return l.leading.Load() }
 
 func (l loopGroups) AllTopics() (known, held []Topic) {
 	_ = l.call(func(time.Time) { // after Close there is nothing to check
-		l.core.m.Topics(func(name string, id group.TopicID, partitions int32) {
+		l.core.m.Image().Topics(func(name string, id image.TopicID, partitions int32) {
 			known = append(known, Topic{Name: name, ID: id, Partitions: partitions})
 		})
-		l.core.m.HeldTopics(func(name string, id group.TopicID) {
+		l.core.m.Image().HeldTopics(func(name string, id image.TopicID) {
 			held = append(held, Topic{Name: name, ID: id})
 		})
 	})
@@ -29,7 +30,7 @@ func (l loopGroups) HeldBy(groups []string) (held []Topic) {
 	}
 	_ = l.call(func(time.Time) { // after Close there is no answer to prepare
 		for _, name := range groups {
-			l.core.m.TopicsOf(name, func(topic string, id group.TopicID) { held = append(held, Topic{Name: topic, ID: id}) })
+			l.core.m.Image().TopicsOf(name, func(topic string, id image.TopicID) { held = append(held, Topic{Name: topic, ID: id}) })
 		}
 	})
 	return held
@@ -46,7 +47,7 @@ func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(
 func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(now, t) }) }
 
 // askOffsets puts the machine's questions to Kafka, away from the loop; the answers come back through the inbox.
-func (l *Loop) askOffsets(asks []group.Ask) {
+func (l *Loop) askOffsets(asks []event.Ask) {
 	l.done.Go(func() {
 		answers := l.kafka.ListOffsets(asks)
 		l.do(func(now time.Time) { l.core.Listed(now, answers) })

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -349,14 +350,14 @@ func (l *Loop) confirm() {
 
 // code is what a client gets for an error of the log: that there is another coordinator, that it will never work, or to
 // try again.
-func (l *Loop) code(err error) group.Code {
+func (l *Loop) code(err error) image.Code {
 	switch {
 	case errors.Is(err, raftstore.ErrNotLeader):
-		return group.NotCoordinator
+		return image.NotCoordinator
 	case errors.Is(err, raftstore.ErrTooLarge): // as Kafka, when a group does not fit into one record
-		return group.UnknownServerError
+		return image.UnknownServerError
 	}
-	return group.CoordinatorNotAvailable
+	return image.CoordinatorNotAvailable
 }
 
 // statPause is the least time between two settings of the gauges.

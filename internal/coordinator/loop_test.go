@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -58,9 +58,9 @@ func TestPipelinedCommitsTakeEffectInOrder(t *testing.T) {
 	w.settle()
 	var offsets []int64
 	for _, c := range w.log.queue {
-		rec, err := protocol.DecodeRecord(c.cmd)
+		rec, err := image.DecodeRecord(c.cmd)
 		require.NoError(t, err)
-		if c, ok := rec.(*group.OffsetCommit); ok {
+		if c, ok := rec.(*image.OffsetCommit); ok {
 			offsets = append(offsets, c.Topics[0].Partitions[0].Offset)
 		}
 	}
@@ -196,7 +196,7 @@ func TestASessionEndsByTheClock(t *testing.T) {
 	w.clock.advance(10 * time.Second)
 	w.settle()
 	require.EqualValues(t, 25, get[*kmsg.HeartbeatResponse](t, w.send(&kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: gen}, 3)).ErrorCode)
-	require.NotEmpty(t, w.lines.FilterMessage(string(group.MemberExpired)).All())
+	require.NotEmpty(t, w.lines.FilterMessage(string(event.MemberExpired)).All())
 }
 
 func TestCloseAnswersWhatWaits(t *testing.T) {
@@ -249,7 +249,7 @@ func TestARecordOfANewerReleaseStopsTheNode(t *testing.T) {
 	})
 	w.loop.Apply(Batch{Index: 9, Commands: [][]byte{{250, 1, 2}}})
 	err := <-fatal
-	require.ErrorIs(t, err, protocol.ErrRecordFormat)
+	require.ErrorIs(t, err, image.ErrRecordFormat)
 	require.ErrorContains(t, err, "entry 9")
 }
 
@@ -259,20 +259,20 @@ func TestViews(t *testing.T) {
 	require.Zero(t, commitCode(t, w.commit("g", id, gen, 42)))
 	list, err := w.loop.Groups(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []group.ListedGroup{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, list)
+	require.Equal(t, []event.ListedGroup{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, list)
 	d, ok, err := w.loop.Group(t.Context(), "g")
 	require.NoError(t, err)
 	require.True(t, ok)
 	heard := d.Members[0].Heard
 	require.WithinDuration(t, w.clock.Now(), time.UnixMilli(heard), 10*time.Second)
-	require.Equal(t, group.DescribedGroup{
+	require.Equal(t, event.DescribedGroup{
 		Group: "g", State: "Stable", ProtocolType: "consumer", Protocol: "range", Generation: gen, Leader: id,
-		Members: []group.DescribedMember{{
-			MemberID: id, Client: group.Client{ID: "client", Host: "/127.0.0.1"}, Heard: heard,
+		Members: []event.DescribedMember{{
+			MemberID: id, Client: image.Client{ID: "client", Host: "/127.0.0.1"}, Heard: heard,
 			Metadata: d.Members[0].Metadata, Assignment: d.Members[0].Assignment,
 		}},
 	}, d.DescribedGroup)
-	require.Equal(t, []group.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []group.FetchedPartition{{Offset: 42, LeaderEpoch: -1}}}}, d.Offsets)
+	require.Equal(t, []event.FetchedTopic{{Topic: "orders", ID: orders.ID, Partitions: []event.FetchedPartition{{Offset: 42, LeaderEpoch: -1}}}}, d.Offsets)
 	_, ok, err = w.loop.Group(t.Context(), "missing")
 	require.NoError(t, err)
 	require.False(t, ok)

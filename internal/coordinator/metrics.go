@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // Metrics are the coordinator's Prometheus metrics. None has a label per group: there may be a hundred thousand of them.
@@ -104,7 +105,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Help: "Key ranges of commits that were refused, by error code.",
 		}, []string{"code"}),
 	}
-	for _, code := range []group.Code{group.RebalanceInProgress, group.IllegalGeneration, group.OffsetOutOfRange, group.CoordinatorLoadInProgress} {
+	for _, code := range []image.Code{image.RebalanceInProgress, image.IllegalGeneration, image.OffsetOutOfRange, image.CoordinatorLoadInProgress} {
 		m.refused.WithLabelValues(strconv.Itoa(int(code))) // there from the start, so that a rate can be taken
 	}
 	reg.MustRegister(m.requests, m.proposal, m.inputs, m.rounds, m.lag, m.notices, m.askFailed, m.endsFailed, m.groups, m.members, m.offsets,
@@ -115,7 +116,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 }
 
 // answered counts a response. It is on the path of every commit: the counters are found without a map.
-func (m *Metrics) answered(key int16, code group.Code) {
+func (m *Metrics) answered(key int16, code image.Code) {
 	if key == ownQuestion {
 		return
 	}
@@ -138,7 +139,7 @@ func (m *Metrics) answered(key int16, code group.Code) {
 	(*p).Inc()
 }
 
-func (m *Metrics) counter(key int16, code group.Code) prometheus.Counter {
+func (m *Metrics) counter(key int16, code image.Code) prometheus.Counter {
 	return m.requests.WithLabelValues(kmsg.NameForKey(key), strconv.Itoa(int(code)))
 }
 
@@ -175,7 +176,7 @@ func (m *Metrics) gauges(s group.Stats, waiting, proposals int, leading bool) {
 }
 
 // set sets the gauges of shared groups.
-func (m *rangeMetrics) set(s *group.SharedStats, now time.Time) {
+func (m *rangeMetrics) set(s *image.RangeStats, now time.Time) {
 	age := func(since int64) float64 {
 		if since == 0 {
 			return 0
@@ -194,7 +195,7 @@ func (m *rangeMetrics) set(s *group.SharedStats, now time.Time) {
 }
 
 // refusedRanges counts the refused ranges of a commit.
-func (m *Metrics) refusedRanges(refused [][]group.RefusedRange) {
+func (m *Metrics) refusedRanges(refused [][]image.RefusedRange) {
 	for _, partition := range refused {
 		for _, r := range partition {
 			m.refused.WithLabelValues(strconv.Itoa(int(r.Code))).Inc()

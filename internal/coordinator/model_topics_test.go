@@ -6,7 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // modelTopics is what Kafka has.
@@ -14,7 +15,7 @@ type modelTopics struct {
 	mu    sync.Mutex
 	cache map[string]Topic // what is known without asking
 	kafka map[string]Topic
-	gone  map[group.TopicID]bool
+	gone  map[image.TopicID]bool
 	down  error
 	asks  int
 	mute  map[string]bool          // names that Kafka does not answer for
@@ -24,7 +25,7 @@ type modelTopics struct {
 }
 
 func newModelTopics(ts ...Topic) *modelTopics {
-	m := &modelTopics{cache: map[string]Topic{}, kafka: map[string]Topic{}, gone: map[group.TopicID]bool{}, done: make(chan struct{}, 1024)}
+	m := &modelTopics{cache: map[string]Topic{}, kafka: map[string]Topic{}, gone: map[image.TopicID]bool{}, done: make(chan struct{}, 1024)}
 	for _, t := range ts {
 		m.cache[t.Name], m.kafka[t.Name] = t, t
 	}
@@ -38,7 +39,7 @@ func (m *modelTopics) ByName(name string) (Topic, bool) {
 	return t, ok
 }
 
-func (m *modelTopics) ByID(id group.TopicID) (Topic, bool) {
+func (m *modelTopics) ByID(id image.TopicID) (Topic, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.cache {
@@ -49,7 +50,7 @@ func (m *modelTopics) ByID(id group.TopicID) (Topic, bool) {
 	return Topic{}, false
 }
 
-func (m *modelTopics) Deleted(group.TopicID) bool { return false }
+func (m *modelTopics) Deleted(image.TopicID) bool { return false }
 
 func (m *modelTopics) Fresh(name string, within time.Duration) bool {
 	m.mu.Lock()
@@ -57,7 +58,7 @@ func (m *modelTopics) Fresh(name string, within time.Duration) bool {
 	return m.ages[name] <= within
 }
 
-func (m *modelTopics) Ask(ctx context.Context, names []string, ids []group.TopicID) error {
+func (m *modelTopics) Ask(ctx context.Context, names []string, ids []image.TopicID) error {
 	m.mu.Lock()
 	hold := m.hold
 	m.mu.Unlock()
@@ -97,7 +98,7 @@ func (m *modelTopics) Ask(ctx context.Context, names []string, ids []group.Topic
 	return nil
 }
 
-func (m *modelTopics) Gone(_ context.Context, id group.TopicID) (bool, error) {
+func (m *modelTopics) Gone(_ context.Context, id image.TopicID) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.down != nil {
@@ -117,11 +118,11 @@ type modelOffsets struct {
 	mu    sync.Mutex
 	ends  map[int32]int64 // by partition, of whichever topic; 0 where nothing is set
 	fails map[int32]bool
-	asked []group.Ask
+	asked []event.Ask
 	hold  chan struct{} // not nil: answers wait until it is closed, or for the end of their context
 }
 
-func (o *modelOffsets) List(ctx context.Context, asks []group.Ask) []group.ListedOffset {
+func (o *modelOffsets) List(ctx context.Context, asks []event.Ask) []event.ListedOffset {
 	o.mu.Lock()
 	hold := o.hold
 	o.asked = append(o.asked, asks...)
@@ -134,14 +135,14 @@ func (o *modelOffsets) List(ctx context.Context, asks []group.Ask) []group.Liste
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := make([]group.ListedOffset, len(asks))
+	out := make([]event.ListedOffset, len(asks))
 	for i, a := range asks {
-		out[i] = group.ListedOffset{Ask: a, Offset: o.ends[a.Partition], LeaderEpoch: -1}
-		if a.At == group.AskEarliest {
+		out[i] = event.ListedOffset{Ask: a, Offset: o.ends[a.Partition], LeaderEpoch: -1}
+		if a.At == event.AskEarliest {
 			out[i].Offset = 0
 		}
 		if o.fails[a.Partition] || ctx.Err() != nil {
-			out[i].Code = group.CoordinatorNotAvailable
+			out[i].Code = image.CoordinatorNotAvailable
 		}
 	}
 	return out
@@ -154,7 +155,7 @@ func (o *modelOffsets) set(f func()) {
 }
 
 // questions returns, and forgets, what was asked since the last call.
-func (o *modelOffsets) questions() []group.Ask {
+func (o *modelOffsets) questions() []event.Ask {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	asked := o.asked
@@ -163,8 +164,8 @@ func (o *modelOffsets) questions() []group.Ask {
 }
 
 // endsAt answers that every log ends at the same offset.
-func endsAt(end int64) func(string, []group.OffsetTopic, []int64) {
-	return func(_ string, _ []group.OffsetTopic, offsets []int64) {
+func endsAt(end int64) func(string, []image.OffsetTopic, []int64) {
+	return func(_ string, _ []image.OffsetTopic, offsets []int64) {
 		for i := range offsets {
 			offsets[i] = end
 		}

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 )
 
 // noticeLog writes a line for each notice, with fixed keys, and counts it. Notices that clients can cause at will are
@@ -14,7 +14,7 @@ import (
 type noticeLog struct {
 	log     *zap.Logger
 	metrics *Metrics
-	limits  map[group.NoticeKind]*limit
+	limits  map[event.NoticeKind]*limit
 }
 
 // limit lets maxRefusals lines through in each period.
@@ -30,30 +30,30 @@ const (
 )
 
 func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
-	n := &noticeLog{log: log, metrics: m, limits: make(map[group.NoticeKind]*limit)}
-	for _, k := range []group.NoticeKind{
-		group.RequestRefused, group.CommitStale, group.MemberFenced, group.MemberIDIssued, group.MemberIDExpired,
-		group.WorkerFenced, group.ResetPoliciesDiffer, group.SlotIsHot,
+	n := &noticeLog{log: log, metrics: m, limits: make(map[event.NoticeKind]*limit)}
+	for _, k := range []event.NoticeKind{
+		event.RequestRefused, event.CommitStale, event.MemberFenced, event.MemberIDIssued, event.MemberIDExpired,
+		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot,
 	} {
 		n.limits[k] = new(limit)
 	}
 	return n
 }
 
-func level(k group.NoticeKind) zapcore.Level {
+func level(k event.NoticeKind) zapcore.Level {
 	switch k { //nolint:exhaustive // everything else is an ordinary event.
-	case group.MemberIDIssued, group.MemberIDExpired:
+	case event.MemberIDIssued, event.MemberIDExpired:
 		return zapcore.DebugLevel
-	case group.MemberExpired, group.MemberFenced, group.CommitStale, group.TopicOffsetsDropped,
-		group.WorkerFenced, group.RangesStolen, group.DrainLate, group.HandOverTimedOut, group.RecordsGone, group.LogTruncated,
-		group.ResetPoliciesDiffer:
+	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
+		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
+		event.ResetPoliciesDiffer:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel
 	}
 }
 
-func (n *noticeLog) write(now time.Time, e *group.Notice) {
+func (n *noticeLog) write(now time.Time, e *event.Notice) {
 	n.metrics.notices.WithLabelValues(string(e.Kind)).Inc()
 	lvl := level(e.Kind)
 	if !n.log.Core().Enabled(lvl) {

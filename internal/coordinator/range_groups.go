@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // rangeGroups are the names of the shared groups and the topics that their members subscribe to. The loop writes them, the
@@ -50,19 +51,19 @@ func (s *rangeGroups) subscribed() []string {
 }
 
 // applied follows what a record has done to a group of the machine.
-func (s *rangeGroups) applied(m *group.Machine, rec group.Record) {
+func (s *rangeGroups) applied(m *group.Machine, rec image.Record) {
 	var name string
 	switch r := rec.(type) {
-	case *group.SharedUpdate:
+	case *image.RangeUpdate:
 		name = r.Group
-	case *group.GroupDelete:
+	case *image.GroupDelete:
 		if name = r.Group; !s.has(name) {
 			return
 		}
 	default:
 		return
 	}
-	topics, isRange := m.SharedTopics(name)
+	topics, isRange := m.Image().RangeTopics(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !isRange {
@@ -90,7 +91,7 @@ func (s *rangeGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.topics)
-	m.SharedGroups(func(name string, topics []string) { s.topics[name] = topics })
+	m.Image().RangeGroups(func(name string, topics []string) { s.topics[name] = topics })
 	s.some.Store(len(s.topics) > 0)
 	s.signalChange()
 }

@@ -6,24 +6,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // ends returns the log ends for a commit of a range group that reaches these offsets, by partition.
 func (w *world) ends(at ...int64) []int64 {
-	t := group.OffsetTopic{Name: orders.Name, ID: orders.ID, Partitions: make([]group.OffsetPartition, len(at))}
+	t := image.OffsetTopic{Name: orders.Name, ID: orders.ID, Partitions: make([]image.OffsetPartition, len(at))}
 	for p := range at {
 		t.Partitions[p].Partition = int32(p)
 	}
-	w.loop.kafka.FindEnds("g", []group.OffsetTopic{t}, at)
+	w.loop.kafka.FindEnds("g", []image.OffsetTopic{t}, at)
 	return at
 }
 
 func (w *world) asked() (partitions []int32) {
 	for _, q := range w.kafka.questions() {
-		require.Equal(w.t, group.Ask{Group: "g", Topic: orders.Name, ID: orders.ID, Partition: q.Partition, At: group.AskLatest}, q)
+		require.Equal(w.t, event.Ask{Group: "g", Topic: orders.Name, ID: orders.ID, Partition: q.Partition, At: event.AskLatest}, q)
 		partitions = append(partitions, q.Partition)
 	}
 	return partitions
@@ -74,23 +74,23 @@ func TestEndsAreWaitedForOnlySoLong(t *testing.T) {
 // makeRangeGroup makes a group a range group with a member for each list of topics, as the log of another leader would.
 func (w *world) makeRangeGroup(name string, sequence uint64, topics ...[]string) {
 	w.t.Helper()
-	r := &group.SharedUpdate{Group: name, Sequence: sequence, Begin: sequence == 1, ProtocolType: "consumer", Generation: 1}
+	r := &image.RangeUpdate{Group: name, Sequence: sequence, Begin: sequence == 1, ProtocolType: "consumer", Generation: 1}
 	for i, list := range topics {
 		id := string(rune('a' + i))
-		r.Members = append(r.Members, group.SharedMember{
-			Member: group.MemberImage{MemberID: id, SessionTimeout: 45_000, RebalanceTimeout: 60_000, Protocols: []group.Protocol{{Name: "keyrange"}}},
-			Topics: list, Generation: 1, Workers: []group.WorkerImage{{Number: 0, ID: "w-" + id, Weight: 100}},
+		r.Members = append(r.Members, image.RangeMember{
+			Member: image.MemberImage{MemberID: id, SessionTimeout: 45_000, RebalanceTimeout: 60_000, Protocols: []image.Protocol{{Name: "keyrange"}}},
+			Topics: list, Generation: 1, Workers: []image.WorkerImage{{Number: 0, ID: "w-" + id, Weight: 100}},
 		})
 	}
 	w.apply(r)
 }
 
 // apply commits a record that this process did not propose.
-func (w *world) apply(r group.Record) {
+func (w *world) apply(r image.Record) {
 	w.t.Helper()
 	w.log.mu.Lock()
 	w.log.index++
-	cmd := protocol.AppendRecord(nil, r)
+	cmd := image.AppendRecord(nil, r)
 	w.log.history = append(w.log.history, cmd)
 	w.loop.Apply(Batch{Index: w.log.index, Commands: [][]byte{cmd}})
 	w.log.mu.Unlock()
@@ -124,7 +124,7 @@ func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
 	w.settle()
 	require.Equal(t, orders, known("orders"), "at once, as the cache has it")
 	require.Zero(t, known("later"))
-	later := Topic{Name: "later", ID: group.TopicID{8}, Partitions: 2}
+	later := Topic{Name: "later", ID: image.TopicID{8}, Partitions: 2}
 	w.topics.set(func() { w.topics.kafka["later"] = later })
 	follow()
 	require.Equal(t, later, known("later"))
@@ -134,13 +134,13 @@ func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
 	follow()
 	require.Equal(t, grown, known("orders"))
 	w.topics.set(func() { w.topics.mute = map[string]bool{"later": true} })
-	again := Topic{Name: "orders", ID: group.TopicID{77}, Partitions: 1}
+	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 1}
 	w.topics.set(func() { w.topics.kafka["orders"] = again })
 	follow()
 	require.Equal(t, again, known("orders"), "one that Kafka does not answer for hides no other")
 
 	// The end of sharing is the end of the questions.
-	w.apply(&group.SharedUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
+	w.apply(&image.RangeUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
 	require.False(t, w.loop.core.ranges.has("g"))
 	require.Nil(t, w.loop.core.ranges.subscribed())
 }

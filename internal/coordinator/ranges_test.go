@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	clients "github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -31,7 +32,7 @@ func (r *ranger) join() reply {
 	for {
 		resp := get[*kmsg.JoinGroupResponse](r.w.t, r.w.send(r.JoinRequest(), 9))
 		r.ID = resp.MemberID
-		if resp.ErrorCode == int16(group.MemberIDRequired) {
+		if resp.ErrorCode == int16(image.MemberIDRequired) {
 			continue
 		}
 		require.Zero(r.w.t, resp.ErrorCode)
@@ -74,7 +75,7 @@ func (r *ranger) commit(partition int32, offset int64) (code int16, refused []kr
 	r.w.t.Helper()
 	f := new(krframe.Commit)
 	for _, h := range r.Ranges(orders.Name, partition) {
-		f.Ranges = append(f.Ranges, krframe.CommitRange{Range: h.Range, Lease: h.Lease, Position: keyrange.Position{Offset: offset, LeaderEpoch: -1}})
+		f.Ranges = append(f.Ranges, keyrange.CommitRange{Range: h.Range, Lease: h.Lease, Position: keyrange.Position{Offset: offset, LeaderEpoch: -1}})
 	}
 	return r.commitFrame(partition, krframe.AppendCommit(nil, f))
 }
@@ -97,14 +98,14 @@ func TestStartOffsetsAreAskedOnce(t *testing.T) {
 	w := newWorld(t).lead()
 	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10, 1: 11, 2: 12, 3: 13, 4: 14, 5: 15} })
 	a := w.ranger("g", "a")
-	a.Reset = krframe.ResetLatest
+	a.Reset = keyrange.ResetLatest
 	a.take(a.join())
 	require.Equal(t, map[int32]int64{0: 10, 1: 11, 2: 12, 3: 13, 4: 14, 5: 15}, a.starts())
 	w.settle()
 	w.kafka.questions()
 	w.kafka.set(func() { clear(w.kafka.ends) })
 	b := w.ranger("g", "b")
-	b.Reset = krframe.ResetLatest
+	b.Reset = keyrange.ResetLatest
 	b.take(b.join())
 	w.settle()
 	require.Empty(t, w.kafka.questions())
@@ -149,11 +150,11 @@ func TestRangesAreJudgedByTheEndOfTheLog(t *testing.T) {
 	require.Zero(t, code)
 	require.Empty(t, refused)
 	code, refused = a.commit(0, 11)
-	require.EqualValues(t, group.OffsetOutOfRange, code)
-	require.Equal(t, []krframe.RefusedRange{{Index: 0, Code: int16(group.OffsetOutOfRange)}}, refused)
+	require.EqualValues(t, image.OffsetOutOfRange, code)
+	require.Equal(t, []krframe.RefusedRange{{Index: 0, Code: int16(image.OffsetOutOfRange)}}, refused)
 	w.kafka.set(func() { w.kafka.fails[1] = true })
 	code, refused = a.commit(1, 20)
-	require.EqualValues(t, group.CoordinatorLoadInProgress, code)
+	require.EqualValues(t, image.CoordinatorLoadInProgress, code)
 	require.Len(t, refused, 1)
 	w.kafka.set(func() { w.kafka.fails[1] = false })
 	w.clock.advance(kafka.EndPause)
@@ -164,15 +165,15 @@ func TestRangesAreJudgedByTheEndOfTheLog(t *testing.T) {
 	half := keyrange.Range{Lo: held.Range.Lo, Hi: held.Range.Lo + (held.Range.Hi-held.Range.Lo)/2}
 	rest := keyrange.Range{Lo: half.Hi + 1, Hi: held.Range.Hi}
 	w.kafka.set(func() { w.kafka.ends[2] = 30 })
-	code, refused = a.commitFrame(2, krframe.AppendCommit(nil, &krframe.Commit{Ranges: []krframe.CommitRange{
+	code, refused = a.commitFrame(2, krframe.AppendCommit(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: half, Lease: held.Lease, Position: keyrange.Position{Offset: 25, LeaderEpoch: -1}},
 		{Range: rest, Lease: held.Lease + 1, Position: keyrange.Position{Offset: 30, LeaderEpoch: -1}},
 	}}))
-	require.EqualValues(t, group.RebalanceInProgress, code)
+	require.EqualValues(t, image.RebalanceInProgress, code)
 	require.Len(t, refused, 1)
 	require.EqualValues(t, 1, refused[0].Index)
 	progress := w.progress("g", 2)
-	require.Equal(t, []krframe.Step{
+	require.Equal(t, []keyrange.Step{
 		{Lo: 0, Position: keyrange.Position{Offset: 25, LeaderEpoch: -1}}, {Lo: rest.Lo, Position: progress.Steps[1].Position},
 	}, progress.Steps)
 	require.Zero(t, progress.Steps[1].Position.Offset)
@@ -221,41 +222,41 @@ func TestBadFrames(t *testing.T) {
 	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10, 1: 10} })
 
 	req := a.CommitRequest(orders.Name, 0, new(krframe.Commit))
-	second := a.CommitRequest(orders.Name, 1, &krframe.Commit{Ranges: []krframe.CommitRange{
+	second := a.CommitRequest(orders.Name, 1, &krframe.Commit{Ranges: []keyrange.CommitRange{
 		{Range: a.Ranges(orders.Name, 1)[0].Range, Lease: a.Ranges(orders.Name, 1)[0].Lease, Position: keyrange.Position{Offset: 9, LeaderEpoch: -1}},
 	}})
 	req.Topics[0].Partitions[0].UnknownTags.Set(krframe.Tag, []byte{0x4b, 0x52, 9})
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, second.Topics[0].Partitions...)
 	resp := get[*kmsg.OffsetCommitResponse](t, w.send(req, 8))
-	require.EqualValues(t, group.InvalidRequest, resp.Topics[0].Partitions[0].ErrorCode)
+	require.EqualValues(t, image.InvalidRequest, resp.Topics[0].Partitions[0].ErrorCode)
 	require.Zero(t, resp.Topics[0].Partitions[1].ErrorCode)
 
 	join := w.ranger("g", "b").JoinRequest()
 	meta := kmsg.NewConsumerMemberMetadata()
 	meta.Topics, meta.UserData = []string{"orders"}, []byte("no frame")
 	join.Protocols[0].Metadata = meta.AppendTo(nil)
-	require.EqualValues(t, group.InconsistentGroupProtocol, get[*kmsg.JoinGroupResponse](t, w.send(join, 3)).ErrorCode)
+	require.EqualValues(t, image.InconsistentGroupProtocol, get[*kmsg.JoinGroupResponse](t, w.send(join, 3)).ErrorCode)
 
 	fetch := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g"}, {Group: "other"}}}
 	fetch.Groups[0].UnknownTags.Set(krframe.Tag, []byte{1})
 	got := get[*kmsg.OffsetFetchResponse](t, w.send(fetch, 8))
-	require.EqualValues(t, group.InvalidRequest, got.Groups[0].ErrorCode)
+	require.EqualValues(t, image.InvalidRequest, got.Groups[0].ErrorCode)
 	require.Zero(t, got.Groups[1].ErrorCode)
 
 	// A frame that comes to a classic group is refused as well, and one in a plain client's metadata is its own business.
 	id, generation := w.member("plain")
 	framed := a.CommitRequest(orders.Name, 0, new(krframe.Commit))
 	framed.Group, framed.MemberID, framed.Generation = "plain", id, generation
-	require.EqualValues(t, group.InvalidRequest, commitCode(t, w.send(framed, 8)))
+	require.EqualValues(t, image.InvalidRequest, commitCode(t, w.send(framed, 8)))
 	text := commitRequest("plain", id, generation, "orders", 0, 5)
 	text.Topics[0].Partitions[0].Metadata = new("KR1:whatever")
 	require.Zero(t, commitCode(t, w.send(text, 7)))
 	w.settle()
 
-	lines := w.lines.FilterMessage(string(group.RequestRefused)).All()
+	lines := w.lines.FilterMessage(string(event.RequestRefused)).All()
 	require.Len(t, lines, 4)
 	for i, want := range []struct{ group, reason string }{
-		{"g", "version"}, {"g", "magic"}, {"g", "ends within"}, {"plain", "no shared group"},
+		{"g", "version"}, {"g", "magic"}, {"g", "ends within"}, {"plain", "no range group"},
 	} {
 		require.Contains(t, lines[i].ContextMap()["reason"], want.reason)
 		require.Equal(t, want.group, lines[i].ContextMap()["group"])
@@ -272,7 +273,7 @@ func TestRangeMembersOutliveALeader(t *testing.T) {
 	require.Zero(t, code)
 	w.loop.Resign(2)
 	code, _ = a.commit(0, 8)
-	require.EqualValues(t, group.CoordinatorLoadInProgress, code)
+	require.EqualValues(t, image.CoordinatorLoadInProgress, code)
 	w.loop.Lead(2)
 	require.Zero(t, get[*kmsg.HeartbeatResponse](t, w.send(&kmsg.HeartbeatRequest{Group: "g", MemberID: a.ID, Generation: a.Generation}, 4)).ErrorCode)
 	code, _ = a.commit(0, 9)
@@ -297,7 +298,7 @@ func TestRangeMemberSubscribesToWhatIsCreatedLater(t *testing.T) {
 	a.Topics = []string{"later"}
 	a.take(a.join())
 	require.Empty(t, a.starts())
-	w.topics.set(func() { w.topics.kafka["later"] = Topic{Name: "later", ID: group.TopicID{8}, Partitions: 2} })
+	w.topics.set(func() { w.topics.kafka["later"] = Topic{Name: "later", ID: image.TopicID{8}, Partitions: 2} })
 	w.clock.await(t, 5*time.Second)
 	drain(w.topics.done)
 	w.clock.advance(5 * time.Second)

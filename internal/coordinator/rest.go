@@ -3,14 +3,15 @@ package coordinator
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // CommittedOffset is what a classic group has committed for a partition.
 type CommittedOffset struct {
 	Group     string
 	Topic     string
-	ID        group.TopicID
+	ID        image.TopicID
 	Partition int32
 	Offset    int64
 }
@@ -22,7 +23,7 @@ func (l *Loop) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 			return
 		}
 		for _, t := range topics {
-			l.core.m.OffsetsOf(t.Name, t.ID, func(group string, partition int32, offset int64) {
+			l.core.m.Image().OffsetsOf(t.Name, t.ID, func(group string, partition int32, offset int64) {
 				all = append(all, CommittedOffset{group, t.Name, t.ID, partition, offset})
 			})
 		}
@@ -30,12 +31,12 @@ func (l *Loop) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 	return all
 }
 
-// Rest has committed offsets moved on, see [group.OffsetRest]. It does not wait for that.
-func (l *Loop) Rest(records []*group.OffsetRest) {
+// Rest has committed offsets moved on, see [image.OffsetRest]. It does not wait for that.
+func (l *Loop) Rest(records []*image.OffsetRest) {
 	l.do(func(now time.Time) { l.core.Rest(now, records) })
 }
 
 // Rest is [Loop.Rest].
-func (c *Core) Rest(now time.Time, records []*group.OffsetRest) {
-	c.effects(now, c.m.Step(now, group.Rest{Records: records}))
+func (c *Core) Rest(now time.Time, records []*image.OffsetRest) {
+	c.effects(now, c.m.Step(now, event.Rest{Records: records}))
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
 // Kafka is asked about topics or log ends, within the bounds of [kafka.Timing].
 func (l *Loop) Serve(c Call) {
-	req, err := protocol.New(c.Msg, group.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
+	req, err := protocol.New(c.Msg, image.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
 	if err != nil {
 		l.cfg.Logger.Warn("request refused", zap.String("client", c.Host), zap.Error(err))
 		c.To.Reply(nil)
@@ -35,7 +36,7 @@ func (l *Loop) Serve(c Call) {
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
-			l.refuse(r, group.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
+			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
 			return
 		}
 	default:
@@ -43,15 +44,15 @@ func (l *Loop) Serve(c Call) {
 	}
 	if !l.push(input{req: r}) {
 		if to, ok := c.To.(Decliner); ok {
-			to.Decline(r.Fail(group.CoordinatorNotAvailable), true)
+			to.Decline(r.Fail(image.CoordinatorNotAvailable), true)
 			return
 		}
-		l.refuse(r, group.CoordinatorNotAvailable)
+		l.refuse(r, image.CoordinatorNotAvailable)
 	}
 }
 
 // refuse answers a request that does not reach the loop.
-func (l *Loop) refuse(r *Request, code group.Code) {
+func (l *Loop) refuse(r *Request, code image.Code) {
 	l.cfg.Metrics.answered(r.Key, code)
 	r.To.Reply(r.Fail(code))
 }
@@ -71,7 +72,7 @@ func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 		req.Accept(answer)
 		r.Seen = changed
 		for _, part := range q.Refused {
-			n := group.Notice{Kind: group.RequestRefused, Group: part.Group, Reason: part.Reason}
+			n := event.Notice{Kind: event.RequestRefused, Group: part.Group, Reason: part.Reason}
 			l.do(func(now time.Time) { l.notices.write(now, &n) })
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	clients "github.com/coordinatord/coordinatord/internal/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/protocol"
@@ -31,7 +32,7 @@ type sim struct {
 	inFlight  []command // proposed, outcome unknown to the core
 	undead    []command // reported as failed, and perhaps committed later
 	committed []Batch
-	asks      []group.Ask    // Kafka has yet to answer
+	asks      []event.Ask    // Kafka has yet to answer
 	applied   uint64         // the newest batch
 	last      map[string]int // by group: the offset that the log says is the newest
 	inLog     map[int]bool   // offsets that are in the log
@@ -79,7 +80,7 @@ func (r *simReply) Reply(resp kmsg.Response) {
 			require.EqualValues(r.s.t, r.want, m.Groups[0].Topics[0].Partitions[0].Offset, "%s: a stale read", r.what)
 		}
 	case *kmsg.JoinGroupResponse:
-		if m.ErrorCode == 0 || m.ErrorCode == int16(group.MemberIDRequired) {
+		if m.ErrorCode == 0 || m.ErrorCode == int16(image.MemberIDRequired) {
 			r.s.members[r.what] = memberOf{m.MemberID, m.Generation}
 		}
 	}
@@ -111,7 +112,7 @@ func (s *sim) drain() {
 			r.To.Reply(r.Resp)
 		}
 		s.core.Reset()
-		s.core.Failed(s.now, refused, group.CoordinatorNotAvailable, false)
+		s.core.Failed(s.now, refused, image.CoordinatorNotAvailable, false)
 	}
 }
 
@@ -125,9 +126,9 @@ func (s *sim) commit(cmds []command, own bool) {
 	for _, c := range cmds {
 		b.Commands = append(b.Commands, c.cmd)
 		b.Refs = append(b.Refs, c.ref)
-		rec, err := protocol.DecodeRecord(c.cmd)
+		rec, err := image.DecodeRecord(c.cmd)
 		require.NoError(s.t, err)
-		if c, ok := rec.(*group.OffsetCommit); ok && c.Guard.Simple {
+		if c, ok := rec.(*image.OffsetCommit); ok && c.Guard.Simple {
 			offset := int(c.Topics[0].Partitions[0].Offset)
 			s.inLog[offset] = true
 			s.last[c.Group] = offset
@@ -144,7 +145,7 @@ func (s *sim) serve(msg kmsg.Request, version int16, r *simReply) {
 	r.s = s
 	msg.SetVersion(version)
 	s.sent++
-	req, err := protocol.New(msg, group.Client{ID: "c", Host: "/127.0.0.1"}, func() string { return fmt.Sprint("id-", s.sent) })
+	req, err := protocol.New(msg, image.Client{ID: "c", Host: "/127.0.0.1"}, func() string { return fmt.Sprint("id-", s.sent) })
 	require.NoError(s.t, err)
 	if q, ok := req.(protocol.Questioner); ok {
 		q.Question(new(protocol.Question), s.core.ranges.has)
@@ -214,7 +215,7 @@ func (s *sim) ranger() {
 		p := int32(s.rnd.IntN(int(orders.Partitions)))
 		f := new(krframe.Commit)
 		for _, r := range m.Ranges("orders", p) {
-			f.Ranges = append(f.Ranges, krframe.CommitRange{
+			f.Ranges = append(f.Ranges, keyrange.CommitRange{
 				Range: r.Range, Lease: r.Lease, Release: r.Draining || s.pick(20), Reset: s.pick(20),
 				Position: keyrange.Position{Offset: int64(s.rnd.IntN(simEnd + 10)), LeaderEpoch: -1},
 			})
@@ -235,7 +236,7 @@ func (s *sim) took(m *clients.RangeMember, resp kmsg.Response) {
 		m.ID = r.MemberID
 		if r.ErrorCode == 0 {
 			m.Generation = r.Generation
-		} else if r.ErrorCode != int16(group.MemberIDRequired) {
+		} else if r.ErrorCode != int16(image.MemberIDRequired) {
 			m.ID = ""
 		}
 	case *kmsg.SyncGroupResponse:
@@ -266,7 +267,7 @@ func (s *sim) world() {
 		answers := answered(s.asks)
 		for i := range answers {
 			if s.pick(5) {
-				answers[i].Code = group.CoordinatorNotAvailable
+				answers[i].Code = image.CoordinatorNotAvailable
 			}
 		}
 		s.asks = nil
@@ -282,7 +283,7 @@ func (s *sim) world() {
 			c := s.inFlight[n-1]
 			s.inFlight = s.inFlight[:n-1]
 			s.undead = append(s.undead, c)
-			s.core.Failed(s.now, []uint64{c.ref}, group.CoordinatorNotAvailable, true)
+			s.core.Failed(s.now, []uint64{c.ref}, image.CoordinatorNotAvailable, true)
 		}
 	case 4:
 		if n := len(s.undead); n > 0 {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // copyOf is a materialised copy.
@@ -127,8 +127,8 @@ func TestLoadRestoresEverythingThatClientsSee(t *testing.T) {
 func TestAFailedLoadKeepsTheOldState(t *testing.T) {
 	w := busy(t)
 	damaged := errors.New("torn")
-	image := protocol.AppendRecord(nil, &group.GroupImage{Meta: group.GroupMeta{Group: "x", Sequence: 1}})
-	key := protocol.AppendKey(nil, group.Key{Kind: group.KindGroup, Name: "x"})
+	value := image.AppendRecord(nil, &image.GroupImage{Meta: image.GroupMeta{Group: "x", Sequence: 1}})
+	key := image.AppendKey(nil, image.Key{Kind: image.KindGroup, Name: "x"})
 	one := func(k, v []byte, err error) func() (key, value []byte, ok bool, e error) {
 		n := 0
 		return func() ([]byte, []byte, bool, error) {
@@ -138,11 +138,11 @@ func TestAFailedLoadKeepsTheOldState(t *testing.T) {
 	}
 	for name, next := range map[string]func() ([]byte, []byte, bool, error){
 		"reader":      one(nil, nil, damaged),
-		"empty key":   one(nil, image, nil),
-		"cut value":   one(key, image[:len(image)-1], nil),
-		"other group": one(protocol.AppendKey(nil, group.Key{Kind: group.KindGroup, Name: "y"}), image, nil),
-		"other kind":  one(protocol.AppendKey(nil, group.Key{Kind: group.KindTopic, Name: "x"}), image, nil),
-		"not a value": one(key, protocol.AppendRecord(nil, &group.GroupDelete{Group: "x"}), nil),
+		"empty key":   one(nil, value, nil),
+		"cut value":   one(key, value[:len(value)-1], nil),
+		"other group": one(image.AppendKey(nil, image.Key{Kind: image.KindGroup, Name: "y"}), value, nil),
+		"other kind":  one(image.AppendKey(nil, image.Key{Kind: image.KindTopic, Name: "x"}), value, nil),
+		"not a value": one(key, image.AppendRecord(nil, &image.GroupDelete{Group: "x"}), nil),
 	} {
 		require.Error(t, w.loop.Load(99, next), name)
 	}
@@ -162,7 +162,7 @@ func TestRefusalsDoNotFillTheLog(t *testing.T) {
 	}
 	refuse(500)
 	w.settle()
-	lines := w.lines.FilterMessage(string(group.RequestRefused))
+	lines := w.lines.FilterMessage(string(event.RequestRefused))
 	require.Equal(t, maxRefusals, lines.Len())
 	fields := lines.All()[0].ContextMap()
 	require.Equal(t, "gone", fields["group"])
@@ -170,7 +170,7 @@ func TestRefusalsDoNotFillTheLog(t *testing.T) {
 	w.clock.advance(refusalPeriod)
 	refuse(1)
 	w.settle()
-	all := w.lines.FilterMessage(string(group.RequestRefused)).All()
+	all := w.lines.FilterMessage(string(event.RequestRefused)).All()
 	require.Len(t, all, maxRefusals+1)
 	require.EqualValues(t, 500-maxRefusals, all[maxRefusals].ContextMap()["suppressed"])
 }
@@ -184,22 +184,22 @@ func TestUnusedMemberIDsDoNotFillTheLog(t *testing.T) {
 	}
 	w.clock.advance(time.Hour)
 	w.settle()
-	require.Len(t, w.lines.FilterMessage(string(group.MemberIDExpired)).All(), maxRefusals)
-	require.Empty(t, w.lines.FilterMessage(string(group.MemberExpired)).All(), "nobody was a member")
+	require.Len(t, w.lines.FilterMessage(string(event.MemberIDExpired)).All(), maxRefusals)
+	require.Empty(t, w.lines.FilterMessage(string(event.MemberExpired)).All(), "nobody was a member")
 }
 
 func TestNoticesAreLinesWithFixedKeys(t *testing.T) {
 	w := newWorld(t).lead()
 	id, gen := w.member("g")
 	w.settle()
-	for _, kind := range []group.NoticeKind{group.MemberJoined, group.GenerationBegun, group.AssignmentStored} {
+	for _, kind := range []event.NoticeKind{event.MemberJoined, event.GenerationBegun, event.AssignmentStored} {
 		lines := w.lines.FilterMessage(string(kind)).All()
 		require.NotEmpty(t, lines, kind)
 		require.Equal(t, "g", lines[0].ContextMap()["group"])
 		require.Contains(t, lines[0].ContextMap(), "generation")
 	}
-	require.Equal(t, id, w.lines.FilterMessage(string(group.MemberJoined)).All()[0].ContextMap()["member"])
-	require.EqualValues(t, gen, w.lines.FilterMessage(string(group.GenerationBegun)).All()[0].ContextMap()["generation"])
+	require.Equal(t, id, w.lines.FilterMessage(string(event.MemberJoined)).All()[0].ContextMap()["member"])
+	require.EqualValues(t, gen, w.lines.FilterMessage(string(event.GenerationBegun)).All()[0].ContextMap()["generation"])
 }
 
 func TestMetrics(t *testing.T) {

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -17,7 +18,7 @@ var errKafkaDown = errors.New("model: no broker answers")
 func TestAnUnknownTopicIsAskedUpstream(t *testing.T) {
 	w := newWorld(t).lead()
 	id, gen := w.member("g")
-	w.topics.kafka["new"] = Topic{Name: "new", ID: group.TopicID{8}, Partitions: 1}
+	w.topics.kafka["new"] = Topic{Name: "new", ID: image.TopicID{8}, Partitions: 1}
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 	require.Equal(t, 1, w.topics.asks)
 	require.EqualValues(t, 3, commitCode(t, w.send(commitRequest("g", id, gen, "ghost", 0, 1), 8)))
@@ -50,7 +51,7 @@ func TestGroupsGoOnWhileKafkaIsAway(t *testing.T) {
 	byID := commitRequest("g", id, gen, "", 0, 9)
 	byID.Topics[0].TopicID = orders.ID
 	require.Zero(t, commitCode(t, w.send(byID, 10)))
-	byID.Topics[0].TopicID = group.TopicID{99}
+	byID.Topics[0].TopicID = image.TopicID{99}
 	require.EqualValues(t, 15, commitCode(t, w.send(byID, 10)))
 	_, offset := fetched(t, w.fetch("g"))
 	require.EqualValues(t, 9, offset)
@@ -71,7 +72,7 @@ func TestDeletedOffsetsAndFetchByID(t *testing.T) {
 	id, gen := w.member("g")
 	require.Zero(t, commitCode(t, w.commit("g", id, gen, 5)))
 	byID := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{
-		{Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: orders.ID, Partitions: []int32{0}}, {TopicID: group.TopicID{9}, Partitions: []int32{0}}}},
+		{Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: orders.ID, Partitions: []int32{0}}, {TopicID: image.TopicID{9}, Partitions: []int32{0}}}},
 	}}
 	resp := get[*kmsg.OffsetFetchResponse](t, w.send(byID, 10)).Groups[0]
 	require.EqualValues(t, 5, resp.Topics[0].Partitions[0].Offset)
@@ -161,7 +162,7 @@ func TestOffsetsOutliveATopicUntilKafkaHasSaidTwiceThatItIsGone(t *testing.T) {
 	w.topics.set(func() { w.topics.down = nil })
 	w.round(20 * time.Second)
 	require.Empty(t, w.kept("g"))
-	require.NotEmpty(t, w.lines.FilterMessage(string(group.TopicOffsetsDropped)).All())
+	require.NotEmpty(t, w.lines.FilterMessage(string(event.TopicOffsetsDropped)).All())
 	_, known := w.loop.core.topics.ByName("orders")
 	require.False(t, known)
 }
@@ -177,7 +178,7 @@ func TestARecreatedTopicDoesNotInheritOffsets(t *testing.T) {
 	w := newWorld(t).lead()
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8)))
 	w.settle()
-	again := Topic{Name: "orders", ID: group.TopicID{77}, Partitions: 3}
+	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 3}
 	w.topics.set(func() { w.topics.kafka["orders"], w.topics.gone[orders.ID] = again, true })
 	w.round(30 * time.Second)
 	_, offset := fetched(t, w.fetch("g"))
@@ -194,7 +195,7 @@ func TestARecreatedTopicDoesNotInheritOffsets(t *testing.T) {
 // TestATopicThatKafkaDoesNotAnswerForHidesNoOther.
 func TestATopicThatKafkaDoesNotAnswerForHidesNoOther(t *testing.T) {
 	w := newWorld(t).lead()
-	other := Topic{Name: "a-secret", ID: group.TopicID{66}, Partitions: 1}
+	other := Topic{Name: "a-secret", ID: image.TopicID{66}, Partitions: 1}
 	w.topics.set(func() { w.topics.cache[other.Name], w.topics.kafka[other.Name] = other, other })
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8)))
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, other.Name, 0, 5), 8)))
@@ -262,7 +263,7 @@ func TestANameThatHasPassedToAnotherTopic(t *testing.T) {
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8)))
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 1, 6), 8)))
 	w.settle()
-	again := Topic{Name: "orders", ID: group.TopicID{77}, Partitions: 3}
+	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 3}
 	w.topics.set(func() {
 		w.topics.kafka["orders"], w.topics.gone[orders.ID] = again, true
 		w.topics.ages = map[string]time.Duration{"orders": recreation}
@@ -300,7 +301,7 @@ func TestANameThatHasPassedToAnotherTopic(t *testing.T) {
 
 // TestATopicThatWasCreatedAnewAMomentAgo: an answer of OffsetFetch is right whatever the cache says, and however fresh it is.
 func TestATopicThatWasCreatedAnewAMomentAgo(t *testing.T) {
-	again := Topic{Name: "orders", ID: group.TopicID{77}, Partitions: 3}
+	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 3}
 	for name, cached := range map[string]func(w *world){
 		"the cache has the old topic":                     func(*world) {},
 		"the cache has none, as the deletion was noticed": func(w *world) { delete(w.topics.cache, "orders") },
@@ -327,7 +328,7 @@ func TestNoOffsetIsToldWhileKafkaHasJustFallenSilent(t *testing.T) {
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 8), 8)))
 	_, offset := fetched(t, w.fetch("g"))
 	require.EqualValues(t, 8, offset)
-	again := Topic{Name: "orders", ID: group.TopicID{77}, Partitions: 3}
+	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 3}
 	w.topics.set(func() { w.topics.kafka["orders"], w.topics.gone[orders.ID], w.topics.down = again, true, errKafkaDown })
 	refused, _ := fetched(t, w.fetch("g"))
 	require.EqualValues(t, 14, refused, "retriable")
@@ -349,7 +350,7 @@ func TestNoOffsetIsToldWhileKafkaHasJustFallenSilent(t *testing.T) {
 // tools that list it ask Kafka about it in vain. Kafka's answer for its id is UNKNOWN_TOPIC_ID.
 func TestADeletedTopicIsNotShown(t *testing.T) {
 	w := newWorld(t).lead()
-	other := Topic{Name: "other", ID: group.TopicID{66}, Partitions: 1}
+	other := Topic{Name: "other", ID: image.TopicID{66}, Partitions: 1}
 	w.topics.set(func() { w.topics.cache[other.Name], w.topics.kafka[other.Name] = other, other })
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 8), 8)))
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "other", 0, 8), 8)))

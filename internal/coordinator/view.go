@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -16,19 +17,19 @@ var ErrNotLeading = errors.New("coordinator: this node does not lead")
 
 // Description is a group with its committed offsets, as the machine returns them.
 type Description struct {
-	group.DescribedGroup
-	Offsets []group.FetchedTopic // by topic, then by partition; without topics that were deleted
+	event.DescribedGroup
+	Offsets []event.FetchedTopic // by topic, then by partition; without topics that were deleted
 }
 
 // Groups lists all groups by name.
-func (l *Loop) Groups(ctx context.Context) ([]group.ListedGroup, error) {
-	out := new([]group.ListedGroup) // not a result of this function: the loop may write it after ctx has ended
-	code, err := l.ask(ctx, func(id group.ReqID) group.Event { return group.List{Req: id} }, func(res group.Result) group.Code {
-		r := res.(group.ListResult)
+func (l *Loop) Groups(ctx context.Context) ([]event.ListedGroup, error) {
+	out := new([]event.ListedGroup) // not a result of this function: the loop may write it after ctx has ended
+	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.List{Req: id} }, func(res event.Result) image.Code {
+		r := res.(event.ListResult)
 		*out = r.Groups
 		return r.Code
 	})
-	if err == nil && code != group.None {
+	if err == nil && code != image.None {
 		err = ErrNotLeading
 	}
 	if err != nil {
@@ -40,29 +41,29 @@ func (l *Loop) Groups(ctx context.Context) ([]group.ListedGroup, error) {
 // Group describes one group; ok is false when there is none.
 func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, err error) {
 	out := new(Description)
-	code, err := l.ask(ctx, func(id group.ReqID) group.Event {
+	code, err := l.ask(ctx, func(id event.ReqID) event.Event {
 		// v6 of DescribeGroups tells a missing group from one that is dead.
-		return group.Describe{Req: id, Version: 6, Groups: []string{name}}
-	}, func(res group.Result) group.Code {
-		g := &res.(group.DescribeResult).Groups[0]
+		return event.Describe{Req: id, Version: 6, Groups: []string{name}}
+	}, func(res event.Result) image.Code {
+		g := &res.(event.DescribeResult).Groups[0]
 		out.DescribedGroup = *g
 		return g.Code
 	})
 	switch {
-	case err != nil || code == group.GroupIDNotFound:
+	case err != nil || code == image.GroupIDNotFound:
 		return d, false, err
-	case code != group.None:
+	case code != image.None:
 		return d, false, ErrNotLeading
 	}
 	l.kafka.ConfirmGroup(name)
-	code, err = l.ask(ctx, func(id group.ReqID) group.Event {
-		return group.Fetch{Req: id, Groups: []group.FetchGroup{{Group: name, MemberEpoch: -1, All: true}}}
-	}, func(res group.Result) group.Code {
-		g := &res.(group.FetchResult).Groups[0]
+	code, err = l.ask(ctx, func(id event.ReqID) event.Event {
+		return event.Fetch{Req: id, Groups: []event.FetchGroup{{Group: name, MemberEpoch: -1, All: true}}}
+	}, func(res event.Result) image.Code {
+		g := &res.(event.FetchResult).Groups[0]
 		out.Offsets = protocol.Present(g.Topics, l.kafka.Known())
 		return g.Code
 	})
-	if err == nil && code != group.None {
+	if err == nil && code != image.None {
 		err = ErrNotLeading
 	}
 	if err != nil {
@@ -72,7 +73,7 @@ func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, 
 }
 
 // ask puts an event of our own to the machine and waits until its result has been read and leadership has been proved.
-func (l *Loop) ask(ctx context.Context, ev func(group.ReqID) group.Event, read func(group.Result) group.Code) (group.Code, error) {
+func (l *Loop) ask(ctx context.Context, ev func(event.ReqID) event.Event, read func(event.Result) image.Code) (image.Code, error) {
 	q := &question{event: ev, read: read, done: make(chan struct{})}
 	if !l.push(input{req: &Request{Request: q, Key: ownQuestion, To: q, Read: true}}) {
 		return 0, ErrClosed
@@ -90,23 +91,23 @@ const ownQuestion = -1
 
 // question is a [Request] that nobody sent.
 type question struct {
-	event func(group.ReqID) group.Event
-	read  func(group.Result) group.Code
-	code  group.Code
+	event func(event.ReqID) event.Event
+	read  func(event.Result) image.Code
+	code  image.Code
 	done  chan struct{}
 }
 
 // Event implements protocol.Request.
-func (q *question) Event(id group.ReqID) group.Event { return q.event(id) }
+func (q *question) Event(id event.ReqID) event.Event { return q.event(id) }
 
 // Answer implements protocol.Request.
-func (q *question) Answer(res group.Result) kmsg.Response {
+func (q *question) Answer(res event.Result) kmsg.Response {
 	q.code = q.read(res)
 	return nil
 }
 
 // Fail implements protocol.Request.
-func (q *question) Fail(code group.Code) kmsg.Response {
+func (q *question) Fail(code image.Code) kmsg.Response {
 	q.code = code
 	return nil
 }
@@ -116,7 +117,7 @@ func (q *question) Reply(kmsg.Response) { close(q.done) }
 
 // WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of one. What groups decide later comes
 // behind the proposal in the log.
-func (l *Loop) WhileUnread(topic string, id group.TopicID, propose func() error) (reader string, err error) {
+func (l *Loop) WhileUnread(topic string, id image.TopicID, propose func() error) (reader string, err error) {
 	closed := l.call(func(time.Time) {
 		if reader = l.core.m.ReaderOf(topic, id); reader == "" {
 			err = propose()

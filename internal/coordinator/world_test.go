@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/leak"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -40,7 +41,7 @@ type world struct {
 	reg    *prometheus.Registry
 }
 
-var orders = Topic{Name: "orders", ID: group.TopicID{7}, Partitions: 6}
+var orders = Topic{Name: "orders", ID: image.TopicID{7}, Partitions: 6}
 
 func groupConfig() group.Config {
 	cfg := group.DefaultConfig()

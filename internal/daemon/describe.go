@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -79,7 +79,7 @@ func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	return g
 }
 
-func memberJSON(m *group.DescribedMember) httpapi.Member {
+func memberJSON(m *event.DescribedMember) httpapi.Member {
 	out := httpapi.Member{
 		MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host, Assignment: assignmentJSON(m),
 		LastHeard: time.UnixMilli(m.Heard).UTC(), Silent: m.Silent, Reason: m.Idle,
@@ -91,7 +91,7 @@ func memberJSON(m *group.DescribedMember) httpapi.Member {
 }
 
 // assignmentJSON lists the partitions that a member holds, whole or in part. It is empty for protocols other than the consumer's.
-func assignmentJSON(m *group.DescribedMember) (out []httpapi.TopicPartition) {
+func assignmentJSON(m *event.DescribedMember) (out []httpapi.TopicPartition) {
 	if m.Shared != nil {
 		for _, t := range m.Shared.Topics {
 			held := httpapi.TopicPartition{Topic: t.Topic}
@@ -102,11 +102,8 @@ func assignmentJSON(m *group.DescribedMember) (out []httpapi.TopicPartition) {
 		}
 		return out
 	}
-	var a kmsg.ConsumerMemberAssignment
-	if a.ReadFrom(m.Assignment) != nil {
-		return nil
-	}
-	for _, t := range a.Topics {
+	held, _ := consumerproto.ReadAssignment(m.Assignment)
+	for _, t := range held {
 		out = append(out, httpapi.TopicPartition{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	return out
@@ -116,7 +113,7 @@ func assignmentJSON(m *group.DescribedMember) (out []httpapi.TopicPartition) {
 type logEnds map[kafka.OffsetAsk]int64
 
 // endOf asks for the end of a partition. The id says which topic is meant: another one may have the name by now.
-func endOf(topic string, id group.TopicID, partition int32) kafka.OffsetAsk {
+func endOf(topic string, id image.TopicID, partition int32) kafka.OffsetAsk {
 	return kafka.OffsetAsk{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
 }
 

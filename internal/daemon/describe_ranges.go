@@ -4,12 +4,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
 // rangeGroupJSON is a range group as operators see it.
-func rangeGroupJSON(d *group.SharedDescription, ends logEnds) *httpapi.RangeGroup {
+func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup {
 	if d == nil {
 		return nil
 	}
@@ -48,7 +48,7 @@ func readers(workers []httpapi.WorkerOffset) int {
 	return len(members)
 }
 
-func partitionJSON(p *group.DescribedPartition) httpapi.RangePartition {
+func partitionJSON(p *event.DescribedPartition) httpapi.RangePartition {
 	out := httpapi.RangePartition{
 		Topic: p.Topic, Partition: p.Partition, LowWatermark: p.Low.Offset, High: p.High.Offset, LowSince: instant(p.LowSince),
 		LogStart: known(p.LogStart), LogEnd: known(p.LogEnd), Lag: lag(p.LogEnd, p.Low.Offset),
@@ -62,7 +62,7 @@ func partitionJSON(p *group.DescribedPartition) httpapi.RangePartition {
 	for i := range p.Ranges {
 		r := &p.Ranges[i]
 		out.Ranges[i] = rangeJSON(p, r)
-		if r.State == group.RangeFree {
+		if r.State == event.RangeFree {
 			continue
 		}
 		offset := out.Ranges[i].Offset
@@ -79,12 +79,12 @@ func partitionJSON(p *group.DescribedPartition) httpapi.RangePartition {
 	return out
 }
 
-func rangeJSON(p *group.DescribedPartition, r *group.DescribedRange) httpapi.Range {
+func rangeJSON(p *event.DescribedPartition, r *event.DescribedRange) httpapi.Range {
 	out := httpapi.Range{
 		Lo: r.Range.Lo, Hi: r.Range.Hi, Worker: r.Worker, MemberID: r.MemberID, Plain: r.Plain, Lease: uint64(r.Lease),
 		State: string(r.State), Since: instant(r.Since), Offset: p.Lowest(r.Range), Target: r.Target, Reason: r.Reason,
 	}
-	if r.State == group.RangeDraining {
+	if r.State == event.RangeDraining {
 		out.Until = known(r.Until)
 	}
 	return out

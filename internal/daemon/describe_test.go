@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -17,13 +18,13 @@ import (
 func TestReadAmplificationCountsMembers(t *testing.T) {
 	const half = 1 << 31
 	low, high := keyrange.Range{Hi: half - 1}, keyrange.Range{Lo: half, Hi: 1<<32 - 1}
-	held := func(r keyrange.Range, worker, member string) group.DescribedRange {
-		return group.DescribedRange{Range: r, Worker: worker, MemberID: member, Lease: 1, State: group.RangeOwned}
+	held := func(r keyrange.Range, worker, member string) event.DescribedRange {
+		return event.DescribedRange{Range: r, Worker: worker, MemberID: member, Lease: 1, State: event.RangeOwned}
 	}
-	d := &group.SharedDescription{Partitions: []group.DescribedPartition{
-		{Topic: "t", Partition: 0, Ranges: []group.DescribedRange{held(low, "a0", "a"), held(high, "a1", "a")}},
-		{Topic: "t", Partition: 1, Ranges: []group.DescribedRange{held(low, "a1", "a"), held(high, "b0", "b")}},
-		{Topic: "t", Partition: 2, Ranges: []group.DescribedRange{{Range: keyrange.Whole(), State: group.RangeFree}}},
+	d := &event.RangeDescription{Partitions: []event.DescribedPartition{
+		{Topic: "t", Partition: 0, Ranges: []event.DescribedRange{held(low, "a0", "a"), held(high, "a1", "a")}},
+		{Topic: "t", Partition: 1, Ranges: []event.DescribedRange{held(low, "a1", "a"), held(high, "b0", "b")}},
+		{Topic: "t", Partition: 2, Ranges: []event.DescribedRange{{Range: keyrange.Whole(), State: event.RangeFree}}},
 	}}
 	require.InDelta(t, 1.5, rangeGroupJSON(d, nil).ReadAmplification, 1e-9)
 	d.Partitions = d.Partitions[2:]
@@ -32,21 +33,21 @@ func TestReadAmplificationCountsMembers(t *testing.T) {
 
 // TestViewsOfATopicThatWasCreatedAnew: what the group has of the topic that had the name before says nothing of the new one.
 func TestViewsOfATopicThatWasCreatedAnew(t *testing.T) {
-	before, now := group.TopicID{1}, group.TopicID{2}
-	partition := func(id group.TopicID, offset int64) group.DescribedPartition {
+	before, now := image.TopicID{1}, image.TopicID{2}
+	partition := func(id image.TopicID, offset int64) event.DescribedPartition {
 		at := keyrange.Position{Offset: offset}
-		return group.DescribedPartition{Topic: "t", ID: id, Low: at, High: at, Steps: []group.AssignedStep{{Position: at}}, LogEnd: -1}
+		return event.DescribedPartition{Topic: "t", ID: id, Low: at, High: at, Steps: []keyrange.Step{{Position: at}}, LogEnd: -1}
 	}
-	frontier := func(d *group.SharedDescription) int64 {
+	frontier := func(d *event.RangeDescription) int64 {
 		k := httpapi.Key{Topic: "t", Frontier: -1}
 		findSlot(&k, d, now)
 		return k.Frontier
 	}
-	d := &group.SharedDescription{Partitions: []group.DescribedPartition{partition(before, 8)}}
+	d := &event.RangeDescription{Partitions: []event.DescribedPartition{partition(before, 8)}}
 	require.EqualValues(t, -1, frontier(d))
 	d.Partitions = append(d.Partitions, partition(now, 3))
 	require.EqualValues(t, 3, frontier(d))
-	require.EqualValues(t, 5, frontier(&group.SharedDescription{Partitions: []group.DescribedPartition{partition(group.TopicID{}, 5)}}),
+	require.EqualValues(t, 5, frontier(&event.RangeDescription{Partitions: []event.DescribedPartition{partition(image.TopicID{}, 5)}}),
 		"it was committed before Kafka told an id")
 
 	s := rangeGroupJSON(d, logEnds{endOf("t", now, 0): 20})
@@ -56,16 +57,16 @@ func TestViewsOfATopicThatWasCreatedAnew(t *testing.T) {
 
 func TestGroupJSON(t *testing.T) {
 	classic := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
-	ranges := &group.SharedAssignment{Topics: []group.AssignedTopic{{Topic: "t", Partitions: []group.AssignedPartition{{Partition: 2}}}}}
-	id := group.TopicID{1}
+	ranges := &image.RangeAssignment{Topics: []image.AssignedTopic{{Topic: "t", Partitions: []image.AssignedPartition{{Partition: 2}}}}}
+	id := image.TopicID{1}
 	g := groupJSON(&coordinator.Description{
-		DescribedGroup: group.DescribedGroup{Members: []group.DescribedMember{
-			{MemberID: "a", InstanceID: new("i"), Client: group.Client{ID: "c", Host: "/h"}, Heard: 1000, Assignment: classic.AppendTo(nil)},
+		DescribedGroup: event.DescribedGroup{Members: []event.DescribedMember{
+			{MemberID: "a", InstanceID: new("i"), Client: image.Client{ID: "c", Host: "/h"}, Heard: 1000, Assignment: classic.AppendTo(nil)},
 			{Shared: ranges},
 			{Assignment: []byte("of another protocol")},
 			{},
 		}},
-		Offsets: []group.FetchedTopic{{Topic: "t", ID: id, Partitions: []group.FetchedPartition{{Offset: 4}, {Partition: 1, Offset: 12}, {Partition: 2}}}},
+		Offsets: []event.FetchedTopic{{Topic: "t", ID: id, Partitions: []event.FetchedPartition{{Offset: 4}, {Partition: 1, Offset: 12}, {Partition: 2}}}},
 	}, logEnds{endOf("t", id, 0): 10, endOf("t", id, 1): 10})
 	require.Equal(t, httpapi.Member{
 		MemberID: "a", InstanceID: "i", ClientID: "c", Host: "/h", LastHeard: time.Unix(1, 0).UTC(),

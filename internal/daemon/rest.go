@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
@@ -114,19 +114,19 @@ func (p *process) moveOffsets(moves []rest.Move) { p.loop.Load().Rest(restRecord
 
 // restRecords makes one record for each group. It names views by the ids that they had when the moves were found out: one that was updated
 // meanwhile has other records behind the same offset.
-func restRecords(moves []rest.Move) (records []*group.OffsetRest) {
-	byGroup := map[string]*group.OffsetRest{}
+func restRecords(moves []rest.Move) (records []*image.OffsetRest) {
+	byGroup := map[string]*image.OffsetRest{}
 	for _, m := range moves {
 		r := byGroup[m.Group]
 		if r == nil {
-			r = &group.OffsetRest{Group: m.Group}
+			r = &image.OffsetRest{Group: m.Group}
 			byGroup[m.Group], records = r, append(records, r)
 		}
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Name != m.View || r.Topics[n-1].ID != m.ID {
-			r.Topics = append(r.Topics, group.RestedTopic{Name: m.View, ID: m.ID})
+			r.Topics = append(r.Topics, image.RestedTopic{Name: m.View, ID: m.ID})
 		}
 		t := &r.Topics[len(r.Topics)-1]
-		t.Partitions = append(t.Partitions, group.RestedPartition{Partition: m.Partition, From: m.Offset, To: m.To, LeaderEpoch: m.Epoch})
+		t.Partitions = append(t.Partitions, image.RestedPartition{Partition: m.Partition, From: m.Offset, To: m.To, LeaderEpoch: m.Epoch})
 	}
 	return records
 }

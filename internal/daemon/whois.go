@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -50,7 +51,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 }
 
 // topic returns what Kafka has of a topic.
-func (p *process) topic(ctx context.Context, name string) (id group.TopicID, partitions int32, err error) {
+func (p *process) topic(ctx context.Context, name string) (id image.TopicID, partitions int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
 	askErr := p.directory.AskTopics(ctx, []string{name}, nil)
@@ -72,16 +73,16 @@ func partitionOf(topic string, key []byte, partitions int32) int32 {
 }
 
 // findSlot tells who holds the slot in a range group.
-func findSlot(k *httpapi.Key, d *group.SharedDescription, id group.TopicID) {
+func findSlot(k *httpapi.Key, d *event.RangeDescription, id image.TopicID) {
 	whole := keyrange.Whole()
-	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(group.RangeFree), Offset: -1, Reason: "the group has no offset of the partition yet"}
-	var found *group.DescribedPartition
+	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(event.RangeFree), Offset: -1, Reason: "the group has no offset of the partition yet"}
+	var found *event.DescribedPartition
 	for i := range d.Partitions {
 		p := &d.Partitions[i]
 		if p.Topic != k.Topic || p.Partition != k.Partition {
 			continue
 		}
-		if p.ID == id || p.ID == (group.TopicID{}) && found == nil { // any other id is of a topic that had the name before
+		if p.ID == id || p.ID == (image.TopicID{}) && found == nil { // any other id is of a topic that had the name before
 			found = p
 		}
 	}
@@ -101,7 +102,7 @@ func findSlot(k *httpapi.Key, d *group.SharedDescription, id group.TopicID) {
 // findOwner tells who holds the partition in a classic group.
 func findOwner(k *httpapi.Key, d *coordinator.Description) {
 	whole := keyrange.Whole()
-	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(group.RangeFree), Offset: -1}
+	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(event.RangeFree), Offset: -1}
 	for _, t := range d.Offsets {
 		for _, o := range t.Partitions {
 			if t.Topic == k.Topic && o.Partition == k.Partition {
@@ -112,7 +113,7 @@ func findOwner(k *httpapi.Key, d *coordinator.Description) {
 	for i := range d.Members {
 		for _, a := range assignmentJSON(&d.Members[i]) {
 			if a.Topic == k.Topic && slices.Contains(a.Partitions, k.Partition) {
-				k.Range.State, k.Range.MemberID, k.Range.Plain = string(group.RangeOwned), d.Members[i].MemberID, true
+				k.Range.State, k.Range.MemberID, k.Range.Plain = string(event.RangeOwned), d.Members[i].MemberID, true
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package kafka
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -23,7 +23,7 @@ func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []To
 		return a, nil, false
 	}
 	if !r.askMissing(q) {
-		return protocol.Answer{Topics: r.knownOrImage(), Absent: group.CoordinatorNotAvailable, Ends: r.endsOf}, nil, true
+		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf}, nil, true
 	}
 	if q.Purpose == protocol.ToStore {
 		changed = r.changedTopics(q)
@@ -76,11 +76,11 @@ func (e either) ByName(name string) (Topic, bool) {
 	return e.second.ByName(name)
 }
 
-func (e either) ByID(id group.TopicID) (Topic, bool) {
+func (e either) ByID(id image.TopicID) (Topic, bool) {
 	if t, ok := e.first.ByID(id); ok {
 		return t, true
 	}
 	return e.second.ByID(id)
 }
 
-func (e either) Deleted(id group.TopicID) bool { return e.first.Deleted(id) || e.second.Deleted(id) }
+func (e either) Deleted(id image.TopicID) bool { return e.first.Deleted(id) || e.second.Deleted(id) }

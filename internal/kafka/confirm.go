@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -63,7 +63,7 @@ func (a *askState) away(now time.Time) bool {
 // topicQuestion is a question that Kafka did not answer.
 type topicQuestion struct {
 	names []string
-	ids   []group.TopicID
+	ids   []image.TopicID
 }
 
 // trust returns for how long a commit believes what Kafka has told of a topic.
@@ -138,7 +138,7 @@ func (r *Resolver) renewTopics() {
 }
 
 // askTopics asks Kafka about topics. An error means that it did not tell of all of them.
-func (r *Resolver) askTopics(timeout time.Duration, names []string, ids []group.TopicID) error {
+func (r *Resolver) askTopics(timeout time.Duration, names []string, ids []image.TopicID) error {
 	ctx, cancel := context.WithTimeout(r.ctx, min(timeout, r.cfg.AskTimeout))
 	defer cancel()
 	begin := r.cfg.Clock.Now()
@@ -226,7 +226,7 @@ func (r *Resolver) ConfirmGroup(name string) {
 
 // confirmHeld asks Kafka about held topics, whose offsets are about to be fetched, and about other names and ids. A held topic
 // is noted as deleted if Kafka knows neither its name nor its id. False means that Kafka has only just fallen silent.
-func (r *Resolver) confirmHeld(held []Topic, names []string, ids []group.TopicID) bool {
+func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID) bool {
 	if names = append(names, topicNames(held)...); len(names) == 0 && len(ids) == 0 {
 		return true
 	}
@@ -241,7 +241,7 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []group.TopicID
 	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.AskTimeout))
 	defer cancel()
 	for _, t := range held {
-		if _, ok := r.known.ByName(t.Name); ok || t.ID == (group.TopicID{}) || r.known.Deleted(t.ID) {
+		if _, ok := r.known.ByName(t.Name); ok || t.ID == (image.TopicID{}) || r.known.Deleted(t.ID) {
 			continue
 		}
 		gone, err := r.cfg.Topics.Gone(ctx, t.ID)

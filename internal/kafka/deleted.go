@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // kafkaTopics is the cache of topics together with the ids that seem deleted.
@@ -16,7 +16,7 @@ type kafkaTopics struct {
 }
 
 // Deleted implements [protocol.Lookup].
-func (k *kafkaTopics) Deleted(id group.TopicID) bool {
+func (k *kafkaTopics) Deleted(id image.TopicID) bool {
 	if !k.deleted.has(id) {
 		return false
 	}
@@ -28,10 +28,10 @@ func (k *kafkaTopics) Deleted(id group.TopicID) bool {
 // repeats the answer after TopicGone.
 type deletedTopics struct {
 	mu    sync.RWMutex
-	since map[group.TopicID]time.Time
+	since map[image.TopicID]time.Time
 }
 
-func (d *deletedTopics) has(id group.TopicID) bool {
+func (d *deletedTopics) has(id image.TopicID) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	_, ok := d.since[id]
@@ -39,27 +39,27 @@ func (d *deletedTopics) has(id group.TopicID) bool {
 }
 
 // note returns since when the id is called unknown, and whether that is news.
-func (d *deletedTopics) note(id group.TopicID, now time.Time) (since time.Time, news bool) {
+func (d *deletedTopics) note(id image.TopicID, now time.Time) (since time.Time, news bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	since, ok := d.since[id]
 	if !ok {
 		if d.since == nil {
-			d.since = make(map[group.TopicID]time.Time)
+			d.since = make(map[image.TopicID]time.Time)
 		}
 		since, d.since[id] = now, now
 	}
 	return since, !ok
 }
 
-func (d *deletedTopics) forget(id group.TopicID) {
+func (d *deletedTopics) forget(id image.TopicID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.since, id)
 }
 
 // keep forgets every id that which rejects.
-func (d *deletedTopics) keep(which func(id group.TopicID) bool) {
+func (d *deletedTopics) keep(which func(id image.TopicID) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id := range d.since {

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // ImageTopics mirrors the topics of the replicated image. The loop writes and the connections read. Commits are checked against
@@ -11,12 +12,12 @@ import (
 type ImageTopics struct {
 	mu     sync.RWMutex
 	byName map[string]Topic
-	byID   map[group.TopicID]Topic
+	byID   map[image.TopicID]Topic
 }
 
 // NewImageTopics returns the topics of an empty image.
 func NewImageTopics() *ImageTopics {
-	return &ImageTopics{byName: make(map[string]Topic), byID: make(map[group.TopicID]Topic)}
+	return &ImageTopics{byName: make(map[string]Topic), byID: make(map[image.TopicID]Topic)}
 }
 
 // ByName implements [protocol.Lookup].
@@ -28,7 +29,7 @@ func (t *ImageTopics) ByName(name string) (Topic, bool) {
 }
 
 // ByID implements [protocol.Lookup].
-func (t *ImageTopics) ByID(id group.TopicID) (Topic, bool) {
+func (t *ImageTopics) ByID(id image.TopicID) (Topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	topic, ok := t.byID[id]
@@ -36,22 +37,22 @@ func (t *ImageTopics) ByID(id group.TopicID) (Topic, bool) {
 }
 
 // Deleted implements [protocol.Lookup]: what has been dropped is not there any more.
-func (t *ImageTopics) Deleted(group.TopicID) bool { return false }
+func (t *ImageTopics) Deleted(image.TopicID) bool { return false }
 
 // Applied follows what a record does to the image.
-func (t *ImageTopics) Applied(rec group.Record) {
+func (t *ImageTopics) Applied(rec image.Record) {
 	switch r := rec.(type) {
-	case *group.TopicUpsert:
+	case *image.TopicUpsert:
 		t.mu.Lock()
 		t.put(Topic{Name: r.Name, ID: r.ID, Partitions: r.Partitions})
 		t.mu.Unlock()
-	case *group.ViewUpdate:
+	case *image.ViewUpdate:
 		t.mu.Lock()
 		if _, known := t.byName[r.Name]; known {
 			t.put(Topic{Name: r.Name, ID: r.ID, Partitions: r.Size})
 		}
 		t.mu.Unlock()
-	case *group.TopicDrop:
+	case *image.TopicDrop:
 		t.mu.Lock()
 		if old, ok := t.byID[r.ID]; ok {
 			delete(t.byID, r.ID)
@@ -68,7 +69,7 @@ func (t *ImageTopics) put(topic Topic) {
 		delete(t.byID, old.ID)
 	}
 	t.byName[topic.Name] = topic
-	if topic.ID != (group.TopicID{}) {
+	if topic.ID != (image.TopicID{}) {
 		t.byID[topic.ID] = topic
 	}
 }
@@ -79,7 +80,7 @@ func (t *ImageTopics) Load(m *group.Machine) {
 	defer t.mu.Unlock()
 	clear(t.byName)
 	clear(t.byID)
-	m.Topics(func(name string, id group.TopicID, partitions int32) {
+	m.Image().Topics(func(name string, id image.TopicID, partitions int32) {
 		t.put(Topic{Name: name, ID: id, Partitions: partitions})
 	})
 }

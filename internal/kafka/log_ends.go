@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // logEnds caches high watermarks. They only grow, so a commit at or below a cached one needs no question to Kafka. Truncations
@@ -19,7 +20,7 @@ type logEnds struct {
 
 // endsKey names a topic: by its id where it has one, as names pass on.
 type endsKey struct {
-	id   group.TopicID
+	id   image.TopicID
 	name string // "" with an id
 }
 
@@ -33,8 +34,8 @@ type logEnd struct {
 
 func newLogEnds() *logEnds { return &logEnds{topics: make(map[endsKey]*topicEnds)} }
 
-func keyOf(name string, id group.TopicID) endsKey {
-	if id != (group.TopicID{}) {
+func keyOf(name string, id image.TopicID) endsKey {
+	if id != (image.TopicID{}) {
 		return endsKey{id: id}
 	}
 	return endsKey{name: name}
@@ -56,7 +57,7 @@ func (t *topicEnds) place(partition int32) *logEnd {
 }
 
 // put remembers an end. The partition exists.
-func (e *logEnds) put(name string, id group.TopicID, partition int32, end int64) {
+func (e *logEnds) put(name string, id image.TopicID, partition int32, end int64) {
 	// An answer that was overtaken is as true as the newer one; the end may also have gone back.
 	p := e.ensure(name, id, partition)
 	p.next.Store(end + 1)
@@ -64,11 +65,11 @@ func (e *logEnds) put(name string, id group.TopicID, partition int32, end int64)
 }
 
 // fail notes that Kafka did not give a log end.
-func (e *logEnds) fail(name string, id group.TopicID, partition int32, now time.Time) {
+func (e *logEnds) fail(name string, id image.TopicID, partition int32, now time.Time) {
 	e.ensure(name, id, partition).failed.note(now)
 }
 
-func (e *logEnds) ensure(name string, id group.TopicID, partition int32) *logEnd {
+func (e *logEnds) ensure(name string, id image.TopicID, partition int32) *logEnd {
 	key := keyOf(name, id)
 	if p := e.topic(key).place(partition); p != nil {
 		return p
@@ -96,7 +97,7 @@ func (e *logEnds) ensure(name string, id group.TopicID, partition int32) *logEnd
 }
 
 // forget drops a topic that is gone.
-func (e *logEnds) forget(name string, id group.TopicID) {
+func (e *logEnds) forget(name string, id image.TopicID) {
 	e.mu.Lock()
 	delete(e.topics, keyOf(name, id))
 	e.mu.Unlock()
@@ -108,8 +109,8 @@ const EndPause = 2 * time.Second
 
 // FindEnds is the Ends of a [protocol.Answer]. A remembered end will do for an offset at or below it. For the others the leader
 // asks Kafka and waits at most EndTimeout. The machine refuses a partition whose end stays unknown with a retriable code.
-func (r *Resolver) FindEnds(groupName string, topics []group.OffsetTopic, offsets []int64) {
-	var asks []group.Ask
+func (r *Resolver) FindEnds(groupName string, topics []image.OffsetTopic, offsets []int64) {
+	var asks []event.Ask
 	var places []int // of the asks in offsets
 	n := 0
 	for i := range topics {
@@ -117,15 +118,15 @@ func (r *Resolver) FindEnds(groupName string, topics []group.OffsetTopic, offset
 		ends := r.ends.topic(keyOf(t.Name, t.ID))
 		for j := range t.Partitions {
 			partition := t.Partitions[j].Partition
-			end, p := group.EndUnknown, ends.place(partition)
+			end, p := image.EndUnknown, ends.place(partition)
 			if p != nil {
 				end = p.next.Load() - 1
 			}
 			if end < offsets[n] {
-				end = group.EndUnknown
+				end = image.EndUnknown
 				if p == nil || !p.failed.within(EndPause, r.cfg.Clock.Now()) {
 					places = append(places, n)
-					asks = append(asks, group.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: group.AskLatest})
+					asks = append(asks, event.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: event.AskLatest})
 				}
 			}
 			offsets[n] = end
@@ -137,13 +138,13 @@ func (r *Resolver) FindEnds(groupName string, topics []group.OffsetTopic, offset
 	}
 }
 
-func (r *Resolver) askEnds(asks []group.Ask, places []int, ends []int64) {
+func (r *Resolver) askEnds(asks []event.Ask, places []int, ends []int64) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.EndTimeout)
 	answers := r.cfg.Offsets.List(ctx, asks)
 	cancel()
 	for i := range asks {
 		q := &asks[i]
-		if answers[i].Code != group.None {
+		if answers[i].Code != image.None {
 			r.cfg.EndFailed()
 			r.ends.fail(q.Topic, q.ID, q.Partition, r.cfg.Clock.Now())
 			continue
@@ -154,12 +155,12 @@ func (r *Resolver) askEnds(asks []group.Ask, places []int, ends []int64) {
 }
 
 // ListOffsets puts the machine's questions to Kafka, waits at most AskTimeout, and remembers the log ends among the answers.
-func (r *Resolver) ListOffsets(asks []group.Ask) []group.ListedOffset {
+func (r *Resolver) ListOffsets(asks []event.Ask) []event.ListedOffset {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
 	defer cancel()
 	answers := r.cfg.Offsets.List(ctx, asks)
 	for i := range answers {
-		if a := &answers[i]; a.Code == group.None && a.At == group.AskLatest {
+		if a := &answers[i]; a.Code == image.None && a.At == event.AskLatest {
 			r.ends.put(a.Topic, a.ID, a.Partition, a.Offset)
 		}
 	}

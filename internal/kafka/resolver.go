@@ -7,7 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -18,22 +19,22 @@ type Topic = protocol.Topic
 type Topics interface {
 	// ByName and ByID look into the cache only and never block.
 	ByName(name string) (Topic, bool)
-	ByID(id group.TopicID) (Topic, bool)
+	ByID(id image.TopicID) (Topic, bool)
 	// Fresh reports whether Kafka has confirmed a cached topic within the given time. It is also true for a topic that is not cached
 	// or has no id.
 	Fresh(name string, within time.Duration) bool
 	// Ask asks Kafka for names and ids that the cache lacks, or whose partition count may have grown, and fills the cache
 	// with those that exist. An error means that Kafka could not be asked, which says nothing about the topics.
-	Ask(ctx context.Context, names []string, ids []group.TopicID) error
+	Ask(ctx context.Context, names []string, ids []image.TopicID) error
 	// Gone asks Kafka, at up to two different brokers, whether the id is unknown: true only if every one asked answered
 	// UNKNOWN_TOPIC_ID.
-	Gone(ctx context.Context, id group.TopicID) (bool, error)
+	Gone(ctx context.Context, id image.TopicID) (bool, error)
 }
 
 // Offsets asks Kafka for offsets of partitions. [Source] implements it.
 type Offsets interface {
 	// List returns an answer for each ask, in their order, at the end of ctx at the latest. Asks are not kept.
-	List(ctx context.Context, asks []group.Ask) []group.ListedOffset
+	List(ctx context.Context, asks []event.Ask) []event.ListedOffset
 }
 
 // Clock is a resolver's only source of time.
@@ -120,7 +121,7 @@ type Resolver struct {
 
 	// Methods that are bound once, so that a commit does not allocate them.
 	isFresh func(name string) bool
-	endsOf  func(group string, topics []group.OffsetTopic, offsets []int64)
+	endsOf  func(group string, topics []image.OffsetTopic, offsets []int64)
 }
 
 // NewResolver returns a resolver whose questions to Kafka end with ctx.

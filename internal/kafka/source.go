@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // Source is a directory in the types of the group machine: the [Topics] and [Offsets] of a [Resolver].
@@ -17,7 +18,7 @@ type Source struct{ Directory *Directory }
 func (s Source) ByName(name string) (Topic, bool) { return s.Directory.byName(name) }
 
 // ByID implements [Topics].
-func (s Source) ByID(id group.TopicID) (Topic, bool) {
+func (s Source) ByID(id image.TopicID) (Topic, bool) {
 	name, partitions, ok := s.Directory.LookupID(id)
 	return Topic{Name: name, ID: id, Partitions: partitions}, ok
 }
@@ -28,7 +29,7 @@ func (s Source) Fresh(name string, within time.Duration) bool {
 }
 
 // Ask implements [Topics].
-func (s Source) Ask(ctx context.Context, names []string, ids []group.TopicID) error {
+func (s Source) Ask(ctx context.Context, names []string, ids []image.TopicID) error {
 	plain := make([][16]byte, len(ids))
 	for i, id := range ids {
 		plain[i] = id
@@ -37,30 +38,30 @@ func (s Source) Ask(ctx context.Context, names []string, ids []group.TopicID) er
 }
 
 // Gone implements [Topics].
-func (s Source) Gone(ctx context.Context, id group.TopicID) (bool, error) {
+func (s Source) Gone(ctx context.Context, id image.TopicID) (bool, error) {
 	return s.Directory.TopicGone(ctx, id)
 }
 
 // List implements [Offsets].
-func (s Source) List(ctx context.Context, asks []group.Ask) []group.ListedOffset {
+func (s Source) List(ctx context.Context, asks []event.Ask) []event.ListedOffset {
 	plain := make([]OffsetAsk, len(asks))
 	for i, a := range asks {
 		plain[i] = OffsetAsk{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
 	}
-	out := make([]group.ListedOffset, len(asks))
+	out := make([]event.ListedOffset, len(asks))
 	for i, a := range s.Directory.ListOffsets(ctx, plain) {
-		out[i] = group.ListedOffset{Ask: asks[i], Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Code: listCode(a.Err)}
+		out[i] = event.ListedOffset{Ask: asks[i], Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Code: listCode(a.Err)}
 	}
 	return out
 }
 
 // listCode is the code for an offset that could not be had: Kafka's own, where it gave one.
-func listCode(err error) group.Code {
+func listCode(err error) image.Code {
 	if err == nil {
-		return group.None
+		return image.None
 	}
 	if known, ok := errors.AsType[*kerr.Error](err); ok {
-		return group.Code(known.Code)
+		return image.Code(known.Code)
 	}
-	return group.CoordinatorNotAvailable
+	return image.CoordinatorNotAvailable
 }

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // watchTopics compares the topics of the image with Kafka's from time to time, while this node leads. Offsets are dropped
@@ -22,7 +22,7 @@ func (r *Resolver) watchTopics() {
 		case <-fired:
 		}
 		if !r.cfg.Groups.Leading() {
-			r.known.deleted.keep(func(group.TopicID) bool { return false })
+			r.known.deleted.keep(func(image.TopicID) bool { return false })
 			continue
 		}
 		r.checkTopics()
@@ -46,9 +46,9 @@ func (r *Resolver) checkTopics() {
 			r.cfg.Groups.TopicSeen(now)
 		}
 	}
-	checked := make(map[group.TopicID]bool, len(known)+len(held))
+	checked := make(map[image.TopicID]bool, len(known)+len(held))
 	for _, t := range slices.Concat(known, held) {
-		if t.ID == (group.TopicID{}) || checked[t.ID] {
+		if t.ID == (image.TopicID{}) || checked[t.ID] {
 			continue
 		}
 		checked[t.ID] = true
@@ -56,7 +56,7 @@ func (r *Resolver) checkTopics() {
 			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", t.Name), zap.Error(err))
 		}
 	}
-	r.known.deleted.keep(func(id group.TopicID) bool { return checked[id] })
+	r.known.deleted.keep(func(id image.TopicID) bool { return checked[id] })
 }
 
 // askForAll asks about topics in one question and, when Kafka does not answer for all of them, in one for each: a single

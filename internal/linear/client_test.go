@@ -173,7 +173,7 @@ func (r *recorder) do(c *load.Conn, g *target, client int, k kind) operation {
 			o.kind, o.offset = reset, 2*(n-stepBack)+1
 		}
 		send = func() error {
-			code, _, err := g.member.Commit(c, topic, 0, &krframe.Commit{Ranges: []krframe.CommitRange{{
+			code, _, err := g.member.Commit(c, topic, 0, &krframe.Commit{Ranges: []keyrange.CommitRange{{
 				Range: g.held.Range, Lease: g.held.Lease, Reset: o.kind == reset, Position: keyrange.Position{Offset: o.offset, LeaderEpoch: -1},
 			}}})
 			if err != nil {

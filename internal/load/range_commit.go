@@ -49,7 +49,7 @@ func (m *RangeMember) commitOfAll(topic string, partitions int) (*kmsg.OffsetCom
 		if len(held) != 1 {
 			return nil, fmt.Errorf("the only member of group %s holds %d ranges of %s/%d", m.Group, len(held), topic, p)
 		}
-		req := m.CommitRequest(topic, p, &krframe.Commit{Ranges: []krframe.CommitRange{
+		req := m.CommitRequest(topic, p, &krframe.Commit{Ranges: []keyrange.CommitRange{
 			{Range: held[0].Range, Lease: held[0].Lease, Reset: true, Position: keyrange.Position{Offset: marker, LeaderEpoch: -1}},
 		}})
 		if all == nil {

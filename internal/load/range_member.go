@@ -17,8 +17,8 @@ import (
 type RangeMember struct {
 	Group    string
 	Topics   []string
-	Workers  []krframe.Worker
-	Reset    krframe.Reset
+	Workers  []keyrange.DeclaredWorker
+	Reset    keyrange.Reset
 	Instance *string
 	Session  time.Duration // default: SessionTimeout
 
@@ -32,7 +32,7 @@ type RangeMember struct {
 func NewRangeMember(group, topic string, workers ...string) *RangeMember {
 	m := &RangeMember{Group: group, Topics: []string{topic}}
 	for _, id := range workers {
-		m.Workers = append(m.Workers, krframe.Worker{ID: id, Weight: krframe.UsualWeight})
+		m.Workers = append(m.Workers, keyrange.DeclaredWorker{ID: id, Weight: krframe.UsualWeight})
 	}
 	return m
 }
@@ -185,7 +185,7 @@ func (m *RangeMember) Ranges(topic string, partition int32) []krframe.AssignedRa
 func (m *RangeMember) CommitAll(c *Conn, topic string, partition int32, offset int64) error {
 	f := new(krframe.Commit)
 	for _, r := range m.Ranges(topic, partition) {
-		f.Ranges = append(f.Ranges, krframe.CommitRange{
+		f.Ranges = append(f.Ranges, keyrange.CommitRange{
 			Range: r.Range, Lease: r.Lease, Release: r.Draining, Position: keyrange.Position{Offset: offset, LeaderEpoch: -1},
 		})
 	}

@@ -14,25 +14,26 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/peer"
-	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // orders is the one topic that there is.
 type orders struct{}
 
-var theTopic = coordinator.Topic{Name: "orders", ID: group.TopicID{7}, Partitions: 6}
+var theTopic = coordinator.Topic{Name: "orders", ID: image.TopicID{7}, Partitions: 6}
 
 func (orders) ByName(name string) (coordinator.Topic, bool) { return theTopic, name == theTopic.Name }
 
-func (orders) ByID(id group.TopicID) (coordinator.Topic, bool)        { return theTopic, id == theTopic.ID }
+func (orders) ByID(id image.TopicID) (coordinator.Topic, bool)        { return theTopic, id == theTopic.ID }
 func (orders) Fresh(string, time.Duration) bool                       { return true }
-func (orders) Ask(context.Context, []string, []group.TopicID) error   { return nil }
-func (orders) Gone(context.Context, group.TopicID) (bool, error)      { return false, nil }
-func (orders) List(context.Context, []group.Ask) []group.ListedOffset { return nil }
+func (orders) Ask(context.Context, []string, []image.TopicID) error   { return nil }
+func (orders) Gone(context.Context, image.TopicID) (bool, error)      { return false, nil }
+func (orders) List(context.Context, []event.Ask) []event.ListedOffset { return nil }
 
 // member is a node with a real log and a real coordinator. It is the owner that the log calls.
 type member struct {
@@ -51,8 +52,8 @@ type member struct {
 func (m *member) Apply(b raftstore.Batch) {
 	m.mu.Lock()
 	for _, cmd := range b.Commands {
-		if rec, err := protocol.DecodeRecord(cmd); err == nil {
-			if c, ok := rec.(*group.OffsetCommit); ok {
+		if rec, err := image.DecodeRecord(cmd); err == nil {
+			if c, ok := rec.(*image.OffsetCommit); ok {
 				m.commits[fmt.Sprint(c.Group, " ", c.Topics[0].Partitions[0].Offset)]++
 			}
 		}

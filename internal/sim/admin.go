@@ -3,7 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // doAdmin does what an operator's tools do. Offsets can be reset only while nobody is in the group.
@@ -15,12 +16,12 @@ func (w *world) doAdmin(op Op) {
 	}
 	switch op.Arg % 3 {
 	case 0:
-		admin.conn.send("describe", func(id group.ReqID) group.Event {
-			return group.Describe{Req: id, Version: 6, Groups: []string{groupName}}
-		}, time.Second, func(group.Result) {})
+		admin.conn.send("describe", func(id event.ReqID) event.Event {
+			return event.Describe{Req: id, Version: 6, Groups: []string{groupName}}
+		}, time.Second, func(event.Result) {})
 	case 1:
-		f := group.Fetch{Groups: []group.FetchGroup{{Group: groupName, MemberEpoch: -1, All: true, Progress: true}}}
-		admin.conn.send("fetch", func(id group.ReqID) group.Event { f.Req = id; return f }, time.Second, func(group.Result) {})
+		f := event.Fetch{Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, All: true, Progress: true}}}
+		admin.conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, time.Second, func(event.Result) {})
 	case 2:
 		w.resetOffsets(admin, op)
 	}
@@ -46,11 +47,11 @@ func (w *world) resetOffsets(admin *process, op Op) {
 	}
 	to = max(to, p.start)
 	at := p.position(to)
-	c := &group.Commit{Version: 8, Group: groupName, Generation: -1, Retention: -1, Topics: []group.OffsetTopic{{
-		Name: t.name, Partitions: []group.OffsetPartition{{Partition: p.number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}},
+	c := &event.Commit{Version: 8, Group: groupName, Generation: -1, Retention: -1, Topics: []image.OffsetTopic{{
+		Name: t.name, Partitions: []image.OffsetPartition{{Partition: p.number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch}},
 	}}}
-	admin.conn.send("commit", func(id group.ReqID) group.Event { c.Req = id; return c }, time.Second, func(res group.Result) {
-		if r, ok := res.(*group.CommitResult); ok && r.Code == group.None {
+	admin.conn.send("commit", func(id event.ReqID) event.Event { c.Req = id; return c }, time.Second, func(res event.Result) {
+		if r, ok := res.(*event.CommitResult); ok && r.Code == image.None {
 			w.stats.add(AdminReset)
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // cluster is the model of the replicated log and its nodes. Two of them lead in turn, as nodes do that are elected; the
@@ -23,14 +25,14 @@ type cluster struct {
 	log      []entry
 	queue    []proposal // proposed, not committed
 	due      time.Duration
-	untold   []group.Committed
+	untold   []event.Committed
 	lose     int
 	doubt    int
 	noEnds   time.Duration // until then the ends of logs cannot be had
-	parked   map[group.ReqID]*request
-	nextReq  group.ReqID
+	parked   map[event.ReqID]*request
+	nextReq  event.ReqID
 	tickAt   time.Duration         // when the next tick is to be; 0: none is
-	told     map[group.TopicID]int // how many partitions the leader was told of; -1: that it is gone
+	told     map[image.TopicID]int // how many partitions the leader was told of; -1: that it is gone
 	tellAll  time.Duration
 }
 
@@ -38,18 +40,18 @@ type cluster struct {
 type node struct {
 	m       *group.Machine
 	applied int // entries of the log
-	copied  map[group.Key][]byte
+	copied  map[image.Key][]byte
 }
 
 // entry is a record in the log. Several may have one index: they were proposed in one batch.
 type entry struct {
 	index  uint64
-	record group.Record
+	record image.Record
 }
 
 // proposal is a record on its way into the log, as bytes: what the machine shares with a request must not be seen later.
 type proposal struct {
-	token group.Token
+	token event.Token
 	bytes []byte
 	quiet bool // the leader was told that it failed
 }
@@ -59,11 +61,11 @@ const none = -1
 func newCluster(w *world) *cluster {
 	c := &cluster{
 		w: w, dice: newDice(w.ep.Seed, 2), leader: 0, loading: none, stale: none,
-		parked: make(map[group.ReqID]*request), told: make(map[group.TopicID]int),
+		parked: make(map[event.ReqID]*request), told: make(map[image.TopicID]int),
 	}
 	cfg := w.ep.Setting.config()
 	for i := range c.nodes {
-		c.nodes[i] = &node{m: group.New(cfg), copied: make(map[group.Key][]byte)}
+		c.nodes[i] = &node{m: group.New(cfg), copied: make(map[image.Key][]byte)}
 	}
 	c.observer = group.New(cfg)
 	c.take(c.nodes[0].m.Lead(w.time()))
@@ -79,7 +81,7 @@ func (c *cluster) leading() *group.Machine {
 }
 
 // step gives the leader an event.
-func (c *cluster) step(ev group.Event) {
+func (c *cluster) step(ev event.Event) {
 	if m := c.leading(); m != nil {
 		c.take(m.Step(c.w.time(), ev))
 	}
@@ -90,9 +92,9 @@ func (c *cluster) deliver(r *request) {
 	c.nextReq++
 	c.parked[c.nextReq] = r
 	ev := r.event(c.nextReq)
-	if commit, ok := ev.(*group.Commit); ok {
-		if code := c.complete(commit); code != group.None {
-			c.answer(group.Reply{Req: c.nextReq, Result: refused(ev, code)})
+	if commit, ok := ev.(*event.Commit); ok {
+		if code := c.complete(commit); code != image.None {
+			c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, code)})
 			return
 		}
 	}
@@ -109,38 +111,38 @@ func (c *cluster) deliver(r *request) {
 			c.answer(reply)
 		}
 	default:
-		c.answer(group.Reply{Req: c.nextReq, Result: refused(ev, group.NotCoordinator)})
+		c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, image.NotCoordinator)})
 	}
 }
 
 // complete adds to a commit what the codec and the gateway would: the ids of topics and the ends of logs.
-func (c *cluster) complete(commit *group.Commit) group.Code {
+func (c *cluster) complete(commit *event.Commit) image.Code {
 	for i := range commit.Topics {
 		t := &commit.Topics[i]
 		now := c.w.kafka.byName(t.Name)
 		if now == nil {
-			return group.UnknownTopicOrPartition
+			return image.UnknownTopicOrPartition
 		}
-		if t.ID != (group.TopicID{}) && t.ID != now.id {
-			return group.UnknownTopicID
+		if t.ID != (image.TopicID{}) && t.ID != now.id {
+			return image.UnknownTopicID
 		}
 		t.ID = now.id
 		for _, p := range t.Partitions {
 			if p.Partition < 0 || int(p.Partition) >= len(now.parts) {
-				return group.UnknownTopicOrPartition
+				return image.UnknownTopicOrPartition
 			}
 			end := now.parts[p.Partition].end()
 			if c.w.now < c.noEnds {
-				end = group.EndUnknown
+				end = image.EndUnknown
 			}
 			commit.Ends = append(commit.Ends, end)
 		}
 	}
-	return group.None
+	return image.None
 }
 
 // take does what a step of the leader asks for.
-func (c *cluster) take(fx group.Effects) {
+func (c *cluster) take(fx event.Effects) {
 	for _, reply := range fx.Replies {
 		c.answer(reply)
 	}
@@ -174,13 +176,13 @@ func (c *cluster) planTick() {
 	c.w.at(at, func() {
 		if c.tickAt == at {
 			c.tickAt = 0
-			c.step(group.Tick{})
+			c.step(event.Tick{})
 			c.planTick()
 		}
 	})
 }
 
-func (c *cluster) answer(reply group.Reply) {
+func (c *cluster) answer(reply event.Reply) {
 	r := c.parked[reply.Req]
 	if r == nil {
 		c.w.fail("a request is answered twice or was never made: %+v", reply)
@@ -191,34 +193,34 @@ func (c *cluster) answer(reply group.Reply) {
 }
 
 // ask answers questions to Kafka after a while, or some of them.
-func (c *cluster) ask(asks []group.Ask) {
+func (c *cluster) ask(asks []event.Ask) {
 	term := c.term
 	c.w.soon(c.w.now+c.dice.around(2*c.w.ep.Setting.Delay), func() {
 		if c.term != term {
 			return
 		}
-		answers := make([]group.ListedOffset, len(asks))
+		answers := make([]event.ListedOffset, len(asks))
 		for i, ask := range asks {
 			answers[i] = c.list(ask)
 		}
-		c.step(group.OffsetsListed{Group: groupName, Answers: answers})
+		c.step(event.OffsetsListed{Group: groupName, Answers: answers})
 	})
 }
 
-func (c *cluster) list(ask group.Ask) group.ListedOffset {
-	answer := group.ListedOffset{Ask: ask, Offset: -1, LeaderEpoch: -1}
+func (c *cluster) list(ask event.Ask) event.ListedOffset {
+	answer := event.ListedOffset{Ask: ask, Offset: -1, LeaderEpoch: -1}
 	t := c.w.kafka.byName(ask.Topic)
 	switch {
 	case c.w.faults() && c.dice.chance(60):
-		answer.Code = group.CoordinatorNotAvailable
-	case t == nil || t.id != ask.ID && ask.ID != (group.TopicID{}) || int(ask.Partition) >= len(t.parts):
-		answer.Code = group.UnknownTopicOrPartition
+		answer.Code = image.CoordinatorNotAvailable
+	case t == nil || t.id != ask.ID && ask.ID != (image.TopicID{}) || int(ask.Partition) >= len(t.parts):
+		answer.Code = image.UnknownTopicOrPartition
 	default:
 		p := t.parts[ask.Partition]
 		switch ask.At {
-		case group.AskEarliest:
+		case event.AskEarliest:
 			answer.Offset = p.start
-		case group.AskLatest:
+		case event.AskLatest:
 			answer.Offset = p.end()
 		default: // any record is as young as the other: half of the log is
 			answer.Offset = p.start + (p.end()-p.start)/2
@@ -238,24 +240,24 @@ func (c *cluster) tell() {
 }
 
 // refused is the answer that a request gets before a machine sees it.
-func refused(ev group.Event, code group.Code) group.Result {
+func refused(ev event.Event, code image.Code) event.Result {
 	switch ev := ev.(type) {
-	case group.Join:
-		return group.JoinResult{Code: code, Generation: -1, MemberID: ev.MemberID}
-	case group.Sync:
-		return group.SyncResult{Code: code}
-	case *group.Heartbeat:
-		return group.HeartbeatResult{Code: code}
-	case group.Leave:
-		return group.LeaveResult{Code: code}
-	case *group.Commit:
-		return &group.CommitResult{Code: code}
-	case group.Fetch:
-		return group.FetchResult{Groups: []group.FetchedGroup{{Group: groupName, Code: code}}}
-	case group.Describe:
-		return group.DescribeResult{Groups: []group.DescribedGroup{{Group: groupName, Code: code}}}
-	case group.DeleteOffsets:
-		return group.DeleteOffsetsResult{Code: code}
+	case event.Join:
+		return event.JoinResult{Code: code, Generation: -1, MemberID: ev.MemberID}
+	case event.Sync:
+		return event.SyncResult{Code: code}
+	case *event.Heartbeat:
+		return event.HeartbeatResult{Code: code}
+	case event.Leave:
+		return event.LeaveResult{Code: code}
+	case *event.Commit:
+		return &event.CommitResult{Code: code}
+	case event.Fetch:
+		return event.FetchResult{Groups: []event.FetchedGroup{{Group: groupName, Code: code}}}
+	case event.Describe:
+		return event.DescribeResult{Groups: []event.DescribedGroup{{Group: groupName, Code: code}}}
+	case event.DeleteOffsets:
+		return event.DeleteOffsetsResult{Code: code}
 	default:
 		panic(fmt.Sprintf("no answer to %T", ev))
 	}

@@ -4,14 +4,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // sentPart is what a commit says of one partition.
 type sentPart struct {
 	part    *partition
-	frame   group.PartitionRanges
+	frame   event.PartitionRanges
 	entries []sentEntry
 }
 
@@ -51,11 +52,11 @@ func (m *rangeMember) commit() {
 	if len(parts) == 0 {
 		return
 	}
-	c := &group.Commit{Version: 9, Group: groupName, MemberID: m.id, InstanceID: m.instance, Generation: m.gen, Retention: -1}
+	c := &event.Commit{Version: 9, Group: groupName, MemberID: m.id, InstanceID: m.instance, Generation: m.gen, Retention: -1}
 	for _, s := range parts {
 		n := len(c.Topics)
 		if n == 0 || c.Topics[n-1].Name != s.part.topic.name {
-			c.Topics = append(c.Topics, group.OffsetTopic{Name: s.part.topic.name})
+			c.Topics = append(c.Topics, image.OffsetTopic{Name: s.part.topic.name})
 			n++
 		}
 		low := s.frame.Position.Offset
@@ -64,7 +65,7 @@ func (m *rangeMember) commit() {
 				low = e.Position.Offset
 			}
 		}
-		c.Topics[n-1].Partitions = append(c.Topics[n-1].Partitions, group.OffsetPartition{Partition: s.part.number, Offset: low, LeaderEpoch: -1})
+		c.Topics[n-1].Partitions = append(c.Topics[n-1].Partitions, image.OffsetPartition{Partition: s.part.number, Offset: low, LeaderEpoch: -1})
 		c.Ranges = append(c.Ranges, s.frame)
 	}
 	m.out = true
@@ -75,11 +76,11 @@ func (m *rangeMember) commit() {
 	}) {
 		name = "release"
 	}
-	m.conn.send(name, served(c), m.w.ep.Setting.Session/2, func(res group.Result) {
+	m.conn.send(name, served(c), m.w.ep.Setting.Session/2, func(res event.Result) {
 		m.out = false
-		r, _ := res.(*group.CommitResult)
+		r, _ := res.(*event.CommitResult)
 		m.committed(parts, r)
-		if r != nil && gen == m.gen && r.Code != group.None {
+		if r != nil && gen == m.gen && r.Code != image.None {
 			m.heard(r.Code, sent)
 		}
 		m.goOn()
@@ -117,7 +118,7 @@ func (m *rangeMember) reportPart(part *partition, held []*holding) *sentPart {
 	if m.reportCoarse(s, held) {
 		return s
 	}
-	s.frame.Form = group.CommitFine
+	s.frame.Form = image.CommitFine
 	share := m.maxSteps
 	for ; share > 1; share-- { // of steps for each range, so that they are few enough together
 		all, last := 0, int64(-1)
@@ -172,7 +173,7 @@ func (m *rangeMember) reportCoarse(s *sentPart, held []*holding) bool {
 	if !changed || m.dropped || m.w.ended || !m.dice.chance(m.coarse) { // one offset for all says little beside a key that hangs
 		return false
 	}
-	s.frame.Form, s.frame.Worker, s.frame.Applied = group.CommitCoarse, held[0].worker, m.applied
+	s.frame.Form, s.frame.Worker, s.frame.Applied = image.CommitCoarse, held[0].worker, m.applied
 	s.frame.Position = position(low, epoch)
 	for _, h := range held {
 		h.changed = false
@@ -239,57 +240,57 @@ func (m *rangeMember) enter(s *sentPart, h *holding, r keyrange.Range, at step, 
 	if release {
 		h.given = true
 	}
-	s.frame.Entries = append(s.frame.Entries, group.RangeEntry{
+	s.frame.Entries = append(s.frame.Entries, keyrange.CommitRange{
 		Range: r, Lease: h.lease, Release: release, Reset: h.resets, Position: position(at.to, at.epoch),
 	})
 	s.entries = append(s.entries, sentEntry{h: h, r: r, release: release})
 }
 
 // committed takes the answer to a commit; nil: none came, and it may have been executed.
-func (m *rangeMember) committed(parts []*sentPart, r *group.CommitResult) {
+func (m *rangeMember) committed(parts []*sentPart, r *event.CommitResult) {
 	rejoin := false
 	for i, s := range parts {
-		code := group.CoordinatorNotAvailable
-		var bad []group.RefusedRange
+		code := image.CoordinatorNotAvailable
+		var bad []image.RefusedRange
 		if r != nil {
 			code = r.Code
-			if code == group.None && r.Partitions != nil {
+			if code == image.None && r.Partitions != nil {
 				code = r.Partitions[i]
 			}
 			if r.Refused != nil {
 				bad = r.Refused[i]
 			}
 		}
-		if code != group.None && len(bad) == 0 { // the whole
+		if code != image.None && len(bad) == 0 { // the whole
 			for _, e := range s.entries {
 				e.h.changed = true
 				// What was given back may be gone all the same: a record that was reported failed may be committed. Only
 				// what its guard refused was not executed.
-				if code == group.IllegalGeneration || code == group.UnknownMemberID || code == group.FencedInstanceID || code == group.InvalidRequest {
+				if code == image.IllegalGeneration || code == image.UnknownMemberID || code == image.FencedInstanceID || code == image.InvalidRequest {
 					e.h.given = false
 				}
 			}
 			continue
 		}
 		for j, e := range s.entries {
-			refused := group.None
+			refused := image.None
 			for _, b := range bad {
-				if b.Index == j || s.frame.Form == group.CommitCoarse {
+				if b.Index == j || s.frame.Form == image.CommitCoarse {
 					refused = b.Code
 				}
 			}
 			switch {
-			case refused == group.None && e.release:
+			case refused == image.None && e.release:
 				m.released(e.h, e.r)
-			case refused == group.None:
+			case refused == image.None:
 				e.h.resets = false
-			case refused == group.RebalanceInProgress: // it is the member's, under another lease than it knows
+			case refused == image.RebalanceInProgress: // it is the member's, under another lease than it knows
 				m.w.stats.add(RefusedRange)
 				e.h.changed, e.h.given, e.h.doubtful = true, false, true
 				rejoin = true
-			case refused == group.IllegalGeneration: // it is not the member's: it was given back before, or is lost
+			case refused == image.IllegalGeneration: // it is not the member's: it was given back before, or is lost
 				m.w.stats.add(RefusedRange)
-				if s.frame.Form == group.CommitCoarse {
+				if s.frame.Form == image.CommitCoarse {
 					e.r = e.h.r
 				}
 				m.released(e.h, e.r)
@@ -326,8 +327,8 @@ func (m *rangeMember) released(h *holding, r keyrange.Range) {
 }
 
 // served makes the event of a commit each time that it is served: what is served twice must not share what the machine keeps.
-func served(c *group.Commit) func(group.ReqID) group.Event {
-	return func(id group.ReqID) group.Event {
+func served(c *event.Commit) func(event.ReqID) event.Event {
+	return func(id event.ReqID) event.Event {
 		again := *c
 		again.Topics = slices.Clone(c.Topics)
 		again.Req = id

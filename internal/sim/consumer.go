@@ -3,11 +3,11 @@ package sim
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // subscription is the metadata of a consumer's protocol.
-func subscription(topics []string, owned []group.PartitionSet) []byte {
+func subscription(topics []string, owned []image.PartitionSet) []byte {
 	m := kmsg.ConsumerMemberMetadata{Version: 1, Topics: topics}
 	for _, o := range owned {
 		m.OwnedPartitions = append(m.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: o.Topic, Partitions: o.Partitions})
@@ -16,13 +16,13 @@ func subscription(topics []string, owned []group.PartitionSet) []byte {
 }
 
 // subscribed reads the metadata of a consumer's protocol.
-func subscribed(b []byte) (topics []string, owned []group.PartitionSet) {
+func subscribed(b []byte) (topics []string, owned []image.PartitionSet) {
 	var m kmsg.ConsumerMemberMetadata
 	if m.ReadFrom(b) != nil {
 		return nil, nil
 	}
 	for _, o := range m.OwnedPartitions {
-		owned = append(owned, group.PartitionSet{Topic: o.Topic, Partitions: o.Partitions})
+		owned = append(owned, image.PartitionSet{Topic: o.Topic, Partitions: o.Partitions})
 	}
 	return m.Topics, owned
 }
@@ -42,14 +42,14 @@ func assignmentBytes(parts []*partition) []byte {
 }
 
 // assignedParts reads an assignment of a classic generation; nothing where it is empty.
-func assignedParts(b []byte) []group.PartitionSet {
+func assignedParts(b []byte) []image.PartitionSet {
 	var m kmsg.ConsumerMemberAssignment
 	if len(b) == 0 || m.ReadFrom(b) != nil {
 		return nil
 	}
-	var sets []group.PartitionSet
+	var sets []image.PartitionSet
 	for _, t := range m.Topics {
-		sets = append(sets, group.PartitionSet{Topic: t.Topic, Partitions: t.Partitions})
+		sets = append(sets, image.PartitionSet{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	return sets
 }

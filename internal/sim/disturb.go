@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 func (w *world) doProcess(p *process, op Op) {
@@ -113,7 +113,7 @@ func (m *rangeMember) reportHot(n int) {
 	for i := range h.part.keys {
 		k := h.part.keys[(i+n)%len(h.part.keys)]
 		if h.r.Has(k.slot) {
-			m.load, m.loads, m.loadOf = []group.SlotLoad{{Slot: k.slot, PerMille: 800}}, 4, h.part
+			m.load, m.loads, m.loadOf = []keyrange.SlotLoad{{Slot: k.slot, PerMille: 800}}, 4, h.part
 			h.changed = true
 			m.commit()
 			return

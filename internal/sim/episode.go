@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Episode is all that decides what is played.
@@ -33,8 +34,8 @@ type Setting struct {
 	Delay      time.Duration // mean time that a message takes
 	Session    time.Duration
 	Rebalance  time.Duration
-	Commit     time.Duration // between two commits of a member
-	Reset      group.Reset   // of range members
+	Commit     time.Duration  // between two commits of a member
+	Reset      keyrange.Reset // of range members
 	Drain      time.Duration
 	Policy     group.DrainPolicy
 	PlainJoin  group.PlainJoin
@@ -64,7 +65,7 @@ func DefaultSetting() Setting {
 		Seats: 6, Topics: 1, Partitions: 2, Keys: 8, NullKeys: 50,
 		Rate: 1500 * time.Millisecond, Batch: 6, Handler: 15 * time.Millisecond, Delay: 4 * time.Millisecond,
 		Session: 3 * time.Second, Rebalance: 4 * time.Second, Commit: 2 * time.Second,
-		Reset: group.ResetEarliest, Drain: 2 * time.Second, Policy: group.DrainWait, PlainJoin: group.PlainAlign, Align: 2 * time.Second,
+		Reset: keyrange.ResetEarliest, Drain: 2 * time.Second, Policy: group.DrainWait, PlainJoin: group.PlainAlign, Align: 2 * time.Second,
 		MaxSteps: 64, MaxRanges: 64, MaxOwners: 8, Pause: 300 * time.Millisecond, LogCheck: 2 * time.Second,
 	}
 }

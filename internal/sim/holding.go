@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -346,7 +346,7 @@ func (h *holding) truncated(to int64) {
 }
 
 // begin is the holding of a range that is new to its member.
-func begin(m *rangeMember, part *partition, a *group.AssignedRange, worker string) *holding {
+func begin(m *rangeMember, part *partition, a *image.AssignedRange, worker string) *holding {
 	h := &holding{of: m, part: part, epoch: part.epoch(), r: a.Range, worker: worker, lease: a.Lease, draining: a.Draining, until: a.Until}
 	for i, s := range a.Steps {
 		hi := a.Range.Hi

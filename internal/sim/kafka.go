@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -23,7 +23,7 @@ type kafka struct {
 type topic struct {
 	name  string
 	place int
-	id    group.TopicID
+	id    image.TopicID
 	gone  bool
 	born  time.Duration // 0: it was there from the beginning
 	parts []*partition
@@ -193,7 +193,7 @@ func (k *kafka) byName(name string) *topic {
 }
 
 // byID finds an incarnation, deleted or not.
-func (k *kafka) byID(id group.TopicID) *topic {
+func (k *kafka) byID(id image.TopicID) *topic {
 	for _, t := range k.topics {
 		if t != nil && t.id == id {
 			return t

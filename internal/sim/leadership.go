@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // lead changes the leader. So many proposals in flight survive; the old one goes on for a while without knowing.
@@ -57,18 +58,18 @@ func (c *cluster) restart() {
 	}
 	c.w.stats.add(ReplicaRestart)
 	n := c.nodes[1-c.leader]
-	n.m.TakeDirty(func(key group.Key, r group.Record) {
+	n.m.TakeDirty(func(key image.Key, r image.Record) {
 		if r == nil {
 			delete(n.copied, key)
 			return
 		}
-		n.copied[key] = protocol.AppendRecord(nil, r)
+		n.copied[key] = image.AppendRecord(nil, r)
 	})
-	keys := make([]group.Key, 0, len(n.copied))
+	keys := make([]image.Key, 0, len(n.copied))
 	for key := range n.copied {
 		keys = append(keys, key)
 	}
-	slices.SortFunc(keys, func(a, b group.Key) int {
+	slices.SortFunc(keys, func(a, b image.Key) int {
 		if a.Kind != b.Kind {
 			return int(b.Kind) - int(a.Kind)
 		}
@@ -77,7 +78,7 @@ func (c *cluster) restart() {
 	was := n.m.Hash()
 	n.m = group.New(c.w.ep.Setting.config())
 	for _, key := range keys {
-		rec, err := protocol.DecodeRecord(n.copied[key])
+		rec, err := image.DecodeRecord(n.copied[key])
 		if err != nil {
 			c.w.fail("the copy of %v cannot be read back: %v", key, err)
 			return
@@ -98,13 +99,13 @@ func (c *cluster) watch() {
 	for _, t := range c.w.kafka.topics {
 		if t != nil && (again || c.told[t.id] != len(t.parts)) {
 			c.told[t.id] = len(t.parts)
-			c.step(group.TopicSeen{Name: t.name, ID: t.id, Partitions: int32(len(t.parts))})
+			c.step(event.TopicSeen{Name: t.name, ID: t.id, Partitions: int32(len(t.parts))})
 		}
 	}
 	for _, t := range c.w.kafka.retired {
 		if c.told[t.id] != -1 || again && !t.forgotten() {
 			c.told[t.id] = -1
-			c.step(group.TopicGone{Name: t.name, ID: t.id})
+			c.step(event.TopicGone{Name: t.name, ID: t.id})
 		}
 	}
 }

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // plainMember is an unmodified consumer: one thread that handles one record after another and joins in between.
@@ -32,8 +33,8 @@ type consumed struct {
 	revoked bool
 }
 
-func (m *plainMember) describe(j *group.Join) {
-	name, owned := "range", []group.PartitionSet(nil)
+func (m *plainMember) describe(j *event.Join) {
+	name, owned := "range", []image.PartitionSet(nil)
 	if m.eager {
 		m.parts = nil // given up before JoinGroup is sent
 	} else {
@@ -41,18 +42,18 @@ func (m *plainMember) describe(j *group.Join) {
 		m.parts = slices.DeleteFunc(m.parts, func(c *consumed) bool { return c.revoked || c.part.topic.gone })
 		owned = m.owned()
 	}
-	j.Protocols = []group.Protocol{{Name: name, Metadata: subscription(m.topics, owned)}}
-	j.Subscription = &group.Subscription{Topics: m.topics, Owned: owned, Cooperative: !m.eager}
+	j.Protocols = []image.Protocol{{Name: name, Metadata: subscription(m.topics, owned)}}
+	j.Subscription = &event.Subscription{Topics: m.topics, Owned: owned, Cooperative: !m.eager}
 	m.final = false
 }
 
-func (m *plainMember) owned() []group.PartitionSet {
-	var sets []group.PartitionSet
+func (m *plainMember) owned() []image.PartitionSet {
+	var sets []image.PartitionSet
 	m.sort()
 	for _, c := range m.parts {
 		n := len(sets)
 		if n == 0 || sets[n-1].Topic != c.part.topic.name {
-			sets = append(sets, group.PartitionSet{Topic: c.part.topic.name})
+			sets = append(sets, image.PartitionSet{Topic: c.part.topic.name})
 			n++
 		}
 		sets[n-1].Partitions = append(sets[n-1].Partitions, c.part.number)
@@ -86,7 +87,7 @@ func (m *plainMember) ready() bool {
 }
 
 // assign is the leader's work in a classic generation.
-func (m *plainMember) assign(r group.JoinResult) []group.Assignment {
+func (m *plainMember) assign(r event.JoinResult) []image.Assignment {
 	if m.leads = r.Leader == r.MemberID && len(r.Members) > 0; !m.leads {
 		return nil
 	}
@@ -125,22 +126,22 @@ func (m *plainMember) assign(r group.JoinResult) []group.Assignment {
 			given[to] = append(given[to], p)
 		}
 	}
-	out := make([]group.Assignment, len(r.Members))
+	out := make([]image.Assignment, len(r.Members))
 	for i, mb := range r.Members {
-		out[i] = group.Assignment{MemberID: mb.MemberID, Bytes: assignmentBytes(given[mb.MemberID])}
+		out[i] = image.Assignment{MemberID: mb.MemberID, Bytes: assignmentBytes(given[mb.MemberID])}
 	}
 	return out
 }
 
 // synced takes an assignment.
-func (m *plainMember) synced(r group.SyncResult) bool {
-	var sets []group.PartitionSet
+func (m *plainMember) synced(r event.SyncResult) bool {
+	var sets []image.PartitionSet
 	switch {
 	case r.Shared != nil && r.Shared.Range:
 		return false
 	case r.Shared != nil:
 		for _, t := range r.Shared.Topics {
-			set := group.PartitionSet{Topic: t.Topic}
+			set := image.PartitionSet{Topic: t.Topic}
 			for _, p := range t.Partitions {
 				set.Partitions = append(set.Partitions, p.Partition)
 			}
@@ -181,13 +182,13 @@ func (m *plainMember) synced(r group.SyncResult) bool {
 
 // fetch asks where to begin.
 func (m *plainMember) fetch() {
-	var ask []group.PartitionSet
+	var ask []image.PartitionSet
 	m.sort()
 	for _, c := range m.parts {
 		if c.at < 0 && !c.part.topic.gone {
 			n := len(ask)
 			if n == 0 || ask[n-1].Topic != c.part.topic.name {
-				ask = append(ask, group.PartitionSet{Topic: c.part.topic.name})
+				ask = append(ask, image.PartitionSet{Topic: c.part.topic.name})
 				n++
 			}
 			ask[n-1].Partitions = append(ask[n-1].Partitions, c.part.number)
@@ -196,17 +197,17 @@ func (m *plainMember) fetch() {
 	if len(ask) == 0 {
 		return
 	}
-	f := group.Fetch{Groups: []group.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
+	f := event.Fetch{Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
 	for _, a := range ask {
 		f.Groups[0].IDs = append(f.Groups[0].IDs, m.w.kafka.byName(a.Topic).id)
 	}
 	gen := m.gen
-	m.conn.send("fetch", func(id group.ReqID) group.Event { f.Req = id; return f }, m.w.ep.Setting.Session/2, func(res group.Result) {
+	m.conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, m.w.ep.Setting.Session/2, func(res event.Result) {
 		if gen != m.gen {
 			return
 		}
-		r, ok := res.(group.FetchResult)
-		if !ok || r.Groups[0].Code != group.None {
+		r, ok := res.(event.FetchResult)
+		if !ok || r.Groups[0].Code != image.None {
 			m.after(m.again(), m.fetch)
 			return
 		}
@@ -219,7 +220,7 @@ func (m *plainMember) fetch() {
 	})
 }
 
-func (m *plainMember) begin(name string, p group.FetchedPartition) {
+func (m *plainMember) begin(name string, p event.FetchedPartition) {
 	for _, c := range m.parts {
 		if c.part.topic.name != name || c.part.number != p.Partition || c.at >= 0 || c.part.topic.gone {
 			continue
@@ -293,7 +294,7 @@ func (m *plainMember) sendCommit() {
 	if again {
 		m.repeat = m.w.now + repeatCommits
 	}
-	c := &group.Commit{Version: 10, Group: groupName, MemberID: m.id, InstanceID: m.instance, Generation: m.gen, Retention: -1}
+	c := &event.Commit{Version: 10, Group: groupName, MemberID: m.id, InstanceID: m.instance, Generation: m.gen, Retention: -1}
 	var parts []*consumed
 	m.sort()
 	for _, p := range m.parts {
@@ -303,12 +304,12 @@ func (m *plainMember) sendCommit() {
 		n := len(c.Topics)
 		if n == 0 || c.Topics[n-1].Name != p.part.topic.name {
 			// By id, as from version 10 on: by name it could count for another topic of that name.
-			c.Topics = append(c.Topics, group.OffsetTopic{Name: p.part.topic.name, ID: p.part.topic.id})
+			c.Topics = append(c.Topics, image.OffsetTopic{Name: p.part.topic.name, ID: p.part.topic.id})
 			n++
 		}
 		pos := position(p.at, p.epoch)
 		c.Topics[n-1].Partitions = append(c.Topics[n-1].Partitions,
-			group.OffsetPartition{Partition: p.part.number, Offset: pos.Offset, LeaderEpoch: pos.LeaderEpoch})
+			image.OffsetPartition{Partition: p.part.number, Offset: pos.Offset, LeaderEpoch: pos.LeaderEpoch})
 		parts = append(parts, p)
 	}
 	if len(parts) == 0 {
@@ -320,12 +321,12 @@ func (m *plainMember) sendCommit() {
 		at[i] = p.at
 	}
 	sent, gen, before := m.w.now, m.gen, m.stand
-	m.conn.send("commit", served(c), m.w.ep.Setting.Session/2, func(res group.Result) {
+	m.conn.send("commit", served(c), m.w.ep.Setting.Session/2, func(res event.Result) {
 		m.out = false
-		r, ok := res.(*group.CommitResult)
+		r, ok := res.(*event.CommitResult)
 		if ok && gen == m.gen {
 			m.committed(r, parts, at, before)
-			if r.Code != group.None {
+			if r.Code != image.None {
 				m.heard(r.Code, sent)
 			}
 		}
@@ -333,17 +334,17 @@ func (m *plainMember) sendCommit() {
 	})
 }
 
-func (m *plainMember) committed(r *group.CommitResult, parts []*consumed, at []int64, before condition) {
+func (m *plainMember) committed(r *event.CommitResult, parts []*consumed, at []int64, before condition) {
 	for i, p := range parts {
 		code := r.Code
-		if code == group.None && r.Partitions != nil {
+		if code == image.None && r.Partitions != nil {
 			code = r.Partitions[i]
 		}
-		stale := code == group.RebalanceInProgress || code == group.IllegalGeneration
+		stale := code == image.RebalanceInProgress || code == image.IllegalGeneration
 		switch {
-		case code == group.None:
+		case code == image.None:
 			p.told = at[i]
-		case stale && before == settled && r.Code == group.None:
+		case stale && before == settled && r.Code == image.None:
 			m.wantJoin()
 		}
 	}

@@ -4,45 +4,46 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // rangeMember is a client that shares partitions, as docs/protocol.md asks it to.
 type rangeMember struct {
 	*process
-	workers  []group.WorkerDeclared
+	workers  []keyrange.DeclaredWorker
 	lanes    int // handlers that one worker runs at a time
 	topics   []string
-	reset    group.Reset
+	reset    keyrange.Reset
 	applied  keyrange.Lease
 	dropped  bool // it holds less than the coordinator knows, until its next sync
 	maxSteps int
 	holdings []*holding
-	out      bool             // a commit is out
-	repeat   time.Duration    // when all is committed again
-	load     []group.SlotLoad // to be reported with the next commits
-	loads    int              // how many more times
-	loadOf   *partition       // of which
-	piece    bool             // gives back parts of what it drains as soon as they are idle
-	coarse   int              // of a thousand commits that may be, how many take the coarse form
-	greedy   bool             // reports more steps than it may
-	early    int              // of a thousand commits, how many go out while it joins
+	out      bool                // a commit is out
+	repeat   time.Duration       // when all is committed again
+	load     []keyrange.SlotLoad // to be reported with the next commits
+	loads    int                 // how many more times
+	loadOf   *partition          // of which
+	piece    bool                // gives back parts of what it drains as soon as they are idle
+	coarse   int                 // of a thousand commits that may be, how many take the coarse form
+	greedy   bool                // reports more steps than it may
+	early    int                 // of a thousand commits, how many go out while it joins
 }
 
-func (m *rangeMember) describe(j *group.Join) {
+func (m *rangeMember) describe(j *event.Join) {
 	if m.id == "" {
 		m.applied = 0 // a new member has applied nothing
 	}
-	j.Protocols = []group.Protocol{{Name: "keyrange", Metadata: subscription(m.topics, nil)}}
-	j.Subscription = &group.Subscription{Topics: m.topics}
-	s := &group.RangeSubscription{Applied: m.applied, Reset: m.reset, Workers: m.workers}
-	if m.reset == group.ResetDuration {
+	j.Protocols = []image.Protocol{{Name: "keyrange", Metadata: subscription(m.topics, nil)}}
+	j.Subscription = &event.Subscription{Topics: m.topics}
+	s := &event.RangeSubscription{Applied: m.applied, Reset: m.reset, Workers: m.workers}
+	if m.reset == keyrange.ResetDuration {
 		s.ResetAge = time.Minute
 	}
 	for _, h := range m.sorted() {
 		if !h.part.topic.gone {
-			s.Held = append(s.Held, group.HeldRange{Topic: h.part.topic.name, Partition: h.part.number, Range: h.r, Lease: h.lease})
+			s.Held = append(s.Held, event.HeldRange{Topic: h.part.topic.name, Partition: h.part.number, Range: h.r, Lease: h.lease})
 		}
 	}
 	j.Range = s
@@ -67,10 +68,10 @@ func (m *rangeMember) sorted() []*holding {
 // ready is true at any time: a range member runs on while it joins.
 func (m *rangeMember) ready() bool { return true }
 
-func (m *rangeMember) assign(group.JoinResult) []group.Assignment { return nil }
+func (m *rangeMember) assign(event.JoinResult) []image.Assignment { return nil }
 
 // synced takes an assignment: all that the member holds from now on. What it goes on holding it goes on from where it is.
-func (m *rangeMember) synced(r group.SyncResult) bool {
+func (m *rangeMember) synced(r event.SyncResult) bool {
 	a := r.Shared
 	if a == nil || !a.Range || a.Epoch < m.applied {
 		return false
@@ -100,7 +101,7 @@ func (m *rangeMember) synced(r group.SyncResult) bool {
 }
 
 // take makes the holding of an assigned range, out of what the member held of it before.
-func (m *rangeMember) take(old []*holding, part *partition, g *group.AssignedRange, worker string) *holding {
+func (m *rangeMember) take(old []*holding, part *partition, g *image.AssignedRange, worker string) *holding {
 	h := begin(m, part, g, worker)
 	h.asked = m.w.now
 	for _, was := range old {

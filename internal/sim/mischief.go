@@ -1,7 +1,8 @@
 package sim
 
 import (
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -13,7 +14,7 @@ func (p *process) mischief(what int) {
 	}
 	part := t.parts[what%len(t.parts)]
 	high := part.end()
-	entry := group.RangeEntry{Range: keyrange.Whole(), Lease: keyrange.Lease(p.dice.below(1000) + 1_000_000), Position: part.position(high)}
+	entry := keyrange.CommitRange{Range: keyrange.Whole(), Lease: keyrange.Lease(p.dice.below(1000) + 1_000_000), Position: part.position(high)}
 	if part.view.image != nil { // somebody else's true lease
 		r, owner := part.view.image.Owners.At(p.dice.r.Uint32())
 		if who, ok := p.w.oracle.holders[owner.Worker]; ok && who.member != p.id {
@@ -26,7 +27,7 @@ func (p *process) mischief(what int) {
 		if part.topic.gone {
 			return
 		}
-		entry = group.RangeEntry{Range: h.r, Lease: h.lease, Position: part.position(part.end())}
+		entry = keyrange.CommitRange{Range: h.r, Lease: h.lease, Position: part.position(part.end())}
 		switch what % 5 {
 		case 1:
 			entry.Position.Offset += 1 << 40 // beyond the log end, whenever it arrives
@@ -42,18 +43,18 @@ func (p *process) mischief(what int) {
 		}
 	}
 	entry.Release = what%2 == 0
-	c := &group.Commit{
+	c := &event.Commit{
 		Version: 9, Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen, Retention: -1,
-		Topics: []group.OffsetTopic{{Name: part.topic.name, Partitions: []group.OffsetPartition{{Partition: part.number}}}},
-		Ranges: []group.PartitionRanges{{Form: group.CommitFine, Entries: []group.RangeEntry{entry}}},
+		Topics: []image.OffsetTopic{{Name: part.topic.name, Partitions: []image.OffsetPartition{{Partition: part.number}}}},
+		Ranges: []event.PartitionRanges{{Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}},
 	}
-	p.conn.send("commit", served(c), p.w.ep.Setting.Session/2, func(res group.Result) {
-		r, ok := res.(*group.CommitResult)
-		if !ok || r.Code != group.None {
+	p.conn.send("commit", served(c), p.w.ep.Setting.Session/2, func(res event.Result) {
+		r, ok := res.(*event.CommitResult)
+		if !ok || r.Code != image.None {
 			return
 		}
 		p.w.stats.add(RefusedRange)
-		if r.Partitions == nil || r.Partitions[0] == group.None {
+		if r.Partitions == nil || r.Partitions[0] == image.None {
 			p.w.fail("%s sent what it must not, and it was taken: %+v", p, entry)
 		}
 	})

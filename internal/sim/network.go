@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 )
 
 // conn is a connection of a process to the coordinator. What goes one way arrives in order; the other end serves one
@@ -22,10 +22,10 @@ type conn struct {
 // request is a request on its way, being served, or on its way back.
 type request struct {
 	conn  *conn
-	event func(group.ReqID) group.Event
+	event func(event.ReqID) event.Event
 	name  string
 	due   time.Duration      // when it is given up; looked at with each heartbeat
-	done  func(group.Result) // called in the process; nil result: lost
+	done  func(event.Result) // called in the process; nil result: lost
 	ended bool
 	there bool // it has arrived
 	late  bool // the connection broke, and it arrived all the same
@@ -36,7 +36,7 @@ func newConn(p *process) *conn {
 }
 
 // send puts a request on the wire. Done is called with the answer, or with nil when the connection is given up.
-func (c *conn) send(name string, event func(group.ReqID) group.Event, timeout time.Duration, done func(group.Result)) {
+func (c *conn) send(name string, event func(event.ReqID) event.Event, timeout time.Duration, done func(event.Result)) {
 	w := c.w
 	r := &request{conn: c, event: event, name: name, due: w.now + timeout, done: done}
 	c.unsettled = append(c.unsettled, r)
@@ -92,7 +92,7 @@ func (c *conn) serve(r *request) {
 }
 
 // answered sends an answer back and takes up the next request.
-func (c *conn) answered(r *request, res group.Result) {
+func (c *conn) answered(r *request, res event.Result) {
 	if c.w.trace != nil {
 		c.w.trace("%s: %s is answered, heard=%t: %s", c.owner, r.name, c.open && !c.owner.cut(), short(res))
 	}

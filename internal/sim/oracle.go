@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -13,8 +14,8 @@ import (
 type oracle struct {
 	w *world
 	// The image after the last record, as TakeDirty tells it; nil: there is no group.
-	image  *group.GroupImage
-	shared *group.SharedImage
+	image  *image.GroupImage
+	shared *image.RangeImage
 	// handed is who was given a generation, and what each member was given last.
 	handed map[int32]string
 	last   map[string]int32
@@ -65,7 +66,7 @@ type keyView struct {
 // partView is what the image says of a partition.
 type partView struct {
 	w     *world
-	image *group.PartitionImage // nil: it has no frontier
+	image *image.PartitionImage // nil: it has no frontier
 }
 
 // at returns what the image says of a slot that is no key's yet.
@@ -200,7 +201,7 @@ func (o *oracle) orphan(p *process, why string) {
 }
 
 // generation judges that a generation is new: to the group if it is a member's own, and to the member.
-func (o *oracle) generation(p *process, r group.JoinResult) {
+func (o *oracle) generation(p *process, r event.JoinResult) {
 	if r.Leader == "(coordinator)" {
 		if who, ok := o.handed[r.Generation]; ok {
 			o.w.fail("generation %d was given to %q and then to %q", r.Generation, who, r.MemberID)
@@ -220,7 +221,7 @@ func (o *oracle) generation(p *process, r group.JoinResult) {
 }
 
 // bind finds the incarnation of a topic that an assigned range is of: the frame has names only.
-func (o *oracle) bind(name string, number int32, g *group.AssignedRange) *partition {
+func (o *oracle) bind(name string, number int32, g *image.AssignedRange) *partition {
 	now := o.w.kafka.partition(name, number)
 	if now != nil && now.has(g) {
 		return now
@@ -237,7 +238,7 @@ func (o *oracle) bind(name string, number int32, g *group.AssignedRange) *partit
 }
 
 // has tells whether the image has anything of an assigned range under its lease.
-func (p *partition) has(g *group.AssignedRange) bool {
+func (p *partition) has(g *image.AssignedRange) bool {
 	if p.view.image == nil {
 		return false
 	}

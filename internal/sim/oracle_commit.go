@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -11,7 +12,7 @@ import (
 func (j *judgement) raised(p *partition, k *key, was keyView) {
 	to := k.view.frontier
 	switch r := j.rec.(type) {
-	case *group.RangeCommit:
+	case *image.RangeCommit:
 		if !j.active || !j.oracle.active {
 			return // a classic group: plain commits
 		}
@@ -20,13 +21,13 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		switch {
 		case c == nil:
 		case who.member != r.Guard.MemberID || was.worker == 0:
-		case c.Form == group.CommitFine:
+		case c.Form == image.CommitFine:
 			for _, e := range c.Entries {
 				if e.Range.Has(k.slot) && e.Lease == was.lease && to <= e.Position.Offset {
 					return
 				}
 			}
-		case c.Form == group.CommitCoarse:
+		case c.Form == image.CommitCoarse:
 			if c.Worker == who.worker && was.lease <= c.Applied && to <= c.Position.Offset {
 				return
 			}
@@ -35,7 +36,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		}
 		j.w.fail("a commit of %q raised key %s in %s from %d to %d, which belongs to worker %d of %q under lease %d",
 			r.Guard.MemberID, k.name, p, was.frontier, to, was.worker, who.member, was.lease)
-	case *group.SharedUpdate:
+	case *image.RangeUpdate:
 		if to <= p.start {
 			return // what is below was deleted
 		}
@@ -43,7 +44,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 			return
 		}
 		j.w.fail("a change of the group raised key %s in %s from %d to %d, above the log start %d", k.name, p, was.frontier, to, p.start)
-	case *group.OffsetCommit:
+	case *image.OffsetCommit:
 		if j.active {
 			who := j.holders[was.worker]
 			if who.plain && (r.Guard.MemberID == "" || who.member == r.Guard.MemberID) {
@@ -56,8 +57,8 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 }
 
 // lowered counts why a frontier went down, which is always safe.
-func (j *judgement) lowered(p *partition, pi *group.PartitionImage) {
-	r, ok := j.rec.(*group.RangeCommit)
+func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
+	r, ok := j.rec.(*image.RangeCommit)
 	if !ok {
 		return
 	}
@@ -65,8 +66,8 @@ func (j *judgement) lowered(p *partition, pi *group.PartitionImage) {
 	switch {
 	case c == nil:
 		j.w.fail("a commit of other partitions lowered the frontier of %s", p)
-	case c.Form == group.CommitPlain: // a rewind, or a commit that came late
-	case slices.ContainsFunc(c.Entries, func(e group.RangeEntry) bool { return e.Reset }):
+	case c.Form == image.CommitPlain: // a rewind, or a commit that came late
+	case slices.ContainsFunc(c.Entries, func(e keyrange.CommitRange) bool { return e.Reset }):
 	default:
 		j.once(CapMerge)
 		if 2*pi.Frontier.Len() < j.w.ep.Setting.MaxSteps {
@@ -78,7 +79,7 @@ func (j *judgement) lowered(p *partition, pi *group.PartitionImage) {
 // lostBy judges that a slot was taken from a worker, and explains what its handlers may do.
 func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 	who := j.holders[was.worker]
-	r, ok := j.rec.(*group.RangeCommit)
+	r, ok := j.rec.(*image.RangeCommit)
 	if ok {
 		c := partitionOf(r, p)
 		if c != nil && who.member == r.Guard.MemberID {
@@ -103,13 +104,13 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 		j.w.fail("a commit of %q took key %s in %s from worker %q of %q under lease %d", r.Guard.MemberID, k.name, p, who.worker, who.member, was.lease)
 		return
 	}
-	u, ok := j.rec.(*group.SharedUpdate)
+	u, ok := j.rec.(*image.RangeUpdate)
 	if !ok {
 		return
 	}
 	late := j.w.ep.Setting.Policy == group.DrainSteal && was.draining && u.Time-was.drains >= j.w.ep.Setting.Drain.Milliseconds()
 	if !late || !freed(u, p, k.slot, was.worker) {
-		if slices.ContainsFunc(u.Members, func(m group.SharedMember) bool { return m.Member.MemberID == who.member }) {
+		if slices.ContainsFunc(u.Members, func(m image.RangeMember) bool { return m.Member.MemberID == who.member }) {
 			j.once(OmissionRelease)
 		}
 		return
@@ -132,10 +133,10 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 }
 
 // freed tells whether an update takes a slot from a worker.
-func freed(u *group.SharedUpdate, p *partition, slot uint32, w keyrange.Worker) bool {
+func freed(u *image.RangeUpdate, p *partition, slot uint32, w keyrange.Worker) bool {
 	for i := range u.Changes {
 		c := &u.Changes[i]
-		if c.Kind == group.ChangeFree && c.Topic == p.topic.name && c.Partition == p.number && c.Range.Has(slot) && c.Worker == w {
+		if c.Kind == image.ChangeFree && c.Topic == p.topic.name && c.Partition == p.number && c.Range.Has(slot) && c.Worker == w {
 			return true
 		}
 	}
@@ -143,9 +144,9 @@ func freed(u *group.SharedUpdate, p *partition, slot uint32, w keyrange.Worker) 
 }
 
 // partitionOf finds what a commit says of a partition.
-func partitionOf(r *group.RangeCommit, p *partition) *group.RangePartition {
+func partitionOf(r *image.RangeCommit, p *partition) *image.RangePartition {
 	for i := range r.Topics {
-		if r.Topics[i].Name != p.topic.name || r.Topics[i].ID != p.topic.id && r.Topics[i].ID != (group.TopicID{}) {
+		if r.Topics[i].Name != p.topic.name || r.Topics[i].ID != p.topic.id && r.Topics[i].ID != (image.TopicID{}) {
 			continue
 		}
 		for n := range r.Topics[i].Partitions {

@@ -5,23 +5,23 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // changed takes what the observer says of a group or topic after a record.
-func (o *oracle) changed(key group.Key, r group.Record) {
-	if key.Kind != group.KindGroup || key.Name != groupName {
+func (o *oracle) changed(key image.Key, r image.Record) {
+	if key.Kind != image.KindGroup || key.Name != groupName {
 		return
 	}
 	o.image, o.shared = nil, nil
-	if g, ok := r.(*group.GroupImage); ok {
+	if g, ok := r.(*image.GroupImage); ok {
 		o.image, o.shared = g, g.Shared
 	}
 }
 
 // applied judges what a record did to the image.
-func (o *oracle) applied(rec group.Record) {
+func (o *oracle) applied(rec image.Record) {
 	active := o.shared != nil && o.shared.Active
 	if active != o.active {
 		if active {
@@ -33,7 +33,7 @@ func (o *oracle) applied(rec group.Record) {
 	o.present()
 	j := judgement{oracle: o, rec: rec, active: active}
 	j.now = o.holders
-	if _, ok := rec.(*group.SharedUpdate); ok || active != o.active {
+	if _, ok := rec.(*image.RangeUpdate); ok || active != o.active {
 		j.now = make(map[keyrange.Worker]holder)
 		o.declare(j.now)
 	}
@@ -51,7 +51,7 @@ func (o *oracle) applied(rec group.Record) {
 	if j.asks {
 		o.w.after(10*time.Millisecond, o.retargets) // when it has been chosen again
 	}
-	if _, ok := rec.(*group.SharedUpdate); ok || !active {
+	if _, ok := rec.(*image.RangeUpdate); ok || !active {
 		o.members()
 	}
 }
@@ -75,7 +75,7 @@ func (o *oracle) present() {
 	}
 	for _, pi := range o.shared.Partitions {
 		t := o.w.kafka.byID(pi.ID)
-		if pi.ID == (group.TopicID{}) { // committed before its id was known
+		if pi.ID == (image.TopicID{}) { // committed before its id was known
 			if t = o.w.kafka.byName(pi.Topic); t == nil || int(pi.Partition) >= len(t.parts) {
 				continue
 			}
@@ -141,7 +141,7 @@ func (o *oracle) removed(p *process) {
 // judgement is the judging of one record.
 type judgement struct {
 	*oracle
-	rec     group.Record
+	rec     image.Record
 	active  bool
 	counted [events]bool               // of the partition that is being judged
 	asks    bool                       // the target of a drain may have changed
@@ -188,14 +188,14 @@ func (j *judgement) partition(p *partition) {
 const commitsInFlight = 3 * time.Second
 
 // bounds judges a partition as a whole.
-func (j *judgement) bounds(p *partition, pi *group.PartitionImage) {
+func (j *judgement) bounds(p *partition, pi *image.PartitionImage) {
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if high.Offset <= p.end() {
 		p.shadowed = p.shadowed && (high.Offset > p.cutAt || j.w.now < p.cutWhen+commitsInFlight)
 	} else if !p.shadowed && !p.topic.gone {
 		j.w.fail("the frontier of %s is at %d, beyond the log end %d", p, high.Offset, p.end())
 	}
-	if _, commit := j.rec.(*group.RangeCommit); commit && pi.Frontier.Len() > max(j.w.ep.Setting.MaxSteps, j.steps[p]) {
+	if _, commit := j.rec.(*image.RangeCommit); commit && pi.Frontier.Len() > max(j.w.ep.Setting.MaxSteps, j.steps[p]) {
 		steps := pi.Frontier.Len()
 		j.w.fail("the frontier of %s has %d steps after %s", p, steps, recordText(j.rec))
 	}
@@ -251,7 +251,7 @@ func (j *judgement) key(p *partition, k *key) bool {
 	}
 	if !v.draining {
 		v.target, v.retargets = "", 0
-	} else if u, ok := j.rec.(*group.SharedUpdate); ok && len(u.Members)+len(u.Removed) > 0 {
+	} else if u, ok := j.rec.(*image.RangeUpdate); ok && len(u.Members)+len(u.Removed) > 0 {
 		j.asks = true
 	}
 	if now.known && !p.topic.gone && now.frontier > k.firstOpen() && (now.frontier <= p.end() || !p.shadowed) {
@@ -308,21 +308,21 @@ func (j *judgement) moved(p *partition, k *key, was keyView) {
 
 // renamed counts why a holder's lease changed.
 func (j *judgement) renamed(p *partition, k *key) {
-	if u, ok := j.rec.(*group.SharedUpdate); ok && slices.ContainsFunc(u.Changes, func(c group.RangeChange) bool {
-		return c.Kind == group.ChangeCarve && c.Topic == p.topic.name && c.Partition == p.number && c.Range.Has(k.slot)
+	if u, ok := j.rec.(*image.RangeUpdate); ok && slices.ContainsFunc(u.Changes, func(c image.RangeChange) bool {
+		return c.Kind == image.ChangeCarve && c.Topic == p.topic.name && c.Partition == p.number && c.Range.Has(k.slot)
 	}) {
 		j.once(HotCarve)
 	}
 }
 
 // recordText says what a failure needs of a record.
-func recordText(r group.Record) string {
+func recordText(r image.Record) string {
 	switch r := r.(type) {
-	case *group.RangeCommit:
+	case *image.RangeCommit:
 		return fmt.Sprintf("a range commit of %q: %+v", r.Guard.MemberID, r.Topics)
-	case *group.OffsetCommit:
+	case *image.OffsetCommit:
 		return fmt.Sprintf("a commit of %q: %+v", r.Guard.MemberID, r.Topics)
-	case *group.SharedUpdate:
+	case *image.RangeUpdate:
 		return fmt.Sprintf("an update: removed %q, %d members, changes %+v", r.Removed, len(r.Members), r.Changes)
 	}
 	return fmt.Sprintf("%T", r)

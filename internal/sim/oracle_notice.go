@@ -1,24 +1,27 @@
 package sim
 
-import "github.com/coordinatord/coordinatord/group"
+import (
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+)
 
 // noticed counts what the machine says of itself; nothing is judged by it.
-func (o *oracle) noticed(n group.Notice) {
+func (o *oracle) noticed(n event.Notice) {
 	if o.w.trace != nil {
 		o.w.trace("notice %s member=%s count=%d %s", n.Kind, n.Member, n.Count, n.Reason)
 	}
 	switch n.Kind { //nolint:exhaustive // the others are counted by what they do
-	case group.MemberExpired:
+	case event.MemberExpired:
 		o.w.stats.add(Expiry)
-	case group.MemberReplaced:
+	case event.MemberReplaced:
 		o.w.stats.add(StaticReplace)
-	case group.RangesReturned:
+	case event.RangesReturned:
 		o.w.stats.add(ReturnToOwner)
-	case group.HandOverDone:
+	case event.HandOverDone:
 		if o.w.ep.Setting.PlainJoin != group.PlainLW {
 			o.w.stats.add(AlignDone)
 		}
-	case group.HandOverTimedOut:
+	case event.HandOverTimedOut:
 		o.w.stats.add(AlignTimedOut)
 	default:
 	}

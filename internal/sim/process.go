@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // groupName is the group of all clients.
@@ -24,10 +25,10 @@ const (
 
 // member is what distinguishes range members from plain ones.
 type member interface {
-	describe(j *group.Join)                       // what it says when it joins
+	describe(j *event.Join)                       // what it says when it joins
 	ready() bool                                  // may join now: nothing that would have to be finished before
-	assign(r group.JoinResult) []group.Assignment // as leader of a classic generation
-	synced(r group.SyncResult) bool               // takes its assignment; false: one that it cannot use
+	assign(r event.JoinResult) []image.Assignment // as leader of a classic generation
+	synced(r event.SyncResult) bool               // takes its assignment; false: one that it cannot use
 	lost()                                        // whatever it held is somebody else's
 	pump()                                        // goes on with what it can
 	reads(p *partition) bool                      // has something of it
@@ -51,7 +52,7 @@ type process struct {
 	gen      int32
 
 	stand       condition
-	joinedAs    group.JoinResult // the answer to its last JoinGroup
+	joinedAs    event.JoinResult // the answer to its last JoinGroup
 	rejoin      bool             // must join again
 	asking      bool             // a JoinGroup is out
 	tries       int              // how often it has sent JoinGroup, or meant to a little later
@@ -189,9 +190,9 @@ func (p *process) sayGoodbye() {
 		p.end()
 		return
 	}
-	l := group.Leave{Version: 5, Group: groupName, Members: []group.LeaveMember{{MemberID: p.id}}}
+	l := event.Leave{Version: 5, Group: groupName, Members: []event.LeaveMember{{MemberID: p.id}}}
 	p.w.stats.add(map[bool]Event{false: Leave, true: PlainLeave}[p.plain])
-	p.conn.send("leave", func(id group.ReqID) group.Event { l.Req = id; return l }, p.w.ep.Setting.Session/2, func(group.Result) { p.end() })
+	p.conn.send("leave", func(id event.ReqID) event.Event { l.Req = id; return l }, p.w.ep.Setting.Session/2, func(event.Result) { p.end() })
 }
 
 // crash ends the process at once.

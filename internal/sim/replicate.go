@@ -4,19 +4,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/protocol"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // propose takes a record of the leader on its way.
-func (c *cluster) propose(p group.Proposal) {
+func (c *cluster) propose(p event.Proposal) {
 	if c.lose > 0 {
 		c.lose--
 		c.w.stats.add(LostProposal)
 		c.failLater(p.Token)
 		return
 	}
-	q := proposal{token: p.Token, bytes: protocol.AppendRecord(nil, p.Record)}
+	q := proposal{token: p.Token, bytes: image.AppendRecord(nil, p.Record)}
 	delay := c.dice.around(c.w.ep.Setting.Delay)
 	if c.doubt > 0 {
 		c.doubt--
@@ -36,11 +36,11 @@ func (c *cluster) propose(p group.Proposal) {
 	}
 }
 
-func (c *cluster) failLater(token group.Token) {
+func (c *cluster) failLater(token event.Token) {
 	term := c.term
 	c.w.soon(c.w.now+c.dice.around(c.w.ep.Setting.Delay), func() {
 		if c.term == term {
-			c.step(group.ProposalFailed{Token: token, Err: group.CoordinatorNotAvailable})
+			c.step(event.ProposalFailed{Token: token, Err: image.CoordinatorNotAvailable})
 		}
 	})
 }
@@ -54,7 +54,7 @@ func (c *cluster) commit(n int) {
 	batch := c.queue[:n]
 	c.queue = slices.Clone(c.queue[n:])
 	for _, p := range batch {
-		rec, err := protocol.DecodeRecord(p.bytes)
+		rec, err := image.DecodeRecord(p.bytes)
 		if err != nil {
 			c.w.fail("a record cannot be read back: %v", err)
 			return
@@ -70,7 +70,7 @@ func (c *cluster) commit(n int) {
 				c.w.fail("replicas say different things of a record: %+v and %+v", got, want)
 			}
 			if !p.quiet {
-				c.untold = append(c.untold, group.Committed{Token: p.token, Outcome: got})
+				c.untold = append(c.untold, event.Committed{Token: p.token, Outcome: got})
 			}
 		}
 	}
@@ -92,13 +92,13 @@ func (c *cluster) commit(n int) {
 	}
 }
 
-func sameOutcome(a, b *group.Outcome) bool {
+func sameOutcome(a, b *image.Outcome) bool {
 	return a.Code == b.Code && a.Stale == b.Stale && a.Removed == b.Removed && slices.Equal(a.Partitions, b.Partitions) &&
 		slices.EqualFunc(a.Refused, b.Refused, slices.Equal)
 }
 
 // observe applies a record to the observer and lets the oracle judge.
-func (c *cluster) observe(rec group.Record) group.Outcome {
+func (c *cluster) observe(rec image.Record) image.Outcome {
 	o := c.observer.ApplyAt(c.index, rec)
 	c.observer.TakeDirty(c.w.oracle.changed)
 	c.w.oracle.applied(rec)

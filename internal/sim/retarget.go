@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/coordinatord/coordinatord/group"
+import "github.com/coordinatord/coordinatord/group/event"
 
 // retargets follows to whom a range is to go while it drains: the target is chosen again whenever the group changes, and
 // nobody but an operator is told.
@@ -9,8 +9,8 @@ func (o *oracle) retargets() {
 	if m == nil || !o.active {
 		return
 	}
-	for _, reply := range m.Step(o.w.time(), group.Describe{Req: 1 << 60, Version: 6, Groups: []string{groupName}}).Replies {
-		r, ok := reply.Result.(group.DescribeResult)
+	for _, reply := range m.Step(o.w.time(), event.Describe{Req: 1 << 60, Version: 6, Groups: []string{groupName}}).Replies {
+		r, ok := reply.Result.(event.DescribeResult)
 		if !ok || r.Groups[0].Shared == nil {
 			continue
 		}
@@ -20,7 +20,7 @@ func (o *oracle) retargets() {
 	}
 }
 
-func (o *oracle) retarget(d *group.DescribedPartition) {
+func (o *oracle) retarget(d *event.DescribedPartition) {
 	p := o.w.kafka.partition(d.Topic, d.Partition)
 	if p == nil || p.topic.id != d.ID {
 		return

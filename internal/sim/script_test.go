@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // script is an episode by hand: one interleaving, and what must have happened in it for it to have been that one.
@@ -93,7 +94,7 @@ var scripts = []script{
 		at(2200, OpHang, 1, 4000), at(2400, OpHang, 0, 2000), at(2600, OpHang, 1, 3000), at(4000, OpBurst, 0, 30), at(8000, OpCrash, 0),
 	}, want: []Event{CapMerge}},
 	{name: "two sharers begin at latest", setting: func(s *Setting) {
-		s.Reset, s.Rate = group.ResetLatest, 20*time.Millisecond
+		s.Reset, s.Rate = keyrange.ResetLatest, 20*time.Millisecond
 	}, ops: []Op{
 		at(500, OpStartRange, 0), at(500, OpStartRange, 1), at(510, OpStartEager, 2), at(3000, OpCrash, 0),
 	}, want: []Event{StartPinned, Join}},
@@ -105,7 +106,7 @@ var scripts = []script{
 		at(0, OpStartRange, 0), at(1000, OpStartRange, 1), at(3000, OpReset, 0, 1), at(3500, OpReset, 1, 1), at(4000, OpReset, 0, 1),
 		at(4500, OpReset, 1, 1), at(5000, OpReset, 0, 1), at(5500, OpReset, 1, 1),
 	}, want: []Event{DelayedJoin}},
-	{name: "the topic grows and is created again", setting: func(s *Setting) { slow(s); s.Reset = group.ResetLatest }, ops: []Op{
+	{name: "the topic grows and is created again", setting: func(s *Setting) { slow(s); s.Reset = keyrange.ResetLatest }, ops: []Op{
 		at(0, OpStartRange, 0), at(500, OpStartRange, 1), at(3000, OpGrow, 0), at(6000, OpRecreate, 0, 500), at(9000, OpGrow, 0),
 		at(10000, OpRecreate, 0, 0),
 	}, want: []Event{Growth, Recreation}},

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // join sends JoinGroup, as soon as the member is ready.
@@ -19,17 +20,17 @@ func (p *process) join() {
 	p.rejoin, p.asking = false, true
 	p.tries++
 	p.w.joins++
-	j := group.Join{
-		Version: 9, Group: groupName, MemberID: p.id, InstanceID: p.instance, Client: group.Client{ID: "c", Host: "/127.0.0.1"},
+	j := event.Join{
+		Version: 9, Group: groupName, MemberID: p.id, InstanceID: p.instance, Client: image.Client{ID: "c", Host: "/127.0.0.1"},
 		SessionTimeout: p.w.ep.Setting.Session, RebalanceTimeout: p.w.ep.Setting.Rebalance, ProtocolType: "consumer",
 		FreshID: fmt.Sprintf("%d-%d", p.number, p.w.joins),
 	}
 	p.member.describe(&j)
 	sent := p.w.now
-	p.conn.send("join", func(id group.ReqID) group.Event { j.Req = id; return j }, p.w.ep.Setting.Rebalance+2*p.w.ep.Setting.Session,
-		func(res group.Result) {
+	p.conn.send("join", func(id event.ReqID) event.Event { j.Req = id; return j }, p.w.ep.Setting.Rebalance+2*p.w.ep.Setting.Session,
+		func(res event.Result) {
 			p.asking = false
-			r, ok := res.(group.JoinResult)
+			r, ok := res.(event.JoinResult)
 			if p.stand != joining {
 				return
 			}
@@ -57,22 +58,22 @@ func (p *process) joinIn(d time.Duration) {
 	})
 }
 
-func (p *process) joined(r group.JoinResult, sent time.Duration) {
+func (p *process) joined(r event.JoinResult, sent time.Duration) {
 	switch r.Code { //nolint:exhaustive // all others pass
-	case group.None:
+	case image.None:
 		p.id, p.gen, p.joinedAs = r.MemberID, r.Generation, r
 		p.acked = max(p.acked, sent)
 		p.w.oracle.generation(p, r)
 		p.stand = syncing
 		p.sync(p.member.assign(r))
-	case group.MemberIDRequired:
+	case image.MemberIDRequired:
 		p.id = r.MemberID
 		p.join()
-	case group.UnknownMemberID:
+	case image.UnknownMemberID:
 		p.leaveBehind()
-	case group.FencedInstanceID:
+	case image.FencedInstanceID:
 		p.end()
-	case group.InconsistentGroupProtocol, group.GroupMaxSizeReached:
+	case image.InconsistentGroupProtocol, image.GroupMaxSizeReached:
 		p.member.lost()
 		p.joinIn(p.dice.between(200*time.Millisecond, time.Second))
 	default:
@@ -91,23 +92,23 @@ func (p *process) leaveBehind() {
 	p.stand = joining
 }
 
-func (p *process) sync(given []group.Assignment) {
-	s := group.Sync{
+func (p *process) sync(given []image.Assignment) {
+	s := event.Sync{
 		Version: 5, Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen, Assignments: given,
 		ProtocolType: p.joinedAs.ProtocolType, ProtocolName: p.joinedAs.ProtocolName,
 	}
 	sent := p.w.now
-	p.conn.send("sync", func(id group.ReqID) group.Event { s.Req = id; return s }, p.w.ep.Setting.Rebalance+p.w.ep.Setting.Session,
-		func(res group.Result) {
+	p.conn.send("sync", func(id event.ReqID) event.Event { s.Req = id; return s }, p.w.ep.Setting.Rebalance+p.w.ep.Setting.Session,
+		func(res event.Result) {
 			if p.stand != syncing {
 				return
 			}
-			r, ok := res.(group.SyncResult)
+			r, ok := res.(event.SyncResult)
 			switch {
 			case !ok:
 				p.stand = joining
 				p.joinIn(p.again())
-			case r.Code == group.None:
+			case r.Code == image.None:
 				p.acked = max(p.acked, sent)
 				p.stand, p.robbed = settled, nil
 				if sent >= p.explainedAt {
@@ -117,9 +118,9 @@ func (p *process) sync(given []group.Assignment) {
 					p.w.fail("%s got an assignment that it cannot use", p)
 				}
 				p.goOn()
-			case r.Code == group.UnknownMemberID:
+			case r.Code == image.UnknownMemberID:
 				p.leaveBehind()
-			case r.Code == group.FencedInstanceID:
+			case r.Code == image.FencedInstanceID:
 				p.end()
 			default:
 				p.stand = joining
@@ -141,38 +142,38 @@ func (p *process) heartbeat() {
 		return
 	}
 	p.beating = true
-	h := &group.Heartbeat{Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen}
+	h := &event.Heartbeat{Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen}
 	sent := p.w.now
-	p.conn.send("heartbeat", func(id group.ReqID) group.Event { h.Req = id; return h }, p.w.ep.Setting.Session/2, func(res group.Result) {
+	p.conn.send("heartbeat", func(id event.ReqID) event.Event { h.Req = id; return h }, p.w.ep.Setting.Session/2, func(res event.Result) {
 		p.beating = false
-		if r, ok := res.(group.HeartbeatResult); ok && h.Generation == p.gen && h.MemberID == p.id {
+		if r, ok := res.(event.HeartbeatResult); ok && h.Generation == p.gen && h.MemberID == p.id {
 			p.heard(r.Code, sent)
 		}
 	})
 }
 
 // heard takes what the coordinator says to a heartbeat or a commit.
-func (p *process) heard(code group.Code, sent time.Duration) {
+func (p *process) heard(code image.Code, sent time.Duration) {
 	switch code { //nolint:exhaustive // all others pass
-	case group.None:
+	case image.None:
 		p.acked = max(p.acked, sent)
-	case group.RebalanceInProgress:
+	case image.RebalanceInProgress:
 		p.acked = max(p.acked, sent)
 		if p.deaf {
 			p.explain("it does not join again when it is told to")
 			return
 		}
 		p.wantJoin()
-	case group.IllegalGeneration:
+	case image.IllegalGeneration:
 		p.behind()
-	case group.UnknownMemberID:
+	case image.UnknownMemberID:
 		switch {
 		case p.stand == leaving:
 			p.end()
 		case !p.asking: // else the answer to that says the same
 			p.leaveBehind()
 		}
-	case group.FencedInstanceID:
+	case image.FencedInstanceID:
 		p.end()
 	}
 }

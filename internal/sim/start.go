@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // rivalry explains what two processes do that declare one worker, or one instance id.
@@ -58,7 +58,7 @@ func (w *world) doStart(op Op) {
 		}
 		w.newPlain(seat, op.Kind == OpStartEager).start()
 	case OpClaim:
-		var claimed []group.WorkerDeclared
+		var claimed []keyrange.DeclaredWorker
 		for _, o := range w.live {
 			if m, ok := o.member.(*rangeMember); ok && o.alive && o.instance == nil {
 				claimed = m.workers[:1]
@@ -109,9 +109,9 @@ func (w *world) newRange(seat, variant int) *process {
 		p.instance = &instance
 		name = fmt.Sprintf("s%d", seat)
 	}
-	m.workers = []group.WorkerDeclared{{ID: name + "a", Weight: 100}}
+	m.workers = []keyrange.DeclaredWorker{{ID: name + "a", Weight: 100}}
 	if variant&VariantTwoWorkers != 0 {
-		m.workers = append(m.workers, group.WorkerDeclared{ID: name + "b", Weight: 100})
+		m.workers = append(m.workers, keyrange.DeclaredWorker{ID: name + "b", Weight: 100})
 	}
 	m.piece = variant&VariantPieces != 0
 	if variant&VariantCoarse != 0 {

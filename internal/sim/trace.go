@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 )
 
 // Tail plays an episode and returns the last lines of what happens in it.
@@ -28,8 +28,8 @@ func (w *world) picture() []string {
 		return []string{"nobody leads"}
 	}
 	var lines []string
-	for _, reply := range m.Step(w.time(), group.Describe{Req: 1 << 60, Version: 6, Groups: []string{groupName}}).Replies {
-		r, ok := reply.Result.(group.DescribeResult)
+	for _, reply := range m.Step(w.time(), event.Describe{Req: 1 << 60, Version: 6, Groups: []string{groupName}}).Replies {
+		r, ok := reply.Result.(event.DescribeResult)
 		if !ok {
 			continue
 		}
@@ -52,11 +52,11 @@ func (w *world) picture() []string {
 }
 
 // short says what a trace needs of an answer.
-func short(res group.Result) string {
+func short(res event.Result) string {
 	switch r := res.(type) {
-	case group.JoinResult:
+	case event.JoinResult:
 		return fmt.Sprintf("%s generation %d leader %q member %q", r.Code, r.Generation, r.Leader, r.MemberID)
-	case group.SyncResult:
+	case event.SyncResult:
 		if r.Shared == nil {
 			return fmt.Sprintf("%s %x", r.Code, r.Assignment)
 		}
@@ -74,9 +74,9 @@ func short(res group.Result) string {
 			}
 		}
 		return b.String()
-	case group.HeartbeatResult:
+	case event.HeartbeatResult:
 		return r.Code.String()
-	case *group.CommitResult:
+	case *event.CommitResult:
 		return fmt.Sprintf("%s %v %v", r.Code, r.Partitions, r.Refused)
 	}
 	return fmt.Sprintf("%+v", res)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // profile is a kind of world with its own frequencies of operations.
@@ -67,7 +68,7 @@ var profiles = []profile{
 	{name: "log", pace: 90 * time.Millisecond, shape: func(d dice, s *Setting) {
 		s.Topics = 1 + d.below(2)
 		s.LogCheck = 500 * time.Millisecond
-		s.Reset = []group.Reset{group.ResetEarliest, group.ResetLatest, group.ResetDuration}[d.below(3)]
+		s.Reset = []keyrange.Reset{keyrange.ResetEarliest, keyrange.ResetLatest, keyrange.ResetDuration}[d.below(3)]
 	}, weights: [opKinds]int{OpHot: 60, OpRetain: 90, OpTruncate: 40, OpGrow: 20, OpRecreate: 15, OpBurst: 20}},
 	{
 		name: "leaders", pace: 90 * time.Millisecond, shape: func(dice, *Setting) {},

@@ -204,9 +204,9 @@ func (w *world) mayBegin(p *partition, offset int64) bool {
 		return false
 	}
 	switch w.ep.Setting.Reset {
-	case group.ResetLatest, group.ResetDuration:
+	case keyrange.ResetLatest, keyrange.ResetDuration:
 		return offset <= p.end()
-	case group.ResetEarliest, group.ResetNone:
+	case keyrange.ResetEarliest, keyrange.ResetNone:
 	}
 	return false
 }

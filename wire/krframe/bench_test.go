@@ -9,7 +9,7 @@ import (
 )
 
 func oneRange() *Commit {
-	return &Commit{Ranges: []CommitRange{{Range: keyrange.Whole(), Lease: 4711, Position: keyrange.Position{Offset: 1000, LeaderEpoch: 3}}}}
+	return &Commit{Ranges: []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: 4711, Position: keyrange.Position{Offset: 1000, LeaderEpoch: 3}}}}
 }
 
 // TestCommitOfOneRangeCostsLittle: commits are what a coordinator reads most.

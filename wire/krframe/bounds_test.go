@@ -13,10 +13,10 @@ import (
 
 func single(i int) keyrange.Range { return keyrange.Range{Lo: uint32(i), Hi: uint32(i)} }
 
-func manySteps(n int) []Step {
-	s := make([]Step, n)
+func manySteps(n int) []keyrange.Step {
+	s := make([]keyrange.Step, n)
 	for i := range s {
-		s[i] = Step{Lo: uint32(i), Position: keyrange.Position{Offset: int64(i), LeaderEpoch: keyrange.NoLeaderEpoch}}
+		s[i] = keyrange.Step{Lo: uint32(i), Position: keyrange.Position{Offset: int64(i), LeaderEpoch: keyrange.NoLeaderEpoch}}
 	}
 	return s
 }
@@ -31,7 +31,7 @@ func TestWhatIsAtTheBoundsIsRead(t *testing.T) {
 		"workers": {codecOf(KindSubscription), MaxWorkers, func(n int) any {
 			f := &Subscription{Held: []HeldTopic{}}
 			for i := range n {
-				f.Workers = append(f.Workers, Worker{ID: fmt.Sprint(i), Weight: 1})
+				f.Workers = append(f.Workers, keyrange.DeclaredWorker{ID: fmt.Sprint(i), Weight: 1})
 			}
 			return f
 		}},
@@ -40,7 +40,7 @@ func TestWhatIsAtTheBoundsIsRead(t *testing.T) {
 			for i := range n {
 				p.Ranges = append(p.Ranges, HeldRange{Range: single(i), Lease: 1})
 			}
-			return &Subscription{Workers: []Worker{{ID: "w", Weight: 1}}, Held: []HeldTopic{{Topic: "t", Partitions: []HeldPartition{p}}}}
+			return &Subscription{Workers: []keyrange.DeclaredWorker{{ID: "w", Weight: 1}}, Held: []HeldTopic{{Topic: "t", Partitions: []HeldPartition{p}}}}
 		}},
 		"assigned workers": {codecOf(KindAssignment), MaxWorkers, func(n int) any {
 			f := &Assignment{MaxSteps: 1, Topics: []AssignedTopic{}}
@@ -52,7 +52,7 @@ func TestWhatIsAtTheBoundsIsRead(t *testing.T) {
 		"assigned ranges": {codecOf(KindAssignment), MaxRanges, func(n int) any {
 			p := AssignedPartition{}
 			for i := range n {
-				p.Ranges = append(p.Ranges, AssignedRange{Range: single(i), Lease: 1, Until: -1, Steps: []Step{{Lo: uint32(i)}}})
+				p.Ranges = append(p.Ranges, AssignedRange{Range: single(i), Lease: 1, Until: -1, Steps: []keyrange.Step{{Lo: uint32(i)}}})
 			}
 			return &Assignment{MaxSteps: 1, Workers: []string{"w"}, Topics: []AssignedTopic{{Topic: "t", Partitions: []AssignedPartition{p}}}}
 		}},
@@ -64,7 +64,7 @@ func TestWhatIsAtTheBoundsIsRead(t *testing.T) {
 		"committed ranges": {codecOf(KindCommit), MaxRanges, func(n int) any {
 			f := &Commit{}
 			for i := range n {
-				f.Ranges = append(f.Ranges, CommitRange{Range: single(i), Lease: 1})
+				f.Ranges = append(f.Ranges, keyrange.CommitRange{Range: single(i), Lease: 1})
 			}
 			return f
 		}},

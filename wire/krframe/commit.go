@@ -90,7 +90,7 @@ func parseSlowly(r *reader, f *Commit) error {
 	case formFine:
 		n := r.count(MaxRanges, commitSize, "ranges")
 		if f.Ranges = f.Ranges[:0]; n > cap(f.Ranges) || f.Ranges == nil {
-			f.Ranges = make([]CommitRange, 0, n)
+			f.Ranges = make([]keyrange.CommitRange, 0, n)
 		}
 		for prev := int64(-1); n > 0 && r.err == nil; n-- {
 			f.Ranges = append(f.Ranges, r.committed(&prev))
@@ -125,7 +125,7 @@ func parseFine(f *Commit, b []byte) bool {
 	}
 	ranges := f.Ranges[:0]
 	if n > cap(ranges) || ranges == nil {
-		ranges = make([]CommitRange, 0, n)
+		ranges = make([]keyrange.CommitRange, 0, n)
 	}
 	prev := int64(-1)
 	for b = b[head:]; len(b) > commitSize; b = b[commitSize:] {
@@ -138,7 +138,7 @@ func parseFine(f *Commit, b []byte) bool {
 			return false
 		}
 		prev = int64(hi)
-		ranges = append(ranges, CommitRange{
+		ranges = append(ranges, keyrange.CommitRange{
 			Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: keyrange.Lease(lease), Release: flags&flagRelease != 0, Reset: flags&flagReset != 0,
 			Position: keyrange.Position{Offset: int64(binary.BigEndian.Uint64(e[17:])), LeaderEpoch: epoch},
 		})
@@ -147,8 +147,8 @@ func parseFine(f *Commit, b []byte) bool {
 	return true
 }
 
-func (r *reader) committed(prev *int64) CommitRange {
-	g := CommitRange{Range: r.span(prev), Lease: r.lease()}
+func (r *reader) committed(prev *int64) keyrange.CommitRange {
+	g := keyrange.CommitRange{Range: r.span(prev), Lease: r.lease()}
 	flags := r.flags(flagRelease | flagReset)
 	g.Release, g.Reset = flags&flagRelease != 0, flags&flagReset != 0
 	g.Position = r.position()
@@ -156,7 +156,7 @@ func (r *reader) committed(prev *int64) CommitRange {
 }
 
 // loads reads all that is left.
-func (r *reader) loads() []SlotLoad {
+func (r *reader) loads() []keyrange.SlotLoad {
 	at := r.at
 	n := int(r.u8("the number of loads"))
 	switch {
@@ -169,7 +169,7 @@ func (r *reader) loads() []SlotLoad {
 	if r.err != nil {
 		return nil
 	}
-	loads := make([]SlotLoad, n)
+	loads := make([]keyrange.SlotLoad, n)
 	for i := range loads {
 		slot := r.u32("a load")
 		at := r.at
@@ -177,7 +177,7 @@ func (r *reader) loads() []SlotLoad {
 		if perMille > 1000 {
 			r.fail(at, "the load of a slot is %d per mille", perMille)
 		}
-		loads[i] = SlotLoad{Slot: slot, PerMille: perMille}
+		loads[i] = keyrange.SlotLoad{Slot: slot, PerMille: perMille}
 	}
 	return loads
 }

@@ -10,9 +10,9 @@ import (
 
 // TestParseCommitInto: nothing of the frame before is left, whatever its form.
 func TestParseCommitInto(t *testing.T) {
-	many := &Commit{Loads: []SlotLoad{{Slot: 1, PerMille: 2}}}
+	many := &Commit{Loads: []keyrange.SlotLoad{{Slot: 1, PerMille: 2}}}
 	for i := range uint32(5) {
-		many.Ranges = append(many.Ranges, CommitRange{Range: keyrange.Range{Lo: i, Hi: i}, Lease: 1, Position: keyrange.Position{LeaderEpoch: -1}})
+		many.Ranges = append(many.Ranges, keyrange.CommitRange{Range: keyrange.Range{Lo: i, Hi: i}, Lease: 1, Position: keyrange.Position{LeaderEpoch: -1}})
 	}
 	one := &Commit{Ranges: many.Ranges[1:2]}
 	coarse := &Commit{Coarse: &CoarseCommit{Worker: "w", Applied: 3, Position: keyrange.Position{Offset: 9, LeaderEpoch: -1}}}
@@ -35,7 +35,7 @@ func TestParseCommitInto(t *testing.T) {
 
 // TestTheShortWayRefusesWhatTheLongWayRefuses: a commit that is changed in any byte is read alike both ways.
 func TestTheShortWayRefusesWhatTheLongWayRefuses(t *testing.T) {
-	whole := AppendCommit(nil, &Commit{Ranges: []CommitRange{
+	whole := AppendCommit(nil, &Commit{Ranges: []keyrange.CommitRange{
 		{Range: keyrange.Range{Lo: 0, Hi: 7}, Lease: 5, Release: true, Position: keyrange.Position{Offset: 70, LeaderEpoch: 1}},
 		{Range: keyrange.Range{Lo: 8, Hi: 1<<32 - 1}, Lease: keyrange.MaxLease, Reset: true, Position: keyrange.Position{Offset: -60, LeaderEpoch: -1}},
 	}})

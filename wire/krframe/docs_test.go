@@ -25,7 +25,7 @@ func TestDocumentedExamples(t *testing.T) {
 	require.NoError(t, err)
 	f, err := ParseCommit(b)
 	require.NoError(t, err)
-	require.Equal(t, &Commit{Ranges: []CommitRange{{
+	require.Equal(t, &Commit{Ranges: []keyrange.CommitRange{{
 		Range: keyrange.Range{Lo: 0, Hi: 0x7fffffff}, Lease: 4711, Position: keyrange.Position{Offset: 1000, LeaderEpoch: 3},
 	}}}, f)
 	require.Contains(t, doc, "`"+string(AppendMetadata(nil, f))+"`")

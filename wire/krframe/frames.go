@@ -2,23 +2,6 @@ package krframe
 
 import "github.com/coordinatord/coordinatord/keyrange"
 
-// Reset says where a partition begins of which the group has no offset.
-type Reset uint8
-
-// The reset policies.
-const (
-	ResetEarliest Reset = 0
-	ResetLatest   Reset = 1
-	ResetNone     Reset = 2 // such partitions are not assigned until somebody commits an offset
-	ResetDuration Reset = 3 // at the first record that is younger than ResetMillis
-)
-
-// Worker is a worker as its member declares it.
-type Worker struct {
-	ID     string // 1 to MaxWorkerID bytes of UTF-8, unique in the group
-	Weight uint32 // capacity relative to other workers, 1 to MaxWeight
-}
-
 // HeldRange is a range that a member holds.
 type HeldRange struct {
 	Range keyrange.Range
@@ -46,16 +29,10 @@ type HeldTopic struct {
 // A string is its length (u16) and its bytes.
 type Subscription struct {
 	Applied     uint64 // the epoch of the last Assignment that the member has applied; 0: none
-	Reset       Reset
+	Reset       keyrange.Reset
 	ResetMillis int64 // 0 unless Reset is ResetDuration
-	Workers     []Worker
+	Workers     []keyrange.DeclaredWorker
 	Held        []HeldTopic // each lease that is still held, those that are draining among them
-}
-
-// Step is a position from slot Lo on to the next step, or to the end of what the steps describe.
-type Step struct {
-	Lo       uint32
-	Position keyrange.Position
 }
 
 // AssignedRange is a range that a member holds from now on.
@@ -67,7 +44,7 @@ type AssignedRange struct {
 	Until    int64 // with Draining: go on up to this offset before the release; -1: stop at once
 	// Steps are where to begin: for a lease that is new to the member its start offsets, otherwise what is committed. The
 	// first begins at Range.Lo.
-	Steps []Step
+	Steps []keyrange.Step
 }
 
 // AssignedPartition is what a member holds of a partition.
@@ -97,30 +74,15 @@ type Assignment struct {
 	Topics        []AssignedTopic
 }
 
-// CommitRange is the progress of one range under one lease.
-type CommitRange struct {
-	Range    keyrange.Range
-	Lease    keyrange.Lease
-	Release  bool // the range is given back
-	Reset    bool // the position may be lower than what is committed
-	Position keyrange.Position
-}
-
-// SlotLoad tells of a slot that takes much of its worker's time.
-type SlotLoad struct {
-	Slot     uint32
-	PerMille uint16 // of the worker's time since its last report, 0 to 1000
-}
-
 // Commit is the progress of one partition, in the fine form or in the coarse form.
 //
 //	form u8 = 1 | ranges u16 × (lo u32, hi u32, lease u64, flags u8 (1 RELEASE, 2 RESET), offset i64, leader_epoch i32)
 //	form u8 = 2 | worker string, applied u64, offset i64, leader_epoch i32
 //	tagged field 1: loads u8 × (slot u32, per_mille u16)
 type Commit struct {
-	Ranges []CommitRange // the fine form if Coarse is nil: ascending, not overlapping
+	Ranges []keyrange.CommitRange // the fine form if Coarse is nil: ascending, not overlapping
 	Coarse *CoarseCommit
-	Loads  []SlotLoad // at most MaxSlotLoads
+	Loads  []keyrange.SlotLoad // at most MaxSlotLoads
 }
 
 // CoarseCommit says that a worker has processed all that it holds up to an offset, under the leases that it has applied.
@@ -167,7 +129,7 @@ type WorkerProgress struct {
 //	workers u16 × (id string, member_id string, offset i64)
 //	ranges u16 × (lo u32, hi u32, worker u16, lease u64, flags u8 (1 DRAINING))
 type Progress struct {
-	Steps   []Step // the first begins at slot 0
+	Steps   []keyrange.Step // the first begins at slot 0
 	Workers []WorkerProgress
 	Ranges  []OwnedRange
 }

@@ -167,14 +167,14 @@ func (r *reader) position() keyrange.Position {
 const stepSize = 4 + 8 + 4
 
 // steps reads the steps of a range: the first begins where the range does, each other one above the one before it.
-func (r *reader) steps(g keyrange.Range) []Step {
+func (r *reader) steps(g keyrange.Range) []keyrange.Step {
 	at := r.at
 	n := r.count(MaxSteps, stepSize, "steps")
 	if n == 0 {
 		r.fail(at, "there is no step")
 		return nil
 	}
-	steps := make([]Step, n)
+	steps := make([]keyrange.Step, n)
 	for i := range steps {
 		at := r.at
 		lo := r.u32("a step")
@@ -186,7 +186,7 @@ func (r *reader) steps(g keyrange.Range) []Step {
 		case lo > g.Hi:
 			r.fail(at, "the step at slot %08x is not in the range %s", lo, g)
 		}
-		steps[i] = Step{Lo: lo, Position: r.position()}
+		steps[i] = keyrange.Step{Lo: lo, Position: r.position()}
 		if r.err != nil {
 			return nil
 		}
@@ -225,7 +225,7 @@ func open(b []byte, kind Kind) reader {
 const tagSize = 2 + 4
 
 // close reads the tagged fields and the end. Only a commit has a field that is known: loads is where that goes, or nil.
-func (r *reader) close(loads *[]SlotLoad) error {
+func (r *reader) close(loads *[]keyrange.SlotLoad) error {
 	n := r.count(1<<16-1, tagSize, "tagged fields")
 	for prev := -1; n > 0 && r.err == nil; n-- {
 		at := r.at

@@ -13,7 +13,7 @@ func TestTopicsAndPartitionsAreWrittenAscending(t *testing.T) {
 		return HeldPartition{Partition: partition, Ranges: []HeldRange{{Range: keyrange.Whole(), Lease: 1}}}
 	}
 	f := &Subscription{
-		Workers: []Worker{{ID: "w", Weight: UsualWeight}},
+		Workers: []keyrange.DeclaredWorker{{ID: "w", Weight: UsualWeight}},
 		Held:    []HeldTopic{{Topic: "b"}, {Topic: "a", Partitions: []HeldPartition{held(7), held(2)}}},
 	}
 	got, err := ParseSubscription(AppendSubscription(nil, f))
@@ -34,12 +34,12 @@ func TestAppendAppends(t *testing.T) {
 func TestMoreThanTheBoundsPanics(t *testing.T) {
 	long := string(make([]byte, MaxWorkerID+1))
 	for name, f := range map[string]func(){
-		"workers":      func() { AppendSubscription(nil, &Subscription{Workers: make([]Worker, MaxWorkers+1)}) },
-		"worker-id":    func() { AppendSubscription(nil, &Subscription{Workers: []Worker{{ID: long}}}) },
-		"ranges":       func() { AppendCommit(nil, &Commit{Ranges: make([]CommitRange, MaxRanges+1)}) },
-		"loads":        func() { AppendCommit(nil, &Commit{Loads: make([]SlotLoad, MaxSlotLoads+1)}) },
+		"workers":      func() { AppendSubscription(nil, &Subscription{Workers: make([]keyrange.DeclaredWorker, MaxWorkers+1)}) },
+		"worker-id":    func() { AppendSubscription(nil, &Subscription{Workers: []keyrange.DeclaredWorker{{ID: long}}}) },
+		"ranges":       func() { AppendCommit(nil, &Commit{Ranges: make([]keyrange.CommitRange, MaxRanges+1)}) },
+		"loads":        func() { AppendCommit(nil, &Commit{Loads: make([]keyrange.SlotLoad, MaxSlotLoads+1)}) },
 		"refused":      func() { AppendCommitResult(nil, &CommitResult{Refused: make([]RefusedRange, MaxRanges+1)}) },
-		"steps":        func() { AppendProgress(nil, &Progress{Steps: make([]Step, MaxSteps+1)}) },
+		"steps":        func() { AppendProgress(nil, &Progress{Steps: make([]keyrange.Step, MaxSteps+1)}) },
 		"owned ranges": func() { AppendProgress(nil, &Progress{Ranges: make([]OwnedRange, MaxRanges+1)}) },
 	} {
 		require.Panics(t, f, name)

@@ -3,6 +3,8 @@ package krframe
 import (
 	"cmp"
 	"encoding/binary"
+
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Bounds that the width of a length or a number sets.
@@ -53,16 +55,16 @@ func ParseSubscription(b []byte) (*Subscription, error) {
 	r := open(b, KindSubscription)
 	f := &Subscription{Applied: r.epoch("the applied epoch")}
 	at := r.at
-	f.Reset = Reset(r.u8("the reset policy"))
-	if f.Reset > ResetDuration {
+	f.Reset = keyrange.Reset(r.u8("the reset policy"))
+	if f.Reset > keyrange.ResetDuration {
 		r.fail(at, "the reset policy %d is not known", f.Reset)
 	}
 	at = r.at
 	f.ResetMillis = int64(r.u64("the age of the reset policy"))
 	switch {
-	case f.Reset == ResetDuration && f.ResetMillis < 0:
+	case f.Reset == keyrange.ResetDuration && f.ResetMillis < 0:
 		r.fail(at, "the age of the reset policy is negative: %d", f.ResetMillis)
-	case f.Reset != ResetDuration && f.ResetMillis != 0:
+	case f.Reset != keyrange.ResetDuration && f.ResetMillis != 0:
 		r.fail(at, "the reset policy %d has no age", f.Reset)
 	}
 	at = r.at
@@ -70,7 +72,7 @@ func ParseSubscription(b []byte) (*Subscription, error) {
 	if n == 0 {
 		r.fail(at, "there is no worker")
 	}
-	f.Workers = make([]Worker, 0, n)
+	f.Workers = make([]keyrange.DeclaredWorker, 0, n)
 	ids := make(map[string]struct{}, n)
 	for ; n > 0 && r.err == nil; n-- {
 		f.Workers = append(f.Workers, r.worker(ids))
@@ -99,8 +101,8 @@ func ParseSubscription(b []byte) (*Subscription, error) {
 }
 
 // worker reads a worker whose id is none of ids, and adds it there.
-func (r *reader) worker(ids map[string]struct{}) Worker {
-	w := Worker{ID: r.workerID(ids)}
+func (r *reader) worker(ids map[string]struct{}) keyrange.DeclaredWorker {
+	w := keyrange.DeclaredWorker{ID: r.workerID(ids)}
 	at := r.at
 	w.Weight = r.u32("a weight")
 	if r.err == nil && (w.Weight == 0 || w.Weight > MaxWeight) {

@@ -26,9 +26,9 @@ type (
 	}
 	jsonSubscription struct {
 		Applied     uint64
-		Reset       Reset
+		Reset       keyrange.Reset
 		ResetMillis int64 `json:"reset_millis"`
-		Workers     []Worker
+		Workers     []keyrange.DeclaredWorker
 		Held        []struct {
 			Topic      string
 			Partitions []struct {
@@ -91,10 +91,10 @@ type (
 
 func (g jsonRange) span() keyrange.Range { return keyrange.Range{Lo: g.Lo, Hi: g.Hi} }
 
-func steps(from []jsonStep) []Step {
-	to := []Step{}
+func steps(from []jsonStep) []keyrange.Step {
+	to := []keyrange.Step{}
 	for _, s := range from {
-		to = append(to, Step{Lo: s.Lo, Position: keyrange.Position{Offset: s.Offset, LeaderEpoch: s.LeaderEpoch}})
+		to = append(to, keyrange.Step{Lo: s.Lo, Position: keyrange.Position{Offset: s.Offset, LeaderEpoch: s.LeaderEpoch}})
 	}
 	return to
 }
@@ -160,16 +160,16 @@ func commitOf(t *testing.T, raw json.RawMessage) *Commit {
 			Position: keyrange.Position{Offset: j.Coarse.Offset, LeaderEpoch: j.Coarse.LeaderEpoch},
 		}
 	} else {
-		f.Ranges = []CommitRange{}
+		f.Ranges = []keyrange.CommitRange{}
 	}
 	for _, g := range j.Ranges {
-		f.Ranges = append(f.Ranges, CommitRange{
+		f.Ranges = append(f.Ranges, keyrange.CommitRange{
 			Range: g.span(), Lease: g.Lease, Release: g.Release, Reset: g.Reset,
 			Position: keyrange.Position{Offset: g.Offset, LeaderEpoch: g.LeaderEpoch},
 		})
 	}
 	for _, l := range j.Loads {
-		f.Loads = append(f.Loads, SlotLoad{Slot: l.Slot, PerMille: l.PerMille})
+		f.Loads = append(f.Loads, keyrange.SlotLoad{Slot: l.Slot, PerMille: l.PerMille})
 	}
 	return f
 }

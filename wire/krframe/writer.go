@@ -40,7 +40,7 @@ func appendPosition(b []byte, p keyrange.Position) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(p.LeaderEpoch))
 }
 
-func appendSteps(b []byte, steps []Step) []byte {
+func appendSteps(b []byte, steps []keyrange.Step) []byte {
 	b = appendCount(b, len(steps), MaxSteps, "steps")
 	for _, s := range steps {
 		b = binary.BigEndian.AppendUint32(b, s.Lo)

@@ -130,10 +130,10 @@ func (k *Kit) divide(p board.Part) {
 	k.e.Apply(k.grants)
 }
 
-func steps(f *keyrange.Frontier, r keyrange.Range) []board.Step {
-	var out []board.Step
+func steps(f *keyrange.Frontier, r keyrange.Range) []keyrange.Step {
+	var out []keyrange.Step
 	for piece, at := range f.In(r) {
-		out = append(out, board.Step{Lo: piece.Lo, Position: at})
+		out = append(out, keyrange.Step{Lo: piece.Lo, Position: at})
 	}
 	return out
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // Copy is a materialised copy, as the store keeps it.
@@ -20,7 +19,7 @@ func Materialise(m *group.Machine, into Copy) {
 		if r == nil {
 			delete(into, key)
 		} else {
-			into[key] = protocol.AppendRecord(nil, r)
+			into[key] = image.AppendRecord(nil, r)
 		}
 	})
 }
@@ -31,7 +30,7 @@ func Rebuilt(from Copy, cfg group.Config) *group.Machine {
 	for _, key := range slices.SortedFunc(maps.Keys(from), func(a, b image.Key) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 	}) {
-		r, err := protocol.DecodeRecord(from[key])
+		r, err := image.DecodeRecord(from[key])
 		if err != nil {
 			panic(err)
 		}

@@ -27,7 +27,7 @@ const (
 )
 
 // Config holds the settings of the group coordinator under Kafka's own names. What Apply needs of them travels in records: it
-// reads none. All nodes of a cluster run with the same, which package membership sees to.
+// reads none. All nodes of a cluster run with the same, which package cluster sees to.
 type Config struct {
 	MinSessionTimeout      time.Duration // group.min.session.timeout.ms, default 6000
 	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms, default 1800000

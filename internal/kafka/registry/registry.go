@@ -10,7 +10,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 	"github.com/coordinatord/coordinatord/internal/replicated"
-	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -47,8 +46,8 @@ type Registry struct {
 }
 
 var kind = replicated.Kind[view.Image]{
-	Name: "the views", Key: protocol.ViewsKey, Is: protocol.IsViews, Append: protocol.AppendViews, Decode: protocol.DecodeViews,
-	Follows: (*view.Image).Follows, OfRest: protocol.IsViewsOfGroups,
+	Name: "the views", Key: view.CopyKey, Is: view.IsRecord, Append: view.Append, Decode: view.Decode,
+	Follows: (*view.Image).Follows, OfRest: view.ConcernsGroups,
 }
 
 // New returns a registry without views.

@@ -15,13 +15,7 @@ type Grant struct {
 	Lease    keyrange.Lease
 	Draining bool
 	Until    int64 // with Draining; -1: none
-	Steps    []Step
-}
-
-// Step is a position from slot Lo on to the next step or to the end of what the steps describe.
-type Step struct {
-	Lo       uint32
-	Position keyrange.Position
+	Steps    []keyrange.Step
 }
 
 // Holding is a range, and who held it under which lease.

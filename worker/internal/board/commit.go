@@ -13,8 +13,8 @@ import (
 // Commit is what is to be committed of one partition.
 type Commit struct {
 	Part   Part
-	Ranges []krframe.CommitRange // ascending, not overlapping
-	Loads  []krframe.SlotLoad
+	Ranges []keyrange.CommitRange // ascending, not overlapping
+	Loads  []keyrange.SlotLoad
 }
 
 // CommitOptions say what a commit is to contain.
@@ -53,7 +53,7 @@ func (b *Board) Commits(now time.Duration, o CommitOptions) []Commit {
 			if !st.sp.giving && low.Offset >= st.pos.Offset && !p.reset {
 				continue
 			}
-			c.Ranges = append(c.Ranges, krframe.CommitRange{
+			c.Ranges = append(c.Ranges, keyrange.CommitRange{
 				Range: st.r, Lease: st.sp.lease, Release: st.sp.giving && o.Release, Reset: p.reset, Position: st.pos,
 			})
 			p.claimed.Raise(st.r, st.pos)
@@ -190,7 +190,7 @@ func (b *Board) Acked(c *Commit, answers []Answer) Changes {
 	return out
 }
 
-func (b *Board) acked(p *Partition, r krframe.CommitRange, answer Answer, out *Changes) {
+func (b *Board) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *Changes) {
 	spans := p.spans
 	if r.Release || answer == AnswerLost {
 		spans = p.cut(r.Range)
@@ -250,7 +250,7 @@ func (sp *span) alike(next *span) bool {
 // next assignment says so.
 func (b *Board) Unknown(c *Commit) {
 	if p := b.parts[c.Part]; p != nil {
-		p.reset = p.reset || slices.ContainsFunc(c.Ranges, func(r krframe.CommitRange) bool { return r.Reset })
+		p.reset = p.reset || slices.ContainsFunc(c.Ranges, func(r keyrange.CommitRange) bool { return r.Reset })
 	}
 }
 

@@ -83,11 +83,11 @@ func (b *Board) addLoads(p *Partition, c *Commit, now, every time.Duration) {
 			if m < smallLoad || p.spanAt(t.key.slot) == nil {
 				continue
 			}
-			c.Loads = append(c.Loads, krframe.SlotLoad{Slot: t.key.slot, PerMille: uint16(min(m, 1000))})
+			c.Loads = append(c.Loads, keyrange.SlotLoad{Slot: t.key.slot, PerMille: uint16(min(m, 1000))})
 			hot = hot || m >= hotLoad
 		}
 	}
-	slices.SortFunc(c.Loads, func(a, b krframe.SlotLoad) int { return int(b.PerMille) - int(a.PerMille) })
+	slices.SortFunc(c.Loads, func(a, b keyrange.SlotLoad) int { return int(b.PerMille) - int(a.PerMille) })
 	if len(c.Loads) > krframe.MaxSlotLoads {
 		c.Loads = c.Loads[:krframe.MaxSlotLoads]
 	}
@@ -96,7 +96,7 @@ func (b *Board) addLoads(p *Partition, c *Commit, now, every time.Duration) {
 		if sp := p.spanAt(l.Slot); sp != nil && !sp.giving {
 			r := keyrange.Range{Lo: l.Slot, Hi: l.Slot}
 			at, _ := p.acked.Low(r)
-			c.Ranges = append(c.Ranges, krframe.CommitRange{Range: r, Lease: sp.lease, Position: at})
+			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: sp.lease, Position: at})
 		}
 	}
 	if len(c.Ranges) > 0 {

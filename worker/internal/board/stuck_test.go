@@ -15,7 +15,7 @@ func held(t *testing.T, key string) (*Board, *Worker, *Partition, *Task) {
 	t.Helper()
 	b := New(Limits{Records: 100, Bytes: 1 << 20, Slot: 10, Parked: 10})
 	w := b.AddWorker("a", 1)
-	grant := Grant{Range: keyrange.Whole(), Worker: w, Lease: 1, Until: -1, Steps: []Step{{}}}
+	grant := Grant{Range: keyrange.Whole(), Worker: w, Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}
 	b.Apply(0, map[Part][]Grant{part0: {grant}})
 	p := b.Find(part0)
 	b.Steer(p, 0)

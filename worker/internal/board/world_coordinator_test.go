@@ -7,11 +7,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // take is the coordinator: it takes a range of a commit if the lease is right, and judges it.
-func (w *world) take(r krframe.CommitRange) Answer {
+func (w *world) take(r keyrange.CommitRange) Answer {
 	if gap, ok := w.missing(r.Range, r.Position.Offset); ok && r.Lease != 0 {
 		// What another process has done counts too, so this is wrong whoever the holder is.
 		w.t.Fatalf("%v is committed at %d although %d is not done", r.Range, r.Position.Offset, gap)

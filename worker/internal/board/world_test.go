@@ -139,7 +139,7 @@ func (w *world) apply() {
 		if c.owner != 0 && c.owner != 1 {
 			continue
 		}
-		st := Step{Lo: c.r.Lo, Position: keyrange.Position{Offset: c.committed}}
+		st := keyrange.Step{Lo: c.r.Lo, Position: keyrange.Position{Offset: c.committed}}
 		if n := len(grants); n > 0 {
 			g := &grants[n-1]
 			if g.Lease == c.lease && g.Worker == w.ws[c.owner] && g.Draining == c.drain && g.Until == c.until && g.Range.Hi+1 == c.r.Lo {
@@ -150,7 +150,7 @@ func (w *world) apply() {
 				continue
 			}
 		}
-		grants = append(grants, Grant{Range: c.r, Worker: w.ws[c.owner], Lease: c.lease, Draining: c.drain, Until: c.until, Steps: []Step{st}})
+		grants = append(grants, Grant{Range: c.r, Worker: w.ws[c.owner], Lease: c.lease, Draining: c.drain, Until: c.until, Steps: []keyrange.Step{st}})
 	}
 	w.b.Apply(w.now, map[Part][]Grant{w.part: grants})
 	w.check()

@@ -31,7 +31,7 @@ func benchmark(b *testing.B, concurrency, keys int) {
 	})
 	defer e.Close(context.Background())
 	k := board.Part{Topic: "t"}
-	e.Apply(map[board.Part][]board.Grant{k: {{Range: keyrange.Whole(), Worker: e.Workers()[0], Lease: 1, Until: -1, Steps: []board.Step{{}}}}})
+	e.Apply(map[board.Part][]board.Grant{k: {{Range: keyrange.Whole(), Worker: e.Workers()[0], Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
 	recs := make([]*kgo.Record, b.N)
 	for i := range recs {
 		recs[i] = &kgo.Record{Topic: "t", Offset: int64(i), Key: fmt.Append(nil, i%keys)}

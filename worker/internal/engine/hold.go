@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/board"
 )
 
@@ -146,7 +145,7 @@ func (e *Engine) Acked(c *board.Commit, answers []board.Answer) {
 	}
 }
 
-func releases(r krframe.CommitRange) bool { return r.Release }
+func releases(r keyrange.CommitRange) bool { return r.Release }
 
 // Unknown ends a commit of which nobody knows whether it was taken.
 func (e *Engine) Unknown(c *board.Commit) {

@@ -1,11 +1,11 @@
-package protocol
+package image
 
 import (
 	"encoding/binary"
 	"fmt"
 	"math"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -20,16 +20,16 @@ const (
 	minDrainBytes          = 7  // flags, lo, hi, worker, lease, since, until
 )
 
-func appendSharedImage(dst []byte, s *group.SharedImage) []byte {
+func appendRangeImage(dst []byte, s *RangeImage) []byte {
 	flags := byte(0)
 	if s.Active {
 		flags |= flagActive
 	}
 	dst = append(dst, flags)
-	dst = appendVarint(dst, int64(s.Generation))
+	dst = codec.AppendVarint(dst, int64(s.Generation))
 	dst = binary.AppendUvarint(dst, uint64(s.Clock))
 	dst = binary.AppendUvarint(dst, uint64(s.NextWorker))
-	dst = appendSharedMembers(dst, s.Members)
+	dst = appendRangeMembers(dst, s.Members)
 	topics := 0
 	for i := range s.Partitions {
 		if i == 0 || !sameTopic(s.Partitions[i-1], s.Partitions[i]) {
@@ -46,25 +46,25 @@ func appendSharedImage(dst []byte, s *group.SharedImage) []byte {
 		dst = binary.AppendUvarint(dst, uint64(to-from))
 		next, time := int64(0), int64(0)
 		for _, p := range s.Partitions[from:to] {
-			dst = appendVarint(dst, int64(p.Partition)-next)
+			dst = codec.AppendVarint(dst, int64(p.Partition)-next)
 			next = int64(p.Partition) + 1
 			dst = p.Frontier.Append(dst)
 			dst = p.Owners.Append(dst)
 			dst = appendDrains(dst, p.Drains)
-			dst = appendVarint(dst, p.LowSince-time) // wraps, and unwraps alike
+			dst = codec.AppendVarint(dst, p.LowSince-time) // wraps, and unwraps alike
 			time = p.LowSince
-			dst = appendVarint(dst, p.PlainAt+1)
+			dst = codec.AppendVarint(dst, p.PlainAt+1)
 		}
 		from = to
 	}
 	return dst
 }
 
-func sameTopic(a, b *group.PartitionImage) bool { return a.Topic == b.Topic && a.ID == b.ID }
+func sameTopic(a, b *PartitionImage) bool { return a.Topic == b.Topic && a.ID == b.ID }
 
-func appendDrains(dst []byte, drains []group.DrainImage) []byte {
+func appendDrains(dst []byte, drains []DrainImage) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(drains)))
-	var slots ranges
+	var slots rangeCoder
 	time := int64(0)
 	for i := range drains {
 		d := &drains[i]
@@ -76,87 +76,87 @@ func appendDrains(dst []byte, drains []group.DrainImage) []byte {
 		dst = slots.append(dst, d.Range)
 		dst = binary.AppendUvarint(dst, uint64(d.Worker))
 		dst = slots.appendLease(dst, d.Lease)
-		dst = appendVarint(dst, d.Since-time) // wraps, and unwraps alike
+		dst = codec.AppendVarint(dst, d.Since-time) // wraps, and unwraps alike
 		time = d.Since
-		dst = appendVarint(dst, d.Until+1)
+		dst = codec.AppendVarint(dst, d.Until+1)
 	}
 	return dst
 }
 
-func readSharedImage(r *reader) *group.SharedImage {
-	flags := r.byte()
+func readRangeImage(r *reader) *RangeImage {
+	flags := r.Byte()
 	if flags&^flagActive != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	s := &group.SharedImage{Active: flags&flagActive != 0}
-	s.Generation = r.int32()
-	s.Clock = keyrange.Lease(r.uvarint())
+	s := &RangeImage{Active: flags&flagActive != 0}
+	s.Generation = r.Int32()
+	s.Clock = keyrange.Lease(r.Uvarint())
 	s.NextWorker = keyrange.Worker(r.uint32())
-	s.Members = readSharedMembers(r)
-	for range r.count(minTopicBytes) {
+	s.Members = readRangeMembers(r)
+	for range r.Count(minTopicBytes) {
 		name, id := readTopic(r)
 		next, time := int64(0), int64(0)
-		for range r.count(minPartitionImageBytes) {
-			if r.err != nil {
+		for range r.Count(minPartitionImageBytes) {
+			if r.Err != nil {
 				return s
 			}
-			p := &group.PartitionImage{Topic: name, ID: id, Partition: r.near(next)}
+			p := &PartitionImage{Topic: name, ID: id, Partition: r.near(next)}
 			next = int64(p.Partition) + 1
 			r.frontier(&p.Frontier)
 			r.ownership(&p.Owners)
 			p.Drains = readDrains(r)
-			p.LowSince = time + r.varint()
+			p.LowSince = time + r.Varint()
 			time = p.LowSince
-			p.PlainAt = r.varint() - 1
+			p.PlainAt = r.Varint() - 1
 			s.Partitions = append(s.Partitions, p)
 		}
 	}
 	return s
 }
 
-func readDrains(r *reader) []group.DrainImage {
-	n := r.count(minDrainBytes)
+func readDrains(r *reader) []DrainImage {
+	n := r.Count(minDrainBytes)
 	if n == 0 {
 		return nil
 	}
-	drains := make([]group.DrainImage, n)
-	var slots ranges
+	drains := make([]DrainImage, n)
+	var slots rangeCoder
 	time := int64(0)
 	for i := range drains {
 		d := &drains[i]
-		flags := r.byte()
+		flags := r.Byte()
 		if flags&^flagReturning != 0 {
-			r.fail(errRange)
+			r.Fail(codec.ErrRange)
 		}
 		d.Returning = flags&flagReturning != 0
 		d.Range = slots.read(r)
 		d.Worker = keyrange.Worker(r.uint32())
 		d.Lease = slots.readLease(r)
-		d.Since = time + r.varint()
+		d.Since = time + r.Varint()
 		time = d.Since
-		d.Until = r.varint() - 1
+		d.Until = r.Varint() - 1
 	}
 	return drains
 }
 
 func (r *reader) frontier(f *keyrange.Frontier) {
 	var err error
-	if r.err == nil {
-		*f, r.src, err = keyrange.DecodeFrontier(r.src, math.MaxInt32)
+	if r.Err == nil {
+		*f, r.Src, err = keyrange.DecodeFrontier(r.Src, math.MaxInt32)
 		r.failDecoding(err)
 	}
 }
 
 func (r *reader) ownership(o *keyrange.Ownership) {
 	var err error
-	if r.err == nil {
-		*o, r.src, err = keyrange.DecodeOwnership(r.src, math.MaxInt32)
+	if r.Err == nil {
+		*o, r.Src, err = keyrange.DecodeOwnership(r.Src, math.MaxInt32)
 		r.failDecoding(err)
 	}
 }
 
 func (r *reader) failDecoding(err error) {
 	if err != nil {
-		r.fail(fmt.Errorf("a partition: %w", err))
+		r.Fail(fmt.Errorf("a partition: %w", err))
 	}
 }

@@ -1,10 +1,10 @@
-package protocol
+package image
 
 import (
 	"encoding/binary"
 	"math"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
 // Offsets are most of what the log holds, so they are packed: a partition is written as its distance to the one before
@@ -23,60 +23,60 @@ type packer struct {
 	epoch int64
 }
 
-func (p *packer) append(dst []byte, o *group.OffsetPartition) []byte {
-	dst = appendVarint(dst, int64(o.Partition)-p.next)
-	dst = appendVarint(dst, int64(o.LeaderEpoch)-p.epoch)
-	dst = appendVarint(dst, o.Offset)
+func (p *packer) append(dst []byte, o *OffsetPartition) []byte {
+	dst = codec.AppendVarint(dst, int64(o.Partition)-p.next)
+	dst = codec.AppendVarint(dst, int64(o.LeaderEpoch)-p.epoch)
+	dst = codec.AppendVarint(dst, o.Offset)
 	p.next, p.epoch = int64(o.Partition)+1, int64(o.LeaderEpoch)
-	return appendString(dst, o.Metadata)
+	return codec.AppendString(dst, o.Metadata)
 }
 
-func (p *packer) read(r *reader, o *group.OffsetPartition) {
+func (p *packer) read(r *reader, o *OffsetPartition) {
 	o.Partition = r.near(p.next)
 	o.LeaderEpoch = r.near(p.epoch)
-	o.Offset = r.varint()
+	o.Offset = r.Varint()
 	p.next, p.epoch = int64(o.Partition)+1, int64(o.LeaderEpoch)
-	if o.Metadata = ""; len(r.src) > 0 && r.src[0] == 0 {
-		r.src = r.src[1:]
+	if o.Metadata = ""; len(r.Src) > 0 && r.Src[0] == 0 {
+		r.Src = r.Src[1:]
 		return
 	}
-	o.Metadata = r.name()
+	o.Metadata = r.Name()
 }
 
 // near reads an int32 that is written as its distance to base.
 func (r *reader) near(base int64) int32 {
-	d := r.varint()
+	d := r.Varint()
 	if d < math.MinInt32-base || d > math.MaxInt32-base {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 		return 0
 	}
 	return int32(base + d)
 }
 
-func appendTopic(dst []byte, name string, id group.TopicID) []byte {
-	dst = appendString(dst, name)
-	if id == (group.TopicID{}) {
+func appendTopic(dst []byte, name string, id TopicID) []byte {
+	dst = codec.AppendString(dst, name)
+	if id == (TopicID{}) {
 		return append(dst, 0)
 	}
 	dst = append(dst, flagID)
 	return append(dst, id[:]...)
 }
 
-func readTopic(r *reader) (name string, id group.TopicID) {
-	name = r.name()
-	switch r.byte() {
+func readTopic(r *reader) (name string, id TopicID) {
+	name = r.Name()
+	switch r.Byte() {
 	case 0:
 	case flagID:
-		if id = r.id(); id == (group.TopicID{}) {
-			r.fail(errRange)
+		if id = r.ID(); id == (TopicID{}) {
+			r.Fail(codec.ErrRange)
 		}
 	default:
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
 	return name, id
 }
 
-func appendOffsetCommit(dst []byte, c *group.OffsetCommit) []byte {
+func appendOffsetCommit(dst []byte, c *OffsetCommit) []byte {
 	flags := byte(0)
 	if c.Guard.Simple {
 		flags |= flagSimple
@@ -85,13 +85,13 @@ func appendOffsetCommit(dst []byte, c *group.OffsetCommit) []byte {
 		flags |= flagExpire
 	}
 	dst = append(dst, flags)
-	dst = appendString(dst, c.Group)
-	dst = appendVarint(dst, int64(c.Guard.Generation))
-	dst = appendString(dst, c.Guard.MemberID)
-	dst = appendStringPtr(dst, c.Guard.InstanceID)
-	dst = appendVarint(dst, c.CommitTime)
+	dst = codec.AppendString(dst, c.Group)
+	dst = codec.AppendVarint(dst, int64(c.Guard.Generation))
+	dst = codec.AppendString(dst, c.Guard.MemberID)
+	dst = codec.AppendStringPtr(dst, c.Guard.InstanceID)
+	dst = codec.AppendVarint(dst, c.CommitTime)
 	if flags&flagExpire != 0 {
-		dst = appendVarint(dst, c.ExpireTime)
+		dst = codec.AppendVarint(dst, c.ExpireTime)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Topics)))
 	for i := range c.Topics {
@@ -106,28 +106,28 @@ func appendOffsetCommit(dst []byte, c *group.OffsetCommit) []byte {
 	return dst
 }
 
-func readOffsetCommit(r *reader) *group.OffsetCommit {
-	flags := r.byte()
+func readOffsetCommit(r *reader) *OffsetCommit {
+	flags := r.Byte()
 	if flags&^(flagSimple|flagExpire) != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	c := &group.OffsetCommit{Group: r.name(), ExpireTime: -1}
+	c := &OffsetCommit{Group: r.Name(), ExpireTime: -1}
 	c.Guard.Simple = flags&flagSimple != 0
-	c.Guard.Generation = r.int32()
-	c.Guard.MemberID = r.name()
-	c.Guard.InstanceID = r.namePtr()
-	c.CommitTime = r.varint()
+	c.Guard.Generation = r.Int32()
+	c.Guard.MemberID = r.Name()
+	c.Guard.InstanceID = r.NamePtr()
+	c.CommitTime = r.Varint()
 	if flags&flagExpire != 0 {
-		c.ExpireTime = r.varint()
+		c.ExpireTime = r.Varint()
 	}
-	if n := r.count(minTopicBytes); n > 0 {
-		c.Topics = make([]group.OffsetTopic, n)
+	if n := r.Count(minTopicBytes); n > 0 {
+		c.Topics = make([]OffsetTopic, n)
 	}
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		t.Name, t.ID = readTopic(r)
-		if n := r.count(minPartitionBytes); n > 0 {
-			t.Partitions = make([]group.OffsetPartition, n)
+		if n := r.Count(minPartitionBytes); n > 0 {
+			t.Partitions = make([]OffsetPartition, n)
 		}
 		var p packer
 		for j := range t.Partitions {
@@ -143,7 +143,7 @@ const (
 	flagDropEmpty
 )
 
-func appendOffsetDelete(dst []byte, d *group.OffsetDelete) []byte {
+func appendOffsetDelete(dst []byte, d *OffsetDelete) []byte {
 	flags := byte(0)
 	if d.Expired {
 		flags |= flagExpired
@@ -152,35 +152,35 @@ func appendOffsetDelete(dst []byte, d *group.OffsetDelete) []byte {
 		flags |= flagDropEmpty
 	}
 	dst = append(dst, flags)
-	dst = appendString(dst, d.Group)
-	dst = appendVarint(dst, d.Before)
+	dst = codec.AppendString(dst, d.Group)
+	dst = codec.AppendVarint(dst, d.Before)
 	dst = binary.AppendUvarint(dst, uint64(len(d.Topics)))
 	for _, t := range d.Topics {
-		dst = appendString(dst, t.Topic)
+		dst = codec.AppendString(dst, t.Topic)
 		dst = binary.AppendUvarint(dst, uint64(len(t.Partitions)))
 		next := int64(0)
 		for _, p := range t.Partitions {
-			dst = appendVarint(dst, int64(p)-next)
+			dst = codec.AppendVarint(dst, int64(p)-next)
 			next = int64(p) + 1
 		}
 	}
 	return dst
 }
 
-func readOffsetDelete(r *reader) *group.OffsetDelete {
-	flags := r.byte()
+func readOffsetDelete(r *reader) *OffsetDelete {
+	flags := r.Byte()
 	if flags&^(flagExpired|flagDropEmpty) != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	d := &group.OffsetDelete{Group: r.name(), Expired: flags&flagExpired != 0, DropEmpty: flags&flagDropEmpty != 0}
-	d.Before = r.varint()
-	if n := r.count(2); n > 0 {
-		d.Topics = make([]group.PartitionSet, n)
+	d := &OffsetDelete{Group: r.Name(), Expired: flags&flagExpired != 0, DropEmpty: flags&flagDropEmpty != 0}
+	d.Before = r.Varint()
+	if n := r.Count(2); n > 0 {
+		d.Topics = make([]PartitionSet, n)
 	}
 	for i := range d.Topics {
 		t := &d.Topics[i]
-		t.Topic = r.name()
-		if n := r.count(1); n > 0 {
+		t.Topic = r.Name()
+		if n := r.Count(1); n > 0 {
 			t.Partitions = make([]int32, n)
 		}
 		next := int64(0)
@@ -192,7 +192,7 @@ func readOffsetDelete(r *reader) *group.OffsetDelete {
 	return d
 }
 
-func appendGroupImage(dst []byte, g *group.GroupImage) []byte {
+func appendGroupImage(dst []byte, g *GroupImage) []byte {
 	dst = appendGroupMeta(dst, &g.Meta)
 	dst = binary.AppendUvarint(dst, uint64(len(g.Topics)))
 	for i := range g.Topics {
@@ -204,34 +204,34 @@ func appendGroupImage(dst []byte, g *group.GroupImage) []byte {
 		for j := range t.Partitions {
 			o := &t.Partitions[j]
 			dst = p.append(dst, &o.OffsetPartition)
-			dst = appendVarint(dst, o.CommitTime-last) // wraps, and unwraps alike
+			dst = codec.AppendVarint(dst, o.CommitTime-last) // wraps, and unwraps alike
 			last = o.CommitTime
-			dst = appendVarint(dst, o.ExpireTime+1) // -1, the ordinary case, is a single zero
+			dst = codec.AppendVarint(dst, o.ExpireTime+1) // -1, the ordinary case, is a single zero
 		}
 	}
 	return dst
 }
 
-func readGroupImage(r *reader) *group.GroupImage {
-	g := new(group.GroupImage)
+func readGroupImage(r *reader) *GroupImage {
+	g := new(GroupImage)
 	readGroupMeta(r, &g.Meta)
-	if n := r.count(minTopicBytes); n > 0 {
-		g.Topics = make([]group.StoredTopic, n)
+	if n := r.Count(minTopicBytes); n > 0 {
+		g.Topics = make([]StoredTopic, n)
 	}
 	for i := range g.Topics {
 		t := &g.Topics[i]
 		t.Name, t.ID = readTopic(r)
-		if n := r.count(minStoredBytes); n > 0 {
-			t.Partitions = make([]group.StoredOffset, n)
+		if n := r.Count(minStoredBytes); n > 0 {
+			t.Partitions = make([]StoredOffset, n)
 		}
 		var p packer
 		last := int64(0)
 		for j := range t.Partitions {
 			o := &t.Partitions[j]
 			p.read(r, &o.OffsetPartition)
-			o.CommitTime = last + r.varint()
+			o.CommitTime = last + r.Varint()
 			last = o.CommitTime
-			o.ExpireTime = r.varint() - 1
+			o.ExpireTime = r.Varint() - 1
 		}
 	}
 	return g

@@ -1,4 +1,4 @@
-package protocol
+package image
 
 import (
 	"encoding/hex"
@@ -15,41 +15,43 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
 var update = flag.Bool("update", false, "write testdata/records anew")
 
-const goldenDir = "../testdata/records"
+const goldenDir = "../../testdata/records"
 
 // samples has a record of each kind in its plain form and in one that uses every field.
-func samples() map[string]group.Record {
-	id := group.TopicID{0x10, 0x11, 0x12, 0x13, 0x14, 0x15, 0x16, 0x17, 0x18, 0x19, 0x1a, 0x1b, 0x1c, 0x1d, 0x1e, 0x1f}
-	meta := group.GroupMeta{
-		Group: "billing", Sequence: 300, Phase: group.PhaseStable, Generation: 7, ProtocolType: "consumer", Protocol: "range",
+func samples() map[string]Record {
+	id := TopicID{0x10, 0x11, 0x12, 0x13, 0x14, 0x15, 0x16, 0x17, 0x18, 0x19, 0x1a, 0x1b, 0x1c, 0x1d, 0x1e, 0x1f}
+	meta := GroupMeta{
+		Group: "billing", Sequence: 300, Phase: PhaseStable, Generation: 7, ProtocolType: "consumer", Protocol: "range",
 		Leader: "a-1", StateTime: 1764442800123,
-		Members: []group.MemberImage{{
-			MemberID: "a-1", Client: group.Client{ID: "a", Host: "/127.0.0.1"}, SessionTimeout: 45000, RebalanceTimeout: 300000,
-			Protocols:  []group.Protocol{{Name: "range", Metadata: []byte{0, 1, 2}}, {Name: "sticky"}},
+		Members: []MemberImage{{
+			MemberID: "a-1", Client: Client{ID: "a", Host: "/127.0.0.1"}, SessionTimeout: 45000, RebalanceTimeout: 300000,
+			Protocols:  []Protocol{{Name: "range", Metadata: []byte{0, 1, 2}}, {Name: "sticky"}},
 			Assignment: []byte{9, 8, 7},
 		}, {
 			MemberID: "i-2", InstanceID: new("i"), SessionTimeout: -1, RebalanceTimeout: math.MaxInt32,
-			Protocols: []group.Protocol{{Name: "range", Metadata: []byte("x")}},
+			Protocols: []Protocol{{Name: "range", Metadata: []byte("x")}},
 		}},
 	}
-	ten := group.OffsetTopic{Name: "orders", ID: id}
+	ten := OffsetTopic{Name: "orders", ID: id}
 	for p := range int32(10) {
-		ten.Partitions = append(ten.Partitions, group.OffsetPartition{Partition: p, LeaderEpoch: 4, Offset: 1_000_000 + int64(p)})
+		ten.Partitions = append(ten.Partitions, OffsetPartition{Partition: p, LeaderEpoch: 4, Offset: 1_000_000 + int64(p)})
 	}
-	all := map[string]group.Record{
-		"offset_commit_ten": &group.OffsetCommit{
-			Group: "billing", Guard: group.Guard{Generation: 7, MemberID: "a-1"}, CommitTime: 1764442800123, ExpireTime: -1,
-			Topics: []group.OffsetTopic{ten},
+	all := map[string]Record{
+		"offset_commit_ten": &OffsetCommit{
+			Group: "billing", Guard: Guard{Generation: 7, MemberID: "a-1"}, CommitTime: 1764442800123, ExpireTime: -1,
+			Topics: []OffsetTopic{ten},
 		},
-		"offset_commit_full": &group.OffsetCommit{
-			Group: "billing", Guard: group.Guard{Generation: -1, MemberID: "m", InstanceID: new("")}, CommitTime: -5, ExpireTime: 0,
-			Topics: []group.OffsetTopic{
-				{Name: "no-id", Partitions: []group.OffsetPartition{
+		"offset_commit_full": &OffsetCommit{
+			Group: "billing", Guard: Guard{Generation: -1, MemberID: "m", InstanceID: new("")}, CommitTime: -5, ExpireTime: 0,
+			Topics: []OffsetTopic{
+				{Name: "no-id", Partitions: []OffsetPartition{
 					{Partition: math.MaxInt32, LeaderEpoch: -1, Offset: math.MaxInt64, Metadata: "größe"},
 					{Partition: math.MinInt32, LeaderEpoch: math.MaxInt32, Offset: math.MinInt64},
 					{Partition: 0, LeaderEpoch: math.MinInt32, Offset: -1, Metadata: strings.Repeat("m", 200)},
@@ -57,31 +59,31 @@ func samples() map[string]group.Record {
 				{Name: "", ID: id},
 			},
 		},
-		"offset_commit_simple": &group.OffsetCommit{
-			Group: "", Guard: group.Guard{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1,
-			Topics: []group.OffsetTopic{{Name: "t", Partitions: []group.OffsetPartition{{LeaderEpoch: -1, Offset: 3}}}},
+		"offset_commit_simple": &OffsetCommit{
+			Group: "", Guard: Guard{Generation: -1, Simple: true}, CommitTime: 1, ExpireTime: -1,
+			Topics: []OffsetTopic{{Name: "t", Partitions: []OffsetPartition{{LeaderEpoch: -1, Offset: 3}}}},
 		},
-		"offset_delete": &group.OffsetDelete{Group: "billing", Topics: []group.PartitionSet{{Topic: "orders", Partitions: []int32{3, 4, 0}}, {Topic: "t"}}},
-		"offset_expire": &group.OffsetDelete{
-			Group: "billing", Topics: []group.PartitionSet{{Topic: "orders", Partitions: []int32{math.MaxInt32, math.MinInt32}}},
+		"offset_delete": &OffsetDelete{Group: "billing", Topics: []PartitionSet{{Topic: "orders", Partitions: []int32{3, 4, 0}}, {Topic: "t"}}},
+		"offset_expire": &OffsetDelete{
+			Group: "billing", Topics: []PartitionSet{{Topic: "orders", Partitions: []int32{math.MaxInt32, math.MinInt32}}},
 			Expired: true, Before: 1764442800123, DropEmpty: true,
 		},
 		"group_meta":       &meta,
-		"group_meta_empty": &group.GroupMeta{Group: "g", Sequence: 1},
-		"group_delete":     &group.GroupDelete{Group: "billing"},
-		"topic_upsert":     &group.TopicUpsert{Name: "orders", ID: id, Partitions: 6},
-		"topic_drop":       &group.TopicDrop{Name: "orders", ID: id},
-		"offset_rest": &group.OffsetRest{Group: "billing", Topics: []group.RestedTopic{{
-			Name: "orders.x8", ID: id, Partitions: []group.RestedPartition{
+		"group_meta_empty": &GroupMeta{Group: "g", Sequence: 1},
+		"group_delete":     &GroupDelete{Group: "billing"},
+		"topic_upsert":     &TopicUpsert{Name: "orders", ID: id, Partitions: 6},
+		"topic_drop":       &TopicDrop{Name: "orders", ID: id},
+		"offset_rest": &OffsetRest{Group: "billing", Topics: []RestedTopic{{
+			Name: "orders.x8", ID: id, Partitions: []RestedPartition{
 				{Partition: 0, From: 10, To: 1000, LeaderEpoch: 4}, {Partition: 1, From: 0, To: math.MaxInt64, LeaderEpoch: -1}, {Partition: 7, From: 5, To: 6},
 			},
 		}, {Name: "empty"}}},
-		"group_image": &group.GroupImage{Meta: meta, Topics: []group.StoredTopic{{
+		"group_image": &GroupImage{Meta: meta, Topics: []StoredTopic{{
 			Name: "orders", ID: id,
-			Partitions: []group.StoredOffset{
-				{OffsetPartition: group.OffsetPartition{Partition: 0, LeaderEpoch: 4, Offset: 10}, CommitTime: 1764442800123, ExpireTime: -1},
-				{OffsetPartition: group.OffsetPartition{Partition: 1, LeaderEpoch: 4, Offset: 11, Metadata: "m"}, CommitTime: 1764442800120, ExpireTime: math.MaxInt64},
-				{OffsetPartition: group.OffsetPartition{Partition: 9, LeaderEpoch: -1, Offset: 12}, CommitTime: math.MinInt64, ExpireTime: 5},
+			Partitions: []StoredOffset{
+				{OffsetPartition: OffsetPartition{Partition: 0, LeaderEpoch: 4, Offset: 10}, CommitTime: 1764442800123, ExpireTime: -1},
+				{OffsetPartition: OffsetPartition{Partition: 1, LeaderEpoch: 4, Offset: 11, Metadata: "m"}, CommitTime: 1764442800120, ExpireTime: math.MaxInt64},
+				{OffsetPartition: OffsetPartition{Partition: 9, LeaderEpoch: -1, Offset: 12}, CommitTime: math.MinInt64, ExpireTime: 5},
 			},
 		}, {Name: "empty"}}},
 	}
@@ -96,37 +98,40 @@ type golden struct {
 	Hex    string          `json:"hex"`
 }
 
-func newOfKind(kind string) group.Record {
+func newOfKind(kind string) Record {
 	switch kind {
 	case "OffsetCommit":
-		return new(group.OffsetCommit)
+		return new(OffsetCommit)
 	case "OffsetDelete":
-		return new(group.OffsetDelete)
+		return new(OffsetDelete)
 	case "GroupMeta":
-		return new(group.GroupMeta)
+		return new(GroupMeta)
 	case "GroupDelete":
-		return new(group.GroupDelete)
+		return new(GroupDelete)
 	case "TopicUpsert":
-		return new(group.TopicUpsert)
+		return new(TopicUpsert)
 	case "TopicDrop":
-		return new(group.TopicDrop)
+		return new(TopicDrop)
 	case "GroupImage":
-		return new(group.GroupImage)
+		return new(GroupImage)
 	case "SharedUpdate":
-		return new(group.SharedUpdate)
+		return new(RangeUpdate)
 	case "RangeCommit":
-		return new(group.RangeCommit)
+		return new(RangeCommit)
 	case "OffsetRest":
-		return new(group.OffsetRest)
+		return new(OffsetRest)
 	}
 	return nil
 }
 
-func kindOf(r group.Record) string {
-	if g, ok := r.(*group.GroupImage); ok && g.Shared != nil {
+func kindOf(r Record) string {
+	if g, ok := r.(*GroupImage); ok && g.Shared != nil {
 		return "SharedImage"
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%T", r), "*group.")
+	if _, ok := r.(*RangeUpdate); ok {
+		return "SharedUpdate" // as the golden files have it
+	}
+	return strings.TrimPrefix(fmt.Sprintf("%T", r), "*image.")
 }
 
 // TestGoldenRecords: the bytes of every format that a release has written stay readable, and what is written today does
@@ -167,7 +172,7 @@ func TestGoldenRecords(t *testing.T) {
 
 // TestCommitIsSmall: the log holds little else than commits.
 func TestCommitIsSmall(t *testing.T) {
-	c := samples()["offset_commit_ten"].(*group.OffsetCommit)
+	c := samples()["offset_commit_ten"].(*OffsetCommit)
 	ten := len(AppendRecord(nil, c))
 	none := *c
 	none.Topics = nil
@@ -182,16 +187,16 @@ func TestEveryCutOfARecordIsAnError(t *testing.T) {
 			require.Error(t, err, "%s cut to %d of %d bytes", name, n, len(b))
 		}
 		_, err := DecodeRecord(append(b, 0))
-		require.ErrorIs(t, err, errTrailing, name)
+		require.ErrorIs(t, err, codec.ErrTrailing, name)
 	}
 }
 
 func TestUnknownFormatAndKindAreToldApartFromDamage(t *testing.T) {
-	for _, b := range [][]byte{{2, kindOffsetCommit, 0}, {0}, {255, 1}, {recordFormat, 99}, {recordFormat, 0}} {
+	for _, b := range [][]byte{{2, codec.KindOffsetCommit, 0}, {0}, {255, 1}, {codec.Format, 99}, {codec.Format, 0}} {
 		_, err := DecodeRecord(b)
 		require.ErrorIs(t, err, ErrRecordFormat, "% x", b)
 	}
-	for _, b := range [][]byte{nil, {recordFormat}, {recordFormat, kindGroupDelete}, {recordFormat, kindGroupDelete, 200}} {
+	for _, b := range [][]byte{nil, {codec.Format}, {codec.Format, codec.KindGroupDelete}, {codec.Format, codec.KindGroupDelete, 200}} {
 		_, err := DecodeRecord(b)
 		require.Error(t, err)
 		require.NotErrorIs(t, err, ErrRecordFormat, "% x", b)
@@ -202,9 +207,9 @@ func TestUnknownFormatAndKindAreToldApartFromDamage(t *testing.T) {
 // allocated for them.
 func TestCountsAreNotTrusted(t *testing.T) {
 	huge := []byte{0xff, 0xff, 0xff, 0xff, 0x0f}
-	for kind := byte(kindOffsetCommit); kind <= kindViewsUpdated; kind++ {
+	for kind := byte(codec.KindOffsetCommit); kind <= codec.KindViewsUpdated; kind++ {
 		for pad := range 24 {
-			b := append([]byte{recordFormat, kind}, make([]byte, pad)...)
+			b := append([]byte{codec.Format, kind}, make([]byte, pad)...)
 			b = append(b, huge...)
 			allocated := testing.AllocsPerRun(1, func() { _, _ = DecodeRecord(b) })
 			require.Less(t, allocated, 40.0)
@@ -213,7 +218,7 @@ func TestCountsAreNotTrusted(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	for _, k := range []group.Key{{Kind: group.KindGroup, Name: "g"}, {Kind: group.KindTopic, Name: ""}} {
+	for _, k := range []Key{{Kind: KindGroup, Name: "g"}, {Kind: KindTopic, Name: ""}} {
 		got, err := DecodeKey(AppendKey(nil, k))
 		require.NoError(t, err)
 		require.Equal(t, k, got)
@@ -233,49 +238,38 @@ func TestDecoderSharesNames(t *testing.T) {
 	require.LessOrEqual(t, testing.AllocsPerRun(100, func() { _, _ = d.Decode(b) }), 3.0)
 }
 
-func TestInternerIsBounded(t *testing.T) {
-	var n interner
-	for i := range maxInterned + 10 {
-		n.intern([]byte(fmt.Sprint(i)))
-	}
-	require.LessOrEqual(t, len(n.m), maxInterned)
-	before := len(n.m)
-	require.Equal(t, strings.Repeat("x", 300), n.intern([]byte(strings.Repeat("x", 300))))
-	require.Len(t, n.m, before)
-}
-
 // TestRecordsRoundTrip: any commit and any image survives.
 func TestRecordsRoundTrip(t *testing.T) {
 	name := rapid.StringN(0, 20, 60)
-	part := rapid.Custom(func(t *rapid.T) group.OffsetPartition {
-		return group.OffsetPartition{
+	part := rapid.Custom(func(t *rapid.T) OffsetPartition {
+		return OffsetPartition{
 			Partition: rapid.Int32().Draw(t, "p"), LeaderEpoch: rapid.Int32().Draw(t, "e"), Offset: rapid.Int64().Draw(t, "o"),
 			Metadata: name.Draw(t, "m"),
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		c := &group.OffsetCommit{
+		c := &OffsetCommit{
 			Group: name.Draw(t, "group"),
-			Guard: group.Guard{
+			Guard: Guard{
 				Generation: rapid.Int32().Draw(t, "gen"), MemberID: name.Draw(t, "member"),
 				InstanceID: rapid.Ptr(name, true).Draw(t, "instance"), Simple: rapid.Bool().Draw(t, "simple"),
 			},
 			CommitTime: rapid.Int64().Draw(t, "at"), ExpireTime: rapid.Int64().Draw(t, "expire"),
 		}
-		g := &group.GroupImage{Meta: group.GroupMeta{Group: c.Group, Sequence: rapid.Uint64().Draw(t, "seq")}}
+		g := &GroupImage{Meta: GroupMeta{Group: c.Group, Sequence: rapid.Uint64().Draw(t, "seq")}}
 		for range rapid.IntRange(0, 3).Draw(t, "topics") {
-			topic := group.OffsetTopic{Name: name.Draw(t, "topic"), Partitions: rapid.SliceOfN(part, 1, 5).Draw(t, "ps")}
+			topic := OffsetTopic{Name: name.Draw(t, "topic"), Partitions: rapid.SliceOfN(part, 1, 5).Draw(t, "ps")}
 			copy(topic.ID[:], rapid.SliceOfN(rapid.Byte(), 0, 16).Draw(t, "id"))
 			c.Topics = append(c.Topics, topic)
-			st := group.StoredTopic{Name: topic.Name, ID: topic.ID}
+			st := StoredTopic{Name: topic.Name, ID: topic.ID}
 			for _, p := range topic.Partitions {
-				st.Partitions = append(st.Partitions, group.StoredOffset{
+				st.Partitions = append(st.Partitions, StoredOffset{
 					OffsetPartition: p, CommitTime: rapid.Int64().Draw(t, "ct"), ExpireTime: rapid.Int64().Draw(t, "et"),
 				})
 			}
 			g.Topics = append(g.Topics, st)
 		}
-		for _, rec := range []group.Record{c, g} {
+		for _, rec := range []Record{c, g} {
 			got, err := DecodeRecord(AppendRecord(nil, rec))
 			require.NoError(t, err)
 			require.Equal(t, rec, got)
@@ -287,7 +281,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	for _, rec := range samples() {
 		f.Add(AppendRecord(nil, rec))
 	}
-	f.Add([]byte{recordFormat, kindOffsetCommit, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
+	f.Add([]byte{codec.Format, codec.KindOffsetCommit, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		rec, err := DecodeRecord(b)
 		if err != nil {
@@ -318,5 +312,12 @@ func BenchmarkDecodeCommit(b *testing.B) {
 		if _, err := d.Decode(buf); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestRecordsOfGroupsAreNotTakenForOthers(t *testing.T) {
+	for name, rec := range samples() {
+		b := AppendRecord(nil, rec)
+		require.False(t, nodes.IsRecord(b) || view.IsRecord(b), name)
 	}
 }

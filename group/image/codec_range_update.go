@@ -1,30 +1,30 @@
-package protocol
+package image
 
 import (
 	"encoding/binary"
 	"math"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Ranges are written as the distance of their first slot to the slot after the range before (the first: to slot 0), and the
 // distance from their first slot to their last. Leases, offsets and times are distances to the one before.
 
-// The flag bits of a SharedUpdate record.
+// The flag bits of a RangeUpdate record.
 const (
 	flagBegin = 1 << iota
 	flagEnd
 )
 
 const (
-	minSharedMemberBytes = 16 // 8 of the member; flags, topics, epoch, applied, reset, its age, workers, replaces
-	minWorkerBytes       = 3  // number, id, weight
-	minChangeBytes       = 3  // kind, flags, partition
-	minAssignmentBytes   = 2  // member id, bytes
+	minRangeMemberBytes = 16 // 8 of the member; flags, topics, epoch, applied, reset, its age, workers, replaces
+	minWorkerBytes      = 3  // number, id, weight
+	minChangeBytes      = 3  // kind, flags, partition
+	minAssignmentBytes  = 2  // member id, bytes
 )
 
-func appendSharedUpdate(dst []byte, u *group.SharedUpdate) []byte {
+func appendRangeUpdate(dst []byte, u *RangeUpdate) []byte {
 	flags := byte(0)
 	if u.Begin {
 		flags |= flagBegin
@@ -33,46 +33,46 @@ func appendSharedUpdate(dst []byte, u *group.SharedUpdate) []byte {
 		flags |= flagEnd
 	}
 	dst = append(dst, flags)
-	dst = appendString(dst, u.Group)
+	dst = codec.AppendString(dst, u.Group)
 	dst = binary.AppendUvarint(dst, u.Sequence)
-	dst = appendVarint(dst, u.Time)
-	dst = appendVarint(dst, int64(u.Generation))
-	dst = appendString(dst, u.ProtocolType)
-	dst = appendString(dst, u.Protocol)
-	dst = appendString(dst, u.Leader)
+	dst = codec.AppendVarint(dst, u.Time)
+	dst = codec.AppendVarint(dst, int64(u.Generation))
+	dst = codec.AppendString(dst, u.ProtocolType)
+	dst = codec.AppendString(dst, u.Protocol)
+	dst = codec.AppendString(dst, u.Leader)
 	dst = binary.AppendUvarint(dst, uint64(len(u.Assignments)))
 	for i := range u.Assignments {
-		dst = appendString(dst, u.Assignments[i].MemberID)
-		dst = appendBytes(dst, u.Assignments[i].Bytes)
+		dst = codec.AppendString(dst, u.Assignments[i].MemberID)
+		dst = codec.AppendBytes(dst, u.Assignments[i].Bytes)
 	}
 	dst = appendStrings(dst, u.Removed)
-	dst = appendSharedMembers(dst, u.Members)
+	dst = appendRangeMembers(dst, u.Members)
 	dst = appendStrings(dst, u.Applied)
 	return appendChanges(dst, u.Changes)
 }
 
-func readSharedUpdate(r *reader) *group.SharedUpdate {
-	flags := r.byte()
+func readRangeUpdate(r *reader) *RangeUpdate {
+	flags := r.Byte()
 	if flags&^(flagBegin|flagEnd) != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	u := &group.SharedUpdate{Begin: flags&flagBegin != 0, End: flags&flagEnd != 0}
-	u.Group = r.name()
-	u.Sequence = r.uvarint()
-	u.Time = r.varint()
-	u.Generation = r.int32()
-	u.ProtocolType = r.name()
-	u.Protocol = r.name()
-	u.Leader = r.name()
-	if n := r.count(minAssignmentBytes); n > 0 {
-		u.Assignments = make([]group.Assignment, n)
+	u := &RangeUpdate{Begin: flags&flagBegin != 0, End: flags&flagEnd != 0}
+	u.Group = r.Name()
+	u.Sequence = r.Uvarint()
+	u.Time = r.Varint()
+	u.Generation = r.Int32()
+	u.ProtocolType = r.Name()
+	u.Protocol = r.Name()
+	u.Leader = r.Name()
+	if n := r.Count(minAssignmentBytes); n > 0 {
+		u.Assignments = make([]Assignment, n)
 	}
 	for i := range u.Assignments {
-		u.Assignments[i].MemberID = r.name()
-		u.Assignments[i].Bytes = r.bytes()
+		u.Assignments[i].MemberID = r.Name()
+		u.Assignments[i].Bytes = r.Bytes()
 	}
 	u.Removed = r.strings()
-	u.Members = readSharedMembers(r)
+	u.Members = readRangeMembers(r)
 	u.Applied = r.strings()
 	u.Changes = readChanges(r)
 	return u
@@ -81,30 +81,30 @@ func readSharedUpdate(r *reader) *group.SharedUpdate {
 func appendStrings(dst []byte, list []string) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	for _, s := range list {
-		dst = appendString(dst, s)
+		dst = codec.AppendString(dst, s)
 	}
 	return dst
 }
 
 func (r *reader) strings() []string {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	list := make([]string, n)
 	for i := range list {
-		list[i] = r.name()
+		list[i] = r.Name()
 	}
 	return list
 }
 
-// The flag bits of a member of a shared group.
+// The flag bits of a member of a range group.
 const (
 	flagPlain = 1 << iota
 	flagCooperative
 )
 
-func appendSharedMembers(dst []byte, members []group.SharedMember) []byte {
+func appendRangeMembers(dst []byte, members []RangeMember) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(members)))
 	for i := range members {
 		m := &members[i]
@@ -118,90 +118,90 @@ func appendSharedMembers(dst []byte, members []group.SharedMember) []byte {
 		dst = appendMember(dst, &m.Member)
 		dst = append(dst, flags)
 		dst = appendStrings(dst, m.Topics)
-		dst = appendVarint(dst, int64(m.Generation))
+		dst = codec.AppendVarint(dst, int64(m.Generation))
 		dst = binary.AppendUvarint(dst, uint64(m.Applied))
 		dst = append(dst, byte(m.Reset))
-		dst = appendVarint(dst, m.ResetAge)
+		dst = codec.AppendVarint(dst, m.ResetAge)
 		dst = binary.AppendUvarint(dst, uint64(len(m.Workers)))
 		for _, w := range m.Workers {
 			dst = binary.AppendUvarint(dst, uint64(w.Number))
-			dst = appendString(dst, w.ID)
+			dst = codec.AppendString(dst, w.ID)
 			dst = binary.AppendUvarint(dst, uint64(w.Weight))
 		}
-		dst = appendString(dst, m.Replaces)
+		dst = codec.AppendString(dst, m.Replaces)
 	}
 	return dst
 }
 
-func readSharedMembers(r *reader) []group.SharedMember {
-	n := r.count(minSharedMemberBytes)
+func readRangeMembers(r *reader) []RangeMember {
+	n := r.Count(minRangeMemberBytes)
 	if n == 0 {
 		return nil
 	}
-	members := make([]group.SharedMember, n)
+	members := make([]RangeMember, n)
 	for i := range members {
 		m := &members[i]
 		readMember(r, &m.Member)
-		flags := r.byte()
+		flags := r.Byte()
 		if flags&^(flagPlain|flagCooperative) != 0 {
-			r.fail(errRange)
+			r.Fail(codec.ErrRange)
 		}
 		m.Plain, m.Cooperative = flags&flagPlain != 0, flags&flagCooperative != 0
 		m.Topics = r.strings()
-		m.Generation = r.int32()
-		m.Applied = keyrange.Lease(r.uvarint())
-		if m.Reset = group.Reset(r.byte()); m.Reset > group.ResetDuration {
-			r.fail(errRange)
+		m.Generation = r.Int32()
+		m.Applied = keyrange.Lease(r.Uvarint())
+		if m.Reset = keyrange.Reset(r.Byte()); m.Reset > keyrange.ResetDuration {
+			r.Fail(codec.ErrRange)
 		}
-		m.ResetAge = r.varint()
-		if n := r.count(minWorkerBytes); n > 0 {
-			m.Workers = make([]group.WorkerImage, n)
+		m.ResetAge = r.Varint()
+		if n := r.Count(minWorkerBytes); n > 0 {
+			m.Workers = make([]WorkerImage, n)
 		}
 		for j := range m.Workers {
-			m.Workers[j] = group.WorkerImage{Number: keyrange.Worker(r.uint32()), ID: r.name(), Weight: r.uint32()}
+			m.Workers[j] = WorkerImage{Number: keyrange.Worker(r.uint32()), ID: r.Name(), Weight: r.uint32()}
 		}
-		m.Replaces = r.name()
+		m.Replaces = r.Name()
 	}
 	return members
 }
 
 func (r *reader) uint32() uint32 {
-	v := r.uvarint()
+	v := r.Uvarint()
 	if v > math.MaxUint32 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 		return 0
 	}
 	return uint32(v)
 }
 
-// ranges keeps what the distances of ranges are taken from; its zero value begins anew.
-type ranges struct {
+// rangeCoder keeps what the distances of ranges are taken from; its zero value begins anew.
+type rangeCoder struct {
 	next  uint32
 	lease keyrange.Lease
 }
 
-func (p *ranges) append(dst []byte, r keyrange.Range) []byte {
+func (p *rangeCoder) append(dst []byte, r keyrange.Range) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Lo-p.next))
 	dst = binary.AppendUvarint(dst, uint64(r.Hi-r.Lo)) // both wrap, and unwrap alike, so that each range has a form
 	p.next = r.Hi + 1
 	return dst
 }
 
-func (p *ranges) read(r *reader) keyrange.Range {
+func (p *rangeCoder) read(r *reader) keyrange.Range {
 	lo := p.next + r.uint32()
 	hi := lo + r.uint32()
 	p.next = hi + 1
 	return keyrange.Range{Lo: lo, Hi: hi}
 }
 
-func (p *ranges) appendLease(dst []byte, lease keyrange.Lease) []byte {
-	dst = appendVarint(dst, int64(lease-p.lease)) // wraps, and unwraps alike
+func (p *rangeCoder) appendLease(dst []byte, lease keyrange.Lease) []byte {
+	dst = codec.AppendVarint(dst, int64(lease-p.lease)) // wraps, and unwraps alike
 	p.lease = lease
 	return dst
 }
 
-func (p *ranges) readLease(r *reader) keyrange.Lease {
-	p.lease += keyrange.Lease(r.varint())
+func (p *rangeCoder) readLease(r *reader) keyrange.Lease {
+	p.lease += keyrange.Lease(r.Varint())
 	return p.lease
 }
 
@@ -209,14 +209,14 @@ func (p *ranges) readLease(r *reader) keyrange.Lease {
 type positions struct{ last keyrange.Position }
 
 func (p *positions) append(dst []byte, at keyrange.Position) []byte {
-	dst = appendVarint(dst, at.Offset-p.last.Offset) // wraps, and unwraps alike
-	dst = appendVarint(dst, int64(at.LeaderEpoch)-int64(p.last.LeaderEpoch))
+	dst = codec.AppendVarint(dst, at.Offset-p.last.Offset) // wraps, and unwraps alike
+	dst = codec.AppendVarint(dst, int64(at.LeaderEpoch)-int64(p.last.LeaderEpoch))
 	p.last = at
 	return dst
 }
 
 func (p *positions) read(r *reader) keyrange.Position {
-	p.last.Offset += r.varint()
+	p.last.Offset += r.Varint()
 	p.last.LeaderEpoch = r.near(int64(p.last.LeaderEpoch))
 	return p.last
 }
@@ -232,7 +232,7 @@ const (
 	changeFields   = 1<<iota - 1
 )
 
-func changeFlags(c, last *group.RangeChange) byte {
+func changeFlags(c, last *RangeChange) byte {
 	flags := byte(0)
 	set := func(bit byte, yes bool) {
 		if yes {
@@ -248,11 +248,11 @@ func changeFlags(c, last *group.RangeChange) byte {
 	return flags
 }
 
-func appendChanges(dst []byte, changes []group.RangeChange) []byte {
+func appendChanges(dst []byte, changes []RangeChange) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(changes)))
-	var slots ranges
+	var slots rangeCoder
 	var places positions
-	last := new(group.RangeChange)
+	last := new(RangeChange)
 	for i := range changes {
 		c := &changes[i]
 		flags := changeFlags(c, last)
@@ -260,7 +260,7 @@ func appendChanges(dst []byte, changes []group.RangeChange) []byte {
 		if flags&changeTopic != 0 {
 			dst = appendTopic(dst, c.Topic, c.ID)
 		}
-		dst = appendVarint(dst, int64(c.Partition)-int64(last.Partition))
+		dst = codec.AppendVarint(dst, int64(c.Partition)-int64(last.Partition))
 		if flags&changeRange != 0 {
 			dst = slots.append(dst, c.Range)
 		}
@@ -271,7 +271,7 @@ func appendChanges(dst []byte, changes []group.RangeChange) []byte {
 			dst = slots.appendLease(dst, c.Lease)
 		}
 		if flags&changeUntil != 0 {
-			dst = appendVarint(dst, c.Until)
+			dst = codec.AppendVarint(dst, c.Until)
 		}
 		if flags&changePosition != 0 {
 			dst = places.append(dst, c.Position)
@@ -281,21 +281,21 @@ func appendChanges(dst []byte, changes []group.RangeChange) []byte {
 	return dst
 }
 
-func readChanges(r *reader) []group.RangeChange {
-	n := r.count(minChangeBytes)
+func readChanges(r *reader) []RangeChange {
+	n := r.Count(minChangeBytes)
 	if n == 0 {
 		return nil
 	}
-	changes := make([]group.RangeChange, n)
-	var slots ranges
+	changes := make([]RangeChange, n)
+	var slots rangeCoder
 	var places positions
-	last := new(group.RangeChange)
+	last := new(RangeChange)
 	for i := range changes {
 		c := &changes[i]
-		c.Kind = group.ChangeKind(r.byte())
-		flags := r.byte()
-		if c.Kind < group.ChangeOpen || c.Kind > group.ChangeClose || flags > changeFields {
-			r.fail(errRange)
+		c.Kind = ChangeKind(r.Byte())
+		flags := r.Byte()
+		if c.Kind < ChangeOpen || c.Kind > ChangeClose || flags > changeFields {
+			r.Fail(codec.ErrRange)
 			return nil
 		}
 		if c.Topic, c.ID = last.Topic, last.ID; flags&changeTopic != 0 {
@@ -312,7 +312,7 @@ func readChanges(r *reader) []group.RangeChange {
 			c.Lease = slots.readLease(r)
 		}
 		if c.Until = -1; flags&changeUntil != 0 {
-			c.Until = r.varint()
+			c.Until = r.Varint()
 		}
 		if flags&changePosition != 0 {
 			c.Position = places.read(r)

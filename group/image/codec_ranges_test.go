@@ -1,4 +1,4 @@
-package protocol
+package image
 
 import (
 	"encoding/hex"
@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -17,33 +16,33 @@ func at(offset int64, epoch int32) keyrange.Position {
 	return keyrange.Position{Offset: offset, LeaderEpoch: epoch}
 }
 
-func sharedMember(meta *group.GroupMeta, i int) group.SharedMember {
-	m := group.SharedMember{Member: meta.Members[i], Topics: []string{"orders"}, Generation: 8, Applied: 4711}
+func sharedMember(meta *GroupMeta, i int) RangeMember {
+	m := RangeMember{Member: meta.Members[i], Topics: []string{"orders"}, Generation: 8, Applied: 4711}
 	m.Member.Assignment = nil
 	return m
 }
 
-// sharedSamples has the records of shared groups, each in a small form and in one that uses every field.
-func sharedSamples(id group.TopicID, meta *group.GroupMeta) map[string]group.Record {
+// sharedSamples has the records of range groups, each in a small form and in one that uses every field.
+func sharedSamples(id TopicID, meta *GroupMeta) map[string]Record {
 	low, high := keyrange.Range{Hi: 1<<31 - 1}, keyrange.Range{Lo: 1 << 31, Hi: math.MaxUint32}
 	plain, ranged := sharedMember(meta, 0), sharedMember(meta, 1)
-	plain.Plain, plain.Cooperative, plain.Workers = true, true, []group.WorkerImage{{Number: 1, Weight: 1}}
-	ranged.Reset, ranged.ResetAge, ranged.Replaces = group.ResetDuration, 3600000, "i-1"
-	ranged.Workers = []group.WorkerImage{{Number: 2, ID: "w-0", Weight: 1}, {Number: 300, ID: "w-1", Weight: math.MaxUint32}}
+	plain.Plain, plain.Cooperative, plain.Workers = true, true, []WorkerImage{{Number: 1, Weight: 1}}
+	ranged.Reset, ranged.ResetAge, ranged.Replaces = keyrange.ResetDuration, 3600000, "i-1"
+	ranged.Workers = []WorkerImage{{Number: 2, ID: "w-0", Weight: 1}, {Number: 300, ID: "w-1", Weight: math.MaxUint32}}
 
 	f := keyrange.NewFrontier(at(1000, 4))
 	f.Raise(high, at(1200, 5))
 	var o keyrange.Ownership
 	_ = o.Grant(low, keyrange.Owner{Worker: 2, Lease: 4711})
 	_ = o.Grant(keyrange.Range{Lo: 1 << 31, Hi: 1<<31 + 1<<30}, keyrange.Owner{Worker: 300, Lease: 4712})
-	image := &group.GroupImage{Meta: *meta, Topics: []group.StoredTopic{{Name: "orders", ID: id, Partitions: []group.StoredOffset{
-		{OffsetPartition: group.OffsetPartition{LeaderEpoch: 4, Offset: 1000}, CommitTime: 1764442800123, ExpireTime: -1},
-	}}}, Shared: &group.SharedImage{
-		Active: true, Generation: 9, Clock: 4712, NextWorker: 301, Members: []group.SharedMember{plain, ranged},
-		Partitions: []*group.PartitionImage{
+	image := &GroupImage{Meta: *meta, Topics: []StoredTopic{{Name: "orders", ID: id, Partitions: []StoredOffset{
+		{OffsetPartition: OffsetPartition{LeaderEpoch: 4, Offset: 1000}, CommitTime: 1764442800123, ExpireTime: -1},
+	}}}, Shared: &RangeImage{
+		Active: true, Generation: 9, Clock: 4712, NextWorker: 301, Members: []RangeMember{plain, ranged},
+		Partitions: []*PartitionImage{
 			{
 				Topic: "orders", ID: id, Partition: 0, Frontier: f.Clone(), Owners: o.Clone(), LowSince: 1764442800123, PlainAt: -1,
-				Drains: []group.DrainImage{
+				Drains: []DrainImage{
 					{Range: keyrange.Range{Lo: 5, Hi: 9}, Worker: 2, Lease: 4711, Since: 1764442800100, Until: 1500, Returning: true},
 					{Range: keyrange.Range{Lo: 1 << 31, Hi: 1 << 31}, Worker: 300, Lease: 4712, Since: 1764442800200, Until: -1},
 				},
@@ -52,44 +51,44 @@ func sharedSamples(id group.TopicID, meta *group.GroupMeta) map[string]group.Rec
 			{Topic: "plain", Partition: 0, Frontier: f.Clone(), Owners: free(), PlainAt: -1},
 		},
 	}}
-	image.Shared.Members[0].Member, image.Shared.Members[1].Member = group.MemberImage{}, group.MemberImage{}
+	image.Shared.Members[0].Member, image.Shared.Members[1].Member = MemberImage{}, MemberImage{}
 	image.Shared.Members[1].Replaces = ""
 
-	return map[string]group.Record{
+	return map[string]Record{
 		"shared_image":      image,
-		"shared_image_kept": &group.GroupImage{Meta: group.GroupMeta{Group: "g", Sequence: 3}, Shared: &group.SharedImage{Clock: 12, NextWorker: 2}},
-		"shared_update_small": &group.SharedUpdate{
+		"shared_image_kept": &GroupImage{Meta: GroupMeta{Group: "g", Sequence: 3}, Shared: &RangeImage{Clock: 12, NextWorker: 2}},
+		"shared_update_small": &RangeUpdate{
 			Group: "billing", Sequence: 301, Time: 1764442800123, Generation: 9, Applied: []string{"i-2"},
-			Changes: []group.RangeChange{{Kind: group.ChangeGrant, Topic: "orders", ID: id, Range: low, Worker: 2, Until: -1}},
+			Changes: []RangeChange{{Kind: ChangeGrant, Topic: "orders", ID: id, Range: low, Worker: 2, Until: -1}},
 		},
-		"shared_update_full": &group.SharedUpdate{
+		"shared_update_full": &RangeUpdate{
 			Group: "billing", Sequence: math.MaxUint64, Time: -1, Generation: math.MinInt32, ProtocolType: "consumer", Begin: true, End: true,
-			Protocol: "range", Leader: "a-1", Assignments: []group.Assignment{{MemberID: "a-1", Bytes: []byte{1, 2}}, {}},
-			Removed: []string{"x", ""}, Members: []group.SharedMember{plain, ranged}, Applied: []string{"a-1", "i-2"},
-			Changes: []group.RangeChange{
-				{Kind: group.ChangeOpen, Topic: "orders", ID: id, Partition: 3, Until: -1, Position: at(1000, 4)},
-				{Kind: group.ChangeDrain, Topic: "orders", ID: id, Partition: 3, Range: high, Worker: 300, Lease: 4711, Until: 1500},
-				{Kind: group.ChangeDrain, Topic: "orders", ID: id, Partition: 2, Range: low, Worker: math.MaxUint32, Lease: math.MaxUint64, Until: 0},
-				{Kind: group.ChangeRaise, Topic: "no-id", Partition: math.MinInt32, Range: keyrange.Whole(), Until: -1, Position: at(math.MaxInt64, math.MaxInt32)},
-				{Kind: group.ChangeClose, Topic: "no-id", Partition: math.MaxInt32, Range: keyrange.Range{Lo: 9, Hi: 3}, Until: math.MinInt64, Position: at(math.MinInt64, math.MinInt32)},
+			Protocol: "range", Leader: "a-1", Assignments: []Assignment{{MemberID: "a-1", Bytes: []byte{1, 2}}, {}},
+			Removed: []string{"x", ""}, Members: []RangeMember{plain, ranged}, Applied: []string{"a-1", "i-2"},
+			Changes: []RangeChange{
+				{Kind: ChangeOpen, Topic: "orders", ID: id, Partition: 3, Until: -1, Position: at(1000, 4)},
+				{Kind: ChangeDrain, Topic: "orders", ID: id, Partition: 3, Range: high, Worker: 300, Lease: 4711, Until: 1500},
+				{Kind: ChangeDrain, Topic: "orders", ID: id, Partition: 2, Range: low, Worker: math.MaxUint32, Lease: math.MaxUint64, Until: 0},
+				{Kind: ChangeRaise, Topic: "no-id", Partition: math.MinInt32, Range: keyrange.Whole(), Until: -1, Position: at(math.MaxInt64, math.MaxInt32)},
+				{Kind: ChangeClose, Topic: "no-id", Partition: math.MaxInt32, Range: keyrange.Range{Lo: 9, Hi: 3}, Until: math.MinInt64, Position: at(math.MinInt64, math.MinInt32)},
 			},
 		},
-		"range_commit_one": &group.RangeCommit{
-			Group: "billing", Guard: group.Guard{Generation: 8, MemberID: "i-2", InstanceID: new("i")}, CommitTime: 1764442800123, MaxSteps: 256,
-			Topics: []group.RangeTopic{{Name: "orders", ID: id, Partitions: []group.RangePartition{{
-				Partition: 3, Form: group.CommitFine, End: 1001000,
-				Entries: []group.RangeEntry{{Range: low, Lease: 4711, Position: at(1000000, 4)}},
+		"range_commit_one": &RangeCommit{
+			Group: "billing", Guard: Guard{Generation: 8, MemberID: "i-2", InstanceID: new("i")}, CommitTime: 1764442800123, MaxSteps: 256,
+			Topics: []RangeTopic{{Name: "orders", ID: id, Partitions: []RangePartition{{
+				Partition: 3, Form: CommitFine, End: 1001000,
+				Entries: []keyrange.CommitRange{{Range: low, Lease: 4711, Position: at(1000000, 4)}},
 			}}}},
 		},
-		"range_commit_full": &group.RangeCommit{
-			Group: "", Guard: group.Guard{Generation: -1, Simple: true}, CommitTime: math.MinInt64, MaxSteps: -1,
-			Topics: []group.RangeTopic{
-				{Name: "no-id", Partitions: []group.RangePartition{
-					{Partition: 0, Form: group.CommitPlain, Position: at(-1, -1), Metadata: "m", End: group.EndUnknown},
-					{Partition: 1, Form: group.CommitCoarse, Worker: "w-0", Applied: 4711, Position: at(9, 1), End: 0},
-					{Partition: -5, Form: group.CommitFine, End: math.MinInt64},
+		"range_commit_full": &RangeCommit{
+			Group: "", Guard: Guard{Generation: -1, Simple: true}, CommitTime: math.MinInt64, MaxSteps: -1,
+			Topics: []RangeTopic{
+				{Name: "no-id", Partitions: []RangePartition{
+					{Partition: 0, Form: CommitPlain, Position: at(-1, -1), Metadata: "m", End: EndUnknown},
+					{Partition: 1, Form: CommitCoarse, Worker: "w-0", Applied: 4711, Position: at(9, 1), End: 0},
+					{Partition: -5, Form: CommitFine, End: math.MinInt64},
 				}},
-				{Name: "orders", ID: id, Partitions: []group.RangePartition{{Partition: math.MaxInt32, Form: group.CommitFine, End: math.MaxInt64, Entries: []group.RangeEntry{
+				{Name: "orders", ID: id, Partitions: []RangePartition{{Partition: math.MaxInt32, Form: CommitFine, End: math.MaxInt64, Entries: []keyrange.CommitRange{
 					{Range: keyrange.Range{Lo: 5, Hi: 5}, Lease: 4711, Release: true, Position: at(7, 3)},
 					{Range: keyrange.Range{Lo: 6, Hi: 9}, Lease: 4711, Reset: true, Position: at(math.MinInt64, math.MinInt32)},
 					{Range: keyrange.Range{Lo: 9, Hi: 6}, Lease: math.MaxUint64, Release: true, Reset: true, Position: at(math.MaxInt64, math.MaxInt32)},
@@ -109,26 +108,26 @@ func free() keyrange.Ownership {
 
 // The JSON form of a record is its own but for frontier and ownership, which are the hexadecimal of their encoding.
 type jsonImage struct {
-	group.GroupImage
+	GroupImage
 	Shared jsonShared
 }
 
 type jsonShared struct {
-	group.SharedImage
+	RangeImage
 	Partitions []jsonPartition
 }
 
 type jsonPartition struct {
-	group.PartitionImage
+	PartitionImage
 	Frontier, Owners string
 }
 
-func toJSON(rec group.Record) any {
-	g, ok := rec.(*group.GroupImage)
+func toJSON(rec Record) any {
+	g, ok := rec.(*GroupImage)
 	if !ok || g.Shared == nil {
 		return rec
 	}
-	out := jsonImage{GroupImage: *g, Shared: jsonShared{SharedImage: *g.Shared}}
+	out := jsonImage{GroupImage: *g, Shared: jsonShared{RangeImage: *g.Shared}}
 	for _, p := range g.Shared.Partitions {
 		j := jsonPartition{Frontier: hex.EncodeToString(p.Frontier.Append(nil)), Owners: hex.EncodeToString(p.Owners.Append(nil))}
 		j.Topic, j.ID, j.Partition, j.Drains, j.LowSince, j.PlainAt = p.Topic, p.ID, p.Partition, p.Drains, p.LowSince, p.PlainAt
@@ -137,7 +136,7 @@ func toJSON(rec group.Record) any {
 	return out
 }
 
-func fromJSON(t *testing.T, kind string, raw []byte) group.Record {
+func fromJSON(t *testing.T, kind string, raw []byte) Record {
 	t.Helper()
 	if kind != "SharedImage" {
 		rec := newOfKind(kind)
@@ -148,7 +147,7 @@ func fromJSON(t *testing.T, kind string, raw []byte) group.Record {
 	var in jsonImage
 	require.NoError(t, json.Unmarshal(raw, &in))
 	g := in.GroupImage
-	shared := in.Shared.SharedImage
+	shared := in.Shared.RangeImage
 	g.Shared = &shared
 	for i := range in.Shared.Partitions {
 		j := &in.Shared.Partitions[i]
@@ -176,7 +175,7 @@ func fromJSON(t *testing.T, kind string, raw []byte) group.Record {
 
 // TestRangeCommitIsSmall: one range costs little more in the log than one offset of a plain commit.
 func TestRangeCommitIsSmall(t *testing.T) {
-	one := sharedOf("range_commit_one").(*group.RangeCommit)
+	one := sharedOf("range_commit_one").(*RangeCommit)
 	none := *one
 	none.Topics = nil
 	require.LessOrEqual(t, len(AppendRecord(nil, one))-len(AppendRecord(nil, &none))-len("orders")-18, 24)
@@ -184,13 +183,13 @@ func TestRangeCommitIsSmall(t *testing.T) {
 
 // TestFrontierIsSmallInTheLog: a worker that reports, or gives back, as many steps as a frontier may have.
 func TestFrontierIsSmallInTheLog(t *testing.T) {
-	c := *sharedOf("range_commit_one").(*group.RangeCommit)
-	p := group.RangePartition{Form: group.CommitFine, End: 5_000_000_000}
+	c := *sharedOf("range_commit_one").(*RangeCommit)
+	p := RangePartition{Form: CommitFine, End: 5_000_000_000}
 	for i := range 256 {
 		r := keyrange.Range{Lo: uint32(i) << 24, Hi: uint32(i)<<24 + (1<<24 - 1)}
-		p.Entries = append(p.Entries, group.RangeEntry{Range: r, Lease: 123_456_789, Release: true, Position: at(4_000_000_000+int64(i*i*31), 4)})
+		p.Entries = append(p.Entries, keyrange.CommitRange{Range: r, Lease: 123_456_789, Release: true, Position: at(4_000_000_000+int64(i*i*31), 4)})
 	}
-	c.Topics = []group.RangeTopic{{Name: "orders", Partitions: []group.RangePartition{p}}}
+	c.Topics = []RangeTopic{{Name: "orders", Partitions: []RangePartition{p}}}
 	require.LessOrEqual(t, len(AppendRecord(nil, &c)), 3<<10)
 
 	f := keyrange.NewFrontier(at(4_000_000_000, 4))
@@ -198,11 +197,11 @@ func TestFrontierIsSmallInTheLog(t *testing.T) {
 		f.Raise(p.Entries[i].Range, p.Entries[i].Position)
 	}
 	require.Equal(t, 256, f.Len())
-	image := &group.GroupImage{Shared: &group.SharedImage{Partitions: []*group.PartitionImage{{Topic: "orders", Frontier: f.Clone(), PlainAt: -1}}}}
+	image := &GroupImage{Shared: &RangeImage{Partitions: []*PartitionImage{{Topic: "orders", Frontier: f.Clone(), PlainAt: -1}}}}
 	require.LessOrEqual(t, len(AppendRecord(nil, image)), 3<<10)
 }
 
-func sharedOf(name string) group.Record { return samples()[name] }
+func sharedOf(name string) Record { return samples()[name] }
 
 // TestSharedRecordsRoundTrip: any change and any commit survives.
 func TestSharedRecordsRoundTrip(t *testing.T) {
@@ -215,30 +214,30 @@ func TestSharedRecordsRoundTrip(t *testing.T) {
 	})
 	lease := rapid.Custom(func(t *rapid.T) keyrange.Lease { return keyrange.Lease(rapid.Uint64().Draw(t, "lease")) })
 	rapid.Check(t, func(t *rapid.T) {
-		u := &group.SharedUpdate{Group: name.Draw(t, "group"), Sequence: rapid.Uint64().Draw(t, "seq"), Begin: rapid.Bool().Draw(t, "begin")}
+		u := &RangeUpdate{Group: name.Draw(t, "group"), Sequence: rapid.Uint64().Draw(t, "seq"), Begin: rapid.Bool().Draw(t, "begin")}
 		for range rapid.IntRange(0, 4).Draw(t, "changes") {
-			u.Changes = append(u.Changes, group.RangeChange{
-				Kind:  group.ChangeKind(rapid.IntRange(int(group.ChangeOpen), int(group.ChangeClose)).Draw(t, "kind")),
+			u.Changes = append(u.Changes, RangeChange{
+				Kind:  ChangeKind(rapid.IntRange(int(ChangeOpen), int(ChangeClose)).Draw(t, "kind")),
 				Topic: name.Draw(t, "topic"), Partition: rapid.Int32().Draw(t, "p"), Range: slots.Draw(t, "r"),
 				Worker: keyrange.Worker(rapid.Uint32().Draw(t, "w")), Lease: lease.Draw(t, "l"), Until: rapid.Int64().Draw(t, "until"), Position: place.Draw(t, "at"),
 			})
 		}
-		c := &group.RangeCommit{Group: u.Group, CommitTime: rapid.Int64().Draw(t, "at"), MaxSteps: rapid.Int().Draw(t, "steps")}
+		c := &RangeCommit{Group: u.Group, CommitTime: rapid.Int64().Draw(t, "at"), MaxSteps: rapid.Int().Draw(t, "steps")}
 		for range rapid.IntRange(0, 3).Draw(t, "topics") {
-			topic := group.RangeTopic{Name: name.Draw(t, "topic")}
+			topic := RangeTopic{Name: name.Draw(t, "topic")}
 			copy(topic.ID[:], rapid.SliceOfN(rapid.Byte(), 0, 16).Draw(t, "id"))
 			for range rapid.IntRange(1, 3).Draw(t, "partitions") {
-				p := group.RangePartition{Partition: rapid.Int32().Draw(t, "p"), End: rapid.Int64Min(-2).Draw(t, "end")}
-				switch p.Form = group.CommitForm(rapid.IntRange(0, 2).Draw(t, "form")); p.Form {
-				case group.CommitFine:
+				p := RangePartition{Partition: rapid.Int32().Draw(t, "p"), End: rapid.Int64Min(-2).Draw(t, "end")}
+				switch p.Form = CommitForm(rapid.IntRange(0, 2).Draw(t, "form")); p.Form {
+				case CommitFine:
 					for range rapid.IntRange(1, 3).Draw(t, "entries") {
-						p.Entries = append(p.Entries, group.RangeEntry{
+						p.Entries = append(p.Entries, keyrange.CommitRange{
 							Range: slots.Draw(t, "r"), Lease: lease.Draw(t, "l"), Release: rapid.Bool().Draw(t, "release"), Position: place.Draw(t, "at"),
 						})
 					}
-				case group.CommitCoarse:
+				case CommitCoarse:
 					p.Worker, p.Applied, p.Position = name.Draw(t, "w"), lease.Draw(t, "l"), place.Draw(t, "at")
-				case group.CommitPlain:
+				case CommitPlain:
 					p.Metadata, p.Position = name.Draw(t, "m"), place.Draw(t, "at")
 					if rapid.Bool().Draw(t, "bounded") {
 						p.Applied = lease.Draw(t, "l")
@@ -248,7 +247,7 @@ func TestSharedRecordsRoundTrip(t *testing.T) {
 			}
 			c.Topics = append(c.Topics, topic)
 		}
-		for _, rec := range []group.Record{u, c} {
+		for _, rec := range []Record{u, c} {
 			got, err := DecodeRecord(AppendRecord(nil, rec))
 			require.NoError(t, err)
 			require.Equal(t, rec, got)
@@ -264,7 +263,7 @@ func FuzzApplyRecord(f *testing.F) {
 		f.Add(AppendRecord(nil, sharedOf("shared_image")), AppendRecord(nil, rec))
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		one, two := group.New(group.DefaultConfig()), group.New(group.DefaultConfig())
+		one, two := New(nil), New(nil)
 		for i, b := range [][]byte{first, second, first} {
 			rec, err := DecodeRecord(b)
 			if err != nil {
@@ -273,8 +272,8 @@ func FuzzApplyRecord(f *testing.F) {
 			require.Equal(t, one.ApplyAt(uint64(i), rec), two.ApplyAt(uint64(i), rec))
 		}
 		require.Equal(t, one.Hash(), two.Hash())
-		again := group.New(group.DefaultConfig())
-		one.TakeDirty(func(_ group.Key, rec group.Record) {
+		again := New(nil)
+		one.TakeDirty(func(_ Key, rec Record) {
 			if rec == nil {
 				return
 			}

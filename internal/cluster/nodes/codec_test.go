@@ -1,8 +1,9 @@
-package protocol
+package nodes_test
 
 import (
 	"encoding/hex"
 	"encoding/json"
+	"flag"
 	"math"
 	"os"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
 func nodesSamples() map[string]*nodes.Image {
@@ -33,14 +36,14 @@ func nodesSamples() map[string]*nodes.Image {
 
 // TestGoldenNodes: as TestGoldenRecords.
 func TestGoldenNodes(t *testing.T) {
-	const dir = "../testdata/nodes"
+	const dir = "../../../testdata/nodes"
 	type golden struct {
 		Image *nodes.Image `json:"image"`
 		Hex   string       `json:"hex"`
 	}
 	if *update {
 		for name, im := range nodesSamples() {
-			out, err := json.MarshalIndent(golden{im, hex.EncodeToString(AppendNodes(nil, im))}, "", "  ")
+			out, err := json.MarshalIndent(golden{im, hex.EncodeToString(nodes.Append(nil, im))}, "", "  ")
 			require.NoError(t, err)
 			require.NoError(t, os.MkdirAll(dir, 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name+".json"), append(out, '\n'), 0o644))
@@ -56,46 +59,43 @@ func TestGoldenNodes(t *testing.T) {
 		require.NoError(t, json.Unmarshal(raw, &g))
 		b, err := hex.DecodeString(g.Hex)
 		require.NoError(t, err)
-		require.True(t, IsNodes(b))
-		got, err := DecodeNodes(b)
+		require.True(t, nodes.IsRecord(b))
+		got, err := nodes.Decode(b)
 		require.NoError(t, err)
 		require.Equal(t, g.Image, got, file)
-		require.Equal(t, g.Hex, hex.EncodeToString(AppendNodes(nil, g.Image)), file)
+		require.Equal(t, g.Hex, hex.EncodeToString(nodes.Append(nil, g.Image)), file)
 	}
 }
 
 func TestDamagedNodes(t *testing.T) {
-	b := AppendNodes(nil, nodesSamples()["three"])
+	b := nodes.Append(nil, nodesSamples()["three"])
 	for n := range b {
-		_, err := DecodeNodes(b[:n])
+		_, err := nodes.Decode(b[:n])
 		require.Error(t, err, "cut to %d of %d bytes", n, len(b))
 	}
-	_, err := DecodeNodes(append(b, 0))
-	require.ErrorIs(t, err, errTrailing)
-	_, err = DecodeNodes([]byte{recordFormat + 1, kindNodes, 0, 0, 0})
-	require.ErrorIs(t, err, ErrRecordFormat)
-	_, err = DecodeRecord(b)
-	require.ErrorIs(t, err, ErrRecordFormat, "a release that takes it for a record of groups stops")
-	_, err = DecodeKey(NodesKey)
+	_, err := nodes.Decode(append(b, 0))
+	require.ErrorIs(t, err, codec.ErrTrailing)
+	_, err = nodes.Decode([]byte{codec.Format + 1, codec.KindNodes, 0, 0, 0})
+	require.ErrorIs(t, err, image.ErrRecordFormat)
+	_, err = image.DecodeRecord(b)
+	require.ErrorIs(t, err, image.ErrRecordFormat, "a release that takes it for a record of groups stops")
+	_, err = image.DecodeKey(nodes.CopyKey)
 	require.Error(t, err)
 	twice := &nodes.Image{Nodes: []nodes.Node{{ID: 2}, {ID: 2}}}
-	_, err = DecodeNodes(AppendNodes(nil, twice))
-	require.ErrorIs(t, err, errRange)
-	for _, rec := range samples() {
-		require.False(t, IsNodes(AppendRecord(nil, rec)))
-	}
+	_, err = nodes.Decode(nodes.Append(nil, twice))
+	require.ErrorIs(t, err, codec.ErrRange)
 }
 
 func FuzzDecodeNodes(f *testing.F) {
 	for _, im := range nodesSamples() {
-		f.Add(AppendNodes(nil, im))
+		f.Add(nodes.Append(nil, im))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		im, err := DecodeNodes(b)
+		im, err := nodes.Decode(b)
 		if err != nil {
 			return
 		}
-		again, err := DecodeNodes(AppendNodes(nil, im))
+		again, err := nodes.Decode(nodes.Append(nil, im))
 		require.NoError(t, err)
 		require.Equal(t, im, again)
 		for _, broker := range []int32{math.MinInt32, -1, 0, 1, math.MaxInt32} {
@@ -104,3 +104,5 @@ func FuzzDecodeNodes(f *testing.F) {
 		im.Plan([]nodes.Member{{ID: 1, Presence: nodes.Settled}}, []int32{0, 1})
 	})
 }
+
+var update = flag.Bool("update", false, "write the golden files anew")

@@ -1,15 +1,17 @@
-package protocol
+package view_test
 
 import (
 	"encoding/hex"
 	"encoding/json"
+	"flag"
 	"math"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
@@ -39,13 +41,13 @@ func TestGoldenViews(t *testing.T) {
 
 func goldenViews(t *testing.T, name string, im *view.Image) {
 	t.Helper()
-	const dir = "../testdata/views"
+	const dir = "../../../testdata/views"
 	type golden struct {
 		Image *view.Image `json:"image"`
 		Hex   string      `json:"hex"`
 	}
 	if *update {
-		out, err := json.MarshalIndent(golden{im, hex.EncodeToString(AppendViews(nil, im))}, "", "  ")
+		out, err := json.MarshalIndent(golden{im, hex.EncodeToString(view.Append(nil, im))}, "", "  ")
 		require.NoError(t, err)
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 		require.NoError(t, os.WriteFile(dir+"/"+name+".json", append(out, '\n'), 0o644))
@@ -56,26 +58,26 @@ func goldenViews(t *testing.T, name string, im *view.Image) {
 	require.NoError(t, json.Unmarshal(raw, &g))
 	b, err := hex.DecodeString(g.Hex)
 	require.NoError(t, err)
-	require.True(t, IsViews(b))
-	got, err := DecodeViews(b)
+	require.True(t, view.IsRecord(b))
+	got, err := view.Decode(b)
 	require.NoError(t, err)
 	require.Equal(t, g.Image, got)
-	require.Equal(t, g.Hex, hex.EncodeToString(AppendViews(nil, g.Image)))
+	require.Equal(t, g.Hex, hex.EncodeToString(view.Append(nil, g.Image)))
 }
 
 func TestDamagedViews(t *testing.T) {
-	b := AppendViews(nil, viewsSample())
+	b := view.Append(nil, viewsSample())
 	for n := range b {
-		_, err := DecodeViews(b[:n])
+		_, err := view.Decode(b[:n])
 		require.Error(t, err, "cut to %d of %d bytes", n, len(b))
 	}
-	_, err := DecodeViews(append(b, 0))
-	require.ErrorIs(t, err, errTrailing)
-	_, err = DecodeViews([]byte{recordFormat + 1, kindViews, 0, 0})
-	require.ErrorIs(t, err, ErrRecordFormat)
-	_, err = DecodeRecord(b)
-	require.ErrorIs(t, err, ErrRecordFormat, "a release that takes it for a record of groups stops")
-	_, err = DecodeKey(ViewsKey)
+	_, err := view.Decode(append(b, 0))
+	require.ErrorIs(t, err, codec.ErrTrailing)
+	_, err = view.Decode([]byte{codec.Format + 1, codec.KindViews, 0, 0})
+	require.ErrorIs(t, err, image.ErrRecordFormat)
+	_, err = image.DecodeRecord(b)
+	require.ErrorIs(t, err, image.ErrRecordFormat, "a release that takes it for a record of groups stops")
+	_, err = image.DecodeKey(view.CopyKey)
 	require.Error(t, err)
 	for _, change := range []func(v *view.View){
 		func(v *view.View) { v.Partitions = 0 },
@@ -85,25 +87,22 @@ func TestDamagedViews(t *testing.T) {
 	} {
 		im := viewsSample()
 		change(&im.Views[0])
-		_, err = DecodeViews(AppendViews(nil, im))
-		require.ErrorIs(t, err, errRange)
-	}
-	for _, rec := range samples() {
-		require.False(t, IsViews(AppendRecord(nil, rec)))
+		_, err = view.Decode(view.Append(nil, im))
+		require.ErrorIs(t, err, codec.ErrRange)
 	}
 }
 
 // TestAnUpdateConcernsGroups: its record is decoded as one of groups, too.
 func TestAnUpdateConcernsGroups(t *testing.T) {
 	im := updatedSample()
-	b := AppendViews(nil, im)
-	require.True(t, IsViewsOfGroups(b))
-	require.False(t, IsViewsOfGroups(AppendViews(nil, viewsSample())))
-	rec, err := DecodeRecord(b)
+	b := view.Append(nil, im)
+	require.True(t, view.ConcernsGroups(b))
+	require.False(t, view.ConcernsGroups(view.Append(nil, viewsSample())))
+	rec, err := image.DecodeRecord(b)
 	require.NoError(t, err)
-	require.Equal(t, &group.ViewUpdate{Name: "orders.x8", From: im.Update.ID, ID: im.Views[0].ID, Size: 24, Partitions: 2, Starts: im.Update.Starts}, rec)
+	require.Equal(t, &image.ViewUpdate{Name: "orders.x8", From: im.Update.ID, ID: im.Views[0].ID, Size: 24, Partitions: 2, Starts: im.Update.Starts}, rec)
 	for n := range b {
-		_, err := DecodeRecord(b[:n])
+		_, err := image.DecodeRecord(b[:n])
 		require.Error(t, err, "cut to %d of %d bytes", n, len(b))
 	}
 	for _, change := range []func(im *view.Image){
@@ -115,25 +114,25 @@ func TestAnUpdateConcernsGroups(t *testing.T) {
 	} {
 		im := updatedSample()
 		change(im)
-		_, err := DecodeRecord(AppendViews(nil, im))
-		require.ErrorIs(t, err, errRange)
+		_, err := image.DecodeRecord(view.Append(nil, im))
+		require.ErrorIs(t, err, codec.ErrRange)
 	}
 	im.Update.Starts = nil // another topic
-	rec, err = DecodeRecord(AppendViews(nil, im))
+	rec, err = image.DecodeRecord(view.Append(nil, im))
 	require.NoError(t, err)
-	require.Nil(t, rec.(*group.ViewUpdate).Starts)
+	require.Nil(t, rec.(*image.ViewUpdate).Starts)
 }
 
 func FuzzDecodeViews(f *testing.F) {
-	f.Add(AppendViews(nil, updatedSample()))
-	f.Add(AppendViews(nil, viewsSample()))
-	f.Add(AppendViews(nil, &view.Image{}))
+	f.Add(view.Append(nil, updatedSample()))
+	f.Add(view.Append(nil, viewsSample()))
+	f.Add(view.Append(nil, &view.Image{}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		im, err := DecodeViews(b)
+		im, err := view.Decode(b)
 		if err != nil {
 			return
 		}
-		again, err := DecodeViews(AppendViews(nil, im))
+		again, err := view.Decode(view.Append(nil, im))
 		require.NoError(t, err)
 		require.Equal(t, im, again)
 		for i := range im.Views {
@@ -144,3 +143,5 @@ func FuzzDecodeViews(f *testing.F) {
 		}
 	})
 }
+
+var update = flag.Bool("update", false, "write the golden files anew")

@@ -1,9 +1,10 @@
-package protocol
+package image
 
 import (
 	"encoding/binary"
 
-	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // The flag bits of a partition of a RangeCommit, above the two of its form.
@@ -27,20 +28,20 @@ const (
 	minEntryBytes          = 4 // flags, lo, hi, offset
 )
 
-func appendRangeCommit(dst []byte, c *group.RangeCommit) []byte {
+func appendRangeCommit(dst []byte, c *RangeCommit) []byte {
 	flags := byte(0)
 	if c.Guard.Simple {
 		flags |= flagSimple
 	}
 	dst = append(dst, flags)
-	dst = appendString(dst, c.Group)
-	dst = appendVarint(dst, int64(c.Guard.Generation))
-	dst = appendString(dst, c.Guard.MemberID)
-	dst = appendStringPtr(dst, c.Guard.InstanceID)
-	dst = appendVarint(dst, c.CommitTime)
-	dst = appendVarint(dst, int64(c.MaxSteps))
+	dst = codec.AppendString(dst, c.Group)
+	dst = codec.AppendVarint(dst, int64(c.Guard.Generation))
+	dst = codec.AppendString(dst, c.Guard.MemberID)
+	dst = codec.AppendStringPtr(dst, c.Guard.InstanceID)
+	dst = codec.AppendVarint(dst, c.CommitTime)
+	dst = codec.AppendVarint(dst, int64(c.MaxSteps))
 	dst = binary.AppendUvarint(dst, uint64(len(c.Topics)))
-	var slots ranges
+	var slots rangeCoder
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		dst = appendTopic(dst, t.Name, t.ID)
@@ -48,7 +49,7 @@ func appendRangeCommit(dst []byte, c *group.RangeCommit) []byte {
 		next := int64(0)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			dst = appendVarint(dst, int64(p.Partition)-next)
+			dst = codec.AppendVarint(dst, int64(p.Partition)-next)
 			next = int64(p.Partition) + 1
 			slots.next = 0
 			dst = appendRangePartition(dst, p, &slots)
@@ -57,45 +58,45 @@ func appendRangeCommit(dst []byte, c *group.RangeCommit) []byte {
 	return dst
 }
 
-func appendRangePartition(dst []byte, p *group.RangePartition, slots *ranges) []byte {
+func appendRangePartition(dst []byte, p *RangePartition, slots *rangeCoder) []byte {
 	flags := byte(p.Form) & formMask
-	if p.End != group.EndUnknown {
+	if p.End != EndUnknown {
 		flags |= flagEndKnown
 	}
 	if p.Metadata != "" {
 		flags |= flagMetadata
 	}
-	if p.Form == group.CommitPlain && p.Applied != 0 {
+	if p.Form == CommitPlain && p.Applied != 0 {
 		flags |= flagApplied
 	}
 	dst = append(dst, flags)
 	var places positions
 	switch p.Form {
-	case group.CommitFine:
+	case CommitFine:
 		dst = binary.AppendUvarint(dst, uint64(len(p.Entries)))
 		for i := range p.Entries {
 			dst = appendEntry(dst, &p.Entries[i], slots, &places)
 		}
-	case group.CommitCoarse:
-		dst = appendString(dst, p.Worker)
+	case CommitCoarse:
+		dst = codec.AppendString(dst, p.Worker)
 		dst = slots.appendLease(dst, p.Applied)
 		dst = places.append(dst, p.Position)
-	case group.CommitPlain:
+	case CommitPlain:
 		if flags&flagApplied != 0 {
 			dst = slots.appendLease(dst, p.Applied)
 		}
 		dst = places.append(dst, p.Position)
 	}
 	if flags&flagEndKnown != 0 {
-		dst = appendVarint(dst, p.End-places.last.Offset) // wraps, and unwraps alike
+		dst = codec.AppendVarint(dst, p.End-places.last.Offset) // wraps, and unwraps alike
 	}
 	if flags&flagMetadata != 0 {
-		dst = appendString(dst, p.Metadata)
+		dst = codec.AppendString(dst, p.Metadata)
 	}
 	return dst
 }
 
-func appendEntry(dst []byte, e *group.RangeEntry, slots *ranges, places *positions) []byte {
+func appendEntry(dst []byte, e *keyrange.CommitRange, slots *rangeCoder, places *positions) []byte {
 	flags := byte(0)
 	if e.Release {
 		flags |= flagRelease
@@ -117,32 +118,32 @@ func appendEntry(dst []byte, e *group.RangeEntry, slots *ranges, places *positio
 	if flags&flagEpoch != 0 {
 		return places.append(dst, e.Position)
 	}
-	dst = appendVarint(dst, e.Position.Offset-places.last.Offset) // wraps, and unwraps alike
+	dst = codec.AppendVarint(dst, e.Position.Offset-places.last.Offset) // wraps, and unwraps alike
 	places.last.Offset = e.Position.Offset
 	return dst
 }
 
-func readRangeCommit(r *reader) *group.RangeCommit {
-	flags := r.byte()
+func readRangeCommit(r *reader) *RangeCommit {
+	flags := r.Byte()
 	if flags&^flagSimple != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	c := &group.RangeCommit{Group: r.name()}
+	c := &RangeCommit{Group: r.Name()}
 	c.Guard.Simple = flags&flagSimple != 0
-	c.Guard.Generation = r.int32()
-	c.Guard.MemberID = r.name()
-	c.Guard.InstanceID = r.namePtr()
-	c.CommitTime = r.varint()
-	c.MaxSteps = int(r.varint())
-	if n := r.count(minTopicBytes); n > 0 {
-		c.Topics = make([]group.RangeTopic, n)
+	c.Guard.Generation = r.Int32()
+	c.Guard.MemberID = r.Name()
+	c.Guard.InstanceID = r.NamePtr()
+	c.CommitTime = r.Varint()
+	c.MaxSteps = int(r.Varint())
+	if n := r.Count(minTopicBytes); n > 0 {
+		c.Topics = make([]RangeTopic, n)
 	}
-	var slots ranges
+	var slots rangeCoder
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		t.Name, t.ID = readTopic(r)
-		if n := r.count(minRangePartitionBytes); n > 0 {
-			t.Partitions = make([]group.RangePartition, n)
+		if n := r.Count(minRangePartitionBytes); n > 0 {
+			t.Partitions = make([]RangePartition, n)
 		}
 		next := int64(0)
 		for j := range t.Partitions {
@@ -156,45 +157,45 @@ func readRangeCommit(r *reader) *group.RangeCommit {
 	return c
 }
 
-func readRangePartition(r *reader, p *group.RangePartition, slots *ranges) {
-	flags := r.byte()
-	p.Form = group.CommitForm(flags & formMask)
-	if flags&^(formMask|flagEndKnown|flagMetadata|flagApplied) != 0 || flags&flagApplied != 0 && p.Form != group.CommitPlain {
-		r.fail(errRange)
+func readRangePartition(r *reader, p *RangePartition, slots *rangeCoder) {
+	flags := r.Byte()
+	p.Form = CommitForm(flags & formMask)
+	if flags&^(formMask|flagEndKnown|flagMetadata|flagApplied) != 0 || flags&flagApplied != 0 && p.Form != CommitPlain {
+		r.Fail(codec.ErrRange)
 	}
 	var places positions
 	switch p.Form {
-	case group.CommitFine:
-		if n := r.count(minEntryBytes); n > 0 {
-			p.Entries = make([]group.RangeEntry, n)
+	case CommitFine:
+		if n := r.Count(minEntryBytes); n > 0 {
+			p.Entries = make([]keyrange.CommitRange, n)
 		}
 		for i := range p.Entries {
 			readEntry(r, &p.Entries[i], slots, &places)
 		}
-	case group.CommitCoarse:
-		p.Worker = r.name()
+	case CommitCoarse:
+		p.Worker = r.Name()
 		p.Applied = slots.readLease(r)
 		p.Position = places.read(r)
-	case group.CommitPlain:
+	case CommitPlain:
 		if flags&flagApplied != 0 {
 			p.Applied = slots.readLease(r)
 		}
 		p.Position = places.read(r)
 	default:
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
-	if p.End = group.EndUnknown; flags&flagEndKnown != 0 {
-		p.End = places.last.Offset + r.varint()
+	if p.End = EndUnknown; flags&flagEndKnown != 0 {
+		p.End = places.last.Offset + r.Varint()
 	}
 	if flags&flagMetadata != 0 {
-		p.Metadata = r.name()
+		p.Metadata = r.Name()
 	}
 }
 
-func readEntry(r *reader, e *group.RangeEntry, slots *ranges, places *positions) {
-	flags := r.byte()
+func readEntry(r *reader, e *keyrange.CommitRange, slots *rangeCoder, places *positions) {
+	flags := r.Byte()
 	if flags&^(flagRelease|flagReset|flagLease|flagEpoch) != 0 {
-		r.fail(errRange)
+		r.Fail(codec.ErrRange)
 	}
 	e.Release, e.Reset = flags&flagRelease != 0, flags&flagReset != 0
 	e.Range = slots.read(r)
@@ -205,6 +206,6 @@ func readEntry(r *reader, e *group.RangeEntry, slots *ranges, places *positions)
 		e.Position = places.read(r)
 		return
 	}
-	places.last.Offset += r.varint()
+	places.last.Offset += r.Varint()
 	e.Position = places.last
 }

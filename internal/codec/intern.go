@@ -1,16 +1,16 @@
-package protocol
+package codec
 
-// maxInterned and maxInternedLen bound what an interner holds: at most about 16 MiB.
+// maxInterned and maxInternedLen bound what an Interner holds: at most about 16 MiB.
 const (
 	maxInterned    = 65536
 	maxInternedLen = 256
 )
 
-// interner gives equal strings the same memory. Names of groups, topics and members come back with every commit. A nil
-// interner just copies.
-type interner struct{ m map[string]string }
+// Interner gives equal strings the same memory. Names of groups, topics and members come back with every commit. A nil
+// Interner just copies.
+type Interner struct{ m map[string]string }
 
-func (t *interner) intern(b []byte) string {
+func (t *Interner) intern(b []byte) string {
 	if t == nil || len(b) > maxInternedLen {
 		return string(b)
 	}

@@ -1,0 +1,220 @@
+package image
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/internal/codec"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
+)
+
+// ErrRecordFormat tells that a record was written by a newer release. A node must stop rather than skip it: it would no
+// longer agree with the others.
+var ErrRecordFormat = codec.ErrFormat
+
+// reader adds the fields of group records to the common ones. Fields stand in the order of the functions that append them.
+type reader struct{ codec.Reader }
+
+// AppendRecord appends the byte form of rec to dst.
+func AppendRecord(dst []byte, rec Record) []byte {
+	switch r := rec.(type) {
+	case *OffsetCommit:
+		return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetCommit), r)
+	case *OffsetDelete:
+		return appendOffsetDelete(append(dst, codec.Format, codec.KindOffsetDelete), r)
+	case *GroupMeta:
+		return appendGroupMeta(append(dst, codec.Format, codec.KindGroupMeta), r)
+	case *GroupDelete:
+		return codec.AppendString(append(dst, codec.Format, codec.KindGroupDelete), r.Group)
+	case *TopicUpsert:
+		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicUpsert), r.Name)
+		dst = append(dst, r.ID[:]...)
+		return codec.AppendVarint(dst, int64(r.Partitions))
+	case *TopicDrop:
+		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
+		return append(dst, r.ID[:]...)
+	case *GroupImage:
+		if r.Shared != nil {
+			dst = appendGroupImage(append(dst, codec.Format, codec.KindRangeImage), r)
+			return appendRangeImage(dst, r.Shared)
+		}
+		return appendGroupImage(append(dst, codec.Format, codec.KindGroupImage), r)
+	case *RangeUpdate:
+		return appendRangeUpdate(append(dst, codec.Format, codec.KindRangeUpdate), r)
+	case *RangeCommit:
+		return appendRangeCommit(append(dst, codec.Format, codec.KindRangeCommit), r)
+	case *OffsetRest:
+		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
+	}
+	panic(fmt.Sprintf("no byte form for %T", rec))
+}
+
+// DecodeRecord is the inverse of [AppendRecord]; the record shares no memory with b. An error wraps [ErrRecordFormat] for
+// a format or kind that this release does not know, and is about damaged bytes otherwise.
+func DecodeRecord(b []byte) (Record, error) {
+	var d Decoder
+	return d.decode(b, nil)
+}
+
+// Decoder decodes many records. It keeps the names it has seen, so that they are not allocated again. It is for one
+// goroutine.
+type Decoder struct{ names codec.Interner }
+
+// Decode is [DecodeRecord], except that strings may be shared with records decoded before.
+func (d *Decoder) Decode(b []byte) (Record, error) { return d.decode(b, &d.names) }
+
+func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
+	r := reader{codec.Reader{Src: b, Names: names}}
+	if f := r.Byte(); r.Err == nil && f != codec.Format {
+		return nil, fmt.Errorf("%w: format %d, known is %d", ErrRecordFormat, f, codec.Format)
+	}
+	kind := r.Byte()
+	if r.Err != nil {
+		return nil, fmt.Errorf("a record of %d bytes: %w", len(b), r.Err)
+	}
+	if kind == codec.KindViewsUpdated {
+		return decodeViewUpdate(b)
+	}
+	var rec Record
+	switch kind {
+	case codec.KindOffsetCommit:
+		rec = readOffsetCommit(&r)
+	case codec.KindOffsetDelete:
+		rec = readOffsetDelete(&r)
+	case codec.KindGroupMeta:
+		m := new(GroupMeta)
+		readGroupMeta(&r, m)
+		rec = m
+	case codec.KindGroupDelete:
+		rec = &GroupDelete{Group: r.Name()}
+	case codec.KindTopicUpsert:
+		rec = &TopicUpsert{Name: r.Name(), ID: r.ID(), Partitions: r.Int32()}
+	case codec.KindTopicDrop:
+		rec = &TopicDrop{Name: r.Name(), ID: r.ID()}
+	case codec.KindGroupImage:
+		rec = readGroupImage(&r)
+	case codec.KindRangeImage:
+		g := readGroupImage(&r)
+		g.Shared = readRangeImage(&r)
+		rec = g
+	case codec.KindRangeUpdate:
+		rec = readRangeUpdate(&r)
+	case codec.KindRangeCommit:
+		rec = readRangeCommit(&r)
+	case codec.KindOffsetRest:
+		rec = readOffsetRest(&r)
+	default:
+		return nil, fmt.Errorf("%w: kind %d", ErrRecordFormat, kind)
+	}
+	if r.Err == nil && len(r.Src) > 0 {
+		r.Err = codec.ErrTrailing
+	}
+	if r.Err != nil {
+		return nil, fmt.Errorf("a record of kind %d and %d bytes: %w", kind, len(b), r.Err)
+	}
+	return rec, nil
+}
+
+// AppendKey appends the byte form of a key of the materialised copy: its kind and its name. Byte order is the order of
+// keys.
+func AppendKey(dst []byte, key Key) []byte {
+	return append(append(dst, byte(key.Kind)), key.Name...)
+}
+
+// DecodeKey is the inverse of [AppendKey].
+func DecodeKey(b []byte) (Key, error) {
+	if len(b) == 0 {
+		return Key{}, fmt.Errorf("a key: %w", codec.ErrShort)
+	}
+	switch k := KeyKind(b[0]); k {
+	case KindGroup, KindTopic:
+		return Key{Kind: k, Name: string(b[1:])}, nil
+	default:
+		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])
+	}
+}
+
+// The flag bits of an OffsetCommit record and of a stored offset.
+const (
+	flagSimple = 1 << iota // Guard.Simple
+	flagExpire             // an expire time follows the commit time
+	flagID                 // topic: an id follows the name
+)
+
+func appendGroupMeta(dst []byte, m *GroupMeta) []byte {
+	dst = codec.AppendString(dst, m.Group)
+	dst = binary.AppendUvarint(dst, m.Sequence)
+	dst = append(dst, byte(m.Phase))
+	dst = codec.AppendVarint(dst, int64(m.Generation))
+	dst = codec.AppendString(dst, m.ProtocolType)
+	dst = codec.AppendString(dst, m.Protocol)
+	dst = codec.AppendString(dst, m.Leader)
+	dst = codec.AppendVarint(dst, m.StateTime)
+	dst = binary.AppendUvarint(dst, uint64(len(m.Members)))
+	for i := range m.Members {
+		dst = appendMember(dst, &m.Members[i])
+	}
+	return dst
+}
+
+func appendMember(dst []byte, m *MemberImage) []byte {
+	dst = codec.AppendString(dst, m.MemberID)
+	dst = codec.AppendStringPtr(dst, m.InstanceID)
+	dst = codec.AppendString(dst, m.Client.ID)
+	dst = codec.AppendString(dst, m.Client.Host)
+	dst = codec.AppendVarint(dst, int64(m.SessionTimeout))
+	dst = codec.AppendVarint(dst, int64(m.RebalanceTimeout))
+	dst = binary.AppendUvarint(dst, uint64(len(m.Protocols)))
+	for _, p := range m.Protocols {
+		dst = codec.AppendString(dst, p.Name)
+		dst = codec.AppendBytes(dst, p.Metadata)
+	}
+	return codec.AppendBytes(dst, m.Assignment)
+}
+
+func readGroupMeta(r *reader, m *GroupMeta) {
+	m.Group = r.Name()
+	m.Sequence = r.Uvarint()
+	m.Phase = Phase(r.Byte())
+	if m.Phase > PhaseStable {
+		r.Fail(codec.ErrRange)
+	}
+	m.Generation = r.Int32()
+	m.ProtocolType = r.Name()
+	m.Protocol = r.Name()
+	m.Leader = r.Name()
+	m.StateTime = r.Varint()
+	if n := r.Count(8); n > 0 {
+		m.Members = make([]MemberImage, n)
+	}
+	for i := range m.Members {
+		readMember(r, &m.Members[i])
+	}
+}
+
+func readMember(r *reader, m *MemberImage) {
+	m.MemberID = r.Name()
+	m.InstanceID = r.NamePtr()
+	m.Client.ID = r.Name()
+	m.Client.Host = r.Name()
+	m.SessionTimeout = r.Int32()
+	m.RebalanceTimeout = r.Int32()
+	if n := r.Count(2); n > 0 {
+		m.Protocols = make([]Protocol, n)
+	}
+	for i := range m.Protocols {
+		m.Protocols[i].Name = r.Name()
+		m.Protocols[i].Metadata = r.Bytes()
+	}
+	m.Assignment = r.Bytes()
+}
+
+// decodeViewUpdate returns what a record of the views is to groups.
+func decodeViewUpdate(b []byte) (Record, error) {
+	im, err := view.Decode(b)
+	if err != nil {
+		return nil, err
+	}
+	u, v := im.Update, im.Named(im.Update.Name)
+	return &ViewUpdate{Name: v.Name, From: u.ID, ID: v.ID, Size: v.Size(), Partitions: u.Partitions, Starts: u.Starts}, nil
+}

@@ -1,0 +1,27 @@
+package codec
+
+import "errors"
+
+// Format is the format byte that this release writes.
+const Format = 1
+
+// The kind bytes. They are part of the format.
+const (
+	KindOffsetCommit = 1
+	KindOffsetDelete = 2
+	KindGroupMeta    = 3
+	KindGroupDelete  = 4
+	KindTopicUpsert  = 5
+	KindTopicDrop    = 6
+	KindGroupImage   = 7
+	KindRangeUpdate  = 8
+	KindRangeCommit  = 9
+	KindRangeImage   = 10 // a GroupImage with key ranges, which older releases must not pass over
+	KindNodes        = 11 // the daemons of the cluster
+	KindViews        = 12
+	KindOffsetRest   = 13
+	KindViewsUpdated = 14 // the views after an update of one, which concerns the offsets of groups too
+)
+
+// ErrFormat tells that a record was written by a newer release.
+var ErrFormat = errors.New("a record has a format that this release does not know")

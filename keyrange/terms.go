@@ -1,0 +1,41 @@
+package keyrange
+
+// What members and the coordinator say to one another about ranges. Frames, records and the worker library all use these types.
+
+// Step is a position from slot Lo on to the next step, or to the end of what the steps describe.
+type Step struct {
+	Lo       uint32
+	Position Position
+}
+
+// CommitRange is the progress of one range under one lease.
+type CommitRange struct {
+	Range    Range
+	Lease    Lease
+	Release  bool // the range is given back
+	Reset    bool // the position may be lower than what is committed
+	Position Position
+}
+
+// SlotLoad tells of a slot that takes much of its worker's time.
+type SlotLoad struct {
+	Slot     uint32
+	PerMille uint16 // of the worker's time since its last report, 0 to 1000
+}
+
+// Reset says where a partition begins of which the group has no offset.
+type Reset uint8
+
+// The reset policies.
+const (
+	ResetEarliest Reset = 0
+	ResetLatest   Reset = 1
+	ResetNone     Reset = 2 // such partitions are not assigned until somebody commits an offset
+	ResetDuration Reset = 3 // at the first record that is younger than the age that the member gives
+)
+
+// DeclaredWorker is a worker as its member declares it.
+type DeclaredWorker struct {
+	ID     string // 1 to krframe.MaxWorkerID bytes of UTF-8, unique in the group
+	Weight uint32 // capacity relative to other workers, 1 to krframe.MaxWeight
+}
