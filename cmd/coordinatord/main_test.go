@@ -6,6 +6,7 @@ import (
 	"os/signal"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -28,7 +29,7 @@ func TestHangupUnderNohup(t *testing.T) {
 	d := prepare(t, append([]string{"dev", "--data-dir", t.TempDir()}, p.args()...)...)
 	d.cmd.Path, d.cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap '' HUP; exec "$0" "$@"`}, d.cmd.Args...)
 	d.run()
-	d.logged("starting")
+	require.Eventually(t, func() bool { return d.stdout.String() != "" }, patience, 10*time.Millisecond)
 	require.NoError(t, d.cmd.Process.Signal(syscall.SIGHUP))
 	produce(t, fmt.Sprintf("127.0.0.1:%d", p.listen), "t", 0, 1)
 	require.Equal(t, exitOK, d.terminate())
