@@ -78,6 +78,9 @@ func (r *TopicRef) Find(known Lookup) (Topic, bool) {
 // Uses reports whether the request subscribes to t or names a partition that t has.
 func (r *TopicRef) Uses(t Topic) bool { return r.needAny <= int64(t.Partitions) }
 
+// Fits reports whether t has every partition that the request names.
+func (r *TopicRef) Fits(t Topic) bool { return r.needAll <= int64(t.Partitions) }
+
 // Reset empties q and keeps its memory for the next request.
 func (q *Question) Reset() {
 	clear(q.Topics)
@@ -90,7 +93,7 @@ func (q *Question) Missing(known Lookup) (names []string, ids []image.TopicID) {
 	for i := range q.Topics {
 		r := &q.Topics[i]
 		switch t, ok := r.Find(known); {
-		case ok && r.needAll <= int64(t.Partitions):
+		case ok && r.Fits(t):
 		case r.ID != noTopicID:
 			ids = append(ids, r.ID)
 		case q.Purpose != ToFetch: // a fetch is answered for any name

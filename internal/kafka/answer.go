@@ -22,6 +22,9 @@ func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []To
 	if !r.confirm(q) {
 		return a, nil, false
 	}
+	if r.upToDate(q) {
+		return protocol.Answer{Topics: r.known, Ends: r.endsOf}, nil, true
+	}
 	if !r.askMissing(q) {
 		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf}, nil, true
 	}
@@ -29,6 +32,21 @@ func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []To
 		changed = r.changedTopics(q)
 	}
 	return protocol.Answer{Topics: r.known, Ends: r.endsOf}, changed, true
+}
+
+// upToDate reports the ordinary case, with one lookup for each topic: the cache has all partitions, and the image agrees.
+func (r *Resolver) upToDate(q *protocol.Question) bool {
+	for i := range q.Topics {
+		ref := &q.Topics[i]
+		t, ok := ref.Find(r.known)
+		if !ok || !ref.Fits(t) {
+			return false
+		}
+		if stored, _ := r.cfg.Image.ByName(t.Name); stored != t {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *Resolver) knownOrImage() protocol.Lookup { return either{r.known, r.cfg.Image} }
