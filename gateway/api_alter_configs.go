@@ -15,7 +15,7 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.AlterConfigsRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	askRemaining := *req
 	askRemaining.Resources = nil
 	var refused []kmsg.AlterConfigsResponseResource

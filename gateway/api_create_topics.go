@@ -29,7 +29,7 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 	askRemaining := *req
 	askRemaining.Topics = nil
 	for _, t := range req.Topics {
-		if declaresView(&t) || u.srv.dir.Views().Named(t.Topic) != nil {
+		if declaresView(&t) || u.srv.dir.known.Views().Named(t.Topic) != nil {
 			own = append(own, t)
 		} else {
 			askRemaining.Topics = append(askRemaining.Topics, t)
@@ -113,7 +113,7 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 		out.ErrorCode, out.ErrorMessage = refused.code, &refused.text
 		return out, nil
 	}
-	if made := u.srv.dir.Views().Named(v.Name); made != nil {
+	if made := u.srv.dir.known.Views().Named(v.Name); made != nil {
 		out.TopicID = made.ID
 	}
 	out.NumPartitions, out.ReplicationFactor = v.Size(), replicas
@@ -128,7 +128,7 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 // newView returns the view that a topic of a CreateTopics request declares, and the replicas that its partitions have, after Kafka has
 // said that the client may create a topic of this name and read the one behind it.
 func (u *upstream) newView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*view.View, int16, *refusal, error) {
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	known, update := views.Named(t.Topic), updatesView(t)
 	if known != nil && !update {
 		return nil, 0, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", known.Topic), nil
@@ -186,7 +186,7 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*view.Vie
 		}
 		switch c.Name {
 		case view.ConfigOf:
-			if !LegalTopic(value) {
+			if !kafka.LegalTopic(value) {
 				return nil, refusef(kerr.InvalidConfig, "%s: %q is no name of a topic", c.Name, value)
 			}
 			v.Topic = value

@@ -14,7 +14,7 @@ func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, 
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteRecordsRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	askRemaining := *req
 	askRemaining.Topics = nil
 	var refused []kmsg.DeleteRecordsResponseTopic

@@ -17,7 +17,7 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteTopicsRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	var own []*view.View
 	askRemaining := *req
 	askRemaining.Topics, askRemaining.TopicNames = nil, nil

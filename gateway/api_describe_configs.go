@@ -17,7 +17,7 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	topics, askRemaining := *req, *req // the topics behind the views are asked for by themselves, each once
 	topics.Resources, askRemaining.Resources = nil, nil
 	for _, r := range req.Resources {

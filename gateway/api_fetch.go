@@ -47,7 +47,7 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
-	table := d.Table()
+	table := d.known.Table()
 	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.FetchResponseBroker) (int32, *string, *int32) {
 		return b.NodeID, &b.Host, &b.Port
 	})

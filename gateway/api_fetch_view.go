@@ -26,7 +26,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 		return wire.Verdict{}, err
 	}
 	f := fetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest), news: make(chan struct{}, 1)}
-	if !f.sort(u.srv.dir.Views()) {
+	if !f.sort(u.srv.dir.known.Views()) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	if f.req.SessionID != 0 && f.req.SessionEpoch > 0 {
@@ -170,10 +170,10 @@ func (f *fetch) open() error {
 			code = denied[p.view.Topic]
 		case !p.view.Has(p.partition):
 			code = codeUnknownTopic
-		case d.ViewState(p.view) != nil:
+		case d.known.ViewState(p.view) != nil:
 			code = codeNotLeader // clients ask for Metadata again, which says that there is no leader
 		default:
-			code = d.EpochError(p.view, p.partition, p.asked.CurrentLeaderEpoch)
+			code = d.known.EpochError(p.view, p.partition, p.asked.CurrentLeaderEpoch)
 		}
 		if code != 0 {
 			p.fail(code)

@@ -32,7 +32,7 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	// known is false where Kafka fails the request as a whole; then the entries of the batched form carry a message.
 	const shareCoordinator = int8(2)
 	known := kind == coordinatorGroup || kind == shareCoordinator
-	table := d.Table()
+	table := d.known.Table()
 	lookup := func(key string) coordinator {
 		if kind != coordinatorGroup {
 			return noCoordinator(codeInvalidRequest)
@@ -75,7 +75,7 @@ const (
 // address of a daemon that is not there. librdkafka may stay with the address that it knew for an id, whatever it is told, and looks
 // for the new one only after this error. Its lookups are of versions below 4.
 func (u *upstream) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
-	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.Table().Reachable(resp.NodeID) {
+	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.known.Table().Reachable(resp.NodeID) {
 		return
 	}
 	switch since := now.Sub(u.named); {
@@ -116,7 +116,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
-	table := d.Table()
+	table := d.known.Table()
 	address := func(code *int16, id *int32, host *string, port *int32) {
 		if *id < 0 {
 			*host, *port = "", -1
@@ -124,7 +124,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 		}
 		h, p, ok := table.Advertised(*id)
 		if !ok {
-			d.WarnNoPort(*id)
+			d.known.WarnNoPort(*id)
 			*code, *id, h, p = codeCoordinatorNotAvailable, -1, "", -1
 		}
 		*host, *port = h, p

@@ -7,8 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 func TestFindCoordinatorShapes(t *testing.T) {
@@ -100,7 +98,7 @@ func TestClientsForgetALostAddress(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	lookUp := func(version int16, reachable bool, millis ...int) (codes []int16) {
 		setBrokers(t, d, 0)
-		d.Advertise(kafka.Advertised{Reachable: func(int32) bool { return reachable }})
+		d.Advertise(Advertised{Reachable: func(int32) bool { return reachable }})
 		l, begin := &upstream{srv: &Server{dir: d}}, time.Now()
 		for _, ms := range millis {
 			req := kmsg.NewPtrFindCoordinatorRequest()

@@ -13,7 +13,7 @@ func (u *upstream) viewIncrementalAlterConfigs(h wire.Header, body []byte) (wire
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.IncrementalAlterConfigsRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	askRemaining := *req
 	askRemaining.Resources = nil
 	var refused []kmsg.IncrementalAlterConfigsResponseResource

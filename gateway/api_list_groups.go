@@ -13,7 +13,7 @@ func (u *upstream) Review(resp kmsg.Response) {
 // merges the answers sees each group once. Without a broker to stand for the coordinator, and on the bootstrap port, the
 // list is whole.
 func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
-	table := u.srv.dir.Table()
+	table := u.srv.dir.known.Table()
 	if u.broker < 0 || len(table.IDs()) == 0 {
 		return
 	}

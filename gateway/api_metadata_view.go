@@ -19,7 +19,7 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.MetadataRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) && strings.HasPrefix(h.ClientID, toolClient) {
 		return u.listViews(h.ClientID, req, views)
 	}
@@ -172,7 +172,7 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 			byNumber[p.Partition] = p
 		}
 	}
-	stopped := d.ViewStopped(v, topic, resp.Version)
+	stopped := d.known.ViewStopped(v, topic, resp.Version)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, v.Size())
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()

@@ -15,7 +15,7 @@ func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Ve
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	twin := *req
 	twin.Topics = nil
 	named := false

@@ -15,7 +15,7 @@ var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 // viewProduce changes the answer to a Produce that names a view, which Kafka does not know. So requests, which carry the
 // records, are not looked into.
 func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
-	views := u.srv.dir.Views()
+	views := u.srv.dir.known.Views()
 	if len(views.Views) == 0 {
 		return body, nil
 	}
@@ -84,7 +84,7 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
-	table := d.Table()
+	table := d.known.Table()
 	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.ProduceResponseBroker) (int32, *string, *int32) {
 		return b.NodeID, &b.Host, &b.Port
 	})

@@ -46,7 +46,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return body, nil // An error has no list to edit.
 	}
 	if broker >= 0 {
-		d.NoteVersions(broker, resp)
+		d.known.NoteVersions(broker, resp)
 	}
 	return d.edited(requestVersion, resp).AppendTo(nil), nil
 }
@@ -57,7 +57,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
 		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
 	}
-	resp := d.Versions(broker)
+	resp := d.known.Versions(broker)
 	if resp == nil {
 		return nil, ErrNoVersions
 	}
@@ -66,7 +66,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 
 // newest returns the newest version of a passed API that clients of a broker's port may use.
 func (d *Directory) newest(key int16, broker int32) (int16, error) {
-	resp := d.Versions(broker)
+	resp := d.known.Versions(broker)
 	if resp == nil {
 		return 0, ErrNoVersions
 	}
@@ -84,7 +84,7 @@ func (d *Directory) newest(key int16, broker int32) (int16, error) {
 // UnsupportedAPIVersions returns the answer to an ApiVersions request of a version that is too new: laid out as version 0,
 // with error 35 and the versions of ApiVersions itself, so that the client can ask again (KIP-511).
 func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
-	resp := d.Versions(broker)
+	resp := d.known.Versions(broker)
 	if resp == nil {
 		resp = &kmsg.ApiVersionsResponse{}
 	}
@@ -194,7 +194,7 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	known := u.srv.dir.Table().ClusterID()
+	known := u.srv.dir.known.Table().ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:
 		resp.ErrorCode = codeInvalidRequest

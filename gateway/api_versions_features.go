@@ -26,7 +26,7 @@ var hiddenFeatures = map[string]bool{"group.version": true, "share.version": tru
 // have the highest epoch. They are alike on every port, since clients mix what they hear from all of them. The epoch stays
 // Kafka's own: clients ignore what does not have a higher one than they know.
 func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse) {
-	answers := d.AllVersions()
+	answers := d.known.AllVersions()
 	if len(answers) == 0 {
 		answers = []*kmsg.ApiVersionsResponse{fromBroker}
 	}

@@ -298,7 +298,7 @@ func TestAPIVersionsDoNotAlias(t *testing.T) {
 func TestAPIVersionsAreAskedFor(t *testing.T) {
 	c := newCluster(t, kfake.NumBrokers(3))
 	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.AllVersions()) == 3 })
+	eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
 	body, err := d.APIVersions(4, -1)
 	require.NoError(t, err)
 	resp, err := kafka.DecodeAPIVersions(4, body)

@@ -122,7 +122,7 @@ const (
 )
 
 func (u *upstream) meets(c condition) bool {
-	return c == always || c == withLogin && u.login != nil || c == withViews && len(u.srv.dir.Views().Views) > 0
+	return c == always || c == withLogin && u.login != nil || c == withViews && len(u.srv.dir.known.Views().Views) > 0
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.

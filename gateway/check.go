@@ -39,19 +39,19 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 		c.bad("The configuration is wrong: %v.", err)
 		return c.findings
 	}
-	defer d.Close()
+	defer d.known.Close()
 	for _, seed := range cfg.Seeds {
-		if _, err := askVersions(ctx, seed, cfg.Security.TLSConfig(), "", -1); err != nil {
+		if _, err := askVersions(ctx, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
 			c.bad("The seed %s does not answer as a Kafka broker: %v.", seed, err)
 		} else {
 			c.good("The seed %s answers.", seed)
 		}
 	}
-	if _, err := d.RefreshBrokers(ctx); err != nil {
+	if _, err := d.known.RefreshBrokers(ctx); err != nil {
 		c.bad("The daemon's own client fails: %v.", err)
 		return c.findings
 	}
-	table := d.Table()
+	table := d.known.Table()
 	ids := table.AllIDs()
 	c.good("The Kafka cluster is %q; its live brokers are %v.", table.ClusterID(), ids)
 	if table.Lacking() != "" {
@@ -86,7 +86,7 @@ func (c *checker) bad(format string, args ...any) {
 
 // broker checks a real broker.
 func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
-	if _, err := askVersions(ctx, b.Addr, d.cfg.Security.TLSConfig(), "", -1); err != nil {
+	if _, err := askVersions(ctx, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
 		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
 		return
 	}
@@ -102,7 +102,7 @@ func (c *checker) tokens(ctx context.Context, d *Directory, id int32) {
 	req.Owners = []kmsg.DescribeDelegationTokenRequestOwner{{PrincipalType: "User", PrincipalName: kafka.SoftwareName + "-asks"}}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, d.Client().Broker(int(id)))
+	resp, err := req.RequestWith(ctx, d.known.Client().Broker(int(id)))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

@@ -33,7 +33,7 @@ const (
 func (s *Server) Depart(ctx context.Context) (left int) {
 	s.mu.Lock()
 	s.departing, s.changed = time.Now(), make(chan struct{})
-	ids := s.dir.Table().IDs()
+	ids := s.dir.known.Table().IDs()
 	for c := range s.conns {
 		after := time.Duration(0)
 		if c.Broker() >= 0 {

@@ -58,7 +58,7 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 		d.failed = map[string]failure{}
 	}
 	d.failed[addr] = failure{err: err, wait: wait, until: time.Now().Add(wait)}
-	d.dir.Failed(addr)
+	d.dir.known.Failed(addr)
 	return nil, err
 }
 
@@ -72,7 +72,7 @@ func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	setUserTimeout(nc)
-	config := d.dir.cfg.Security.TLSConfig()
+	config := kafka.Security(d.dir.cfg.Security).TLSConfig()
 	if config == nil {
 		return nc, nil
 	}

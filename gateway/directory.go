@@ -1,18 +1,45 @@
 package gateway
 
 import (
+	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Ports says at which addresses clients reach this daemon: Host, and the ports First to Last for the broker ids from FirstID on.
-type Ports = kafka.Ports
+type Ports kafka.Ports
+
+// Validate reports the first thing that is wrong with p.
+func (p Ports) Validate() error {
+	return kafka.Ports(p).Validate()
+}
+
+// Port returns the port of a broker id, or false when the id is outside the range.
+func (p Ports) Port(id int32) (int32, bool) {
+	return kafka.Ports(p).Port(id)
+}
+
+// LastID returns the highest broker id that has a port of its own.
+func (p Ports) LastID() int32 {
+	return kafka.Ports(p).LastID()
+}
 
 // Security says how the daemon's own client connects and logs in to Kafka.
-type Security = kafka.Security
+type Security kafka.Security
+
+// SASL reports whether Kafka asks for a login.
+func (s Security) SASL() bool {
+	return kafka.Security(s).SASL()
+}
+
+// ClientOptions returns what another client needs to log in as the daemon's own client does.
+func (s Security) ClientOptions() ([]kgo.Opt, error) {
+	return kafka.Security(s).ClientOptions()
+}
 
 // DirectoryConfig configures a Directory.
 type DirectoryConfig struct {
@@ -40,20 +67,34 @@ type DirectoryConfig struct {
 	OnChange func()
 }
 
-// Directory builds the answers that clients get out of what the embedded directory knows of the cluster: rewritten addresses,
+// Directory builds the answers that clients get out of what is known of the cluster: rewritten addresses,
 // offered versions, coordinators of groups. All methods are safe for concurrent use.
 type Directory struct {
-	*kafka.Directory
-	cfg DirectoryConfig
+	known *kafka.Directory
+	cfg   DirectoryConfig
 }
 
 // NewDirectory returns a directory that knows nothing yet. It dials nothing before Start.
 func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	known, err := kafka.NewDirectory(kafka.DirectoryConfig{
-		Seeds: cfg.Seeds, Ports: cfg.Ports, Security: cfg.Security, Refresh: cfg.Refresh, Hold: cfg.Hold, OnChange: cfg.OnChange,
+		Seeds: cfg.Seeds, Ports: kafka.Ports(cfg.Ports), Security: kafka.Security(cfg.Security),
+		Refresh: cfg.Refresh, Hold: cfg.Hold, OnChange: cfg.OnChange,
 	}, log)
 	if err != nil {
 		return nil, err
 	}
-	return &Directory{Directory: known, cfg: cfg}, nil
+	return &Directory{known: known, cfg: cfg}, nil
+}
+
+// Known returns what is known of the cluster, for the other parts of the daemon.
+func (d *Directory) Known() *kafka.Directory { return d.known }
+
+// Start begins to refresh what is known, until ctx ends or Close is called. Call it once.
+func (d *Directory) Start(ctx context.Context) {
+	d.known.Start(ctx)
+}
+
+// Close stops the directory and fails the calls that wait for Kafka.
+func (d *Directory) Close() {
+	d.known.Close()
 }

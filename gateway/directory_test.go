@@ -69,7 +69,7 @@ func eventually(t *testing.T, d *Directory, ok func() bool) {
 		if ok() {
 			return true
 		}
-		d.RefreshSoon()
+		d.known.RefreshSoon()
 		return false
 	}, time.Minute, 5*time.Millisecond)
 }
@@ -192,7 +192,7 @@ func metadataBody(t *testing.T, to kmsg.Requestor, name string) []byte {
 func TestSnapshotRestoresEverything(t *testing.T) {
 	c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
 	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.AllVersions()) == 3 })
+	eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
 	require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
 	kept := d.Snapshot()
 	require.NotEmpty(t, kept)

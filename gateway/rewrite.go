@@ -57,7 +57,7 @@ func advertised[B any](d *Directory, table *kafka.Table, brokers []B, fields fun
 		id, host, port := fields(&brokers[i])
 		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
-			d.WarnNoPort(id)
+			d.known.WarnNoPort(id)
 			continue
 		}
 		*host, *port = newHost, newPort

@@ -44,7 +44,7 @@ func (d *Directory) spliceEndpoints(body []byte, r kbin.Reader) ([]byte, bool, e
 	case !found:
 		return body, true, nil
 	}
-	table := d.Table()
+	table := d.known.Table()
 	out := append(make([]byte, 0, len(body)+256), head...)
 	count := tags.Uvarint()
 	out = kbin.AppendUvarint(out, count)
@@ -75,7 +75,7 @@ func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, e
 		if !l.r.Ok() {
 			return nil, false, errTruncated
 		}
-		d.Observe(table, id, host, port)
+		d.known.Observe(table, id, host, port)
 		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
 			return nil, false, nil

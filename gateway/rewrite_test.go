@@ -293,7 +293,7 @@ func BenchmarkMetadataDecode(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := d.decodeMetadata(d.Table(), 12, body); err != nil {
+		if _, err := d.decodeMetadata(d.known.Table(), 12, body); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -192,14 +192,14 @@ func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []strin
 // TopicName implements rights.Authorizer.
 func (a clientAuthorizer) TopicName(id [16]byte) (string, rights.Verdict) {
 	u := a.u
-	name, _, ok := u.srv.dir.LookupID(id)
+	name, _, ok := u.srv.dir.known.LookupID(id)
 	if !ok {
 		ctx, done := u.dialling()
 		defer done()
-		if err := u.srv.dir.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
+		if err := u.srv.dir.known.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", rights.Unknown
 		}
-		if name, _, ok = u.srv.dir.LookupID(id); !ok {
+		if name, _, ok = u.srv.dir.known.LookupID(id); !ok {
 			return "", rights.Denied
 		}
 	}

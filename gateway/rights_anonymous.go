@@ -132,10 +132,10 @@ func (a *anonymous) askGuard(ctx context.Context) (rights.Verdict, error) {
 // request asks one broker after another until one answers, and never looks for a coordinator: any broker knows. Each is asked twice, as
 // the connection may have ended since it was used last, which shows only now.
 func (a *anonymous) request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	err = ErrUnknownBroker
-	for _, id := range a.srv.dir.Table().IDs() {
+	err = kafka.ErrUnknownBroker
+	for _, id := range a.srv.dir.known.Table().IDs() {
 		for range 2 {
-			if resp, err = a.srv.dir.Client().Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
+			if resp, err = a.srv.dir.known.Client().Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
 				return resp, err
 			}
 		}

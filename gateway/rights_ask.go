@@ -224,7 +224,7 @@ func (u *upstream) forgetAsked() {
 // reachableSince reports whether Kafka has been reachable since a broker connection ended. It dials in the background, and a later call
 // sees the result.
 func (s *Server) reachableSince(addr string, since time.Time) bool {
-	if s.dir.Err() == nil && !s.dir.Table().HasAddress(addr) {
+	if s.dir.known.Err() == nil && !s.dir.known.Table().HasAddress(addr) {
 		return true // Kafka goes on without this broker
 	}
 	s.mu.Lock()

@@ -96,7 +96,7 @@ func (u *upstream) grant(r right) *grant {
 // behind returns the resource that Kafka knows: a view has the rights of its topic.
 func (s *Server) behind(r right) string {
 	if r.kind == rights.Topic {
-		if v := s.dir.Views().Named(r.name); v != nil {
+		if v := s.dir.known.Views().Named(r.name); v != nil {
 			return v.Topic
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Server) probes(grants []*grant, broker int32) []asked {
 		names[i] = s.behind(g.right)
 	}
 	var out []asked
-	for _, p := range rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.MaxVersion(key, broker) }) {
+	for _, p := range rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) }) {
 		out = append(out, asked{probe: p, grants: grants[:len(p.Names)]})
 		grants = grants[len(p.Names):]
 	}

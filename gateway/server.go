@@ -144,7 +144,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
-	s.source = kafka.NewViewSource(dir.Directory)
+	s.source = kafka.NewViewSource(dir.known)
 	s.feeds = feed.New(feed.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
@@ -273,7 +273,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 		return
 	}
 	if broker >= 0 {
-		broker = s.dir.Table().AtPortOf(broker)
+		broker = s.dir.known.Table().AtPortOf(broker)
 	}
 	local, ended := s.open()
 	defer ended()

@@ -118,7 +118,7 @@ func (t *tokens) ask(user string) (*token, error) {
 	req := kmsg.NewPtrCreateDelegationTokenRequest()
 	req.OwnerPrincipalType, req.OwnerPrincipalName, req.MaxLifetimeMillis = &kind, &user, -1
 	made := time.Now()
-	resp, err := req.RequestWith(ctx, t.srv.dir.Client())
+	resp, err := req.RequestWith(ctx, t.srv.dir.known.Client())
 	if err == nil {
 		err = tokenError(user, resp)
 	}

@@ -66,7 +66,7 @@ func (u *upstream) check() error {
 }
 
 func (u *upstream) ownAddr() string {
-	addr, _ := u.srv.dir.Table().Upstream(u.broker)
+	addr, _ := u.srv.dir.known.Table().Upstream(u.broker)
 	return addr
 }
 
@@ -101,20 +101,20 @@ func (u *upstream) dial(h wire.Header) error {
 	ctx, done := u.dialling()
 	defer done()
 	if u.broker < 0 {
-		addr, err := u.srv.dir.Bootstrap(ctx)
+		addr, err := u.srv.dir.known.Bootstrap(ctx)
 		if err != nil {
 			return err
 		}
 		return u.open(ctx, addr, false)
 	}
-	addr, err := u.srv.dir.Wait(ctx, u.broker)
+	addr, err := u.srv.dir.known.Wait(ctx, u.broker)
 	if err != nil {
 		return err
 	}
 	if err = u.open(ctx, addr, false); err == nil || u.login != nil || apiOf(h.Key).brokerLocal {
 		return err
 	}
-	other, berr := u.srv.dir.Bootstrap(ctx)
+	other, berr := u.srv.dir.known.Bootstrap(ctx)
 	if berr != nil || other == "" || other == addr || u.open(ctx, other, true) != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
@@ -17,15 +18,15 @@ func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
 
 // updateView binds a view to its topic as that is now. Groups that lack an offset go on where the logs begin, so their starts are asked for.
 func (u *upstream) updateView(ctx context.Context, v *view.View) error {
-	if err := u.srv.dir.AskTopics(ctx, []string{v.Topic}, nil); err != nil {
+	if err := u.srv.dir.known.AskTopics(ctx, []string{v.Topic}, nil); err != nil {
 		return err
 	}
-	asks := make([]OffsetAsk, v.Partitions)
+	asks := make([]kafka.OffsetAsk, v.Partitions)
 	for i := range asks {
-		asks[i] = OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: AtEarliest}
+		asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
 	}
 	starts := make([]int64, v.Partitions)
-	for i, a := range u.srv.dir.ListOffsets(ctx, asks) {
+	for i, a := range u.srv.dir.known.ListOffsets(ctx, asks) {
 		if a.Err != nil {
 			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, v.Topic, a.Err)
 		}

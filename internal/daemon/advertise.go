@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -15,7 +14,7 @@ import (
 // advertiser gives the gateway the daemon's address for each broker id. It follows the committed placement; without a leader, this
 // daemon stands in for silent ones.
 type advertiser struct {
-	directory *gateway.Directory // nil: this daemon is alone
+	directory *kafka.Directory // nil: this daemon is alone
 
 	mu         sync.Mutex
 	image      *nodes.Image

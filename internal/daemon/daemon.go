@@ -70,8 +70,9 @@ type process struct {
 	log *zap.Logger
 
 	http       *httpapi.Server
-	directory  *gateway.Directory
-	shown      atomic.Pointer[gateway.Directory] // directory, once there is one
+	directory  *kafka.Directory
+	answers    *gateway.Directory              // builds clients' answers out of directory
+	shown      atomic.Pointer[kafka.Directory] // directory, once there is one
 	loop       atomic.Pointer[coordinator.Loop]
 	store      atomic.Pointer[raftstore.Store]
 	peers      atomic.Pointer[peer.Port] // nil: a single node
@@ -188,7 +189,7 @@ func (p *process) startDirectory() error {
 	if err != nil {
 		return err
 	}
-	directory, err := gateway.NewDirectory(gateway.DirectoryConfig{
+	answers, err := gateway.NewDirectory(gateway.DirectoryConfig{
 		Seeds:           p.cfg.KafkaBrokers,
 		Ports:           p.cfg.ports(),
 		LeaderHints:     p.cfg.LeaderHints,
@@ -206,6 +207,8 @@ func (p *process) startDirectory() error {
 	if err != nil {
 		return err
 	}
+	p.answers = answers
+	directory := answers.Known()
 	p.directory = directory
 	if p.cfg.clustered() {
 		p.advertiser.directory = directory

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -47,7 +48,7 @@ func newRegistry(dropped func() uint64) *registry {
 }
 
 // registerKafka adds what is known of Kafka.
-func registerKafka(reg prometheus.Registerer, d *gateway.Directory) {
+func registerKafka(reg prometheus.Registerer, d *kafka.Directory) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "coordinatord_kafka_reachable", Help: "1 if Kafka answered the latest look at the cluster.",
 	}, func() float64 {

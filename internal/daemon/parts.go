@@ -29,8 +29,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
-		Topics:  kafka.Source{Directory: p.directory.Directory},
-		Offsets: kafka.Source{Directory: p.directory.Directory},
+		Topics:  kafka.Source{Directory: p.directory},
+		Offsets: kafka.Source{Directory: p.directory},
 		Logger:  p.log.Named("groups"),
 		Metrics: coordinator.NewMetrics(registry),
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
@@ -112,7 +112,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		ViewCacheBytes: p.cfg.ViewCacheBytes,
 		Views:          p.views,
 		Metrics:        newGatewayMetrics(registry),
-	}, p.directory, p.opener(), p.log.Named("gateway"))
+	}, p.answers, p.opener(), p.log.Named("gateway"))
 	if err != nil {
 		return err
 	}
