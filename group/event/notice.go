@@ -34,7 +34,7 @@ const (
 	OffsetsDeleted      NoticeKind = "offsets deleted"
 	TopicOffsetsDropped NoticeKind = "topic offsets dropped"
 
-	RangeGroupBegun     NoticeKind = "group is shared"
+	RangeGroupBegun     NoticeKind = "group is shared" // the text is the value of a metric's label
 	RangeGroupEnded     NoticeKind = "group is classic again"
 	WorkerFenced        NoticeKind = "worker claimed by another member"
 	RangesGranted       NoticeKind = "ranges granted"

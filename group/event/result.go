@@ -72,7 +72,7 @@ type FetchedPartition struct {
 	Offset      int64
 	Metadata    string
 	Code        image.Code
-	Progress    *DescribedPartition // if it was asked for and the group is shared
+	Progress    *DescribedPartition // if it was asked for and the group is a range group
 	Workers     []DescribedWorker   // likewise, those that hold something of the partition
 }
 

@@ -34,6 +34,7 @@ func cloneMember(from, old *MemberImage) MemberImage {
 	return to
 }
 
+// CloneInstance copies an instance id, which may be nil, out of the caller's buffer.
 func CloneInstance(id *string) *string {
 	if id == nil {
 		return nil
@@ -42,6 +43,7 @@ func CloneInstance(id *string) *string {
 	return &clone
 }
 
+// EqualProtocols compares names and metadata, in order.
 func EqualProtocols(a, b []Protocol) bool {
 	return slices.EqualFunc(a, b, func(x, y Protocol) bool {
 		return x.Name == y.Name && equalBytes(x.Metadata, y.Metadata)

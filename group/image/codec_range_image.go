@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// The flag bit of the shared part of a GroupImage.
+// The flag bit of the key ranges of a GroupImage.
 const flagActive = 1
 
 // flagReturning is the flag bit of a drain.

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// applyRangeUpdate changes a range group, makes a group shared, or makes it classic again. The index is that of the record's
+// applyRangeUpdate changes a range group, converts a group to one, or makes it classic again. The index is that of the record's
 // entry in the log, of which its lease is made.
 func (st *State) applyRangeUpdate(index uint64, r *RangeUpdate) Outcome {
 	sequence, active := uint64(0), false
@@ -113,15 +113,15 @@ func (s *Ranges) removeMembers(ids []string) {
 	if len(gone) == 0 {
 		return
 	}
-	members, shared := make([]MemberImage, 0, len(im.Members)), make([]RangeMember, 0, len(s.Members))
+	members, ranged := make([]MemberImage, 0, len(im.Members)), make([]RangeMember, 0, len(s.Members))
 	for i := range im.Members {
 		if _, ok := gone[i]; !ok {
-			members, shared = append(members, im.Members[i]), append(shared, s.Members[i])
+			members, ranged = append(members, im.Members[i]), append(ranged, s.Members[i])
 			continue
 		}
 		s.evict(s.Members[i].Workers)
 	}
-	s.Members = shared
+	s.Members = ranged
 	im.setMembers(members)
 	s.index()
 }

@@ -85,7 +85,7 @@ func (im *Group) moveFrontier(topic string, partition int32, id TopicID) {
 	}
 }
 
-// raiseLeftFrontier takes a plain commit of a classic group to a partition that was shared before: ranges that are ahead stay ahead,
+// raiseLeftFrontier takes a plain commit of a classic group to a partition that had key ranges before: ranges that are ahead stay ahead,
 // and a commit below the last one takes all of them back (a rewind). It reports no code, as a classic commit is taken
 // whatever it says. A frontier that says no more than the offset is forgotten.
 func (s *Ranges) raiseLeftFrontier(topic string, id TopicID, at *OffsetPartition, commitTime int64, rewind bool) {

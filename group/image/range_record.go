@@ -53,7 +53,7 @@ type RangeChange struct {
 	Position  keyrange.Position
 }
 
-// RangeUpdate changes a range group, or makes a group shared. It takes effect as a whole, after the image's sequence was
+// RangeUpdate changes a range group, or converts a group to one. It takes effect as a whole, after the image's sequence was
 // found to be one less than its own. All leases that it gives are one and the same: the index of its entry in the log.
 type RangeUpdate struct {
 	Group        string
@@ -127,7 +127,7 @@ type PartitionImage struct {
 	PlainAt   int64        // the last commit of the plain member that holds it; -1: none yet
 }
 
-// RangeImage is what the image of a group holds beyond that of a classic one. A classic group that was shared before keeps
+// RangeImage is what the image of a group holds beyond that of a classic one. A classic group that was a range group keeps
 // the partitions whose frontier says more than an offset, with Active false.
 type RangeImage struct {
 	Active     bool

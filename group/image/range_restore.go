@@ -16,7 +16,7 @@ func (s *Ranges) image() *RangeImage {
 	}
 }
 
-// restoreRanges rebuilds the shared part of a group whose members and offsets are there. It takes nothing that could not
+// restoreRanges rebuilds the key ranges of a group whose members and offsets are there. It takes nothing that could not
 // have been written: what does not fit is left out, so that any image keeps the invariants.
 func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 	s := &Ranges{im: im, Generation: r.Generation, clock: min(r.Clock, keyrange.MaxLease), NextWorker: r.NextWorker}

@@ -15,8 +15,8 @@ func (st *State) RangeGroups(f func(name string, topics []string)) {
 	}
 }
 
-// RangeTopics returns what RangeGroups says of one group; shared is false if the group is none, or does not exist.
-func (st *State) RangeTopics(name string) (topics []string, shared bool) {
+// RangeTopics returns what RangeGroups says of one group; isRange is false if the group is none, or does not exist.
+func (st *State) RangeTopics(name string) (topics []string, isRange bool) {
 	im := st.groups[name]
 	if !im.IsRange() {
 		return nil, false

@@ -60,7 +60,7 @@ const (
 
 // GroupMeta replaces all of a group but its offsets. It is written when a group is created, when a generation begins,
 // when its assignment arrives, when a static member is replaced, and when the last member is gone.
-type GroupMeta struct { //nolint:revive // beside OffsetCommit and TopicDrop the name has to say of what
+type GroupMeta struct {
 	Group        string
 	Sequence     uint64 // one more than the image's; otherwise the record is stale
 	Phase        Phase
@@ -73,7 +73,7 @@ type GroupMeta struct { //nolint:revive // beside OffsetCommit and TopicDrop the
 }
 
 // GroupDelete removes a group and its offsets if it has no members.
-type GroupDelete struct{ Group string } //nolint:revive // beside OffsetCommit and TopicDrop the name has to say of what
+type GroupDelete struct{ Group string }
 
 // TopicUpsert remembers the id and the size of a topic that groups use.
 type TopicUpsert struct {
@@ -114,10 +114,10 @@ type StoredTopic struct {
 
 // GroupImage is a whole group as the materialised copy and snapshots hold it: applied to an image without the group, it
 // restores it. It never occurs in the log.
-type GroupImage struct { //nolint:revive // beside OffsetCommit and TopicDrop the name has to say of what
+type GroupImage struct {
 	Meta   GroupMeta // Sequence is the image's own
 	Topics []StoredTopic
-	Shared *RangeImage // nil: the group is classic and was never shared, or nothing is left of that
+	Shared *RangeImage // nil: the group never was a range group, or nothing is left of that
 }
 
 // Outcome is what Apply says of a record. For a record with partitions, Partitions is nil when all have the code Code.

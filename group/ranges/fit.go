@@ -27,7 +27,7 @@ func protocolOf(list []image.Protocol, plain bool) string {
 	return ""
 }
 
-// unfit says why a join cannot be let into a group that is shared, or becomes it; "" if it can.
+// unfit says why a join cannot be let into a range group, or convert a group to one; "" if it can.
 func (g *Group) unfit(j *event.Join) string {
 	switch {
 	case j.RangeBad != "":

@@ -151,18 +151,18 @@ func TestAlignBringsAllRangesToOneOffset(t *testing.T) {
 func TestAlignCatchesUpWithWhoeverWasFurthest(t *testing.T) {
 	w, ranged, p, part := aligning(t, rangeConfig())
 	known, _ := w.part(part).Frontier.High(keyrange.Whole())
-	var sharers []*client
+	var owners []*client
 	for _, c := range ranged {
 		if c.beat() == image.RebalanceInProgress {
 			c.rejoin()
 		}
 		if len(c.entries(part, 0, true, draining)) > 0 {
-			sharers = append(sharers, c)
+			owners = append(owners, c)
 		}
 	}
-	require.Greater(t, len(sharers), 1)
+	require.Greater(t, len(owners), 1)
 	further := known.Offset + 40
-	for i, c := range sharers {
+	for i, c := range owners {
 		offset := known.Offset
 		if i == 0 {
 			offset = further
@@ -172,8 +172,8 @@ func TestAlignCatchesUpWithWhoeverWasFurthest(t *testing.T) {
 	}
 	require.Equal(t, 0, w.part(part).Owners.Len())
 	require.Equal(t, image.None, p.beat(), "it waits")
-	require.Equal(t, image.None, sharers[0].beat(), "it is there already")
-	for _, c := range sharers[1:] {
+	require.Equal(t, image.None, owners[0].beat(), "it is there already")
+	for _, c := range owners[1:] {
 		require.Equal(t, image.RebalanceInProgress, c.beat())
 		c.rejoin()
 		e := c.entries(part, further, true, draining)

@@ -72,8 +72,8 @@ func (g *Group) assignmentFor(id string) *image.RangeAssignment {
 // stepShare is how many of the steps of a partition one member may use, so that all that share it fit into the bound.
 func (g *Group) stepShare(im *image.Group) int {
 	partitions := max(1, len(im.Ranges.Partitions))
-	sharers := min((len(im.Members)+partitions-1)/partitions+1, g.Config.MaxOwners, len(im.Members))
-	return min(max(1, g.Config.MaxSteps/max(1, sharers)), 1<<16-1)
+	owners := min((len(im.Members)+partitions-1)/partitions+1, g.Config.MaxOwners, len(im.Members))
+	return min(max(1, g.Config.MaxSteps/max(1, owners)), 1<<16-1)
 }
 
 // syncState is what the record does for a member that syncs.

@@ -1,7 +1,7 @@
 // Package sim plays the coordinator against a model of everything around it, in virtual time and from one seed: a log of
 // Kafka's topics, a network that delays, loses and repeats, range members and plain members that crash, pause and come
 // back, and a replicated log whose leader changes. After each step an oracle judges what clients did and what the image
-// of the group says (docs/architecture.md, "The oracle").
+// of the group says (oracle*.go).
 //
 // A run is a row of episodes. An [Episode] is a seed, a setting and a list of operations at given times; it decides all
 // that follows, so that a failing one can be played again and be shortened by leaving operations out. The random walk

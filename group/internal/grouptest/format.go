@@ -111,6 +111,7 @@ func codesText(codes []image.Code) string {
 	return s
 }
 
+// FormatRecord writes a record as the scripts show it.
 func FormatRecord(r image.Record) string {
 	switch r := r.(type) {
 	case *image.GroupMeta:

@@ -36,6 +36,7 @@ type World struct {
 	Out       strings.Builder
 }
 
+// NewWorld returns a world whose leader does not lead yet.
 func NewWorld(t testing.TB, cfg group.Config) *World {
 	t.Helper()
 	return &World{
@@ -48,6 +49,7 @@ func NewWorld(t testing.TB, cfg group.Config) *World {
 // Step gives the leader an event and takes what comes of it.
 func (w *World) Step(ev event.Event) { w.TakeEffects(w.Leader.Step(w.Now, ev)) }
 
+// TakeEffects checks the leader, notes its replies, and lands its proposals unless they are held.
 func (w *World) TakeEffects(fx event.Effects) {
 	w.T.Helper()
 	if err := w.Leader.Check(); err != nil {
@@ -102,6 +104,7 @@ func (w *World) Land(p event.Proposal) {
 	w.Step(event.Committed{Token: p.Token, Outcome: o})
 }
 
+// Apply applies a record on both machines and demands that they agree.
 func (w *World) Apply(r image.Record) image.Outcome {
 	w.T.Helper()
 	w.index++
@@ -168,6 +171,7 @@ func (w *World) Failover(committed bool) {
 	w.TakeEffects(w.Leader.Lead(w.Now))
 }
 
+// Request returns a new request id, whose answer is shown under the label.
 func (w *World) Request(label string) event.ReqID {
 	id := event.ReqID(len(w.Labels) + 1)
 	w.Labels[id] = label

@@ -13,6 +13,7 @@ import "github.com/coordinatord/coordinatord/group/image"
 // Kafka's Dead is not a state here: a group that is gone is not found.
 type State uint8
 
+// The states.
 const (
 	StateEmpty State = iota
 	StatePreparing
@@ -20,6 +21,7 @@ const (
 	StateStable
 )
 
+// StateCount is the number of states.
 const StateCount = int(StateStable) + 1
 
 // StateDead is what DescribeGroups says of a group that is missing.
