@@ -26,7 +26,7 @@ const (
 	RightsKafka RightsMode = "kafka" // Kafka's ACLs are enforced
 )
 
-// Permit implements wire.Upstream. Requests for which everything is known cost no allocation and no lock that connections share.
+// Permit implements wire.AuthorizingUpstream. Requests for which everything is known cost no allocation and no lock that connections share.
 func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Rights.Mode == RightsOff {
 		return wire.Permission{}, nil

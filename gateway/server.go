@@ -30,7 +30,8 @@ type Config struct {
 	SASL bool
 	// Principal returns the name of Kafka's user for whom a client's certificate stands. Clients do not log in then: the daemon does it
 	// for them, with delegation tokens. It takes SASL, and TLS that demands certificates. nil: clients log in by themselves.
-	Principal func(*x509.Certificate) (user string, err error)
+	// It is a pointer so that Config is comparable.
+	Principal *func(*x509.Certificate) (user string, err error)
 	// Rights says how it is decided what clients may do to groups. The zero value lets them do everything.
 	Rights Rights
 	// Wire holds the bounds of client connections.
@@ -281,7 +282,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	if user != "" {
 		up.certify(user)
 	}
-	c := wire.NewConn(&s.wire, nc, broker, up, local)
+	c := wire.NewAuthorizedConn(&s.wire, nc, broker, up, local)
 	if !s.add(c, up) {
 		c.Close()
 		return

@@ -100,7 +100,7 @@ func TestBrokersWithAWrongCertificate(t *testing.T) {
 	t.Cleanup(cluster.Close)
 	var trust atomic.Pointer[tls.Config]
 	trust.Store(a.client())
-	security := gateway.Security{Protocol: "SASL_SSL", Mechanism: "PLAIN", Username: "u", Password: "p", TLS: trust.Load}
+	security := gateway.Security{Protocol: "SASL_SSL", Mechanism: "PLAIN", Username: "u", Password: "p", TLS: new(trust.Load)}
 	s := newStandAt(t, cluster.ListenAddrs(), 1, localFunc(echo), func(c *gateway.Config) { c.SASL = true }, security)
 	ping := func() error { return s.client(login, kgo.RequestRetries(0)).Ping(t.Context()) }
 	require.NoError(t, ping())

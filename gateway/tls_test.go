@@ -62,7 +62,7 @@ func newTLSStand(t *testing.T, a issuer, edit func(*gateway.Config)) *stand {
 		if edit != nil {
 			edit(c)
 		}
-	}, gateway.Security{Protocol: "SASL_SSL", Mechanism: "PLAIN", Username: "u", Password: "p", TLS: func() *tls.Config { return a.client() }})
+	}, gateway.Security{Protocol: "SASL_SSL", Mechanism: "PLAIN", Username: "u", Password: "p", TLS: new(func() *tls.Config { return a.client() })})
 	s.cluster, s.access = cluster, []kgo.Opt{login, kgo.DialTLSConfig(a.client())}
 	waitForVersions(t, s)
 	return s

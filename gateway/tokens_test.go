@@ -183,7 +183,7 @@ func newCertified(t *testing.T, m *mint) certified {
 		c.SASL, c.TLS.Config, c.Wire.Log = true, a.server(), zap.New(core)
 		c.TLS.Config.ClientAuth, c.TLS.Config.ClientCAs = tls.RequireAndVerifyClientCert, a.Client().RootCAs
 		c.Rights = gateway.Rights{Mode: gateway.RightsKafka, Cache: testCache}
-		c.Principal = func(c *x509.Certificate) (string, error) { return c.Subject.CommonName, nil }
+		c.Principal = new(func(c *x509.Certificate) (string, error) { return c.Subject.CommonName, nil })
 	}, gateway.Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: "gateway", Password: "p"})
 	return certified{s, a, lines}
 }

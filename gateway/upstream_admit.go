@@ -31,7 +31,7 @@ func (s *Server) userOf(nc net.Conn) (string, error) {
 	if !ok || len(c.ConnectionState().PeerCertificates) == 0 {
 		return "", errNoCertificate
 	}
-	return s.cfg.Principal(c.ConnectionState().PeerCertificates[0])
+	return (*s.cfg.Principal)(c.ConnectionState().PeerCertificates[0])
 }
 
 // certify has the upstream log in as a user.

@@ -197,7 +197,7 @@ func Present(topics []event.FetchedTopic, known Lookup) []event.FetchedTopic {
 	return slices.DeleteFunc(topics, func(t event.FetchedTopic) bool {
 		now, ok := known.ByName(t.Topic)
 		if !ok {
-			return known.Deleted(t.ID)
+			return isDeleted(known, t.ID)
 		}
 		return t.ID != noTopicID && now.ID != noTopicID && now.ID != t.ID
 	})
@@ -206,7 +206,7 @@ func Present(topics []event.FetchedTopic, known Lookup) []event.FetchedTopic {
 // hideDeleted says of topics that were asked for and that are deleted that nothing is committed.
 func hideDeleted(topics []event.FetchedTopic, known Lookup) {
 	for i := range topics {
-		if _, ok := known.ByName(topics[i].Topic); ok || !known.Deleted(topics[i].ID) {
+		if _, ok := known.ByName(topics[i].Topic); ok || !isDeleted(known, topics[i].ID) {
 			continue
 		}
 		for j := range topics[i].Partitions {

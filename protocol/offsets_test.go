@@ -379,7 +379,10 @@ func TestTopicsThatHaveAged(t *testing.T) {
 		version int16
 	}{{commit, 8}, {commit, 10}, {single, 7}, {batched, 8}, {batched, 10}} {
 		req := translate(t, tc.msg, tc.version).(NamingRequest)
-		names, ids := req.Aged(known, func(name string) bool { return name == "orders" })
+		question := questionOf(req.(Questioner), false)
+		fresh := func(name string) bool { return name == "orders" }
+		names, ids := question.Stale(known, fresh)
+		require.Equal(t, names, req.Aged(fresh))
 		if tc.version < 10 {
 			require.Equal(t, []string{"audit"}, names)
 			require.Nil(t, ids)
@@ -387,7 +390,7 @@ func TestTopicsThatHaveAged(t *testing.T) {
 			require.Nil(t, names)
 			require.Equal(t, []image.TopicID{audit.ID}, ids)
 		}
-		names, ids = req.Aged(known, func(string) bool { return true })
+		names, ids = question.Stale(known, func(string) bool { return true })
 		require.Nil(t, names)
 		require.Nil(t, ids)
 	}

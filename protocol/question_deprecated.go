@@ -49,8 +49,8 @@ type EndsRequest interface {
 // Deprecated: use [Questioner].
 type NamingRequest interface {
 	TopicRequest
-	// Aged returns the topics of the request that fresh is false for, in the way in which the request names them.
-	Aged(known Lookup, fresh func(name string) bool) (names []string, ids []image.TopicID)
+	// Aged returns the names of the request that fresh is false for; nil for a request that goes by ids.
+	Aged(fresh func(name string) bool) (names []string)
 }
 
 // FetchRequest is a [NamingRequest] that asks for committed offsets.
@@ -68,6 +68,15 @@ func questionOf(r Questioner, isRange bool) *Question {
 	return q
 }
 
+func (q *Question) staleNames(fresh func(name string) bool) (names []string) {
+	for _, r := range q.Topics {
+		if r.ID == noTopicID && !fresh(r.Name) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
 func (c *offsetCommit) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(c, c.inRangeGroup).Missing(known)
 }
@@ -76,8 +85,8 @@ func (c *offsetCommit) Resolve(known Lookup, absent image.Code) {
 	c.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (c *offsetCommit) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
-	return questionOf(c, c.inRangeGroup).Stale(known, fresh)
+func (c *offsetCommit) Aged(fresh func(name string) bool) []string {
+	return questionOf(c, c.inRangeGroup).staleNames(fresh)
 }
 
 func (c *offsetCommit) Group() string { return c.msg.Group }
@@ -109,8 +118,8 @@ func (f *offsetFetch) Resolve(known Lookup, absent image.Code) {
 	f.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (f *offsetFetch) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
-	return questionOf(f, false).Stale(known, fresh)
+func (f *offsetFetch) Aged(fresh func(name string) bool) []string {
+	return questionOf(f, false).staleNames(fresh)
 }
 
 func (f *offsetFetch) Whole() []string { return questionOf(f, false).WholeGroups }
@@ -123,8 +132,8 @@ func (j *joinGroup) Resolve(known Lookup, absent image.Code) {
 	j.Accept(Answer{Topics: known, Absent: absent})
 }
 
-func (j *joinGroup) Aged(known Lookup, fresh func(name string) bool) ([]string, []image.TopicID) {
-	return questionOf(j, j.inRangeGroup).Stale(known, fresh)
+func (j *joinGroup) Aged(fresh func(name string) bool) []string {
+	return questionOf(j, j.inRangeGroup).staleNames(fresh)
 }
 
 func (j *joinGroup) Group() string { return j.ev.Group }

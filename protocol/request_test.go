@@ -33,8 +33,6 @@ func (ts topics) ByName(name string) (Topic, bool) {
 	return Topic{}, false
 }
 
-func (topics) Deleted(image.TopicID) bool { return false }
-
 func (ts topics) ByID(id image.TopicID) (Topic, bool) {
 	for _, t := range ts {
 		if t.ID == id {

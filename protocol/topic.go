@@ -13,6 +13,11 @@ type Topic struct {
 type Lookup interface {
 	ByName(name string) (Topic, bool)
 	ByID(id image.TopicID) (Topic, bool)
+}
+
+// DeletedLookup is a [Lookup] that also knows of deletions. With a plain Lookup no topic counts as deleted.
+type DeletedLookup interface {
+	Lookup
 	// Deleted says that Kafka has no topic of this id any more. What groups committed for it may still be kept.
 	Deleted(id image.TopicID) bool
 }
@@ -25,4 +30,9 @@ func byID(known Lookup, id image.TopicID) (Topic, bool) {
 		return Topic{}, false // topics of brokers without ids all have it
 	}
 	return known.ByID(id)
+}
+
+func isDeleted(known Lookup, id image.TopicID) bool {
+	d, ok := known.(DeletedLookup)
+	return ok && d.Deleted(id)
 }

@@ -16,7 +16,7 @@ import (
 type Conn struct {
 	cfg        *Config
 	nc         net.Conn
-	up         Upstream
+	up         AuthorizingUpstream
 	local      Local
 	broker     int32
 	host       string
@@ -49,8 +49,17 @@ type Conn struct {
 var errClosing = errors.New("the connection is closed")
 
 // NewConn returns the loop of nc, which Run drives. broker is the id of the broker whose port nc came in on, -1 for the
-// bootstrap port. cfg has passed through [Config.Defaults].
+// bootstrap port. cfg has passed through [Config.Defaults]. Unless up is an [AuthorizingUpstream], every request is permitted.
 func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *Conn {
+	authorizing, ok := up.(AuthorizingUpstream)
+	if !ok {
+		authorizing = permitAll{up}
+	}
+	return NewAuthorizedConn(cfg, nc, broker, authorizing, local)
+}
+
+// NewAuthorizedConn is [NewConn] for callers that depend on authorization: an upstream without Permit does not compile.
+func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
 	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker, host: hostOf(nc.RemoteAddr())}
 	c.change.L, c.ready.L = &c.mu, &c.mu
 	c.rd = NewReader(nc, c.beforeWait)

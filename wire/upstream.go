@@ -60,7 +60,7 @@ type Permission struct {
 	Finish func(resp kmsg.Response) (kmsg.Response, error)
 }
 
-// Upstream is the broker behind one connection. Route, Look, Permit, Connect, Refusable, Refuse, Send, SendFrom and Flush are called by
+// Upstream is the broker behind one connection. Route, Look, Connect, Refusable, Refuse, Send, SendFrom and Flush are called by
 // the goroutine that reads from the client, Receive and Review by the one that writes to it, Close by either.
 //
 // Every error closes the client's connection, after the answers to what was asked before, except one of Connect for a
@@ -71,8 +71,6 @@ type Upstream interface {
 	// Look decides on a request by its body, which it may keep. It may wait: nothing more is read from the client meanwhile, as
 	// Kafka reads nothing from a connection whose request it works on.
 	Look(h Header, body []byte) (Verdict, error)
-	// Permit authorizes a request for Local, and may cut Msg and Body down to the permitted part. Like Look, it may wait.
-	Permit(req *Request) (Permission, error)
 	// Connect sees to it that there is a connection to the broker; the bytes of the request follow through Send. answered
 	// is false if the broker will not respond (acks=0).
 	Connect(h Header, answered bool) error
@@ -95,3 +93,14 @@ type Upstream interface {
 	// Close ends a Receive or Send that waits and closes the connection to the broker, if there is one.
 	Close()
 }
+
+// AuthorizingUpstream is an [Upstream] that also decides what a client may ask of Local. The goroutine that reads from the client calls Permit.
+type AuthorizingUpstream interface {
+	Upstream
+	// Permit authorizes a request for Local, and may cut Msg and Body down to the permitted part. Like Look, it may wait.
+	Permit(req *Request) (Permission, error)
+}
+
+type permitAll struct{ Upstream }
+
+func (permitAll) Permit(*Request) (Permission, error) { return Permission{}, nil }

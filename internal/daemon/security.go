@@ -31,7 +31,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 		if err != nil {
 			return out, err
 		}
-		out.PasswordFrom = password.Value
+		out.PasswordFrom = new(password.Value)
 	}
 	if s.OAuthTokenFile != "" { // it need not be there yet: the gateway reads it at every login
 		if err := certs.Guarded(s.OAuthTokenFile); err != nil && !lax {
@@ -56,7 +56,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 		}
 	}
 	name := s.TLSServerName
-	out.TLS = func() *tls.Config {
+	out.TLS = new(func() *tls.Config {
 		c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name}
 		if from != nil {
 			c.RootCAs = from.Pool()
@@ -65,7 +65,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 			c.Certificates = []tls.Certificate{*pair.Certificate()}
 		}
 		return c
-	}
+	})
 	return out, nil
 }
 

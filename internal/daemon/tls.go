@@ -84,7 +84,7 @@ func (t *ClientTLS) validatePrincipal() error {
 }
 
 // principal returns what says which of Kafka's users a client is; nil: clients log in.
-func (t *ClientTLS) principal() func(*x509.Certificate) (string, error) {
+func (t *ClientTLS) principal() *func(*x509.Certificate) (string, error) {
 	if t.ClientPrincipal != principalCertificate {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (t *ClientTLS) principal() func(*x509.Certificate) (string, error) {
 	if err != nil {
 		panic(fmt.Sprintf("the mapping rules were validated, but: %v", err))
 	}
-	return func(c *x509.Certificate) (string, error) { return rules.User(c.RawSubject) }
+	return new(func(c *x509.Certificate) (string, error) { return rules.User(c.RawSubject) })
 }
 
 // open reads the files. Both are read again when they change.

@@ -49,7 +49,7 @@ func (r *Resolver) upToDate(q *protocol.Question) bool {
 	return true
 }
 
-func (r *Resolver) knownOrImage() protocol.Lookup { return either{r.known, r.cfg.Image} }
+func (r *Resolver) knownOrImage() protocol.DeletedLookup { return either{r.known, r.cfg.Image} }
 
 // askMissing asks Kafka for the topics that the cache lacks. It reports whether the cache is definite afterwards.
 func (r *Resolver) askMissing(q *protocol.Question) bool {
@@ -85,7 +85,7 @@ func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
 }
 
 // either looks into the first, then into the second.
-type either struct{ first, second protocol.Lookup }
+type either struct{ first, second protocol.DeletedLookup }
 
 func (e either) ByName(name string) (Topic, bool) {
 	if t, ok := e.first.ByName(name); ok {

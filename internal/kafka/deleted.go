@@ -15,7 +15,7 @@ type kafkaTopics struct {
 	deleted deletedTopics
 }
 
-// Deleted implements [protocol.Lookup].
+// Deleted implements [protocol.DeletedLookup].
 func (k *kafkaTopics) Deleted(id image.TopicID) bool {
 	if !k.deleted.has(id) {
 		return false

@@ -36,7 +36,7 @@ func (t *ImageTopics) ByID(id image.TopicID) (Topic, bool) {
 	return topic, ok
 }
 
-// Deleted implements [protocol.Lookup]: what has been dropped is not there any more.
+// Deleted implements [protocol.DeletedLookup]: what has been dropped is not there any more.
 func (t *ImageTopics) Deleted(image.TopicID) bool { return false }
 
 // Applied follows what a record does to the image.

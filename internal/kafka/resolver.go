@@ -148,4 +148,4 @@ func (r *Resolver) Run() {
 }
 
 // Known returns the cached topics.
-func (r *Resolver) Known() protocol.Lookup { return r.known }
+func (r *Resolver) Known() protocol.DeletedLookup { return r.known }

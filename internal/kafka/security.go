@@ -17,18 +17,19 @@ import (
 )
 
 // Security says how the daemon's own client logs in to Kafka. Clients that are passed through log in by themselves.
+// The functions are pointers so that the struct is comparable, as gateway.Security has to be.
 type Security struct {
 	// Protocol is Kafka's security.protocol: PLAINTEXT (also when empty), SSL, SASL_PLAINTEXT or SASL_SSL.
 	Protocol string
 	// TLS returns how connections to Kafka are encrypted, those of clients too; it is asked for each of them. nil: with the system's
 	// authorities. PLAINTEXT and SASL_PLAINTEXT do not use it.
-	TLS func() *tls.Config
+	TLS *func() *tls.Config
 	// Mechanism is Kafka's sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.
 	Mechanism string
 	Username  string // PLAIN and SCRAM
 	Password  string // PLAIN and SCRAM
 	// PasswordFrom is asked for the password at every login, so that it can change; nil: it is Password.
-	PasswordFrom func() string
+	PasswordFrom *func() string
 	// Token is the bearer token of OAUTHBEARER. TokenFile names a file to read it from at every login instead, so that
 	// something else can renew it.
 	Token     string
@@ -46,7 +47,7 @@ func (s Security) TLSConfig() *tls.Config {
 	case s.TLS == nil:
 		return &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	return s.TLS()
+	return (*s.TLS)()
 }
 
 // ClientOptions returns what a client of the same cluster needs to log in as the daemon's own client does; none for
@@ -109,7 +110,7 @@ func (s Security) mechanism() (sasl.Mechanism, error) {
 
 func (s Security) password() string {
 	if s.PasswordFrom != nil {
-		return s.PasswordFrom()
+		return (*s.PasswordFrom)()
 	}
 	return s.Password
 }
