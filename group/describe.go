@@ -55,6 +55,9 @@ func (m *Machine) described(name string, version int16) event.DescribedGroup {
 		return d
 	}
 	d := event.DescribedGroup{Group: name, State: kind.StateEmpty.String(), ProtocolType: im.ProtocolType, Generation: im.Generation}
+	for i := range im.Staged {
+		d.Staged = append(d.Staged, im.Staged[i].Clone())
+	}
 	if k := m.reader(im); k != nil {
 		k.Describe(&d)
 	}

@@ -121,7 +121,7 @@ func (m *Machine) sweepGroup(im *image.Group) {
 	}
 	empty := m.stateOf(im) == kind.StateEmpty
 	topics, count, newest := m.expired(im)
-	if count == 0 && (!empty || len(im.Topics) > 0) {
+	if count == 0 && (!empty || len(im.Topics) > 0 || im.Staged != nil) {
 		return
 	}
 	if g == nil {

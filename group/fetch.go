@@ -39,6 +39,9 @@ func (m *Machine) fetch(f *event.Fetch) {
 				}
 			}
 		}
+		if f.RequireStable && im != nil && im.Staged != nil {
+			hideUnstable(im, to.Topics)
+		}
 	}
 	m.reign.Reply(f.Req, r)
 }

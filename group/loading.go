@@ -34,6 +34,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, event.LeaveResult{Code: noGroup(ev.Group, code)})
 	case *event.Commit:
 		m.reign.Reply(ev.Req, kind.CommitResult(code))
+	case *event.TxnCommit:
+		m.reign.Reply(ev.Req, kind.CommitResult(noGroup(ev.Group, code)))
 	case event.Fetch:
 		r := event.FetchResult{Groups: make([]event.FetchedGroup, len(ev.Groups))}
 		for i := range ev.Groups {

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/build"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Machine is the coordinator of all groups of a shard. It is not safe for concurrent use: one goroutine owns it.
@@ -51,6 +52,9 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 		if len(im.Members) > 0 {
 			m.wake(im.Name)
 		}
+	}
+	if plant.StagedLost {
+		m.plantStagedLost()
 	}
 	return m.end()
 }
@@ -117,6 +121,10 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.topicSeen(&ev)
 	case event.TopicGone:
 		m.topicGone(&ev)
+	case *event.TxnCommit:
+		m.txnCommit(ev)
+	case event.TxnsEnded:
+		m.txnsEnded(ev.Decisions)
 	case event.Rest:
 		m.rest(&ev)
 	case event.Tick:

@@ -12,23 +12,42 @@ func (g *Group) Commit(c *event.Commit) {
 		g.CommitWithoutMembers(g.Image, c)
 		return
 	}
-	mb, code := g.Find(c.MemberID, c.InstanceID)
-	switch {
-	case code != image.None:
-	case c.Generation != g.Generation && !mb.stillUses(c.Generation):
-		code = image.IllegalGeneration
+	switch mb := g.committer(c); {
+	case mb == nil:
 	case g.State == kind.StateCompleting:
-		code = image.RebalanceInProgress
+		g.Reply(c.Req, kind.CommitResult(image.RebalanceInProgress))
+	default:
+		g.Renew(&mb.Member)
+		g.CommitOffsets(g.Name, c, g.guard(mb, c))
+	}
+}
+
+// TxnCommit takes a TxnOffsetCommit (key 28). As in Kafka, it passes during a rebalance and without a member, and renews no session.
+func (g *Group) TxnCommit(c *event.TxnCommit) {
+	if g.Image == nil || g.State == kind.StateEmpty || c.Anonymous() {
+		g.StageWithoutMembers(g.Image, c)
+	} else if mb := g.committer(&c.Commit); mb != nil {
+		g.StageOffsets(c, g.guard(mb, &c.Commit))
+	}
+}
+
+// committer returns the member that sends a commit, or refuses the commit and returns nil.
+func (g *Group) committer(c *event.Commit) *member {
+	mb, code := g.Find(c.MemberID, c.InstanceID)
+	if code == image.None && c.Generation != g.Generation && !mb.stillUses(c.Generation) {
+		code = image.IllegalGeneration
 	}
 	if code != image.None {
 		g.NoticeFenced(code, c.Generation, c.MemberID, "commit")
 		g.Reply(c.Req, kind.CommitResult(code))
-		return
+		return nil
 	}
-	g.Renew(&mb.Member)
-	guard := image.Guard{Generation: g.Generation}
-	if mb.durable {
-		guard.MemberID, guard.InstanceID = mb.ID, c.InstanceID
+	return mb
+}
+
+func (g *Group) guard(mb *member, c *event.Commit) image.Guard {
+	if !mb.durable {
+		return image.Guard{Generation: g.Generation}
 	}
-	g.CommitOffsets(g.Name, c, guard)
+	return image.Guard{Generation: g.Generation, MemberID: mb.ID, InstanceID: c.InstanceID}
 }

@@ -33,6 +33,7 @@ const (
 	OffsetsExpired      NoticeKind = "offsets expired"
 	OffsetsDeleted      NoticeKind = "offsets deleted"
 	TopicOffsetsDropped NoticeKind = "topic offsets dropped"
+	StagedDropped       NoticeKind = "staged offsets dropped"
 
 	RangeGroupBegun     NoticeKind = "group is shared" // the text is the value of a metric's label
 	RangeGroupEnded     NoticeKind = "group is classic again"

@@ -125,6 +125,7 @@ type DescribedGroup struct {
 	Leader       string // likewise
 	Members      []DescribedMember
 	Shared       *RangeDescription // of a range group; for the operator's view
+	Staged       []image.Staged    // offsets of undecided transactions; likewise
 }
 
 // DescribeResult answers [Describe], in the request's order.

@@ -36,6 +36,10 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyRangeCommit(r)
 	case *OffsetRest:
 		o = st.applyRest(r)
+	case *TxnStage:
+		o = st.applyTxnStage(r)
+	case *TxnEnd:
+		o = st.applyTxnEnd(r)
 	case *GroupImage:
 		st.applyImage(r)
 	}
@@ -119,6 +123,9 @@ func (st *State) applyImage(r *GroupImage) {
 	if r.Shared != nil {
 		st.restoreRanges(im, r.Shared, r.Meta.StateTime)
 	}
+	for i := range r.Staged {
+		st.addStaged(im, r.Staged[i].Clone())
+	}
 }
 
 // guard tells whether a commit is still what its group would accept.
@@ -166,6 +173,9 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 	}
 	if im == nil {
 		im = st.imageOf(r.Group)
+	}
+	if im.Staged != nil {
+		im.overtakeOffsets(r.Topics...)
 	}
 	refused := false
 	for i := range r.Topics {
@@ -272,11 +282,14 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	if im == nil {
 		return Outcome{Code: GroupIDNotFound, Stale: true}
 	}
-	removed := 0
+	if !r.Expired {
+		st.unstagePartitions(im, r.Topics)
+	}
+	removed, unstable := 0, im.Unstable()
 	for i := range r.Topics {
 		for _, o := range slices.Clone(im.OffsetsNamed(r.Topics[i].Topic)) {
 			for _, partition := range r.Topics[i].Partitions {
-				if p, ok := o.Get(partition); !ok || r.Expired && p.CommitTime > r.Before {
+				if p, ok := o.Get(partition); !ok || r.Expired && p.CommitTime > r.Before || unstable(o.Topic.Name, partition) {
 					continue
 				}
 				o.remove(partition)
@@ -290,7 +303,7 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	if removed > 0 {
 		st.touch(im)
 	}
-	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 {
+	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 && im.Staged == nil {
 		st.dropImage(im)
 	}
 	return Outcome{Removed: removed}
@@ -333,6 +346,7 @@ func (st *State) adoptID(im *Group, t *Topic) {
 }
 
 func (st *State) applyTopicDrop(r *TopicDrop) Outcome {
+	st.unstageTopic(r.Name, r.ID)
 	removed := 0
 	for _, im := range st.order {
 		if at, ok := im.TopicIndex(r.Name, r.ID); ok {

@@ -32,6 +32,7 @@ const (
 	GroupSubscribedToTopic    Code = 86
 	UnstableOffsetCommit      Code = 88
 	UnknownTopicID            Code = 100
+	TransactionAbortable      Code = 120
 )
 
 // String returns Kafka's name of the code.
@@ -87,6 +88,8 @@ func (c Code) String() string {
 		return "UNSTABLE_OFFSET_COMMIT"
 	case UnknownTopicID:
 		return "UNKNOWN_TOPIC_ID"
+	case TransactionAbortable:
+		return "TRANSACTION_ABORTABLE"
 	default:
 		return "code " + strconv.Itoa(int(c))
 	}

@@ -34,6 +34,9 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
 	case *GroupImage:
+		if len(r.Staged) > 0 {
+			return appendStagedImage(append(dst, codec.Format, codec.KindStagedImage), r)
+		}
 		if r.Shared != nil {
 			dst = appendGroupImage(append(dst, codec.Format, codec.KindRangeImage), r)
 			return appendRangeImage(dst, r.Shared)
@@ -43,6 +46,10 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendRangeUpdate(append(dst, codec.Format, codec.KindRangeUpdate), r)
 	case *RangeCommit:
 		return appendRangeCommit(append(dst, codec.Format, codec.KindRangeCommit), r)
+	case *TxnStage:
+		return appendRangeCommit(appendTxn(append(dst, codec.Format, codec.KindTxnStage), &r.Txn), &r.Commit)
+	case *TxnEnd:
+		return appendTxnEnd(append(dst, codec.Format, codec.KindTxnEnd), r)
 	case *OffsetRest:
 		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
 	}
@@ -101,6 +108,12 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readRangeUpdate(&r)
 	case codec.KindRangeCommit:
 		rec = readRangeCommit(&r)
+	case codec.KindTxnStage:
+		rec = &TxnStage{Txn: readTxn(&r), Commit: *readRangeCommit(&r)}
+	case codec.KindTxnEnd:
+		rec = readTxnEnd(&r)
+	case codec.KindStagedImage:
+		rec = readStagedImage(&r)
 	case codec.KindOffsetRest:
 		rec = readOffsetRest(&r)
 	default:

@@ -88,6 +88,7 @@ func samples() map[string]Record {
 		}, {Name: "empty"}}},
 	}
 	maps.Copy(all, sharedSamples(id, &meta))
+	maps.Copy(all, txnSamples(id, all))
 	return all
 }
 
@@ -112,7 +113,11 @@ func newOfKind(kind string) Record {
 		return new(TopicUpsert)
 	case "TopicDrop":
 		return new(TopicDrop)
-	case "GroupImage":
+	case "TxnStage":
+		return new(TxnStage)
+	case "TxnEnd":
+		return new(TxnEnd)
+	case "GroupImage", "StagedImage":
 		return new(GroupImage)
 	case "SharedUpdate":
 		return new(RangeUpdate)
@@ -125,6 +130,9 @@ func newOfKind(kind string) Record {
 }
 
 func kindOf(r Record) string {
+	if g, ok := r.(*GroupImage); ok && g.Staged != nil {
+		return "StagedImage"
+	}
 	if g, ok := r.(*GroupImage); ok && g.Shared != nil {
 		return "SharedImage"
 	}
@@ -167,7 +175,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 11, "a golden record of each kind")
+	require.Len(t, seen, 14, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

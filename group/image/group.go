@@ -15,6 +15,7 @@ type Group struct {
 	Members      []MemberImage
 	Topics       []*Offsets // sorted by name and id
 	Ranges       *Ranges    // nil: the group never was a range group
+	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
 
 	index map[string]int // of Members by id; nil while they are few
 	place int            // in State.order
@@ -115,7 +116,7 @@ func (im *Group) fill(r *GroupImage) {
 		})
 	}
 	r.Topics = topics
-	r.Shared = im.Ranges.image()
+	r.Shared, r.Staged = im.Ranges.image(), im.Staged
 }
 
 // Refusal is what a member is told that the image no longer has: whether it may come back, or has been replaced.

@@ -51,6 +51,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.Shared != nil {
 		h.ranges(r.Shared)
 	}
+	if r.Staged != nil {
+		h.bytes(appendStaged(nil, r.Staged))
+	}
 }
 
 func (h hasher) ranges(r *RangeImage) {

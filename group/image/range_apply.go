@@ -159,6 +159,9 @@ func (s *Ranges) putMember(from *RangeMember, unused keyrange.Worker) {
 		ResetAge:    from.ResetAge,
 		Workers:     s.numberWorkers(at, from.Workers, old.Workers, unused),
 	}
+	if replaced >= 0 {
+		s.freeUndecided(s.Members[at].Workers)
+	}
 	s.Generation = max(s.Generation, from.Generation)
 }
 

@@ -30,6 +30,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	case ChangeCarve:
 		return p.carve(c, lease)
 	case ChangeLower:
+		im.lowerStaged(p, keyrange.Whole(), c.Position)
 		if p.Frontier.Lower(c.Range, c.Position) {
 			st.storeLowWatermark(im, p, now, "")
 		}

@@ -69,6 +69,9 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 		if plant.DroppedStep || plant.MergeHigher {
 			plantCap(&p.Frontier, r.MaxSteps)
 		}
+		if im.Staged != nil {
+			im.overtakeRanges(mb, p, c)
+		}
 		p.Frontier.Cap(r.MaxSteps)
 		st.storeLowWatermark(im, p, r.CommitTime, metadata)
 	}
@@ -207,16 +210,7 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 		return code
 	}
 	if mb.Plain {
-		last := p.PlainAt
-		if last < 0 {
-			last = p.Frontier.LowWatermark().Offset
-		}
-		if c.Position.Offset < last {
-			p.Frontier.Reset(keyrange.Whole(), c.Position)
-		} else {
-			p.Frontier.Raise(keyrange.Whole(), c.Position)
-		}
-		p.PlainAt = c.Position.Offset
+		p.moveWhole(c.Position)
 		return None
 	}
 	covered := false
@@ -230,6 +224,20 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 		return RebalanceInProgress
 	}
 	return None
+}
+
+// moveWhole takes a plain member's offset of the whole partition.
+func (p *PartitionImage) moveWhole(to keyrange.Position) {
+	last := p.PlainAt
+	if last < 0 {
+		last = p.Frontier.LowWatermark().Offset
+	}
+	if to.Offset < last {
+		p.Frontier.Reset(keyrange.Whole(), to)
+	} else {
+		p.Frontier.Raise(keyrange.Whole(), to)
+	}
+	p.PlainAt = to.Offset
 }
 
 // applyStrayCommit takes a commit that was decided on while the group was a range group, or that creates a group: its plain
@@ -253,6 +261,7 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 				plain := OffsetTopic{Name: t.Name, ID: t.ID, Partitions: []OffsetPartition{{
 					Partition: c.Partition, LeaderEpoch: c.Position.LeaderEpoch, Offset: c.Position.Offset, Metadata: c.Metadata,
 				}}}
+				im.overtakeOffsets(plain)
 				if !st.putTopic(im, &plain, r.CommitTime, -1, r.Guard.Simple) {
 					out.partition(UnknownTopicOrPartition)
 				}

@@ -36,6 +36,7 @@ func (st *State) storeLowWatermark(im *Group, p *PartitionImage, now int64, meta
 // closePartition forgets a partition and its offset.
 func (st *State) closePartition(im *Group, p *PartitionImage) {
 	topic, id, partition := p.Topic, p.ID, p.Partition
+	st.unstagePartitions(im, []PartitionSet{{Topic: topic, Partitions: []int32{partition}}})
 	im.dropFrontier(topic, id, partition)
 	place, ok := im.TopicIndex(topic, id)
 	if !ok {

@@ -118,6 +118,7 @@ type GroupImage struct {
 	Meta   GroupMeta // Sequence is the image's own
 	Topics []StoredTopic
 	Shared *RangeImage // nil: the group never was a range group, or nothing is left of that
+	Staged []Staged
 }
 
 // Outcome is what Apply says of a record. For a record with partitions, Partitions is nil when all have the code Code.

@@ -19,6 +19,9 @@ type State struct {
 	withoutID    int // topics of groups that are held under the zero id
 	topicChanges uint64
 
+	staging       []*Group // those with staged offsets
+	stagedChanges uint64
+
 	dirty       []string // names of groups
 	dirtyTopics []string
 	scratch     GroupImage
@@ -64,6 +67,9 @@ func (st *State) imageOf(name string) *Group {
 
 // dropImage removes a group and returns how many offsets it had.
 func (st *State) dropImage(im *Group) int {
+	if im.Staged != nil {
+		st.keepStaged(im, nil)
+	}
 	removed := 0
 	for _, o := range im.Topics {
 		removed += o.count

@@ -4,6 +4,7 @@ package image
 // was deleted says nothing about the next one of the name, and goes. No such group had members when the record was proposed, and one that has
 // formed since has not been told an offset yet: its generation comes later in the log.
 func (st *State) applyViewUpdate(r *ViewUpdate) Outcome {
+	st.unstageTopic(r.Name, r.From)
 	carried := 0
 	for _, im := range st.order {
 		if at, ok := im.TopicIndex(r.Name, r.From); ok {

@@ -11,13 +11,8 @@ import (
 
 // Commit takes an OffsetCommit (key 8). Each range is checked again when the record is applied, against what is held by then.
 func (g *Group) Commit(c *event.Commit) {
-	mb, code := g.findMember(c.MemberID, c.InstanceID)
-	if code == image.None && !mb.inGeneration(c.Generation) {
-		code = image.IllegalGeneration
-	}
-	if code != image.None {
-		g.NoticeFenced(code, c.Generation, c.MemberID, "commit")
-		g.Reply(c.Req, kind.CommitResult(code))
+	mb := g.committer(c)
+	if mb == nil {
 		return
 	}
 	g.Renew(&mb.Member)
@@ -31,6 +26,20 @@ func (g *Group) Commit(c *event.Commit) {
 		then = &kind.Waiter{Landed: g.released}
 	}
 	g.AwaitCommit(g.Propose(r, then), g.Name, c, codes)
+}
+
+// committer returns the member that sends a commit, or refuses the commit and returns nil.
+func (g *Group) committer(c *event.Commit) *member {
+	mb, code := g.findMember(c.MemberID, c.InstanceID)
+	if code == image.None && !mb.inGeneration(c.Generation) {
+		code = image.IllegalGeneration
+	}
+	if code != image.None {
+		g.NoticeFenced(code, c.Generation, c.MemberID, "commit")
+		g.Reply(c.Req, kind.CommitResult(code))
+		return nil
+	}
+	return mb
 }
 
 // released passes on the ranges that a commit has given back.

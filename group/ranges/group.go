@@ -24,6 +24,7 @@ type Group struct {
 	structure  uint64 // grows with each change on which the target depends
 	version    uint64 // grows with each change on which reconcile depends
 	reconciled uint64 // the version that was reconciled last
+	withheldAt uint64 // the image's StagedChanges when a range was last withheld for a transaction; 0: none is
 	workers    map[keyrange.Worker]*member
 
 	waiting []*joining // range members that wait for the conversion

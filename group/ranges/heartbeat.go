@@ -17,7 +17,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.IllegalGeneration
 	}
 	g.Renew(&mb.Member)
-	if !g.Busy && (g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges()) {
+	if !g.Busy && (g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()) {
 		g.Proceed()
 		if g.ByID[mb.ID] != mb {
 			return g.Image.Refusal(mb.Instance) // a record that was reported as failed has removed or replaced it

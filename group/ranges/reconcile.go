@@ -10,6 +10,10 @@ import (
 // group has to do whoever syncs (dueChanges).
 func (g *Group) reconcile() {
 	im := g.Image
+	if g.verdictMayHaveCome() {
+		g.withheldAt = 0
+		g.version++
+	}
 	if g.reconciled == g.version {
 		return
 	}
@@ -84,7 +88,9 @@ func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces
 	free, gives := true, false
 	overlay(pi, pieces, func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
 		if owner.Free() {
-			if mb := g.workers[target]; mb != nil && whole == nil {
+			if g.awaitsVerdict(key, r) {
+				free = false
+			} else if mb := g.workers[target]; mb != nil && whole == nil {
 				mb.get = true
 			}
 			return

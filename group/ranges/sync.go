@@ -177,6 +177,9 @@ func (c *composer) syncPartition(by map[keyrange.Worker]*syncState, i int, key p
 // grantFree lets the record grant what is free. A plain member takes a partition as a whole, and when all of it is where it
 // is to be; until then what is free is kept for it, or brought there.
 func (c *composer) grantFree(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage, r keyrange.Range, target keyrange.Worker) {
+	if c.g.awaitsVerdict(key, r) {
+		return
+	}
 	mb := c.g.workers[target]
 	if mb == nil || !mb.plain {
 		if st := by[target]; st != nil {
@@ -207,6 +210,9 @@ func (c *composer) drain(st *syncState, key partKey, r keyrange.Range, w keyrang
 
 // grantWhole lets the record grant a partition that it opens to the members that sync.
 func (c *composer) grantWhole(by map[keyrange.Worker]*syncState, i int, key partKey) {
+	if c.g.awaitsVerdict(key, keyrange.Whole()) {
+		return
+	}
 	for _, p := range c.g.target.pieces[i] {
 		if st := by[p.Worker]; st != nil && (!st.mb.plain || p.Range == keyrange.Whole()) {
 			c.grant(st, key, p.Range, p.Worker)

@@ -21,6 +21,13 @@ const (
 	StartAboveFrontier = false // starts a range one offset above its frontier
 )
 
+// Faults of transactions, which `make sim-selftest` must find.
+const (
+	OlderMarker = false // lets a marker below the floor decide staged offsets
+	PlainUndone = false // lets staged offsets replace a commit that was received later
+	StagedLost  = false // drops staged offsets at an election
+)
+
 // Deviations from Kafka, which the self-test of interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND

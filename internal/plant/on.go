@@ -17,6 +17,10 @@ var (
 	ResurrectedLease   = named("resurrected_lease")
 	StartAboveFrontier = named("start_above_frontier")
 
+	OlderMarker = named("older_marker")
+	PlainUndone = named("plain_undone")
+	StagedLost  = named("staged_lost")
+
 	FetchMissingGroup   = named("fetch_missing_group")
 	FollowerRejoin      = named("follower_rejoin")
 	HeartbeatCompleting = named("hb_completing")

@@ -24,6 +24,7 @@ type Kind interface {
 	Heartbeat(memberID string, instance *string, generation int32) image.Code
 	Leave(l *event.Leave)
 	Commit(c *event.Commit)
+	TxnCommit(c *event.TxnCommit)
 	// Vouch renews the session of a member whose join waits for a conversion, or says why there is no such member.
 	Vouch(memberID string, instance *string) image.Code
 

@@ -1,0 +1,175 @@
+package image
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// MaxStaged is how many undecided TxnStage records a group holds. Further ones are refused with a code that clients retry.
+const MaxStaged = 1 << 16
+
+func (st *State) applyTxnStage(r *TxnStage) Outcome {
+	c := &r.Commit
+	im := st.groups[c.Group]
+	mb, code := im.guardStage(&c.Guard)
+	if code != None {
+		return Outcome{Code: code, Stale: true}
+	}
+	staged := Staged{Txn: r.Txn, Time: c.CommitTime}
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		name, id := strings.Clone(t.Name), st.PresentID(t.Name, t.ID)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			switch {
+			case p.Partition < 0:
+				code = UnknownTopicOrPartition
+			case mb != nil:
+				code = im.Ranges.Partition(name, id, p.Partition).checkStage(mb, p, c.MaxSteps)
+			case p.Form != CommitPlain:
+				code = IllegalGeneration // the group has ceased to be a range group
+			}
+			if code != None {
+				return Outcome{Code: code}
+			}
+			if p.Form == CommitPlain || len(p.Entries) > 0 {
+				staged.Partitions = append(staged.Partitions, stagedPartition(name, id, p))
+			}
+		}
+	}
+	staged.Txn.TransactionalID = strings.Clone(r.Txn.TransactionalID)
+	im = st.imageOf(c.Group)
+	st.addStaged(im, staged)
+	st.touch(im)
+	return Outcome{}
+}
+
+// guardStage checks the sender of a TxnStage to a group that may be nil. The member is nil unless the group is a range group.
+func (im *Group) guardStage(d *Guard) (*RangeMember, Code) {
+	switch {
+	case im != nil && len(im.Staged) >= MaxStaged:
+		return nil, CoordinatorNotAvailable
+	case im.IsRange():
+		return im.Ranges.guard(d)
+	case d.Simple:
+		return nil, None
+	}
+	return nil, im.guard(d)
+}
+
+// checkStage tries a commit on a copy of the partition, which may be nil. Progress in a transaction has to be exact: a range member
+// names each range with its lease, and no steps may be merged.
+func (p *PartitionImage) checkStage(mb *RangeMember, c *RangePartition, maxSteps int) Code {
+	if p == nil {
+		return IllegalGeneration
+	}
+	trial, code := PartitionImage{Frontier: p.Frontier.Clone(), Owners: p.Owners}, None
+	switch {
+	case mb.Plain && c.Form == CommitPlain:
+		code = trial.commitPlain(mb, c)
+	case mb.Plain || c.Form != CommitFine:
+		return InvalidRequest
+	}
+	for i := 0; i < len(c.Entries) && code == None; i++ {
+		if c.Entries[i].Release || c.Entries[i].Reset {
+			return InvalidRequest
+		}
+		_, code = trial.commitEntry(mb, &c.Entries[i], c.End)
+	}
+	if code == None && trial.Frontier.Len() > max(maxSteps, p.Frontier.Len()) {
+		return TransactionAbortable
+	}
+	return code.InTransaction()
+}
+
+// InTransaction returns the code to send in a TxnOffsetCommit, where Java takes REBALANCE_IN_PROGRESS as fatal.
+func (c Code) InTransaction() Code {
+	if c == RebalanceInProgress {
+		return IllegalGeneration
+	}
+	return c
+}
+
+func stagedPartition(topic string, id TopicID, c *RangePartition) StagedPartition {
+	p, low := StagedPartition{Topic: topic, ID: id}, c.Position
+	for i, e := range c.Entries {
+		p.Ranges = append(p.Ranges, StagedRange{e.Range, e.Position})
+		if i == 0 || e.Position.Offset < low.Offset {
+			low = e.Position
+		}
+	}
+	p.OffsetPartition = OffsetPartition{Partition: c.Partition, LeaderEpoch: low.LeaderEpoch, Offset: low.Offset, Metadata: strings.Clone(c.Metadata)}
+	return p
+}
+
+func (st *State) applyTxnEnd(r *TxnEnd) Outcome {
+	verdicts := make(map[Txn]Verdict, len(r.Decisions))
+	for _, d := range r.Decisions {
+		verdicts[d.Txn] = d.Verdict
+	}
+	for _, im := range slices.Clone(st.staging) {
+		open := im.Staged[:0]
+		for _, s := range im.Staged {
+			switch verdict, decided := verdicts[s.Txn]; {
+			case !decided:
+				open = append(open, s)
+			case verdict == TxnCommitted:
+				st.commitStaged(im, &s, open)
+			}
+		}
+		if len(open) < len(im.Staged) {
+			clear(im.Staged[len(open):])
+			st.keepStaged(im, open)
+		}
+	}
+	return Outcome{}
+}
+
+// commitStaged makes staged offsets count. They overtake the undecided ones that were staged earlier.
+func (st *State) commitStaged(im *Group, s *Staged, earlier []Staged) {
+	var whole partitionSet
+	for i := range s.Partitions {
+		switch p := &s.Partitions[i]; {
+		case p.Overtaken:
+		case len(p.Ranges) > 0:
+			st.commitStagedRanges(im, p, s.Time)
+		default:
+			st.commitStagedOffset(im, p, s.Time)
+			if len(earlier) > 0 {
+				whole.add(p.Topic, p.Partition)
+			}
+		}
+	}
+	overtake(earlier, whole)
+}
+
+func (st *State) commitStagedOffset(im *Group, from *StagedPartition, commitTime int64) {
+	if im.IsRange() {
+		if p := im.Ranges.Partition(from.Topic, st.PresentID(from.Topic, from.ID), from.Partition); p != nil {
+			p.moveWhole(keyrange.Position{Offset: max(from.Offset, 0), LeaderEpoch: max(from.LeaderEpoch, keyrange.NoLeaderEpoch)})
+			st.storeLowWatermark(im, p, commitTime, from.Metadata)
+			return
+		}
+	}
+	st.putTopic(im, &OffsetTopic{Name: from.Topic, ID: from.ID, Partitions: []OffsetPartition{from.OffsetPartition}}, commitTime, -1, false)
+}
+
+// commitStagedRanges raises the frontier, also when the last range member has left since: the next one must not repeat the records.
+func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime int64) {
+	id := st.PresentID(from.Topic, from.ID)
+	low, ok := im.Committed(from.Topic, id, from.Partition)
+	if !ok || im.Ranges == nil {
+		return
+	}
+	st.openFrontier(im, from.Topic, id, from.Partition, low, commitTime)
+	p := im.Ranges.Partition(from.Topic, id, from.Partition)
+	for _, r := range from.Ranges {
+		p.Frontier.Raise(r.Range, r.Position)
+	}
+	st.storeLowWatermark(im, p, commitTime, "")
+	if !im.IsRange() && p.Frontier.Len() == 1 {
+		im.dropFrontier(from.Topic, id, from.Partition)
+	}
+}

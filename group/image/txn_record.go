@@ -1,0 +1,72 @@
+package image
+
+import "github.com/coordinatord/coordinatord/keyrange"
+
+// Txn names a transaction of Kafka's as it was found open, and says where its marker will be written.
+type Txn struct {
+	TransactionalID string
+	ProducerID      int64
+	ProducerEpoch   int16
+	EpochGrows      bool  // transaction.version 2: the marker has a higher epoch
+	Partition       int32 // of __consumer_offsets
+	Floor           int64 // the end of that partition while the transaction was open; markers below belong to earlier ones
+	Start           int64 // Kafka's start time in Unix milliseconds, which tells transactions of one epoch apart; 0 with EpochGrows
+}
+
+// TxnStage stores offsets that count only if their transaction commits. It is taken or refused as a whole. A Simple guard passes in
+// any classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.
+type TxnStage struct {
+	Txn    Txn
+	Commit RangeCommit
+}
+
+// Verdict is how a transaction ended.
+type Verdict uint8
+
+// The verdicts. Only TxnCommitted makes staged offsets count.
+const (
+	TxnAborted Verdict = iota
+	TxnCommitted
+	TxnUnknown // Kafka can no longer tell; dropping the offsets may repeat records, and loses none
+)
+
+// String returns the word that logs and metrics use.
+func (v Verdict) String() string {
+	return [...]string{"aborted", "committed", "unknown"}[min(v, TxnUnknown)]
+}
+
+// Decision is the verdict on all that was staged under exactly this Txn.
+type Decision struct {
+	Txn     Txn
+	Verdict Verdict
+}
+
+// TxnEnd decides staged offsets in all groups. Neither the order of decisions nor their repetition changes the result.
+type TxnEnd struct{ Decisions []Decision }
+
+// Staged is what one TxnStage has left in a group.
+type Staged struct {
+	Txn        Txn
+	Time       int64 // Unix milliseconds; the commit time of the offsets
+	Partitions []StagedPartition
+}
+
+// StagedPartition is the offset of a whole partition or, if Ranges is not empty, the positions of some of its key ranges. The
+// offset is then the lowest of these.
+type StagedPartition struct {
+	Topic string
+	ID    TopicID
+	OffsetPartition
+	Ranges []StagedRange
+	// Overtaken: a commit that was received later counts already, and wins as it does in Kafka.
+	Overtaken bool
+}
+
+// StagedRange is the position of a key range. It has no lease: the lease was checked when the range was staged.
+type StagedRange struct {
+	Range    keyrange.Range
+	Position keyrange.Position
+}
+
+func (*TxnStage) record() {}
+func (*TxnEnd) record()   {}

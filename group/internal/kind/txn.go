@@ -1,0 +1,49 @@
+package kind
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// StageWithoutMembers takes a TxnOffsetCommit to a group that is Empty, or missing (im is nil).
+func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
+	switch {
+	case c.Generation < 0:
+		r.StageOffsets(c, image.Guard{Generation: c.Generation, Simple: true})
+	case im != nil:
+		r.Reply(c.Req, CommitResult(image.UnknownMemberID))
+	case c.Version >= 6:
+		r.Reply(c.Req, CommitResult(image.GroupIDNotFound))
+	default:
+		r.Reply(c.Req, CommitResult(image.IllegalGeneration))
+	}
+}
+
+// StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit.
+func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
+	topics, codes := c.Topics, []image.Code(nil)
+	if c.Ranges != nil || r.anyTooLarge(topics) {
+		if topics, codes = r.withoutRefused(&c.Commit); len(topics) == 0 {
+			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
+			return
+		}
+	}
+	commit := image.RangeCommit{Group: c.Group, Guard: guard, CommitTime: r.Wall, MaxSteps: max(1, r.Config.MaxSteps)}
+	for _, t := range topics {
+		partitions := make([]image.RangePartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			partitions[i] = image.RangePartition{
+				Partition: p.Partition, Metadata: p.Metadata, End: max(p.Offset, 0), // a classic commit is not held to the end of the log
+				Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch},
+			}
+		}
+		commit.Topics = append(commit.Topics, image.RangeTopic{Name: t.Name, ID: t.ID, Partitions: partitions})
+	}
+	r.Stage(c, &commit, codes)
+}
+
+// Stage proposes a commit as part of a transaction, and parks the request. The codes are those of [Reign.AwaitCommit].
+func (r *Reign) Stage(c *event.TxnCommit, commit *image.RangeCommit, codes []image.Code) {
+	r.AwaitCommit(r.Propose(&image.TxnStage{Txn: c.Txn, Commit: *commit}, nil), commit.Group, &c.Commit, codes)
+}

@@ -1,0 +1,38 @@
+package ranges
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// TxnCommit takes a TxnOffsetCommit (key 28). One refused range refuses all: the transaction holds the output of that range, too.
+func (g *Group) TxnCommit(c *event.TxnCommit) {
+	mb := g.committer(&c.Commit)
+	if mb == nil {
+		return
+	}
+	r, codes, _ := g.rangeCommit(mb, &c.Commit)
+	for _, code := range codes {
+		if code != image.None {
+			g.Reply(c.Req, kind.CommitResult(code.InTransaction()))
+			return
+		}
+	}
+	g.Stage(c, r, nil)
+}
+
+// awaitsVerdict tells whether a free range has to wait for the end of a transaction, and notes that the group waits.
+func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
+	if g.Image.Staged == nil || !g.Image.Undecided(key.topic, key.partition, r) {
+		return false
+	}
+	g.withheldAt = g.Durable.StagedChanges()
+	return true
+}
+
+// verdictMayHaveCome tells whether a withheld range is worth another look.
+func (g *Group) verdictMayHaveCome() bool {
+	return g.withheldAt != 0 && g.withheldAt != g.Durable.StagedChanges()
+}
