@@ -25,6 +25,9 @@ func groupRoutes(group, key http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		escaped, rest, deeper := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), groupPrefix), "/")
 		name, err := url.PathUnescape(escaped)
+		if query := r.URL.Query(); name == "-" && query.Has("group") { // browsers drop "." and ".." from a path, even when escaped
+			name = query.Get("group")
+		}
 		r.SetPathValue("group", name)
 		switch {
 		case err != nil || deeper && rest != "key":

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/page"
 )
 
 // Bounds of the server.
@@ -136,10 +138,33 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 		mux.Handle("/debug/pprof/trace", longer(http.HandlerFunc(pprof.Trace)))
 	}
 	mux.HandleFunc("/", noRoute)
-	return guard(opts.Loopback, authorize(opts.Token, mux))
+	return guard(opts.Loopback, withPage(refuseOtherSites(authorize(opts.Token, mux))))
 }
 
-// guard refuses what no honest operator sends: a large body, a request that a web page of another site makes, and, where
+// withPage serves the files of the web page, and leaves other paths to api. The files hold no data, so they need no token, and other sites
+// may link to them.
+func withPage(api http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if file := page.File(r.URL.Path); file != nil {
+			onlyGet(file).ServeHTTP(w, r)
+			return
+		}
+		api.ServeHTTP(w, r)
+	})
+}
+
+// refuseOtherSites refuses the requests of web pages other than our own, whose GETs carry no Origin.
+func refuseOtherSites(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") == "cross-site" {
+			write(w, http.StatusForbidden, Problem{"requests of web pages are refused"})
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// guard refuses what no honest operator sends: a large body and, where
 // the port is on loopback, a Host that is neither an address nor localhost: a page in a browser on this machine could
 // otherwise read the port by pointing a name of its own at 127.0.0.1.
 func guard(loopback bool, next http.Handler) http.Handler {
@@ -147,12 +172,8 @@ func guard(loopback bool, next http.Handler) http.Handler {
 		h := w.Header()
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cache-Control", "no-store")
-		switch {
-		case loopback && !localHost(r.Host):
+		if loopback && !localHost(r.Host) {
 			write(w, http.StatusForbidden, Problem{"this port is on loopback and is asked for as localhost or by address, not as " + r.Host})
-			return
-		case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") == "cross-site":
-			write(w, http.StatusForbidden, Problem{"requests of web pages are refused"})
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)

@@ -111,7 +111,6 @@ func TestAnswers(t *testing.T) {
 		"key refused":          {src: fakeSource{err: fmt.Errorf("%w: no leader", ErrUnavailable)}, target: "/v1/groups/g/key?topic=t&key=k", status: 503, want: `{"error":"not available now: no leader"}`},
 		"no group":             {target: "/v1/groups/none", status: 404, want: `{"error":"there is no group none"}`},
 		"no path":              {target: "/v2/groups", status: 404, want: `{"error":"there is no /v2/groups"}`},
-		"root":                 {target: "/", status: 404, want: `{"error":"there is no /"}`},
 		"deeper":               {target: "/v1/groups/a/b", status: 404, want: `{"error":"there is no /v1/groups/a/b"}`},
 		"post":                 {method: "POST", target: "/v1/groups", status: 405, want: `{"error":"POST is not served here; GET is"}`},
 		"delete":               {method: "DELETE", target: "/v1/groups/g", status: 405, want: `{"error":"DELETE is not served here; GET is"}`},

@@ -130,6 +130,10 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 	for name, values := range given {
 		switch name {
 		case "topic", "key", "partition", "key_encoding":
+		case "group":
+			if values[0] != r.PathValue("group") {
+				return KeyQuery{}, errors.New("the path names another group; with the parameter group, the path is /v1/groups/-/key")
+			}
 		default:
 			return KeyQuery{}, fmt.Errorf("there is no parameter %s; there are topic, key, partition and key_encoding", name)
 		}

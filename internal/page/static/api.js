@@ -1,0 +1,33 @@
+// The JSON API. Paths are relative, so that the page also works below a path of a reverse proxy.
+
+/** @import { Pace, Resource } from "./poll.js" */
+/** @import { Cluster, Group, GroupSummary, Kafka, Key, Readiness, View } from "./types.js" */
+import { paces, watch } from "./poll.js";
+
+/** @returns {Resource<Readiness>} */
+export const readiness = () => watch("readyz", paces.health);
+
+/** @returns {Resource<Cluster>} */
+export const cluster = () => watch("v1/cluster", paces.health);
+
+/** @returns {Resource<Kafka>} */
+export const kafka = () => watch("v1/kafka", paces.health);
+
+/** @returns {Resource<{ views: View[] }>} */
+export const views = () => watch("v1/views", paces.list);
+
+/** @returns {Resource<{ groups: GroupSummary[] }>} */
+export const groups = () => watch("v1/groups", paces.list);
+
+/** @param {string} name @param {Pace} pace @returns {Resource<Group>} */
+export const group = (name, pace) => watch(groupPath(name, "", {}), pace);
+
+/** @param {string} name of the group @param {Record<string, string>} query @returns {Resource<Key>} */
+export const key = (name, query) => watch(groupPath(name, "/key", query), paces.list);
+
+/** @param {string} name @param {string} suffix @param {Record<string, string>} query */
+function groupPath(name, suffix, query) {
+  const inQuery = ["", ".", ".."].includes(name); // not usable as a path segment, even when escaped
+  const search = String(new URLSearchParams(inQuery ? { ...query, group: name } : query));
+  return `v1/groups/${inQuery ? "-" : encodeURIComponent(name)}${suffix}${search && `?${search}`}`;
+}

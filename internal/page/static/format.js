@@ -1,0 +1,44 @@
+/** @import { Int64, Owner } from "./types.js" */
+
+const digits = new Intl.NumberFormat("en");
+
+/** Formats a count or an offset. The API omits unknown values or makes them negative. @param {Int64 | undefined} n */
+export const number = (n) => (n === undefined || n < 0 ? "–" : digits.format(n));
+
+/** @param {number} n @param {string} noun */
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {{ lag: Int64, lag_partial: boolean }} group */
+export const groupLag = ({ lag, lag_partial }) => (!lag_partial ? number(lag) : lag ? `≥ ${number(lag)}` : "unknown");
+
+/** @param {number} n */
+export const slot = (n) => n.toString(16).padStart(8, "0");
+
+/** @param {{ lo: number, hi: number }} range */
+export const slots = ({ lo, hi }) => (lo === hi ? slot(lo) : `${slot(lo)}–${slot(hi)}`);
+
+/** @param {{ topic: string, partition: number }} p */
+export const partitionName = (p) => `${p.topic}-${p.partition}`;
+
+/** A plain member has no worker id, and a free range has no owner. @param {Owner} owner */
+export const ownerName = (owner) => owner.worker || owner.member_id || "nobody";
+
+/** @param {number} ms */
+export function duration(ms) {
+  const s = Math.max(0, Math.round(ms / 1000));
+  if (s < 120) return `${s} s`;
+  if (s < 2 * 3600) return `${Math.floor(s / 60)} min`;
+  return s < 2 * 86400 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
+}
+
+/** Writes [0, 1, 2, 5] as "0–2, 5". @param {number[]} numbers */
+export function runs(numbers) {
+  /** @type {[number, number][]} */
+  const spans = [];
+  for (const n of numbers.toSorted((a, b) => a - b)) {
+    const last = spans.at(-1);
+    if (last && n <= last[1] + 1) last[1] = n;
+    else spans.push([n, n]);
+  }
+  return spans.map(([first, last]) => (first === last ? first : `${first}–${last}`)).join(", ");
+}

@@ -1,0 +1,32 @@
+// What the page derives from a partition's frontier. Nothing here touches the document.
+
+/** @import { KeyRange, Partition } from "./types.js" */
+
+/** Three times the default commit interval of plain consumers. */
+export const stuckAfterMs = 15_000;
+
+/** The steps of the frontier, cut to a range of slots. @param {Partition} partition @param {{ lo: number, hi: number }} range */
+export function stepsIn({ frontier }, { lo, hi }) {
+  const steps = [];
+  for (let i = 0; i < frontier.length && frontier[i].lo <= hi; i++) {
+    const last = (frontier[i + 1]?.lo ?? Infinity) - 1;
+    if (last >= lo) steps.push({ lo: Math.max(lo, frontier[i].lo), hi: Math.min(hi, last), offset: frontier[i].offset });
+  }
+  return steps;
+}
+
+/**
+ * For how many milliseconds the low watermark has stood still although records wait; 0 if the partition is not stuck. The lag has to show in two
+ * responses, or the first record after a quiet hour would count.
+ * @param {Partition} partition @param {Partition | undefined} before @param {number} now
+ */
+export function stuckFor(partition, before, now) {
+  if (!partition.lag || !before?.lag || !partition.low_since) return 0;
+  const ms = now - Date.parse(partition.low_since);
+  return ms >= stuckAfterMs ? ms : 0;
+}
+
+/** @param {Partition} partition @param {KeyRange} range */
+export function lagOf({ log_end }, { offset }) {
+  return log_end === undefined || offset < 0 ? undefined : Math.max(0, Number(log_end) - Number(offset));
+}

@@ -1,0 +1,102 @@
+// One group: its members, its offsets and, for a range group, its key ranges.
+
+/** @import { Group, Member, Offset } from "./types.js" */
+import * as api from "./api.js";
+import { assignColors, ownerChip } from "./colors.js";
+import { h } from "./dom.js";
+import { count, duration, groupLag, number, partitionName, runs } from "./format.js";
+import { paces } from "./poll.js";
+import { rangesCard } from "./ranges.js";
+import { param } from "./route.js";
+import { foundKey, whoisCard } from "./whois.js";
+import { badge, card, choice, filterField, heading, loaded, name, paged, stateBadge, table, tiles } from "./widgets.js";
+
+export function groupScreen() {
+  const resource = api.group(param("name"), paces.detail);
+  const { data, previous, time = 0 } = resource;
+  assignColors(data?.shared?.workers ?? []);
+  return [
+    heading(name(param("name")), data && stateBadge(data.state), data?.shared && badge("info", "range group")),
+    ...loaded(resource, (group) => [
+      summary(group),
+      whoisCard(topicsOf(group)),
+      group.shared && rangesCard(group.shared, previous?.shared, time, foundKey()?.data),
+      membersCard(group, time),
+      offsetsCard(group),
+    ]),
+  ];
+}
+
+/** The topics that a group reads or has offsets of, sorted. @param {Group} group */
+export function topicsOf(group) {
+  const uses = [...group.offsets, ...group.members.flatMap((member) => member.assignment), ...(group.shared?.partitions ?? [])];
+  return [...new Set(uses.map((use) => use.topic))].sort();
+}
+
+/** @param {Group} group */
+function summary(group) {
+  const { members, shared } = group;
+  const silent = members.filter((member) => member.silent).length;
+  return tiles([
+    ["Lag", groupLag(group), group.lag_partial ? "some log ends are unknown" : shared ? "from the low watermarks" : "in all partitions"],
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `generation ${group.generation}`],
+    shared
+      ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
+      : ["Protocol", name(group.protocol || "–"), "chosen by the members"],
+    ["Partitions", number((shared?.partitions ?? partitionsOf(group)).length), `in ${count(topicsOf(group).length, "topic")}`],
+  ]);
+}
+
+/** @param {Group} group @param {number} now */
+function membersCard(group, now) {
+  const workers = Map.groupBy(group.shared?.workers ?? [], (worker) => worker.member_id);
+  /** @param {Member} m */
+  const text = (m) => [m.member_id, m.client_id, m.instance_id, m.host, workers.get(m.member_id)?.map((w) => w.worker)].join(" ");
+  return card("Members", filterField("members"), paged("members", group.members, text, (page) => table(page, (m) => m.member_id, [
+    ["Member", (m) => [
+      name(m.client_id), " ", m.member_id === group.leader && badge("plain", "leader"),
+      h("p.muted.clamp", {}, name(m.member_id)),
+      m.instance_id && h("p.muted", {}, "instance ", name(m.instance_id)),
+    ], "wide"],
+    ["Host", (m) => m.host.replace(/^\//, "")],
+    ["Last heard", (m) => [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
+    ["Assignment", (m) => [
+      ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []))),
+      m.assignment.length === 0 && name(m.reason ?? "none"),
+      h("p.chips", {}, workers.get(m.member_id)?.map(ownerChip)),
+    ], "wide"],
+  ])));
+}
+
+/** The partitions with an offset, and those that are assigned without one. @param {Group} group */
+function partitionsOf(group) {
+  /** @type {Map<string, Offset & { readers: string[] }>} */
+  const rows = new Map(group.offsets.map((offset) => [partitionName(offset), { ...offset, readers: [] }]));
+  for (const member of group.members) {
+    for (const { topic, partitions } of member.assignment) {
+      for (const partition of partitions ?? []) {
+        const key = partitionName({ topic, partition });
+        if (!rows.has(key)) rows.set(key, { topic, partition, offset: -1, readers: [] });
+        rows.get(key)?.readers.push(member.client_id);
+      }
+    }
+  }
+  return [...rows.values()];
+}
+
+/** @param {Group} group */
+function offsetsCard(group) {
+  const rows = partitionsOf(group).sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
+  /** @param {Offset} row */
+  const lag = (row) => Number(row.lag ?? 0);
+  if (param("order") === "lag") rows.sort((a, b) => lag(b) - lag(a));
+  const most = rows.reduce((max, row) => Math.max(max, lag(row)), 1);
+  const tools = [choice("offsets", "order", [["", "By name"], ["lag", "By lag"]]), filterField("offsets")];
+  return card("Offsets", tools, paged("offsets", rows, partitionName, (page) => table(page, partitionName, [
+    ["Partition", (row) => [name(partitionName(row)), row.metadata && h("p.muted.clamp", {}, "metadata ", name(row.metadata))], "wide"],
+    ["Committed", (row) => number(row.offset), "num"],
+    ["Log end", (row) => number(row.log_end), "num"],
+    ["Lag", (row) => [number(row.lag), h("span.meter", { style: `--fill: ${(100 * lag(row)) / most}%` })], "num"],
+    ["Read by", ({ readers }) => (readers.length === 1 ? name(readers[0]) : count(readers.length, "member"))],
+  ])));
+}

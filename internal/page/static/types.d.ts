@@ -1,0 +1,72 @@
+// The fields of the JSON API that the page reads. internal/httpapi defines them.
+
+/** A bigint where a number would lose digits. */
+export type Int64 = number | bigint;
+
+export interface Readiness { ready: boolean; reasons: string[] }
+export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes: ClusterNode[] }
+export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean }
+export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
+export interface View { view: string; topic: string; factor: number; partitions: number; serves: boolean; problem?: string }
+export interface GroupSummary { group: string; state: string; type: string; protocol_type: string }
+
+export interface Group {
+  group: string;
+  state: string;
+  protocol: string;
+  generation: number;
+  leader: string;
+  members: Member[];
+  offsets: Offset[];
+  lag: Int64;
+  lag_partial: boolean;
+  shared?: RangeGroup;
+}
+
+export interface Member {
+  member_id: string;
+  instance_id?: string;
+  client_id: string;
+  host: string;
+  assignment: { topic: string; partitions: number[] | null }[];
+  last_heard: string;
+  silent: boolean;
+  reason?: string;
+}
+
+export interface Offset { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64; lag?: Int64 }
+export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number }
+export interface Owner { worker?: string; member_id?: string }
+
+export interface Partition {
+  topic: string;
+  partition: number;
+  low_watermark: Int64;
+  high: Int64;
+  low_since?: string;
+  log_end?: Int64;
+  lag?: Int64;
+  frontier: { lo: number; offset: Int64 }[];
+  ranges: KeyRange[];
+}
+
+export interface KeyRange extends Owner {
+  lo: number;
+  hi: number;
+  lease?: Int64;
+  state: "free" | "owned" | "draining" | "returning";
+  offset: Int64;
+  target?: string;
+  reason?: string;
+}
+
+export interface Key {
+  topic: string;
+  partition: number;
+  partition_by: string;
+  slot: number;
+  range: KeyRange;
+  frontier: Int64;
+  lag?: Int64;
+  shared: boolean;
+}

@@ -1,0 +1,55 @@
+// The search for a key's owner, as `coordinatord whois` does it.
+
+/** @import { Key } from "./types.js" */
+import * as api from "./api.js";
+import { ownerChip } from "./colors.js";
+import { h } from "./dom.js";
+import { number, partitionName, slot } from "./format.js";
+import { param, route } from "./route.js";
+import { facts, loaded, name } from "./widgets.js";
+
+/** The answer for the key in the URL, if there is one. The empty key is a key. */
+export function foundKey() {
+  if (!route().params.has("key")) return undefined;
+  const query = { topic: param("topic"), key: param("key"), key_encoding: param("encoding") };
+  return api.key(param("name"), param("partition") ? { ...query, partition: param("partition") } : query);
+}
+
+/** @param {string[]} topics */
+export function whoisCard(topics) {
+  const found = foundKey();
+  return topics.length > 0 && h("section.card.body", { "aria-label": "Whois", "data-key": "whois" },
+    h("form.whois", { role: "search", autocomplete: "off", autocapitalize: "off" },
+      h("label.key", {}, "Who has this key?", h("input", { type: "search", name: "key", value: param("key"), placeholder: "Record key" })),
+      select("Topic", "topic", topics),
+      select("Encoding", "encoding", ["text", "hex"]),
+      h("label", {}, "Partition", h("input", { type: "number", min: 0, name: "partition", value: param("partition"), placeholder: "auto" })),
+      h("button.primary", {}, "Find")),
+    found && h("div.answer", {}, loaded(found, answer)),
+    // Only the owner is announced: the offsets change at each refresh.
+    h("p.unseen", { "aria-live": "polite" }, found?.data ? ["Owner: ", ownerChip(found.data.range)] : found?.error));
+}
+
+/** @param {string} label @param {string} field @param {string[]} values */
+function select(label, field, values) {
+  const options = values.map((value) => h("option", { value, selected: value === param(field), "data-key": value }, value));
+  return h("label", {}, label, h("select", { name: field }, options));
+}
+
+/** @param {Key} key */
+function answer(key) {
+  const { range } = key;
+  return [
+    facts({
+      Owner: ownerChip(range),
+      Partition: name(partitionName(key)),
+      Slot: key.shared && h("code", {}, slot(key.slot)),
+      State: range.state,
+      Lease: range.lease?.toString(),
+      [key.shared ? "Frontier" : "Committed"]: number(key.frontier),
+      Lag: number(key.lag),
+      Reason: range.reason && name(range.reason),
+    }),
+    key.partition_by === "murmur2" && h("p.muted", {}, "The partition is the Java client's choice. If the producer chooses differently, enter the partition."),
+  ];
+}
