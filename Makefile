@@ -2,6 +2,7 @@
 SHELL := /bin/bash
 GO ?= go
 TOOL = $(GO) tool -modfile=internal/tools/go.mod
+VERSION = $(shell sh internal/release/version.sh)
 FUZZTIME ?= 30s
 INTEROP ?= full
 KILLS ?= 100
@@ -30,7 +31,7 @@ export RAPID_SEED ?= 1
 
 .PHONY: build
 build: ## build bin/coordinatord
-	$(GO) build -o bin/coordinatord ./cmd/coordinatord
+	$(GO) build -ldflags '-X main.release=$(VERSION)' -o bin/coordinatord ./cmd/coordinatord
 
 .PHONY: run
 run: build ## build, then run one daemon with an in-process stand-in for Kafka that has a topic, orders
@@ -72,6 +73,10 @@ endif
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+
+.PHONY: release
+release: ## reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
+	@CGO_ENABLED=0 $(GO) run -trimpath ./internal/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
 
 .PHONY: deploy
 deploy: ## check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
@@ -156,7 +161,7 @@ vuln: ## known vulnerabilities in what is called (asks the Go vulnerability data
 
 .PHONY: clean
 clean: ## remove what was built and installed
-	rm -rf bin .cache bench.txt bench-go.txt
+	rm -rf bin dist .cache bench.txt bench-go.txt
 
 .PHONY: ci
 ci: ## what CI runs

@@ -106,6 +106,7 @@ A flag wins over the environment, the environment over the file.`,
 		a.serveCommand(), a.devCommand(), a.demoCommand(), a.checkCommand(),
 		a.statusCommand(), a.groupsCommand(), a.viewsCommand(), a.whoisCommand(), a.clusterCommand(), a.inspectCommand(), a.versionCommand(),
 	)
+	root.AddCommand(a.manCommand())
 	return root
 }
 

@@ -8,8 +8,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// release is set by the build of a release (-ldflags "-X main.release=1.2.3").
+// release is set by make build and make release (-ldflags "-X main.release=v1.2.3").
 var release string
+
+// archivedCommit is filled in by git archive (see .gitattributes), because a source archive has no repository to ask.
+var archivedCommit = "$Format:%H$"
 
 // version says what was built: the release, else the module version or the commit.
 func version() string {
@@ -36,6 +39,8 @@ func version() string {
 		return info.Main.Version
 	case len(revision) >= 12:
 		return "devel-" + revision[:12] + modified
+	case archivedCommit[0] != '$':
+		return "devel-" + archivedCommit[:12]
 	default:
 		return "devel"
 	}

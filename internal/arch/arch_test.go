@@ -69,6 +69,7 @@ var allowed = map[string][]string{
 	"internal/lab":                 {"internal/httpapi", "internal/load", "internal/realkafka"},
 	"internal/lab/cmd/cluster":     {"internal/lab", "internal/realkafka"},
 	"internal/load":                {"keyrange", "wire/krframe"},
+	"internal/release":             {},
 	"internal/abuse":               {},
 	"internal/linear":              {},
 	"internal/crash":               {},

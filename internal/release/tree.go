@@ -1,0 +1,70 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"time"
+)
+
+// Modes are never taken from the checkout, where they depend on the umask.
+const (
+	regular    = 0o644
+	executable = 0o755
+)
+
+type file struct {
+	data []byte
+	mode int64
+}
+
+// tree holds files by their relative, slash-separated paths.
+type tree map[string]file
+
+// read adds the file at source as name.
+func (t tree) read(name, source string, mode int64) error {
+	data, err := os.ReadFile(source)
+	t[name] = file{data, mode}
+	return err
+}
+
+// archive returns a .tar.gz with the files and their directories below top: sorted, owned by root, all of one date.
+func (t tree) archive(top string, date time.Time) ([]byte, error) {
+	entries := tree{top + "/": {mode: executable}}
+	for name, f := range t {
+		entries[top+"/"+name] = f
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			entries[top+"/"+dir+"/"] = file{mode: executable} // the final slash makes it a directory
+		}
+	}
+	var buf bytes.Buffer
+	w := tar.NewWriter(&buf)
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		f := entries[name]
+		// dpkg does not read the PAX format.
+		header := &tar.Header{Name: name, Mode: f.mode, Size: int64(len(f.data)), ModTime: date, Uname: "root", Gname: "root", Format: tar.FormatGNU}
+		if err := w.WriteHeader(header); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(f.data); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return compress(buf.Bytes(), gzip.DefaultCompression), nil
+}
+
+// compress takes one of gzip's named levels, and so cannot fail.
+func compress(data []byte, level int) []byte {
+	var buf bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&buf, level)
+	_, _ = w.Write(data)
+	_ = w.Close()
+	return buf.Bytes()
+}
