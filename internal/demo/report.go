@@ -74,7 +74,7 @@ func (r *Report) checks() []check {
 		{"the hanging key held back others by", millis(max(0, held)), fmt.Sprintf("at most %v", mayHold), held <= mayHold && r.calm > 0},
 		{"the added worker took part after", millis(r.added), "-", r.added > 0},
 		{"the plain consumer processed", fmt.Sprintf("%d records", r.plainHandled), "some", r.plainHandled > 0},
-		{"committed at the end", fmt.Sprint(r.committed), fmt.Sprintf("%d, the log end", v.Records), r.committed == int64(v.Records)},
+		{"committed at the end", fmt.Sprint(r.committed), fmt.Sprintf("log end %d", v.Records), r.committed == int64(v.Records)},
 	}
 }
 
@@ -90,13 +90,15 @@ const shown = 10
 func (r *Report) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "\n\tplain consumer alone\tplain consumer beside\t%d workers, key ranges\n", r.workers)
+	fmt.Fprintf(w, "\n\tplain alone\tplain beside\t%d workers\n", r.workers)
 	fmt.Fprintf(w, "backlog, records\t%d\t%d\t%d\n", r.alone.records, r.beside.records, r.ranged.records)
 	fmt.Fprintf(w, "records/s while all have work\t%.1f\t%.1f\t%.1f\n", r.alone.perSecond(), r.beside.perSecond(), r.ranged.perSecond())
-	fmt.Fprintf(w, "records/s up to the last record\t%.1f\t%.1f\t%.1f (the busiest worker had %.1f %% of them)\n",
-		r.alone.overallPerSecond(), r.beside.overallPerSecond(), r.ranged.overallPerSecond(), r.ranged.heaviest*100)
+	fmt.Fprintf(w, "records/s up to the last record\t%.1f\t%.1f\t%.1f\n",
+		r.alone.overallPerSecond(), r.beside.overallPerSecond(), r.ranged.overallPerSecond())
 	_ = w.Flush()
-	fmt.Fprintf(&b, "\nworst delay of the other keys: %s, with one key hanging %s; of that key %s\n", millis(r.calm), millis(r.hung), millis(r.hangingKey))
+	fmt.Fprintf(&b, "\nthe busiest worker had %.1f %% of the backlog\n", r.ranged.heaviest*100)
+	fmt.Fprintf(&b, "worst delay of the other keys: %s, with one key hanging %s\n", millis(r.calm), millis(r.hung))
+	fmt.Fprintf(&b, "worst delay of the hanging key: %s\n", millis(r.hangingKey))
 	fmt.Fprintf(&b, "worst delay of the killed worker's keys: %s (session %v)\n", millis(r.killed), r.session)
 	v := &r.verdict
 	fmt.Fprintf(&b, "records %d, handled %d times\n", v.Records, v.Handled)

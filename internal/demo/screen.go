@@ -51,36 +51,30 @@ func (s *screen) every() time.Duration {
 
 // say prints a line that stays.
 func (s *screen) say(format string, args ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var b bytes.Buffer
-	s.erase(&b)
-	fmt.Fprintf(&b, "%4.0fs  %s\n", time.Since(s.began).Seconds(), fmt.Sprintf(format, args...))
-	_, _ = s.out.Write(b.Bytes())
+	s.print(fmt.Sprintf("%4.0fs  %s\n", time.Since(s.began).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// print writes text that stays, as it is.
+// print writes text that stays.
 func (s *screen) print(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var b bytes.Buffer
 	s.erase(&b)
-	b.WriteString(text)
+	b.WriteString(wrap(text))
 	_, _ = s.out.Write(b.Bytes())
 }
 
 // show puts a frame in place of the last one.
 func (s *screen) show(f *frame) {
+	if !s.terminal {
+		s.say("%s", f.line())
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var b bytes.Buffer
-	if !s.terminal {
-		fmt.Fprintf(&b, "%4.0fs  %s\n", time.Since(s.began).Seconds(), f.line())
-		_, _ = s.out.Write(b.Bytes())
-		return
-	}
 	s.erase(&b)
-	text := f.table(time.Since(s.began))
+	text := wrap(f.table(time.Since(s.began)))
 	s.drawn = strings.Count(text, "\n")
 	b.WriteString(text)
 	_, _ = s.out.Write(b.Bytes())

@@ -74,7 +74,7 @@ func TestLinesElsewhere(t *testing.T) {
 	s.say("something happens")
 	s.show(&frame{phase: "nobody is there yet"})
 	require.NotContains(t, out.String(), "\x1b")
-	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
+	lines := strings.Split(strings.TrimSuffix(unwrapped(out.String()), "\n"), "\n")
 	require.Len(t, lines, 3)
 	require.Contains(t, lines[0], "a key hangs: in 300 (100/s), processed 280 (95/s), lag 20, low watermark 250; 3 steps; w0 25.0% 50/s, w1 75.0% 45/s")
 	require.Contains(t, lines[1], "something happens")

@@ -54,7 +54,8 @@ func TestDemo(t *testing.T) {
 	require.GreaterOrEqual(t, r.hangingKey, time.Second, "it has hung")
 	require.GreaterOrEqual(t, r.killed, time.Second, "nobody notices before the session ends")
 
-	text := out.String()
+	require.NotRegexp(t, `.{81}`, strings.ReplaceAll(out.String(), r.Log, ""))
+	text := unwrapped(out.String())
 	require.NotContains(t, text, "\x1b", "it is no terminal")
 	for _, want := range []string{
 		"a plain consumer works alone on a backlog of 50 records", "3 workers share a backlog of 300 records", "hangs for 1s",
