@@ -24,6 +24,7 @@ func (m *Machine) list(l *event.List) {
 				continue
 			}
 			listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String(), Type: classicType}
+			listed.IsRange = im.IsRange()
 			r.Groups = append(r.Groups, listed)
 		}
 	}

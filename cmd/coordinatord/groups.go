@@ -63,9 +63,15 @@ func (a *app) groupsListCommand() *cobra.Command {
 			if c.output == formatJSON {
 				return a.printJSON(list)
 			}
-			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE"}}
+			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS"}}
 			for _, g := range list.Groups {
-				t.add(g.Group, g.State, g.Type, g.ProtocolType)
+				assigns := "partitions"
+				if g.Shared {
+					assigns = "key-ranges"
+				} else if g.ProtocolType != "" && g.ProtocolType != "consumer" {
+					assigns = "" // Kafka Connect and others assign things of their own
+				}
+				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns)
 			}
 			return a.printTable(&t)
 		}),

@@ -217,6 +217,10 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 		r = runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", "0", "--partition", "1", "--http", d.http)
 		require.Contains(t, r.stderr, "there is no partition 1 of topic t, which has 1")
 	})
+	t.Run("list", func(t *testing.T) {
+		require.Regexp(t, `(?m)^g +\w+ +classic +consumer +key-ranges$`, runCommand(t, nil, "groups", "list", "--http", d.http).stdout)
+		require.Contains(t, runCommand(t, nil, "groups", "list", "--http", d.http, "--output", "json").stdout, `"shared": true`)
+	})
 
 	vanish()
 	a.told()

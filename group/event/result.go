@@ -137,6 +137,7 @@ type ListedGroup struct {
 	ProtocolType string
 	State        string
 	Type         string
+	IsRange      bool // Kafka's protocol has no word for it
 }
 
 // ListResult answers [List], sorted by name. On an error Groups is empty.

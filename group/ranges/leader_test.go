@@ -230,7 +230,7 @@ func TestDescribeRangeGroup(t *testing.T) {
 	b.rejoin()
 	l := event.List{Req: w.Request("list")}
 	w.do(l)
-	assert.Equal(t, []event.ListedGroup{{Group: "g", ProtocolType: "consumer", State: "Stable", Type: "classic"}}, w.replies[l.Req].(event.ListResult).Groups)
+	assert.Equal(t, []event.ListedGroup{{Group: "g", ProtocolType: "consumer", State: "Stable", Type: "classic", IsRange: true}}, w.replies[l.Req].(event.ListResult).Groups)
 	del := event.DeleteGroups{Req: w.Request("delete"), Groups: []string{"g"}}
 	w.do(del)
 	assert.Equal(t, image.NonEmptyGroup, w.replies[del.Req].(event.DeleteGroupsResult).Groups[0].Code)

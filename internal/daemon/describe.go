@@ -31,7 +31,7 @@ func (p *process) Groups(ctx context.Context) ([]httpapi.GroupSummary, error) {
 	}
 	out := make([]httpapi.GroupSummary, len(groups))
 	for i, g := range groups {
-		out[i] = httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType}
+		out[i] = httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
 	}
 	return out, nil
 }

@@ -58,6 +58,7 @@ type GroupSummary struct {
 	State        string `json:"state"` // Kafka's word: Empty, PreparingRebalance, CompletingRebalance, Stable
 	Type         string `json:"type"`  // Kafka's word: classic
 	ProtocolType string `json:"protocol_type"`
+	Shared       bool   `json:"shared,omitempty"` // it is a range group
 }
 
 // Group is the answer of GET /v1/groups/{group}.
