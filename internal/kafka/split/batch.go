@@ -16,6 +16,7 @@ const (
 	crcAt         = 17
 	attributesAt  = 21 // the CRC covers all from here on
 	lastDeltaAt   = 23
+	maxTimeAt     = 35
 	producerAt    = 43
 	recordCountAt = 57
 	headerSize    = 61

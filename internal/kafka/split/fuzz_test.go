@@ -35,6 +35,9 @@ func FuzzSplit(f *testing.F) {
 		}
 		s := New(partitions, factor)
 		s.codecs = state
+		for rest := set; len(rest) > 0; {
+			rest, _, _ = s.EachKey(rest, func([]byte, int64, int64) {})
+		}
 		c, err := s.Split(set, []Aborted{{ProducerID: 1, FirstOffset: 12}})
 		if bad := (*Error)(nil); err != nil && !errors.As(err, &bad) {
 			t.Fatal(err)

@@ -1,0 +1,204 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/kafka/split"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
+)
+
+// Bounds of the search for a key.
+const (
+	searchTime   = 3 * time.Second
+	searchBytes  = 64 << 20
+	searchFetch  = 256 << 10 // bytes of one Fetch
+	searchWindow = 256       // offsets of each partition in the first round; each further round has four times as many
+	// The web page repeats its question every few seconds, so the result of a search that read more than cheapSearch bytes is kept.
+	cheapSearch  = 1 << 20
+	searchKept   = time.Minute
+	searchesKept = 64
+)
+
+var errSearchLimit = errors.New("the key is not among the newest records")
+
+// KeyPlace is a record that has a key.
+type KeyPlace struct {
+	Partition int32
+	Offset    int64
+	timestamp int64
+}
+
+// KeyFinder finds the partitions of a key by reading records, because producers do not agree on a partitioner. It runs one search
+// at a time. The zero value is ready for use.
+type KeyFinder struct {
+	mu   sync.Mutex
+	kept map[keyQuestion]keyResult
+}
+
+type keyQuestion struct {
+	topic [16]byte
+	key   string
+}
+
+type keyResult struct {
+	places []KeyPlace
+	err    error
+	at     time.Time
+}
+
+// Find returns a place for each partition of a known topic or view in which it met the key, the newest first; without a place, the error
+// says why. It reads backwards from the log ends, for at most 3 s and 64 MiB, and at the offsets in committed (by partition), where a
+// stuck key is.
+func (f *KeyFinder) Find(ctx context.Context, d *Directory, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
+	bounded, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	id, partitions, _ := d.LookupName(topic)
+	q := keyQuestion{id, string(key)}
+	maps.DeleteFunc(f.kept, func(_ keyQuestion, r keyResult) bool { return time.Since(r.at) > searchKept })
+	if r, ok := f.kept[q]; ok {
+		return r.places, r.err
+	}
+	s := keySearch{source: NewViewSource(d), batches: split.New(1, 1), key: key, found: map[int32]KeyPlace{}}
+	defer s.source.Close()
+	if s.view = d.Views().Named(topic); s.view == nil {
+		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
+	}
+	s.run(bounded, d, committed)
+	r := keyResult{at: time.Now()}
+	r.places = slices.SortedFunc(maps.Values(s.found), func(a, b KeyPlace) int {
+		return cmp.Or(cmp.Compare(b.timestamp, a.timestamp), cmp.Compare(a.Partition, b.Partition))
+	})
+	if len(r.places) == 0 {
+		r.err = cmp.Or(s.err, errors.New("no record has the key"))
+	}
+	if s.read > cheapSearch && ctx.Err() == nil {
+		if f.kept == nil || len(f.kept) >= searchesKept {
+			f.kept = map[keyQuestion]keyResult{}
+		}
+		f.kept[q] = r
+	}
+	return r.places, r.err
+}
+
+// keySearch is one search. A real topic is searched as its own view of factor 1.
+type keySearch struct {
+	source  *ViewSource
+	batches *split.Splitter
+	view    *view.View
+	key     []byte
+
+	found map[int32]KeyPlace // by real partition
+	read  int                // bytes
+	err   error              // the first reason why records were left out
+}
+
+func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]int64) {
+	order := likelyFirst(s.key, s.view.Partitions)
+	starts, ends := s.offsets(ctx, d, AtEarliest), s.offsets(ctx, d, AtLatest)
+	sub := view.Sub(s.key, 0, s.view.Partitions, s.view.Factor)
+	for window := int64(searchWindow); len(order) > 0 && len(s.found) == 0; window *= 4 {
+		var unfinished []int32
+		for _, p := range order {
+			start, end := starts[p].Offset, ends[p].Offset
+			from := max(start, end-window)
+			err := cmp.Or(starts[p].Err, ends[p].Err)
+			if err == nil {
+				err = s.scan(ctx, p, from, end)
+			}
+			if at, ok := committed[s.view.Virtual(p, sub)]; ok && err == nil && window == searchWindow {
+				err = s.scan(ctx, p, max(at, start), min(at+window, from))
+			}
+			if err != nil && !errors.Is(err, errSearchLimit) {
+				err = fmt.Errorf("partition %d of %s cannot be read: %w", p, s.view.Topic, err)
+			}
+			ends[p].Offset, s.err = from, cmp.Or(s.err, err)
+			if err == nil && from > start {
+				unfinished = append(unfinished, p)
+			}
+		}
+		order = unfinished
+	}
+}
+
+func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetAnswer {
+	asks := make([]OffsetAsk, s.view.Partitions)
+	for p := range s.view.Partitions {
+		asks[p] = OffsetAsk{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
+	}
+	return d.ListOffsets(ctx, asks)
+}
+
+// scan looks at the batches of a real partition that hold the offsets from up to end.
+func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) error {
+	visit := func(key []byte, offset, timestamp int64) {
+		if key != nil && bytes.Equal(key, s.key) && offset >= s.found[partition].Offset {
+			s.found[partition] = KeyPlace{s.view.Virtual(partition, view.Sub(key, offset, s.view.Partitions, s.view.Factor)), offset, timestamp}
+		}
+	}
+	for from < end {
+		if s.read >= searchBytes || ctx.Err() != nil {
+			return errSearchLimit
+		}
+		a := s.source.Fetch(ctx, feed.Question{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition, Offset: from, MaxBytes: searchFetch})
+		if a.Code != 0 && ctx.Err() == nil {
+			return kerr.ErrorForCode(a.Code)
+		}
+		s.read += len(a.Records)
+		before := from
+		for set := a.Records; len(set) > 0 && from < end && ctx.Err() == nil; {
+			rest, after, err := s.batches.EachKey(set, visit)
+			if err != nil {
+				return err
+			}
+			set, from = rest, max(from, after)
+		}
+		if from == before && ctx.Err() == nil {
+			break // compaction has removed the rest
+		}
+	}
+	return nil
+}
+
+// likelyFirst returns all partitions. Those that Java, librdkafka and sarama choose come first, as time may not suffice for all.
+func likelyFirst(key []byte, partitions int32) []int32 {
+	fnv1a := func(b []byte) uint32 {
+		h := fnv.New32a()
+		_, _ = h.Write(b)
+		return h.Sum32()
+	}
+	var order []int32
+	seen := make([]bool, partitions)
+	add := func(p int32) {
+		if !seen[p] {
+			order, seen[p] = append(order, p), true
+		}
+	}
+	add(JavaPartition(key, partitions))
+	add(int32(crc32.ChecksumIEEE(key) % uint32(partitions)))
+	add(int32(kgo.SaramaCompatHasher(fnv1a)(key, int(partitions))))
+	for p := range partitions {
+		add(p)
+	}
+	return order
+}
+
+// JavaPartition says where the default partitioner of the Java client puts a key.
+func JavaPartition(key []byte, partitions int32) int32 {
+	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, int(partitions)))
+}
