@@ -105,6 +105,15 @@ func (c *Client) Node(ctx context.Context) (nodes.Report, error) {
 	return *r.Report, nil
 }
 
+// Addresses asks for the node's ports, as [Server.Addresses] returns them.
+func (c *Client) Addresses(ctx context.Context) ([]byte, error) {
+	r, err := c.ask(ctx, &request{Op: opAddresses})
+	if err != nil {
+		return nil, err
+	}
+	return r.Addresses, nil
+}
+
 // Look asks the node what it has read of views, from each of the places on.
 func (c *Client) Look(ctx context.Context, places []rest.Place) ([]feed.Seen, error) {
 	r, err := c.ask(ctx, &request{Op: opLook, Places: places})
@@ -176,6 +185,9 @@ func (c *Client) exchange(ctx context.Context, req *request) (*response, error) 
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	if deadline, ok := ctx.Deadline(); ok {
+		req.WaitMs = max(1, time.Until(deadline).Milliseconds()*2/3)
+	}
 	if err := writeFrame(conn, req); err != nil {
 		return nil, c.unanswered(ctx, err)
 	}

@@ -30,6 +30,8 @@ const (
 	opAnnounce = "announce" // a node says it to the leader
 	opLook     = "look"     // what the node that is asked has read of views
 	opViews    = "views"    // a change of the views; releases before them refuse it as a request that they do not know
+
+	opAddresses = "addresses" // the ports of the node that is asked
 )
 
 // request is one request.
@@ -43,6 +45,8 @@ type request struct {
 	Views *registry.Change `json:"views,omitempty"`
 	// Places are offsets in partitions of views.
 	Places []rest.Place `json:"places,omitempty"`
+	// WaitMs shortens the time for which the node looks for a leader, so that its answer arrives before the caller gives up.
+	WaitMs int64 `json:"wait_ms,omitempty"`
 	// Passed marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
 	Passed bool `json:"passed,omitempty"`
 }
@@ -64,6 +68,8 @@ type response struct {
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Seen     []feed.Seen         `json:"seen,omitempty"`
+
+	Addresses json.RawMessage `json:"addresses,omitempty"`
 }
 
 // Members is the cluster as its leader sees it.

@@ -40,6 +40,8 @@ type Server struct {
 	Views func(ctx context.Context, c registry.Change) error
 	// Look returns what the node has read of views, in the order of the places.
 	Look func(places []rest.Place) []feed.Seen
+	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
+	Addresses func() []byte
 
 	founding atomic.Pointer[raftstore.Standing]
 	store    atomic.Pointer[raftstore.Store]
@@ -94,6 +96,9 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 		self := s.Self()
 		return &response{Report: &self}
 	}
+	if req.Op == opAddresses && s.Addresses != nil {
+		return &response{Addresses: s.Addresses()}
+	}
 	if req.Op == opLook {
 		return &response{Seen: s.Look(req.Places)}
 	}
@@ -111,6 +116,11 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 	case opSnapshot:
 		return outcome(store.TakeSnapshot(ctx))
 	case opMembers, opAdd, opPromote, opRemove, opTransfer:
+		if req.WaitMs > 0 && !req.Passed {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, time.Duration(req.WaitMs)*time.Millisecond)
+			defer cancel()
+		}
 		if req.Op != opMembers && !req.Passed {
 			s.Logger.Info("an operator's request", zap.String("op", req.Op), zap.Uint64("node", req.ID), zap.String("address", req.Addr))
 		}
