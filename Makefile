@@ -29,8 +29,14 @@ export GORACE ?= atexit_sleep_ms=0
 # Property tests play the same cases on every run. RAPID_SEED=0 draws new ones, RAPID_CHECKS=10000 more of them.
 export RAPID_SEED ?= 1
 
+# The compiler is silent, and a first build takes minutes.
+.PHONY: build-notice
+build-notice:
+	@n=$$($(GO) list -deps -f '{{if .Stale}}x{{end}}' ./cmd/coordinatord | grep -c x); \
+	[ "$$n" -lt 20 ] || echo "compiling $$n packages: this can take a few minutes; later builds take seconds" >&2
+
 .PHONY: build
-build: ## build bin/coordinatord
+build: build-notice ## build bin/coordinatord
 	$(GO) build -ldflags '-X main.release=$(VERSION)' -o bin/coordinatord ./cmd/coordinatord
 
 .PHONY: run
@@ -42,11 +48,11 @@ demo: build ## key ranges at work, in one process and under 90 seconds
 	@exec bin/coordinatord demo
 
 .PHONY: demo-streams
-demo-streams: ## Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
+demo-streams: build-notice ## Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
 	@cd interop && exec $(GO) run ./cmd/streams
 
 .PHONY: cluster
-cluster: ## three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
+cluster: build-notice ## three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
 	@exec $(GO) run ./internal/lab/cmd/cluster
 
 .PHONY: test

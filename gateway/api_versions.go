@@ -162,6 +162,9 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		resp.ErrorCode = codeInvalidRequest
 		return wire.Verdict{Resp: resp}, nil
 	}
+	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil {
+		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
+	}
 	u.marker = markers[req.ClientSoftwareName]
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil

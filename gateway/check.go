@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -33,7 +35,7 @@ type Finding struct {
 // (host:port); empty skips it. The daemon that is checked must be running, and the result holds for the machine that Check
 // runs on. Problems of the configuration itself are findings, too.
 func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.Logger) []Finding {
-	c := checker{encrypted: cfg.Encrypted}
+	c := checker{cfg: &cfg}
 	d, err := NewDirectory(cfg, log)
 	if err != nil {
 		c.bad("The configuration is wrong: %v.", err)
@@ -72,8 +74,8 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 }
 
 type checker struct {
-	findings  []Finding
-	encrypted bool // the daemon's own ports speak TLS
+	findings []Finding
+	cfg      *DirectoryConfig
 }
 
 func (c *checker) good(format string, args ...any) {
@@ -137,11 +139,18 @@ func isLoopback(host string) bool {
 // gateway checks an address that clients are told.
 func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id int32) {
 	var own *tls.Config
-	if c.encrypted {
-		own = c.anyAuthority(addr, what)
+	var seen handshake
+	if c.cfg.Encrypted {
+		own = c.anyAuthority(addr, what, &seen)
 	}
 	resp, err := askVersions(ctx, addr, own, clusterID, id)
 	switch {
+	case err != nil && seen.askedForCertificate && c.cfg.CheckCertificate != nil:
+		c.bad("%s does not answer a client with the certificate of --check-tls-cert: %v.", what, err)
+	case err != nil && seen.askedForCertificate && seen.ownCertificate:
+		c.good("%s shows the daemon's certificate and asks for a client's; --check-tls-cert checks its answers too.", what)
+	case err != nil && seen.askedForCertificate:
+		c.bad("%s asks for a client certificate, and is not recognized without one: set --check-tls-cert and --check-tls-key (%v).", what, err)
 	case err != nil:
 		c.bad("%s cannot be reached from here: %v.", what, err)
 	case resp.ErrorCode == codeRebootstrapRequired:
@@ -155,13 +164,21 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 	}
 }
 
+// handshake is what a port showed in its TLS handshake.
+type handshake struct{ ownCertificate, askedForCertificate bool }
+
 // anyAuthority is how the daemon's own port is looked at: which authorities clients trust is theirs to know, but the certificate must have
 // the name that they are told.
-func (c *checker) anyAuthority(addr, what string) *tls.Config {
+func (c *checker) anyAuthority(addr, what string, seen *handshake) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
 		InsecureSkipVerify: true, //nolint:gosec // nothing is told to the other side, and nothing that it says is believed but that it answers
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			seen.askedForCertificate = true
+			return cmp.Or(c.cfg.CheckCertificate, new(tls.Certificate)), nil
+		},
 		VerifyConnection: func(s tls.ConnectionState) error {
+			seen.ownCertificate = bytes.Equal(s.PeerCertificates[0].Raw, c.cfg.ServerCertificate)
 			host, _, _ := net.SplitHostPort(addr)
 			if err := s.PeerCertificates[0].VerifyHostname(host); err != nil {
 				c.bad("%s has a certificate that clients refuse: %v.", what, err)
@@ -195,24 +212,11 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 // askVersions dials an address and asks for its versions, which needs no login. With a cluster id the question says whom it
 // is meant for (KIP-1242), if the other side knows that version.
 func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID string, id int32) (*kmsg.ApiVersionsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
+	conn, err := dialToAsk(ctx, addr, config)
 	if err != nil {
 		return nil, err
 	}
-	defer func(nc net.Conn) { _ = nc.Close() }(conn) // everything is said
-	if config != nil {
-		if conn, err = encrypt(ctx, conn, addr, config); err != nil {
-			return nil, err
-		}
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		if err := conn.SetDeadline(deadline); err != nil {
-			return nil, err
-		}
-	}
+	defer func() { _ = conn.Close() }()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 0
 	if clusterID != "" && id >= 0 {
@@ -229,8 +233,28 @@ func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID
 	return resp, err
 }
 
+// dialToAsk returns a connection whose deadline is at most checkTimeout away.
+func dialToAsk(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	conn := raw
+	deadline, _ := ctx.Deadline()
+	if err = raw.SetDeadline(deadline); err == nil && config != nil {
+		conn, err = encrypt(ctx, raw, addr, config)
+	}
+	if err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
 func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
-	const correlation = 1
+	const correlation = '\n' // an HTTP server refuses the request at the end of a line, and would otherwise wait
 	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, req, correlation)
 	if _, err := conn.Write(out); err != nil {
 		return nil, err

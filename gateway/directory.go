@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/tls"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -57,6 +58,13 @@ type DirectoryConfig struct {
 	Encrypted bool
 	// Tokens says that clients are logged in with delegation tokens; [Check] asks each broker whether it takes them.
 	Tokens bool
+	// CheckCertificate is the client certificate that [Check] shows to the daemon's ports. May be nil.
+	CheckCertificate *tls.Certificate
+	// ServerCertificate is the daemon's certificate in DER, where its ports demand one of clients. Without a CheckCertificate,
+	// [Check] recognizes the daemon by it.
+	ServerCertificate []byte
+	// Addresses returns the answer to [AskAddresses], which anybody can ask for before a login. May be nil.
+	Addresses func() []byte
 	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
 	// answers lead to a refresh at once.
 	Refresh time.Duration

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ import (
 )
 
 // checkedSettings are the settings that say what is dialled, beside those of Kafka, and how the command logs.
-var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
@@ -27,9 +28,10 @@ func (a *app) checkCommand() *cobra.Command {
 	d := newDaemonFlags()
 	d.logLevel = "error" // the findings say it
 	output, timeout := formatText, time.Minute
+	var certFile, keyFile string
 	cmd := &cobra.Command{
 		Use:   "check --kafka-brokers host:port,...",
-		Short: "Dial every address that clients would be told, and the brokers; exit 1 if anything is wrong",
+		Short: "Dial the brokers and all advertised addresses; exit 1 on a fault",
 		Long: `Dials the brokers at the addresses that they give for themselves, and every address
 that clients would be told instead, which must lead to the daemon, and with --cluster
 the port for daemons of each of its nodes. Give it the
@@ -43,9 +45,17 @@ are not listed below are taken too, and play no part.`,
 			if err != nil {
 				return err
 			}
+			var client *tls.Certificate
+			if certFile != "" || keyFile != "" {
+				pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+				if err != nil {
+					return usagef("--check-tls-cert, --check-tls-key: a certificate and its key are needed: %w", err)
+				}
+				client = &pair
+			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			return a.printFindings(output, daemon.Check(ctx, cfg, newLogger(d.logFormat, d.logLevel, a.stderr)))
+			return a.printFindings(output, daemon.Check(ctx, cfg, client, newLogger(d.logFormat, d.logLevel, a.stderr)))
 		}),
 	}
 	d.register(cmd)
@@ -53,6 +63,8 @@ are not listed below are taken too, and play no part.`,
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		f.Hidden = !strings.HasPrefix(f.Name, "kafka-") && !slices.Contains(checkedSettings, f.Name)
 	})
+	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate to show to the daemon")
+	cmd.Flags().StringVar(&keyFile, "check-tls-key", "", "PEM file with the certificate's key")
 	registerOutput(cmd, &output)
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long the whole command may take")
 	return cmd

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"net"
+	"os"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
@@ -49,7 +51,13 @@ clients elsewhere reach it only if --listen or --advertise-host says so.`,
 				log.Warn("DEV IS OPEN TO EVERYBODY WHO REACHES THIS MACHINE, as it was when this data directory was made: set --listen "+devListen+
 					", or --listen "+cfg.Listen+" if it is meant", zap.String("listen", cfg.Listen))
 			}
-			return daemon.RunDev(cmd.Context(), cfg, kafka, log, a.announce)
+			return daemon.RunDev(cmd.Context(), cfg, kafka, log, func(bootstrap string) error {
+				err := a.announce(bootstrap)
+				if err == nil && d.logFormat != "json" { // a program reads that log
+					fmt.Fprint(queue, nextSteps(os.Args[0], bootstrap, &cfg, &kafka))
+				}
+				return err
+			})
 		}),
 	}
 	fs := cmd.Flags()

@@ -34,6 +34,8 @@ type app struct {
 	stdout, stderr io.Writer
 	started        bool     // a command's own code has been reached: what fails from there on is no usage error by itself
 	warnings       []string // about the settings; a daemon logs them, other commands print them at their end
+
+	sources map[string]source // by flag
 }
 
 func (a *app) warnf(format string, args ...any) {
@@ -81,17 +83,23 @@ func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "coordinatord",
 		Short: "A consumer-group coordinator beside an unmodified Apache Kafka",
-		Long: `coordinatord runs beside an Apache Kafka cluster. Clients set bootstrap.servers to its
-listener: it answers the consumer-group requests itself, from state that is
-replicated and synced to disk, and passes everything else to the brokers.
+		Long: `coordinatord runs beside an Apache Kafka cluster. Clients set bootstrap.servers
+to its listener: it answers the consumer-group requests itself, from state that
+is replicated and synced to disk, and passes everything else to the brokers.
+
+Commands find a running daemon with --daemon, which takes any of its addresses.
 
 Every flag can also be set in the environment (COORDINATORD_ and the flag's name
 in capitals, with dashes and dots as underscores: --kafka-brokers is
-COORDINATORD_KAFKA_BROKERS) and in a YAML file (--config, the flag's name is the key).
-A flag wins over the environment, the environment over the file.`,
+COORDINATORD_KAFKA_BROKERS) and in a YAML file (--config, the flag's name is the
+key). A flag wins over the environment, the environment over the file.`,
+		Example: `  coordinatord dev --topics orders:6
+  coordinatord serve --data-dir data --kafka-brokers kafka-1:9092
+  coordinatord status --daemon host-1:9192
+  coordinatord groups describe billing
+  coordinatord views create orders.x8 --of orders --factor 8`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Args:          cobra.NoArgs,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			return a.applySettings(cmd)
 		},
@@ -101,12 +109,14 @@ A flag wins over the environment, the environment over the file.`,
 	root.SetVersionTemplate(versionLine())
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.PersistentFlags().String(configFlag, "", "YAML file with settings: flag names are the keys")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
+	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(
 		a.serveCommand(), a.devCommand(), a.demoCommand(), a.checkCommand(),
 		a.statusCommand(), a.groupsCommand(), a.viewsCommand(), a.whoisCommand(), a.clusterCommand(), a.inspectCommand(), a.versionCommand(),
 	)
 	root.AddCommand(a.manCommand())
+	a.acceptAnyPort(root)
+	arrangeHelp(root)
 	return root
 }
 

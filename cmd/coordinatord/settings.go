@@ -22,11 +22,23 @@ const (
 	maxConfigBytes = 1 << 20
 )
 
+// cacheVariable tells the make targets where to keep Kafka. A shell that exports it also runs the daemon.
+const cacheVariable = envPrefix + "CACHE"
+
 // Annotations of flags.
 const (
 	commandLineOnly = "coordinatord_command_line_only" // neither environment nor file may set it: it says to act
 	secret          = "coordinatord_secret"            // never logged
 	fromFile        = "coordinatord_from_file"         // a secret that the named file holds
+)
+
+// source is where a setting came from. A greater one takes precedence; 0 is the default.
+type source int
+
+const (
+	sourceFile source = iota + 1
+	sourceEnvironment
+	sourceCommandLine
 )
 
 // kubernetesLink matches what Kubernetes puts into every container's environment for a service whose name begins with
@@ -43,9 +55,9 @@ func (a *app) applySettings(cmd *cobra.Command) error {
 	known := make(map[string]bool) // name → a flag of some command
 	walk(cmd.Root(), func(f *pflag.Flag) { known[f.Name] = true })
 
-	set := make(map[string]bool)
-	cmd.Flags().Visit(func(f *pflag.Flag) { set[f.Name] = true })
-	if err := a.applyEnvironment(cmd, known, set); err != nil {
+	a.sources = make(map[string]source)
+	cmd.Flags().Visit(func(f *pflag.Flag) { a.sources[f.Name] = sourceCommandLine })
+	if err := a.applyEnvironment(cmd, known); err != nil {
 		return err
 	}
 	config := cmd.Flags().Lookup(configFlag)
@@ -53,7 +65,7 @@ func (a *app) applySettings(cmd *cobra.Command) error {
 		return err
 	}
 	if path := config.Value.String(); path != "" {
-		if err := a.applyFile(cmd, path, known, set); err != nil {
+		if err := a.applyFile(cmd, path, known); err != nil {
 			return err
 		}
 	}
@@ -108,7 +120,7 @@ func envName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(flag))
 }
 
-func (a *app) applyEnvironment(cmd *cobra.Command, known, set map[string]bool) error {
+func (a *app) applyEnvironment(cmd *cobra.Command, known map[string]bool) error {
 	names := make(map[string]string, len(known)) // variable → flag
 	for name := range known {
 		names[envName(name)] = name
@@ -120,24 +132,24 @@ func (a *app) applyEnvironment(cmd *cobra.Command, known, set map[string]bool) e
 		}
 		name, ok := names[key]
 		if !ok {
-			if kubernetesLink.MatchString(key) {
+			if kubernetesLink.MatchString(key) || key == cacheVariable {
 				continue
 			}
 			return usagef("%s is set in the environment, but there is no such setting%s", key, similar(key, names))
 		}
 		flag := cmd.Flags().Lookup(name)
-		if flag == nil || set[name] {
+		if flag == nil || a.sources[name] > 0 {
 			continue
 		}
 		if err := cmd.Flags().Set(name, value); err != nil {
 			return usagef("%s=%s: %s", key, shown(flag, value), cause(err))
 		}
-		set[name] = true
+		a.sources[name] = sourceEnvironment
 	}
 	return nil
 }
 
-func (a *app) applyFile(cmd *cobra.Command, path string, known, set map[string]bool) error {
+func (a *app) applyFile(cmd *cobra.Command, path string, known map[string]bool) error {
 	settings, err := a.readFile(path)
 	if err != nil {
 		return err
@@ -145,16 +157,19 @@ func (a *app) applyFile(cmd *cobra.Command, path string, known, set map[string]b
 	for _, s := range settings {
 		flag := cmd.Flags().Lookup(s.key)
 		switch {
-		case !known[s.key] || s.key == configFlag:
+		case !known[s.key]:
+			return usagef("%s:%d: unknown key %q%s", path, s.line, s.key, didYouMean("", nearest(s.key, sortedKeys(known))))
+		case s.key == configFlag:
 			return usagef("%s:%d: unknown key %q", path, s.line, s.key)
 		case flag == nil && cmd.Annotations[runsDaemon] != "":
 			return usagef("%s:%d: key %q does not belong to %s", path, s.line, s.key, cmd.CommandPath())
-		case flag == nil || set[s.key]:
+		case flag == nil || a.sources[s.key] > 0:
 			continue
 		}
 		if err := cmd.Flags().Set(s.key, s.value); err != nil {
 			return usagef("%s:%d: %s: %s: %s", path, s.line, s.key, shown(flag, s.value), cause(err))
 		}
+		a.sources[s.key] = sourceFile
 		if flag.Annotations[secret] != nil {
 			flag.Annotations[fromFile] = []string{path}
 		}

@@ -53,3 +53,7 @@ func TestSecondDocumentOfTheFile(t *testing.T) {
 	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--config", file}, freePorts(t, 1).args()...)...)
 	d.logged(`"warn".*` + warning)
 }
+
+func TestTheCacheVariableIsNoUnknownSetting(t *testing.T) {
+	require.Equal(t, exitOK, runCommand(t, []string{"COORDINATORD_CACHE=/cache"}, "version").code)
+}

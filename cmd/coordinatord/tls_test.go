@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,4 +35,30 @@ func TestTLSForClients(t *testing.T) {
 	require.Regexp(t, "WRONG .*certificate that clients refuse", r.stdout)
 	_, metrics := d.get("/metrics")
 	require.Contains(t, metrics, "coordinatord_tls_certificate_expiry_timestamp_seconds{file=")
+}
+
+func TestCheckWhereClientsNeedCertificates(t *testing.T) {
+	t.Parallel()
+	own, foreign := certificates(t), certificates(t)
+	pair := func(prefix string, files []string) []string {
+		return []string{prefix + "-cert", flagOf(files, "--peer-tls-cert"), prefix + "-key", flagOf(files, "--peer-tls-key")}
+	}
+	args := slices.Concat(freePorts(t, 1).args(), pair("--tls", own),
+		[]string{"--data-dir", t.TempDir(), "--tls-client-auth", "required", "--tls-client-ca", flagOf(own, "--peer-tls-ca")})
+	d := start(t, append([]string{"dev"}, args...)...)
+	for _, tc := range []struct {
+		flags []string
+		code  int
+		want  string
+	}{
+		{nil, exitOK, "ok .*shows the daemon's certificate.*--check-tls-cert"},
+		{pair("--check-tls", own), exitOK, "ok .*broker 0 leads to the daemon"},
+		{pair("--check-tls", foreign), exitFailed, "WRONG .*certificate"},
+		{pair("--tls", foreign), exitFailed, "WRONG .*asks for a client certificate"},
+		{pair("--check-tls", own)[:2], exitUsage, "--check-tls-key"},
+	} {
+		r := runCommand(t, nil, slices.Concat([]string{"check", "--kafka-brokers", upstreamOf(t, d)}, args, tc.flags)...)
+		require.Regexp(t, tc.want, r.stdout+r.stderr)
+		require.Equal(t, tc.code, r.code, r.stdout)
+	}
 }

@@ -22,7 +22,7 @@ import (
 func (a *app) viewsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "views",
-		Short: "Create, list, describe, update and delete views, and move groups to them: topics shown with more partitions than they have",
+		Short: "Manage views: topics shown with more partitions than they have",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(*cobra.Command, []string) error {
 			return usagef("views needs one of create, list, describe, update, delete, move")

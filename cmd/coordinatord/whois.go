@@ -25,12 +25,12 @@ func (a *app) whoisCommand() *cobra.Command {
 	var w whoisFlags
 	cmd := &cobra.Command{
 		Use:   "whois --group G --topic T --key K",
-		Short: "Show which worker has a key, how far it is, and what it waits for",
+		Short: "Show which worker has a key, its progress and why it waits",
 		Long: `Shows the slot and the partition of a key, which worker holds it under which
 lease, how far it is processed, and why it does not go on if it waits.
 
-Without --partition the key is looked for where the default partitioner of the
-Java client (murmur2) puts it; other clients may choose another partition.`,
+Without --partition the daemon searches the topic's newest records for the key.
+If none has it, the partition is the one that the Java client would choose.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			path, err := w.path(cmd.Flags().Changed("key"), cmd.Flags().Changed("key-hex"))
@@ -62,7 +62,7 @@ Java client (murmur2) puts it; other clients may choose another partition.`,
 		fs.StringVar(f.to, f.name, "", f.usage)
 		_ = fs.SetAnnotation(f.name, commandLineOnly, []string{"yes"})
 	}
-	fs.Int32Var(&w.partition, "partition", -1, "the key's partition; -1: where the Java client puts it")
+	fs.Int32Var(&w.partition, "partition", -1, "the key's partition; -1: search for the key")
 	_ = fs.SetAnnotation("partition", commandLineOnly, []string{"yes"})
 	c.httpFlags(cmd)
 	return cmd
@@ -118,6 +118,15 @@ func (a *app) printKey(k *httpapi.Key) error {
 	}
 	t := table{heading: []string{"slot", k.SlotHex}}
 	t.add("partition", fmt.Sprintf("%s/%d%s", k.Topic, k.Partition, by))
+	if k.FoundAt != nil {
+		t.add("found at", fmt.Sprintf("offset %d", *k.FoundAt))
+	}
+	if len(k.AlsoIn) > 0 {
+		t.add("also in", "partition "+joinInts(k.AlsoIn)+": order is kept only within a partition")
+	}
+	if k.NotFound != "" {
+		t.add("not found", k.NotFound+"; the partition is a guess")
+	}
 	t.add("owner", owner)
 	if k.Shared {
 		t.add("range", slots(&k.Range))

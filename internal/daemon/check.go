@@ -2,8 +2,11 @@ package daemon
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/pem"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -15,8 +18,8 @@ import (
 )
 
 // Check dials everything that has to be reachable for a daemon with this configuration, which must be running, and says
-// in sentences what it finds.
-func Check(ctx context.Context, cfg Config, log *zap.Logger) []gateway.Finding {
+// in sentences what it finds. client, which may be nil, is shown to ports that ask for a certificate.
+func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Logger) []gateway.Finding {
 	_, port, err := net.SplitHostPort(cfg.Listen)
 	if err != nil {
 		port = "" // validated before
@@ -36,8 +39,25 @@ func Check(ctx context.Context, cfg Config, log *zap.Logger) []gateway.Finding {
 		Security:    security,
 		Encrypted:   cfg.TLS.Cert != "",
 		Tokens:      cfg.TLS.ClientPrincipal == principalCertificate,
+
+		CheckCertificate:  client,
+		ServerCertificate: cfg.TLS.demandingCertificate(),
 	}, net.JoinHostPort(cfg.AdvertiseHost, port), log)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
+}
+
+// demandingCertificate returns the daemon's certificate in DER if clients need one too, and nil otherwise.
+func (t *ClientTLS) demandingCertificate() []byte {
+	if clientAuths[t.ClientAuth] != tls.RequireAndVerifyClientCert {
+		return nil
+	}
+	text, _ := os.ReadFile(t.Cert) // check may run on a machine without the file, and then asks for a client certificate
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			return block.Bytes
+		}
+	}
+	return nil
 }
 
 // peerPatience is how long each other daemon may take.
@@ -48,7 +68,7 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 	if len(cfg.Cluster) == 0 {
 		return nil
 	}
-	tls, err := cfg.PeerTLS.ClientConfig()
+	encrypted, err := cfg.PeerTLS.ClientConfig()
 	if err != nil {
 		return []gateway.Finding{{Text: err.Error()}}
 	}
@@ -58,7 +78,7 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, peerPatience)
 			defer cancel()
-			c, err := (&peer.Dialer{TLS: tls}).Dial(ctx, peer.Admin, p.Addr, p.ID)
+			c, err := (&peer.Dialer{TLS: encrypted}).Dial(ctx, peer.Admin, p.Addr, p.ID)
 			if err != nil {
 				findings[i] = gateway.Finding{Text: fmt.Sprintf("node %d at %s: %v", p.ID, p.Addr, err)}
 				return

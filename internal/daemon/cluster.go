@@ -56,6 +56,7 @@ func (p *process) openPeers(ctx context.Context) error {
 		return portError("raft-listen", err)
 	}
 	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, Look: p.lookAll}
+	p.admin.Addresses = p.addressesForPeers
 	port.Handle(peer.Admin, p.admin.Serve)
 	p.peers.Store(port)
 	p.log.Info("other daemons are listened to", zap.Stringer("address", port.Addr()), zap.String("advertised", p.cfg.raftAddress()), zap.Bool("tls", tls != nil))

@@ -80,6 +80,8 @@ type process struct {
 	relay      atomic.Pointer[relays]    // likewise
 	met        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server     atomic.Pointer[gateway.Server]
+	httpAddr   atomic.Pointer[string]
+	keys       kafka.KeyFinder
 	serves     bool // start has succeeded
 	nodes      *cluster.Registry
 	views      *views.Registry
@@ -195,6 +197,7 @@ func (p *process) startDirectory() error {
 		LeaderHints:     p.cfg.LeaderHints,
 		KeyRangeVersion: krframe.Version,
 		Security:        security,
+		Addresses:       p.addressesForClients,
 		Refresh:         p.cfg.KafkaRefresh,
 		OnChange: func() {
 			select {

@@ -79,8 +79,10 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	if err != nil {
 		return portError("http", err)
 	}
+	p.httpAddr.Store(new(ln.Addr().String()))
 	p.http = httpapi.Serve(ln, p, httpapi.Options{
 		Metrics: p.metricsHandler(registry), Elsewhere: p.elsewhere, Pprof: p.cfg.Pprof, Token: token, TLS: encrypted,
+		Addresses: p.addresses,
 	}, log)
 	p.log.Info("HTTP is served", zap.Stringer("address", ln.Addr()), zap.Bool("tls", encrypted != nil), zap.Bool("token", token != nil))
 	return nil

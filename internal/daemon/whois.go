@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
@@ -30,7 +28,10 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	}
 	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil}
 	if q.Partition < 0 {
-		k.Partition, k.PartitionBy = partitionOf(q.Topic, q.Key, partitions), "murmur2"
+		k.Partition, k.PartitionBy = kafka.JavaPartition(q.Key, partitions), "murmur2"
+		if partitions > 1 {
+			p.findPartition(ctx, &k, q.Key, &d)
+		}
 	}
 	if k.Partition >= partitions {
 		return httpapi.Key{}, fmt.Errorf("%w partition %d of topic %s, which has %d", httpapi.ErrNotFound, k.Partition, q.Topic, partitions)
@@ -66,10 +67,47 @@ func (p *process) topic(ctx context.Context, name string) (id image.TopicID, par
 	}
 }
 
-// partitionOf says where the default partitioner of the Java client puts a key.
-func partitionOf(topic string, key []byte, partitions int32) int32 {
-	p := kgo.StickyKeyPartitioner(nil).ForTopic(topic).Partition(&kgo.Record{Topic: topic, Key: key}, int(partitions))
-	return int32(p)
+// findPartition replaces the guess in k by the partition in which records have the key. Only topics that the group reads are searched:
+// ACLs do not apply to HTTP, which must not reveal the keys of other topics.
+func (p *process) findPartition(ctx context.Context, k *httpapi.Key, key []byte, d *coordinator.Description) {
+	committed, reads := positionsIn(d, k.Topic)
+	if !reads {
+		k.NotFound = "the group does not read the topic"
+		return
+	}
+	places, err := p.keys.Find(ctx, p.directory, k.Topic, key, committed)
+	if err != nil {
+		k.NotFound = err.Error()
+		return
+	}
+	if places[0].Partition != k.Partition {
+		k.Partition, k.PartitionBy = places[0].Partition, "records"
+	}
+	k.FoundAt = known(places[0].Offset)
+	for _, other := range places[1:] {
+		k.AlsoIn = append(k.AlsoIn, other.Partition)
+	}
+}
+
+// positionsIn returns a group's committed offsets in a topic, and whether it has offsets or assignments there.
+func positionsIn(d *coordinator.Description, topic string) (committed map[int32]int64, reads bool) {
+	committed = map[int32]int64{}
+	for _, t := range d.Offsets {
+		for _, o := range t.Partitions {
+			if t.Topic == topic {
+				committed[o.Partition], reads = o.Offset, true
+			}
+		}
+	}
+	for i := range d.Members {
+		for _, a := range assignmentJSON(&d.Members[i]) {
+			reads = reads || a.Topic == topic
+		}
+	}
+	if d.Shared != nil {
+		reads = reads || slices.ContainsFunc(d.Shared.Partitions, func(p event.DescribedPartition) bool { return p.Topic == topic })
+	}
+	return committed, reads
 }
 
 // findSlot tells who holds the slot in a range group.

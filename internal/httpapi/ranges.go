@@ -70,7 +70,7 @@ type WorkerOffset struct {
 type KeyQuery struct {
 	Group, Topic string
 	Key          []byte // not nil
-	Partition    int32  // -1: where the Java client's default partitioner puts the key
+	Partition    int32  // -1: search for the key
 }
 
 // Key is the answer of GET /v1/groups/{group}/key.
@@ -78,7 +78,7 @@ type Key struct {
 	Group       string `json:"group"`
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
-	PartitionBy string `json:"partition_by"` // "given", or "murmur2": as the Java client's default partitioner
+	PartitionBy string `json:"partition_by"` // "given"; "murmur2": as the Java client's default partitioner; "records": found elsewhere
 	Slot        uint32 `json:"slot"`
 	SlotHex     string `json:"slot_hex"`
 	// Range is who holds the slot. In a classic group it is all of the partition.
@@ -87,4 +87,9 @@ type Key struct {
 	LogEnd   *int64 `json:"log_end,omitempty"`
 	Lag      *int64 `json:"lag,omitempty"` // of the slot, in offsets of the partition
 	Shared   bool   `json:"shared"`
+
+	// The outcome of the search for the key's partition.
+	FoundAt  *int64  `json:"found_at,omitempty"`  // offset of a record with the key
+	AlsoIn   []int32 `json:"also_in,omitempty"`   // other partitions in which the search met the key
+	NotFound string  `json:"not_found,omitempty"` // why Partition is only a guess
 }

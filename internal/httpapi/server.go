@@ -60,6 +60,8 @@ type Options struct {
 	// Token returns what everybody has to show who asks for more than whether the daemon lives and is ready; nil: nothing.
 	Token func() string
 	TLS   *tls.Config // how [Serve] encrypts, with GetCertificate; nil: not at all
+	// Addresses answers GET /v1/addresses. May be nil.
+	Addresses func() Addresses
 	// Loopback says that the listener is on loopback, which [Serve] finds out by itself.
 	Loopback bool
 }
@@ -127,6 +129,9 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/views", http.HandlerFunc(v.topicViews))
 	get("/v1/groups", http.HandlerFunc(v.groups))
 	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(v.group)), onlyGet(http.HandlerFunc(v.key))))
+	if opts.Addresses != nil {
+		get("/v1/addresses", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, opts.Addresses()) }))
+	}
 	if opts.Metrics != nil {
 		get("/metrics", opts.Metrics)
 	}

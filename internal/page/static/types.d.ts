@@ -63,7 +63,8 @@ export interface KeyRange extends Owner {
 export interface Key {
   topic: string;
   partition: number;
-  partition_by: string;
+  also_in?: number[];
+  not_found?: string;
   slot: number;
   range: KeyRange;
   frontier: Int64;

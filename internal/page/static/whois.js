@@ -50,6 +50,7 @@ function answer(key) {
       Lag: number(key.lag),
       Reason: range.reason && name(range.reason),
     }),
-    key.partition_by === "murmur2" && h("p.muted", {}, "The partition is the Java client's choice. If the producer chooses differently, enter the partition."),
+    key.not_found !== undefined && h("p.muted", {}, `The partition is the Java client's choice, because ${key.not_found}.`),
+    key.also_in !== undefined && h("p.muted", {}, `The key is also in partition ${key.also_in.join(", ")}.`),
   ];
 }

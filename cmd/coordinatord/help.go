@@ -1,0 +1,129 @@
+package main
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// helpWidth is the width of a terminal that nobody has resized.
+const helpWidth = 80
+
+var commandGroups = []struct {
+	title    string
+	commands []string
+}{
+	{"Run:", []string{"serve", "dev", "demo"}},
+	{"Manage:", []string{"groups", "views", "cluster"}},
+	{"Diagnose:", []string{"status", "whois", "check", "inspect"}},
+}
+
+// flagSection has the flags that match names and no earlier section.
+type flagSection struct {
+	title string
+	names *regexp.Regexp
+}
+
+var (
+	daemonSections = []flagSection{
+		{"Kafka", regexp.MustCompile(`^kafka-`)},
+		{"Client security", regexp.MustCompile(`^tls-|authorization`)},
+		{"Cluster and storage", regexp.MustCompile(`^(raft-|peer-|cluster$|join$|node-id$)`)},
+		{"HTTP", regexp.MustCompile(`^(http|pprof)`)},
+		{"Group", regexp.MustCompile(`^(group|offsets?)\.`)},
+	}
+	operatorSections = []flagSection{
+		{"Connection", regexp.MustCompile(`^(daemon|bootstrap|http|node|timeout)$`)},
+		{"Credential", regexp.MustCompile(`^(http|kafka|peer)-`)},
+	}
+)
+
+// examples are command lines without the program's name. A command shows its own, and the first of each subcommand.
+var examples = []string{
+	"serve --data-dir data --kafka-brokers kafka-1:9092",
+	"serve --config /etc/coordinatord/coordinatord.yaml",
+	"dev --topics orders:6",
+	"demo --workers 4",
+	"status --daemon host-1:9192",
+	"status --short",
+	"check --kafka-brokers kafka-1:9092 --advertise-host host-1",
+	"whois --group billing --topic orders --key customer-7",
+	"inspect --data-dir data --group billing",
+	"version --output json",
+	"groups list --daemon host-1:9192",
+	"groups describe billing",
+	"groups delete billing",
+	"groups reset-offsets billing --all-topics --to-earliest",
+	"groups reset-offsets billing --topic orders --to-latest --execute",
+	"views create orders.x8 --of orders --factor 8",
+	"views list",
+	"views describe orders.x8",
+	"views move --group billing --to orders.x8 --dry-run",
+	"views update orders.x8",
+	"views delete orders.x8",
+	"cluster members --daemon host-1:9192",
+	"cluster add 4@host-4:9190",
+	"cluster promote 4 --wait",
+	"cluster remove 2",
+	"cluster transfer 3",
+	"cluster snapshot --node host-2:9190",
+	"cluster recover --data-dir data",
+}
+
+func init() { cobra.AddTemplateFunc("flagSections", flagSections) }
+
+// arrangeHelp sorts commands and flags into groups, and adds examples and suggestions.
+func arrangeHelp(root *cobra.Command) {
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(group.commands, cmd.Name()) {
+				cmd.GroupID = group.title
+			}
+		}
+	}
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "Flags:\n{{.LocalFlags.FlagUsages ", "{{flagSections . ", 1))
+	addExamples(root)
+}
+
+func addExamples(cmd *cobra.Command) {
+	var lines []string
+	for _, child := range cmd.Commands() {
+		addExamples(child)
+		if first, _, _ := strings.Cut(child.Example, "\n"); first != "" && !child.Hidden {
+			lines = append(lines, first)
+		}
+	}
+	if cmd.HasSubCommands() {
+		cmd.Args = noSuchCommand
+	} else {
+		for _, example := range examples {
+			if line := "coordinatord " + example; strings.HasPrefix(line+" ", cmd.CommandPath()+" ") {
+				lines = append(lines, "  "+line)
+			}
+		}
+	}
+	cmd.Example = cmp.Or(cmd.Example, strings.Join(lines, "\n"))
+}
+
+func flagSections(cmd *cobra.Command) string {
+	sections := operatorSections
+	if cmd.Annotations[runsDaemon] != "" {
+		sections = daemonSections
+	}
+	sets := make([]pflag.FlagSet, len(sections)+1) // the first has the flags of no section
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		sets[1+slices.IndexFunc(sections, func(s flagSection) bool { return s.names.MatchString(f.Name) })].AddFlag(f)
+	})
+	parts := []string{"Flags:\n" + sets[0].FlagUsagesWrapped(helpWidth)}
+	for i, s := range sections {
+		if set := &sets[i+1]; set.HasAvailableFlags() {
+			parts = append(parts, s.title+" flags:\n"+set.FlagUsagesWrapped(helpWidth))
+		}
+	}
+	return strings.Join(parts, "\n")
+}

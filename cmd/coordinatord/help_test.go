@@ -1,0 +1,94 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+func TestHelpHasGroups(t *testing.T) {
+	help := runCommand(t, nil, "--help").stdout
+	require.Regexp(t, `(?s)Examples:\n.*\nRun:\n.*  serve .*\nManage:\n.*  groups .*\nDiagnose:\n.*  status `, help)
+	require.NotRegexp(t, `.{81}`, help)
+	require.Regexp(t, `(?s)\nFlags:\n.*--data-dir.*\nKafka flags:\n.*--kafka-brokers.*\nGroup flags:\n`, runCommand(t, nil, "serve", "--help").stdout)
+	require.Regexp(t, `\nConnection flags:\n +--daemon host:port`, runCommand(t, nil, "status", "--help").stdout)
+}
+
+func TestEveryCommandHasExamplesThatParse(t *testing.T) {
+	var visit func(cmd *cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		if cmd.Hidden {
+			return
+		}
+		require.Contains(t, cmd.Example, cmd.CommandPath(), "add a line to examples in help.go")
+		for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
+			line, _, _ = strings.Cut(line, "#")
+			if words := strings.Fields(line); len(words) > 0 {
+				found, args, err := new(app).rootCommand().Find(words[1:])
+				require.NoError(t, err, line)
+				require.NoError(t, found.ParseFlags(args), line)
+				require.NoError(t, found.ValidateArgs(found.Flags().Args()), line)
+			}
+		}
+		for _, child := range cmd.Commands() {
+			visit(child)
+		}
+	}
+	visit(new(app).rootCommand())
+}
+
+func TestNearMissesAreNamed(t *testing.T) {
+	for typed, meant := range map[string]string{
+		"stauts":                           "status",
+		"server --data-dir d":              "serve",
+		"group list":                       "groups",
+		"groups lsit":                      "list",
+		"groups reset g --to-latest":       "reset-offsets",
+		"describe g":                       "groups describe or views describe",
+		"serve --datadir d":                "--data-dir",
+		"serve -data-dir=d":                "--data-dir",
+		"serve --brokers b":                "--kafka-brokers",
+		"serve --GROUP_MAX_SIZE=1":         "--group.max.size",
+		"groups list --bootstrap-server b": "--bootstrap",
+		"frobnicate":                       "",
+		"serve --frobnicate":               "",
+
+		"serve --config " + writeFile(t, "data_dir: d"): "data-dir",
+	} {
+		r := runCommand(t, nil, strings.Fields(typed)...)
+		require.Equal(t, exitUsage, r.code, typed)
+		if meant == "" {
+			require.NotContains(t, r.stderr, "did you mean")
+		} else {
+			require.Contains(t, r.stderr, "; did you mean "+meant+"?\n")
+		}
+	}
+}
+
+func TestDevSaysWhatToTypeNext(t *testing.T) {
+	t.Parallel()
+	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "flights:1"}, freePorts(t, 1).args()...)...)
+	produce(t, d.logged(`produce: .*kcat -b (\S+) -P -t flights`), "flights", 0, 1)
+	consumeGroup(t, d.bootstrap, d.logged(`consume: .* -G (\S+) flights`), "flights", 1)
+	r := runCommand(t, nil, strings.Fields(d.logged(`(?s:serving.*)look: +\S+ (.*)\n`))...)
+	require.Contains(t, r.stdout, "flights", r.stderr)
+	require.Equal(t, d.http, d.logged(`browse: +http://(.*)/`))
+	require.Equal(t, "BOOTSTRAP="+d.bootstrap+"\n", d.stdout.String())
+}
+
+func TestAFirstBuildSaysWhatItDoes(t *testing.T) {
+	t.Parallel()
+	withEmptyCache := func(args ...string) string {
+		cmd := exec.Command("make", args...)
+		cmd.Dir, cmd.Env = "../..", append(os.Environ(), "GOCACHE="+t.TempDir())
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, string(out))
+		return string(out)
+	}
+	require.Regexp(t, `compiling \d{3,} packages`, withEmptyCache("build-notice"))
+	require.Regexp(t, `(?s)compiling .* build .*coordinatord dev`, withEmptyCache("--dry-run", "run"))
+}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+func TestAnyAddressNamesTheDaemon(t *testing.T) {
+	t.Parallel()
+	files := certificates(t)
+	cert, key, ca := flagOf(files, "--peer-tls-cert"), flagOf(files, "--peer-tls-key"), flagOf(files, "--peer-tls-ca")
+	shared := append([]string{"--http-token-file", writeFile(t, "token"), "--http-tls-cert", cert}, files...)
+	for name, tc := range map[string]struct {
+		scheme          string
+		daemon, command []string
+	}{
+		"plain": {scheme: "http://"},
+		"secured": {
+			"https://",
+			append([]string{"--tls-cert", cert, "--tls-key", key, "--http-tls-key", key}, shared...),
+			append([]string{"--kafka-security-protocol", "SSL", "--kafka-tls-ca", ca}, shared...),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newTrio(t, 1, tc.daemon...)
+			c.start(1)
+			d := c.daemons[0]
+			for _, named := range []string{
+				"--bootstrap=" + d.bootstrap, "--http=" + d.http, "--node=" + c.raft[0],
+				"--daemon=" + d.bootstrap, "--daemon=" + d.http, "--daemon=" + c.raft[0], "--daemon=" + tc.scheme + d.http + "/",
+			} {
+				for want, args := range map[string][]string{
+					"ready: yes": {"status", named}, "leader 1, term": {"cluster", "members", named}, "no such group": {"groups", "delete", "g", named},
+				} {
+					r := runCommand(t, nil, append(args, tc.command...)...)
+					require.Contains(t, r.stdout, want, "%v: %s", args, r.stderr)
+				}
+			}
+		})
+	}
+}
+
+func TestFindingTheDaemon(t *testing.T) {
+	t.Parallel()
+	d := start(t, append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)...)
+	dead := flagOf(freePorts(t, 1).args(), "--listen")
+	// Another daemon behind a port mapping, whose client port has the same number as that of d.
+	mapped := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(httpapi.Addresses{Process: 1, Bootstrap: d.bootstrap})
+	}))
+	defer mapped.Close()
+	for name, tc := range map[string]struct {
+		env, args []string
+		want      string
+	}{
+		"variable":               {[]string{"COORDINATORD_DAEMON=" + d.bootstrap}, []string{"status"}, "ready: yes"},
+		"flag over variable":     {[]string{"COORDINATORD_HTTP=" + dead}, []string{"status", "--bootstrap", d.bootstrap}, "ready: yes"},
+		"variable over file":     {[]string{"COORDINATORD_DAEMON=" + d.bootstrap}, []string{"status", "--config", writeFile(t, "http: "+dead)}, "ready: yes"},
+		"another port's setting": {[]string{"COORDINATORD_BOOTSTRAP=" + dead}, []string{"status", "--config", writeFile(t, "http: "+d.http)}, "ready: yes"},
+		"own flag first":         {nil, []string{"status", "--daemon", dead, "--http", d.http}, "ready: yes"},
+		"list":                   {nil, []string{"status", "--daemon", dead + "," + d.bootstrap}, "ready: yes"},
+		"nobody":                 {nil, []string{"status", "--daemon", dead}, "no daemon answers"},
+		"no port":                {nil, []string{"status", "--daemon", "127.0.0.1"}, "host:port"},
+		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(t, d)}, "it is a Kafka broker"},
+		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.bootstrap}, "no node of a cluster"},
+		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon answers at " + d.bootstrap},
+		"https":                  {nil, []string{"cluster", "members", "--daemon", "https://" + d.http}, "https needs --http-tls-ca"},
+	} {
+		r := runCommand(t, tc.env, tc.args...)
+		require.Contains(t, r.stdout+r.stderr, tc.want, name)
+	}
+
+	told, err := gateway.AskAddresses(t.Context(), d.bootstrap, gateway.Security{})
+	require.NoError(t, err)
+	require.NotContains(t, string(told), "127.0.0.1", "no host is told before a login")
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), kafkaClient(t, d.bootstrap))
+	require.NoError(t, err)
+	require.Zero(t, versions.UnknownTags.Len(), "other clients are told nothing")
+}
+
+// Nothing is dialled here. The loopback of a remote daemon is not that of this machine.
+func TestCandidatesForAPort(t *testing.T) {
+	require.Equal(t, []string{"203.0.113.7:2"}, candidates(t.Context(), "203.0.113.7:1", "127.0.0.1:2"))
+	require.Equal(t, []string{"203.0.113.7:2"}, candidates(t.Context(), "203.0.113.7:1", ":2"))
+	require.Equal(t, []string{"203.0.113.7:2", "peer:2"}, candidates(t.Context(), "203.0.113.7:1", "peer:2"))
+	require.Equal(t, []string{"127.0.0.2:2", "127.0.0.1:2"}, candidates(t.Context(), "127.0.0.2:1", ":2"))
+}

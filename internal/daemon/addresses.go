@@ -1,0 +1,55 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+func (p *process) addresses() httpapi.Addresses {
+	a := httpapi.Addresses{Process: p.run, Bootstrap: p.bootstrap()}
+	if bound := p.httpAddr.Load(); bound != nil {
+		host, _, _ := net.SplitHostPort(p.cfg.HTTP)
+		a.HTTP = withHost(*bound, host)
+	}
+	if p.cfg.clustered() {
+		a.Raft = p.cfg.raftAddress()
+	}
+	return a
+}
+
+func (p *process) addressesForPeers() []byte { return encodeAddresses(p.addresses()) }
+
+// addressesForClients leaves the hosts out: whoever asks has not logged in, and must learn nothing about internal networks.
+func (p *process) addressesForClients() []byte {
+	a := p.addresses()
+	a.Bootstrap, a.HTTP, a.Raft = withHost(a.Bootstrap, ""), withHost(a.HTTP, ""), withHost(a.Raft, "")
+	return encodeAddresses(a)
+}
+
+func encodeAddresses(a httpapi.Addresses) []byte {
+	text, _ := json.Marshal(a) // a number and strings always encode
+	return text
+}
+
+func withHost(addr, host string) string {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// AskAddresses asks the client port at addr for the daemon's [httpapi.Addresses], in JSON.
+func (s *Security) AskAddresses(ctx context.Context, addr string) ([]byte, error) {
+	security, err := s.open(zap.NewNop(), true)
+	if err != nil {
+		return nil, err
+	}
+	return gateway.AskAddresses(ctx, addr, security)
+}
