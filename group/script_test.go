@@ -41,6 +41,10 @@ func (w script) command(line string) {
 		w.Step(l)
 	case "commit":
 		w.Step(w.commitOf(a))
+	case "stage":
+		w.Step(w.txnCommitOf(a))
+	case "marker":
+		w.marker(a)
 	case "fetch":
 		w.Step(w.fetchOf(a))
 	case "delete-offsets":

@@ -11,6 +11,8 @@ func (m *Machine) txnCommit(c *event.TxnCommit) {
 	switch g := m.enter(c.Group); {
 	case c.Group == "":
 		m.reign.Reply(c.Req, kind.CommitResult(image.InvalidGroupID))
+	case c.Txn.TransactionalID == "":
+		m.reign.Reply(c.Req, kind.CommitResult(image.InvalidRequest))
 	case g != nil:
 		g.Kind.TxnCommit(c)
 	default:

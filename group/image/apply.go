@@ -314,6 +314,7 @@ func (st *State) applyTopicUpsert(r *TopicUpsert) {
 	t := st.topicNamed(r.Name)
 	t.Known, t.ID, t.Partitions = true, r.ID, r.Partitions
 	st.dirtyTopics = append(st.dirtyTopics, t.Name)
+	st.adoptStaged(t)
 	if r.ID == (TopicID{}) || st.withoutID == 0 {
 		return
 	}

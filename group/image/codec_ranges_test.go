@@ -261,6 +261,7 @@ func FuzzApplyRecord(f *testing.F) {
 	for _, rec := range samples() {
 		f.Add(AppendRecord(nil, rec), AppendRecord(nil, sharedOf("range_commit_one")))
 		f.Add(AppendRecord(nil, sharedOf("shared_image")), AppendRecord(nil, rec))
+		f.Add(AppendRecord(nil, sharedOf("staged_image")), AppendRecord(nil, rec))
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		one, two := New(nil), New(nil)

@@ -215,7 +215,7 @@ func TestUnknownFormatAndKindAreToldApartFromDamage(t *testing.T) {
 // allocated for them.
 func TestCountsAreNotTrusted(t *testing.T) {
 	huge := []byte{0xff, 0xff, 0xff, 0xff, 0x0f}
-	for kind := byte(codec.KindOffsetCommit); kind <= codec.KindViewsUpdated; kind++ {
+	for kind := byte(codec.KindOffsetCommit); kind <= codec.KindStagedImage; kind++ {
 		for pad := range 24 {
 			b := append([]byte{codec.Format, kind}, make([]byte, pad)...)
 			b = append(b, huge...)

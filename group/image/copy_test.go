@@ -35,6 +35,9 @@ func materialise(m *State, into map[Key]Record) {
 				c.Topics = append(c.Topics, t)
 			}
 			c.Shared = cloneRangeImage(r.Shared)
+			for _, s := range r.Staged {
+				c.Staged = append(c.Staged, s.Clone())
+			}
 			into[key] = c
 		default:
 			into[key] = r

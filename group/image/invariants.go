@@ -1,6 +1,9 @@
 package image
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // The invariants of the state. Those of the leader's volatile half are in package group.
 //
@@ -13,6 +16,7 @@ import "fmt"
 //	I14 In a classic group nothing is held, nothing drains, and each frontier that is left says more than an offset.
 //	I15 In a range group workers have distinct numbers, each held range belongs to one of them under a lease that the clock has
 //	    passed, and each draining range is still held by the worker that has to give it back.
+//	I16 The staging list has each group with staged offsets once, and no other. No list of staged offsets is empty.
 
 // mustHold panics when an invariant is broken. A check looks at the whole state, so a large one is not checked each time.
 func (st *State) mustHold() {
@@ -62,6 +66,25 @@ func (st *State) Check() error {
 		}
 		if st.topics[t.Name] != t || t.place != i || sum != held[t] || sum == 0 && !t.Known {
 			return fmt.Errorf("I4: topic %q is held %d times, counted %d", t.Name, held[t], sum)
+		}
+	}
+	return st.checkStaging()
+}
+
+func (st *State) checkStaging() error {
+	listed := make(map[*Group]bool, len(st.staging))
+	for _, im := range st.staging {
+		if listed[im] || st.groups[im.Name] != im {
+			return fmt.Errorf("I16: group %q is listed twice, or is gone", im.Name)
+		}
+		if len(im.Staged) == 0 || slices.ContainsFunc(im.Staged, func(s Staged) bool { return len(s.Partitions) == 0 }) {
+			return fmt.Errorf("I16: group %q has an empty list of staged offsets", im.Name)
+		}
+		listed[im] = true
+	}
+	for _, im := range st.order {
+		if im.Staged != nil && !listed[im] {
+			return fmt.Errorf("I16: group %q is not listed", im.Name)
 		}
 	}
 	return nil

@@ -47,6 +47,9 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 		for i := range c.Entries {
 			took, code := p.commitEntry(mb, &c.Entries[i], c.End)
 			taken = taken || took
+			if e := &c.Entries[i]; took && e.Reset {
+				im.lowerStaged(p, e.Range, e.Position)
+			}
 			if code != None {
 				out.add(i, code)
 			}
@@ -69,8 +72,8 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 		if plant.DroppedStep || plant.MergeHigher {
 			plantCap(&p.Frontier, r.MaxSteps)
 		}
-		if im.Staged != nil {
-			im.overtakeRanges(mb, p, c)
+		if im.Staged != nil && mb.Plain { // raises of ranges need no order among themselves
+			overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
 		}
 		p.Frontier.Cap(r.MaxSteps)
 		st.storeLowWatermark(im, p, r.CommitTime, metadata)

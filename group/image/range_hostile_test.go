@@ -154,12 +154,13 @@ func (h *hostile) image(m *State, group string) Record {
 		}
 		r.Shared.Partitions = append(r.Shared.Partitions, p)
 	}
+	r.Staged = h.staged(m)
 	return r
 }
 
 func (h *hostile) record(m *State) Record {
 	group := edge(h, "g", "g", "g", "h")
-	switch h.some(11) {
+	switch h.some(15) {
 	case 0, 1, 2, 3:
 		return h.update(m, group)
 	case 4, 5, 6:
@@ -172,6 +173,12 @@ func (h *hostile) record(m *State) Record {
 		return &TopicDrop{Name: h.topic(), ID: h.topicID()}
 	case 10:
 		return &OffsetDelete{Group: group, Topics: []PartitionSet{{Topic: h.topic(), Partitions: []int32{h.partition()}}}, DropEmpty: h.some(1) == 0}
+	case 11, 12:
+		return h.stage(m, group)
+	case 13:
+		return h.end(m.Transactions())
+	case 14:
+		return &GroupDelete{Group: group}
 	default:
 		return &OffsetCommit{Group: group, Guard: h.guard(), CommitTime: h.offset(), ExpireTime: -1, Topics: []OffsetTopic{{
 			Name: h.topic(), ID: h.topicID(), Partitions: []OffsetPartition{{Partition: h.partition(), Offset: h.offset(), LeaderEpoch: -1}},

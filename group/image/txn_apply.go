@@ -17,6 +17,10 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
+	if im != nil && slices.ContainsFunc(im.Staged, func(s Staged) bool { return s.Txn.succeeds(r.Txn) }) {
+		// The transaction has ended since Kafka confirmed it. Staged now, its older offsets would win over those of its successor.
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
 	staged := Staged{Txn: r.Txn, Time: c.CommitTime}
 	for i := range c.Topics {
 		t := &c.Topics[i]
@@ -27,7 +31,7 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 			case p.Partition < 0:
 				code = UnknownTopicOrPartition
 			case mb != nil:
-				code = im.Ranges.Partition(name, id, p.Partition).checkStage(mb, p, c.MaxSteps)
+				code = im.checkStage(im.Ranges.Partition(name, id, p.Partition), mb, p, c.MaxSteps)
 			case p.Form != CommitPlain:
 				code = IllegalGeneration // the group has ceased to be a range group
 			}
@@ -61,7 +65,7 @@ func (im *Group) guardStage(d *Guard) (*RangeMember, Code) {
 
 // checkStage tries a commit on a copy of the partition, which may be nil. Progress in a transaction has to be exact: a range member
 // names each range with its lease, and no steps may be merged.
-func (p *PartitionImage) checkStage(mb *RangeMember, c *RangePartition, maxSteps int) Code {
+func (im *Group) checkStage(p *PartitionImage, mb *RangeMember, c *RangePartition, maxSteps int) Code {
 	if p == nil {
 		return IllegalGeneration
 	}
@@ -78,10 +82,28 @@ func (p *PartitionImage) checkStage(mb *RangeMember, c *RangePartition, maxSteps
 		}
 		_, code = trial.commitEntry(mb, &c.Entries[i], c.End)
 	}
-	if code == None && trial.Frontier.Len() > max(maxSteps, p.Frontier.Len()) {
+	if code == None && im.mayExceed(p, &trial.Frontier, max(maxSteps, p.Frontier.Len())) {
 		return TransactionAbortable
 	}
 	return code.InTransaction()
+}
+
+// mayExceed tells whether verdicts on the staged ranges of a partition could take a frontier beyond a number of steps.
+func (im *Group) mayExceed(of *PartitionImage, f *keyrange.Frontier, steps int) bool {
+	var starts []uint32
+	for p := range im.UndecidedOf(of.Topic, of.Partition) {
+		for _, s := range p.Ranges {
+			starts = append(starts, s.Range.Lo, s.Range.Hi+1) // the last slot wraps to 0, where a step starts anyway
+		}
+	}
+	if f.Len()+len(starts) <= steps {
+		return false
+	}
+	for r := range f.All() {
+		starts = append(starts, r.Lo)
+	}
+	slices.Sort(starts)
+	return len(slices.Compact(starts)) > steps
 }
 
 // InTransaction returns the code to send in a TxnOffsetCommit, where Java takes REBALANCE_IN_PROGRESS as fatal.

@@ -64,3 +64,9 @@ func (m Marker) ends(t Txn) bool {
 func (t Txn) after(other Txn) bool {
 	return cmp.Or(cmp.Compare(t.ProducerEpoch, other.ProducerEpoch), cmp.Compare(t.Floor, other.Floor), cmp.Compare(t.Start, other.Start)) > 0
 }
+
+// succeeds tells whether t is a later transaction of the same producer. Within an epoch, start and floor have to agree on that.
+func (t Txn) succeeds(other Txn) bool {
+	return t.ProducerID == other.ProducerID && (t.ProducerEpoch > other.ProducerEpoch ||
+		t.ProducerEpoch == other.ProducerEpoch && t.Start > other.Start && t.Floor >= other.Floor)
+}

@@ -42,13 +42,55 @@ func (im *Group) Unstable() func(topic string, partition int32) bool {
 // Undecided tells whether the position of any slot of r awaits a verdict. Such a slot is granted to nobody, since a new owner is
 // told where to begin.
 func (im *Group) Undecided(topic string, partition int32, r keyrange.Range) bool {
-	for p := range stagedPartitions(im.Staged) {
-		if p.Partition == partition && p.Topic == topic && !p.Overtaken &&
-			(len(p.Ranges) == 0 || slices.ContainsFunc(p.Ranges, func(s StagedRange) bool { return !s.Range.Overlap(r).Empty() })) {
+	for p := range im.UndecidedOf(topic, partition) {
+		if len(p.Ranges) == 0 || slices.ContainsFunc(p.Ranges, func(s StagedRange) bool { return !s.Range.Overlap(r).Empty() }) {
 			return true
 		}
 	}
 	return false
+}
+
+// UndecidedOf lists what is staged for a partition and would count if its transaction committed. Callers must not change it.
+func (im *Group) UndecidedOf(topic string, partition int32) iter.Seq[*StagedPartition] {
+	return func(yield func(*StagedPartition) bool) {
+		for p := range stagedPartitions(im.Staged) {
+			if p.Partition == partition && p.Topic == topic && !p.Overtaken && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// Decided returns the parts of r that await no verdict, ascending.
+func (im *Group) Decided(topic string, partition int32, r keyrange.Range) []keyrange.Range {
+	parts := []keyrange.Range{r}
+	for p := range im.UndecidedOf(topic, partition) {
+		if len(p.Ranges) == 0 {
+			return nil
+		}
+		for _, s := range p.Ranges {
+			var rest []keyrange.Range
+			for _, part := range parts {
+				rest = appendOutside(rest, part, s.Range)
+			}
+			parts = rest
+		}
+	}
+	return parts
+}
+
+// appendOutside appends the parts of r that lie outside hole.
+func appendOutside(dst []keyrange.Range, r, hole keyrange.Range) []keyrange.Range {
+	if r.Overlap(hole).Empty() {
+		return append(dst, r)
+	}
+	if r.Lo < hole.Lo {
+		dst = append(dst, keyrange.Range{Lo: r.Lo, Hi: hole.Lo - 1})
+	}
+	if hole.Hi < r.Hi {
+		dst = append(dst, keyrange.Range{Lo: hole.Hi + 1, Hi: r.Hi})
+	}
+	return dst
 }
 
 // Clone returns a copy that shares no memory with s.
@@ -144,6 +186,18 @@ func (st *State) unstageTopic(name string, id TopicID) {
 	}
 }
 
+// adoptStaged binds offsets that were staged before the topic's id was known, so that they never count for a later topic of the name.
+func (st *State) adoptStaged(t *Topic) {
+	for _, im := range st.staging {
+		for p := range stagedPartitions(im.Staged) {
+			if p.ID == (TopicID{}) && p.Topic == t.Name {
+				p.ID = t.ID
+				st.touch(im)
+			}
+		}
+	}
+}
+
 func overtake(list []Staged, committed partitionSet) {
 	if len(committed) == 0 || plant.PlainUndone {
 		return
@@ -164,28 +218,25 @@ func (im *Group) overtakeOffsets(topics ...OffsetTopic) {
 	overtake(im.Staged, set)
 }
 
-// overtakeRanges does so in a range group. Raises need no order among themselves: only a plain member's offset and a reset do.
-func (im *Group) overtakeRanges(mb *RangeMember, p *PartitionImage, c *RangePartition) {
-	if mb.Plain {
-		overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
-	}
-	for _, e := range c.Entries {
-		if _, owner := p.Owners.At(e.Range.Lo); e.Reset && (owner.Lease == e.Lease || e.Release && owner.Free()) {
-			im.lowerStaged(p, e.Range, e.Position)
-		}
-	}
-}
+// maxSplitRanges bounds how many ranges resets make of a staged partition. Beyond it a staged range is lowered as a whole.
+const maxSplitRanges = 4 * MaxPieces
 
 // lowerStaged keeps a later verdict from raising any slot of r above the position.
 func (im *Group) lowerStaged(of *PartitionImage, r keyrange.Range, to keyrange.Position) {
-	for p := range stagedPartitions(im.Staged) {
-		if p.Partition != of.Partition || p.Topic != of.Topic {
-			continue
-		}
+	for p := range im.UndecidedOf(of.Topic, of.Partition) {
 		concerned := len(p.Ranges) == 0
-		for i := range p.Ranges {
-			if s := &p.Ranges[i]; s.Position.Offset > to.Offset && !s.Range.Overlap(r).Empty() {
-				s.Position, concerned = to, true
+		for i := range len(p.Ranges) {
+			s := p.Ranges[i]
+			in := s.Range.Overlap(r)
+			if in.Empty() || s.Position.Offset <= to.Offset {
+				continue
+			}
+			p.Ranges[i].Position, concerned = to, true
+			if len(p.Ranges) < maxSplitRanges {
+				p.Ranges[i].Range = in
+				for _, rest := range appendOutside(nil, s.Range, r) {
+					p.Ranges = append(p.Ranges, StagedRange{rest, s.Position})
+				}
 			}
 		}
 		if concerned && p.Offset > to.Offset {

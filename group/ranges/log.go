@@ -97,16 +97,20 @@ func (g *Group) findTruncation(key partKey, pi *image.PartitionImage, l *logEnds
 		return
 	}
 	found := false
-	for r, p := range pi.Frontier.All() {
+	lower := func(r keyrange.Range, p keyrange.Position) {
 		changed := p.LeaderEpoch >= 0 && p.LeaderEpoch != l.epoch || p.LeaderEpoch < 0 && before >= 0 && before != l.epoch
 		if p.Offset <= l.end || !changed {
-			continue
+			return
 		}
 		ch := changeOf(image.ChangeLower, key, r, 0, 0)
 		ch.Position = keyrange.Position{Offset: l.end, LeaderEpoch: l.epoch}
 		g.logChanges = append(g.logChanges, ch)
 		found = true
 	}
+	for r, p := range pi.Frontier.All() {
+		lower(r, p)
+	}
+	g.eachStaged(key, lower)
 	if found {
 		g.Notice(event.Notice{
 			Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation,

@@ -90,6 +90,9 @@ func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces
 		if owner.Free() {
 			if g.awaitsVerdict(key, r) {
 				free = false
+				if len(g.decidedParts(key, r, target)) > 0 {
+					g.workers[target].get = true
+				}
 			} else if mb := g.workers[target]; mb != nil && whole == nil {
 				mb.get = true
 			}

@@ -178,6 +178,11 @@ func (c *composer) syncPartition(by map[keyrange.Worker]*syncState, i int, key p
 // is to be; until then what is free is kept for it, or brought there.
 func (c *composer) grantFree(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage, r keyrange.Range, target keyrange.Worker) {
 	if c.g.awaitsVerdict(key, r) {
+		if st := by[target]; st != nil {
+			for _, part := range c.g.decidedParts(key, r, target) {
+				c.grant(st, key, part, target)
+			}
+		}
 		return
 	}
 	mb := c.g.workers[target]

@@ -32,6 +32,32 @@ func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
 	return true
 }
 
+// maxDecidedParts bounds the pieces into which staged ranges may cut one grant.
+const maxDecidedParts = 16
+
+// decidedParts returns what a worker may have of a free range that awaits a verdict. A plain member takes no parts.
+func (g *Group) decidedParts(key partKey, r keyrange.Range, target keyrange.Worker) []keyrange.Range {
+	if mb := g.workers[target]; mb == nil || mb.plain {
+		return nil
+	}
+	if parts := g.Image.Decided(key.topic, key.partition, r); len(parts) <= maxDecidedParts {
+		return parts
+	}
+	return nil
+}
+
+// eachStaged calls f for the positions that verdicts may yet bring into the frontier of a partition.
+func (g *Group) eachStaged(key partKey, f func(keyrange.Range, keyrange.Position)) {
+	for p := range g.Image.UndecidedOf(key.topic, key.partition) {
+		if len(p.Ranges) == 0 {
+			f(keyrange.Whole(), keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch})
+		}
+		for _, s := range p.Ranges {
+			f(s.Range, s.Position)
+		}
+	}
+}
+
 // verdictMayHaveCome tells whether a withheld range is worth another look.
 func (g *Group) verdictMayHaveCome() bool {
 	return g.withheldAt != 0 && g.withheldAt != g.Durable.StagedChanges()
