@@ -16,6 +16,7 @@ import (
 // Client is one process of a group: a range member. Its methods may be called from any goroutine.
 type Client struct {
 	cfg   Config
+	limit batchLimit      // nil without ExactlyOnce
 	flush chan chan error // asks the session to commit
 	done  chan struct{}   // closed when Run returns
 	crash chan struct{}   // closed by tests: Run returns without giving back, committing or leaving
@@ -35,6 +36,7 @@ type membership struct {
 	epoch      uint64
 	lastBeat   time.Time // when the last heartbeat was sent that was acknowledged
 	problem    error     // why the process is not in the group; nil: it is
+	failing    error     // why transactions keep failing; nil: they do not
 }
 
 // New returns a client. It connects when it runs.
@@ -43,16 +45,20 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	limit, err := cfg.checkExactlyOnce()
+	if err != nil {
+		return nil, err
+	}
 	return &Client{
-		cfg: cfg, flush: make(chan chan error), done: make(chan struct{}), crash: make(chan struct{}),
+		cfg: cfg, limit: limit, flush: make(chan chan error), done: make(chan struct{}), crash: make(chan struct{}),
 		member: membership{problem: ErrNotRunning},
 	}, nil
 }
 
 // Run joins the group and handles records until ctx ends; then it waits for the handlers that run (up to
 // Config.ShutdownTimeout), commits, gives back what it holds and leaves. It returns nil after that, or a [*ShutdownError].
-// Before ctx ends it returns only what waiting does not mend: a [*RefusedError], [ErrFenced] or [ErrNoKeyRanges].
-// Brokers that are away are waited for.
+// Before ctx ends it returns only what waiting does not mend: a [*RefusedError], [ErrFenced] or [ErrNoKeyRanges]; with
+// ExactlyOnce also a [*TransactionError] or [ErrNoTransactions]. Brokers that are away are waited for.
 func (c *Client) Run(ctx context.Context) error {
 	c.mu.Lock()
 	if c.started {
@@ -85,6 +91,9 @@ func (c *Client) Run(ctx context.Context) error {
 		c.cfg.Logger.Warn("the brokers do not know key ranges: whole partitions are consumed", "group", c.cfg.Group)
 		return c.runPlain(ctx, base)
 	}
+	if c.cfg.ExactlyOnce && refusesTransactions(ctx, base) {
+		return ErrNoTransactions
+	}
 	return c.runRanges(ctx, base)
 }
 
@@ -105,9 +114,7 @@ func (c *Client) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 // askFeature tells whether the brokers know key ranges. It asks until somebody answers; the error is that of ctx.
 func (c *Client) askFeature(ctx context.Context, cl *kgo.Client) (bool, error) {
 	for attempt := 1; ; attempt++ {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "coordinatord-worker", "1"
-		resp, err := req.RequestWith(ctx, cl)
+		resp, err := askVersions(ctx, cl)
 		if err == nil {
 			for _, f := range resp.SupportedFeatures {
 				if f.Name == krframe.Feature {
@@ -127,6 +134,12 @@ func (c *Client) askFeature(ctx context.Context, cl *kgo.Client) (bool, error) {
 	}
 }
 
+func askVersions(ctx context.Context, cl *kgo.Client) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "coordinatord-worker", "1"
+	return req.RequestWith(ctx, cl)
+}
+
 // pause waits before the next attempt, and tells whether ctx still lives.
 func pause(ctx context.Context, attempt int) bool {
 	d := min(100*time.Millisecond<<min(attempt-1, 10), 2*time.Second)
@@ -143,9 +156,9 @@ func pause(ctx context.Context, attempt int) bool {
 func (c *Client) newEngine(base *kgo.Client, serial bool) *engine.Engine {
 	var bury func(context.Context, *kgo.Record, Info, error) error
 	if c.cfg.DeadLetterTopic != "" {
-		bury = (&deadLetters{cl: base, topic: c.cfg.DeadLetterTopic}).write
+		bury = (&deadLetters{cl: base, topic: c.cfg.DeadLetterTopic, exact: c.cfg.ExactlyOnce}).write
 	}
-	e := engine.New(c.cfg.engine(serial, bury))
+	e := engine.New(c.cfg.engine(serial, c.limit, bury))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.engine = e
@@ -202,6 +215,12 @@ func (c *Client) Flush(ctx context.Context) error {
 	case <-c.done:
 		return ErrNotRunning
 	}
+}
+
+func (c *Client) setFailing(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.member.failing = err
 }
 
 func (c *Client) setProblem(err error) {

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
@@ -26,26 +27,46 @@ func (s *session) commit(ctx context.Context, release bool) error {
 	if !s.heart.joined() {
 		return ErrNotJoined
 	}
-	commits := s.e.Commits(board.CommitOptions{
+	o := board.CommitOptions{
 		MaxSteps: s.maxSteps, Stuck: s.c.cfg.CommitInterval, Release: release, Loads: true,
 		LoadsEvery: min(s.c.cfg.CommitInterval*3/4, time.Second), // less than the interval, as ticks come a little early too
-	})
-	if len(commits) == 0 {
-		return nil
 	}
+	if s.c.cfg.ExactlyOnce {
+		return s.commitExactly(ctx, o)
+	}
+	commits := s.e.Commits(o)
+	sortCommits(commits)
+	return s.sendAll(ctx, commits)
+}
+
+func sortCommits(commits []board.Commit) {
 	slices.SortFunc(commits, func(a, b board.Commit) int {
 		if c := strings.Compare(a.Part.Topic, b.Part.Topic); c != 0 {
 			return c
 		}
 		return int(a.Part.Partition) - int(b.Part.Partition)
 	})
+}
+
+func (s *session) sendAll(ctx context.Context, all []board.Commit) error {
 	var worst error
-	for len(commits) > 0 {
-		n := inOneRequest(commits)
-		worst = worse(worst, s.send(ctx, commits[:n]))
-		commits = commits[n:]
+	for commits := range byRequest(all) {
+		worst = worse(worst, s.send(ctx, commits))
 	}
 	return worst
+}
+
+// byRequest divides commits among as few requests as can hold them.
+func byRequest(commits []board.Commit) iter.Seq[[]board.Commit] {
+	return func(yield func([]board.Commit) bool) {
+		for rest := commits; len(rest) > 0; {
+			n := inOneRequest(rest)
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
 }
 
 // inOneRequest returns how many of the commits, at least one, a request may have.
@@ -59,8 +80,8 @@ func inOneRequest(commits []board.Commit) int {
 	return len(commits)
 }
 
-// send sends commits in one request and tells the board what became of them.
-func (s *session) send(ctx context.Context, commits []board.Commit) error {
+// ask sends commits in one request, up to commitTries times.
+func (s *session) ask(ctx context.Context, commits []board.Commit) (*kmsg.OffsetCommitResponse, error) {
 	var resp *kmsg.OffsetCommitResponse
 	err := errors.New("not sent")
 	for i := 1; err != nil && i <= commitTries; i++ {
@@ -71,6 +92,12 @@ func (s *session) send(ctx context.Context, commits []board.Commit) error {
 		resp, err = s.request(commits).RequestWith(once, s.cl)
 		cancel()
 	}
+	return resp, err
+}
+
+// send sends commits in one request and tells the board what became of them.
+func (s *session) send(ctx context.Context, commits []board.Commit) error {
+	resp, err := s.ask(ctx, commits)
 	if err != nil {
 		again := false
 		for i := range commits {
@@ -193,7 +220,7 @@ func worse(a, b error) error {
 		switch {
 		case err == nil:
 			return 0
-		case errors.Is(err, ErrFenced):
+		case isFinal(err):
 			return 4
 		case errors.Is(err, errUnknown):
 			return 3

@@ -102,6 +102,14 @@ type Config struct {
 	// such records are logged and skipped.
 	DeadLetterTopic string
 
+	// ExactlyOnce lets handlers call [Produce]. Their output, dead letters and the progress over their records are committed in one Kafka
+	// transaction every CommitInterval, and the input is read with read_committed. A handler may still run more than once for a record;
+	// the output of one run counts. The transactional id is Group, a slash, and InstanceID or else the first worker-id.
+	ExactlyOnce bool
+	// TransactionTimeout bounds writing and committing one transaction, and so how long one of a crashed process stays open. The time
+	// that handlers take does not count. At most RebalanceTimeout; 0: 10 s, or RebalanceTimeout if that is less.
+	TransactionTimeout time.Duration
+
 	// OnAssigned, OnDraining and OnLost are called one at a time. OnDraining says that the ranges are to be given back: what runs
 	// is being finished. The ranges go only after it has returned, so it may wait for what the application itself still
 	// has of them; its context ends when they are lost meanwhile. OnLost says that they are gone: nothing of them
@@ -129,6 +137,9 @@ func (c Config) normal() (Config, error) {
 	def(&c.MaxRecords, 10_000)
 	def(&c.MaxBytes, 64<<20)
 	def(&c.MaxRecordsPerKey, 64)
+	if c.ExactlyOnce {
+		def(&c.TransactionTimeout, min(10*time.Second, c.RebalanceTimeout))
+	}
 	if c.Backoff == nil {
 		c.Backoff = usualBackoff
 	}
@@ -191,9 +202,12 @@ func (c *Config) limits(serial bool) board.Limits {
 }
 
 // engine returns how records are handled. bury takes those that no retry mends; nil: they are skipped.
-func (c *Config) engine(serial bool, bury func(context.Context, *kgo.Record, Info, error) error) engine.Config {
+func (c *Config) engine(serial bool, limit batchLimit, bury func(context.Context, *kgo.Record, Info, error) error) engine.Config {
 	cfg := engine.Config{
 		Handler: c.Handler, Limits: c.limits(serial), Backoff: c.Backoff, Log: c.Logger, Serial: serial,
+	}
+	if c.ExactlyOnce {
+		cfg.Accept = limit.accept
 	}
 	if bury != nil {
 		cfg.DeadLetter = func(ctx context.Context, r *kgo.Record, i engine.Info, err error) error {

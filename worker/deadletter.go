@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
 
 // Headers that a record gets beside its own in the dead-letter topic.
@@ -25,6 +27,7 @@ const maxErrorText = 4096
 type deadLetters struct {
 	cl    *kgo.Client
 	topic string
+	exact bool // the record becomes the output of its handler, and is written in the transaction
 }
 
 func (d *deadLetters) write(ctx context.Context, r *kgo.Record, i Info, cause error) error {
@@ -39,7 +42,11 @@ func (d *deadLetters) write(ctx context.Context, r *kgo.Record, i Info, cause er
 	} {
 		headers = append(headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
-	return d.cl.ProduceSync(ctx, &kgo.Record{Topic: d.topic, Key: r.Key, Value: r.Value, Headers: headers}).FirstErr()
+	letter := &kgo.Record{Topic: d.topic, Key: r.Key, Value: r.Value, Headers: headers}
+	if d.exact {
+		return engine.ProduceDeadLetter(ctx, letter)
+	}
+	return d.cl.ProduceSync(ctx, letter).FirstErr()
 }
 
 // shortened returns what fits into so many bytes, without a part of a character at the end.

@@ -10,6 +10,9 @@ import (
 // ErrNoKeyRanges says that the brokers do not know key ranges: Config.Brokers do not lead to coordinatord.
 var ErrNoKeyRanges = errors.New("worker: the brokers do not offer keyrange.version: is coordinatord in front of them?")
 
+// ErrNoTransactions says that Config.ExactlyOnce is set and the daemon does not offer TxnOffsetCommit.
+var ErrNoTransactions = errors.New("worker: ExactlyOnce needs transactions, which coordinatord does not offer: see its log and --transaction-version")
+
 // ErrFenced says that another process has taken the place of this one: it has the same InstanceID, or a worker-id of this one.
 // The newer of two has it.
 var ErrFenced = errors.New("worker: another process has the same InstanceID, or one of the same worker-ids")
@@ -36,6 +39,26 @@ func (e *RefusedError) Error() string {
 
 // Unwrap returns the reason.
 func (e *RefusedError) Unwrap() error { return e.Err }
+
+// TransactionError says that Kafka refuses a transaction for a reason that no retry mends, such as a missing right or a record that
+// its topic does not take. Neither the output nor the progress of that transaction counts.
+type TransactionError struct {
+	TransactionalID string
+	Err             error // wraps a kerr.Error
+}
+
+// Error says which transactional id, and why.
+func (e *TransactionError) Error() string {
+	return fmt.Sprintf("worker: Kafka refuses the transaction of %q: %v", e.TransactionalID, e.Err)
+}
+
+// Unwrap returns the reason.
+func (e *TransactionError) Unwrap() error { return e.Err }
+
+// isFinal tells whether an error ends Run.
+func isFinal(err error) bool {
+	return errors.Is(err, ErrFenced) || errors.As(err, new(*RefusedError)) || errors.As(err, new(*TransactionError))
+}
 
 // ShutdownError says that handlers had not returned when ShutdownTimeout was over. What they were handling is not
 // committed; whoever gets it handles it again.

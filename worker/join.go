@@ -86,7 +86,7 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 	if err != nil {
 		return err
 	}
-	if err := s.fetching.isolate(a.ReadCommitted); err != nil {
+	if err := s.fetching.isolate(a.ReadCommitted || s.c.cfg.ExactlyOnce); err != nil {
 		return err
 	}
 	s.epoch, s.maxSteps = a.Epoch, max(1, int(a.MaxSteps))
@@ -95,7 +95,7 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 	s.c.mu.Lock()
 	s.c.member.epoch = a.Epoch
 	s.c.mu.Unlock()
-	return nil
+	return s.openProducer(ctx)
 }
 
 // refusal turns an error code of JoinGroup and SyncGroup into what is to be done.

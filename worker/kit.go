@@ -16,16 +16,21 @@ func init() {
 		if cfg.Topics == nil {
 			cfg.Topics = []string{"workertest"}
 		}
-		cfg, err := cfg.normal()
+		c, err := New(cfg)
 		if err != nil {
 			return nil, err
 		}
 		var bury func(context.Context, *kgo.Record, Info, error) error
 		if deadLetter != nil {
 			bury = func(ctx context.Context, r *kgo.Record, i Info, err error) error {
+				if cfg.ExactlyOnce {
+					if err := (&deadLetters{topic: cfg.DeadLetterTopic, exact: true}).write(ctx, r, i, err); err != nil {
+						return err
+					}
+				}
 				return deadLetter(ctx, r, engine.Info(i), err)
 			}
 		}
-		return engine.New(cfg.engine(false, bury)), nil
+		return engine.New(c.cfg.engine(false, c.limit, bury)), nil
 	}
 }

@@ -28,6 +28,7 @@ type session struct {
 
 	epoch    uint64 // of the last assignment that was applied
 	maxSteps int
+	txn      transactions
 }
 
 // errRejoin says that the member is to join again at once; errUnknown that the coordinator does not know it any more.
@@ -44,6 +45,7 @@ func (c *Client) runRanges(ctx context.Context, base *kgo.Client) error {
 	for _, w := range e.Workers() {
 		s.workers[w.ID] = w
 	}
+	defer s.txn.closeProducer()
 	// What is needed for a clean end lives longer than ctx.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -144,7 +146,7 @@ func (s *session) joinAndServe(ctx, requests context.Context) error {
 			s.c.setProblem(nil)
 			err = s.serve(ctx, requests)
 		}
-		switch refused := (*RefusedError)(nil); {
+		switch {
 		case ctx.Err() != nil:
 		case errors.Is(err, errRejoin) && joined:
 		case errors.Is(err, errRejoin):
@@ -155,7 +157,7 @@ func (s *session) joinAndServe(ctx, requests context.Context) error {
 			if !joined {
 				pause(ctx, 1)
 			}
-		case errors.Is(err, ErrFenced), errors.As(err, &refused):
+		case isFinal(err):
 			return err
 		default:
 			failures++
@@ -201,7 +203,7 @@ func (s *session) serve(ctx, requests context.Context) error {
 			err = s.commit(requests, true)
 			answer <- flushed(err)
 		}
-		if errors.Is(err, errRejoin) || errors.Is(err, errUnknown) || errors.Is(err, ErrFenced) {
+		if errors.Is(err, errRejoin) || errors.Is(err, errUnknown) || isFinal(err) {
 			return err
 		}
 	}
@@ -217,9 +219,9 @@ func flushed(err error) error {
 	return err
 }
 
-// giveBack commits if something can be given back, and otherwise has itself called when something may be.
+// giveBack commits if something can be given back or a batch is full, and otherwise has itself called when something may be.
 func (s *session) giveBack(ctx context.Context, again *time.Timer) error {
-	can, after := s.e.CanGive()
+	can, after := s.e.CommitDue()
 	if can {
 		return s.commit(ctx, true)
 	}
@@ -270,7 +272,7 @@ func (s *session) finish(ctx context.Context, static bool) {
 		if len(held) == 0 || (static && s.e.Running() == 0) {
 			return
 		}
-		if can, _ := s.e.CanGive(); can && !static {
+		if can, _ := s.e.CommitDue(); can && !static {
 			switch err := s.commit(ctx, true); {
 			case errors.Is(err, errUnknown), errors.Is(err, ErrFenced):
 				s.forget()

@@ -1,6 +1,9 @@
 package worker
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Status is what the process is doing.
 type Status struct {
@@ -59,9 +62,10 @@ func (c *Client) Status() Status {
 	return s
 }
 
-// Healthy returns nil while the process is in the group and its heartbeats are answered, and otherwise why not.
+// Healthy returns nil while the process is in the group and its heartbeats are answered, and otherwise why not. With ExactlyOnce it also
+// returns an error from the third failed transaction in a row until one commits.
 func (c *Client) Healthy() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.member.problem
+	return cmp.Or(c.member.problem, c.member.failing)
 }

@@ -24,12 +24,15 @@ type Kit struct {
 	t testing.TB
 	e *engine.Engine
 
+	committing sync.Mutex // keeps the output of concurrent commits in order
+
 	mu      sync.Mutex
 	log     map[board.Part][]*kgo.Record
 	grants  map[board.Part][]board.Grant
 	done    map[board.Part]*keyrange.Frontier // what was committed
 	lease   keyrange.Lease
 	letters []DeadLetter
+	output  []*kgo.Record // what was committed
 	sent    chan struct{}
 }
 
@@ -125,7 +128,12 @@ func (k *Kit) divide(p board.Part) {
 	k.grants[p] = nil
 	for i, w := range workers {
 		r := keyrange.Range{Lo: uint32(uint64(i) << 32 / n), Hi: uint32(uint64(i+1)<<32/n - 1)}
-		k.grants[p] = append(k.grants[p], board.Grant{Range: r, Worker: w, Lease: k.lease, Until: -1, Steps: steps(k.done[p], r)})
+		k.grants[p] = append(k.grants[p], board.Grant{Range: r, Worker: w, Lease: k.lease, Until: -1})
+	}
+	for part, grants := range k.grants { // Partitions that were lost come back with this one, from what is committed by now.
+		for i := range grants {
+			grants[i].Steps = steps(k.done[part], grants[i].Range)
+		}
 	}
 	k.e.Apply(k.grants)
 }
@@ -172,6 +180,10 @@ func (k *Kit) await(ctx context.Context, blocked bool) {
 	case <-k.sent:
 	case <-k.e.Fetch:
 	case <-k.e.Refetch:
+	case <-k.e.Settled:
+		if k.e.BatchFull() {
+			k.commit()
+		}
 	}
 }
 
@@ -214,7 +226,13 @@ func (k *Kit) wait(timeout time.Duration, ok func() bool) bool {
 
 // commit takes what is processed, and what is given back.
 func (k *Kit) commit() {
-	for _, c := range k.e.Commits(board.CommitOptions{MaxSteps: 64, Stuck: 0, Release: true}) {
+	k.committing.Lock()
+	defer k.committing.Unlock()
+	batch := k.e.Batch(board.CommitOptions{MaxSteps: 64, Stuck: 0, Release: true})
+	k.mu.Lock()
+	k.output = append(k.output, batch.Output...)
+	k.mu.Unlock()
+	for _, c := range batch.Commits {
 		k.mu.Lock()
 		f := k.done[c.Part]
 		for _, r := range c.Ranges {
@@ -223,6 +241,15 @@ func (k *Kit) commit() {
 		k.mu.Unlock()
 		k.e.Acked(&c, make([]board.Answer, len(c.Ranges)))
 	}
+}
+
+// Produced commits what is processed, and returns what a read_committed consumer of the topic would have seen so far: the records of
+// [worker.Produce], and with ExactlyOnce the dead letters. They are not partitioned, and have no offsets.
+func (k *Kit) Produced(topic string) []*kgo.Record {
+	k.commit()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(k.output), func(r *kgo.Record) bool { return r.Topic != topic })
 }
 
 // Committed returns the offset below which all records of the partition are processed and committed: what a plain consumer
@@ -269,8 +296,10 @@ func (k *Kit) Drain(timeout time.Duration) {
 }
 
 // Lose takes everything away at once, as when the process was cut off for too long: contexts of handlers end, and what was not
-// committed will be handled again. [Kit.Regain] gives it out again.
+// committed will be handled again. Its output is dropped, as when a transaction is aborted. [Kit.Regain] gives it out again.
 func (k *Kit) Lose() {
+	k.committing.Lock()
+	defer k.committing.Unlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.e.LoseAll()

@@ -145,6 +145,7 @@ func (o *span) goesOn(p *Partition, sp *span, r keyrange.Range, start keyrange.P
 
 // begin puts a range at its start.
 func (b *Board) begin(p *Partition, fresh []keyrange.Range, r keyrange.Range, at keyrange.Position) []keyrange.Range {
+	p.discard(r, 0)
 	p.taken.Reset(r, at)
 	p.claimed.Reset(r, at)
 	p.acked.Reset(r, at)
@@ -206,6 +207,7 @@ func (b *Board) lose(p *Partition, r keyrange.Range, tasks []*Task) []*Task {
 // clear forgets the progress of a range that is not held any more.
 func (b *Board) clear(p *Partition, r keyrange.Range) {
 	none := keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}
+	p.discard(r, 0)
 	p.taken.Reset(r, none)
 	p.claimed.Reset(r, none)
 	p.acked.Reset(r, none)

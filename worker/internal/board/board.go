@@ -55,6 +55,7 @@ type Board struct {
 	zombies map[slotKey]int // handlers of lost records that have not returned
 	seq     uint64
 	gen     uint64
+	fresh   volume // output since the last batch
 }
 
 type slotKey struct {
@@ -90,6 +91,7 @@ type Partition struct {
 	acked   keyrange.Frontier // slot → what the coordinator is known to have
 	reset   bool              // the log was truncated: the next commit may lower
 	lanes   map[uint32]*lane
+	outputs []output      // of processed records that no commit has passed yet
 	loads   time.Duration // when loads were last reported
 }
 
@@ -108,6 +110,7 @@ type span struct {
 	held     bool          // the application has not yet finished its own part of the drain
 	highest  int64         // the highest offset that was started; -1: none
 	open     int           // lanes
+	ceiling  int64         // records from here on are not read while too much output is buffered; 0: none
 }
 
 // entry is what the board keeps of a record.

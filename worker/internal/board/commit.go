@@ -25,6 +25,8 @@ type CommitOptions struct {
 	Loads    bool          // say which slots take much of their workers' time
 	// LoadsEvery is how often they are reported of a partition, and how long they are counted; 0: a second.
 	LoadsEvery time.Duration
+
+	exact bool // the commit is that of a [Batch]
 }
 
 // Commits returns what has progressed since the coordinator last confirmed, and what can be given back. It counts as under
@@ -94,7 +96,8 @@ func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 	lows := make(map[*span]keyrange.Position, len(p.spans))
 	var stuck []*lane
 	for _, l := range p.lanes {
-		if l.attempt > 0 && now-l.since >= o.Stuck {
+		overtaken := o.exact && l.head().rec.Offset < l.sp.highest // It would hold back the output of other keys.
+		if overtaken || l.attempt > 0 && now-l.since >= o.Stuck {
 			stuck = append(stuck, l)
 			continue
 		}
@@ -119,7 +122,11 @@ func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 			out = append(out, step{sp, r, pos})
 		}
 	}
-	return mergeTo(out, max(o.MaxSteps, 1))
+	out = mergeTo(out, max(o.MaxSteps, 1))
+	if o.exact && p.reset {
+		return p.notBelowAcked(out)
+	}
+	return out
 }
 
 func lower(lows map[*span]keyrange.Position, l *lane) {
@@ -258,6 +265,7 @@ func (b *Board) Unknown(c *Commit) {
 // returns the handlers of those that are gone.
 func (b *Board) Truncated(p *Partition, to keyrange.Position) []*Task {
 	var gone []*Task
+	p.discard(keyrange.Whole(), to.Offset)
 	for slot, l := range p.lanes {
 		first, _ := slices.BinarySearchFunc(l.queue, to.Offset, func(e entry, o int64) int { return cmp.Compare(e.rec.Offset, o) })
 		if first == 0 {

@@ -63,6 +63,7 @@ type Task struct {
 	Lease   keyrange.Lease
 	Attempt int           // 1: the first
 	Begun   time.Duration // when it began
+	Output  []*kgo.Record // what the handler has produced; set before [Board.Done]
 
 	lane    *lane         // nil once it is lost
 	counted time.Duration // up to when its time is in the sketch
@@ -78,7 +79,7 @@ func (t *Task) Draining() bool { return t.lane != nil && t.lane.sp.draining }
 
 // Next starts the worker's next record, or returns nil if there is none or the worker is busy.
 func (b *Board) Next(w *Worker, now time.Duration) *Task {
-	for w.running < w.concurrency && len(w.ready) > 0 {
+	for w.running < w.concurrency && len(w.ready) > 0 && !b.BatchFull() {
 		l := heap.Pop(&w.ready).(*lane)
 		if l.sp.suspect { // It has become so since the lane was ready.
 			l.state = laneHeld
@@ -107,6 +108,7 @@ func (b *Board) Done(t *Task, now time.Duration) {
 	if l == nil {
 		return
 	}
+	b.buffer(l.p, t)
 	l.task, l.attempt = nil, 0
 	b.drop(l, 0, 1)
 	if len(l.queue) == 0 {

@@ -1,6 +1,7 @@
 package board
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -138,11 +139,12 @@ func (b *Board) mayGoOn(p *Partition, w *Worker, from int64) bool {
 
 // end returns the offset from which on nothing is taken into the lanes of the span.
 func (sp *span) end() int64 {
+	end := cmp.Or(sp.ceiling, math.MaxInt64)
 	switch {
 	case !sp.draining:
-		return math.MaxInt64
+		return end
 	case sp.align:
-		return sp.limit
+		return min(end, sp.limit)
 	}
 	return 0 // What is behind is given back where it is.
 }

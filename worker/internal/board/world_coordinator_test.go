@@ -15,11 +15,8 @@ func (w *world) take(r keyrange.CommitRange) Answer {
 		// What another process has done counts too, so this is wrong whoever the holder is.
 		w.t.Fatalf("%v is committed at %d although %d is not done", r.Range, r.Position.Offset, gap)
 	}
-	for i := range w.cells {
-		c := &w.cells[i]
-		if !c.r.Overlap(r.Range).Empty() && (c.owner != 0 && c.owner != 1 || c.lease != r.Lease) {
-			return AnswerLost
-		}
+	if !w.holds(r) {
+		return AnswerLost
 	}
 	if r.Release {
 		for _, t := range w.running {
@@ -44,6 +41,12 @@ func (w *world) take(r keyrange.CommitRange) Answer {
 		}
 	}
 	return AnswerTaken
+}
+
+func (w *world) holds(r keyrange.CommitRange) bool {
+	return !slices.ContainsFunc(w.cells, func(c cell) bool {
+		return !c.r.Overlap(r.Range).Empty() && (c.owner != 0 && c.owner != 1 || c.lease != r.Lease)
+	})
 }
 
 func (w *world) cut(r keyrange.Range) {
@@ -104,6 +107,7 @@ func (w *world) finishOther(c *cell) {
 	for _, rec := range w.log {
 		if slot := keyrange.Slot(rec.Key, rec.Offset); c.r.Has(slot) && rec.Offset >= c.committed && !rec.Attrs.IsControl() {
 			w.doneBy[rec]++
+			w.emit(rec)
 			w.forced = true
 		}
 	}

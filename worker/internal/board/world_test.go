@@ -37,6 +37,8 @@ type world struct {
 	steps   int // that a commit may have
 	sent    []sent
 	forced  bool // something was taken by force, or an answer was lost: duplicates may be
+
+	output map[string][]int64 // the committed output of each key; nil: handlers do not produce
 }
 
 // sent is a commit whose answer is on the way.
@@ -186,6 +188,9 @@ func (w *world) finish(i int, ok bool) {
 		if !t.Lost() {
 			w.doneBy[t.Record]++
 		}
+		if w.output != nil {
+			t.Output = []*kgo.Record{t.Record}
+		}
 		w.b.Done(t, w.now)
 		return
 	}
@@ -221,6 +226,10 @@ func (w *world) fetch(again bool, n int, late bool) bool {
 
 // commit sends what is to be committed, and has the coordinator judge and answer it.
 func (w *world) commit(fate string) {
+	if w.output != nil {
+		w.transact(fate, func() {})
+		return
+	}
 	w.send(fate)
 	w.answer()
 }
@@ -331,6 +340,8 @@ func (w *world) settle() {
 			continue
 		}
 		w.now += time.Second
+		p := w.b.Find(w.part)
+		buffered := w.b.BatchFull() || p != nil && (len(p.outputs) > 0 || slices.ContainsFunc(p.spans, func(sp *span) bool { return sp.ceiling > 0 }))
 		w.commit("taken")
 		free := false
 		for i := range w.cells {
@@ -343,7 +354,7 @@ func (w *world) settle() {
 			w.sync()
 			continue
 		}
-		if !w.drainsLeft() {
+		if !w.drainsLeft() && !buffered {
 			return
 		}
 		if round > 500 {

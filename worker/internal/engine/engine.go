@@ -37,6 +37,8 @@ type Config struct {
 	// OnDraining holds the ranges back until it returns; its context ends when one of them is lost.
 	OnDraining func(context.Context, []Range)
 	OnLost     func([]Range)
+	// Accept returns the copy of a produced record that is buffered, or why it is refused. Nil: handlers cannot produce.
+	Accept func(*kgo.Record) (*kgo.Record, error)
 	// Serial marks a plain member: leases and slots are not shown.
 	Serial bool
 }
@@ -49,7 +51,7 @@ type Engine struct {
 	cancel context.CancelFunc
 
 	// Fetch and Refetch are signalled when a main scan, or one that reads again, may go on or is to be elsewhere; Settled
-	// when something may be given back.
+	// when something may be given back, or a batch is full.
 	Fetch, Refetch, Settled chan struct{}
 
 	mu       sync.Mutex

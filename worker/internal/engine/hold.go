@@ -154,10 +154,13 @@ func (e *Engine) Unknown(c *board.Commit) {
 	e.b.Unknown(c)
 }
 
-// CanGive tells whether something can be given back now, or after which time it might.
-func (e *Engine) CanGive() (bool, time.Duration) {
+// CommitDue tells whether a batch is full or something can be given back now, or after which time something might.
+func (e *Engine) CommitDue() (bool, time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.b.BatchFull() {
+		return true, 0
+	}
 	return e.b.CanGive(e.now())
 }
 

@@ -72,6 +72,9 @@ type call struct {
 	mu       sync.Mutex
 	deferred bool
 	settled  bool
+	// Once the run is settled, these belong to the goroutine that finishes it.
+	output  []*kgo.Record
+	refused error // why Produce failed
 }
 
 type callKey struct{}
@@ -184,6 +187,7 @@ func (c *call) finish(err error) {
 // finishAndNext ends a run and starts the worker's next one, which it returns.
 func (c *call) finishAndNext(err error) *call {
 	e, t := c.e, c.t
+	err = c.outcome(err)
 	if e.cfg.Trace != nil {
 		e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: t.Record, Start: c.start, End: time.Now(), Err: err})
 	}
@@ -197,6 +201,7 @@ func (c *call) finishAndNext(err error) *call {
 	defer e.mu.Unlock()
 	draining := t.Draining()
 	if err == nil {
+		t.Output = c.output
 		e.b.Done(t, e.now())
 	} else {
 		again := e.b.Failed(t, e.now())
@@ -206,7 +211,7 @@ func (c *call) finishAndNext(err error) *call {
 		}
 	}
 	c.end()
-	if draining || e.closed || t.Lost() {
+	if draining || e.closed || t.Lost() || e.b.BatchFull() {
 		signal(e.Settled)
 	}
 	if e.waits && e.b.Needs(t.Worker) {
