@@ -50,6 +50,8 @@ func (m *Machine) answerLoading(ev event.Event) {
 			r.Groups[i] = event.DescribedGroup{Group: name, Code: code}
 		}
 		m.reign.Reply(ev.Req, r)
+	case event.Replicate:
+		m.reign.Reply(ev.Req, kind.CommitResult(code))
 	case event.List:
 		m.reign.Reply(ev.Req, event.ListResult{Code: code})
 	case event.DeleteGroups:

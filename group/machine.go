@@ -117,6 +117,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.offsetsListed(ev)
 	case event.DeleteGroups:
 		m.deleteGroups(&ev)
+	case event.Replicate:
+		m.replicate(&ev)
 	case event.TopicSeen:
 		m.topicSeen(&ev)
 	case event.TopicGone:

@@ -184,7 +184,8 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 		case nil:
 			if key.Kind == image.KindGroup {
 				delete(groups, key.Name)
-			} else {
+			}
+			if key.Kind == image.KindTopic {
 				delete(topics, key.Name)
 			}
 		}
@@ -325,6 +326,10 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("GroupDelete group=%q", r.Group)
 	case *image.TopicUpsert:
 		return fmt.Sprintf("TopicUpsert topic=%q id=%x partitions=%d", r.Name, r.ID, r.Partitions)
+	case *image.Link:
+		return fmt.Sprintf("Link group=%q sequence=%d mirrored=%t deleted=%t drop=%t topics=%d", r.Group, r.Sequence, r.Mirrored, r.Deleted, r.Drop, len(r.Topics))
+	case *image.OffsetAdopt:
+		return fmt.Sprintf("OffsetAdopt group=%q topics=%d", r.Group, len(r.Topics))
 	case *image.TopicDrop:
 		return fmt.Sprintf("TopicDrop topic=%q id=%x", r.Name, r.ID)
 	case *image.OffsetRest:

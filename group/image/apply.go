@@ -24,6 +24,10 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyMeta(r)
 	case *GroupDelete:
 		o = st.applyGroupDelete(r)
+	case *Link:
+		o = st.applyLink(r)
+	case *OffsetAdopt:
+		o = st.applyAdopt(r)
 	case *TopicUpsert:
 		st.applyTopicUpsert(r)
 	case *TopicDrop:
@@ -92,6 +96,7 @@ func (st *State) applyGroupDelete(r *GroupDelete) Outcome {
 	case len(im.Members) > 0:
 		return Outcome{Code: NonEmptyGroup, Stale: true}
 	}
+	st.markDeleted(im.Name)
 	return Outcome{Removed: st.dropImage(im)}
 }
 
@@ -302,6 +307,9 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	st.offsets -= removed
 	if removed > 0 {
 		st.touch(im)
+	}
+	if removed > 0 && !r.Expired {
+		st.markDeleted(im.Name)
 	}
 	if r.DropEmpty && len(im.Members) == 0 && len(im.Topics) == 0 && im.Staged == nil {
 		st.dropImage(im)

@@ -26,6 +26,10 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendGroupMeta(append(dst, codec.Format, codec.KindGroupMeta), r)
 	case *GroupDelete:
 		return codec.AppendString(append(dst, codec.Format, codec.KindGroupDelete), r.Group)
+	case *Link:
+		return appendLink(append(dst, codec.Format, codec.KindLink), r)
+	case *OffsetAdopt:
+		return appendOffsetCommit(append(dst, codec.Format, codec.KindOffsetAdopt), r.commit())
 	case *TopicUpsert:
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicUpsert), r.Name)
 		dst = append(dst, r.ID[:]...)
@@ -94,6 +98,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = m
 	case codec.KindGroupDelete:
 		rec = &GroupDelete{Group: r.Name()}
+	case codec.KindLink:
+		rec = readLink(&r)
+	case codec.KindOffsetAdopt:
+		rec = readOffsetAdopt(&r)
 	case codec.KindTopicUpsert:
 		rec = &TopicUpsert{Name: r.Name(), ID: r.ID(), Partitions: r.Int32()}
 	case codec.KindTopicDrop:
@@ -140,7 +148,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic:
+	case KindGroup, KindTopic, KindLink:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])

@@ -68,6 +68,11 @@ func samples() map[string]Record {
 			Group: "billing", Topics: []PartitionSet{{Topic: "orders", Partitions: []int32{math.MaxInt32, math.MinInt32}}},
 			Expired: true, Before: 1764442800123, DropEmpty: true,
 		},
+		"link": &Link{Group: "billing", Sequence: 300, Mirrored: true, Deleted: true, LastCommit: 1764442800123, Topics: []LinkedTopic{{
+			Name: "orders", Partitions: []LinkedPartition{{Seen: 10, Sent: 12}, {Partition: 1, Seen: -1, Sent: math.MaxInt64}, {Partition: 7, Seen: 5, Sent: -1}},
+		}, {Name: "empty"}}},
+		"link_drop":        &Link{Group: "billing", Sequence: 301, Drop: true},
+		"offset_adopt":     &OffsetAdopt{Group: "billing", CommitTime: 1764442800123, Topics: []OffsetTopic{ten}},
 		"group_meta":       &meta,
 		"group_meta_empty": &GroupMeta{Group: "g", Sequence: 1},
 		"group_delete":     &GroupDelete{Group: "billing"},
@@ -109,6 +114,10 @@ func newOfKind(kind string) Record {
 		return new(GroupMeta)
 	case "GroupDelete":
 		return new(GroupDelete)
+	case "Link":
+		return new(Link)
+	case "OffsetAdopt":
+		return new(OffsetAdopt)
 	case "TopicUpsert":
 		return new(TopicUpsert)
 	case "TopicDrop":
@@ -175,7 +184,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 14, "a golden record of each kind")
+	require.Len(t, seen, 16, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

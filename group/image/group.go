@@ -20,6 +20,8 @@ type Group struct {
 	index map[string]int // of Members by id; nil while they are few
 	place int            // in State.order
 	dirty bool           // listed in State.dirty
+
+	changed uint64 // State.changes at the last change
 }
 
 // IsRange tells whether the group, which may be nil, is a range group.

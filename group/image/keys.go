@@ -6,11 +6,12 @@ type Key struct {
 	Name string
 }
 
-// KeyKind tells groups from topics.
+// KeyKind tells groups, topics and links apart.
 type KeyKind uint8
 
 // The kinds of [Key].
 const (
 	KindGroup KeyKind = 1
 	KindTopic KeyKind = 2
+	KindLink  KeyKind = 5
 )

@@ -26,6 +26,10 @@ type State struct {
 	dirtyTopics []string
 	scratch     GroupImage
 
+	links      map[string]*Link
+	dirtyLinks []string
+	changes    uint64 // of groups, on this node
+
 	watch     func(name string, im *Group)
 	unchecked int // records since the invariants were last checked, under their build tag
 }
@@ -90,6 +94,7 @@ func (st *State) dropImage(im *Group) int {
 
 // MarkAllDirty makes the next [State.TakeDirty] give the whole state.
 func (st *State) MarkAllDirty() {
+	st.dirtyLinks = append(st.dirtyLinks, st.linkNames()...)
 	for _, im := range st.order {
 		st.touch(im)
 	}
@@ -100,6 +105,8 @@ func (st *State) MarkAllDirty() {
 
 // touch marks a group for the materialised copy.
 func (st *State) touch(im *Group) {
+	st.changes++
+	im.changed = st.changes
 	if !im.dirty {
 		im.dirty = true
 		st.dirty = append(st.dirty, im.Name)
@@ -131,6 +138,7 @@ func (st *State) TakeDirty(f func(key Key, r Record)) {
 			f(key, nil)
 		}
 	}
+	st.takeDirtyLinks(f)
 	clear(st.dirty)
 	clear(st.dirtyTopics)
 	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
@@ -152,6 +160,9 @@ func (st *State) Hash() uint64 {
 			h.bytes(t.ID[:])
 			h.number(int64(t.Partitions))
 		}
+	}
+	for _, name := range st.linkNames() {
+		h.bytes(appendLink(nil, st.links[name]))
 	}
 	return h.Sum64()
 }

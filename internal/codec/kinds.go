@@ -21,6 +21,8 @@ const (
 	KindViews        = 12
 	KindOffsetRest   = 13
 	KindViewsUpdated = 14 // the views after an update of one, which concerns the offsets of groups too
+	KindLink         = 15
+	KindOffsetAdopt  = 16
 	KindTxnStage     = 17
 	KindTxnEnd       = 18
 	KindStagedImage  = 19 // a GroupImage with staged offsets, which older releases must not pass over

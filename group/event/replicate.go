@@ -1,0 +1,12 @@
+package event
+
+import "github.com/coordinatord/coordinatord/group/image"
+
+// Replicate proposes records that were decided outside the machine and carry their own guard: [image.Link] and [image.OffsetAdopt].
+// The answer is a [CommitResult] whose Partitions has a code for each record.
+type Replicate struct {
+	Req     ReqID
+	Records []image.Record // at least one
+}
+
+func (Replicate) event() {}
