@@ -16,7 +16,7 @@ import (
 )
 
 // checkedSettings are the settings that say what is dialled, beside those of Kafka, and how the command logs.
-var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {

@@ -73,6 +73,9 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.BoolVar(&c.LeaderHints, "leader-hints", c.LeaderHints, "let Fetch above version 15 through and rewrite the leader hints in its answers (slower)")
 	fs.Var(setting.Word(&c.GroupAuthorization, gateway.RightsKafka, gateway.RightsLog, gateway.RightsOff), "group-authorization", "who may do what to groups: kafka asks Kafka for each client, log lets everybody through and logs what Kafka would refuse, off asks nobody")
 	fs.DurationVar(&c.AuthorizationCache, "authorization-cache", c.AuthorizationCache, "how long a client's right to a group may outlive its removal in Kafka, at most 1h; 0: Kafka is asked at each request")
+	fs.BoolVar(&c.Migration.Adopt, "adopt-offsets", false, "a group that is new to the daemon begins at the offsets that Kafka has for it")
+	fs.BoolVar(&c.Migration.Mirror, "mirror-offsets", false, "copy committed offsets, and deletions, to Kafka's own groups")
+	fs.DurationVar(&c.Migration.Interval, "mirror-interval", c.Migration.Interval, "how often changed offsets are copied to Kafka, at least 10ms")
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "how long a stop takes at most: for requests in flight, and in a cluster for clients to go to other daemons")
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")

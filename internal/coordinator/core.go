@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,7 @@ type Core struct {
 	decoder image.Decoder
 	topics  *kafka.ImageTopics
 	ranges  *rangeGroups
+	linked  sync.Map // names of groups that are known to have a link; connections read it
 
 	leading bool
 	term    uint64 // the newest one in which this node has led
@@ -279,6 +281,9 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	}
 	out := c.m.ApplyAt(index, rec)
 	c.topics.Applied(rec)
+	if link, ok := rec.(*image.Link); ok && link.Drop {
+		c.linked.Delete(link.Group)
+	}
 	c.ranges.applied(c.m, rec)
 	if own {
 		if took != nil {

@@ -91,6 +91,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		}
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
+		l.core.linked.Clear()
 		l.core.ranges.load(m)
 	})
 }
@@ -109,6 +110,10 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 	case *image.GroupImage:
 		if key != (image.Key{Kind: image.KindGroup, Name: r.Meta.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the group %q", key.Name, r.Meta.Group)
+		}
+	case *image.Link:
+		if key != (image.Key{Kind: image.KindLink, Name: r.Group}) {
+			return fmt.Errorf("coordinator: the key %q holds the link of %q", key.Name, r.Group)
 		}
 	case *image.TopicUpsert:
 		if key != (image.Key{Kind: image.KindTopic, Name: r.Name}) {

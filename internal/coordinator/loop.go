@@ -31,6 +31,9 @@ type Config struct {
 	// clients look for there. ok is false when no broker is known; then every port lists every group.
 	Owner func(group string) (broker int32, ok bool)
 
+	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
+	Adopter Adopter
+
 	// Fatal ends the process: a committed record cannot be understood, and going on would make this node disagree with the
 	// others. It must not return. Default: panic.
 	Fatal func(err error)

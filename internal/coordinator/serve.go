@@ -15,7 +15,7 @@ import (
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
-// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing].
+// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing], and while a new group adopts offsets.
 func (l *Loop) Serve(c Call) {
 	req, err := protocol.New(c.Msg, image.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
 	if err != nil {
@@ -41,6 +41,9 @@ func (l *Loop) Serve(c Call) {
 		}
 	default:
 		r.Read = r.Key == int16(kmsg.DescribeGroups)
+	}
+	if !l.admit(r, c.Msg) {
+		return
 	}
 	if !l.push(input{req: r}) {
 		if to, ok := c.To.(Decliner); ok {

@@ -43,6 +43,7 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 		CheckCertificate:  client,
 		ServerCertificate: cfg.TLS.demandingCertificate(),
 	}, net.JoinHostPort(cfg.AdvertiseHost, port), log)...)
+	findings = append(findings, checkMigration(ctx, &cfg)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
 }
 

@@ -41,6 +41,8 @@ type Config struct {
 	TLS         ClientTLS // --tls-*
 	Security    Security  // --kafka-security-protocol, --kafka-sasl-* and --kafka-tls-*
 
+	Migration Migration
+
 	GroupAuthorization gateway.RightsMode // --group-authorization: kafka, log or off
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 asks Kafka each time
 
@@ -118,6 +120,7 @@ func DefaultConfig() Config {
 		RaftLogStore:          "bbolt",
 		Raft:                  RaftTuning{HeartbeatTimeout: 500 * time.Millisecond, SnapshotInterval: 10 * time.Second, SnapshotThreshold: 20_000, WriteBehind: time.Second},
 		KafkaRefresh:          30 * time.Second,
+		Migration:             Migration{Interval: time.Second},
 		HTTP:                  "127.0.0.1:9191",
 		TLS:                   ClientTLS{Mode: "required", MinVersion: "1.2", ClientAuth: "none", ClientPrincipal: principalLogin, MappingRules: principal.Default},
 		Security:              Security{Protocol: "PLAINTEXT"},

@@ -85,6 +85,7 @@ type process struct {
 	serves     bool // start has succeeded
 	nodes      *cluster.Registry
 	views      *views.Registry
+	migration  migration
 	advertiser advertiser // which daemon for which broker
 	run        uint64     // tells this process from an earlier one of the node
 
@@ -169,6 +170,7 @@ func (p *process) start(ctx context.Context) error {
 		p.workers.Go(p.watchSilent)
 	}
 	p.workers.Go(func() { p.rester().Run(p.ctx) })
+	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(p.keepBrokers)
 	p.workers.Go(p.watchKafka)
 	if !answered {

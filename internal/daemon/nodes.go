@@ -36,7 +36,7 @@ func sortSettings(s []nodes.Setting) {
 func (p *process) newNodes() *cluster.Registry {
 	return cluster.New(cluster.Config{
 		Alone:            !p.cfg.clustered(),
-		Publish:          p.advertiser.follow,
+		Publish:          func(im *nodes.Image) { p.advertiser.follow(im); p.followMigration(im) },
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
 		Ask:              p.ask,
 		Fatal:            p.die,
@@ -54,6 +54,7 @@ func (p *process) self() nodes.Node {
 	if ports.Shared {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}
+	settings = append(settings, p.cfg.Migration.settings()...)
 	sortSettings(settings)
 	return nodes.Node{
 		ID: p.cfg.NodeID, Run: p.run, Release: p.cfg.Release, Host: p.cfg.AdvertiseHost, Bootstrap: uint16(bootstrap),

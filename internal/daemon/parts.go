@@ -27,8 +27,10 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups := p.cfg.Group
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
+	bridge := p.newBridge(registry)
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
+		Adopter: bridge,
 		Topics:  kafka.Source{Directory: p.directory},
 		Offsets: kafka.Source{Directory: p.directory},
 		Logger:  p.log.Named("groups"),
@@ -37,6 +39,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Fatal:   p.die,
 	})
 	p.loop.Store(loop)
+	p.migration.mirror = bridge.Mirror(loop)
 	peers := make([]raftstore.Peer, len(p.cfg.Cluster))
 	for i, peer := range p.cfg.Cluster {
 		peers[i] = raftstore.Peer{ID: peer.ID, Addr: peer.Addr}

@@ -189,6 +189,9 @@ func (c *Config) validateKafka() error {
 			return bad(fmt.Sprintf("%q has no port between 1 and 65535", a), "kafka-brokers")
 		}
 	}
+	if c.Migration.Interval < minMirrorInterval {
+		return bad(fmt.Sprintf("it is at least %v", minMirrorInterval), "mirror-interval")
+	}
 	if c.KafkaRefresh < minRefresh {
 		return bad(fmt.Sprintf("it is at least %v: each look costs every broker a request", minRefresh), "kafka-refresh-interval")
 	}

@@ -1,0 +1,111 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Cursor says which changes [Loop.Changed] has reported. The zero value, like one of an earlier term, asks for all groups.
+type Cursor struct{ term, since uint64 }
+
+// Changed lists the groups that have changed or were deleted since the cursor, and advances it. Unless linked is set, it omits groups
+// that exist and have a link without a deletion. Names may repeat. The error is [ErrNotLeading] or [ErrClosed].
+func (l *Loop) Changed(c *Cursor, linked bool) (names []string, err error) {
+	err = l.whileLeading(func(st *image.State) {
+		if c.term != l.core.term {
+			*c = Cursor{term: l.core.term}
+		}
+		if names, c.since = st.Changed(c.since); linked {
+			return
+		}
+		names = slices.DeleteFunc(names, func(name string) bool {
+			link := st.Link(name)
+			return link != nil && !link.Deleted && st.Group(name) != nil
+		})
+	})
+	return names, err
+}
+
+// whileLeading runs f on the loop, if this node leads.
+func (l *Loop) whileLeading(f func(*image.State)) error {
+	leading := false
+	err := l.call(func(time.Time) {
+		if leading = l.core.leading; leading {
+			f(l.core.m.Image())
+		}
+	})
+	if err == nil && !leading {
+		return ErrNotLeading
+	}
+	return err
+}
+
+// LinkedGroup is a group's offsets and its link, at one moment.
+type LinkedGroup struct {
+	Name       string
+	Exists     bool
+	LastCommit int64                // Unix milliseconds; 0: the group has no offsets
+	Offsets    []event.FetchedTopic // as a plain consumer gets them: of a range group the low watermarks
+	Link       *image.Link          // nil: none; the link is shared and must not be changed
+}
+
+// Linked returns groups in the order of their names, after a proof of leadership.
+func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error) {
+	groups, asked := make([]LinkedGroup, len(names)), make([]event.FetchGroup, len(names))
+	for i, name := range names {
+		asked[i] = event.FetchGroup{Group: name, MemberEpoch: -1, All: true}
+	}
+	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.Fetch{Req: id, Groups: asked} }, func(res event.Result) image.Code {
+		st := l.core.m.Image()
+		for i, g := range res.(event.FetchResult).Groups {
+			im := st.Group(g.Group)
+			groups[i] = LinkedGroup{Name: g.Group, Exists: im != nil, LastCommit: lastCommit(im), Offsets: g.Topics, Link: st.Link(g.Group)}
+		}
+		return resultCode(res)
+	})
+	if err == nil && code != image.None {
+		err = ErrNotLeading
+	}
+	if err != nil {
+		return nil, err
+	}
+	return groups, nil
+}
+
+func lastCommit(im *image.Group) (newest int64) {
+	if im == nil {
+		return 0
+	}
+	for _, t := range im.Topics {
+		t.Each(func(_ int32, o image.Offset) { newest = max(newest, o.CommitTime) })
+	}
+	return newest
+}
+
+// Replicate proposes the records of an [event.Replicate] and returns an error, or nil, for each. After an error the record was stale,
+// or may still be applied.
+func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {
+	if len(records) == 0 {
+		return nil
+	}
+	codes, errs := make([]image.Code, len(records)), make([]error, len(records))
+	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.Replicate{Req: id, Records: records} }, func(res event.Result) image.Code {
+		r := res.(*event.CommitResult)
+		copy(codes, r.Partitions)
+		return r.Code
+	})
+	if err == nil && code != image.None {
+		err = ErrNotLeading
+	}
+	for i := range errs {
+		if errs[i] = err; err == nil && codes[i] != image.None {
+			errs[i] = fmt.Errorf("the record was overtaken or not replicated: %s", codes[i])
+		}
+	}
+	return errs
+}

@@ -1,0 +1,128 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/migrate"
+)
+
+// Migration says how offsets pass between the daemon and Kafka's own groups.
+type Migration struct {
+	Adopt    bool          // --adopt-offsets
+	Mirror   bool          // --mirror-offsets
+	Interval time.Duration // --mirror-interval, at least 10 ms
+}
+
+const minMirrorInterval = 10 * time.Millisecond
+
+// Keys of a daemon's announcement. A switch is announced only when it is on, so that daemons may differ during a rolling restart.
+const (
+	featureLinks  = "feature.links"
+	settingAdopt  = "adopt-offsets"
+	settingMirror = "mirror-offsets"
+)
+
+func (m Migration) settings() []nodes.Setting {
+	s := []nodes.Setting{{Key: featureLinks, Value: "1"}}
+	if m.Adopt {
+		s = append(s, nodes.Setting{Key: settingAdopt, Value: "true"})
+	}
+	if m.Mirror {
+		s = append(s, nodes.Setting{Key: settingMirror, Value: "true"})
+	}
+	return s
+}
+
+// migration is the state of adoption and the mirror. Either is on if any daemon has it on: an election must not switch it off.
+type migration struct {
+	othersAdopt, othersMirror atomic.Bool
+	mirror                    *migrate.Mirror
+}
+
+// followMigration takes the switches of the other daemons from their announcements.
+func (p *process) followMigration(im *nodes.Image) {
+	announced := func(key string) bool {
+		return p.cfg.clustered() && slices.ContainsFunc(im.Nodes, func(n nodes.Node) bool {
+			return n.ID != p.cfg.NodeID && slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == key })
+		})
+	}
+	p.migration.othersAdopt.Store(announced(settingAdopt))
+	p.migration.othersMirror.Store(announced(settingMirror))
+}
+
+func (p *process) newBridge(registry *registry) *migrate.Bridge {
+	return migrate.New(migrate.Config{
+		Directory: p.directory,
+		Adopts:    func() bool { return p.cfg.Migration.Adopt || p.migration.othersAdopt.Load() },
+		Mirrors:   func() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() },
+		Upgraded: func() error {
+			if !p.cfg.clustered() {
+				return nil
+			}
+			if p.store.Load() == nil {
+				return errors.New("the daemon is starting")
+			}
+			if behind := p.without(featureLinks); len(behind) > 0 {
+				return fmt.Errorf("%s must run this release first", strings.Join(behind, " and "))
+			}
+			return nil
+		},
+		Interval: p.cfg.Migration.Interval,
+		Metrics:  registry,
+		Logger:   p.log.Named("migration"),
+	})
+}
+
+// flushMirror gives Kafka the last commits of a daemon that stops while it leads.
+func (p *process) flushMirror(ctx context.Context) {
+	if p.serves && p.leads.Load() {
+		ctx, cancel := context.WithTimeout(ctx, kafkaPatience)
+		defer cancel()
+		p.migration.mirror.Flush(ctx)
+	}
+}
+
+// rightsPatience bounds the questions about ACLs. The first one may make Kafka create its offsets topic.
+const rightsPatience = 20 * time.Second
+
+// checkMigration asks Kafka whether the daemon's user may do what adoption and the mirror need.
+func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
+	flag := "--" + settingAdopt
+	if cfg.Migration.Mirror {
+		flag = "--" + settingMirror
+	} else if !cfg.Migration.Adopt {
+		return nil
+	}
+	switch missing, err := missingRights(ctx, cfg); {
+	case err != nil:
+		return []gateway.Finding{{Text: fmt.Sprintf("The ACLs for %s cannot be checked: %v.", flag, err)}}
+	case len(missing) > 0:
+		return []gateway.Finding{{Text: fmt.Sprintf("For %s the daemon's user lacks %s.", flag, strings.Join(missing, "; "))}}
+	}
+	return []gateway.Finding{{OK: true, Text: fmt.Sprintf("The daemon's user has the ACLs for %s.", flag)}}
+}
+
+func missingRights(ctx context.Context, cfg *Config) ([]string, error) {
+	login, err := cfg.Security.ClientOptions()
+	if err != nil {
+		return nil, err
+	}
+	client, err := kgo.NewClient(append(login, kgo.SeedBrokers(cfg.KafkaBrokers...))...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, rightsPatience)
+	defer cancel()
+	return migrate.Client{Client: client}.MissingRights(ctx, cfg.Migration.Mirror)
+}

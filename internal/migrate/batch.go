@@ -1,0 +1,174 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+const (
+	// kafkaTimeout bounds each phase of a batch that waits for Kafka, so that a silent broker does not fail the groups of other brokers.
+	kafkaTimeout = 5 * time.Second
+	// keepUnused is how long a link outlives its group on both sides.
+	keepUnused = time.Hour
+)
+
+// job is one group's turn. The first error ends it.
+type job struct {
+	*coordinator.LinkedGroup
+	step
+	want Offsets
+	err  error
+}
+
+// batch brings the links of groups, and Kafka's copies of them, up to date.
+func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup) []*job {
+	jobs := make([]*job, len(groups))
+	for i := range groups {
+		jobs[i] = &job{LinkedGroup: &groups[i]}
+	}
+	if m.writing {
+		inParallel(ctx, jobs, m.realOffsets)
+	}
+	m.decide(ctx, jobs)
+	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.before })
+	inParallel(ctx, jobs, m.write)
+	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.after })
+	return jobs
+}
+
+// inParallel runs f for the jobs that have not failed. The directory merges their questions, and the client pipelines their requests.
+func inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) error) {
+	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	var running sync.WaitGroup
+	for _, j := range jobs {
+		if j.err == nil {
+			running.Go(func() { j.err = f(ctx, j) })
+		}
+	}
+	running.Wait()
+}
+
+// realOffsets finds what Kafka should have of a group.
+func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
+	j.want = make(Offsets)
+	for _, t := range j.Offsets {
+		for _, p := range t.Partitions {
+			if p.Offset >= 0 {
+				j.want[Partition{t.Topic, p.Partition}] = Offset{p.Offset, p.LeaderEpoch, p.Metadata, t.ID}
+			}
+		}
+	}
+	// Older brokers take commits by name, so a cached id could put offsets into a topic that was created anew.
+	d := m.cfg.Directory
+	if err := d.AskTopics(ctx, j.want.Topics(), nil); err != nil {
+		return fmt.Errorf("the group's topics: %w", err)
+	}
+	m.keepPresent(j.want)
+	for _, t := range j.Offsets {
+		v := d.Views().WithID(t.ID)
+		if v == nil {
+			continue
+		}
+		asks, starts := make([]kafka.OffsetAsk, v.Partitions), make([]int64, v.Partitions)
+		for i := range asks {
+			asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+		}
+		if id, _, ok := d.LookupName(v.Topic); !ok || id != v.TopicID {
+			j.want.dropTopic(v.Name)
+			continue
+		}
+		for i, start := range d.ListOffsets(ctx, asks) {
+			if start.Err != nil {
+				return fmt.Errorf("the log start of %s-%d: %w", v.Topic, i, start.Err)
+			}
+			starts[i] = start.Offset
+		}
+		j.want.Fold(v, starts)
+	}
+	return nil
+}
+
+// decide reads Kafka's groups and plans each job's step.
+func (m *Mirror) decide(ctx context.Context, jobs []*job) {
+	var names []string
+	for _, j := range jobs {
+		switch {
+		case j.err != nil || !j.Exists && j.Link == nil:
+		case m.writing || !j.Exists && !j.Link.Deleted:
+			names = append(names, j.Name)
+		default: // adoption needs only the name
+			j.before = &image.Link{Group: j.Name}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	onKafka := m.client.Read(ctx, names...)
+	for _, j := range jobs {
+		g := onKafka[j.Name]
+		switch {
+		case m.expired(j, g):
+			j.before = &image.Link{Group: j.Name, Drop: true}
+		case g == nil || !m.writing:
+		case g.Err != nil && !g.HasMembers:
+			j.err = g.Err
+		default:
+			j.step = plan(j.LinkedGroup, j.want, g)
+		}
+	}
+}
+
+// expired reports whether a link has had no group on either side for keepUnused. onKafka is nil if Kafka was not asked.
+func (m *Mirror) expired(j *job, onKafka *Group) bool {
+	since, counting := m.unused[j.Name]
+	delete(m.unused, j.Name)
+	switch {
+	case j.Exists || onKafka == nil || onKafka.Err != nil || onKafka.Exists:
+	case !counting:
+		m.unused[j.Name] = time.Now()
+	case time.Since(since) < keepUnused:
+		m.unused[j.Name] = since
+	default:
+		return true
+	}
+	return false
+}
+
+// replicate stores the links that differ from the present ones.
+func (m *Mirror) replicate(ctx context.Context, jobs []*job, next func(*job) *image.Link) {
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.err != nil || next(j) == nil || sameLink(j.Link, next(j)) })
+	records := make([]image.Record, len(jobs))
+	for i, j := range jobs {
+		l := next(j)
+		if l.Sequence = 1; j.Link != nil {
+			l.Sequence += j.Link.Sequence
+		}
+		j.Link, records[i] = l, l
+	}
+	for i, err := range m.loop.Replicate(ctx, records) {
+		jobs[i].err = err
+	}
+}
+
+func (m *Mirror) write(ctx context.Context, j *job) (err error) {
+	if j.commit != nil {
+		err = m.client.Commit(ctx, j.Name, j.commit)
+	}
+	if err == nil && j.remove != nil {
+		err = m.client.deleteOffsets(ctx, j.Name, j.remove)
+	}
+	if err == nil && j.removeGroup {
+		err = m.client.deleteGroup(ctx, j.Name)
+	}
+	if err == nil && j.after != nil {
+		m.metrics.writes.Inc()
+	}
+	return err
+}

@@ -1,0 +1,145 @@
+package migrate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+)
+
+const (
+	// sweepRounds is how often unchanged groups are compared too: Kafka may have let offsets expire, or a group may have moved back.
+	sweepRounds = 60
+	// batchGroups bounds how long the mirror holds up the loop, and the size of its requests.
+	batchGroups = 128
+)
+
+// Mirror keeps the links of groups up to date while this daemon leads and, if switched on, writes their offsets to Kafka.
+type Mirror struct {
+	*Bridge
+	loop  *coordinator.Loop
+	flush chan chan struct{}
+
+	// Only Run uses the rest. A new leader rebuilds it in its first round.
+	cursor  coordinator.Cursor
+	writing bool                 // Config.Mirrors in this round
+	pending map[string]time.Time // groups to look at, and since when
+	skipped map[string]bool      // groups in use on Kafka
+	unused  map[string]time.Time // links without a group on either side, and since when
+}
+
+// Mirror returns the mirror of a loop's groups.
+func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
+	return &Mirror{
+		Bridge: b, loop: loop, flush: make(chan chan struct{}),
+		pending: make(map[string]time.Time), skipped: make(map[string]bool), unused: make(map[string]time.Time),
+	}
+}
+
+// Run works until ctx ends.
+func (m *Mirror) Run(ctx context.Context) {
+	ticker := time.NewTicker(m.cfg.Interval)
+	defer ticker.Stop()
+	for rounds := 0; ; rounds++ {
+		select {
+		case <-ticker.C:
+			m.round(ctx, rounds%sweepRounds == 0)
+		case done := <-m.flush:
+			m.round(ctx, false)
+			close(done)
+		case <-ctx.Done():
+			return
+		}
+		m.setGauges()
+	}
+}
+
+// Flush has Run do a round now, and waits for its end or for that of ctx.
+func (m *Mirror) Flush(ctx context.Context) {
+	done := make(chan struct{})
+	select {
+	case m.flush <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+func (m *Mirror) round(ctx context.Context, sweep bool) {
+	if writing := m.cfg.Mirrors(); writing != m.writing {
+		m.writing = writing
+		m.reset()
+	}
+	if !m.writing && !m.cfg.Adopts() {
+		m.reset()
+		return
+	}
+	if sweep {
+		m.cursor = coordinator.Cursor{}
+	}
+	changed, err := m.loop.Changed(&m.cursor, m.writing)
+	if err != nil { // another daemon leads
+		m.reset()
+		return
+	}
+	now := time.Now()
+	for _, name := range changed {
+		if _, ok := m.pending[name]; !ok {
+			m.pending[name] = now
+		}
+	}
+	if err := m.cfg.Upgraded(); err != nil && len(m.pending) > 0 {
+		m.warnings.Warn("adoption and the mirror wait for an upgrade", zap.Error(err))
+		return
+	}
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(m.pending)), batchGroups) {
+		groups, err := m.loop.Linked(ctx, names)
+		if err != nil { // leadership has ended
+			return
+		}
+		for _, j := range m.batch(ctx, groups) {
+			m.account(j)
+		}
+	}
+}
+
+func (m *Mirror) reset() {
+	m.cursor = coordinator.Cursor{}
+	clear(m.pending)
+	clear(m.skipped)
+	clear(m.unused)
+}
+
+// account takes note of how a group's turn has ended.
+func (m *Mirror) account(j *job) {
+	group := zap.String("group", j.Name)
+	if j.err != nil {
+		m.metrics.failures.Inc()
+		m.warnings.Warn("a group cannot be mirrored to Kafka; it is tried again", group, zap.Error(j.err))
+		return
+	}
+	delete(m.pending, j.Name)
+	switch {
+	case !m.writing || len(j.want) == 0 || j.Link.Mirrored:
+		delete(m.skipped, j.Name)
+	case !m.skipped[j.Name]:
+		m.skipped[j.Name] = true
+		m.cfg.Logger.Info("the group is in use on Kafka, and is not mirrored", group)
+	}
+}
+
+func (m *Mirror) setGauges() {
+	var delay time.Duration
+	for _, since := range m.pending {
+		delay = max(delay, time.Since(since))
+	}
+	m.metrics.delay.Set(delay.Seconds())
+	m.metrics.pending.Set(float64(len(m.pending)))
+	m.metrics.skipped.Set(float64(len(m.skipped)))
+}

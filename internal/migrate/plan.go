@@ -1,0 +1,118 @@
+package migrate
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+)
+
+// step is what the mirror does for one group, in the order of the fields.
+type step struct {
+	before      *image.Link // replicated first, so that any later leader recognizes the writes
+	commit      Offsets
+	remove      []Partition
+	removeGroup bool
+	after       *image.Link // replicated once the writes have succeeded; nil: there are no writes
+}
+
+type linkedPartitions map[Partition]image.LinkedPartition
+
+// plan decides about one group. want has the daemon's offsets, by real partition.
+func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
+	old := own.Link
+	if old == nil {
+		old = &image.Link{}
+	}
+	known := make(linkedPartitions)
+	for _, t := range old.Topics {
+		for _, p := range t.Partitions {
+			known[Partition{t.Name, p.Partition}] = p
+		}
+	}
+	inUse := onKafka.HasMembers
+	if old.Mirrored {
+		inUse = inUse || hasForeignCommit(known, want, onKafka.Offsets)
+	} else {
+		inUse = inUse || own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
+	}
+	if inUse {
+		return step{before: &image.Link{Group: own.Name, LastCommit: max(own.LastCommit, old.LastCommit)}}
+	}
+
+	var s step
+	before, after := make(linkedPartitions), make(linkedPartitions)
+	for p, o := range want {
+		seen, ok := onKafka.Offsets[p]
+		if !ok {
+			seen.At = -1
+		}
+		if seen.At != o.At || seen.Metadata != o.Metadata {
+			s.commit = want // all partitions, or Kafka would let the idle ones expire
+		}
+		before[p], after[p] = image.LinkedPartition{Seen: seen.At, Sent: o.At}, image.LinkedPartition{Seen: o.At, Sent: o.At}
+	}
+	for p, o := range onKafka.Offsets {
+		if _, ok := want[p]; ok {
+			continue
+		}
+		if l, ok := known[p]; ok && l.Sent >= 0 && old.Deleted {
+			s.remove = append(s.remove, p)
+			before[p] = image.LinkedPartition{Seen: o.At, Sent: o.At}
+			continue
+		}
+		before[p] = image.LinkedPartition{Seen: o.At, Sent: -1}
+		after[p] = before[p]
+	}
+	if old.Deleted && !own.Exists && onKafka.Exists && len(after) == 0 {
+		s.remove, s.removeGroup = nil, true
+	}
+	s.before = before.link(own.Name)
+	s.before.Deleted = s.removeGroup || s.remove != nil
+	if s.before.Deleted || s.commit != nil {
+		s.after = after.link(own.Name)
+	}
+	return s
+}
+
+// hasForeignCommit reports an offset on Kafka that neither the mirror nor an export has written.
+func hasForeignCommit(known linkedPartitions, want, onKafka Offsets) bool {
+	for p, o := range onKafka {
+		if l, ok := known[p]; ok && (o.At == l.Seen || o.At == l.Sent) {
+			continue
+		}
+		if w, ok := want[p]; !ok || w.At != o.At {
+			return true
+		}
+	}
+	return false
+}
+
+// isAhead reports a partition in which a is further than b.
+func isAhead(a, b Offsets) bool {
+	for p, o := range a {
+		if other, ok := b[p]; ok && o.At > other.At {
+			return true
+		}
+	}
+	return false
+}
+
+func (all linkedPartitions) link(group string) *image.Link {
+	l := &image.Link{Group: group, Mirrored: true}
+	for _, p := range slices.SortedFunc(maps.Keys(all), comparePartitions) {
+		if len(l.Topics) == 0 || l.Topics[len(l.Topics)-1].Name != p.Topic {
+			l.Topics = append(l.Topics, image.LinkedTopic{Name: p.Topic})
+		}
+		t := &l.Topics[len(l.Topics)-1]
+		t.Partitions = append(t.Partitions, image.LinkedPartition{Partition: p.Number, Seen: all[p].Seen, Sent: all[p].Sent})
+	}
+	return l
+}
+
+// sameLink compares all but the sequence; old may be nil.
+func sameLink(old, l *image.Link) bool {
+	return old != nil && !l.Drop && old.Mirrored == l.Mirrored && old.Deleted == l.Deleted && old.LastCommit == l.LastCommit &&
+		slices.EqualFunc(old.Topics, l.Topics, func(a, b image.LinkedTopic) bool { return a.Name == b.Name && slices.Equal(a.Partitions, b.Partitions) })
+}
