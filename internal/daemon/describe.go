@@ -42,7 +42,11 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	if err != nil || !ok {
 		return httpapi.Group{}, false, err
 	}
-	return groupJSON(&d, p.logEnds(ctx, &d)), true, nil
+	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
+	defer cancel()
+	g := groupJSON(&d, p.logEnds(ctx, &d))
+	p.addUncommitted(ctx, &g)
+	return g, true, nil
 }
 
 // describe asks the machine for a group; ok is false when there is none.

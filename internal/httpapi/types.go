@@ -71,7 +71,9 @@ type Group struct {
 	Leader       string   `json:"leader"`  // a member id
 	Members      []Member `json:"members"` // in the order in which they joined
 	Offsets      []Offset `json:"offsets"` // by topic and partition
-	// Lag is the sum over the partitions whose log end is known; LagPartial says that some are not.
+	// Uncommitted are the other partitions of the topics that the group has offsets or assignments of, in the same order.
+	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	// Lag is the sum over the partitions of both lists whose lag is known; LagPartial says that some are not.
 	Lag        int64 `json:"lag"`
 	LagPartial bool  `json:"lag_partial"`
 
@@ -105,6 +107,14 @@ type Offset struct {
 	Metadata    string `json:"metadata,omitempty"`
 	LogEnd      *int64 `json:"log_end,omitempty"` // absent: not known
 	Lag         *int64 `json:"lag,omitempty"`
+}
+
+// Uncommitted is a partition without a committed offset. Its lag counts from the log start.
+type Uncommitted struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	LogEnd    *int64 `json:"log_end,omitempty"` // absent: not known
+	Lag       *int64 `json:"lag,omitempty"`
 }
 
 // Readiness is the answer of GET /readyz.
