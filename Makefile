@@ -118,6 +118,10 @@ chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times,
 rolling: ## upgrade three daemons one after another from the release before, under load, restart them, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling
 
+.PHONY: migration
+migration: ## 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
+	$(GO) test -count=1 -v -tags migration -run '^TestMigration' ./cmd/coordinatord
+
 .PHONY: linearizability
 linearizability: ## what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
 	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/linear -faults "$(or $(FAULTS),.)"

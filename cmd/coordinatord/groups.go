@@ -21,13 +21,13 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps
 func (a *app) groupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "groups",
-		Short: "List, describe, delete and reset consumer groups",
+		Short: "List, describe, delete, reset, import and export consumer groups",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(*cobra.Command, []string) error {
-			return usagef("groups needs one of list, describe, delete, reset-offsets")
+			return usagef("groups needs one of list, describe, delete, reset-offsets, import, export")
 		}),
 	}
-	cmd.AddCommand(a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsDeleteCommand(), a.groupsResetCommand())
+	cmd.AddCommand(a.groupsListCommand(), a.groupsDescribeCommand(), a.groupsDeleteCommand(), a.groupsResetCommand(), a.groupsImportCommand(), a.groupsExportCommand())
 	return cmd
 }
 
@@ -162,7 +162,7 @@ func memberTable(g *httpapi.Group) *table {
 	return t
 }
 
-// offsetTable has a row for every partition that has a committed offset or an owner, by topic and partition.
+// offsetTable has a row for every partition of the group's topics, by topic and partition.
 func offsetTable(g *httpapi.Group) *table {
 	type partition struct {
 		topic string
@@ -177,6 +177,10 @@ func offsetTable(g *httpapi.Group) *table {
 	for _, o := range g.Offsets {
 		at := partition{o.Topic, o.Partition}
 		rows[at] = row{at: at, cells: [3]string{strconv.FormatInt(o.Offset, 10), optional(o.LogEnd), optional(o.Lag)}}
+	}
+	for _, u := range g.Uncommitted {
+		at := partition{u.Topic, u.Partition}
+		rows[at] = row{at: at, cells: [3]string{"", optional(u.LogEnd), optional(u.Lag)}}
 	}
 	for _, m := range g.Members {
 		for _, t := range m.Assignment {

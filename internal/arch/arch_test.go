@@ -79,7 +79,7 @@ var allowed = map[string][]string{
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "internal/oracle", "keyrange", "worker"},
 	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "keyrange"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
-	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/peer", "internal/setting", "raftstore"},
+	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.

@@ -110,19 +110,11 @@ func (b *Bridge) adoptable(ctx context.Context, g *Group, use coordinator.Use) (
 	if err := b.cfg.Directory.AskTopics(ctx, g.Offsets.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("the group's topics: %w", err)
 	}
-	b.keepPresent(g.Offsets)
+	g.Offsets.keepPresent(b.topicID)
 	return g.Offsets.byTopic(), nil
 }
 
-// keepPresent drops the offsets of topics that were deleted or created anew, and gives the others their topic's id.
-func (b *Bridge) keepPresent(offsets Offsets) {
-	for p, o := range offsets {
-		id, _, ok := b.cfg.Directory.LookupName(p.Topic)
-		if !ok || o.TopicID != (image.TopicID{}) && o.TopicID != id {
-			delete(offsets, p)
-			continue
-		}
-		o.TopicID = id
-		offsets[p] = o
-	}
+func (b *Bridge) topicID(name string) (image.TopicID, bool) {
+	id, _, ok := b.cfg.Directory.LookupName(name)
+	return id, ok
 }

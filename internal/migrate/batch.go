@@ -71,7 +71,7 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 	if err := d.AskTopics(ctx, j.want.Topics(), nil); err != nil {
 		return fmt.Errorf("the group's topics: %w", err)
 	}
-	m.keepPresent(j.want)
+	j.want.keepPresent(m.topicID)
 	for _, t := range j.Offsets {
 		v := d.Views().WithID(t.ID)
 		if v == nil {

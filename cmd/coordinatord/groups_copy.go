@@ -1,0 +1,278 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/migrate"
+	"github.com/coordinatord/coordinatord/wire/krframe"
+)
+
+// The flags that name Kafka, and with it the direction of a copy.
+const (
+	importFlag = "from"
+	exportFlag = "to"
+)
+
+// parallelCopies is how many groups are copied at a time.
+const parallelCopies = 8
+
+// copyFlags are those of groups import and groups export.
+type copyFlags struct {
+	clientFlags
+	flag                 string // importFlag or exportFlag
+	brokers              []string
+	protocol, ca         string // of Kafka, where they differ from the daemon's
+	groups               []string
+	all, dryRun, execute bool
+}
+
+func (a *app) groupsImportCommand() *cobra.Command {
+	return a.copyCommand(importFlag, &cobra.Command{
+		Use:   "import --from host:port (--group GROUP | --all-groups)",
+		Short: "Copy the offsets of groups from Kafka to the daemon",
+		Long: `Stop the members of a group, import it, and start them with the daemon in
+bootstrap.servers. Kafka keeps its offsets. Without --execute nothing changes.`,
+		Example: `  coordinatord groups import --from kafka-1:9092 --all-groups
+  coordinatord groups import --from kafka-1:9092 --group billing --execute`,
+	})
+}
+
+func (a *app) groupsExportCommand() *cobra.Command {
+	return a.copyCommand(exportFlag, &cobra.Command{
+		Use:   "export --to host:port (--group GROUP | --all-groups)",
+		Short: "Copy the offsets of groups from the daemon to Kafka",
+		Long: `Stop the members of a group, export it, and start them with Kafka in
+bootstrap.servers. Of key ranges and views Kafka gets the lowest offset within
+each real partition. The daemon keeps its offsets. Without --execute nothing
+changes.`,
+		Example: `  coordinatord groups export --to kafka-1:9092 --group billing --execute`,
+	})
+}
+
+func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
+	f := copyFlags{flag: flag}
+	cmd.Args = cobra.NoArgs
+	cmd.RunE = a.body(func(cmd *cobra.Command, _ []string) error {
+		if err := f.check(); err != nil {
+			return err
+		}
+		return a.copyGroups(cmd.Context(), &f)
+	})
+	fs := cmd.Flags()
+	fs.Var(&hostsValue{&f.brokers}, flag, "Kafka's own brokers: host:port,...")
+	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it is not --kafka-security-protocol; the login is the same")
+	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the authority of Kafka's certificates, if it is not --kafka-tls-ca")
+	fs.StringArrayVar(&f.groups, "group", nil, "a group, which must have no members; can be repeated")
+	fs.BoolVar(&f.all, "all-groups", false, "every consumer group that has offsets")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "only show (the default)")
+	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
+	for _, name := range []string{flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
+		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
+	}
+	f.kafkaFlags(cmd)
+	fs.Lookup("timeout").Usage = "how long each group may take"
+	return cmd
+}
+
+func (f *copyFlags) check() error {
+	switch {
+	case len(f.brokers) == 0:
+		return usagef("--%s is needed: the address of a Kafka broker", f.flag)
+	case f.all && len(f.groups) > 0:
+		return usagef("--all-groups and --group contradict one another")
+	case !f.all && len(f.groups) == 0:
+		return usagef("--group or --all-groups is needed")
+	case slices.Contains(f.groups, ""):
+		return usagef("--group: the name is empty")
+	case f.execute && f.dryRun:
+		return usagef("--execute and --dry-run contradict one another")
+	}
+	return nil
+}
+
+// brokerClient connects to Kafka itself; the caller closes it.
+func (f *copyFlags) brokerClient() (*kgo.Client, error) {
+	s := f.security.config.Security
+	if s.Protocol = cmp.Or(f.protocol, s.Protocol); !strings.HasSuffix(s.Protocol, "SSL") {
+		s.TLSCA, s.TLSCert, s.TLSKey, s.TLSServerName = "", "", "", ""
+	}
+	s.TLSCA = cmp.Or(f.ca, s.TLSCA)
+	if err := s.Validate(); err != nil {
+		return nil, usagef("--%s-security-protocol, --%s-tls-ca: %w", f.flag, f.flag, err)
+	}
+	opts, err := s.ClientOptions()
+	if err != nil {
+		return nil, err
+	}
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(f.brokers...), kgo.ClientID("coordinatord-cli"), kgo.RetryTimeout(f.timeout))...)
+	if err != nil {
+		return nil, usagef("--%s: %w", f.flag, err)
+	}
+	return client, nil
+}
+
+// identify tells which cluster a client has reached, and whether through a daemon.
+func identify(ctx context.Context, client *kgo.Client) (cluster string, isDaemon bool, err error) {
+	metadata, err := kadm.NewClient(client).BrokerMetadata(ctx)
+	if err != nil {
+		return "", false, err
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = kafka.SoftwareName, kafka.SoftwareVersion
+	versions, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return "", false, err
+	}
+	isDaemon = slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == krframe.Feature })
+	return metadata.Cluster, isDaemon, nil
+}
+
+// checkSides refuses swapped addresses, which would copy the wrong way, and another cluster, whose offsets mean other records.
+func (f *copyFlags) checkSides(ctx context.Context, daemon, brokers *kgo.Client) error {
+	named := fmt.Sprintf("--%s %s", f.flag, strings.Join(f.brokers, ","))
+	theirs, isDaemon, err := identify(ctx, brokers)
+	switch {
+	case err != nil:
+		return fmt.Errorf("no Kafka answers at %s: %w", named, err)
+	case isDaemon:
+		return fmt.Errorf("%s is a daemon: name a broker of Kafka itself", named)
+	}
+	ours, isDaemon, err := identify(ctx, daemon)
+	switch {
+	case err != nil:
+		return f.refused(err)
+	case !isDaemon:
+		return fmt.Errorf("--bootstrap %s is Kafka itself: name the daemon", strings.Join(f.bootstrap, ","))
+	case ours != theirs:
+		return fmt.Errorf("%s is the Kafka cluster %q, and the daemon is beside %q: offsets hold in one cluster only", named, theirs, ours)
+	}
+	return nil
+}
+
+// names resolves --group and --all-groups.
+func (f *copyFlags) names(ctx context.Context, from migrate.Side) ([]string, error) {
+	names := f.groups
+	if f.all {
+		listed, err := kadm.NewClient(from.Client.Client).ListGroups(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("the groups on %s cannot be listed: %w", from.Name, unwrapShard(err))
+		}
+		for name, g := range listed {
+			if g.ProtocolType == "" || g.ProtocolType == consumerproto.Type {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// copyReport is what import and export print as JSON.
+type copyReport struct {
+	Executed bool             `json:"executed"`
+	Groups   []migrate.Copied `json:"groups"`
+}
+
+func (a *app) copyGroups(ctx context.Context, f *copyFlags) error {
+	daemon, err := f.client()
+	if err != nil {
+		return err
+	}
+	defer daemon.Close()
+	brokers, err := f.brokerClient()
+	if err != nil {
+		return err
+	}
+	defer brokers.Close()
+	copier := migrate.Copier{
+		From:    migrate.Side{Client: migrate.Client{Client: brokers}, Name: "Kafka"},
+		To:      migrate.Side{Client: migrate.Client{Client: daemon}, Name: "the daemon"},
+		Execute: f.execute,
+	}
+	if f.flag == exportFlag {
+		copier.From, copier.To = copier.To, copier.From
+	}
+	first, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	if err := f.checkSides(first, daemon, brokers); err != nil {
+		return err
+	}
+	names, err := f.names(first, copier.From)
+	if err != nil {
+		return err
+	}
+	return a.printCopies(f, f.copyEach(ctx, &copier, names))
+}
+
+// copyEach goes on after a group that fails. With --all-groups it omits groups that have nothing to copy.
+func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names []string) []migrate.Copied {
+	groups := make([]migrate.Copied, len(names))
+	var running errgroup.Group
+	running.SetLimit(parallelCopies)
+	for i, name := range names {
+		running.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, f.timeout)
+			defer cancel()
+			var err error
+			if groups[i], err = copier.Copy(ctx, name); err != nil && (!f.all || !errors.Is(err, migrate.ErrNoOffsets)) {
+				groups[i].Error = err.Error()
+			}
+			return nil
+		})
+	}
+	_ = running.Wait() // errors are in the reports
+	return slices.DeleteFunc(groups, func(g migrate.Copied) bool { return g.Error == "" && len(g.Partitions) == 0 })
+}
+
+func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {
+	t := table{heading: []string{"GROUP", "TOPIC", "PARTITION", "CURRENT", "NEW", "LOG-END", "LAG-BEFORE", "LAG-AFTER", "NOTE"}}
+	var refusals []string
+	for _, g := range groups {
+		if g.Error != "" {
+			refusals = append(refusals, printable(fmt.Sprintf("group %s: %s", g.Group, g.Error)))
+			continue
+		}
+		for _, p := range g.Partitions {
+			note := ""
+			if p.Current != nil && p.New < *p.Current {
+				note = "rewinds"
+			}
+			t.add(g.Group, p.Topic, p.Partition, orDash(p.Current), p.New, p.LogEnd, p.LagBefore, p.LagAfter, note)
+		}
+	}
+	summary := "%s would be copied. Nothing has been changed; --execute does it.\n"
+	if f.execute {
+		summary = "%s copied.\n"
+	}
+	var err error
+	switch {
+	case f.output == formatJSON:
+		err = a.printJSON(copyReport{f.execute, groups})
+	case len(t.rows) > 0:
+		if err = a.printTable(&t); err == nil {
+			_, err = fmt.Fprintf(a.stdout, summary, counted(len(groups)-len(refusals), "group"))
+		}
+	case refusals == nil:
+		_, err = fmt.Fprintln(a.stdout, "No group has committed offsets.")
+	}
+	for _, line := range refusals {
+		fmt.Fprintln(a.stderr, "coordinatord:", line)
+	}
+	if err == nil && refusals != nil {
+		return errReported
+	}
+	return err
+}

@@ -1,0 +1,178 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
+)
+
+// Side is one of the two coordinators of a [Copier].
+type Side struct {
+	Client
+	Name string // for messages
+}
+
+// Copier copies the offsets of stopped groups from one coordinator to the other. The source keeps its offsets.
+type Copier struct {
+	From, To Side
+	Execute  bool // false: a dry run
+}
+
+// Copied reports the copy of one group. Lags are those at the destination, over the partitions that are copied.
+type Copied struct {
+	Group      string            `json:"group"`
+	Copied     bool              `json:"copied"`
+	Error      string            `json:"error,omitempty"`
+	LagBefore  int64             `json:"lag_before"` // a partition without an offset counts from its log start
+	LagAfter   int64             `json:"lag_after"`
+	Partitions []CopiedPartition `json:"partitions"`
+}
+
+// CopiedPartition is one real partition of [Copied].
+type CopiedPartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Current   *int64 `json:"current"` // at the destination; null: nothing committed
+	New       int64  `json:"new"`
+	LogEnd    int64  `json:"log_end"`
+	LagBefore int64  `json:"lag_before"`
+	LagAfter  int64  `json:"lag_after"`
+}
+
+// ErrNoOffsets says that the source has nothing to copy.
+var ErrNoOffsets = errors.New("no committed offsets")
+
+// Copy copies one group. It refuses a group with members on either side. After an error it may be called again.
+func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
+	report := Copied{Group: group, Partitions: []CopiedPartition{}}
+	from := c.From.Read(ctx, group)[group]
+	if from.Err == nil && (!from.Exists || len(from.Offsets) == 0 && !from.HasMembers) {
+		return report, fmt.Errorf("%w on %s", ErrNoOffsets, c.From.Name)
+	}
+	to := c.To.Read(ctx, group)[group]
+	if err := cmp.Or(c.From.stopped(from), c.To.stopped(to)); err != nil {
+		return report, err
+	}
+	offsets := maps.Clone(from.Offsets)
+	if err := c.resolve(ctx, offsets); err != nil {
+		return report, err
+	}
+	if len(offsets) == 0 {
+		return report, fmt.Errorf("%w of topics that exist", ErrNoOffsets)
+	}
+	if err := c.addLag(ctx, &report, to.Offsets, offsets); err != nil || !c.Execute {
+		return report, err
+	}
+	if err := c.To.Commit(ctx, group, offsets); err != nil {
+		return report, fmt.Errorf("%s has not stored the offsets: %w", c.To.Name, err)
+	}
+	if err := c.From.stopped(c.From.Read(ctx, group)[group]); err != nil {
+		return report, fmt.Errorf("the copy may be outdated: %w", err)
+	}
+	report.Copied = true
+	return report, nil
+}
+
+func (s Side) stopped(g *Group) error {
+	switch {
+	case g.HasMembers:
+		return fmt.Errorf("the group has members on %s: stop them first", s.Name)
+	case errors.Is(g.Err, kerr.UnstableOffsetCommit):
+		return fmt.Errorf("the group has offsets in an open transaction on %s: let it end first", s.Name)
+	case g.Err != nil:
+		return fmt.Errorf("the group cannot be read on %s: %w", s.Name, g.Err)
+	}
+	return nil
+}
+
+// resolve turns the source's offsets into offsets of the destination's topics.
+func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
+	admin := kadm.NewClient(c.To.Client.Client)
+	topics, err := admin.ListTopicsWithInternal(ctx, offsets.Topics()...)
+	if err != nil {
+		return fmt.Errorf("the group's topics cannot be looked up: %w", err)
+	}
+	for _, name := range offsets.Topics() {
+		if t, ok := topics[name]; !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			if err := c.foldView(ctx, offsets, name); err != nil {
+				return fmt.Errorf("view %s: %w", name, err)
+			}
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	if topics, err = admin.ListTopicsWithInternal(ctx, offsets.Topics()...); cmp.Or(err, topics.Error()) != nil {
+		return fmt.Errorf("the group's topics cannot be looked up: %w", cmp.Or(err, topics.Error()))
+	}
+	offsets.keepPresent(func(name string) (image.TopicID, bool) { return image.TopicID(topics[name].ID), true })
+	return nil
+}
+
+// foldView folds the offsets of a name that only the source knows, or drops them if the name is that of a deleted topic.
+func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string) error {
+	admin := kadm.NewClient(c.From.Client.Client)
+	configs, err := admin.DescribeTopicConfigs(ctx, name)
+	if err != nil {
+		return err
+	}
+	described, err := configs.On(name, nil)
+	if err = cmp.Or(err, described.Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
+		offsets.dropTopic(name)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	settings := make(map[string]string)
+	for _, s := range described.Configs {
+		settings[s.Key] = s.MaybeValue()
+	}
+	factor, err := strconv.ParseInt(settings[view.ConfigFactor], 10, 32)
+	if err != nil || factor < view.MinFactor {
+		return fmt.Errorf("it is a topic that %s does not know yet", c.To.Name)
+	}
+	listed, err := admin.ListStartOffsets(ctx, name) // fails for a view that has stopped
+	if err = cmp.Or(err, listed.Error()); err != nil {
+		return err
+	}
+	v := view.View{Name: name, Topic: settings[view.ConfigOf], Factor: int32(factor), Partitions: int32(len(listed[name])) / int32(factor)}
+	if v.Partitions == 0 {
+		return errors.New("it has no partitions at present")
+	}
+	starts := make([]int64, v.Partitions)
+	for i := range starts {
+		starts[i] = listed[name][v.Virtual(int32(i), 0)].Offset
+	}
+	offsets.Fold(&v, starts)
+	return nil
+}
+
+func (c *Copier) addLag(ctx context.Context, report *Copied, current, offsets Offsets) error {
+	admin := kadm.NewClient(c.To.Client.Client)
+	starts, startErr := admin.ListStartOffsets(ctx, offsets.Topics()...)
+	ends, endErr := admin.ListEndOffsets(ctx, offsets.Topics()...)
+	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
+		return fmt.Errorf("the lag cannot be read: %w", err)
+	}
+	for _, p := range offsets.Sorted() {
+		row := CopiedPartition{Topic: p.Topic, Partition: p.Number, New: offsets[p].At, LogEnd: ends[p.Topic][p.Number].Offset}
+		before := starts[p.Topic][p.Number].Offset
+		if o, ok := current[p]; ok {
+			row.Current, before = &o.At, o.At
+		}
+		row.LagBefore, row.LagAfter = max(0, row.LogEnd-before), max(0, row.LogEnd-row.New)
+		report.LagBefore += row.LagBefore
+		report.LagAfter += row.LagAfter
+		report.Partitions = append(report.Partitions, row)
+	}
+	return nil
+}
