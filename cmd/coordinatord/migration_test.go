@@ -161,9 +161,9 @@ func TestAdoption(t *testing.T) {
 	kafka.commit("g", "t", 9)
 
 	raw := kafkaClient(t, d.bootstrap).SeedBrokers()[0] // without retries
+	topics, err := daemon.ListTopics(testContext(t), "t")
+	require.NoError(t, err)
 	fetch := func(group string) kmsg.OffsetFetchResponseGroup {
-		topics, err := daemon.ListTopics(testContext(t), "t")
-		require.NoError(t, err)
 		resp, err := (&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{
 			Group: group, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", TopicID: topics["t"].ID, Partitions: []int32{0}}},
 		}}}).RequestWith(testContext(t), raw)
@@ -187,8 +187,9 @@ func TestAdoption(t *testing.T) {
 	raw = kafkaClient(t, d.bootstrap).SeedBrokers()[0]
 	require.Zero(t, fetch("new").ErrorCode)
 	cluster.Close()
-	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, fetch("new").ErrorCode)
+	require.Eventually(t, func() bool { return fetch("g").ErrorCode == 0 }, patience, 50*time.Millisecond)
 	require.EqualValues(t, 4, fetch("g").Topics[0].Partitions[0].Offset)
+	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, fetch("new").ErrorCode)
 }
 
 func TestMirror(t *testing.T) {

@@ -110,7 +110,11 @@ func (b *Bridge) adoptable(ctx context.Context, g *Group, use coordinator.Use) (
 	if err := b.cfg.Directory.AskTopics(ctx, g.Offsets.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("the group's topics: %w", err)
 	}
-	g.Offsets.keepPresent(b.topicID)
+	// A broker may not know a topic yet, so its offsets stay. The daemon drops them later if the topic is really gone.
+	g.Offsets.keepPresent(func(name string) (image.TopicID, bool) {
+		id, _ := b.topicID(name)
+		return id, true
+	})
 	return g.Offsets.byTopic(), nil
 }
 
