@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"os"
@@ -51,6 +52,15 @@ func TestRequestVectors(t *testing.T) {
 	}
 }
 
+func taggedRangeFrame(tags *kmsg.Tags) (frame []byte) {
+	tags.Each(func(tag uint32, data []byte) {
+		if tag == krframe.Tag {
+			frame = data
+		}
+	})
+	return frame
+}
+
 // validRangeFrame returns the first key-range frame of a request, and requires that it parses as the kind that belongs there.
 func validRangeFrame(t *testing.T, req kmsg.Request) (frame []byte) {
 	t.Helper()
@@ -67,12 +77,15 @@ func validRangeFrame(t *testing.T, req kmsg.Request) (frame []byte) {
 		frame = req.Frame(0)
 		_, err = krframe.ParseCommit(frame)
 	case *kmsg.OffsetFetchRequest:
-		req.Groups[0].UnknownTags.Each(func(tag uint32, data []byte) {
-			if tag == krframe.Tag {
-				frame = data
-			}
-		})
+		frame = taggedRangeFrame(&req.Groups[0].UnknownTags)
 		_, err = krframe.ParseProgressRequest(frame)
+	case *kmsg.TxnOffsetCommitRequest:
+		p := &req.Topics[0].Partitions[0]
+		if frame = taggedRangeFrame(&p.UnknownTags); frame == nil {
+			frame, err = base64.RawURLEncoding.DecodeString(strings.TrimPrefix(*p.Metadata, "KR1:"))
+			require.NoError(t, err)
+		}
+		_, err = krframe.ParseCommit(frame)
 	default:
 		t.Fatalf("%T carries no frame", req)
 	}

@@ -16,6 +16,9 @@
 // dead-letter topic, or is skipped if there is none. Each record is handled at least once. It is handled again only after a
 // crash, or when a range was taken away by force; [Info].Lease then is the fencing token to tell a newer owner from an older one.
 //
+// With [Config].ExactlyOnce a handler may call [Produce]: its output and the progress over its record are committed in one Kafka
+// transaction.
+//
 // Memory is bounded: a key that does not move keeps a few records waiting, and what follows is read from the broker again
 // when its turn comes.
 package worker

@@ -25,3 +25,12 @@ func TestTheDocumentedProgramIsTheOneThatIsBuilt(t *testing.T) {
 	}
 	require.LessOrEqual(t, lines, 30)
 }
+
+func TestTheDocumentedTransactionalProgramIsTheOneThatIsBuilt(t *testing.T) {
+	docs, err := os.ReadFile("../docs/worker.md")
+	require.NoError(t, err)
+	program, err := os.ReadFile("internal/exactlyonce/main.go")
+	require.NoError(t, err)
+	_, body, _ := strings.Cut(string(program), "\n")
+	require.Contains(t, string(docs), "```go\n"+body+"```")
+}

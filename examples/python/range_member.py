@@ -14,6 +14,7 @@ import socket
 import struct
 import sys
 import time
+from typing import Any, Optional
 from urllib.parse import quote
 
 NOT_NOW = (3, 5, 6, 7, 14, 15, 16)  # error codes: a broker or a coordinator is not there, or not yet
@@ -133,17 +134,23 @@ def slot_of(key, offset):
     return (h ^ h >> 32) >> 32
 
 
-def read_batches(data, start):
-    """Returns the records in what was read from an offset on, as (offset, leader epoch, key), and the offset that follows."""
+def read_batches(data, start, aborted=()):
+    """Returns the records in what was read from an offset on, as (offset, leader epoch, key), and the offset that follows.
+
+    aborted lists the transactions to drop, as (producer id, first offset).
+    """
     records, end, r = [], start, Reader(data)
     while len(data) - r.at >= 61:
         base, size, epoch, magic, _, attributes, last = r.read("qiibIhi")
         if size - 15 > len(data) - r.at:
             break  # the last batch may be cut
         check(magic == 2 and attributes & 7 < 2, "only uncompressed record batches and gzip can be read here")
-        body, end = r.take(size - 15)[34:], base + last + 1
+        producer, body, end = r.read("qqqhii")[2], r.take(size - 49), base + last + 1
+        dropped = [(p, first) for p, first in aborted if p == producer and first < end and attributes & 16]
+        if attributes & 32:  # a marker ends the transaction
+            aborted = [a for a in aborted if a not in dropped]
         batch = Reader(gzip.decompress(body) if attributes & 7 else body)
-        while batch.at < len(batch.data) and not attributes & 32:  # control records are passed over
+        while batch.at < len(batch.data) and not dropped and not attributes & 32:  # control records are passed over
             record = Reader(batch.take(batch.varint()))
             _, _, offset, size = record.read("b"), record.varint(), base + record.varint(), record.varint()
             records.append((offset, epoch, record.take(size) if size >= 0 else None))
@@ -151,6 +158,8 @@ def read_batches(data, start):
 
 
 class Member:
+    read_committed = False
+
     def __init__(self, args):
         self.args, self.streams, self.coordinator, self.leaders = args, {}, None, {}
         self.bootstrap, *self.others = [tuple(address.rsplit(":", 1)) for address in args.bootstrap.split(",")]
@@ -196,41 +205,53 @@ class Member:
         r = self.ask_group(14, 2, self.identity + array([]))
         r.read("ih"), [(r.text(), r.take(4 * r.read("i"))) for _ in range(r.read("i"))]  # what the frame says better
         self.applied, isolation, assigned = read_assignment(r.take(r.read("i")))
-        check(isolation == 0, "the group reads committed records only, which this example cannot")
+        self.read_committed = type(self).read_committed or isolation == 1
         self.held, self.joined, self.next_beat = {partition: ranges for (_, partition), ranges in assigned.items()}, True, 0.0
 
     def commit(self):
-        """Commits all that is held, and gives back what is finished, or everything if the member stops."""
+        """Commits all that is held, and gives back what is finished, or everything if the member stops. Tells whether all was taken."""
         rows = [struct.pack(">iqi", partition, -1, -1) + text(commit_metadata([
             (r.lo, r.hi, r.lease, self.stopping or r.offset >= r.until, r.offset, r.leader_epoch) for r in ranges]))
             for partition, ranges in self.held.items()]
         r = self.ask(self.coordinator, 8, 6, text(self.args.group) + self.identity + array([text(self.args.topic) + array(rows)]))
         r.read("ii"), r.text()  # throttle time, one topic
-        for partition, code in [r.read("ih") for _ in range(r.read("i"))]:
+        codes = dict(r.read("ih") for _ in range(r.read("i")))
+        for partition, code in codes.items():
             if code == 0:
                 self.held[partition] = [r for r in self.held[partition] if not self.stopping and r.offset < r.until]
             self.joined = self.joined and code == 0  # the next Assignment says what holds
+        return not any(codes.values())
+
+    def leaders_of(self, topic: str) -> dict[int, tuple[str, int]]:
+        r, leaders = self.ask(self.bootstrap, 3, 0, array([text(topic)])), {}
+        brokers = {r.read("i"): (r.text(), r.read("i")) for _ in range(r.read("i"))}
+        r.read("ih"), r.text()  # one topic
+        for _, number, leader in (r.read("hii") for _ in range(r.read("i"))):
+            r.take(4 * r.read("i")), r.take(4 * r.read("i"))  # replicas, and those in sync
+            leaders[number] = brokers.get(leader, ("", 0))
+        return leaders
 
     def read_on(self, partition, offset):
         """Reads a partition from an offset on."""
         if partition not in self.leaders:
-            r = self.ask(self.bootstrap, 3, 0, array([text(self.args.topic)]))
-            brokers = {r.read("i"): (r.text(), r.read("i")) for _ in range(r.read("i"))}
-            r.read("ih"), r.text()  # one topic
-            for _, number, leader in (r.read("hii") for _ in range(r.read("i"))):
-                r.take(4 * r.read("i")), r.take(4 * r.read("i"))  # replicas, and those in sync
-                self.leaders[number] = brokers.get(leader, ("", 0))
+            self.leaders = self.leaders_of(self.args.topic)
         row = array([text(self.args.topic) + array([struct.pack(">iqi", partition, offset, 1 << 16)])])
-        r = self.ask(self.leaders[partition], 1, 4, struct.pack(">iiiib", -1, 50, 1, 1 << 16, 0) + row)
+        r = self.ask(self.leaders[partition], 1, 4, struct.pack(">iiiib", -1, 50, 1, 1 << 16, self.read_committed) + row)
         r.read("ii"), r.text(), r.read("ii")  # throttle time, one topic, one partition
-        code, _, _, _, size = r.read("hqqii")  # the ends of the log, and no aborted transactions
+        code, aborted, size = r.read("hqq")[0], [r.read("qq") for _ in range(r.read("i"))], r.read("i")
         if code == OFFSET_OUT_OF_RANGE:  # records were deleted that nobody has processed: go on where the log begins
             row = array([text(self.args.topic) + array([struct.pack(">iq", partition, -2)])])
             r = self.ask(self.leaders[partition], 2, 1, struct.pack(">i", -1) + row)
             r.read("i"), r.text()
             return [], r.read("iihqq")[4]
         self.judge(code)
-        return read_batches(r.take(max(0, size)), offset)
+        return read_batches(r.take(max(0, size)), offset, aborted)
+
+    def handle(self, partition: int, offset: int, key: Optional[bytes], held: Any) -> None:
+        """Processes a record of the Range held."""
+        start, name = time.monotonic_ns(), "*" if key is None else quote(key, safe="") or "''"
+        time.sleep(self.args.handler_ms / 1000)
+        print(self.args.topic, partition, offset, name, held.worker, held.lease, start, time.monotonic_ns(), flush=True)
 
     def process(self, partition, ranges):
         """Reads a partition on from where the first of its ranges is, and processes records for half a second at most."""
@@ -243,9 +264,7 @@ class Member:
                     if time.monotonic() > pause or not self.tend():
                         return
                     if r.lo <= slot <= r.hi:
-                        start, name = time.monotonic_ns(), "*" if key is None else quote(key, safe="") or "''"
-                        time.sleep(self.args.handler_ms / 1000)
-                        print(self.args.topic, partition, offset, name, r.worker, r.lease, start, time.monotonic_ns(), flush=True)
+                        self.handle(partition, offset, key, r)
                     r.offset, r.leader_epoch = offset + 1, epoch
         for r in ranges:
             r.offset = max(r.offset, min(end, r.until))  # over gaps and control records
@@ -288,13 +307,17 @@ class Member:
                 time.sleep(0.1)
 
 
-if __name__ == "__main__":
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name in "--bootstrap", "--group", "--topic", "--worker-id":
+def main(kind: type[Member], description: Optional[str], *required: str) -> None:
+    p = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    for name in ("--bootstrap", "--group", "--topic", "--worker-id", *required):
         p.add_argument(name, required=True)
     for name, default in {"--weight": 100, "--handler-ms": 0, "--session-ms": 10000, "--heartbeat-ms": 1000}.items():
         p.add_argument(name, type=int, default=default, help="default %(default)s")
-    member = Member(p.parse_args())
+    member = kind(p.parse_args())
     for number in signal.SIGTERM, signal.SIGINT:
         signal.signal(number, lambda *_: setattr(member, "stopping", True))
     member.run()
+
+
+if __name__ == "__main__":
+    main(Member, __doc__)

@@ -36,6 +36,7 @@ var allowed = map[string][]string{
 	"worker":                       {"keyrange", "wire/krframe", "worker/internal/board", "worker/internal/engine"},
 	"worker/internal/board":        {"keyrange", "wire/krframe"},
 	"worker/internal/engine":       {"keyrange", "worker/internal/board"},
+	"worker/internal/exactlyonce":  {"worker"},
 	"worker/internal/example":      {"worker"},
 	"worker/workertest":            {"keyrange", "worker", "worker/internal/board", "worker/internal/engine"},
 	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/view", "wire"},
