@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -91,6 +93,9 @@ func (h *httpClient) fetch(ctx context.Context, path string) (status int, body [
 		token, err := certs.ReadSecret(h.tokenFile)
 		if err != nil {
 			return 0, nil, usagef("--http-token-file: %w", err)
+		}
+		if strings.ContainsFunc(token, unicode.IsControl) {
+			return 0, nil, usagef("--http-token-file: %s has several lines or a control character", h.tokenFile)
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
 	}

@@ -201,7 +201,7 @@ func (a *app) readFile(path string) ([]fileEntry, error) {
 	var doc yaml.Node
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	if err := documents.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
-		return nil, usagef("%s: %s", path, strings.TrimPrefix(err.Error(), "yaml: "))
+		return nil, usagef("%s: %s%s", path, strings.TrimPrefix(err.Error(), "yaml: "), pasteHint(string(text)))
 	}
 	if len(doc.Content) == 0 {
 		return nil, nil // an empty file, or comments only
@@ -224,6 +224,22 @@ func (a *app) readFile(path string) ([]fileEntry, error) {
 		seen[s.key] = s.line
 	}
 	return out, nil
+}
+
+// pasteHint names what pasting leaves in a file. The parser's errors name neither the character nor always the right line.
+func pasteHint(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		line, _, _ = strings.Cut(strings.TrimLeft(line, " "), "#")
+		switch {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab, and YAML needs spaces", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("; line %d is a Markdown fence", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("; line %d has a no-break space", i+1)
+		}
+	}
+	return ""
 }
 
 // hasMore tells whether anything but empty documents is left.

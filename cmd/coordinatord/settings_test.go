@@ -57,3 +57,15 @@ func TestSecondDocumentOfTheFile(t *testing.T) {
 func TestTheCacheVariableIsNoUnknownSetting(t *testing.T) {
 	require.Equal(t, exitOK, runCommand(t, []string{"COORDINATORD_CACHE=/cache"}, "version").code)
 }
+
+func TestPastedFilesGetTheirCauseNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"group:\n\tmax.size: 5\n":        "line 2 is indented with a tab",
+		"```yaml\nnode-id: 1\n```\n":     "line 1 is a Markdown fence",
+		"node-id:\u00a01\npprof: true\n": "line 1 has a no-break space",
+	} {
+		require.Contains(t, runCommand(t, nil, "version", "--config", writeFile(t, text)).stderr, want)
+	}
+	r := runCommand(t, nil, "status", "--http", flagOf(freePorts(t, 1).args(), "--http"), "--http-token-file", writeFile(t, "# token\nabc\n"))
+	require.Contains(t, r.stderr, "has several lines")
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -29,7 +30,10 @@ func NewSecret(path string, lax bool, told func(error)) (*Secret, error) {
 // Value returns the newest one that could be read.
 func (s *Secret) Value() string { return s.load() }
 
-// ReadSecret returns what a file holds; a newline at its end does not count. No error has a part of it.
+// blankEnd leaves spaces in the secret's own line alone: a password may end in one.
+var blankEnd = regexp.MustCompile(`[\r\n]\s*$`)
+
+// ReadSecret returns what a file holds, without a byte order mark, the last newline and blank lines after it. No error has a part of it.
 func ReadSecret(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -43,7 +47,11 @@ func ReadSecret(path string) (string, error) {
 	if len(b) > maxSecretBytes {
 		return "", fmt.Errorf("%s is larger than %d bytes", path, maxSecretBytes)
 	}
-	s := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	s := strings.TrimPrefix(string(b), "\ufeff")
+	if strings.HasPrefix(s, "\xff\xfe") || strings.HasPrefix(s, "\xfe\xff") {
+		return "", fmt.Errorf("%s is in UTF-16: save it as UTF-8", path)
+	}
+	s = blankEnd.ReplaceAllString(s, "")
 	if s == "" {
 		return "", fmt.Errorf("%s is empty", path)
 	}

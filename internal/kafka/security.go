@@ -133,7 +133,7 @@ func (s Security) oauthBearer() (sasl.Mechanism, error) {
 			if err != nil {
 				return oauth.Auth{}, fmt.Errorf("read the OAUTHBEARER token: %w", err)
 			}
-			token := strings.TrimSpace(string(raw))
+			token := strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
 			if token == "" {
 				return oauth.Auth{}, fmt.Errorf("the OAUTHBEARER token file %s is empty", s.TokenFile)
 			}

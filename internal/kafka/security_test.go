@@ -57,7 +57,7 @@ func TestSecurityToken(t *testing.T) {
 	_, _, err = mechanism.Authenticate(t.Context(), "h")
 	require.ErrorContains(t, err, "is empty")
 	for _, token := range []string{"first", "renewed"} {
-		require.NoError(t, os.WriteFile(name, []byte(token+"\n"), 0o600))
+		require.NoError(t, os.WriteFile(name, []byte("\ufeff"+token+"\n"), 0o600))
 		_, hello, err := mechanism.Authenticate(t.Context(), "h")
 		require.NoError(t, err)
 		require.Contains(t, string(hello), "Bearer "+token+"\x01")
