@@ -118,14 +118,20 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
+	level := d.transactionLevel()
 	for _, own := range wire.OwnKeys() {
+		if own.Key == keyTxnOffsetCommit {
+			if own.Max = newestTxnCommit(level); own.Max < 0 {
+				continue
+			}
+		}
 		key := kmsg.NewApiVersionsResponseApiKey()
 		key.ApiKey, key.MinVersion, key.MaxVersion = own.Key, own.Min, own.Max
 		resp.ApiKeys = append(resp.ApiKeys, key)
 	}
 	slices.SortFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })
 	if version >= 3 {
-		d.setFeatures(resp, fromBroker)
+		d.setFeatures(resp, fromBroker, max(level, 1)) // transactions without offsets need nothing of the daemon
 	}
 	return resp
 }

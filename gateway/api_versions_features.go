@@ -11,11 +11,6 @@ const (
 	featureKeyRange = "keyrange.version"
 
 	featureTransaction = "transaction.version"
-	// transactionCap keeps clients at the first transaction protocol. From level 2 on (KIP-890) a client does not announce
-	// the offsets of a group to the transaction coordinator but lets TxnOffsetCommit do it, and that is not served yet.
-	// At level 1 every client still works as with older brokers. When TxnOffsetCommit comes, the daemon has to learn from
-	// the markers in __consumer_offsets how a transaction ended, which the announcement is needed for, so the cap stays.
-	transactionCap = int16(1)
 )
 
 // hiddenFeatures switch on groups that the daemon does not serve: without group.version there are no consumer groups of
@@ -24,13 +19,13 @@ var hiddenFeatures = map[string]bool{"group.version": true, "share.version": tru
 
 // setFeatures puts the features into an answer: the levels that all known brokers support, and the finalized levels that
 // have the highest epoch. They are alike on every port, since clients mix what they hear from all of them. The epoch stays
-// Kafka's own: clients ignore what does not have a higher one than they know.
-func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse) {
+// Kafka's own: clients ignore what does not have a higher one than they know. transactionCap is the highest transaction.version.
+func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, transactionCap int16) {
 	answers := d.known.AllVersions()
 	if len(answers) == 0 {
 		answers = []*kmsg.ApiVersionsResponse{fromBroker}
 	}
-	resp.SupportedFeatures = commonFeatures(answers)
+	resp.SupportedFeatures = commonFeatures(answers, transactionCap)
 	newest := answers[0]
 	for _, a := range answers[1:] {
 		if a.FinalizedFeaturesEpoch > newest.FinalizedFeaturesEpoch {
@@ -61,7 +56,7 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse) {
 }
 
 // commonFeatures returns the levels of features that every broker supports, in the first one's order.
-func commonFeatures(answers []*kmsg.ApiVersionsResponse) []kmsg.ApiVersionsResponseSupportedFeature {
+func commonFeatures(answers []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:
 	for _, f := range answers[0].SupportedFeatures {

@@ -100,6 +100,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 	for version := range int16(wire.APIVersionsMax + 1) {
 		d := idleDirectory(t, testPorts)
 		d.cfg.LeaderHints = false
+		d.cfg.TransactionVersion = func() int16 { return 2 }
 		resp := edit(t, d, kafka44(version), 1)
 		keys := keysOf(resp)
 		require.Len(t, keys, len(resp.ApiKeys), "no key twice")
@@ -121,7 +122,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		} {
 			require.Equal(t, want, keys[key], "key %d", key)
 		}
-		for _, key := range []int16{27, 28, 68, 69, 76, 78, 88, 92, 250} {
+		for _, key := range []int16{27, 68, 69, 76, 78, 88, 92, 250} {
 			require.NotContains(t, keys, key)
 		}
 		if version >= 1 {
@@ -139,6 +140,21 @@ func TestAPIVersionsKeys(t *testing.T) {
 		}
 		d.cfg.LeaderHints = true
 		require.Equal(t, [2]int16{4, 18}, keysOf(edit(t, d, kafka44(version), 1))[1])
+	}
+}
+
+// Java sends TxnOffsetCommit v5 wherever it sees transaction.version 2, so the two have to agree.
+func TestAPIVersionsOfTransactions(t *testing.T) {
+	d := idleDirectory(t, testPorts)
+	for level, want := range []struct{ newest, feature int16 }{{0, 1}, {4, 1}, {6, 2}} {
+		d.cfg.TransactionVersion = func() int16 { return int16(level) }
+		resp := edit(t, d, kafka44(4), 1)
+		versions, offered := keysOf(resp)[keyTxnOffsetCommit]
+		require.Equal(t, level > 0, offered)
+		require.Equal(t, [2]int16{0, want.newest}, versions)
+		require.Contains(t, resp.FinalizedFeatures,
+			kmsg.ApiVersionsResponseFinalizedFeature{Name: featureTransaction, MinVersionLevel: want.feature, MaxVersionLevel: want.feature})
+		require.True(t, isGateway(resp))
 	}
 }
 

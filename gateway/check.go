@@ -206,6 +206,7 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 			}
 		}
 	}
+	delete(own, keyTxnOffsetCommit) // its versions depend on the settings of all daemons
 	return len(own) == 0
 }
 

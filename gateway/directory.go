@@ -52,6 +52,9 @@ type DirectoryConfig struct {
 	LeaderHints bool
 	// KeyRangeVersion is the highest keyrange.version that ApiVersions offers; 0 offers none.
 	KeyRangeVersion int16
+	// TransactionVersion returns the highest transaction.version that is offered now: with 1 TxnOffsetCommit is served up to
+	// version 4, with 2 in all versions. With 0, or nil, that API is hidden. It is called from any goroutine.
+	TransactionVersion func() int16
 	// Security is for the daemon's own client.
 	Security Security
 	// Encrypted says that the daemon's own ports speak TLS; [Check] has to know.

@@ -169,7 +169,7 @@ func (s *Server) KnownRights() []byte {
 	kept := keptRights{Format: rightsFormat, Unguarded: a.guard.state.Load()&1 == 1, Allowed: []keptName{}}
 	a.mu.Lock()
 	for r, g := range a.known {
-		if g.state.Load()&1 == 1 {
+		if g.state.Load()&1 == 1 && r.kind != rights.Transaction { // no transaction runs while Kafka is away
 			kept.Allowed = append(kept.Allowed, keptName{r.kind.String(), r.op.String(), r.name})
 		}
 	}

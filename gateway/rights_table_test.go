@@ -68,6 +68,8 @@ func sample(key int16) kmsg.Request {
 		r.Group, r.ProtocolType, r.Protocol = group, &kind, &protocol
 	case *kmsg.OffsetCommitRequest:
 		r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}
+	case *kmsg.TxnOffsetCommitRequest:
+		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
 	case *kmsg.OffsetFetchRequest:
 		r.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 		r.Groups = []kmsg.OffsetFetchRequestGroup{{Group: group, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}}}

@@ -90,6 +90,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	if u.meets(apiOf(h.Key).inspectIf) {
 		return wire.Look, nil
 	}
+	if h.Key == keyTxnOffsetCommit && h.Version > newestTxnCommit(u.srv.dir.transactionLevel()) {
+		return 0, fmt.Errorf("api key %d is not served in version %d at this transaction.version", h.Key, h.Version)
+	}
 	if wire.ClassOf(h.Key) == wire.Own {
 		return wire.Serve, nil
 	}

@@ -33,7 +33,7 @@ type FramedCommit interface {
 }
 
 // New translates a decoded request of one of the coordinator's own keys, whose version has been checked. freshID makes a
-// new UUID, from which a member id is made if one is needed. The strings of OffsetCommit and Heartbeat alias msg, so msg
+// new UUID, from which a member id is made if one is needed. The strings of commits and of Heartbeat alias msg, so msg
 // has to live until they are answered; all others are copied. An error means that there is no answer: the connection has
 // to be closed.
 func New(msg kmsg.Request, client image.Client, freshID func() string) (Request, error) {
@@ -43,6 +43,8 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 	switch m := msg.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return newOffsetCommit(m), nil
+	case *kmsg.TxnOffsetCommitRequest:
+		return newTxnOffsetCommit(m), nil
 	case *kmsg.HeartbeatRequest:
 		return newHeartbeat(m), nil
 	case *kmsg.OffsetFetchRequest:

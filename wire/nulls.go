@@ -53,6 +53,10 @@ var layouts = map[int16][]field{
 		str(0), fix(4, 1), str(1), str(7), fix(8, 2).to(4),
 		arr(0, str(0).to(9), fix(16, 10), arr(0, fix(4, 0), fix(8, 0), fix(4, 6), str(0))),
 	},
+	int16(kmsg.TxnOffsetCommit): {
+		str(0), str(0), fix(8, 0), fix(2, 0), fix(4, 3), str(3), str(3),
+		arr(0, str(0).to(5), fix(16, 6), arr(0, fix(4, 0), fix(8, 0), fix(4, 2), str(0))),
+	},
 	int16(kmsg.OffsetFetch): {
 		str(0).to(7),
 		arr(0, str(0), arr(0, fix(4, 0))).to(7).nullFrom(2),

@@ -29,6 +29,7 @@ var own = [...]Range{
 	{Key: 14, Min: 0, Max: 5}, // SyncGroup
 	{Key: 15, Min: 0, Max: 6}, // DescribeGroups
 	{Key: 16, Min: 0, Max: 5}, // ListGroups
+	{Key: 28, Min: 0, Max: 6}, // TxnOffsetCommit; the gateway may offer fewer versions, or none
 	{Key: 42, Min: 0, Max: 3}, // DeleteGroups
 	{Key: 47, Min: 0, Max: 0}, // OffsetDelete
 }
@@ -37,7 +38,6 @@ var own = [...]Range{
 var hidden = [...]int16{
 	4, 5, 6, 7, // LeaderAndIsr, StopReplica, UpdateMetadata, ControlledShutdown: brokers of 3.x among themselves
 	27,             // WriteTxnMarkers: brokers among themselves
-	28,             // TxnOffsetCommit: transactions are not served yet
 	52, 53, 54, 59, // Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot: controllers
 	56, 58, 62, 63, 67, // AlterPartition, Envelope, broker registration, heartbeat, AllocateProducerIds
 	64, 70, 73, 80, 81, 82, 94, // registration and voters of controllers

@@ -79,6 +79,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "how long a stop takes at most: for requests in flight, and in a cluster for clients to go to other daemons")
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")
+	fs.Int32Var(&c.TransactionVersion, "transaction-version", c.TransactionVersion, "highest transaction.version offered to clients, 1 or 2; 0 turns transactional offset commits off")
 	fs.Int64Var(&c.ViewCacheBytes, "view-cache-bytes", c.ViewCacheBytes, "memory for the records that readers of views share")
 	fs.Int32Var(&c.SocketRequestMaxBytes, "socket.request.max.bytes", c.SocketRequestMaxBytes, "largest request in bytes")
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/coordinatord/coordinatord/internal/authority"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
@@ -20,6 +21,7 @@ import (
 // trio is a cluster of daemons beside one stand-in for Kafka.
 type trio struct {
 	t       *testing.T
+	kafka   *kfake.Cluster
 	args    [][]string // by node id - 1
 	raft    []string
 	tls     []string // flags
@@ -37,11 +39,11 @@ func newTrioBeside(t *testing.T, n, brokers int, extra ...string) *trio {
 	t.Helper()
 	upstream := freePorts(t, brokers)
 	kafka := upstream.first
-	runBrokers(t, upstream.brokers, "kafka-of-the-cluster")
+	cluster := runBrokers(t, upstream.brokers, "kafka-of-the-cluster")
 	p, err := realkafka.ReservePorts(n)
 	require.NoError(t, err)
 	t.Cleanup(p.Release)
-	c := &trio{t: t, daemons: make([]*daemonProcess, n)}
+	c := &trio{t: t, kafka: cluster, daemons: make([]*daemonProcess, n)}
 	var voters []string
 	for i, port := range p.Numbers {
 		c.raft = append(c.raft, fmt.Sprintf("127.0.0.1:%d", port))

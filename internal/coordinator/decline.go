@@ -48,7 +48,7 @@ func (c *Core) fail(now time.Time, ref uint64, code image.Code) {
 	}
 }
 
-// fateOf returns the fate of a request with a result code. OffsetCommit, OffsetDelete and LeaveGroup share the fate of their one
+// fateOf returns the fate of a request with a result code. Commits, OffsetDelete and LeaveGroup share the fate of their one
 // record. (A LeaveGroup has also removed its member from memory, but a retry is harmless.) Any other request that waited for a
 // record has changed the machine.
 func (c *Core) fateOf(key int16, code image.Code) fate {
@@ -56,7 +56,7 @@ func (c *Core) fateOf(key int16, code image.Code) fate {
 		return fateAnswered
 	}
 	switch kmsg.Key(key) { //nolint:exhaustive // everything else is the same.
-	case kmsg.OffsetCommit, kmsg.OffsetDelete, kmsg.LeaveGroup:
+	case kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.OffsetDelete, kmsg.LeaveGroup:
 		return c.losing
 	}
 	return fateUnknown

@@ -29,6 +29,7 @@ func (l *Loop) Lead(term uint64) {
 	l.do(func(now time.Time) {
 		l.core.Lead(now, term)
 		l.leading.Store(true)
+		l.txns.due = true
 		s := l.core.m.Stats()
 		l.cfg.Logger.Info("leading", zap.Uint64("term", term), zap.Uint64("index", l.core.index),
 			zap.Int("groups", s.Groups), zap.Int("members", s.Members), zap.Int("offsets", s.Offsets))
@@ -42,6 +43,7 @@ func (l *Loop) Resign(leader uint64) {
 			return
 		}
 		l.leading.Store(false)
+		l.txns.Resign()
 		l.core.Resign(now)
 		l.cfg.Logger.Info("no longer leading", zap.Uint64("leader", leader), zap.Uint64("index", l.core.index))
 	})
@@ -87,6 +89,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 	m.TakeDirty(func(image.Key, image.Record) {})
 	return l.call(func(now time.Time) {
 		if l.core.leading {
+			l.txns.Resign()
 			l.core.Resign(now)
 		}
 		l.core.m, l.core.index = m, index

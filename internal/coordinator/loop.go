@@ -13,6 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -23,6 +24,11 @@ type Config struct {
 	Topics  kafka.Topics
 	Offsets kafka.Offsets
 	Logger  *zap.Logger
+
+	// Transactions is asked about the transactions in which offsets are committed, and TransactionVersion returns the
+	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
+	Transactions       txn.Kafka
+	TransactionVersion func() int16
 
 	// Metrics counts what happens; see [NewMetrics].
 	Metrics *Metrics
@@ -54,6 +60,9 @@ func (c *Config) setDefaults() {
 	if c.FreshID == nil {
 		c.FreshID = randomUUID
 	}
+	if c.Transactions == nil || c.TransactionVersion == nil {
+		c.TransactionVersion = func() int16 { return 0 }
+	}
 	if c.Owner == nil {
 		c.Owner = func(string) (int32, bool) { return 0, false }
 	}
@@ -71,6 +80,7 @@ type Loop struct {
 	notices *noticeLog
 	leading atomic.Bool
 	kafka   *kafka.Resolver
+	txns    transactions
 	isRange func(group string) bool // bound once, so that a commit does not allocate it
 
 	ctx    context.Context // ends with Close
@@ -113,6 +123,7 @@ func New(cfg Config) *Loop {
 		Topics: cfg.Topics, Offsets: cfg.Offsets, Groups: loopGroups{l}, Image: l.core.topics, Clock: cfg.Clock, Logger: cfg.Logger,
 		TopicFailed: cfg.Metrics.askFailed.Inc, EndFailed: cfg.Metrics.endsFailed.Inc, Timing: cfg.Timing,
 	})
+	l.startTransactions()
 	l.done.Go(l.run)
 	l.done.Go(l.kafka.Run)
 	return l
@@ -220,6 +231,7 @@ func (l *Loop) round(batch []input, since time.Time) {
 			l.flush(now)
 		}
 	}
+	l.decideTransactions(now)
 	l.tick(now)
 	l.flush(now)
 	l.gauge(now)

@@ -36,6 +36,7 @@ type Metrics struct {
 	lastStates []string
 
 	ranges  rangeMetrics
+	txns    txnMetrics
 	refused *prometheus.CounterVec
 }
 
@@ -89,6 +90,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		waiting:   gauge("waiting_requests", "Requests that have not been answered yet, parked ones included."),
 		proposals: gauge("proposals_in_flight", "Records proposed and not yet committed."),
 		leading:   gauge("leading", "1 while this node is the coordinator."),
+		txns:      newTxnMetrics(reg),
 		ranges: rangeMetrics{
 			groups:       gauge("shared_groups", "Groups whose workers share partitions by key ranges."),
 			workers:      gauge("shared_workers", "Workers of shared groups; a plain member is one."),

@@ -14,6 +14,7 @@ func (l *Loop) RefreshMetrics(ctx context.Context) {
 		l.gauge(now)
 		stats := l.core.m.Image().RangeStats() // only here: it looks at every step of every frontier
 		l.cfg.Metrics.ranges.set(&stats, now)
+		l.cfg.Metrics.txns.set(l.core.m.Image().Staging(), now)
 		close(done)
 	})
 	if !queued {

@@ -15,7 +15,7 @@ import (
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
-// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing], and while a new group adopts offsets.
+// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing], or about a transaction, and while a new group adopts offsets.
 func (l *Loop) Serve(c Call) {
 	req, err := protocol.New(c.Msg, image.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
 	if err != nil {
@@ -37,6 +37,10 @@ func (l *Loop) Serve(c Call) {
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
 			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
+			return
+		}
+		if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
+			l.serveTxnCommit(r, commit)
 			return
 		}
 	default:

@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -61,6 +62,10 @@ func RunDev(ctx context.Context, cfg Config, kafka StandinConfig, log *zap.Logge
 	}
 	defer standin.Close()
 	cfg.KafkaBrokers = standin.Addrs()
+	if cfg.TransactionVersion > 1 {
+		log.Warn("--transaction-version is lowered to 1: the markers of the Kafka stand-in do not have the epochs of version 2")
+		cfg.TransactionVersion = 1
+	}
 	return Run(ctx, cfg, log, announce)
 }
 
@@ -88,6 +93,9 @@ type process struct {
 	migration  migration
 	advertiser advertiser // which daemon for which broker
 	run        uint64     // tells this process from an earlier one of the node
+
+	txns     *txn.Brokers
+	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
 
 	leads  atomic.Bool
 	once   sync.Once
@@ -194,13 +202,14 @@ func (p *process) startDirectory() error {
 		return err
 	}
 	answers, err := gateway.NewDirectory(gateway.DirectoryConfig{
-		Seeds:           p.cfg.KafkaBrokers,
-		Ports:           p.cfg.ports(),
-		LeaderHints:     p.cfg.LeaderHints,
-		KeyRangeVersion: krframe.Version,
-		Security:        security,
-		Addresses:       p.addressesForClients,
-		Refresh:         p.cfg.KafkaRefresh,
+		Seeds:              p.cfg.KafkaBrokers,
+		Ports:              p.cfg.ports(),
+		LeaderHints:        p.cfg.LeaderHints,
+		KeyRangeVersion:    krframe.Version,
+		Security:           security,
+		Addresses:          p.addressesForClients,
+		Refresh:            p.cfg.KafkaRefresh,
+		TransactionVersion: p.transactionVersion,
 		OnChange: func() {
 			select {
 			case p.keep <- struct{}{}:
@@ -215,6 +224,7 @@ func (p *process) startDirectory() error {
 	p.answers = answers
 	directory := answers.Known()
 	p.directory = directory
+	p.txns = txn.NewBrokers(directory)
 	if p.cfg.clustered() {
 		p.advertiser.directory = directory
 		p.advertiser.lead(false)

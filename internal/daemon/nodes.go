@@ -51,6 +51,7 @@ func (p *process) self() nodes.Node {
 	_, port, _ := net.SplitHostPort(p.bootstrap())
 	bootstrap, _ := strconv.ParseUint(port, 10, 16)
 	ports, settings := p.cfg.ports(), append(p.cfg.GroupSettings(), nodes.Setting{Key: featureViews, Value: "1"}, nodes.Setting{Key: featureRest, Value: "1"})
+	settings = append(settings, p.cfg.transactionFeatures()...)
 	if ports.Shared {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}

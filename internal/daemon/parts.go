@@ -37,6 +37,9 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		Metrics: coordinator.NewMetrics(registry),
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
 		Fatal:   p.die,
+
+		Transactions:       p.txns,
+		TransactionVersion: p.transactionVersion,
 	})
 	p.loop.Store(loop)
 	p.migration.mirror = bridge.Mirror(loop)

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn/standin"
 )
 
 // topicTimeout bounds one request for topics to the stand-in.
@@ -83,6 +84,10 @@ func StartStandin(ctx context.Context, cfg StandinConfig, log *zap.Logger) (*Sta
 		return nil, fmt.Errorf("the Kafka stand-in has no client: %w", err)
 	}
 	s.admin = kadm.NewClient(s.client)
+	if err := standin.WriteMarkers(cluster, s.client); err != nil {
+		s.Close()
+		return nil, err
+	}
 	s.watchTopics()
 	s.unguarded()
 	for _, t := range cfg.Topics {

@@ -49,6 +49,7 @@ func (p *process) stop() {
 	}
 	if p.directory != nil {
 		p.cancel()
+		p.txns.Close()
 		p.directory.Close()
 	}
 	p.cancel()

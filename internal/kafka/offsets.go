@@ -23,6 +23,7 @@ type OffsetAsk struct {
 	ID        [16]byte // the topic that is meant; zero: whichever has the name
 	Partition int32
 	At        int64 // Unix milliseconds: the first record that is not older; or AtLatest, or AtEarliest
+	Fenced    bool  // send the known leader epoch, so that a broker of another epoch refuses
 }
 
 // OffsetAnswer answers an [OffsetAsk].
@@ -294,7 +295,7 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	at := make(map[string]int)
-	asked := make(map[OffsetAsk]int64, len(asks)) // without its time → its time
+	asked := make(map[OffsetAsk]OffsetAsk, len(asks)) // by topic and partition
 	for _, q := range asks {
 		i, ok := at[q.Topic]
 		if !ok {
@@ -306,8 +307,13 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 		}
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = q.Partition, q.At, -1
+		if q.Fenced {
+			if t, _ := a.d.topics.named(q.Topic); int(q.Partition) < len(t.epochs) {
+				p.CurrentLeaderEpoch = t.epochs[q.Partition]
+			}
+		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
-		asked[OffsetAsk{Topic: q.Topic, Partition: q.Partition}] = q.At
+		asked[OffsetAsk{Topic: q.Topic, Partition: q.Partition}] = q
 	}
 	resp, err := req.RequestWith(ctx, a.d.client.Broker(int(broker)))
 	if err != nil {
@@ -320,9 +326,8 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			q := OffsetAsk{Topic: t.Topic, Partition: p.Partition}
-			var ok bool
-			if q.At, ok = asked[q]; !ok {
+			q, ok := asked[OffsetAsk{Topic: t.Topic, Partition: p.Partition}]
+			if !ok {
 				continue // not asked for
 			}
 			ans := OffsetAnswer{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)}

@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka/split"
 )
 
-// ViewSource reads the topics behind views with the daemon's own login. A broker answers the requests of a connection one after
+// ViewSource reads the topics behind views, and transaction markers, with the daemon's own login. A broker answers the requests of a connection one after
 // another, so a read that waits at the end of a log needs a connection of its own: each read has a client to itself, and clients
 // are used again.
 type ViewSource struct {
@@ -76,6 +76,16 @@ func (s *ViewSource) Close() {
 	for _, f := range free {
 		f.client.Close()
 	}
+}
+
+// Request sends a request that may take long to a broker, on a connection that nothing else waits for.
+func (s *ViewSource) Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	c, err := s.take()
+	if err != nil {
+		return nil, err
+	}
+	defer s.give(c)
+	return c.Broker(int(broker)).Request(ctx, req)
 }
 
 // Fetch implements feed.Source.

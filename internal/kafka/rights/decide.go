@@ -55,6 +55,8 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 		return d.member(r, r.Group)
 	case *kmsg.OffsetCommitRequest:
 		return d.offsetCommit(r)
+	case *kmsg.TxnOffsetCommitRequest:
+		return d.txnOffsetCommit(r)
 	case *kmsg.OffsetFetchRequest:
 		if r.Version < 8 {
 			return d.offsetFetch(r)

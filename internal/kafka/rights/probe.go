@@ -25,6 +25,7 @@ const (
 const (
 	findMany         = 4 // FindCoordinator for several groups (KIP-699)
 	heartbeatVersion = 4
+	endTxnVersion    = 3
 	metadataVersion  = 9
 )
 
@@ -37,6 +38,10 @@ func Probes(kind Kind, op Operation, names []string, newest func(key int16) int1
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeClusterAuthorizedOperations = true
 		add(req, names...)
+	case kind == Transaction:
+		for _, name := range names {
+			add(transactionProbe(name), name)
+		}
 	case kind == Topic:
 		for ; len(names) > 0; names = names[min(len(names), probeNames):] {
 			some := names[:min(len(names), probeNames)]
@@ -74,7 +79,7 @@ func groupProbe(op Operation, name string) kmsg.Request {
 		req := kmsg.NewPtrOffsetDeleteRequest() // without topics there is nothing to delete
 		req.Group = name
 		return req
-	case Describe:
+	case Describe, Write:
 	}
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version, req.CoordinatorKey = findMany-1, name
@@ -89,11 +94,13 @@ func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
 	verdicts := make([]Verdict, len(p.Names))
 	one := func(code int16) {
 		for i := range verdicts {
-			verdicts[i] = groupVerdict(code)
+			verdicts[i] = verdictOf(code)
 		}
 	}
 	switch resp := answer.(type) {
 	case *kmsg.HeartbeatResponse:
+		one(resp.ErrorCode)
+	case *kmsg.EndTxnResponse:
 		one(resp.ErrorCode)
 	case *kmsg.OffsetDeleteResponse:
 		one(resp.ErrorCode)
@@ -111,7 +118,7 @@ func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
 			codes[resp.Coordinators[i].Key] = resp.Coordinators[i].ErrorCode
 		}
 		for i, name := range p.Names {
-			verdicts[i] = groupVerdict(codes[name])
+			verdicts[i] = verdictOf(codes[name])
 		}
 	case *kmsg.MetadataResponse:
 		denied := make(map[string]bool)
@@ -130,9 +137,9 @@ func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
 	return verdicts
 }
 
-func groupVerdict(code int16) Verdict {
+func verdictOf(code int16) Verdict {
 	switch code {
-	case codeGroupDenied:
+	case codeGroupDenied, codeTransactionDenied:
 		return Denied
 	case illegalState:
 		return Unknown

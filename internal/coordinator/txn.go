@@ -1,0 +1,76 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// transactions is the loop's link to the tracker. Only the loop touches changes and due.
+type transactions struct {
+	*txn.Tracker
+	changes uint64 // the image's count of staged changes at the last decision
+	due     bool   // decide even though that count stands
+}
+
+func (l *Loop) startTransactions() {
+	wake := func(time.Time) { l.txns.due = true }
+	l.txns.Tracker = txn.New(l.ctx, txn.Config{
+		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Logger: l.cfg.Logger,
+		Wake: func() { l.do(wake) }, Failed: l.cfg.Metrics.txns.failed.Inc,
+	})
+	l.done.Go(l.txns.Run)
+}
+
+// serveTxnCommit has Kafka confirm the transaction of a commit, on the caller's goroutine, and passes the commit to the loop.
+func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
+	refuse := func(code image.Code) { // partitions that do not exist keep their own code
+		l.cfg.Metrics.answered(r.Key, code)
+		r.To.Reply(r.Answer(&event.CommitResult{Code: code}))
+	}
+	stage := func(now time.Time) {
+		if l.core.leading && l.txns.Outdated(c.Txn) {
+			refuse(image.CoordinatorNotAvailable) // the retry is verified again
+			return
+		}
+		l.core.Serve(now, r)
+	}
+	if !l.leading.Load() {
+		_ = l.call(func(time.Time) {}) // Lead may be waiting in the inbox
+	}
+	if l.leading.Load() {
+		var code image.Code
+		if c.Txn, code = l.txns.Verify(c.Msg); code != image.None {
+			refuse(code)
+			return
+		}
+		if l.do(stage) {
+			return
+		}
+	}
+	if to, ok := r.To.(Decliner); ok {
+		to.Decline(r.Fail(image.NotCoordinator), true)
+		return
+	}
+	refuse(image.CoordinatorLoadInProgress)
+}
+
+// decideTransactions proposes the verdicts that are known. It runs on the loop, so the image has every transaction whose commit was
+// acknowledged before a marker was read.
+func (l *Loop) decideTransactions(now time.Time) {
+	state := l.core.m.Image()
+	if !l.core.leading || !l.txns.due && l.txns.changes == state.StagedChanges() || l.cfg.Transactions == nil {
+		return
+	}
+	l.txns.due, l.txns.changes = false, state.StagedChanges()
+	decisions, fresh := l.txns.Decide(state.Transactions())
+	for _, verdict := range fresh {
+		l.cfg.Metrics.txns.ended.WithLabelValues(verdict.String()).Inc()
+	}
+	if len(decisions) > 0 {
+		l.core.effects(now, l.core.m.Step(now, event.TxnsEnded{Decisions: decisions}))
+	}
+}

@@ -1,0 +1,86 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"math"
+	"unicode/utf16"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// OffsetsTopic is the topic into which Kafka writes the marker of a transaction that includes a group.
+const OffsetsTopic = "__consumer_offsets"
+
+// Kafka is the cluster as a [Tracker] needs it. Methods are safe for concurrent use and return when ctx ends. Every answer is newer
+// than its call. Kafka's error codes are returned as *kerr.Error.
+type Kafka interface {
+	// Partitions returns the partition count of [OffsetsTopic], at least 1 and possibly cached. It has a missing topic created.
+	Partitions(ctx context.Context) (int32, error)
+	// End returns the high watermark of a partition of [OffsetsTopic].
+	End(ctx context.Context, partition int32) (int64, error)
+	// Read returns all markers in [offset, next). With wait it blocks for a while at the end of the log.
+	Read(ctx context.Context, partition int32, offset int64, wait bool) (markers []image.Marker, next int64, err error)
+	// Describe returns the latest transaction of a transactional id.
+	Describe(ctx context.Context, id string) (Status, error)
+	// AddGroup adds a group to a producer's transaction, and opens one if none is open.
+	AddGroup(ctx context.Context, t image.Txn, group string) error
+}
+
+// Status is what a transaction coordinator says of a transactional id.
+type Status struct {
+	State         string
+	ProducerID    int64
+	ProducerEpoch int16
+	Start         int64   // Unix milliseconds
+	Partitions    []int32 // of OffsetsTopic
+}
+
+// The states of a transaction, by Kafka's names.
+const (
+	stateOngoing        = "Ongoing"
+	statePrepareCommit  = "PrepareCommit"
+	statePrepareAbort   = "PrepareAbort"
+	statePrepareFence   = "PrepareEpochFence"
+	stateCompleteCommit = "CompleteCommit"
+	stateCompleteAbort  = "CompleteAbort"
+)
+
+func (s *Status) ending() bool {
+	return s.State == statePrepareCommit || s.State == statePrepareAbort || s.State == statePrepareFence
+}
+
+// PartitionOf returns a group's partition of [OffsetsTopic], by Java's String.hashCode as Kafka does. partitions is at least 1.
+func PartitionOf(group string, partitions int32) int32 {
+	var hash int32
+	for _, unit := range utf16.Encode([]rune(group)) {
+		hash = 31*hash + int32(unit)
+	}
+	if hash == math.MinInt32 {
+		return 0
+	}
+	return max(hash, -hash) % partitions
+}
+
+// ErrNoTopic says that [OffsetsTopic] does not exist yet.
+var ErrNoTopic = errors.New("the topic " + OffsetsTopic + " does not exist, and Kafka has not created it: " +
+	"compare the brokers' offsets.topic.replication.factor with the number of live brokers")
+
+// MissingRight is an ACL that the daemon's own user lacks.
+type MissingRight string
+
+// Error names the right.
+func (r MissingRight) Error() string { return "the daemon's Kafka user needs " + string(r) }
+
+// Denied reports whether err is a [MissingRight], which no retry cures.
+func Denied(err error) bool { return errors.As(err, new(MissingRight)) }
+
+// needs replaces Kafka's refusal by the right that it stands for.
+func needs(err error, refusal *kerr.Error, right, resource string) error {
+	if errors.Is(err, refusal) {
+		return MissingRight(right + " " + resource)
+	}
+	return err
+}
