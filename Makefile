@@ -11,7 +11,7 @@ TARGET ?= 2s
 SEED ?= 1
 STEPS ?= 1000000
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
-	release_after_return delayed_omission
+	release_after_return delayed_omission older_marker plain_undone staged_lost
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestStateMovesToAView/^count$$
@@ -132,11 +132,11 @@ durability: ## count the syncs of a serial client's commits (needs strace), and 
 	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/crash
 
 .PHONY: sim
-sim: ## simulate range groups: SEED (1), STEPS (1000000), each kind of event once in 1,000 steps; EPISODE plays one again
+sim: ## simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
-sim-selftest: ## plant faults in range groups, one after another: the simulation has to find each
+sim-selftest: ## plant faults in range groups and transactions, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \

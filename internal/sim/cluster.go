@@ -33,6 +33,7 @@ type cluster struct {
 	nextReq  event.ReqID
 	tickAt   time.Duration         // when the next tick is to be; 0: none is
 	told     map[image.TopicID]int // how many partitions the leader was told of; -1: that it is gone
+	reader   markerReader
 	tellAll  time.Duration
 }
 
@@ -92,6 +93,10 @@ func (c *cluster) deliver(r *request) {
 	c.nextReq++
 	c.parked[c.nextReq] = r
 	ev := r.event(c.nextReq)
+	if txn, ok := ev.(*event.TxnCommit); ok {
+		c.deliverTxn(txn)
+		return
+	}
 	if commit, ok := ev.(*event.Commit); ok {
 		if code := c.complete(commit); code != image.None {
 			c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, code)})

@@ -31,6 +31,9 @@ func (m *rangeMember) commit() {
 	if m.out || m.id == "" || m.stand == apart || (m.stand == joining || m.stand == syncing) && !m.dice.chance(m.early) {
 		return
 	}
+	if m.producer != nil && (m.inTxn || !slices.ContainsFunc(m.holdings, m.giving)) {
+		return // its ordinary commits are releases, between transactions
+	}
 	if m.zombie {
 		m.zombie = false
 		m.w.stats.add(ZombieCommit)

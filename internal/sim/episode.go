@@ -47,6 +47,12 @@ type Setting struct {
 	LogCheck   time.Duration
 	Lazy       bool // what is drained is given back with the next commit, not at once
 	Mixed      bool // plain members that cannot be in one classic group may come together
+
+	// Transactions, each in parts of a thousand. An episode with transactions has no OpTruncate and no OpRecreate.
+	Transactional   int // members that commit in transactions
+	SkippedMarkers  int // transactions whose marker Kafka never writes
+	CrashesInTxn    int // transactions whose process ends between TxnOffsetCommit and EndTxn
+	RewindsAfterTxn int // transactions of plain members that a rewind follows
 }
 
 // Goers says who comes and goes.

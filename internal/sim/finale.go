@@ -123,6 +123,9 @@ func (m *rangeMember) heldBack(worker string, keys map[*key]bool) {
 
 // unfinished says what is yet to be done: nothing but what hangs may be left.
 func (w *world) unfinished() string {
+	if len(w.oracle.staged) > 0 {
+		return "offsets are staged"
+	}
 	hung := make(map[*key]bool)
 	for _, g := range w.hanging() {
 		hung[g.h.key] = true

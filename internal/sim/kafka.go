@@ -58,6 +58,9 @@ type record struct {
 	done   bool // processed at least once, or nobody has to: skipped, or written below a frontier after a truncation
 	starts int32
 	null   bool
+
+	repeatable bool         // transactions may publish it more than once
+	publisher  *transaction // the last that did
 }
 
 // key is a key in one partition, and what the oracle knows of it.

@@ -72,10 +72,10 @@ func (m *plainMember) sort() {
 
 // ready is true between two records, after the last commit of what it gives up.
 func (m *plainMember) ready() bool {
-	if m.running != nil {
+	if m.running != nil || m.inTxn {
 		return false
 	}
-	if m.out || m.id == "" || m.final || len(m.parts) == 0 {
+	if m.out || m.id == "" || m.final || m.producer != nil || len(m.parts) == 0 {
 		return !m.out
 	}
 	m.final = true
@@ -197,7 +197,7 @@ func (m *plainMember) fetch() {
 	if len(ask) == 0 {
 		return
 	}
-	f := event.Fetch{Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
+	f := event.Fetch{RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: groupName, MemberEpoch: -1, Topics: ask}}}
 	for _, a := range ask {
 		f.Groups[0].IDs = append(f.Groups[0].IDs, m.w.kafka.byName(a.Topic).id)
 	}
@@ -211,10 +211,18 @@ func (m *plainMember) fetch() {
 			m.after(m.again(), m.fetch)
 			return
 		}
+		unstable := false
 		for _, t := range r.Groups[0].Topics {
 			for _, p := range t.Partitions {
-				m.begin(t.Topic, p)
+				if p.Code == image.UnstableOffsetCommit {
+					unstable = true
+				} else {
+					m.begin(t.Topic, p)
+				}
 			}
+		}
+		if unstable {
+			m.after(m.beat()/2, m.fetch)
 		}
 		m.goOn()
 	})
@@ -232,6 +240,7 @@ func (m *plainMember) begin(name string, p event.FetchedPartition) {
 		}
 		c.epoch = c.part.epoch()
 		c.told = c.at
+		c.part.beginsWhole(c.at)
 	}
 }
 
@@ -255,6 +264,10 @@ func (m *plainMember) pump() {
 		return
 	}
 	if m.stand == joining && (m.rejoin || m.eager) {
+		return
+	}
+	if m.producer != nil {
+		m.transact()
 		return
 	}
 	for range m.parts {
@@ -283,7 +296,7 @@ func (m *plainMember) pump() {
 
 // commit tells how far it is.
 func (m *plainMember) commit() {
-	if m.out || m.id == "" || m.stand != settled {
+	if m.out || m.id == "" || m.stand != settled || m.producer != nil {
 		return
 	}
 	m.sendCommit()
@@ -355,12 +368,13 @@ func (m *plainMember) depart() bool { return m.ready() }
 
 // rewind goes back by so many records where it can, and says so at once.
 func (m *plainMember) rewind(by int64) bool {
-	if m.stand != settled || m.out || m.running != nil {
+	if m.stand != settled || m.out || m.running != nil || m.inTxn {
 		return false
 	}
 	rewound := false
 	for _, c := range m.parts {
 		if to := max(c.at-by, c.part.start); c.at > to && !c.revoked {
+			c.part.mayRepeat(to, c.at)
 			c.at, rewound = to, true
 		}
 	}

@@ -152,7 +152,10 @@ func (m *rangeMember) fence() bool {
 	if !m.overdue() {
 		return false
 	}
-	if len(m.holdings) > 0 {
+	if len(m.holdings) > 0 && m.producer != nil {
+		m.w.stats.add(SelfFenced)
+		m.end() // having forgotten its positions, it could go on only in a new session
+	} else if len(m.holdings) > 0 {
 		m.w.stats.add(SelfFenced)
 		m.w.oracle.orphan(m.process, "its process has fenced itself")
 		m.lost()
@@ -167,7 +170,7 @@ func (m *rangeMember) pump() {
 		return
 	}
 	for _, h := range m.holdings {
-		if h.part.topic.gone {
+		if h.part.topic.gone || m.producer != nil {
 			continue
 		}
 		if m.stand != leaving {
@@ -181,6 +184,9 @@ func (m *rangeMember) pump() {
 	}
 	if !m.out && !m.w.ep.Setting.Lazy && slices.ContainsFunc(m.holdings, func(h *holding) bool { return h.draining && !h.given && h.quiet() }) {
 		m.commit()
+	}
+	if m.producer != nil {
+		m.transact()
 	}
 }
 

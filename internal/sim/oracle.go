@@ -24,6 +24,9 @@ type oracle struct {
 	seen    map[string]keyrange.Lease // by member id, likewise: what it has applied
 	active  bool                      // the group was shared, likewise
 	steps   map[*partition]int        // of frontiers, likewise: what is no commit may add some beyond the cap
+
+	txns   map[image.Txn]*transaction // by name
+	staged []stagedCommit             // undecided, in the order of the log
 }
 
 type holder struct {
@@ -67,6 +70,10 @@ type keyView struct {
 type partView struct {
 	w     *world
 	image *image.PartitionImage // nil: it has no frontier
+
+	// Kept in worlds with transactions.
+	offset      int64 // that plain clients see
+	committedAt int   // the place in the log of the last commit of the whole partition that counts
 }
 
 // at returns what the image says of a slot that is no key's yet.
@@ -89,7 +96,7 @@ func (v *partView) at(slot uint32) keyView {
 
 func newOracle(w *world) *oracle {
 	return &oracle{
-		w: w, handed: make(map[int32]string), last: make(map[string]int32),
+		w: w, handed: make(map[int32]string), last: make(map[string]int32), txns: make(map[image.Txn]*transaction),
 		holders: make(map[keyrange.Worker]holder), seen: make(map[string]keyrange.Lease), steps: make(map[*partition]int),
 	}
 }

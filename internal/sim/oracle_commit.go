@@ -70,6 +70,7 @@ func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
 	case slices.ContainsFunc(c.Entries, func(e keyrange.CommitRange) bool { return e.Reset }):
 	default:
 		j.once(CapMerge)
+		p.mayRepeat(pi.Frontier.LowWatermark().Offset, p.end())
 		if 2*pi.Frontier.Len() < j.w.ep.Setting.MaxSteps {
 			j.w.fail("a commit lowered the frontier of %s, which has %d steps only", p, pi.Frontier.Len())
 		}

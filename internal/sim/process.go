@@ -72,6 +72,10 @@ type process struct {
 	zombie      bool          // its next commit goes out whatever the clock says
 	breaks      int           // 2: its connection breaks when the next RELEASE is sent; 3: when it is served
 	robbed      map[*key]bool // what was stolen from it since its last sync
+
+	producer  *producer // nil: it uses no transactions
+	inTxn     bool
+	repeatTxn time.Duration // when a transaction commits all positions again
 }
 
 func newProcess(w *world, seat int) *process {

@@ -102,6 +102,10 @@ func (c *cluster) observe(rec image.Record) image.Outcome {
 	o := c.observer.ApplyAt(c.index, rec)
 	c.observer.TakeDirty(c.w.oracle.changed)
 	c.w.oracle.applied(rec)
+	if c.w.ep.Setting.Transactional > 0 {
+		c.w.oracle.appliedWithTxns(rec, &o)
+		c.planReading()
+	}
 	return o
 }
 

@@ -3,11 +3,11 @@ package sim
 import "slices"
 
 // Run plays episodes of the random walk until so many steps are done, or a rule is broken. If a profile is named all are of
-// it. Progress, if not nil, is called after each episode.
+// it; otherwise the steps of the worlds with transactions come on top. Progress, if not nil, is called after each episode.
 func Run(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
 	c := course{seed: seed, worlds: make([]Stats, len(profiles))}
 	only := slices.Index(Profiles(), profile)
-	for c.total.Steps < steps {
+	for c.steps < steps {
 		world := only
 		if only < 0 {
 			world = c.world()
@@ -16,6 +16,9 @@ func Run(profile string, seed, steps uint64, progress func(total *Stats)) (*Stat
 		stats, failure := Play(ep)
 		c.total.merge(stats)
 		c.worlds[world].merge(stats)
+		if only >= 0 || profiles[world].extra == 0 {
+			c.steps += stats.Steps
+		}
 		if failure != nil {
 			return &c.total, ep, failure
 		}
@@ -29,15 +32,22 @@ func Run(profile string, seed, steps uint64, progress func(total *Stats)) (*Stat
 // course chooses the worlds that a run goes through, so that each kind of event happens often enough.
 type course struct {
 	seed, n uint64 // of the run; how many seeds of episodes were drawn
+	steps   uint64 // that count towards the end of the run
 	total   Stats
 	worlds  []Stats // by profile
 }
 
 // world returns the profile for the next episode: that in which the kind that has been the rarest so far happens most often.
 // Little was seen of a world that was played little, so it is taken for somewhat better than it looks.
+// Worlds with transactions have a fixed share instead: the one that mixes most faults is the best for no single kind.
 func (c *course) world() int {
+	for i := range profiles {
+		if 100*c.worlds[i].Steps < profiles[i].extra*c.steps {
+			return i
+		}
+	}
 	rarest, least := 0, c.total.Count[0]
-	for i, n := range c.total.Count[:kinds] {
+	for i, n := range c.total.Count[:TxnCommitted] {
 		if n < least {
 			rarest, least = i, n
 		}
@@ -45,7 +55,7 @@ func (c *course) world() int {
 	best, most := 0, 0.0
 	for i := range c.worlds {
 		w := &c.worlds[i]
-		if rate := float64(w.Count[rarest]+10) / float64(w.Steps+1000); rate > most {
+		if rate := float64(w.Count[rarest]+10) / float64(w.Steps+1000); rate > most && profiles[i].extra == 0 {
 			best, most = i, rate
 		}
 	}

@@ -56,12 +56,22 @@ const (
 	ExplainedOverlap
 	GroupCommit
 
+	// The kinds of worlds with transactions.
+	TxnCommitted
+	TxnAborted
+	TxnTimedOut
+	MarkerSkipped
+	MarkerRepeated
+	StagedOvertaken
+	RecordPublished
+
 	// What the oracle keeps for itself, from here on: what it took for explained, and how often it could look for what
 	// does not move. Less of it is better, or it comes but once in an episode.
 	ExplainedStart
 	ShadowedRecord
 	AdminReset
 	CalmReached
+	ExplainedRepeat
 	events
 )
 
@@ -79,7 +89,9 @@ var eventNames = [events]string{
 	"leader change", "lost proposal", "failed but committed", "replica restarted", "truncation", "log start passed the frontier", "partition growth",
 	"topic recreation", "coarse commit", "refused range", "worker claimed by another", "connection reset", "self-fenced", "hung key", "start pinned",
 	"record done", "duplicate", "explained overlap", "record applied",
-	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached",
+	"transaction committed", "transaction aborted", "transaction timed out", "marker skipped", "marker repeated", "staged offset overtaken",
+	"record published in a transaction",
+	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat in a transaction",
 }
 
 func (e Event) String() string { return eventNames[e] }

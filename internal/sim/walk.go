@@ -13,10 +13,11 @@ type profile struct {
 	name    string
 	pace    time.Duration // mean time between two operations
 	weights [opKinds]int
-	variant int64 // that all range members have
-	without int64 // that none has
-	steady  bool  // operations come regularly
-	only    bool  // does without the operations that it has no weight for
+	variant int64  // that all range members have
+	without int64  // that none has
+	steady  bool   // operations come regularly
+	only    bool   // does without the operations that it has no weight for
+	extra   uint64 // of a world with transactions: its steps for every hundred of the worlds without
 	shape   func(d dice, s *Setting)
 }
 
@@ -105,6 +106,31 @@ var profiles = []profile{
 	{name: "back", pace: 350 * time.Millisecond, only: true, shape: func(_ dice, s *Setting) {
 		s.Seats, s.Partitions, s.Pause, s.Rate, s.Commit, s.Lazy = 3, 1, 50*time.Millisecond, 3*time.Second, 4*time.Second, true
 	}, weights: [opKinds]int{OpStartRange: 60, OpLeave: 50, OpHang: 10, OpReset: 6, OpPause: 2}},
+	{name: "transactions", extra: 10, pace: 150 * time.Millisecond, shape: transactional, weights: [opKinds]int{
+		OpStartRange: 70, OpStartEager: 30, OpStartCoop: 15, OpLeave: 30, OpCrash: 5, OpPause: 10, OpIsolate: 4, OpReset: 15, OpClaim: 8, OpHot: 8,
+		OpRestart: 10, OpRetain: 6, OpGrow: 2, OpHang: never, OpTruncate: never, OpRecreate: never,
+	}},
+	{name: "rewinds", extra: 5, pace: 100 * time.Millisecond, only: true, shape: func(_ dice, s *Setting) {
+		s.Seats, s.PlainSeats, s.Partitions, s.Rate, s.LogCheck = 3, 2, 3, 3*time.Second, 5*time.Second
+		s.Transactional, s.SkippedMarkers, s.RewindsAfterTxn = 1000, 100, 850
+	}, weights: [opKinds]int{OpStartRange: 2, OpStartEager: 20, OpStartCoop: 20, OpLeave: 4, OpLead: 2, OpRestart: 10, OpDoubt: 2, OpReset: 4}},
+	{name: "abandon", extra: 5, pace: 150 * time.Millisecond, only: true, variant: VariantStatic, shape: func(_ dice, s *Setting) {
+		s.Seats, s.Partitions, s.Rate, s.LogCheck = 6, 6, 3*time.Second, 5*time.Second
+		s.Transactional, s.SkippedMarkers, s.CrashesInTxn = 1000, 300, 700
+	}, weights: [opKinds]int{OpStartRange: 100, OpLead: 8, OpRestart: 8}},
+}
+
+// transactional lets all members, or most, commit in transactions. Each fault that excuses repeated records is left out of some episodes.
+func transactional(d dice, s *Setting) {
+	s.Transactional, s.CrashesInTxn = []int{1000, 1000, 1000, 700}[d.below(4)], 150*d.below(3)
+	s.SkippedMarkers, s.RewindsAfterTxn = 200*d.below(3), 400*d.below(3)
+	s.Rate, s.Handler, s.LogCheck = time.Second, 50*time.Millisecond, 5*time.Second
+	if d.chance(400) { // the group is classic for much of the time
+		s.PlainSeats = s.Seats - 1
+	}
+	if d.chance(300) {
+		s.Policy, s.Drain = group.DrainSteal, 200*time.Millisecond
+	}
 }
 
 // crowd leaves little room for steps, but for as many as ranges: fewer would be too few.

@@ -18,6 +18,7 @@ type world struct {
 	queue     queue
 	dice      dice
 	kafka     *kafka
+	txns      *txnCoordinator
 	cluster   *cluster
 	oracle    *oracle
 	stats     Stats
@@ -94,6 +95,7 @@ func newWorld(ep *Episode) *world {
 	w := &world{ep: ep, dice: newDice(ep.Seed, 1), seats: make([]*process, max(ep.Setting.Seats, 1))}
 	w.oracle = newOracle(w)
 	w.kafka = newKafka(w, ep.Setting.Topics, ep.Setting.Partitions)
+	w.txns = &txnCoordinator{w: w, dice: newDice(ep.Seed, 3), producers: make(map[int64]*producer)}
 	w.oracle.present()
 	w.cluster = newCluster(w)
 	return w
@@ -190,6 +192,9 @@ func (w *world) enlist(p *process) {
 	w.live = slices.DeleteFunc(w.live, func(o *process) bool { return !o.alive })
 	w.live = append(w.live, p)
 	w.seats[p.seat] = p
+	if w.txns.dice.chance(w.ep.Setting.Transactional) {
+		w.txns.initProducer(p)
+	}
 }
 
 // hung notes a handler that takes long, so that it can be seen what it holds back.

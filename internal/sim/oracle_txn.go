@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// The rules of transactions. The oracle never reads the image's staged offsets: it keeps its own list from the log, and knows how
+// each transaction really ended.
+//
+// A record is published by one transaction only, with these exceptions: the outcome of the first cannot be known; a plain commit or
+// a rewind went back below the record; a plain member began below ranges that were ahead; an ordinary commit merged steps.
+
+// stagedCommit is an accepted TxnStage and its place in the log.
+type stagedCommit struct {
+	*image.TxnStage
+	place int
+}
+
+func (o *oracle) transaction(name image.Txn) *transaction {
+	name.Floor = 0
+	return o.txns[name]
+}
+
+// published judges the outputs of a transaction that commits: nothing left out, in the order of each key, and once.
+func (o *oracle) published(t *transaction) {
+	for _, out := range t.outputs {
+		p := out.part
+		rec := &p.records[out.offset]
+		if open := rec.key.firstOpen(); open < out.offset && !rec.null {
+			o.w.fail("gap: %+v publishes offset %d of key %s in %s, and offset %d was never processed", t.name, out.offset, rec.key.name, p, open)
+		}
+		switch first := rec.publisher; {
+		case first == nil:
+			o.w.stats.add(RecordPublished)
+		case rec.repeatable || first.unknowable():
+			o.w.stats.add(ExplainedRepeat)
+		default:
+			o.w.fail("twice: %+v publishes offset %d of %s, as %+v did at %v", t.name, out.offset, p, first.name, first.endedAt)
+		}
+		rec.publisher, rec.done = t, true
+		rec.key.settle()
+		p.dropNull(rec.key)
+	}
+}
+
+// mayRepeat takes back the promise of exactly-once for the offsets in [from, to).
+func (p *partition) mayRepeat(from, to int64) {
+	for offset := max(from, 0); offset < min(to, p.end()); offset++ {
+		p.records[offset].repeatable = true
+	}
+}
+
+// beginsWhole explains what a plain member repeats of ranges that are ahead of the one offset that it is told.
+func (p *partition) beginsWhole(at int64) {
+	if pi := p.view.image; pi != nil && pi.Frontier.Len() > 1 {
+		high, _ := pi.Frontier.High(keyrange.Whole())
+		p.mayRepeat(at, high.Offset)
+	}
+}
+
+// appliedWithTxns judges a record in a world with transactions, after [oracle.applied].
+func (o *oracle) appliedWithTxns(rec image.Record, outcome *image.Outcome) {
+	if outcome.Code != image.None {
+		return
+	}
+	place, at := len(o.w.cluster.log), 0
+	committed := func(topic string, number int32, offset int64, whole bool) {
+		if p := o.w.kafka.partition(topic, number); whole && (outcome.Partitions == nil || outcome.Partitions[at] == image.None) {
+			p.view.committedAt = place
+			p.mayRepeat(offset, p.end())
+		}
+		at++
+	}
+	switch r := rec.(type) {
+	case *image.OffsetCommit:
+		for _, t := range r.Topics {
+			for _, c := range t.Partitions {
+				committed(t.Name, c.Partition, c.Offset, true)
+			}
+		}
+	case *image.RangeCommit:
+		for _, t := range r.Topics {
+			for _, c := range t.Partitions {
+				committed(t.Name, c.Partition, c.Position.Offset, c.Form == image.CommitPlain)
+			}
+		}
+	case *image.TxnStage:
+		o.staged = append(o.staged, stagedCommit{r, place})
+	}
+	end, _ := rec.(*image.TxnEnd)
+	counting := o.decided(end)
+	for _, t := range o.w.kafka.topics {
+		for _, p := range t.parts {
+			if end != nil {
+				o.laterCommitWins(p, counting)
+			}
+			p.view.offset, _ = o.offset(p)
+		}
+	}
+}
+
+// decided judges the verdicts of a record, which may be nil, and returns the commits that count by them.
+func (o *oracle) decided(r *image.TxnEnd) (counting []stagedCommit) {
+	if r == nil {
+		return nil
+	}
+	o.staged = slices.DeleteFunc(o.staged, func(s stagedCommit) bool {
+		verdict, decided := verdictOn(s.Txn, r.Decisions)
+		t, counts := o.transaction(s.Txn), verdict == image.TxnCommitted
+		switch {
+		case !decided:
+		case !t.ended, counts && !t.committed, !counts && t.committed && !t.unknowable():
+			o.w.fail("verdict: %s on %+v, of which Kafka says ended=%t committed=%t", verdict, s.Txn, t.ended, t.committed)
+		case counts:
+			counting = append(counting, s)
+		}
+		return decided
+	})
+	return counting
+}
+
+// laterCommitWins judges a partition after verdicts. Commits are ordered by when they were received, not by their markers.
+func (o *oracle) laterCommitWins(p *partition, counting []stagedCommit) {
+	want, exact := p.view.offset, true
+	var raised []keyrange.CommitRange
+	for _, s := range counting {
+		switch c := partitionOf(&s.Commit, p); {
+		case c == nil:
+		case s.place < p.view.committedAt:
+			o.w.stats.add(StagedOvertaken)
+		case c.Form == image.CommitPlain:
+			want, exact, raised, p.view.committedAt = c.Position.Offset, true, nil, s.place
+		default:
+			exact, raised = false, append(raised, c.Entries...)
+		}
+	}
+	got, _ := o.offset(p)
+	if got < want || exact && got > max(want, p.start) { // a range group's frontier follows the log start
+		o.w.fail("later commit: verdicts take the offset of %s from %d to %d, not to %d", p, p.view.offset, got, want)
+	}
+	for _, e := range raised {
+		low := keyrange.Position{Offset: got}
+		if pi := p.view.image; pi != nil {
+			low, _ = pi.Frontier.Low(e.Range)
+		}
+		if low.Offset < e.Position.Offset {
+			o.w.fail("not raised: %s of %s is at %d after a transaction committed %d", e.Range, p, low.Offset, e.Position.Offset)
+		}
+	}
+}
