@@ -22,8 +22,8 @@ export const groups = () => watch("v1/groups", paces.list);
 /** @param {string} name @param {Pace} pace @returns {Resource<Group>} */
 export const group = (name, pace) => watch(groupPath(name, "", {}), pace);
 
-/** @param {string} name of the group @param {Record<string, string>} query @returns {Resource<Key>} */
-export const key = (name, query) => watch(groupPath(name, "/key", query), paces.list);
+/** @param {string} name of the group @param {Record<string, string>} query @param {Pace} pace @returns {Resource<Key>} */
+export const key = (name, query, pace) => watch(groupPath(name, "/key", query), pace);
 
 /** @param {string} name @param {string} suffix @param {Record<string, string>} query */
 function groupPath(name, suffix, query) {

@@ -23,6 +23,17 @@ export const partitionName = (p) => `${p.topic}-${p.partition}`;
 /** A plain member has no worker id, and a free range has no owner. @param {Owner} owner */
 export const ownerName = (owner) => owner.worker || owner.member_id || "nobody";
 
+/** Shows the UTC timestamps in a range's reason in the reader's time zone. @param {string} text */
+export function reason(text) {
+  return text.replace(/(?<= (?:since|at) )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, (stamp) => moment(Date.parse(stamp)));
+}
+
+/** A local time, with the date unless it is today. @param {number} unixMs */
+export function moment(unixMs) {
+  const date = new Date(unixMs);
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+}
+
 /** @param {number} ms */
 export function duration(ms) {
   const s = Math.max(0, Math.round(ms / 1000));

@@ -1,9 +1,10 @@
 // What the page derives from a partition's frontier. Nothing here touches the document.
 
-/** @import { KeyRange, Partition } from "./types.js" */
+/** @import { KeyRange, Partition, RangeGroup } from "./types.js" */
+import { partitionName } from "./format.js";
 
 /** Three times the default commit interval of plain consumers. */
-export const stuckAfterMs = 15_000;
+const stuckAfterMs = 15_000;
 
 /** The steps of the frontier, cut to a range of slots. @param {Partition} partition @param {{ lo: number, hi: number }} range */
 export function stepsIn({ frontier }, { lo, hi }) {
@@ -20,10 +21,16 @@ export function stepsIn({ frontier }, { lo, hi }) {
  * responses, or the first record after a quiet hour would count.
  * @param {Partition} partition @param {Partition | undefined} before @param {number} now
  */
-export function stuckFor(partition, before, now) {
+function stuckFor(partition, before, now) {
   if (!partition.lag || !before?.lag || !partition.low_since) return 0;
   const ms = now - Date.parse(partition.low_since);
   return ms >= stuckAfterMs ? ms : 0;
+}
+
+/** Returns stuckFor of each partition of a group. @param {RangeGroup} group @param {RangeGroup | undefined} previous @param {number} now */
+export function stuckTimes(group, previous, now) {
+  const before = new Map(previous?.partitions.map((partition) => [partitionName(partition), partition]));
+  return group.partitions.map((partition) => stuckFor(partition, before.get(partitionName(partition)), now));
 }
 
 /** @param {Partition} partition @param {KeyRange} range */

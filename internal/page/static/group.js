@@ -68,10 +68,10 @@ function membersCard(group, now) {
   ])));
 }
 
-/** The partitions with an offset, and those that are assigned without one. @param {Group} group */
+/** A group's partitions, with or without an offset, and who reads them. @param {Group} group */
 function partitionsOf(group) {
   /** @type {Map<string, Offset & { readers: string[] }>} */
-  const rows = new Map(group.offsets.map((offset) => [partitionName(offset), { ...offset, readers: [] }]));
+  const rows = new Map([...group.offsets, ...(group.uncommitted ?? [])].map((row) => [partitionName(row), { offset: -1, ...row, readers: [] }]));
   for (const member of group.members) {
     for (const { topic, partitions } of member.assignment) {
       for (const partition of partitions ?? []) {

@@ -5,6 +5,7 @@ import * as api from "./api.js";
 import { kafkaTile, leaderTile } from "./cluster.js";
 import { h } from "./dom.js";
 import { groupLag, number } from "./format.js";
+import { stuckTimes } from "./frontier.js";
 import { topicsOf } from "./group.js";
 import { paces } from "./poll.js";
 import { groupLink, param } from "./route.js";
@@ -46,15 +47,16 @@ function firstSteps() {
 /** Only the groups on the page are described, because each description asks Kafka for log end offsets. @param {GroupSummary[]} page */
 function groupTable(page) {
   const rows = page.map((summary) => {
-    const { data, error, status } = api.group(summary.group, paces.list);
-    return { ...summary, detail: error && status ? undefined : data };
+    const { data, previous, time = 0, error, status } = api.group(summary.group, paces.list);
+    const detail = error && status ? undefined : data;
+    return { ...summary, detail, stuck: detail?.shared && stuckTimes(detail.shared, previous?.shared, time).some(Boolean) };
   });
   return table(rows, (row) => row.group, [
     ["Group", (row) => h("a.clamp", { href: groupLink(row.group) }, name(row.group)), "wide"],
     ["State", (row) => stateBadge(row.state)],
-    ["Type", (row) => (row.detail?.shared ? badge("info", "range") : row.detail ? row.type : "–")],
+    ["Type", (row) => (row.shared || row.detail?.shared ? badge("info", "range") : row.type)],
     ["Members", ({ detail }) => [detail?.members.some((m) => m.silent) && badge("warn", "silent"), " ", number(detail?.members.length)], "num"],
-    ["Lag", ({ detail }) => (detail ? groupLag(detail) : "–"), "num"],
+    ["Lag", ({ detail, stuck }) => [stuck && badge("bad", "stuck"), " ", detail ? groupLag(detail) : "–"], "num"],
     ["Topics", ({ detail }) => detail && topicList(topicsOf(detail)), "wide"],
   ]);
 }

@@ -4,6 +4,7 @@
 import * as api from "./api.js";
 import { clusterScreen } from "./cluster.js";
 import { h, patch } from "./dom.js";
+import { moment } from "./format.js";
 import { groupScreen } from "./group.js";
 import { groupsScreen } from "./groups.js";
 import * as poll from "./poll.js";
@@ -59,7 +60,7 @@ function topBar(current, state, locked) {
 function health() {
   const [cluster, readiness, kafka] = [api.cluster(), api.readiness().data, api.kafka().data];
   if (cluster.error) {
-    const age = cluster.time ? `The data below is from ${new Date(cluster.time).toLocaleTimeString()}. ` : "";
+    const age = cluster.time ? `The data below is from ${moment(cluster.time)}. ` : "";
     const title = cluster.status ? `The daemon refuses the page: ${cluster.error}.` : "The daemon does not answer.";
     return [badge("bad", "Disconnected"), notice("bad", title, age + (poll.isPaused() ? "Resume to try again." : "The page keeps trying."))];
   }
@@ -76,7 +77,9 @@ function tokenPrompt() {
   return h("form.card.token", { id: "token" },
     heading("Token required"),
     h("p.muted", {}, "Enter the content of the daemon's ", h("code", {}, "--http-token-file"), ". The token is kept in this tab only."),
-    h("label", {}, "Token", h("input", { type: "password", name: "token", required: true, autocomplete: "current-password" })),
+    h("label", {}, "Token", h("input", {
+      type: "password", name: "token", required: true, autocomplete: "current-password", pattern: "[ -~]*", title: "A token has only ASCII characters.",
+    })),
     poll.hasToken() && h("p.notice.bad", { role: "alert" }, "The daemon refused the token."),
     h("button.primary", {}, "Unlock"));
 }
@@ -101,6 +104,7 @@ document.addEventListener("submit", (event) => {
   const fields = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
   if (form.id === "token") poll.setToken(fields.token.trim());
   else location.hash = linkWith(fields);
+  poll.reload();
   render();
 });
 

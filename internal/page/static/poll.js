@@ -17,10 +17,12 @@ export const paces = {
   health: { intervalMs: 2000, timeoutMs: 5000, queued: false },
   detail: { intervalMs: 1000, timeoutMs: 25_000, queued: true },
   list: { intervalMs: 5000, timeoutMs: 25_000, queued: true },
+  once: { intervalMs: Infinity, timeoutMs: 25_000, queued: true },
 };
 
 // A browser opens six connections to a host. Three are left for the health requests, so that slow groups do not look like a dead daemon.
 const maxQueued = 3;
+const maxRetryMs = 5000;
 const tickMs = 250;
 
 /** @type {Map<string, Entry>} */
@@ -52,6 +54,11 @@ export function setToken(value) {
   withStorage((storage) => (value ? storage.setItem("token", value) : storage.removeItem("token")));
   for (const entry of entries.values()) entry.request?.abort();
   entries.clear();
+}
+
+/** Requests every path again, also those that are read once. */
+export function reload() {
+  for (const entry of entries.values()) entry.due = 0;
 }
 
 /** @param {() => void} listener called after each response or failure */
@@ -94,9 +101,7 @@ async function refresh(path, entry) {
   const request = (entry.request = new AbortController());
   try {
     const signal = AbortSignal.any([request.signal, AbortSignal.timeout(entry.pace.timeoutMs)]);
-    // A header holds bytes, and the daemon compares them with the UTF-8 of its token file.
-    const bearer = String.fromCharCode(...new TextEncoder().encode(token));
-    const response = await fetch(path, { signal, headers: token ? { Authorization: `Bearer ${bearer}` } : {} });
+    const response = await fetch(path, { signal, headers: token ? { Authorization: `Bearer ${token}` } : {} });
     const body = parse(await response.text());
     entry.status = response.status;
     if (response.ok || body.ready === false) {
@@ -112,7 +117,7 @@ async function refresh(path, entry) {
   } finally {
     entry.request = undefined;
   }
-  entry.due = performance.now() + entry.pace.intervalMs;
+  entry.due = performance.now() + Math.min(entry.pace.intervalMs, entry.error ? maxRetryMs : Infinity);
   onChange();
   requestDue();
 }

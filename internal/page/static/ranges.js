@@ -4,8 +4,8 @@
 import { chart, legend } from "./chart.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { count, duration, number, ownerName, partitionName, slots } from "./format.js";
-import { lagOf, stepsIn, stuckFor } from "./frontier.js";
+import { count, duration, number, ownerName, partitionName, reason, slots } from "./format.js";
+import { lagOf, stepsIn, stuckTimes } from "./frontier.js";
 import { badge, card, facts, filterField, name, notice, paged, table } from "./widgets.js";
 
 const partitionsPerPage = 6;
@@ -13,10 +13,10 @@ const maxNamed = 3;
 
 /** @param {RangeGroup} group @param {RangeGroup | undefined} previous @param {number} now @param {Key | undefined} key */
 export function rangesCard(group, previous, now, key) {
-  const before = new Map(previous?.partitions.map((partition) => [partitionName(partition), partition]));
-  const rows = group.partitions.map((partition) => {
+  const stuck = stuckTimes(group, previous, now);
+  const rows = group.partitions.map((partition, i) => {
     const id = partitionName(partition);
-    const stuckMs = stuckFor(partition, before.get(id), now);
+    const stuckMs = stuck[i];
     const marked = key && partitionName(key) === id ? key.slot : undefined;
     return { id, partition, stuckMs, marked, rank: marked !== undefined ? 0 : stuckMs ? 1 : 2 };
   });
@@ -36,7 +36,7 @@ function partitionBlock({ id, partition, stuckMs, marked }) {
     waitingNotices(partition),
     h("details", {},
       h("summary", {}, count(partition.ranges.length, "range")),
-      paged(`ranges of ${id}`, partition.ranges, ownerName, (page) => rangeTable(partition, page))));
+      paged(`ranges of ${id}`, partition.ranges, ownerName, (page) => rangeTable(partition, page, stuckMs > 0))));
 }
 
 /** @param {Partition} partition @param {number} ms */
@@ -54,9 +54,9 @@ function stuckNotice(partition, ms) {
 
 /** @param {Partition} partition */
 function waitingNotices(partition) {
-  const byReason = [...Map.groupBy(partition.ranges.filter((range) => range.reason), (range) => range.reason)];
+  const byReason = [...Map.groupBy(partition.ranges.filter((range) => range.reason), (range) => reason(range.reason ?? ""))];
   return [
-    ...byReason.slice(0, maxNamed).map(([reason, ranges]) => notice("warn", "Waiting.", name(`Owned by ${few(ranges.map(ownerName))}: ${reason}.`))),
+    ...byReason.slice(0, maxNamed).map(([why, ranges]) => notice("warn", "Waiting.", name(`Owned by ${few(ranges.map(ownerName))}: ${why}.`))),
     byReason.length > maxNamed && h("p.muted", {}, `The table has ${count(byReason.length - maxNamed, "more reason")}.`),
   ];
 }
@@ -67,14 +67,17 @@ function few(items) {
   return unique.slice(0, maxNamed).join(", ") + (unique.length > maxNamed ? ` and ${unique.length - maxNamed} more` : "");
 }
 
-/** @param {Partition} partition @param {KeyRange[]} ranges */
-function rangeTable(partition, ranges) {
+/** @param {Partition} partition @param {KeyRange[]} ranges @param {boolean} stuck */
+function rangeTable(partition, ranges, stuck) {
   return table(ranges, (range) => String(range.lo), [
     ["Slots", (range) => h("code", {}, slots(range)), "wide"],
     ["Owner", (range) => [ownerChip(range), range.target && h("p.muted", {}, "next: ", name(range.target))]],
     ["Lease", (range) => String(range.lease ?? "–"), "num"],
     ["Frontier", (range) => number(range.offset), "num"],
     ["Lag", (range) => number(lagOf(partition, range)), "num"],
-    ["State", (range) => [badge(range.reason ? "warn" : "good", range.state), range.reason && h("p.muted", {}, name(range.reason))], "wide"],
+    ["State", (range) => [
+      badge(range.reason ? "warn" : "good", range.state), " ", stuck && range.offset === partition.low_watermark && badge("bad", "stuck"),
+      range.reason && h("p.muted", {}, name(reason(range.reason))),
+    ], "wide"],
   ]);
 }

@@ -8,7 +8,7 @@ export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes:
 export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean }
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
 export interface View { view: string; topic: string; factor: number; partitions: number; serves: boolean; problem?: string }
-export interface GroupSummary { group: string; state: string; type: string; protocol_type: string }
+export interface GroupSummary { group: string; state: string; type: string; shared?: boolean }
 
 export interface Group {
   group: string;
@@ -18,6 +18,7 @@ export interface Group {
   leader: string;
   members: Member[];
   offsets: Offset[];
+  uncommitted?: Omit<Offset, "offset">[];
   lag: Int64;
   lag_partial: boolean;
   shared?: RangeGroup;
@@ -63,6 +64,7 @@ export interface KeyRange extends Owner {
 export interface Key {
   topic: string;
   partition: number;
+  found_at?: Int64;
   also_in?: number[];
   not_found?: string;
   slot: number;

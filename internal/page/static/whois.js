@@ -4,7 +4,8 @@
 import * as api from "./api.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { number, partitionName, slot } from "./format.js";
+import { number, partitionName, reason, slot } from "./format.js";
+import { paces } from "./poll.js";
 import { param, route } from "./route.js";
 import { facts, loaded, name } from "./widgets.js";
 
@@ -12,7 +13,15 @@ import { facts, loaded, name } from "./widgets.js";
 export function foundKey() {
   if (!route().params.has("key")) return undefined;
   const query = { topic: param("topic"), key: param("key"), key_encoding: param("encoding") };
-  return api.key(param("name"), param("partition") ? { ...query, partition: param("partition") } : query);
+  /** @param {string} partition */
+  const follow = (partition) => api.key(param("name"), { ...query, partition }, paces.detail);
+  if (param("partition")) return follow(param("partition"));
+  // Without a partition the daemon reads records to find the key, which is too costly to repeat.
+  const search = api.key(param("name"), query, paces.once);
+  if (!search.data) return search;
+  const live = follow(String(search.data.partition));
+  const { found_at, also_in, not_found } = search.data;
+  return { ...live, data: { ...(live.data ?? search.data), found_at, also_in, not_found } };
 }
 
 /** @param {string[]} topics */
@@ -48,7 +57,8 @@ function answer(key) {
       Lease: range.lease?.toString(),
       [key.shared ? "Frontier" : "Committed"]: number(key.frontier),
       Lag: number(key.lag),
-      Reason: range.reason && name(range.reason),
+      "Seen at offset": key.found_at !== undefined && number(key.found_at),
+      Reason: range.reason && name(reason(range.reason)),
     }),
     key.not_found !== undefined && h("p.muted", {}, `The partition is the Java client's choice, because ${key.not_found}.`),
     key.also_in !== undefined && h("p.muted", {}, `The key is also in partition ${key.also_in.join(", ")}.`),

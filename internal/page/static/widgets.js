@@ -47,7 +47,7 @@ export function facts(items) {
 /** Renders a resource, and says so if it is missing or out of date. @template T @param {Resource<T>} resource @param {(data: T) => Child[]} render */
 export function loaded({ data, error }, render) {
   if (!data) return [error ? notice("warn", "Not available:", name(error)) : empty("Loading…")];
-  return [error && notice("warn", "Out of date:", name(error)), ...render(data)];
+  return [error && h("div.outdated", { "data-key": "outdated" }, notice("warn", "Out of date:", name(error))), ...render(data)];
 }
 
 /**
