@@ -88,6 +88,12 @@ release: ## reproducible archives, Debian packages, SBOMs and checksums in dist/
 deploy: ## check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
 	cd interop/deploy && $(GO) test -count=1 .
 
+.PHONY: page
+page: build ## the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
+	$(if $(filter quick,$(PAGE)),,$(GO) build -o bin/cluster ./internal/lab/cmd/cluster)
+	cd interop && $(GO) build -o ../bin/page-client ./page/client
+	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc && PAGE=$(PAGE) node --test-reporter=spec page.test.js
+
 .PHONY: interop-flights
 interop-flights: ## 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
 	cd interop && $(GO) run ./cmd/flights

@@ -1,0 +1,255 @@
+// One walk through the web page. The tests run in order, and later ones use the groups of earlier ones.
+
+/** @import { Browser, Page } from "playwright-core" */
+/** @import { Target } from "./processes.js" */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { complaints, inspect, launch, openTab, quick } from "./browser.js";
+import { bin, run, scratch, start, startCluster, startDev, stopAll } from "./processes.js";
+
+const failingKey = "customer-42";
+
+/** @type {Browser} */ let browser;
+/** @type {Page} */ let page;
+/** @type {Target} */ let target;
+/** @type {Record<string, ReturnType<typeof start>>} */ const workers = {};
+
+/** @param {string[]} args */
+const runClient = (...args) => run("page-client", target.bootstrap, ...args);
+/** @param {string[]} args */
+const startClient = (...args) => start("page-client", target.bootstrap, ...args);
+/** @param {string} name */
+const link = (name) => page.getByRole("link", { name, exact: true });
+/** @param {string} name */
+const press = (name) => page.getByRole("button", { name }).click();
+/** @param {string} selector @param {string | RegExp} hasText */
+const sees = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
+/** @param {string} selector @param {string | RegExp} hasText */
+const seesNo = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor({ state: "detached" });
+
+/** @param {string} name */
+async function openGroup(name) {
+  await link("Groups").click();
+  await link(name).click();
+  await sees("h2", "Offsets");
+}
+
+/** @param {string} key */
+async function find(key) {
+  await page.getByLabel("Who has this key?").fill(key);
+  await page.keyboard.press("Enter");
+}
+
+/** Inspects a screen that would otherwise change while it is measured. @param {string} screen */
+async function inspectPaused(screen) {
+  await press("Pause");
+  await inspect(page, screen).finally(() => press("Resume"));
+}
+
+describe("the page", () => {
+  before(async () => {
+    browser = await launch();
+    target = await (quick ? startDev() : startCluster());
+    page = await openTab(browser, target.url);
+    await Promise.all([runClient("topic", "orders", "2"), runClient("topic", "payments", "3")]);
+  });
+
+  after(async () => {
+    await browser?.close();
+    await stopAll();
+  });
+
+  test("says how to begin, and shows groups as they come", async () => {
+    await sees(".empty", /No groups yet.*bootstrap.servers=\S+:\d+/);
+    startClient("produce", "orders");
+    startClient("consume", "orders", "billing", "billing-service");
+    for (const name of ["east", "north", "west"]) workers[name] = startClient("work", "orders", "fulfilment", name, failingKey);
+    await runClient("commit", "orders", "0", "nightly-export");
+    await sees("tr", /fulfilmentStablerange 3.*orders/);
+    await sees("tr", /billingStableclassic 1.*orders/);
+    await inspectPaused("groups");
+    await link("Empty 1").click();
+    await seesNo("tr", "billing");
+    await sees("tr", "nightly-export");
+  });
+
+  test("shows the nodes and Kafka", async () => {
+    await link("Cluster").click();
+    await sees("tr", /Node \dleader/);
+    await sees(".badge", /^reachable/);
+    assert.equal(await page.locator("tbody tr").count(), target.peers.length + 1);
+    await inspect(page, "cluster");
+  });
+
+  test("shows views, and why one does not serve", async () => {
+    await link("Views").click();
+    await sees(".empty", "No views yet");
+    for (const topic of ["orders", "payments"]) {
+      await run("coordinatord", "views", "create", `${topic}.x8`, "--of", topic, "--factor", "8", "--bootstrap", target.bootstrap);
+    }
+    await runClient("topic", "payments", "4");
+    await page.reload();
+    await sees("tr", /orders.x8.*2 → 16serving/);
+    if (!quick) await sees("tr", /payments.x8.*not serving.*partitions/); // may take a metadata refresh
+    await inspect(page, "views");
+  });
+
+  test("shows a classic group, and finds its keys", async () => {
+    await openGroup("billing");
+    await sees("tr", /billing-service leader.*orders: 0–1/);
+    await find("customer-7");
+    await sees(".answer", /Ownerbilling-service-.*Seen at offset/);
+    await link("By lag").click();
+    await sees("[aria-current]", "By lag");
+    await inspectPaused("classic-group");
+    await page.getByLabel("Encoding").selectOption("hex");
+    await find("xyz");
+    await sees(".answer", "not hexadecimal");
+    await page.getByRole("spinbutton").fill("9");
+    await find("ff");
+    await sees(".answer", "no partition 9");
+    await page.goBack();
+    await sees(".answer", "not hexadecimal");
+    assert.equal(await page.getByLabel("Who has this key?").inputValue(), "xyz");
+  });
+
+  test("keeps typed text and focus while the data changes", async () => {
+    await openGroup("nightly-export");
+    const field = page.getByLabel("Who has this key?");
+    await field.fill("half a k");
+    await seesNo(".tiles", String(await page.locator(".tiles").textContent()));
+    await page.keyboard.type("ey");
+    assert.equal(await field.inputValue(), "half a key");
+  });
+
+  test("draws key ranges to scale, and points at the key that is stuck", async () => {
+    const key = await (await fetch(`${target.url}v1/groups/fulfilment/key?topic=orders&key=${failingKey}`)).json();
+    await openGroup("fulfilment");
+    await sees(`[aria-label=orders-${key.partition}] .notice`, new RegExp(`Stuck for.*Slot ${key.slot_hex}`));
+    await find(failingKey);
+    await sees(".answer", key.slot_hex);
+    const [all, marker, held] = await page.locator(".ranges:has(.marker)").evaluate((ranges) =>
+      [ranges, ranges.querySelector(".marker"), ranges.querySelector(".held")].map((element) => element?.getBoundingClientRect().toJSON()));
+    assert(Math.abs((marker.x - all.x) / all.width - key.slot / 2 ** 32) < 0.05, "the key is marked at its slot");
+    assert(Math.abs(marker.x - held.x) < 10, "the frontier drops at the key");
+    await page.locator("summary").first().click();
+    await sees("details tr", /^00000000–/);
+    await sees("details .badge", "stuck");
+    await inspectPaused("range-group");
+    if (!quick) {
+      await link("Groups").click();
+      await sees("tr", /fulfilment.*stuck/);
+    }
+  });
+
+  test("shows the ranges of a killed worker wait, and then move", async () => {
+    await openGroup("fulfilment");
+    await sees(".owner", /^west-/);
+    workers.west.kill("SIGKILL");
+    await sees(".notice", /Waiting.*west-.*silent/);
+    await page.screenshot({ path: join(bin, "screenshots", "page.png"), caret: "initial" });
+    await inspectPaused("worker-killed");
+    await seesNo(".range", /west-|nobody/);
+    for (const name of ["east-", "north-"]) await sees(".owner", name);
+    await sees(".tiles", "Workers6");
+    await page.screenshot({ path: join(bin, "screenshots", "ranges-moved.png"), caret: "initial" });
+  });
+
+  test("shows any name as text, and any offset with all its digits", async () => {
+    const markup = `"><img src=x onerror=alert(1)>`;
+    const names = ["<script>alert(1)</script>", "a/b?c=d&e#f%2F+ g", ".", "..", "__proto__", "注文 🛒", "w".repeat(2000)];
+    const worker = startClient("work", "orders", markup, markup, "");
+    await runClient("commit", "orders", "9007199254740993", ...names, "left\u202eright\n");
+    for (const name of [...names, "left\\u202eright\\u000a"]) {
+      await openGroup(name);
+      assert.equal(await page.locator("h1").textContent(), name);
+      await sees("tr", `metadata ${name}9,007,199,254,740,993`);
+    }
+    await openGroup(markup);
+    await sees(".owner", markup);
+    await find(markup);
+    await sees(".answer", markup);
+    assert.equal(await page.locator("main img, main script").count(), 0);
+    await link("Groups").click();
+    await sees("tr", /wwwEmptyclassic/);
+    await inspectPaused("names");
+    worker.kill();
+  });
+
+  test("says what does not exist", async () => {
+    await page.goto(`${target.url}#group?name=missing`);
+    await sees(".notice", "there is no group missing");
+    await page.goto(`${target.url}#constructor?%`);
+    await sees("h1", "Not found");
+  });
+
+  test("pages through thousands of groups, and describes only those on the screen", async () => {
+    await runClient("commit", "orders", "0", ...Array.from({ length: 3000 }, (_, i) => `tenant-${1000 + i}`));
+    const described = new Set();
+    page.on("request", (request) => request.url().includes("/tenant-") && described.add(request.url()));
+    await link("Groups").click();
+    await page.getByLabel("Filter groups").fill("TENANT");
+    await sees(".pager", "1–20 of 3,000");
+    await link("Next").click();
+    await sees("tr", /tenant-1039.*orders/);
+    await page.reload();
+    await sees(".pager", "21–40 of 3,000");
+    assert.equal(await page.locator("tbody tr").count(), 20);
+    assert(described.size <= 40, `${described.size} groups were described`);
+    if (!quick) await inspectPaused("thousands");
+    await page.getByLabel("Filter groups").fill("tenant-3999");
+    await sees("tr", /tenant-3999.*orders/);
+  });
+
+  test("says when the daemon hangs or is dead, and recovers by itself", async () => {
+    await openGroup("billing");
+    if (!quick) {
+      process.kill(target.pid, "SIGSTOP");
+      await sees("[role=status]", "Disconnected").finally(() => process.kill(target.pid, "SIGCONT"));
+      await sees("[role=status]", "Live");
+    }
+    process.kill(target.pid, "SIGKILL");
+    await sees("[role=alert]", /The daemon does not answer. The data below is from \d/);
+    await sees(".stale", "billing-service");
+    await inspect(page, "daemon-away");
+    await target.restart();
+    await sees("[role=status]", "Live");
+    await seesNo(".notice", /does not answer|Out of date/);
+  });
+
+  if (!quick) {
+    test("says when the cluster has lost its majority", async () => {
+      for (const pid of target.peers) process.kill(pid, "SIGKILL");
+      await sees("[role=alert]", /not ready.*leader/);
+      await sees(".notice", "Out of date");
+      await inspectPaused("no-leader");
+    });
+  }
+
+  test("loads without the token, and asks for it", async () => {
+    const [token, file] = ["0123456789abcdef0123456789abcdef+/=", join(scratch, "token")];
+    writeFileSync(file, token, { mode: 0o600 });
+    const { url } = await startDev("--http-token-file", file);
+    await page.close();
+    page = await openTab(browser, url);
+    await page.getByLabel("Token").fill("wrong");
+    await press("Unlock");
+    await sees("[role=alert]", "refused the token");
+    await inspect(page, "token");
+    await page.getByLabel("Token").fill(token);
+    await press("Unlock");
+    await sees(".empty", "No groups yet");
+    assert.equal(page.url(), url);
+    await page.reload();
+    await sees(".empty", "No groups yet");
+    await press("Forget token");
+    await sees("h1", "Token required");
+    assert.equal(await page.evaluate(() => sessionStorage.length + localStorage.length), 0);
+  });
+
+  test("has thrown nothing, and has loaded nothing from elsewhere", () => assert.deepEqual(complaints, []));
+
+  test("cannot parse a string as markup", () => assert.rejects(page.evaluate(() => (document.body.innerHTML = "<b>")), /TrustedHTML/));
+});
