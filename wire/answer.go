@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -26,6 +27,9 @@ func (c *Conn) writeAnswers() error {
 			err = c.wr.Append(func(dst []byte) []byte { return appendFrame(dst, e.Slot, e.body) })
 		default:
 			err = c.up.Receive(e.Slot, c.wr)
+			if e.Key == keyProduce && err == nil {
+				c.produced = time.Now()
+			}
 		}
 		if err != nil {
 			_ = c.flush() // what came before still leaves, if it can

@@ -41,8 +41,9 @@ type Conn struct {
 	cause     error  // why it was closed
 	stop      func() // ends takeLarge's wait
 
-	current entry     // the writer's: the one whose answer is being written
-	counted [2]uint64 // bytes in and out that the metrics know of
+	current  entry     // the writer's: the one whose answer is being written
+	produced time.Time // the writer's: when it last passed on the answer to a Produce
+	counted  [2]uint64 // bytes in and out that the metrics know of
 }
 
 // errClosing says that the connection was closed while something waited for it; the cause is told elsewhere.
@@ -72,7 +73,9 @@ func (c *Conn) Run() error {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		c.close(c.writeAnswers())
+		err := c.writeAnswers()
+		c.linger()
+		c.close(err)
 	}()
 	err := c.readRequests()
 	if l, ok := c.local.(Leaver); ok && !errors.Is(err, errInterrupted) {
@@ -87,7 +90,7 @@ func (c *Conn) Run() error {
 	c.ended = true
 	if c.closed {
 		err = c.cause // what the reader met is only that
-	} else if c.queue.n > 0 {
+	} else if c.queue.n > 0 && !c.rd.interrupted.Load() { // after Drain the client still waits, and the caller sets the limit
 		t := time.AfterFunc(c.cfg.DrainTimeout, func() { c.close(errDrain) })
 		defer t.Stop()
 	}
@@ -115,7 +118,7 @@ func (c *Conn) Run() error {
 
 var errDrain = errors.New("the last answers did not leave in time")
 
-// Drain stops reading; the connection ends when what was asked has been answered. It may be called from any goroutine.
+// Drain stops reading; the connection ends when what was asked has been answered, or at Close. It may be called from any goroutine.
 func (c *Conn) Drain() { c.rd.Interrupt() }
 
 // Broker returns the id of the broker whose port the client came to, -1 for the bootstrap port.

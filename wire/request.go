@@ -301,9 +301,27 @@ func (c *Conn) forward(h Header) error {
 		if source, ok := errors.AsType[*errSource](err); ok {
 			err = unfinished(source.err)
 		}
+		if c.rd.interrupted.Load() {
+			c.abandon(answered)
+			return errInterrupted
+		}
 		return c.cut(err)
 	}
 	return nil
+}
+
+// abandon gives up a request that Drain has interrupted half way, which the broker will never answer. Earlier answers still leave.
+func (c *Conn) abandon(queued bool) {
+	c.mu.Lock()
+	c.ended = true
+	awaited := queued && c.queue.n == 1
+	if queued && c.queue.n > 1 {
+		c.queue.n-- // the entry of a forwarded request holds nothing
+	}
+	c.mu.Unlock()
+	if awaited {
+		c.up.Close() // ends the writer's wait
+	}
 }
 
 // cut ends the connection at once if the only open request was passed on in part: its answer will never come.
