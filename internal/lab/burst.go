@@ -48,7 +48,8 @@ func (b *Burst) Served(ctx context.Context) (time.Time, error) {
 	for i := range b.ledgers {
 		ledgers := b.ledgers[i][:]
 		c, err := dialAndVerify(b.addrs[i%len(b.addrs)], ledgers)
-		for next := i + 1; err != nil && b.mayRetry(err) && ctx.Err() == nil; next++ {
+		// Any daemon may refuse a fetch while Kafka is slow.
+		for next := i + 1; err != nil && (kerr.IsRetriable(err) || b.mayRetry(err)) && ctx.Err() == nil; next++ {
 			Pause(ctx, 10*time.Millisecond)
 			c, err = dialAndVerify(b.addrs[next%len(b.addrs)], ledgers)
 		}
