@@ -4,8 +4,11 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // Review implements wire.Upstream.
 func (u *upstream) Review(resp kmsg.Response) {
-	if list, ok := resp.(*kmsg.ListGroupsResponse); ok {
-		u.keepOwnGroups(list)
+	switch resp := resp.(type) {
+	case *kmsg.ListGroupsResponse:
+		u.keepOwnGroups(resp)
+	case *kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse:
+		u.addAliases(resp)
 	}
 }
 

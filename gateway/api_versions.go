@@ -172,6 +172,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
 	u.marker = markers[req.ClientSoftwareName]
+	u.aliases.Store(needsAliases(req.ClientSoftwareName))
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}
@@ -203,11 +204,12 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	known := u.srv.dir.known.Table().ClusterID()
+	table := u.srv.dir.known.Table()
+	known := table.ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:
 		resp.ErrorCode = codeInvalidRequest
-	case known != "" && *req.ClusterID != known, u.broker >= 0 && req.NodeID != u.broker:
+	case known != "" && *req.ClusterID != known, u.broker >= 0 && req.NodeID != u.broker && !table.IsAlias(req.NodeID, u.broker):
 		resp.ErrorCode = codeRebootstrapRequired
 	default:
 		return nil

@@ -39,6 +39,7 @@ type api struct {
 	// or positions and retries. The answer may share memory with msg. nil: the connection is closed, as a dead broker's would be.
 	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
 
+	directs     bool // clients ask this to find their way after a lost connection, so the answer must not name a dead daemon
 	brokerLocal bool // the request concerns the broker that it is sent to, so no stand-in may answer
 	beforeLogin bool // a client may send the request before it has logged in
 }
@@ -61,11 +62,11 @@ func init() {
 		},
 		kmsg.Metadata: {
 			newest: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
-			rewrite: (*Directory).rewriteMetadata, refuse: refuseMetadata,
+			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editAliases, refuse: refuseMetadata, directs: true,
 		},
 		kmsg.FindCoordinator: {
 			newest: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
-			rewrite: (*Directory).rewriteFindCoordinator, refuse: refuseFindCoordinator,
+			rewrite: (*Directory).rewriteFindCoordinator, editIf: always, edit: (*upstream).editAliases, refuse: refuseFindCoordinator, directs: true,
 		},
 		kmsg.DescribeCluster: {newest: 2, rewrite: (*Directory).rewriteDescribeCluster},
 		kmsg.DescribeQuorum:  {newest: 2, rewrite: (*Directory).rewriteDescribeQuorum, addressesFrom: 2},

@@ -61,7 +61,8 @@ type upstream struct {
 	peer       string              // where nc leads
 	lost       time.Time           // when the connection with the client's login was found closed; zero: it is open
 
-	marker feed.Marker // what the client takes at the end of a view's partition
+	marker  feed.Marker // what the client takes at the end of a view's partition
+	aliases atomic.Bool // see needsAliases
 
 	awaited atomic.Bool // a goroutine waits in settle
 	settled sync.Cond   // signalled when pending reaches 0, and by Close
@@ -86,6 +87,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		if err := u.permits(h); err != nil {
 			return 0, err
 		}
+	}
+	if apiOf(h.Key).directs {
+		u.srv.dir.known.CheckAdvertised()
 	}
 	if u.meets(apiOf(h.Key).inspectIf) {
 		return wire.Look, nil

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,13 +12,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// advertiser gives the gateway the daemon's address for each broker id. It follows the committed placement; without a leader, this
-// daemon stands in for silent ones.
+// advertiser gives the gateway the daemon's address for each broker id. It follows the committed placement, and anticipates the
+// next one when a daemon has ended. Without a leader, this daemon stands in for silent ones.
 type advertiser struct {
 	directory *kafka.Directory // nil: this daemon is alone
+	check     func()           // brings ended up to date
+	probes    probes
 
 	mu         sync.Mutex
 	image      *nodes.Image
+	ended      []uint64        // nodes whose port refuses connections, until the image says so
 	leaderless time.Time       // since when no leader is known; zero: there is one
 	silent     map[uint64]bool // nodes that did not answer since: this daemon stands in for them
 }
@@ -26,6 +30,11 @@ type advertiser struct {
 func (a *advertiser) follow(im *nodes.Image) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.ended = slices.DeleteFunc(a.ended, func(id uint64) bool {
+		before, _ := a.image.Node(id)
+		n, ok := im.Node(id)
+		return !ok || n.Gone || n.Run != before.Run
+	})
 	a.image = im
 	a.publish()
 }
@@ -74,6 +83,11 @@ func (a *advertiser) publish() {
 		return
 	}
 	im, silent := a.image, a.silent
+	var stale func(id int32) bool
+	if im.AllHave(featureFailover) {
+		im = im.Anticipate(a.ended, a.directory.Table().IDs())
+		stale = im.Stale
+	}
 	a.directory.Advertise(kafka.Advertised{
 		Address: func(id int32) (host string, port int32, ok bool) {
 			n, ok := im.Advertiser(id)
@@ -83,7 +97,7 @@ func (a *advertiser) publish() {
 			at, ok := n.Port(id)
 			return n.Host, int32(at), ok
 		},
-		Reachable: im.Reachable,
+		Reachable: im.Reachable, Stale: stale, Check: a.check,
 	})
 }
 
@@ -104,6 +118,7 @@ func (p *process) watchSilent() {
 		case <-p.ctx.Done():
 			return
 		}
+		p.checkPeers() // keeps the connections open, and the result current while no client asks
 		if !p.advertiser.abandoned() {
 			continue
 		}

@@ -58,6 +58,7 @@ func (p *process) openPeers(ctx context.Context) error {
 	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, Look: p.lookAll}
 	p.admin.Addresses = p.addressesForPeers
 	port.Handle(peer.Admin, p.admin.Serve)
+	port.Handle(peer.Ping, peer.Echo)
 	p.peers.Store(port)
 	p.log.Info("other daemons are listened to", zap.Stringer("address", port.Addr()), zap.String("advertised", p.cfg.raftAddress()), zap.Bool("tls", tls != nil))
 	return nil

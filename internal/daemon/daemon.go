@@ -226,7 +226,7 @@ func (p *process) startDirectory() error {
 	p.directory = directory
 	p.txns = txn.NewBrokers(directory)
 	if p.cfg.clustered() {
-		p.advertiser.directory = directory
+		p.advertiser.directory, p.advertiser.check = directory, p.checkPeers
 		p.advertiser.lead(false)
 	}
 	p.shown.Store(directory)

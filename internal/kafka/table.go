@@ -74,6 +74,10 @@ type Advertised struct {
 	// daemon that runs. Such ids are preferred for coordinators of groups, as franz-go looks for them at the address
 	// that it knows, however old that is. May be nil.
 	Reachable func(id int32) bool
+	// Stale tells whether clients may remember a dead daemon's address for a broker id. Such a broker has an alias. May be nil.
+	Stale func(id int32) bool
+	// Check is called before clients are told addresses. It may block briefly, and may advertise other addresses. May be nil.
+	Check func()
 }
 
 // advertising returns a copy of the table that advertises the addresses of a.

@@ -15,6 +15,7 @@ const (
 	Raft  Kind = 1 // hashicorp/raft's own messages
 	Relay Kind = 2 // requests of clients, passed to the leader
 	Admin Kind = 3 // the operator's commands and what nodes ask one another
+	Ping  Kind = 4 // single bytes that are echoed; see Probe
 )
 
 // String names the kind for the log.
@@ -26,6 +27,8 @@ func (k Kind) String() string {
 		return "relay"
 	case Admin:
 		return "admin"
+	case Ping:
+		return "ping"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

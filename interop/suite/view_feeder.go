@@ -72,8 +72,6 @@ func newViewFeeder(bootstrap, topic string, size int32, lacks []string) (*viewFe
 	}
 	var err error
 	if f.tx, err = with(kgo.TransactionalID(topic), kgo.ProducerBatchCompression(kgo.GzipCompression()),
-		// The coordinator of transactions is looked for at a dead daemon's address until the next metadata.
-		kgo.MetadataMaxAge(5*time.Second),
 		// Kafka refuses a transaction for as long as it writes the end of the one before.
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })); err != nil {
 		f.close()

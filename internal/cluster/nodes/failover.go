@@ -1,0 +1,39 @@
+package nodes
+
+import "slices"
+
+// Anticipate returns the image that a leader plans once it notices that the given nodes have ended. Daemons that know of the
+// same ended nodes get the same result, so they can advertise it before an election is over.
+func (im *Image) Anticipate(ended []uint64, brokers []int32) *Image {
+	if len(ended) == 0 {
+		return im
+	}
+	members := make([]Member, len(im.Nodes))
+	for i := range im.Nodes {
+		members[i].ID = im.Nodes[i].ID
+		if slices.Contains(ended, members[i].ID) {
+			members[i].Presence = Gone
+		}
+	}
+	return im.Plan(members, brokers)
+}
+
+// Stale tells whether clients may remember an address of a broker id that leads to a gone or removed node.
+func (im *Image) Stale(broker int32) bool {
+	p, _ := im.place(broker)
+	current, _ := im.Node(p.Node)
+	return slices.ContainsFunc(p.Trail, func(id uint64) bool {
+		n, ok := im.Node(id)
+		return !ok || n.Gone && !n.SameAddresses(&current)
+	})
+}
+
+// AllHave tells whether every node has announced a setting.
+func (im *Image) AllHave(key string) bool {
+	for i := range im.Nodes {
+		if !slices.ContainsFunc(im.Nodes[i].Settings, func(s Setting) bool { return s.Key == key }) {
+			return false
+		}
+	}
+	return true
+}
