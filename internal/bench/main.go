@@ -47,6 +47,7 @@ var measurements = []measurement{
 	{"disk", disk},
 	{"commits", commits},
 	{"cluster", cluster},
+	{"failover", failover},
 	{"range-commits", rangeCommits},
 	{"range-speed", rangeSpeed},
 	{"range-times", rangeTimes},

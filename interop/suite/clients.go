@@ -306,26 +306,7 @@ func (i installer) python(ctx context.Context, c *Client, script string) error {
 // Venv is the interpreter of a Python environment with the packages of
 // drivers/python/requirements.txt, made at the first call.
 func Venv(ctx context.Context) (string, error) {
-	root, err := realkafka.RepoDir()
-	if err != nil {
-		return "", err
-	}
-	cache, err := realkafka.CacheDir()
-	if err != nil {
-		return "", err
-	}
-	list := filepath.Join(root, "interop", "drivers", "python", "requirements.txt")
-	text, err := os.ReadFile(list)
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "interop", "python")
-	return filepath.Join(dir, "venv", "bin", "python"), realkafka.Once(ctx, dir, string(text), func() error {
-		if err := run(exec.CommandContext(ctx, "python3", "-m", "venv", "--clear", filepath.Join(dir, "venv"))); err != nil {
-			return err
-		}
-		return run(exec.CommandContext(ctx, filepath.Join(dir, "venv", "bin", "pip"), "install", "-q", "--disable-pip-version-check", "-r", list))
-	})
+	return realkafka.Venv(ctx)
 }
 
 func (i installer) node(ctx context.Context, c *Client) error {

@@ -1,0 +1,40 @@
+package realkafka
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Venv returns the interpreter of a Python environment with the clients of interop/drivers/python/requirements.txt. The first call
+// installs them.
+func Venv(ctx context.Context) (string, error) {
+	root, err := RepoDir()
+	if err != nil {
+		return "", err
+	}
+	cache, err := CacheDir()
+	if err != nil {
+		return "", err
+	}
+	list := filepath.Join(root, "interop", "drivers", "python", "requirements.txt")
+	text, err := os.ReadFile(list)
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "interop", "python")
+	venv := filepath.Join(dir, "venv")
+	return filepath.Join(venv, "bin", "python"), Once(ctx, dir, string(text), func() error {
+		for _, cmd := range []*exec.Cmd{
+			exec.CommandContext(ctx, "python3", "-m", "venv", "--clear", venv),
+			exec.CommandContext(ctx, filepath.Join(venv, "bin", "pip"), "install", "-q", "--disable-pip-version-check", "-r", list),
+		} {
+			if out, err := cmd.CombinedOutput(); err != nil {
+				return fmt.Errorf("%s: %w\n%s", cmd, err, out)
+			}
+		}
+		return nil
+	})
+}
