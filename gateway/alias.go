@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -19,18 +17,26 @@ func needsAliases(software string) bool {
 	return true
 }
 
-// showsAliases tells whether the client needs aliases and a broker has one.
-func (u *upstream) showsAliases(table *kafka.Table) bool {
-	return u.aliases.Load() && slices.ContainsFunc(table.IDs(), func(id int32) bool {
-		_, ok := table.Alias(id)
-		return ok
-	})
+// needsSpares tells whether a client may go on dialling the only broker that it knows, instead of its bootstrap servers.
+func needsSpares(software string) bool { return software == "apache-kafka-java" }
+
+// addSpares lists the spares. Java's admin client learns the brokers from responses without topics, and so never sees any.
+func addSpares(table *kafka.Table, resp *kmsg.MetadataResponse) {
+	if len(resp.Topics) == 0 {
+		return
+	}
+	for _, spare := range table.Spares() {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: spare.ID, Host: spare.Host, Port: spare.Port})
+	}
 }
 
 // addAliases lists the aliases in a Metadata response, and names coordinators by their aliases in a FindCoordinator response.
 func (u *upstream) addAliases(resp kmsg.Response) {
 	table := u.srv.dir.known.Table()
-	if !u.showsAliases(table) {
+	if metadata, ok := resp.(*kmsg.MetadataResponse); ok && u.spares.Load() {
+		addSpares(table, metadata)
+	}
+	if !u.aliases.Load() {
 		return
 	}
 	rename := func(id *int32, host *string, port *int32) bool {
@@ -61,7 +67,8 @@ func (u *upstream) addAliases(resp kmsg.Response) {
 
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
-	if !u.showsAliases(u.srv.dir.known.Table()) {
+	table := u.srv.dir.known.Table()
+	if changes := u.aliases.Load() && table.AnyAlias() || u.spares.Load() && table.Spares() != nil; !changes {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)

@@ -1,14 +1,19 @@
 package gateway_test
 
 import (
+	"iter"
+	"maps"
+	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/wire"
 )
 
 func TestAliases(t *testing.T) {
@@ -21,9 +26,7 @@ func TestAliases(t *testing.T) {
 	})
 	// listed returns the brokers that a client sees, and requires that all its lookups name the last.
 	listed := func(software string) []kmsg.MetadataResponseBroker {
-		c, hello := dialRaw(t, s.port(0)), newAPIVersions(3)
-		hello.ClientSoftwareName = software
-		c.ask(1, hello)
+		c := dialAs(t, s, software)
 		brokers := c.ask(2, newMetadata()).(*kmsg.MetadataResponse).Brokers
 		want := brokers[len(brokers)-1]
 		require.Equal(t, brokers[0].Port, want.Port)
@@ -52,4 +55,54 @@ func TestAliases(t *testing.T) {
 		hello.ClusterID, hello.NodeID = &cluster, id
 		require.Equal(t, code, dialRaw(t, s.port(0)).ask(1, hello).(*kmsg.ApiVersionsResponse).ErrorCode)
 	}
+}
+
+func dialAs(t *testing.T, s *stand, software string) *rawClient {
+	c, hello := dialRaw(t, s.port(0)), newAPIVersions(3)
+	hello.ClientSoftwareName = software
+	c.ask(1, hello)
+	return c
+}
+
+func TestJavaLearnsOfOtherDaemonsBesideOneBroker(t *testing.T) {
+	s := newStand(t, 1, localFunc(echo), nil)
+	waitForVersions(t, s)
+	s.dir.Known().Advertise(kafka.Advertised{Serving: func(int32) iter.Seq2[string, int32] {
+		return maps.All(map[string]int32{s.ports.Host: s.ports.First, "other.invalid": 1})
+	}})
+	listed := func(software string, topics ...string) []kmsg.MetadataResponseBroker {
+		return dialAs(t, s, software).ask(2, newMetadata(topics...)).(*kmsg.MetadataResponse).Brokers
+	}
+	brokers := listed("apache-kafka-java", "orders")
+	require.Len(t, brokers, 2)
+	require.Equal(t, "other.invalid", brokers[1].Host)
+	require.Len(t, listed("apache-kafka-java"), 1, "the admin client")
+	require.Len(t, listed("kgo", "orders"), 1)
+}
+
+func TestPollsAreShortWhileAClientSearches(t *testing.T) {
+	fetches := make(chan frame, 1)
+	broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {
+		fetches <- f
+		respond(nc, f, &kmsg.FetchResponse{Version: f.h.Version})
+		return true
+	})
+	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), nil)
+	waitForVersions(t, s)
+	c := dialAs(t, s, "librdkafka")
+	wait := func(version int16) int32 {
+		c.ask(3, newFetch(version, "orders"))
+		f := <-fetches
+		req, err := wire.Decode(f.h.Key, f.h.Version, f.body)
+		require.NoError(t, err)
+		return req.(*kmsg.FetchRequest).MaxWaitMillis
+	}
+	c.ask(2, newMetadata())
+	asked := wait(11)
+	s.dir.Known().Advertise(kafka.Advertised{Stale: func(int32) bool { return true }})
+	for _, version := range []int16{11, 15} {
+		c.ask(2, newMetadata())
+		require.Less(t, wait(version), asked)
+	}
+	require.Eventually(t, func() bool { return wait(11) == asked }, patience, 100*time.Millisecond)
 }

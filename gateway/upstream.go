@@ -61,8 +61,10 @@ type upstream struct {
 	peer       string              // where nc leads
 	lost       time.Time           // when the connection with the client's login was found closed; zero: it is open
 
-	marker  feed.Marker // what the client takes at the end of a view's partition
-	aliases atomic.Bool // see needsAliases
+	marker    feed.Marker // what the client takes at the end of a view's partition
+	aliases   atomic.Bool // see needsAliases
+	spares    atomic.Bool // see needsSpares
+	searching time.Time   // see beginSearch; zero: the client is not searching
 
 	awaited atomic.Bool // a goroutine waits in settle
 	settled sync.Cond   // signalled when pending reaches 0, and by Close
@@ -89,9 +91,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		}
 	}
 	if apiOf(h.Key).directs {
-		u.srv.dir.known.CheckAdvertised()
+		u.beginSearch()
 	}
-	if u.meets(apiOf(h.Key).inspectIf) {
+	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
 	}
 	if h.Key == keyTxnOffsetCommit && h.Version > newestTxnCommit(u.srv.dir.transactionLevel()) {
@@ -121,6 +123,9 @@ func (u *upstream) permits(h wire.Header) error {
 
 // Look implements wire.Upstream.
 func (u *upstream) Look(h wire.Header, body []byte) (wire.Verdict, error) {
+	if u.shortens(h) {
+		u.shortenFetch(h.Version, body)
+	}
 	if inspect := apiOf(h.Key).inspect; inspect != nil {
 		return inspect(u, h, body)
 	}

@@ -68,8 +68,8 @@ type Permission struct {
 type Upstream interface {
 	// Route decides on a request by its header.
 	Route(h Header) (Route, error)
-	// Look decides on a request by its body, which it may keep. It may wait: nothing more is read from the client meanwhile, as
-	// Kafka reads nothing from a connection whose request it works on.
+	// Look decides on a request by its body, which it may keep, or change in place. It may wait: nothing more is read from the client
+	// meanwhile, as Kafka reads nothing from a connection whose request it works on.
 	Look(h Header, body []byte) (Verdict, error)
 	// Connect sees to it that there is a connection to the broker; the bytes of the request follow through Send. answered
 	// is false if the broker will not respond (acks=0).

@@ -83,22 +83,21 @@ func (a *advertiser) publish() {
 		return
 	}
 	im, silent := a.image, a.silent
-	var stale func(id int32) bool
+	var next kafka.Advertised
 	if im.AllHave(featureFailover) {
 		im = im.Anticipate(a.ended, a.directory.Table().IDs())
-		stale = im.Stale
+		next.Stale, next.Serving, next.Check = im.Stale, im.Serving, a.check
 	}
-	a.directory.Advertise(kafka.Advertised{
-		Address: func(id int32) (host string, port int32, ok bool) {
-			n, ok := im.Advertiser(id)
-			if !ok || silent[n.ID] {
-				return "", 0, false
-			}
-			at, ok := n.Port(id)
-			return n.Host, int32(at), ok
-		},
-		Reachable: im.Reachable, Stale: stale, Check: a.check,
-	})
+	next.Reachable = im.Reachable
+	next.Address = func(id int32) (host string, port int32, ok bool) {
+		n, ok := im.Advertiser(id)
+		if !ok || silent[n.ID] {
+			return "", 0, false
+		}
+		at, ok := n.Port(id)
+		return n.Host, int32(at), ok
+	}
+	a.directory.Advertise(next)
 }
 
 // What a daemon does while nobody leads.

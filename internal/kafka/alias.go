@@ -1,6 +1,9 @@
 package kafka
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Aliases are broker ids from firstAlias to 2 × firstAlias - 1.
 const firstAlias = 1_000_000_000
@@ -20,6 +23,27 @@ func (t *Table) Alias(id int32) (alias int32, ok bool) {
 	alias = aliasAt(host, port)
 	_, taken := t.brokers[alias]
 	return alias, ok && !taken
+}
+
+// AnyAlias tells whether [Table.Alias] has an alias for some broker.
+func (t *Table) AnyAlias() bool {
+	return t.advertised.Stale != nil && slices.ContainsFunc(t.ids, t.advertised.Stale)
+}
+
+// Spares returns the aliases of Kafka's only broker at the daemons that are not advertised for it. With more brokers there are
+// none, because clients then know several daemons anyway.
+func (t *Table) Spares() (spares []Broker) {
+	if len(t.ids) != 1 || t.advertised.Serving == nil {
+		return nil
+	}
+	advertisedHost, advertisedPort, _ := t.Advertised(t.ids[0])
+	for host, port := range t.advertised.Serving(t.ids[0]) {
+		spare := Broker{ID: aliasAt(host, port), Host: host, Port: port}
+		if (host != advertisedHost || port != advertisedPort) && spare.ID != t.ids[0] && !slices.Contains(spares, spare) {
+			spares = append(spares, spare)
+		}
+	}
+	return spares
 }
 
 // IsAlias tells whether alias stands for this daemon's port of a broker, even if it is no longer advertised.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"iter"
 	"maps"
 	"slices"
 )
@@ -76,6 +77,8 @@ type Advertised struct {
 	Reachable func(id int32) bool
 	// Stale tells whether clients may remember a dead daemon's address for a broker id. Such a broker has an alias. May be nil.
 	Stale func(id int32) bool
+	// Serving yields the host and port that each serving daemon has for a broker id. May be nil.
+	Serving func(id int32) iter.Seq2[string, int32]
 	// Check is called before clients are told addresses. It may block briefly, and may advertise other addresses. May be nil.
 	Check func()
 }

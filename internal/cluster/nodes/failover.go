@@ -1,6 +1,9 @@
 package nodes
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // Anticipate returns the image that a leader plans once it notices that the given nodes have ended. Daemons that know of the
 // same ended nodes get the same result, so they can advertise it before an election is over.
@@ -26,6 +29,18 @@ func (im *Image) Stale(broker int32) bool {
 		n, ok := im.Node(id)
 		return !ok || n.Gone && !n.SameAddresses(&current)
 	})
+}
+
+// Serving yields the host and port that each serving node has for a broker id.
+func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
+	return func(yield func(string, int32) bool) {
+		for i := range im.Nodes {
+			n := &im.Nodes[i]
+			if port, ok := n.Port(broker); ok && n.serves() && !yield(n.Host, int32(port)) {
+				return
+			}
+		}
+	}
 }
 
 // AllHave tells whether every node has announced a setting.
