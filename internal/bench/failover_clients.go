@@ -49,7 +49,7 @@ func libraries(ctx context.Context, e *env) ([]library, error) {
 		external("Java", e.dir, "java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", e.dir+":"+jars+"/*", "Committers"),
 		external("librdkafka", e.dir, python, filepath.Join(sources, "committers.py")),
 		franzGo("franz-go"),
-		franzGo("franz-go, 50 ms backoff", kgo.RetryBackoffFn(func(int) time.Duration { return short })),
+		franzGo("franz-go, 50 ms backoff", kgo.RetryBackoffFn(func(int) time.Duration { return short }), kgo.RequestRetries(600)),
 	}, nil
 }
 
