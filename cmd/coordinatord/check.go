@@ -16,19 +16,21 @@ import (
 )
 
 // checkedSettings are the settings that say what is dialled, beside those of Kafka, and how the command logs.
-var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "log-format", "log-level"}
+var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
 	OK   bool   `json:"ok"`
 	Text string `json:"text"`
+	// Note marks a fault that matters only to a feature that nobody has asked for; OK is true.
+	Note bool `json:"note,omitempty"`
 }
 
 func (a *app) checkCommand() *cobra.Command {
 	d := newDaemonFlags()
 	d.logLevel = "error" // the findings say it
 	output, timeout := formatText, time.Minute
-	var certFile, keyFile string
+	var certFile, keyFile, transactionalID, group string
 	cmd := &cobra.Command{
 		Use:   "check --kafka-brokers host:port,...",
 		Short: "Dial the brokers and all advertised addresses; exit 1 on a fault",
@@ -55,7 +57,11 @@ are not listed below are taken too, and play no part.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			return a.printFindings(output, daemon.Check(ctx, cfg, client, newLogger(d.logFormat, d.logLevel, a.stderr)))
+			log := newLogger(d.logFormat, d.logLevel, a.stderr)
+			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
+			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
+			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
+			return a.printFindings(output, list)
 		}),
 	}
 	d.register(cmd)
@@ -65,16 +71,25 @@ are not listed below are taken too, and play no part.`,
 	})
 	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate to show to the daemon")
 	cmd.Flags().StringVar(&keyFile, "check-tls-key", "", "PEM file with the certificate's key")
+	cmd.Flags().StringVar(&transactionalID, "check-transactional-id", "coordinatord-check", "transactional id for which the daemon's ACLs are checked")
+	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which they are checked with --transaction-version 2")
 	registerOutput(cmd, &output)
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long the whole command may take")
 	return cmd
 }
 
-func (a *app) printFindings(output format, findings []gateway.Finding) error {
-	wrong := 0
+// findingsOf turns faults into notes unless what was checked is required.
+func findingsOf(findings []gateway.Finding, required bool) []finding {
 	list := make([]finding, len(findings))
 	for i, f := range findings {
-		list[i] = finding{f.OK, printable(f.Text)}
+		list[i] = finding{OK: f.OK || !required, Text: printable(f.Text), Note: !f.OK && !required}
+	}
+	return list
+}
+
+func (a *app) printFindings(output format, list []finding) error {
+	wrong := 0
+	for _, f := range list {
 		if !f.OK {
 			wrong++
 		}
@@ -88,6 +103,8 @@ func (a *app) printFindings(output format, findings []gateway.Finding) error {
 			mark := "ok   "
 			if !f.OK {
 				mark = "WRONG"
+			} else if f.Note {
+				mark = "note "
 			}
 			if _, err := fmt.Fprintln(a.stdout, mark, f.Text); err != nil {
 				return err

@@ -92,6 +92,7 @@ func TestClusterBadInput(t *testing.T) {
 	}
 
 	// check dials the other daemons, and finds two addresses exchanged.
+	require.NoError(t, c.kafka.CreateTopic("__consumer_offsets", 1, nil))
 	r := runCommand(t, nil, append([]string{"check"}, c.args[0][1:]...)...)
 	require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
 	require.Contains(t, r.stdout, "node 3 answers at "+c.raft[2])

@@ -134,6 +134,9 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 			return err
 		}
 	}
+	if err := a.printStaged(g.Staged); err != nil {
+		return err
+	}
 	return a.printRanges(g.Shared, verbose)
 }
 

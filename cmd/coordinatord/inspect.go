@@ -9,6 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -101,6 +103,8 @@ type inspectGroup struct {
 	Members      []inspectMember    `json:"members"`
 	Offsets      []inspectOffset    `json:"offsets"`
 	Shared       *inspectRangeGroup `json:"shared,omitempty"` // absent: it never was a range group
+
+	Staged []httpapi.StagedOffset `json:"staged,omitempty"`
 }
 
 type inspectMember struct {
@@ -258,7 +262,7 @@ func inspectedGroup(g *image.GroupImage) inspectGroup {
 	out := inspectGroup{
 		Group: g.Meta.Group, State: stateNames[g.Meta.Phase], Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
-		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g),
+		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g), Staged: daemon.StagedJSON(g.Staged),
 	}
 	for _, m := range g.Meta.Members {
 		member := inspectMember{
@@ -338,6 +342,10 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("ViewUpdate view=%q from=%x id=%x partitions=%d", r.Name, r.From, r.ID, r.Size)
 	case *image.GroupImage:
 		return fmt.Sprintf("GroupImage group=%q", r.Meta.Group)
+	case *image.TxnStage:
+		return txnStageText(r)
+	case *image.TxnEnd:
+		return txnEndText(r)
 	case *image.RangeUpdate:
 		return rangeUpdateText(r)
 	case *image.RangeCommit:

@@ -96,5 +96,8 @@ func (a *app) printInspectedGroup(g *inspectGroup) error {
 			return err
 		}
 	}
+	if err := a.printStaged(g.Staged); err != nil {
+		return err
+	}
 	return a.printInspectedRangeGroup(g.Shared)
 }

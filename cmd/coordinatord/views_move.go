@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/migrate"
 )
 
 // moveFlags say which group goes over to what.
@@ -108,15 +110,16 @@ type relocationReport struct {
 }
 
 func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
-	admin, err := f.admin()
+	client, err := f.client()
 	if err != nil {
 		return err
 	}
-	defer admin.Close()
+	defer client.Close()
+	admin := kadm.NewClient(client)
 	if err := f.refuseMembers(ctx, admin, f.group); err != nil {
 		return err
 	}
-	committed, err := f.stableOffsets(ctx, admin)
+	committed, err := f.stableOffsets(ctx, client)
 	if err != nil {
 		return err
 	}
@@ -173,8 +176,15 @@ func orDash[T int32 | int64](n *T) string {
 }
 
 // stableOffsets returns what the group has committed. Offsets of a transaction that is under way could still come, or not.
-func (f *moveFlags) stableOffsets(ctx context.Context, admin *kadm.Client) (kadm.OffsetResponses, error) {
-	committed, err := admin.FetchOffsets(kadm.RequireStable(ctx), f.group)
+func (f *moveFlags) stableOffsets(ctx context.Context, client *kgo.Client) (kadm.OffsetResponses, error) {
+	admin := kadm.NewClient(client)
+	committed, err := admin.FetchOffsets(ctx, f.group)
+	if err == nil {
+		err = migrate.Client{Client: client}.Stable(ctx, f.group, append(sortedKeys(committed), f.to...)...)
+	}
+	if err == nil { // a transaction may have ended since the first fetch
+		committed, err = admin.FetchOffsets(kadm.RequireStable(ctx), f.group)
+	}
 	if err == nil {
 		err = committed.Error()
 	}

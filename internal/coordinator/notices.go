@@ -46,7 +46,7 @@ func level(k event.NoticeKind) zapcore.Level {
 		return zapcore.DebugLevel
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
-		event.ResetPoliciesDiffer:
+		event.ResetPoliciesDiffer, event.StagedDropped:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

@@ -39,14 +39,14 @@ func (l *Loop) Serve(c Call) {
 			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
 			return
 		}
-		if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
-			l.serveTxnCommit(r, commit)
-			return
-		}
 	default:
 		r.Read = r.Key == int16(kmsg.DescribeGroups)
 	}
 	if !l.admit(r, c.Msg) {
+		return
+	}
+	if commit, ok := req.(*protocol.TxnOffsetCommit); ok && !commit.Empty() {
+		l.serveTxnCommit(r, commit)
 		return
 	}
 	if !l.push(input{req: r}) {

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -73,4 +75,19 @@ func (l *Loop) decideTransactions(now time.Time) {
 	if len(decisions) > 0 {
 		l.core.effects(now, l.core.m.Step(now, event.TxnsEnded{Decisions: decisions}))
 	}
+}
+
+// ErrStaged tells that a group has offsets in a transaction that has not ended.
+var ErrStaged = errors.New("coordinator: offsets are staged")
+
+// stagerOf returns a group with staged offsets of a topic; "" if there is none.
+func stagerOf(state *image.State, topic string) string {
+	for _, g := range state.Staging() {
+		for i := range g.Staged {
+			if slices.ContainsFunc(g.Staged[i].Partitions, func(p image.StagedPartition) bool { return p.Topic == topic }) {
+				return g.Name
+			}
+		}
+	}
+	return ""
 }

@@ -116,10 +116,13 @@ func (q *question) Fail(code image.Code) kmsg.Response {
 func (q *question) Reply(kmsg.Response) { close(q.done) }
 
 // WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of one. What groups decide later comes
-// behind the proposal in the log.
+// behind the proposal in the log. A group with staged offsets of the topic is returned too, with the error [ErrStaged].
 func (l *Loop) WhileUnread(topic string, id image.TopicID, propose func() error) (reader string, err error) {
 	closed := l.call(func(time.Time) {
-		if reader = l.core.m.ReaderOf(topic, id); reader == "" {
+		if reader = l.core.m.ReaderOf(topic, id); reader != "" {
+			return
+		}
+		if reader, err = stagerOf(l.core.m.Image(), topic), ErrStaged; reader == "" {
 			err = propose()
 		}
 	})

@@ -96,6 +96,7 @@ type process struct {
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
+	txnAwait sync.Once
 
 	leads  atomic.Bool
 	once   sync.Once
@@ -179,6 +180,7 @@ func (p *process) start(ctx context.Context) error {
 	}
 	p.workers.Go(func() { p.rester().Run(p.ctx) })
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
+	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.keepBrokers)
 	p.workers.Go(p.watchKafka)
 	if !answered {

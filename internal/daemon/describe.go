@@ -63,7 +63,7 @@ func (p *process) describe(ctx context.Context, name string) (d coordinator.Desc
 func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	g := httpapi.Group{
 		Group: d.Group, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation, Leader: d.Leader,
-		Shared: rangeGroupJSON(d.Shared, ends),
+		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged),
 	}
 	for i := range d.Members {
 		g.Members = append(g.Members, memberJSON(&d.Members[i]))
@@ -153,4 +153,19 @@ func unavailable(err error) error {
 		return fmt.Errorf("%w: %w", httpapi.ErrUnavailable, err)
 	}
 	return err
+}
+
+// StagedJSON lists a group's staged offsets for operators, oldest first.
+func StagedJSON(staged []image.Staged) (out []httpapi.StagedOffset) {
+	for i := range staged {
+		s := staged[i].Clone()
+		for j := range s.Partitions {
+			p := &s.Partitions[j]
+			out = append(out, httpapi.StagedOffset{
+				Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, Ranges: len(p.Ranges), Since: time.UnixMilli(s.Time).UTC(),
+				TransactionalID: s.Txn.TransactionalID, ProducerID: s.Txn.ProducerID, ProducerEpoch: s.Txn.ProducerEpoch,
+			})
+		}
+	}
+	return out
 }

@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
@@ -25,6 +27,9 @@ func (p *process) newViews() *views.Registry {
 	cfg := views.Config{NodeID: p.cfg.NodeID, Publish: func(im *view.Image) { p.directory.SetViews(im) }, Fatal: p.die, Logger: p.log.Named("views")}
 	cfg.Unread = func(v *view.View, propose func() error) error {
 		reader, err := p.loop.Load().WhileUnread(v.Name, v.ID, propose)
+		if errors.Is(err, coordinator.ErrStaged) {
+			return fmt.Errorf("%w: group %s has offsets in a transaction that has not ended: let it end first", view.ErrRead, reader)
+		}
 		if reader != "" {
 			return fmt.Errorf("%w: stop the members of group %s first", view.ErrRead, reader)
 		}

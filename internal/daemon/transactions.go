@@ -3,8 +3,10 @@ package daemon
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -37,10 +39,32 @@ func (p *process) transactionVersion() int16 {
 	if store == nil {
 		return 0
 	}
+	p.txnAwait.Do(func() { p.awaitAnnouncements(store) })
 	im, _ := p.nodes.Image()
 	common := commonTransactionVersion(im, store.Members(), int16(p.txnLevel.Load()))
-	p.txnLevel.Store(int32(common))
+	if p.txnLevel.Swap(int32(common)) != int32(common) {
+		p.log.Info("the transaction.version that all daemons serve has changed", zap.Int16("to", common))
+	}
 	return min(level, common)
+}
+
+// announcementPatience is how long the first clients of a daemon wait for the voters' announcements.
+const announcementPatience = 2 * time.Second
+
+// awaitAnnouncements covers the moments after the first start of a cluster: a client keeps the versions that it is told first.
+func (p *process) awaitAnnouncements(store *raftstore.Store) {
+	for timeout := time.After(announcementPatience); ; {
+		im, changed := p.nodes.Image()
+		silent := func(m raftstore.Member) bool { _, announced := im.Node(m.ID); return m.Voter && !announced }
+		if len(im.Nodes) > 0 && !slices.ContainsFunc(store.Members(), silent) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return
+		}
+	}
 }
 
 // commonTransactionVersion returns the lowest level that the members have announced. A node that is joining must not withdraw the

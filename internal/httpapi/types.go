@@ -77,7 +77,8 @@ type Group struct {
 	Lag        int64 `json:"lag"`
 	LagPartial bool  `json:"lag_partial"`
 
-	Shared *RangeGroup `json:"shared,omitempty"` // absent: no member knows key ranges
+	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
+	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
 }
 
 // Member is one member of a group.

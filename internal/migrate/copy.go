@@ -54,11 +54,11 @@ var ErrNoOffsets = errors.New("no committed offsets")
 // Copy copies one group. It refuses a group with members on either side. After an error it may be called again.
 func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 	report := Copied{Group: group, Partitions: []CopiedPartition{}}
-	from := c.From.Read(ctx, group)[group]
+	from := c.From.readStable(ctx, group)
 	if from.Err == nil && (!from.Exists || len(from.Offsets) == 0 && !from.HasMembers) {
 		return report, fmt.Errorf("%w on %s", ErrNoOffsets, c.From.Name)
 	}
-	to := c.To.Read(ctx, group)[group]
+	to := c.To.readStable(ctx, group)
 	if err := cmp.Or(c.From.stopped(from), c.To.stopped(to)); err != nil {
 		return report, err
 	}

@@ -91,6 +91,7 @@ func newTarget(t *testing.T, addr string, ids topics) *target {
 		}
 		return ready
 	}, time.Minute, 100*time.Millisecond)
+	g.awaitTransactions()
 	return g
 }
 
@@ -129,7 +130,7 @@ func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluste
 		Kafka: k.Bootstrap(), FirstBroker: 1, Nodes: nodes,
 		Args: append([]string{
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
-			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(),
+			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(), "--transaction-version", "2",
 		}, args...),
 	})
 }
@@ -154,6 +155,7 @@ func TestRights(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a transaction", func(t *testing.T) { transactionWithLeastRights(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("a login that is repeated", func(t *testing.T) { repeated(t, k.Bootstrap(), follower.Bootstrap) })
 	t.Run("while the leader is killed", func(t *testing.T) { refusedThroughout(t, k, c, leader, follower) })
 	t.Run("taken away and given back", func(t *testing.T) { revoked(t, k, follower) })

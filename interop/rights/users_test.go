@@ -29,24 +29,30 @@ const (
 	prefix  = kmsg.ACLResourcePatternTypePrefixed
 )
 
+// The rules for transactions: of a producer and of the daemon, and of the daemon alone.
+var (
+	transacts = rule{kmsg.ACLResourceTypeTransactionalId, transactionalID, literal, kmsg.ACLOperationWrite, false, ""}
+	verifies  = []rule{transacts, {topic, "__consumer_offsets", literal, kmsg.ACLOperationRead, false, ""}, {group, own, literal, kmsg.ACLOperationRead, false, ""}}
+)
+
 // users are one for each kind of right that Kafka tells apart. super is the one who may do everything.
 var users = []user{
 	{name: "nobody"},
-	{name: "reader", rules: []rule{{group, own, literal, kmsg.ACLOperationRead, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},
-	{name: "describer", rules: []rule{{group, own, literal, kmsg.ACLOperationDescribe, false, ""}, {topic, orders, literal, kmsg.ACLOperationDescribe, false, ""}}},
+	{name: "reader", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationRead, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},
+	{name: "describer", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationDescribe, false, ""}, {topic, orders, literal, kmsg.ACLOperationDescribe, false, ""}}},
 	{name: "deleter", rules: []rule{{group, own, literal, kmsg.ACLOperationDelete, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},
-	{name: "prefixed", rules: []rule{{group, "g-o", prefix, kmsg.ACLOperationAll, false, ""}, {topic, "t-", prefix, kmsg.ACLOperationRead, false, ""}}},
+	{name: "prefixed", rules: []rule{transacts, {group, "g-o", prefix, kmsg.ACLOperationAll, false, ""}, {topic, "t-", prefix, kmsg.ACLOperationRead, false, ""}}},
 	{name: "barred", rules: []rule{
 		{group, "*", literal, kmsg.ACLOperationAll, false, ""},
 		{group, own, literal, kmsg.ACLOperationRead, true, ""},
 		{topic, "*", literal, kmsg.ACLOperationAll, false, ""},
 		{topic, payments, literal, kmsg.ACLOperationRead, true, ""},
 	}},
-	{name: "grouponly", rules: []rule{{group, own, literal, kmsg.ACLOperationAll, false, ""}}},
+	{name: "grouponly", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationAll, false, ""}}},
 	{name: "topiconly", rules: []rule{{topic, "*", literal, kmsg.ACLOperationAll, false, ""}}},
 	{name: "overseer", rules: []rule{{kmsg.ACLResourceTypeCluster, "kafka-cluster", literal, kmsg.ACLOperationDescribe, false, ""}}},
 	{name: "elsewhere", rules: []rule{{group, own, literal, kmsg.ACLOperationAll, false, "10.1.1.1"}, {topic, orders, literal, kmsg.ACLOperationAll, false, "10.1.1.1"}}},
-	{name: gateway, rules: []rule{{topic, "*", literal, kmsg.ACLOperationDescribe, false, ""}}},
+	{name: gateway, rules: append([]rule{{topic, "*", literal, kmsg.ACLOperationDescribe, false, ""}}, verifies...)},
 	{name: super},
 }
 
@@ -61,7 +67,7 @@ func freeUsers() (free []user) {
 	for _, u := range users {
 		u.rules = slices.DeleteFunc(slices.Clone(u.rules), func(r rule) bool { return r.name == "*" || r.pattern == prefix || r.name == payments })
 		if u.name == gateway {
-			u.rules = []rule{{topic, orders, literal, kmsg.ACLOperationDescribe, false, ""}} // that is no longer everybody's
+			u.rules = append([]rule{{topic, orders, literal, kmsg.ACLOperationDescribe, false, ""}}, verifies...) // that is no longer everybody's
 		}
 		free = append(free, u)
 	}

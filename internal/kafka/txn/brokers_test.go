@@ -1,0 +1,99 @@
+package txn
+
+import (
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+func startBrokers(t *testing.T, n int) (*kfake.Cluster, *Brokers) {
+	t.Helper()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(n))
+	require.NoError(t, err)
+	t.Cleanup(cluster.Close)
+	dir, err := kafka.NewDirectory(kafka.DirectoryConfig{Seeds: cluster.ListenAddrs(), Ports: kafka.Ports{Host: "localhost", First: 1, Last: 9}}, zap.NewNop())
+	require.NoError(t, err)
+	t.Cleanup(dir.Close)
+	_, err = dir.RefreshBrokers(t.Context())
+	require.NoError(t, err)
+	b := NewBrokers(dir)
+	t.Cleanup(b.Close)
+	return cluster, b
+}
+
+// observe shows each request of a key to see before the cluster answers it.
+func observe(cluster *kfake.Cluster, key kmsg.Key, see func(kmsg.Request)) {
+	cluster.ControlKey(int16(key), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		see(req)
+		return nil, nil, false
+	})
+}
+
+func TestT2MissingTopicIsCreatedByALookup(t *testing.T) {
+	cluster, b := startBrokers(t, 1)
+	_, err := b.Partitions(t.Context())
+	require.ErrorIs(t, err, ErrNoTopic)
+	observe(cluster, kmsg.FindCoordinator, func(req kmsg.Request) {
+		assert.EqualValues(t, ofGroup, req.(*kmsg.FindCoordinatorRequest).CoordinatorType)
+		cluster.SleepControl(func() { assert.NoError(t, cluster.CreateTopic(OffsetsTopic, 3, nil)) })
+	})
+	require.NoError(t, ProbeMarkers(t.Context(), b))
+}
+
+func TestR14FloorIsAskedWithTheLeaderEpoch(t *testing.T) {
+	cluster, b := startBrokers(t, 2)
+	require.NoError(t, cluster.CreateTopic(OffsetsTopic, 1, nil))
+	require.NoError(t, ProbeMarkers(t.Context(), b))
+	var epoch atomic.Int32
+	observe(cluster, kmsg.ListOffsets, func(req kmsg.Request) {
+		epoch.Store(req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].CurrentLeaderEpoch)
+	})
+	require.NoError(t, cluster.MoveTopicPartition(OffsetsTopic, 0, 1-cluster.LeaderFor(OffsetsTopic, 0)))
+	require.NoError(t, ProbeMarkers(t.Context(), b))
+	require.Equal(t, int32(1), epoch.Load())
+}
+
+func TestQuestionsGatherWhileOneIsUnderWay(t *testing.T) {
+	const producers = 16
+	cluster, b := startBrokers(t, 1)
+	var sizes [producers + 1]atomic.Int32
+	observe(cluster, kmsg.DescribeTransactions, func(req kmsg.Request) {
+		sizes[len(req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs)].Add(1)
+	})
+	b.queues[0] = nil // as if a request were under way
+	var asked sync.WaitGroup
+	for i := range producers {
+		asked.Go(func() {
+			_, err := b.Describe(t.Context(), strconv.Itoa(i))
+			assert.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+		})
+	}
+	require.Eventually(t, func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return len(b.queues[0]) == 1 && len(b.queues[0][0].states) == producers
+	}, time.Minute, time.Millisecond)
+	b.serve(0)
+	asked.Wait()
+	require.Equal(t, int32(1), sizes[producers].Load())
+}
+
+func TestCoordinatorThatHasMovedIsLookedUpAgain(t *testing.T) {
+	cluster, b := startBrokers(t, 2)
+	b.coordinators["a"] = 1 - cluster.CoordinatorFor("a")
+	_, err := b.Describe(t.Context(), "a")
+	require.ErrorIs(t, err, kerr.NotCoordinator)
+	_, err = b.Describe(t.Context(), "a")
+	require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+}
