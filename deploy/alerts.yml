@@ -62,6 +62,18 @@ groups:
         annotations:
           summary: A worker has not given a key range back for {{ $value | humanizeDuration }}. See coordinatord groups describe.
 
+      - alert: CoordinatordTransactionHangs
+        expr: max by (job, group, transactional_id) (coordinatord_staged_oldest_info * on (job, instance) group_left coordinatord_staged_age_seconds) > 300
+        labels: {severity: warning}
+        annotations:
+          summary: Offsets of group {{ $labels.group }} have waited {{ $value | humanizeDuration }} for a transaction of {{ $labels.transactional_id }}.
+
+      - alert: CoordinatordTransactionOutcomeUnknown
+        expr: sum by (job) (increase(coordinatord_transaction_verdicts_total{verdict="unknown"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Kafka could not tell how a transaction ended, so its input may be processed twice. The leader's log names the group.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

@@ -36,6 +36,9 @@ var sick = map[string]string{
 	"CoordinatordSlowCommits": `coordinatord_log_commit_seconds_bucket{job="coordinatord",instance="a",shard="0",le="0.1"} 0+1x400
   coordinatord_log_commit_seconds_bucket{job="coordinatord",instance="a",shard="0",le="1"} 0+10x400
   coordinatord_log_commit_seconds_bucket{job="coordinatord",instance="a",shard="0",le="+Inf"} 0+10x400`,
+	"CoordinatordTransactionHangs": `coordinatord_staged_age_seconds{job="coordinatord",instance="a"} 0+5x400
+  coordinatord_staged_oldest_info{job="coordinatord",instance="a",group="g",transactional_id="app-1"} 1x400`,
+	"CoordinatordTransactionOutcomeUnknown": `coordinatord_transaction_verdicts_total{job="coordinatord",instance="a",verdict="unknown"} 0x300 1x100`,
 }
 
 // checkAlerts evaluates the rules: on what the healthy daemons say none fires, and each does when it should.
