@@ -31,11 +31,11 @@ func (r release) debianPackage(arch string, prefix tree) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	controlArchive, err := control.archive(".", r.date)
+	controlArchive, err := control.withDirectories().archive(".", r.date)
 	if err != nil {
 		return nil, err
 	}
-	dataArchive, err := data.archive(".", r.date)
+	dataArchive, err := data.withDirectories().archive(".", r.date)
 	if err != nil {
 		return nil, err
 	}

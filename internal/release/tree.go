@@ -32,21 +32,27 @@ func (t tree) read(name, source string, mode int64) error {
 	return err
 }
 
-// archive returns a .tar.gz with the files and their directories below top: sorted, owned by root, all of one date.
-func (t tree) archive(top string, date time.Time) ([]byte, error) {
-	entries := tree{top + "/": {mode: executable}}
-	for name, f := range t {
-		entries[top+"/"+name] = f
+// withDirectories adds an entry for each directory, which dpkg needs. The plain archive has none, because tar would apply their owner
+// and mode to directories that exist, such as /usr/local/bin.
+func (t tree) withDirectories() tree {
+	all := maps.Clone(t)
+	all[""] = file{mode: executable} // the top directory
+	for name := range t {
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
-			entries[top+"/"+dir+"/"] = file{mode: executable} // the final slash makes it a directory
+			all[dir+"/"] = file{mode: executable}
 		}
 	}
+	return all
+}
+
+// archive returns a .tar.gz with the entries below top: sorted, owned by root, all of one date. A final slash marks a directory.
+func (t tree) archive(top string, date time.Time) ([]byte, error) {
 	var buf bytes.Buffer
 	w := tar.NewWriter(&buf)
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		f := entries[name]
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		f := t[name]
 		// dpkg does not read the PAX format.
-		header := &tar.Header{Name: name, Mode: f.mode, Size: int64(len(f.data)), ModTime: date, Uname: "root", Gname: "root", Format: tar.FormatGNU}
+		header := &tar.Header{Name: top + "/" + name, Mode: f.mode, Size: int64(len(f.data)), ModTime: date, Uname: "root", Gname: "root", Format: tar.FormatGNU}
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
