@@ -84,9 +84,18 @@ interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: ta
 release: ## reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
 	@CGO_ENABLED=0 $(GO) run -trimpath ./internal/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
 
+.PHONY: release-check
+release-check: ## two releases have the same bytes; the .deb in a bare Debian root; go install (as root; PLATFORMS=linux/amd64, COLD=1)
+	cd interop/deploy && ./with-tools release $(GO) test -count=1 -v -timeout 60m ./install -platforms '$(PLATFORMS)' $(if $(COLD),-cold)
+
+.PHONY: chart-check
+chart-check: ## the Helm chart in a real Kubernetes control plane; the dashboard and the alerts in a real Prometheus
+	cd interop/deploy && ./with-tools chart $(GO) test -count=1 -v ./chart
+
 .PHONY: deploy
 deploy: ## check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
 	cd interop/deploy && $(GO) test -count=1 .
+	cd interop/deploy && $(GO) test -count=1 -short ./install
 
 .PHONY: page
 page: build ## the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)

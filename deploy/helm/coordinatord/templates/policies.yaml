@@ -1,0 +1,30 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "coordinatord.name" . }}
+  labels: {{- include "coordinatord.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "coordinatord.labels" . | nindent 6 }}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "coordinatord.name" . }}
+  labels: {{- include "coordinatord.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "coordinatord.labels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9190}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "coordinatord.labels" . | nindent 14 }}
+    - ports: [{port: 9191, endPort: {{ include "coordinatord.lastPort" . }}}]
+      {{- with .Values.networkPolicy.from }}
+      from: {{ toJson . }}
+      {{- end }}
+{{- end }}

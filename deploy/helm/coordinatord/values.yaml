@@ -1,0 +1,63 @@
+# Required: an image built from the repository's Dockerfile, with its tag or digest.
+image: ""
+imagePullSecrets: []
+
+# Required: host:port of Kafka's brokers.
+kafkaBrokers: []
+
+# Number of daemons: 1, 3, 5 or 7. A later change also needs `coordinatord cluster add` or `remove`.
+replicas: 3
+
+# Number of broker ports, from 9193. A broker gets the port 9193 + (its id modulo this number).
+brokerPorts: 32
+
+# The port between the daemons needs one of these.
+peer:
+  # Secret with tls.crt, tls.key and ca.crt.
+  tlsSecret: ""
+  # No TLS: only the chart's NetworkPolicy protects the port, if the network plugin enforces it.
+  insecure: false
+
+http:
+  # Secret with the key "token".
+  tokenSecret: ""
+  # Secret with tls.crt and tls.key.
+  tlsSecret: ""
+
+# Further flags of `coordinatord serve`, such as {log-level: debug}. They are stored in a ConfigMap: put passwords into `secrets`.
+settings: {}
+
+# Names of further Secrets, each mounted at /etc/coordinatord/secrets/NAME, for settings that name a file.
+secrets: []
+
+# The Services of the single daemons.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Each daemon advertises POD.DOMAIN to clients. Empty: the name of its Service within the cluster.
+advertiseDomain: ""
+clusterDomain: cluster.local
+
+# Only the daemons may reach the peer port.
+networkPolicy:
+  enabled: true
+  # Who may reach the client ports and HTTP, as in an ingress rule. Empty: anyone.
+  from: []
+
+storage:
+  size: 10Gi
+  # Empty: the default class. The disk's sync latency determines the commit latency.
+  className: ""
+
+resources:
+  requests: {cpu: 500m, memory: 512Mi}
+
+# Keep this above the setting stop-timeout.
+terminationGracePeriodSeconds: 30
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+# Empty: prefer a different machine for each daemon.
+affinity: {}

@@ -1,0 +1,7 @@
+brokerPorts: 3
+peer: {tlsSecret: certificate}
+http: {tlsSecret: certificate, tokenSecret: token}
+settings:
+  # Helm reads numbers as floats, and must not write this one with an exponent.
+  view-cache-bytes: 134217728
+  group.initial.rebalance.delay.ms: 0
