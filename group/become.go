@@ -132,3 +132,6 @@ func (m *Machine) sleepIfIdle(g *awakeGroup) {
 	m.order[last] = nil
 	m.order = m.order[:last]
 }
+
+// markKind tells operators the kind of a listed group, which need not be awake.
+func markKind(listed *event.ListedGroup, im *image.Group) { listed.IsRange = im.IsRange() }

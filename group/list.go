@@ -24,7 +24,7 @@ func (m *Machine) list(l *event.List) {
 				continue
 			}
 			listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String(), Type: classicType}
-			listed.IsRange = im.IsRange()
+			markKind(&listed, im)
 			r.Groups = append(r.Groups, listed)
 		}
 	}
