@@ -44,6 +44,14 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 	require.Subset(t, relativeLinks("README.md", string(readme)), pages)
 }
 
+// Neither the client nor the monitor reports an error, so the manual is the only place to learn the cause.
+func TestSilentFailuresAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/failures.md")
+	require.NoError(t, err)
+	require.Contains(t, string(page), "`group.protocol=consumer`")
+	require.Contains(t, string(page), "`__consumer_offsets`")
+}
+
 func TestBrokenReferencesAreSeen(t *testing.T) {
 	const dir = "docs/" // kept apart from the names, because this file is checked too
 	tree := fstest.MapFS{
