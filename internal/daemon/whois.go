@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -75,7 +76,7 @@ func (p *process) findPartition(ctx context.Context, k *httpapi.Key, key []byte,
 		k.NotFound = "the group does not read the topic"
 		return
 	}
-	places, err := p.keys.Find(ctx, p.directory, k.Topic, key, committed)
+	places, err := p.keys.Find(ctx, time.Now(), p.directory, k.Topic, key, committed)
 	if err != nil {
 		k.NotFound = err.Error()
 		return

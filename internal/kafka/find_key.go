@@ -63,14 +63,14 @@ type keyResult struct {
 // Find returns a place for each partition of a known topic or view in which it met the key, the newest first; without a place, the error
 // says why. It reads backwards from the log ends, for at most 3 s and 64 MiB, and at the offsets in committed (by partition), where a
 // stuck key is.
-func (f *KeyFinder) Find(ctx context.Context, d *Directory, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
+func (f *KeyFinder) Find(ctx context.Context, now time.Time, d *Directory, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
 	bounded, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id, partitions, _ := d.LookupName(topic)
 	q := keyQuestion{id, string(key)}
-	maps.DeleteFunc(f.kept, func(_ keyQuestion, r keyResult) bool { return time.Since(r.at) > searchKept })
+	maps.DeleteFunc(f.kept, func(_ keyQuestion, r keyResult) bool { return now.Sub(r.at) > searchKept })
 	if r, ok := f.kept[q]; ok {
 		return r.places, r.err
 	}
@@ -80,7 +80,7 @@ func (f *KeyFinder) Find(ctx context.Context, d *Directory, topic string, key []
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}
 	s.run(bounded, d, committed)
-	r := keyResult{at: time.Now()}
+	r := keyResult{at: now}
 	r.places = slices.SortedFunc(maps.Values(s.found), func(a, b KeyPlace) int {
 		return cmp.Or(cmp.Compare(b.timestamp, a.timestamp), cmp.Compare(a.Partition, b.Partition))
 	})

@@ -3,6 +3,7 @@ package kafka
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,15 +40,17 @@ func TestKeySearchSparesKafka(t *testing.T) {
 	})
 
 	var f KeyFinder
-	places, err := f.Find(ctx, d, "keys", []byte("stuck"), map[int32]int64{1: 5})
+	var now time.Time
+	places, err := f.Find(ctx, now, d, "keys", []byte("stuck"), map[int32]int64{1: 5})
 	require.NoError(t, err)
 	require.EqualValues(t, 5, places[0].Offset)
 	require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
 
-	for _, reads := range []bool{true, false} {
-		_, err = f.Find(ctx, d, "keys", []byte{}, nil)
+	for _, reads := range []bool{true, false, true} {
+		now = now.Add(searchKept * 2 / 3)
+		_, err = f.Find(ctx, now, d, "keys", []byte{}, nil)
 		require.Error(t, err, "a null key is not the empty key")
-		require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is not repeated")
+		require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
 	}
 
 	id, _, _ := d.LookupName("keys")
@@ -56,6 +59,6 @@ func TestKeySearchSparesKafka(t *testing.T) {
 	require.ErrorIs(t, spent.err, errSearchLimit)
 
 	denied.Store(true)
-	_, err = f.Find(ctx, d, "keys", []byte("other"), nil)
+	_, err = f.Find(ctx, now, d, "keys", []byte("other"), nil)
 	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 }
