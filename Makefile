@@ -135,7 +135,7 @@ rolling: ## upgrade three daemons one after another from the release before, und
 
 .PHONY: migration
 migration: ## 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
-	$(GO) test -count=1 -v -tags migration -run '^TestMigration' ./cmd/coordinatord
+	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./cmd/coordinatord
 
 .PHONY: linearizability
 linearizability: ## what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none

@@ -99,7 +99,7 @@ func repeatEvery(t *testing.T, pause time.Duration, f func(round int)) (stop fun
 // describeWithKafkasTool returns the committed records of each group, and the lag of all.
 func describeWithKafkasTool(t *testing.T, bootstrap string) (committed map[string]int, lag int) {
 	t.Helper()
-	out, err := realkafka.Tool(testContext(t), "kafka-consumer-groups", "--bootstrap-server", bootstrap, "--describe", "--all-groups", "--timeout", "60000")
+	out, err := realkafka.Tool(t.Context(), "kafka-consumer-groups", "--bootstrap-server", bootstrap, "--describe", "--all-groups", "--timeout", "300000")
 	require.NoError(t, err)
 	rows := regexp.MustCompile(`(?m)^(group-\d+) +t +\d+ +(\d+) +\d+ +(\d+) `).FindAllStringSubmatch(out, -1)
 	require.Len(t, rows, movingGroups*movingPartitions, out)

@@ -170,6 +170,14 @@ func TestAdoption(t *testing.T) {
 		require.NoError(t, err)
 		return resp.Groups[0]
 	}
+	kafka.commit("transactional", "t", 2)
+	_, err = (&kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "transactional", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+		Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}},
+	}}}).RequestWith(testContext(t), raw)
+	require.NoError(t, err)
+	kafka.commit("transactional", "t", 3)
+	require.EqualValues(t, 2, daemon.offset("transactional"), "a transactional commit adopts first, whatever becomes of it")
+
 	kafka.commit("deleted", "t", 7)
 	require.EqualValues(t, 7, fetch("deleted").Topics[0].Partitions[0].Offset)
 	daemon.remove("deleted")
