@@ -272,10 +272,10 @@ class Member:
     def tend(self):
         """Sends a heartbeat and commits, if it is time for it. Tells whether to go on with what is held."""
         if time.monotonic() >= self.next_beat:
-            self.next_beat = time.monotonic() + self.args.heartbeat_ms / 1000
             self.ask_group(12, 2, self.identity)
             if self.held:
                 self.commit()
+            self.next_beat = time.monotonic() + self.args.heartbeat_ms / 1000  # from now, or slow commits would leave no time for records
         return self.joined and not self.stopping and time.monotonic() < self.alive_until
 
     def run(self):

@@ -8,6 +8,7 @@ import math
 import pathlib
 import struct
 import unittest
+from unittest import mock
 
 import range_member
 from range_member import Range
@@ -185,6 +186,13 @@ class Member(unittest.TestCase):
         self.assertEqual([], self.process(batch(4, [b"a"])))
         self.assertEqual(commit({"ranges": [{"lo": 0, "hi": TOP, "lease": 10, "offset": 4, "release": True, "reset": False, "leader_epoch": -1}]}), self.commit())
         self.assertEqual([], self.member.held[0])
+
+    def test_a_slow_commit_leaves_time_for_records(self) -> None:
+        self.hold((0, TOP, math.inf, 0))
+        self.member.next_beat, self.member.ask_group, self.member.commit = 0.0, mock.Mock(), mock.Mock()
+        with mock.patch("time.monotonic", lambda: 5.0 * self.member.commit.call_count):
+            self.member.tend(), self.member.tend()
+        self.member.commit.assert_called_once()
 
     def test_a_removed_member_holds_nothing(self):
         self.hold((0, TOP, math.inf, 0))
