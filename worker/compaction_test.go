@@ -37,11 +37,9 @@ func write(t *testing.T, kafka, key string, value []byte) {
 // TestCompactionBeforeAnOpenTransaction: what can be read of the log under read_committed is batches that compaction has
 // emptied, and nothing else as long as a transaction is open. The low watermark does not wait for its end.
 func TestCompactionBeforeAnOpenTransaction(t *testing.T) {
-	if os.Getenv("COORDINATORD_KAFKA") == "" {
+	if !withKafka {
 		t.Skip("starts Apache Kafka, fetched from Maven Central: set COORDINATORD_KAFKA=1, as make interop does")
 	}
-	t.Setenv("COORDINATORD_KAFKA", "")
-	require.NoError(t, os.Unsetenv("COORDINATORD_KAFKA")) // the daemon knows no such setting
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	cluster, err := realkafka.Start(ctx, realkafka.Options{Brokers: 1, Heap: "512m", Dir: t.TempDir(), Properties: map[string]string{

@@ -30,7 +30,11 @@ var daemonBinary = sync.OnceValues(func() (string, error) {
 
 var buildDir string
 
+// withKafka enables the tests that start Apache Kafka.
+var withKafka = os.Getenv("COORDINATORD_KAFKA") != ""
+
 func TestMain(m *testing.M) {
+	_ = os.Unsetenv("COORDINATORD_KAFKA") // The daemon knows no such setting.
 	code := m.Run()
 	if buildDir != "" {
 		_ = os.RemoveAll(buildDir)

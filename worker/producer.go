@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,8 @@ func (c *Client) newProducer(ctx context.Context) (*producer, error) {
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
 	p := &producer{name: c.cfg.transactionalID()}
-	cl, err := c.newClient(kgo.TransactionalID(p.name), kgo.TransactionTimeout(c.cfg.TransactionTimeout), kgo.MaxVersions(versions), kgo.WithHooks(p))
+	cl, err := c.newClient(kgo.TransactionalID(p.name), kgo.TransactionTimeout(c.cfg.TransactionTimeout), kgo.MaxVersions(versions), kgo.WithHooks(p),
+		kgo.MetadataMinAge(250*time.Millisecond)) // With the default of 5 s, a change of leader could use up the timeout.
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +101,7 @@ func (p *producer) write(ctx context.Context, records []*kgo.Record) error {
 	}
 	for _, result := range p.cl.ProduceSync(ctx, records...) {
 		if result.Err != nil {
-			return fmt.Errorf("producing to %q: %w", result.Record.Topic, errors.Join(ctx.Err(), result.Err))
+			return fmt.Errorf("producing to %q: %w", result.Record.Topic, cmp.Or(ctx.Err(), result.Err))
 		}
 	}
 	return nil
@@ -166,6 +168,9 @@ func (p *producer) abort(ctx context.Context, through *kgo.Client, timeout time.
 func retrying(ctx context.Context, request func() error) error {
 	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 250*time.Millisecond) {
 		err := request()
+		if err != nil && ctx.Err() != nil {
+			return ctx.Err() // and not that the client was closed because of it
+		}
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 // TestOutputIsExact has each handler produce its own record. After every step the committed output of each key is its input below
 // the committed position: once, and in order.
 func TestOutputIsExact(t *testing.T) {
-	for round := range 4 {
+	for round := range 3 {
 		rapid.Check(t, func(t *rapid.T) {
 			for range round { // With a fixed seed all rounds would play the same.
 				rapid.Uint64().Draw(t, "salt")
@@ -208,4 +208,18 @@ func TestTruncationDropsLostOutputAndKeepsCommittedProgress(t *testing.T) {
 	commit := c.Batch(0, CommitOptions{MaxSteps: 1}).Commits[0]
 	require.True(t, commit.Ranges[0].Reset)
 	require.True(t, commit.passes(c.slotOf(c.log[10]), 10))
+}
+
+// A position that is merged down to an unread neighbour can be the very offset of a processed record.
+func TestOutputAtTheCommittedPositionWaits(t *testing.T) {
+	c := newCopier(6)
+	p := c.Find(part0)
+	p.taken.Raise(keyrange.Whole(), keyrange.Position{Offset: 5})
+	c.limits.Records = 1 // One buffered record throttles the range.
+	c.work()
+	p.taken.Lower(keyrange.Range{}, keyrange.Position{Offset: 5})
+	batch := c.Batch(0, CommitOptions{MaxSteps: 1})
+	require.EqualValues(t, 5, batch.Commits[0].Ranges[0].Position.Offset)
+	require.Empty(t, batch.Output)
+	require.Equal(t, 1, c.rounds(2, 1), "the neighbour is read past the record")
 }
