@@ -67,6 +67,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
+	$(MAKE) interop-worker
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
 ifneq ($(INTEROP),quick)
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
@@ -75,6 +76,12 @@ ifneq ($(INTEROP),quick)
 	cd interop && $(GO) run ./differential/cmd/differential --target follower
 	cd interop && $(GO) run ./differential/cmd/differential selftest
 endif
+
+.PHONY: interop-worker
+interop-worker: ## exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); Python's types
+	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
+	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
 
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)

@@ -132,6 +132,12 @@ func (p *pipeline) read(topic string) map[string][]string {
 	return got
 }
 
+// lowWatermark returns the committed offset of partition 0, or 0 if it cannot be had.
+func (p *pipeline) lowWatermark() int64 {
+	offsets, _ := kadm.NewClient(p.cl).FetchOffsets(p.t.Context(), p.name)
+	return offsets[p.name][0].At
+}
+
 // verify waits until all input is committed, and requires its output once and in order.
 func (p *pipeline) verify() {
 	p.t.Helper()
@@ -161,6 +167,7 @@ type tripwire struct {
 	cable
 	at      atomic.Pointer[cutPoint]
 	tripped atomic.Bool
+	brief   atomic.Bool // only the one connection breaks
 }
 
 func (w *tripwire) option() kgo.Opt {
@@ -174,7 +181,7 @@ func (w *tripwire) option() kgo.Opt {
 }
 
 func (w *tripwire) trip() (int, error) {
-	w.set(true)
+	w.set(!w.brief.Load())
 	w.tripped.Store(true)
 	return 0, io.EOF
 }

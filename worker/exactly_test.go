@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,11 +56,19 @@ func TestExactlyOnceOnKafka(t *testing.T) {
 	run("hung key and dead letter", 1, (*pipeline).hungKeyAndDeadLetter)
 	run("open transaction of a neighbour", 1, (*pipeline).openNeighbour)
 	run("refused output", 1, (*pipeline).refusedOutput)
+	run("repeated EndTxn", 1, (*pipeline).repeatedEnd)
 	run("missing topic", 1, (*pipeline).missingTopic)
 	for _, at := range cutPoints {
 		run("cut off "+at.String(), 1, func(p *pipeline) { p.cutOff(at) })
 		run("static member killed "+at.String(), 1, func(p *pipeline) { p.restartStatic(at) })
 	}
+}
+
+func TestExactlyOnceOnTheStandIn(t *testing.T) {
+	t.Parallel()
+	d := newDev(t, "t:1")
+	newPipeline(t, d, 1).cutOff(cutPoint{key: kmsg.EndTxn, after: true})
+	newPipeline(t, d, 1).hungKeyAndDeadLetter()
 }
 
 func TestExactlyOnceNeedsADaemonWithTransactions(t *testing.T) {
@@ -113,6 +122,24 @@ func (p *pipeline) cutOff(at cutPoint) {
 	w.wire.set(false)
 	p.feed(keys(60, 30)...)
 	p.verify()
+}
+
+// repeatedEnd requires a new epoch after EndTxn was sent twice, so that a late copy cannot end the next transaction.
+func (p *pipeline) repeatedEnd() {
+	cfg := p.member("a")
+	cfg.SessionTimeout, cfg.TransactionTimeout = time.Minute, time.Minute
+	w := p.startWired(cfg)
+	epoch := func() int16 {
+		p.feed("k")
+		p.verify()
+		described, err := kadm.NewClient(p.cl).DescribeTransactions(p.t.Context(), cfg.transactionalID())
+		require.NoError(p.t, err)
+		return described[cfg.transactionalID()].ProducerEpoch
+	}
+	before := epoch()
+	w.wire.brief.Store(true)
+	p.cut(w, cutPoint{key: kmsg.EndTxn, after: true})
+	require.Greater(p.t, epoch(), before)
 }
 
 // restartStatic has timeouts longer than the test waits: the successor has to end the open transaction.
@@ -265,7 +292,11 @@ func (p *pipeline) python() *exec.Cmd {
 	cmd.Stdout, cmd.Stderr = &lines, p.t.Output()
 	require.NoError(p.t, cmd.Start())
 	p.t.Cleanup(func() { _ = cmd.Wait() })
-	p.feedUntil("Python handles records", func() bool { return lines.Load() > 100 })
+	for deadline := time.Now().Add(time.Minute); lines.Load() == 0; { // A neighbour may take the input before the member has joined.
+		require.True(p.t, time.Now().Before(deadline), "Python handles no records")
+		p.feed(keys(200, 50)...)
+		p.until("somebody handles the input", func() bool { return lines.Load() > 0 || p.lowWatermark() == p.ends[0] })
+	}
 	return cmd
 }
 
@@ -276,7 +307,8 @@ func (p *pipeline) besidePython() {
 	py := p.python()
 	p.verify() // by Python alone
 	c := start(p.t, p.member("go"))
-	p.feedUntil("Python releases ranges", func() bool { return len(c.Status().Ranges) > 0 })
+	p.feed(keys(200, 50)...)
+	p.until("Python releases ranges", func() bool { return len(c.Status().Ranges) > 0 })
 	for range 3 {
 		require.NoError(p.t, py.Process.Kill())
 		py = p.python()
