@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// told is what clients are told, by one daemon: host:port by broker id.
+// told is what clients are told, by one daemon: host:port by broker id, without aliases.
 func (c *trio) told(id int) map[int32]string {
 	c.t.Helper()
 	client := kafkaClient(c.t, c.daemons[id-1].bootstrap)
@@ -26,7 +26,9 @@ func (c *trio) told(id int) map[int32]string {
 	require.NoError(c.t, err)
 	out := map[int32]string{}
 	for _, b := range resp.Brokers {
-		out[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		if b.NodeID < 1_000_000_000 {
+			out[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		}
 	}
 	return out
 }
