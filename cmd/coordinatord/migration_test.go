@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -50,8 +51,8 @@ func (s groupSide) commit(group, topic string, byPartition ...int64) {
 // offset returns what a group has of t-0; -1: nothing.
 func (s groupSide) offset(group string) int64 {
 	fetched, err := s.FetchOffsets(testContext(s.t), group)
-	if err != nil {
-		assert.ErrorIs(s.t, err, kerr.GroupIDNotFound)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		s.t.Errorf("the offsets of %s: %v", group, err)
 	}
 	if o, ok := fetched.Lookup("t", 0); ok {
 		return o.At

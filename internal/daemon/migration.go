@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/migrate"
 )
 
@@ -63,6 +64,7 @@ func (p *process) followMigration(im *nodes.Image) {
 func (p *process) newBridge(registry *registry) *migrate.Bridge {
 	return migrate.New(migrate.Config{
 		Directory: p.directory,
+		Clock:     coordinator.SystemClock{},
 		Adopts:    func() bool { return p.cfg.Migration.Adopt || p.migration.othersAdopt.Load() },
 		Mirrors:   func() bool { return p.cfg.Migration.Mirror || p.migration.othersMirror.Load() },
 		Upgraded: func() error {

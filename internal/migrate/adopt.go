@@ -19,6 +19,7 @@ import (
 // Config is what adoption and the mirror work with. All fields are required.
 type Config struct {
 	Directory *kafka.Directory
+	Clock     coordinator.Clock
 	// Adopts and Mirrors say what is switched on at present. Adopts is called for many requests and must be cheap.
 	Adopts, Mirrors func() bool
 	// Upgraded returns an error while a daemon of the cluster does not know the records of links.
@@ -66,7 +67,7 @@ func (b *Bridge) Adopted(group string) {
 // Offsets implements [coordinator.Adopter].
 func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
 	// A request that waits for Kafka holds up its connection, so after a timeout the next requests fail at once.
-	if at := b.timedOut.Load(); at != nil && time.Since(*at) < kafka.AskPauseShort {
+	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < kafka.AskPauseShort {
 		return nil, b.postpone(names[0], errKafkaSilent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)
@@ -76,7 +77,7 @@ func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Us
 		topics, err := b.adoptable(ctx, g, use)
 		if err != nil {
 			if ctx.Err() != nil {
-				b.timedOut.Store(new(time.Now()))
+				b.timedOut.Store(new(b.cfg.Clock.Now()))
 			}
 			return nil, b.postpone(name, err)
 		}

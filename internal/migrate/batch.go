@@ -132,8 +132,8 @@ func (m *Mirror) expired(j *job, onKafka *Group) bool {
 	switch {
 	case j.Exists || onKafka == nil || onKafka.Err != nil || onKafka.Exists:
 	case !counting:
-		m.unused[j.Name] = time.Now()
-	case time.Since(since) < keepUnused:
+		m.unused[j.Name] = m.cfg.Clock.Now()
+	case m.cfg.Clock.Now().Sub(since) < keepUnused:
 		m.unused[j.Name] = since
 	default:
 		return true

@@ -42,18 +42,17 @@ func (b *Bridge) Mirror(loop *coordinator.Loop) *Mirror {
 
 // Run works until ctx ends.
 func (m *Mirror) Run(ctx context.Context) {
-	ticker := time.NewTicker(m.cfg.Interval)
-	defer ticker.Stop()
-	for rounds := 0; ; rounds++ {
+	for rounds := 0; ctx.Err() == nil; rounds++ {
+		due, stop := m.cfg.Clock.NewTimer(m.cfg.Interval)
 		select {
-		case <-ticker.C:
+		case <-due:
 			m.round(ctx, rounds%sweepRounds == 0)
 		case done := <-m.flush:
 			m.round(ctx, false)
 			close(done)
 		case <-ctx.Done():
-			return
 		}
+		stop()
 		m.setGauges()
 	}
 }
@@ -88,7 +87,7 @@ func (m *Mirror) round(ctx context.Context, sweep bool) {
 		m.reset()
 		return
 	}
-	now := time.Now()
+	now := m.cfg.Clock.Now()
 	for _, name := range changed {
 		if _, ok := m.pending[name]; !ok {
 			m.pending[name] = now
@@ -137,7 +136,7 @@ func (m *Mirror) account(j *job) {
 func (m *Mirror) setGauges() {
 	var delay time.Duration
 	for _, since := range m.pending {
-		delay = max(delay, time.Since(since))
+		delay = max(delay, m.cfg.Clock.Now().Sub(since))
 	}
 	m.metrics.delay.Set(delay.Seconds())
 	m.metrics.pending.Set(float64(len(m.pending)))

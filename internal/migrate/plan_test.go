@@ -101,7 +101,7 @@ func TestFold(t *testing.T) {
 
 func TestALinkStaysWhileEitherSideHasTheGroup(t *testing.T) {
 	expired := func(age time.Duration, exists bool, onKafka *Group) bool {
-		m := &Mirror{unused: map[string]time.Time{"g": time.Now().Add(-age)}}
+		m := &Mirror{Bridge: &Bridge{cfg: Config{Clock: coordinator.SystemClock{}}}, unused: map[string]time.Time{"g": time.Now().Add(-age)}}
 		return m.expired(&job{LinkedGroup: &coordinator.LinkedGroup{Name: "g", Exists: exists}}, onKafka)
 	}
 	require.True(t, expired(keepUnused, false, &Group{}))
