@@ -16,7 +16,7 @@ import (
 // TestAFrameThatClaimsToHaveAppliedMoreThanItWasToldFreesNoMore than one that tells the truth.
 func TestAFrameThatClaimsToHaveAppliedMoreThanItWasToldFreesNoMore(t *testing.T) {
 	freed := func(lease keyrange.Lease) int {
-		c := &composer{r: &image.RangeUpdate{}, omittedBy: make(map[string]int)}
+		c := &composer{im: &image.Group{}, r: &image.RangeUpdate{}, omittedBy: make(map[string]int)}
 		re := &rejoining{
 			in:     &joining{Join: event.Join{Range: &event.RangeSubscription{Applied: 1 << 62}}, id: "a"},
 			before: &image.RangeMember{Applied: 5, Workers: []image.WorkerImage{{Number: 1}}},

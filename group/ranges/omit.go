@@ -61,7 +61,18 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 			}
 		}
 		unlisted(in.held[heldKey{key.topic, key.partition}], r, owner.Lease, free)
+	case c.im.Undecided(key.topic, key.partition, r) && !listsAny(in.Range.Held, key, r):
+		// The member has missed the new lease and dropped the range. Its sync would start it below what its transaction may commit.
+		// If the frame was only delayed, the loss of the lease fences the member's next transaction.
+		free(r)
 	}
+}
+
+// listsAny tells whether any slot of r is held, under whichever lease.
+func listsAny(held []event.HeldRange, key partKey, r keyrange.Range) bool {
+	return slices.ContainsFunc(held, func(h event.HeldRange) bool {
+		return h.Partition == key.partition && h.Topic == key.topic && !h.Range.Overlap(r).Empty()
+	})
 }
 
 // unlisted calls f for the parts of r that are not held under the lease; the ranges are ascending.

@@ -363,3 +363,27 @@ func TestOperatorsResetWinsOverStagedRanges(t *testing.T) {
 	a.endTxn(image.TxnCommitted)
 	require.EqualValues(t, 3, w.frontierAt(slot))
 }
+
+func TestX6RejoinWithNothingHeldWaitsForTheVerdict(t *testing.T) {
+	for _, unheardLease := range []bool{false, true} {
+		w := newRangeWorld(t, rangeConfig(), 1)
+		a, b := w.worker("a"), w.worker("b")
+		a.rejoin()
+		b.rejoin()
+		w.pass(2 * w.Config.RebalancePause)
+		a.rejoin()
+		slot := a.entries(0, 0, false, draining)[0].Range.Lo
+		a.mustStage(50)
+		b.leave()
+		if unheardLease { // the range returns under a new lease, and the answer is lost
+			a.join()
+			w.do(a.syncEvent())
+		}
+		a.has = nil
+		a.rejoin()
+		require.EqualValues(t, -1, a.startAt(slot), "unheard lease: %t", unheardLease)
+		a.endTxn(image.TxnCommitted)
+		w.settle(a)
+		require.EqualValues(t, 50, a.startAt(slot))
+	}
+}
