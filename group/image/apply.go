@@ -43,7 +43,7 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 	case *TxnStage:
 		o = st.applyTxnStage(r)
 	case *TxnEnd:
-		o = st.applyTxnEnd(r)
+		st.applyTxnEnd(r)
 	case *GroupImage:
 		st.applyImage(r)
 	}

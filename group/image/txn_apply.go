@@ -126,7 +126,7 @@ func stagedPartition(topic string, id TopicID, c *RangePartition) StagedPartitio
 	return p
 }
 
-func (st *State) applyTxnEnd(r *TxnEnd) Outcome {
+func (st *State) applyTxnEnd(r *TxnEnd) {
 	verdicts := make(map[Txn]Verdict, len(r.Decisions))
 	for _, d := range r.Decisions {
 		verdicts[d.Txn] = d.Verdict
@@ -146,7 +146,6 @@ func (st *State) applyTxnEnd(r *TxnEnd) Outcome {
 			st.keepStaged(im, open)
 		}
 	}
-	return Outcome{}
 }
 
 // commitStaged makes staged offsets count. They overtake the undecided ones that were staged earlier.

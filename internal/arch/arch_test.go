@@ -25,7 +25,7 @@ var allowed = map[string][]string{
 	"group/image":                  {"group/internal/build", "internal/codec", "internal/consumerproto", "internal/kafka/view", "internal/plant", "keyrange"},
 	"group/internal/build":         {},
 	"group/internal/grouptest":     {"group", "group/event", "group/image"},
-	"group/internal/kind":          {"assignment", "group/event", "group/image"},
+	"group/internal/kind":          {"assignment", "group/event", "group/image", "keyrange"},
 	"group/ranges":                 {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"internal/codec":               {},
 	"internal/consumerproto":       {},

@@ -367,9 +367,9 @@ func (m *plainMember) committed(r *event.CommitResult, parts []*consumed, at []i
 func (m *plainMember) depart() bool { return m.ready() }
 
 // rewind goes back by so many records where it can, and says so at once.
-func (m *plainMember) rewind(by int64) bool {
+func (m *plainMember) rewind(by int64) {
 	if m.stand != settled || m.out || m.running != nil || m.inTxn {
-		return false
+		return
 	}
 	rewound := false
 	for _, c := range m.parts {
@@ -382,7 +382,6 @@ func (m *plainMember) rewind(by int64) bool {
 		m.w.stats.add(Rewind)
 		m.sendCommit()
 	}
-	return rewound
 }
 
 func (m *plainMember) reads(p *partition) bool {
