@@ -21,10 +21,12 @@ type transactions struct {
 func (l *Loop) startTransactions() {
 	wake := func(time.Time) { l.txns.due = true }
 	l.txns.Tracker = txn.New(l.ctx, txn.Config{
-		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Logger: l.cfg.Logger,
+		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Clock: l.cfg.Clock, Logger: l.cfg.Logger,
 		Wake: func() { l.do(wake) }, Failed: l.cfg.Metrics.txns.failed.Inc,
 	})
-	l.done.Go(l.txns.Run)
+	if l.cfg.Transactions != nil {
+		l.done.Go(l.txns.Run)
+	}
 }
 
 // serveTxnCommit has Kafka confirm the transaction of a commit, on the caller's goroutine, and passes the commit to the loop.

@@ -67,7 +67,7 @@ func (t *Tracker) position(partition int32) int64 {
 // awaitReader returns an error unless the transaction's marker can be read: offsets that nothing decides would block their partitions.
 func (t *Tracker) awaitReader(ctx context.Context, txn *image.Txn) error {
 	t.mu.Lock()
-	r := t.follow(txn.Partition, txn.Floor, time.Now())
+	r := t.follow(txn.Partition, txn.Floor, t.cfg.Clock.Now())
 	t.mu.Unlock()
 	select {
 	case <-r.tried:

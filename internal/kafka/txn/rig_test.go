@@ -107,11 +107,16 @@ var input = coordinator.Topic{Name: "in", ID: image.TopicID{1}, Partitions: 1}
 
 type oneTopic struct{}
 
-func (oneTopic) ByName(name string) (coordinator.Topic, bool)           { return input, name == input.Name }
-func (oneTopic) ByID(id image.TopicID) (coordinator.Topic, bool)        { return input, id == input.ID }
-func (oneTopic) Fresh(string, time.Duration) bool                       { return true }
-func (oneTopic) Ask(context.Context, []string, []image.TopicID) error   { return nil }
-func (oneTopic) Gone(context.Context, image.TopicID) (bool, error)      { return false, nil }
+func (oneTopic) ByName(name string) (coordinator.Topic, bool) { return input, name == input.Name }
+
+func (oneTopic) ByID(id image.TopicID) (coordinator.Topic, bool) { return input, id == input.ID }
+
+func (oneTopic) Fresh(string, time.Duration) bool { return true }
+
+func (oneTopic) Ask(context.Context, []string, []image.TopicID) error { return nil }
+
+func (oneTopic) Gone(context.Context, image.TopicID) (bool, error) { return false, nil }
+
 func (oneTopic) List(context.Context, []event.Ask) []event.ListedOffset { return nil }
 
 type reply chan kmsg.Response

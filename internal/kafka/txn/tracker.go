@@ -11,12 +11,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Config says what a [Tracker] works with. All fields are required.
 type Config struct {
 	Kafka Kafka
+	Clock kafka.Clock
 	// Version returns the transaction.version that every daemon serves: 0 (none), 1 or 2.
 	Version func() int16
 	// Wake asks for a call of [Tracker.Decide]. It must not block.
@@ -64,13 +66,13 @@ func New(ctx context.Context, cfg Config) *Tracker {
 
 // Run does the periodic work. It returns when the context and all goroutines of the tracker have ended.
 func (t *Tracker) Run() {
-	ticker := time.NewTicker(tickEvery)
-	defer ticker.Stop()
 	for {
+		fired, stop := t.cfg.Clock.NewTimer(tickEvery)
 		select {
-		case <-ticker.C:
-			t.tick(time.Now())
+		case <-fired:
+			t.tick(t.cfg.Clock.Now())
 		case <-t.ctx.Done():
+			stop()
 			t.Resign()
 			t.running.Wait()
 			return
@@ -103,7 +105,7 @@ func (t *Tracker) Resign() {
 // that are due. They belong into one record. A verdict is repeated after a second if its transaction is still staged; fresh lists
 // those that are given for the first time. Decide does not wait for Kafka.
 func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []image.Verdict) {
-	now := time.Now()
+	now := t.cfg.Clock.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.track(staged, now)
@@ -180,9 +182,9 @@ func (t *Tracker) failed(message string, err error) {
 	}
 	t.cfg.Failed()
 	t.mu.Lock()
-	due := time.Since(t.warned[message]) >= warnEvery
+	due := t.cfg.Clock.Now().Sub(t.warned[message]) >= warnEvery
 	if due {
-		t.warned[message] = time.Now()
+		t.warned[message] = t.cfg.Clock.Now()
 	}
 	t.mu.Unlock()
 	if due {

@@ -23,7 +23,7 @@ const requestTimeout = 10 * time.Second
 func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(client.Context(), requestTimeout)
 	defer cancel()
-	_, err := kadm.NewClient(client).CreateTopic(ctx, 1, -1, map[string]*string{"kfake.is_internal": kmsg.StringPtr("true")}, txn.OffsetsTopic)
+	_, err := kadm.NewClient(client).CreateTopic(ctx, 1, -1, map[string]*string{"kfake.is_internal": new("true")}, txn.OffsetsTopic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("the Kafka stand-in cannot create %s: %w", txn.OffsetsTopic, err)
 	}
