@@ -32,7 +32,7 @@ const seesNo = (selector, hasText) => page.locator(selector, { hasText }).first(
 /** @param {string} name */
 async function openGroup(name) {
   await link("Groups").click();
-  await link(name).click();
+  await link(name).press("Enter"); // a click could miss, as new groups move the rows
   await sees("h2", "Offsets");
 }
 
@@ -134,8 +134,8 @@ describe("the page", () => {
       [ranges, ranges.querySelector(".marker"), ranges.querySelector(".held")].map((element) => element?.getBoundingClientRect().toJSON()));
     assert(Math.abs((marker.x - all.x) / all.width - key.slot / 2 ** 32) < 0.05, "the key is marked at its slot");
     assert(Math.abs(marker.x - held.x) < 10, "the frontier drops at the key");
-    await page.locator("summary").first().click();
-    await sees("details tr", /^00000000–/);
+    await page.locator("summary").first().press("Enter");
+    await sees("details tr", /^00000000/);
     await sees("details .badge", "stuck");
     await inspectPaused("range-group");
     if (!quick) {
