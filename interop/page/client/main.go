@@ -18,11 +18,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/worker"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/worker"
 )
 
 func main() {
