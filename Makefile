@@ -199,6 +199,7 @@ clean: ## remove what was built and installed
 ci: ## what CI runs
 	$(MAKE) lint
 	$(MAKE) deploy
+	$(MAKE) page PAGE=quick
 	$(MAKE) sim
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
