@@ -68,6 +68,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
 	$(MAKE) interop-worker
+	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
 ifneq ($(INTEROP),quick)
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
@@ -81,7 +82,13 @@ endif
 interop-worker: ## exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
+	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
+
+.PHONY: exactly-once
+exactly-once: KILLS = 200
+exactly-once: ## transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, 13 kills)
+	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
 
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)

@@ -1,0 +1,47 @@
+"""Exactly-once driver of confluent-kafka (librdkafka). Package exactlyonce describes its contract."""
+
+import sys
+from contextlib import closing
+
+import confluent_kafka as ck
+
+
+def transform(bootstrap: str, source: str, output: str, group: str, name: str) -> None:
+    common = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 1000}
+    transactional_id = f"{group}/{name}"
+    producer = ck.Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": 10000})
+    producer.init_transactions()
+    config = {**common, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
+              "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
+    if name == "static":
+        config["group.instance.id"] = name
+    batch: list[ck.Message] = []
+    with closing(ck.Consumer(config)) as consumer:
+        # The assignor is eager: after a rebalance, every partition resumes at its committed offset.
+        consumer.subscribe([source], on_revoke=lambda _consumer, _partitions: batch.clear())
+        while True:
+            message = consumer.poll(0 if batch else 1)
+            if message is not None and message.error():
+                print(message.error(), file=sys.stderr)
+            elif message is not None:
+                batch.append(message)
+            elif batch:
+                producer.begin_transaction()
+                for m in batch:
+                    producer.produce(output, key=m.key(), value=b"#" + m.value())
+                producer.flush()
+                ends = {m.partition(): ck.TopicPartition(source, m.partition(), m.offset() + 1) for m in batch}
+                producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata())
+                print("staged", transactional_id, flush=True)
+                input()
+                producer.commit_transaction()
+                batch.clear()
+
+
+if __name__ == "__main__":
+    while True:
+        try:
+            transform(*sys.argv[1:])
+        except ck.KafkaException as error:
+            print("starting over:", error, file=sys.stderr)
+            print("failed", flush=True)

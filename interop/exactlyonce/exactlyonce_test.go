@@ -1,0 +1,142 @@
+package exactlyonce
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/interop/suite"
+)
+
+var (
+	kills   = flag.Int("kills", 200, "kill at least this many clients, daemons and brokers in all; ignored with -short")
+	seed    = flag.Uint64("seed", 1, "seed of the delays of kills")
+	version = flag.String("transaction-version", "1", "the daemons' --transaction-version")
+	keep    = flag.Bool("keep", false, "keep the logs and data of a run that passes")
+)
+
+// A library is a client library with its driver.
+type library struct {
+	name       string
+	program    []string
+	perMille   int      // of all kills, for each of its rows; a JVM is slow to start and gets few
+	inputs     []string // one row for each; with -short only for the first
+	shortKills int
+}
+
+func libraries(t *testing.T) []library {
+	t.Helper()
+	java, err := suite.Java(t.Context(), "interop/drivers/java/Transform.java")
+	require.NoError(t, err)
+	// A killed JVM leaves its copy of RocksDB's library behind.
+	java = slices.Clip(slices.Insert(java, 1, "-Djava.io.tmpdir="+t.TempDir(), "-Dorg.apache.logging.log4j.level=WARN"))
+	python, err := suite.Venv(t.Context())
+	require.NoError(t, err)
+	script, err := filepath.Abs("../drivers/python/transform.py")
+	require.NoError(t, err)
+	golang := filepath.Join(t.TempDir(), "transform")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", golang, "../drivers/transform").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return []library{
+		{"java", append(java, "plain"), 45, []string{topic, view}, 1},
+		{"streams", append(java, "streams"), 30, []string{view, topic}, 1},
+		{"franz-go", []string{golang, "franz-go"}, 150, []string{view, topic}, 3},
+		{"librdkafka", []string{python, script}, 135, []string{topic, view}, 3},
+		{"worker", []string{golang, "worker"}, 150, []string{topic}, 3}, // A range group cannot read views.
+	}
+}
+
+// share returns a share of all kills, rounded up.
+func share(perMille int) int { return (*kills*perMille + 999) / 1000 }
+
+func (g *rig) rows(ctx context.Context, libraries []library) (rows []*row) {
+	for _, l := range libraries {
+		inputs, planned := l.inputs, share(l.perMille)
+		if testing.Short() {
+			inputs, planned = l.inputs[:1], l.shortKills
+		}
+		for _, input := range inputs {
+			r := &row{
+				rig: g, tally: tally{planned: planned}, name: l.name + "-on-" + input, input: input, program: l.program,
+				judge: newJudge(g.keys, l.name == "streams"), drained: make(chan struct{}),
+			}
+			g.createTopic(ctx, r.name)
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+func TestExactlyOnceUnderKills(t *testing.T) {
+	require.Positive(t, *kills, "-kills")
+	size, daemons, brokers := 3, tally{planned: share(115)}, tally{planned: share(15)}
+	if testing.Short() {
+		size, daemons, brokers = 1, tally{planned: 2}, tally{}
+	}
+	drivers := libraries(t)
+	g := startRig(t, size)
+	ctx, fail := context.WithCancelCause(t.Context())
+	defer fail(nil)
+	g.fail = fail
+	rows := g.rows(ctx, drivers)
+
+	var (
+		feeder, killers     sync.WaitGroup
+		killed              atomic.Bool
+		rounds, clientKills int
+	)
+	g.spawn(&feeder, "input", func() (err error) {
+		rounds, err = g.feed(ctx, &killed)
+		return err
+	})
+	for i, r := range rows {
+		clientKills += r.planned
+		g.spawn(&g.background, r.name, func() error { return r.read(ctx) })
+		g.spawn(&killers, r.name, func() error { return r.killMembers(ctx, rand.New(rand.NewPCG(*seed, uint64(i)))) })
+	}
+	g.spawn(&killers, "daemons", func() error { return g.killServers(ctx, &daemons, clientKills, g.chooseDaemon) })
+	g.spawn(&killers, "brokers", func() error { return g.killServers(ctx, &brokers, clientKills, g.chooseBroker) })
+	killers.Wait()
+	killed.Store(true)
+	feeder.Wait()
+	for _, r := range rows {
+		g.spawn(&g.background, r.name, func() error {
+			defer r.stop()
+			return r.finish(ctx, rounds)
+		})
+	}
+	g.background.Wait()
+
+	total := printTable(rows, daemons, brokers)
+	require.NoError(t, context.Cause(ctx))
+	if !testing.Short() {
+		require.GreaterOrEqual(t, total.kills, *kills)
+	}
+	fmt.Printf("Every output has each of the %d input records exactly once, in the order of its key.\n", rounds*keyCount)
+}
+
+func printTable(rows []*row, daemons, brokers tally) (total tally) {
+	const format = "%-20s %6v %18v %14v\n"
+	fmt.Printf(format, "killed", "kills", "on staged offsets", "client errors")
+	line := func(name string, t tally, failures any) {
+		fmt.Printf(format, name, t.kills, t.hits, failures)
+		total.kills += t.kills
+		total.hits += t.hits
+	}
+	for _, r := range rows {
+		line(r.name, r.tally, r.failures.Load())
+	}
+	line("daemons", daemons, "")
+	line("brokers", brokers, "")
+	fmt.Printf(format, "total", total.kills, total.hits, "")
+	return total
+}
