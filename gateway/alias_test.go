@@ -29,7 +29,7 @@ func TestAliases(t *testing.T) {
 		c := dialAs(t, s, software)
 		brokers := c.ask(2, newMetadata()).(*kmsg.MetadataResponse).Brokers
 		want := brokers[len(brokers)-1]
-		require.Equal(t, brokers[0].Port, want.Port)
+		require.Equal(t, want.Port, brokers[0].Port)
 		for kind := range int8(2) { // groups, transactions
 			one := c.ask(3, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorType: kind, CoordinatorKey: "k"}).(*kmsg.FindCoordinatorResponse)
 			many := c.ask(4, &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: kind, CoordinatorKeys: []string{"k"}}).(*kmsg.FindCoordinatorResponse)
