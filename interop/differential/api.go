@@ -18,6 +18,7 @@ const (
 	keyDescribeGroups  int16 = 15
 	keyListGroups      int16 = 16
 	keyAPIVersions     int16 = 18
+	keyTxnOffsetCommit int16 = 28
 	keyDeleteGroups    int16 = 42
 	keyOffsetDelete    int16 = 47
 )
@@ -27,12 +28,13 @@ var versions = map[int16][2]int16{
 	keyOffsetCommit: {2, 10}, keyOffsetFetch: {1, 10}, keyFindCoordinator: {0, 6}, keyJoinGroup: {0, 9},
 	keyHeartbeat: {0, 4}, keyLeaveGroup: {0, 5}, keySyncGroup: {0, 5}, keyDescribeGroups: {0, 6},
 	keyListGroups: {0, 5}, keyAPIVersions: {0, 5}, keyDeleteGroups: {0, 3}, keyOffsetDelete: {0, 0},
+	keyTxnOffsetCommit: {0, 6},
 }
 
 // apiOrder is the order of the table's columns.
 var apiOrder = []int16{
 	keyOffsetCommit, keyOffsetFetch, keyFindCoordinator, keyJoinGroup, keyHeartbeat, keyLeaveGroup, keySyncGroup,
-	keyDescribeGroups, keyListGroups, keyAPIVersions, keyDeleteGroups, keyOffsetDelete,
+	keyDescribeGroups, keyListGroups, keyAPIVersions, keyTxnOffsetCommit, keyDeleteGroups, keyOffsetDelete,
 }
 
 var ownAPIs = func() map[int16]bool {
@@ -114,6 +116,32 @@ func codes(resp kmsg.Response) []int16 {
 		}
 	case *kmsg.ApiVersionsResponse:
 		out = append(out, r.ErrorCode)
+	default:
+		return txnCodes(resp)
+	}
+	return out
+}
+
+func txnCodes(resp kmsg.Response) (out []int16) {
+	switch r := resp.(type) {
+	case *kmsg.InitProducerIDResponse:
+		out = append(out, r.ErrorCode)
+	case *kmsg.AddOffsetsToTxnResponse:
+		out = append(out, r.ErrorCode)
+	case *kmsg.EndTxnResponse:
+		out = append(out, r.ErrorCode)
+	case *kmsg.AddPartitionsToTxnResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				out = append(out, p.ErrorCode)
+			}
+		}
+	case *kmsg.TxnOffsetCommitResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				out = append(out, p.ErrorCode)
+			}
+		}
 	}
 	return out
 }

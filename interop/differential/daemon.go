@@ -53,6 +53,10 @@ func startDaemons(ctx context.Context, mode lab.Mode, binary string, p Profile, 
 	}
 	d := &daemons{cluster: cluster}
 	d.target = &Target{Name: "coordinatord", Daemon: true, Broker: kafka.Broker, Topics: kafka.Topics, ClusterID: kafka.ClusterID, Unanswered: d.unanswered}
+	d.target.earlyProducer = kafka.earlyProducer
+	if _, err := topicIDs(kafka.Broker, map[string]int32{offsetsTopic: offsetsPartitions}); err != nil {
+		return nil, errors.Join(fmt.Errorf("the daemon has to make Kafka create %s: %w", offsetsTopic, err), d.Close())
+	}
 	if err := d.connect(ctx); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}

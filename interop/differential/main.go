@@ -57,7 +57,7 @@ func Main(ctx context.Context, o Options) (err error) {
 		switch {
 		case s.Long:
 			return 0
-		case s.Profile == Plain:
+		case s.Profile == Plain, s.Profile == Fresh:
 			return 1
 		default:
 			return 2
@@ -169,6 +169,11 @@ func (e *environment) start(ctx context.Context, o Options, p Profile, sequences
 		other = d.target
 		again = func(ctx context.Context) error { return d.restart(ctx, kafkaToo) }
 	}
+	if p == Fresh { // an earlier lookup would have created the offsets topic for the daemon
+		if err := errors.Join(kafka.findCoordinator(), other.findCoordinator()); err != nil {
+			return Pair{}, err
+		}
+	}
 	if p == Restart {
 		kafka.Restart = newRestart(ctx, 2*sequences, again)
 		other.Restart = kafka.Restart
@@ -183,7 +188,10 @@ func (e *environment) warm(ctx context.Context) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var errs []error
-	for _, pair := range e.pairs {
+	for p, pair := range e.pairs {
+		if p == Fresh { // its sequences have no tight timers
+			continue
+		}
 		for _, t := range []*Target{pair.A, pair.B} {
 			wg.Go(func() {
 				if err := warmTarget(ctx, t); err != nil {

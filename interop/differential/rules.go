@@ -1,6 +1,6 @@
 package differential
 
-// A rule is one aspect of Kafka's behaviour that the suite compares. This file and rules_cases.go define the ids. The sequences
+// A rule is one aspect of Kafka's behaviour that the suite compares. The files rules*.go define the ids. The sequences
 // that name an id state the expected answers, and Kafka itself is held to them.
 type rule struct {
 	id, title string
@@ -9,13 +9,12 @@ type rule struct {
 }
 
 const (
-	layout      = "the rule does not read the version; the layout of the version is met under 1.9–1.19"
-	byEra       = "companion request; its own suite meets every version"
-	transaction = "transactions: not served yet (TxnOffsetCommit is hidden)"
-	kip848      = "KIP-848 groups: not served yet (68 and 69 are hidden)"
-	inside      = "not visible from outside one broker that stays up; the tests of the group package have it"
-	acl         = "the test brokers have no authorizer"
-	client      = "a fact about clients; the client matrix runs them"
+	layout = "the rule does not read the version; the layout of the version is met under 1.9–1.19"
+	byEra  = "companion request; its own suite meets every version"
+	kip848 = "KIP-848 groups: not served yet (68 and 69 are hidden)"
+	inside = "not visible from outside one broker that stays up; the tests of the group package have it"
+	acl    = "the test brokers have no authorizer"
+	client = "a fact about clients; the client matrix runs them"
 )
 
 // rules cover classic groups, by subject.
@@ -40,7 +39,7 @@ var rules = []rule{
 	{"1.17", "DescribeGroups versions", ""},
 	{"1.18", "ListGroups versions", ""},
 	{"1.19", "DeleteGroups versions", ""},
-	{"1.20", "TxnOffsetCommit versions", transaction},
+	{"1.20", "TxnOffsetCommit versions", ""},
 	{"1.21", "ConsumerGroupHeartbeat versions", kip848},
 	{"1.22", "versions of kafka-go", client},
 	{"1.23", "versions of kafkajs", client},
@@ -53,7 +52,7 @@ var rules = []rule{
 	{"2.2", "16 and 14; heartbeat while loading", inside},
 	{"2.2a", "SyncGroup while loading", inside},
 	{"2.2b", "codes that Java survives", client},
-	{"2.3", "TxnOffsetCommit 14 as 15", transaction},
+	{"2.3", "TxnOffsetCommit 14 as 15", "needs a coordinator that is loading; the tests of internal/kafka/txn have it"},
 	{"2.4", "log append failures", inside},
 	{"2.5", "authorization before group id; SyncGroup fields first", acl},
 	{"2.6", "empty group id", byEra},
@@ -100,9 +99,9 @@ var rules = []rule{
 	{"2.47", "OffsetDelete order", ""},
 	{"2.48", "OffsetDelete top-level error", ""},
 	{"2.49", "OffsetDelete asks the group without topics", ""},
-	{"2.50", "TxnOffsetCommit order", transaction},
-	{"2.51", "TxnOffsetCommit validation", transaction},
-	{"2.52", "TxnOffsetCommit in a consumer group", transaction},
+	{"2.50", "TxnOffsetCommit order", ""},
+	{"2.51", "TxnOffsetCommit validation", ""},
+	{"2.52", "TxnOffsetCommit in a consumer group", kip848},
 	{"2.53", "member check: instance first, then member", byEra},
 
 	// 3: group states, members and timers.
@@ -182,19 +181,19 @@ var rules = []rule{
 	{"4.8", "no offset", byEra},
 	{"4.9", "null and empty topics", ""},
 	{"4.10", "many groups", "groups exist from v8 on"},
-	{"4.11", "require stable with pending offsets", transaction},
+	{"4.11", "require stable with pending offsets", ""},
 	{"4.12", "require stable waits for commits", ""},
 	{"4.13", "without require stable", ""},
 	{"4.14", "require stable below v7", "the flag exists from v7 on"},
-	{"4.15", "pending offsets", transaction},
-	{"4.16", "pending offsets and deletion", transaction},
+	{"4.15", "pending offsets", layout},
+	{"4.16", "pending offsets and deletion", ""},
 	{"4.17", "base of expiry", "takes a minute per case; retention in the request exists in v2–v4, its sequences meet each of them"},
 	{"4.18", "expired if", "takes a minute per case; retention in the request exists in v2–v4, its sequences meet each of them"},
 	{"4.19", "commit to an empty group does not prolong", "takes a minute per case; the rule does not read the version"},
 	{"4.20", "subscribed topics", "the rule does not read the version; the companion versions are met elsewhere"},
 	{"4.21", "empty groups go with the sweep", "takes up to a minute per case; the rule does not read the version"},
 	{"4.22", "non-empty groups stay", "takes up to a minute per case; the rule does not read the version"},
-	{"4.23", "pending offsets do not expire", transaction},
+	{"4.23", "pending offsets do not expire", layout},
 	{"4.24", "deleted topics", "takes a minute per case; the rule does not read the version"},
 	{"4.25", "unstable groups keep offsets", "takes a minute per case; the rule does not read the version"},
 

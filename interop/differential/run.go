@@ -13,7 +13,7 @@ import (
 type Sequence struct {
 	Name    string
 	Profile Profile
-	Rules   []string // ids from rules.go and rules_cases.go
+	Rules   []string // ids from rules*.go
 	Focus   []int16  // the APIs that the rules are about
 	// Exclusive names something that two plays on one broker may not share, e.g. the group with the empty name.
 	Exclusive string

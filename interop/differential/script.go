@@ -137,6 +137,12 @@ func (s *Script) Check(ok bool, format string, args ...any) {
 	}
 }
 
+// Observe records something that is not an answer. The sequence expects it to print like want.
+func (s *Script) Observe(what string, seen, want any) {
+	s.steps = append(s.steps, Step{Label: what, Kind: fmt.Sprint(seen)})
+	s.Check(fmt.Sprint(seen) == fmt.Sprint(want), "%v, the sequence expects %v", seen, want)
+}
+
 func (s *Script) last() *Step { return &s.steps[len(s.steps)-1] }
 
 // DivergesAs is Diverges for something that is not an answer: seen must be what the entry says of this kind of target.
@@ -157,19 +163,22 @@ func (s *Script) control() *Conn {
 }
 
 // ask sends a request on the control connection without recording it.
-func (s *Script) ask(req kmsg.Request) kmsg.Response {
-	call := s.control().Send(req)
+func (s *Script) ask(req kmsg.Request) kmsg.Response { return s.control().Send(req).unrecorded() }
+
+// unrecorded waits for the answer. Without one the sequence ends.
+func (c *Call) unrecorded() kmsg.Response {
+	s := c.conn.script
 	select {
-	case <-call.done:
+	case <-c.done:
 	case <-time.After(patience):
-		s.stop("%s: no answer", call.label)
+		s.stop("%s: no answer", c.label)
 	}
-	if call.closed {
-		s.stop("%s: closed", call.label)
+	if c.closed {
+		s.stop("%s: closed", c.label)
 	}
-	resp, _, err := call.response()
+	resp, _, err := c.response()
 	if err != nil {
-		s.stop("%s: %v", call.label, err)
+		s.stop("%s: %v", c.label, err)
 	}
 	return resp
 }

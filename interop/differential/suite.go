@@ -26,5 +26,14 @@ func Suite() []Sequence {
 	sessionSequences(add(Sequence{Profile: Plain, Long: true}))
 	restartSequences(add(Sequence{Profile: Restart, Long: true}))
 	emptyNameSequences(add(Sequence{Profile: Plain, Exclusive: "the group without a name"}))
+	fresh, plain := add(Sequence{Profile: Fresh}), add(Sequence{Profile: Plain})
+	freshSequences(fresh)
+	markerSequences(inVersions(fresh, 4))
+	markerSequences(inVersions(plain, 5))
+	for _, part := range []func(txnAdder){txnRequestSequences, txnMemberSequences, stagedSequences} {
+		part(inVersions(fresh, 0, 1, 2, 3, 4))
+		part(inVersions(plain, 5, 6))
+	}
+	stagedExpirySequences(inVersions(add(Sequence{Profile: Slow}), 4))
 	return out
 }

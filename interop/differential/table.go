@@ -29,7 +29,7 @@ func coverage(results []Result) map[cell]int {
 }
 
 // allRules are the rules in the order of their ids.
-func allRules() []rule { return append(slices.Clone(rules), cases...) }
+func allRules() []rule { return slices.Concat(rules, cases, txnRules) }
 
 // titles spells out the rules with the ids.
 func titles(ids []string) string {
@@ -107,7 +107,11 @@ func (r *report) table() {
 			fmt.Fprintln(r.out)
 		}
 		if rows == 0 {
-			fmt.Fprintf(r.out, "       no case: %s\n", cmp.Or(l.reason, "NO REASON"))
+			label := "no case"
+			if slices.ContainsFunc(r.results, func(res Result) bool { return slices.Contains(res.Sequence.Rules, l.id) }) {
+				label = "cases with other APIs"
+			}
+			fmt.Fprintf(r.out, "       %s: %s\n", label, cmp.Or(l.reason, "NO REASON"))
 		}
 	}
 	for _, u := range unexplainedCells(n) {

@@ -2,6 +2,7 @@ package differential
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -18,7 +19,10 @@ type Profile string
 
 const (
 	// Plain has no initial rebalance delay, sessions from 100 ms to 60 s and at most four members in a group.
+	// Its daemons alone run with --transaction-version 2, and so offer every version that Kafka does.
 	Plain Profile = "plain"
+	// Fresh is like Plain, but Kafka has no __consumer_offsets when the daemon starts.
+	Fresh Profile = "fresh"
 	// Restart is like Plain; in the middle of its sequences both sides are stopped in order and started again.
 	Restart Profile = "restart"
 	// Slow has an initial rebalance delay and a frequent sweep of expired offsets.
@@ -59,6 +63,9 @@ func (p Profile) flags() []string {
 	for _, n := range slices.Sorted(maps.Keys(settings)) {
 		out = append(out, "--"+n+"="+settings[n])
 	}
+	if p == Plain {
+		out = append(out, "--transaction-version=2")
+	}
 	return out
 }
 
@@ -83,6 +90,8 @@ type Target struct {
 	Unanswered func() int64
 	// Side tells the two targets of a run apart in group names.
 	Side string
+	// earlyProducer has committed a transaction before __consumer_offsets existed, in the profile Fresh.
+	earlyProducer int64
 }
 
 // Addr is where the coordinator listens.
@@ -94,7 +103,8 @@ var topicPartitions = map[string]int32{"orders": 4, "extra": 2}
 // startKafka starts the broker of a profile, with its topics.
 func startKafka(ctx context.Context, p Profile) (*realkafka.Cluster, *Target, error) {
 	props := p.Settings()
-	props["offsets.topic.num.partitions"] = "4"
+	props["offsets.topic.num.partitions"] = strconv.Itoa(offsetsPartitions)
+	props["transaction.abort.timed.out.transaction.cleanup.interval.ms"] = "500"
 	props["auto.create.topics.enable"] = "false"
 	props["transaction.state.log.num.partitions"] = "1"
 	props["connections.max.idle.ms"] = "600000"
@@ -104,13 +114,38 @@ func startKafka(ctx context.Context, p Profile) (*realkafka.Cluster, *Target, er
 	}
 	addr := cluster.Brokers()[0].Addr
 	t := &Target{Name: "kafka", Bootstrap: addr, Broker: addr, ClusterID: cluster.ID()}
-	if t.Topics, err = createTopics(addr, topicPartitions); err == nil {
-		err = t.findCoordinator()
-	}
-	if err != nil {
+	if err := t.prepare(p); err != nil {
 		return nil, nil, fmt.Errorf("%w (and %w)", err, cluster.Close())
 	}
 	return cluster, t, nil
+}
+
+func (t *Target) prepare(p Profile) (err error) {
+	topics := maps.Clone(topicPartitions)
+	if p == Plain || p == Fresh {
+		topics[wideTopic] = widePartitions
+	}
+	if t.Topics, err = createTopics(t.Broker, topics); err != nil {
+		return err
+	}
+	if p == Fresh {
+		return t.transactEarly()
+	}
+	return t.findCoordinator()
+}
+
+// newestTxnCommit is the highest version of TxnOffsetCommit that the target offers.
+func (t *Target) newestTxnCommit() (int16, error) {
+	resp, err := roundTrip(t.Addr(), kmsg.NewPtrApiVersionsRequest())
+	if err != nil {
+		return 0, err
+	}
+	for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
+		if k.ApiKey == keyTxnOffsetCommit {
+			return k.MaxVersion, nil
+		}
+	}
+	return 0, errors.New("TxnOffsetCommit is not offered")
 }
 
 // findCoordinator asks the bootstrap address where groups live and goes there, as every client does. The internal
@@ -139,8 +174,11 @@ func (t *Target) findCoordinator() error {
 	return fmt.Errorf("no coordinator at %s: %w", t.Bootstrap, last)
 }
 
-// loaded is nil once the coordinator has loaded all groups.
+// loaded is nil once the coordinator has loaded all groups, and all daemons have announced transactions.
 func (t *Target) loaded() error {
+	if _, err := t.newestTxnCommit(); err != nil {
+		return err
+	}
 	var groups []string
 	for i := range 40 {
 		groups = append(groups, fmt.Sprint("probe ", i))
