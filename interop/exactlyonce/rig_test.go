@@ -50,7 +50,7 @@ type rig struct {
 
 func startRig(t *testing.T, brokers int) *rig {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "exactly-once-")
+	dir, err := os.MkdirTemp("", "exactly-once-") //nolint:usetesting // It outlives a failed run.
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() || *keep {
