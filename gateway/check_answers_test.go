@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestCheckSaysHowAnAddressFails(t *testing.T) {
 		"is silent":    {func(net.Conn) {}, "there was no answer within "},
 		"speaks TLS":   {func(conn net.Conn) { conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 70}); conn.(*net.TCPConn).CloseWrite() }, "it speaks TLS"},
 		"is no Kafka":  {func(conn net.Conn) { conn.Write([]byte("SSH-2.0-OpenSSH_9.2p1\r\n")) }, "does not speak Kafka's protocol in plain text"},
-		"stops midway": {func(conn net.Conn) { conn.Write([]byte{0, 0, 0, 99, 0, 0, 0, 1, 0}); conn.(*net.TCPConn).CloseWrite() }, "accepted and closed without an answer"},
+		"stops midway": {answerHalf, "accepted and closed without an answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,6 +46,14 @@ func TestCheckSaysHowAnAddressFails(t *testing.T) {
 			require.ErrorContains(t, err, c.want)
 		})
 	}
+}
+
+// answerHalf begins an answer with the request's correlation id, and closes.
+func answerHalf(conn net.Conn) {
+	var head [12]byte
+	io.ReadFull(conn, head[:])
+	conn.Write([]byte{0, 0, 0, 99, head[8], head[9], head[10], head[11], 0})
+	conn.(*net.TCPConn).CloseWrite()
 }
 
 // TestCheckNamesLoopbackListeners: brokers in containers often say that they are at localhost.

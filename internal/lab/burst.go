@@ -105,7 +105,7 @@ func (b *Burst) commit(c *load.Conn, ledgers []load.Ledger) error {
 		req := window[answered%burstWindow]
 		resp, err := c.Receive(req)
 		if err != nil {
-			return nil //nolint:nilerr // faults end connections
+			return nil // Faults end connections.
 		}
 		switch err := load.CheckCommit(resp); {
 		case err == nil:
