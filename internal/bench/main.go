@@ -46,6 +46,7 @@ type measurement struct {
 var measurements = []measurement{
 	{"disk", disk},
 	{"commits", commits},
+	{"transactions", transactions},
 	{"cluster", cluster},
 	{"failover", failover},
 	{"range-commits", rangeCommits},
