@@ -90,6 +90,10 @@ exactly-once: KILLS = 200
 exactly-once: ## transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, 13 kills)
 	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
 
+.PHONY: interop-franz
+interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon, where those of KIP-848 groups skip (RECORDS=500000)
+	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
+
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
