@@ -181,7 +181,7 @@ var rules = []rule{
 	{"4.8", "no offset", byEra},
 	{"4.9", "null and empty topics", ""},
 	{"4.10", "many groups", "groups exist from v8 on"},
-	{"4.11", "require stable with pending offsets", ""},
+	{"4.11", "require stable with pending offsets", "require_stable exists from OffsetFetch v7 on"},
 	{"4.12", "require stable waits for commits", ""},
 	{"4.13", "without require stable", ""},
 	{"4.14", "require stable below v7", "the flag exists from v7 on"},
