@@ -1,6 +1,10 @@
 package differential
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // commit is one partition of an OffsetCommit.
 type commit struct {
@@ -89,10 +93,24 @@ func (g *Group) FetchRequest(topics ...tp) *kmsg.OffsetFetchRequest {
 
 // Fetch records all offsets of the group (in version 1, those of the suite's topics).
 func (g *Group) Fetch(c *Conn) kmsg.Response {
-	if g.era.of(keyOffsetFetch) == 1 {
-		return c.Do(g.FetchRequest(tp{"extra", []int32{0, 1}}, tp{"orders", []int32{0, 1, 2, 3}}))
+	r := g.FetchRequest()
+	if r.Version == 1 {
+		r = g.FetchRequest(tp{"extra", []int32{0, 1}}, tp{"orders", []int32{0, 1, 2, 3}})
 	}
-	return c.Do(g.FetchRequest())
+	call := c.Send(r)
+	if s := g.s; s.restarted && s.target.Daemon {
+		// A Kafka that has just started may stall, and the daemon then answers 14 (D2). A restart cannot be played again.
+		label := call.label
+		s.until("Kafka to answer the daemon", func() bool {
+			if !slices.Contains(codes(call.unrecorded()), 14) || s.target.Unanswered() <= 0 {
+				return true
+			}
+			call = s.control().Send(r)
+			return false
+		})
+		call.label = label
+	}
+	return call.Answer()
 }
 
 // DeleteOffsetsRequest is an OffsetDelete.

@@ -1,6 +1,9 @@
 package differential
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // deletionSequences are those of deleted topics. Each has a topic of its own on the broker.
 func deletionSequences(add adder) {
@@ -82,6 +85,7 @@ func deletionSequences(add adder) {
 				if !s.target.Daemon {
 					gone(s, g, topic)
 				}
+				s.Pause(time.Second) // beside a slow Kafka, a commit may go to the old topic for this long (D2)
 				g.CommitSimple(c, topic, 0, 5).Want(0)
 				c.Send(g.FetchRequest(tp{topic, []int32{0, 1}})).Answer()
 			}
@@ -118,8 +122,7 @@ func (s *Script) makeTopic(topic string, partitions int32) {
 
 // ownTopic creates a topic of two partitions for this sequence and this target alone.
 func (s *Script) ownTopic() string {
-	topic := "own-" + s.prefix[:1] + s.prefix[len(s.prefix)-9:]
-	_ = deleteTopic(s.target.Broker, topic) // a play that was stopped may have left it
+	topic := "own-" + s.prefix[:1] + s.prefix[len(s.prefix)-10:] // side, number of the play, hash of the sequence
 	s.createTopic(topic, 2)
 	return topic
 }
