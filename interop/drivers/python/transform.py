@@ -1,16 +1,21 @@
 """Exactly-once driver of confluent-kafka (librdkafka). Package exactlyonce describes its contract."""
 
+import os
 import sys
+import traceback
 from contextlib import closing
 
 import confluent_kafka as ck
+
+# Without a timeout, a transactional call can wait forever: https://github.com/confluentinc/librdkafka/issues/5511
+TIMEOUT_S = 15
 
 
 def transform(bootstrap: str, source: str, output: str, group: str, name: str) -> None:
     common = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 1000}
     transactional_id = f"{group}/{name}"
     producer = ck.Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": 10000})
-    producer.init_transactions()
+    producer.init_transactions(TIMEOUT_S)
     config = {**common, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
               "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
     if name == "static":
@@ -29,19 +34,19 @@ def transform(bootstrap: str, source: str, output: str, group: str, name: str) -
                 producer.begin_transaction()
                 for m in batch:
                     producer.produce(output, key=m.key(), value=b"#" + m.value())
-                producer.flush()
+                producer.flush(TIMEOUT_S)
                 ends = {m.partition(): ck.TopicPartition(source, m.partition(), m.offset() + 1) for m in batch}
-                producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata())
+                producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata(), TIMEOUT_S)
                 print("staged", transactional_id, flush=True)
                 input()
-                producer.commit_transaction()
+                producer.commit_transaction(TIMEOUT_S)
                 batch.clear()
 
 
 if __name__ == "__main__":
-    while True:
-        try:
-            transform(*sys.argv[1:])
-        except ck.KafkaException as error:
-            print("starting over:", error, file=sys.stderr)
-            print("failed", flush=True)
+    try:
+        transform(*sys.argv[1:])
+    except ck.KafkaException:
+        print("starting over:", traceback.format_exc(), file=sys.stderr)
+        print("failed", flush=True)
+        os.execv(sys.executable, [sys.executable, *sys.argv])  # Destroying a stuck producer could block too.
