@@ -1,21 +1,44 @@
 """Exactly-once driver of confluent-kafka (librdkafka). Package exactlyonce describes its contract."""
 
+import faulthandler
 import os
 import sys
+import threading
 import traceback
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 
 import confluent_kafka as ck
 
-# Without a timeout, a transactional call can wait forever: https://github.com/confluentinc/librdkafka/issues/5511
-TIMEOUT_S = 15
+# After a re-bootstrap, send_offsets_to_transaction can hang despite its timeout: https://github.com/confluentinc/librdkafka/issues/5511
+TIMEOUT_S = 10
+
+
+def start_over(reason: str) -> None:
+    print("starting over:", reason, file=sys.stderr, flush=True)
+    faulthandler.dump_traceback()
+    print("failed", flush=True)
+    os.execv(sys.executable, [sys.executable, *sys.argv])  # Destroying a stuck producer could block too.
+
+
+@contextmanager
+def watchdog() -> Iterator[None]:
+    timer = threading.Timer(TIMEOUT_S + 2, start_over, ["a call does not return"])
+    timer.start()
+    try:
+        yield
+    except ck.KafkaException:
+        start_over(traceback.format_exc())
+    finally:
+        timer.cancel()
 
 
 def transform(bootstrap: str, source: str, output: str, group: str, name: str) -> None:
     common = {"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 1000}
     transactional_id = f"{group}/{name}"
     producer = ck.Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": 10000})
-    producer.init_transactions(TIMEOUT_S)
+    with watchdog():
+        producer.init_transactions(TIMEOUT_S)
     config = {**common, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
               "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
     if name == "static":
@@ -25,28 +48,24 @@ def transform(bootstrap: str, source: str, output: str, group: str, name: str) -
         # The assignor is eager: after a rebalance, every partition resumes at its committed offset.
         consumer.subscribe([source], on_revoke=lambda _consumer, _partitions: batch.clear())
         while True:
-            message = consumer.poll(0 if batch else 1)
-            if message is not None and message.error():
-                print(message.error(), file=sys.stderr)
-            elif message is not None:
-                batch.append(message)
-            elif batch:
-                producer.begin_transaction()
-                for m in batch:
-                    producer.produce(output, key=m.key(), value=b"#" + m.value())
-                producer.flush(TIMEOUT_S)
-                ends = {m.partition(): ck.TopicPartition(source, m.partition(), m.offset() + 1) for m in batch}
-                producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata(), TIMEOUT_S)
-                print("staged", transactional_id, flush=True)
-                input()
-                producer.commit_transaction(TIMEOUT_S)
-                batch.clear()
+            with watchdog():
+                message = consumer.poll(0 if batch else 1)
+                if message is not None and message.error():
+                    print(message.error(), file=sys.stderr)
+                elif message is not None:
+                    batch.append(message)
+                elif batch:
+                    producer.begin_transaction()
+                    for m in batch:
+                        producer.produce(output, key=m.key(), value=b"#" + m.value())
+                    producer.flush(TIMEOUT_S)
+                    ends = {m.partition(): ck.TopicPartition(source, m.partition(), m.offset() + 1) for m in batch}
+                    producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata(), TIMEOUT_S)
+                    print("staged", transactional_id, flush=True)
+                    input()
+                    producer.commit_transaction(TIMEOUT_S)
+                    batch.clear()
 
 
 if __name__ == "__main__":
-    try:
-        transform(*sys.argv[1:])
-    except ck.KafkaException:
-        print("starting over:", traceback.format_exc(), file=sys.stderr)
-        print("failed", flush=True)
-        os.execv(sys.executable, [sys.executable, *sys.argv])  # Destroying a stuck producer could block too.
+    transform(*sys.argv[1:])
