@@ -36,7 +36,9 @@ type trio struct {
 
 // cluster compares three daemons with three brokers: commits, also by way of a follower, and what follows a kill.
 func cluster(ctx context.Context, e *env) error {
-	kafka, err := realkafka.Start(ctx, realkafka.Options{Brokers: 3, Properties: map[string]string{"group.max.session.timeout.ms": "1800000"}})
+	kafka, err := realkafka.Start(ctx, realkafka.Options{
+		Brokers: 3, Measured: true, Properties: map[string]string{"group.max.session.timeout.ms": "1800000"},
+	})
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,7 @@ func (e *env) open(ctx context.Context) (err error) {
 	}
 	e.say("starting Kafka")
 	e.cluster, err = realkafka.Start(ctx, realkafka.Options{
+		Measured:  true,
 		Keystore:  broker.Both,
 		Listeners: []realkafka.Listener{{Name: "PUMPED", Addr: e.pumped, Advertised: e.pumpAt}},
 		Properties: map[string]string{
@@ -84,6 +85,7 @@ func (e *env) open(ctx context.Context) (err error) {
 
 // another starts a Kafka that replaces the common one until done is called.
 func (e *env) another(ctx context.Context, o realkafka.Options) (done func(), err error) {
+	o.Measured = true
 	cluster, err := realkafka.Start(ctx, o)
 	if err != nil {
 		return nil, err

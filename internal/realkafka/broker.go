@@ -29,6 +29,7 @@ type Broker struct {
 	of          int    // How many brokers the cluster has.
 	libs, dir   string
 	heap, level string
+	measured    bool
 	log         io.Writer
 	proc        *Process
 	console     *os.File
@@ -149,12 +150,16 @@ func (b *Broker) launch() error {
 	if err != nil {
 		return fmt.Errorf("realkafka: %w", err)
 	}
-	// The garbage collector's flags are those of Kafka's own start script.
-	cmd := exec.Command("java", "-Xmx"+b.heap, "-server",
-		"-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+	jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+	if b.measured {
+		jvm = []string{
+			"-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+		}
+	}
+	cmd := exec.Command("java", append(jvm, "-Xmx"+b.heap,
 		"-Djava.awt.headless=true", "-Dkafka.log.level="+b.level,
 		"-Dlog4j2.configurationFile="+b.file("log4j2.properties"), "-Dlog4j.shutdownHookEnabled=false",
-		"-cp", b.libs+"/*", "kafka.Kafka", b.file("server.properties"))
+		"-cp", b.libs+"/*", "kafka.Kafka", b.file("server.properties"))...)
 	cmd.Dir = b.dir
 	out := io.Writer(console)
 	if b.log != io.Discard {

@@ -37,6 +37,9 @@ type Options struct {
 	Properties map[string]string
 	// Heap is the JVM's -Xmx; "1g" by default.
 	Heap string
+	// Measured gives the JVM the flags of Kafka's own start script, as a fair benchmark needs. Otherwise it runs without the
+	// optimising compiler, which takes most of the processor time of a broker that lives for minutes.
+	Measured bool
 	// Dir holds configuration, logs and data; a new temporary directory,
 	// which Close removes, by default. A directory of an earlier cluster
 	// with the same options is continued, on new ports.
@@ -130,7 +133,7 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 		b := &Broker{
 			ID: o.FirstID + i, Addr: port(i, 0), Encrypted: port(i, 3), inner: port(i, 1), of: o.Brokers,
 			libs: libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i)),
-			heap: o.Heap, level: o.LogLevel, log: discardIfNil(o.Log),
+			heap: o.Heap, level: o.LogLevel, measured: o.Measured, log: discardIfNil(o.Log),
 		}
 		if b.heap == "" {
 			b.heap = "1g"

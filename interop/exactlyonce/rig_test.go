@@ -65,8 +65,8 @@ func startRig(t *testing.T, brokers int) *rig {
 	}
 	bin, err := lab.Build(t.Context(), dir)
 	require.NoError(t, err)
-	// Up to eleven short-lived JVMs share the machine. This variable overrides the brokers' command line.
-	t.Setenv("_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:-UseG1GC -XX:+UseSerialGC")
+	// Up to eleven short-lived JVMs share the machine.
+	t.Setenv("_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	g.kafka, err = realkafka.Start(t.Context(), realkafka.Options{Brokers: brokers, Dir: filepath.Join(dir, "kafka"), Properties: map[string]string{
 		"offsets.topic.num.partitions":                                "3",
 		"transaction.state.log.num.partitions":                        "3",

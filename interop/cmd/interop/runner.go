@@ -87,9 +87,14 @@ func (r *runner) play(ctx context.Context, all []*job) ([]suite.Pair, error) {
 	queue := make(chan *job)
 	var single, others []*job
 	for _, j := range all {
-		if j.kind == suite.ViewMoves {
+		switch j.kind { //nolint:exhaustive // Two kinds are special.
+		case suite.Example: // It measures speed, so nothing runs beside it.
+			if err := r.one(ctx, j); err != nil {
+				return nil, fmt.Errorf("%s %s: %w", j.name, j.kind, err)
+			}
+		case suite.ViewMoves:
 			single = append(single, j)
-		} else {
+		default:
 			others = append(others, j)
 		}
 	}

@@ -57,7 +57,7 @@ func run(ctx context.Context, args []string) error {
 }
 
 func start(ctx context.Context, args []string) error {
-	o := realkafka.Options{Properties: map[string]string{}}
+	o := realkafka.Options{Measured: true, Properties: map[string]string{}}
 	flags := flag.NewFlagSet("start", flag.ContinueOnError)
 	flags.IntVar(&o.Brokers, "brokers", 1, "how many brokers")
 	flags.IntVar(&o.FirstID, "first-id", 1, "the id of the first broker")
