@@ -31,3 +31,17 @@ const (
 	PlainReject = kind.PlainReject
 	PlainTake   = kind.PlainTake
 )
+
+// ConsumerConfig holds the settings of the consumer protocol (KIP-848).
+type ConsumerConfig = kind.ConsumerConfig
+
+// MigrationPolicy says which conversions between classic and consumer groups are made while members are present.
+type MigrationPolicy = kind.MigrationPolicy
+
+// The migration policies.
+const (
+	MigrateBoth      = kind.MigrateBoth
+	MigrateUpgrade   = kind.MigrateUpgrade
+	MigrateDowngrade = kind.MigrateDowngrade
+	MigrateNever     = kind.MigrateNever
+)

@@ -124,8 +124,9 @@ type DescribedGroup struct {
 	Generation   int32  // not on the wire; for the operator's view
 	Leader       string // likewise
 	Members      []DescribedMember
-	Shared       *RangeDescription // of a range group; for the operator's view
-	Staged       []image.Staged    // offsets of undecided transactions; likewise
+	Shared       *RangeDescription    // of a range group; for the operator's view
+	Staged       []image.Staged       // offsets of undecided transactions; likewise
+	Consumer     *ConsumerDescription // of a consumer group, which DescribeGroups must not show to clients
 }
 
 // DescribeResult answers [Describe], in the request's order.

@@ -32,7 +32,12 @@ const (
 	GroupSubscribedToTopic    Code = 86
 	UnstableOffsetCommit      Code = 88
 	UnknownTopicID            Code = 100
+	FencedMemberEpoch         Code = 110
+	UnreleasedInstanceID      Code = 111
+	UnsupportedAssignor       Code = 112
+	StaleMemberEpoch          Code = 113
 	TransactionAbortable      Code = 120
+	InvalidRegularExpression  Code = 128
 )
 
 // String returns Kafka's name of the code.
@@ -90,6 +95,16 @@ func (c Code) String() string {
 		return "UNKNOWN_TOPIC_ID"
 	case TransactionAbortable:
 		return "TRANSACTION_ABORTABLE"
+	case FencedMemberEpoch:
+		return "FENCED_MEMBER_EPOCH"
+	case UnreleasedInstanceID:
+		return "UNRELEASED_INSTANCE_ID"
+	case UnsupportedAssignor:
+		return "UNSUPPORTED_ASSIGNOR"
+	case StaleMemberEpoch:
+		return "STALE_MEMBER_EPOCH"
+	case InvalidRegularExpression:
+		return "INVALID_REGULAR_EXPRESSION"
 	default:
 		return "code " + strconv.Itoa(int(c))
 	}

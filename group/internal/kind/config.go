@@ -52,6 +52,8 @@ type Config struct {
 	RebalancePause  time.Duration   // group.keyrange.rebalance.pause.ms, default 3000: least time between two decisions that take ranges from live workers
 	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often the ends of the logs are asked for
 
+	Consumer ConsumerConfig
+
 	// IsView tells whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
 	IsView func(topic string) bool
 }
@@ -80,5 +82,6 @@ func DefaultConfig() Config {
 		HotSlotPerMille:        300,
 		RebalancePause:         3 * time.Second,
 		LogCheck:               30 * time.Second,
+		Consumer:               defaultConsumerConfig(),
 	}
 }

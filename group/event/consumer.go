@@ -1,0 +1,97 @@
+package event
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// The member epochs by which a [ConsumerHeartbeat] joins and leaves.
+const (
+	EpochJoin  = 0
+	EpochLeave = -1
+	EpochAway  = -2 // a static member leaves, and keeps its partitions until its session ends
+)
+
+// TopicPartitions names partitions by topic id. The name is set in results only.
+type TopicPartitions struct {
+	Topic      string
+	ID         image.TopicID
+	Partitions []int32
+}
+
+// RegexMatch lists the topics that a regex matches and that the sender of a heartbeat may describe. It has no views.
+type RegexMatch struct {
+	Regex  string
+	Topics []string
+}
+
+// GroupConfig is what Kafka's group configs set for one group. A negative value leaves the daemon's setting.
+type GroupConfig struct{ SessionTimeout, HeartbeatInterval, AssignmentInterval time.Duration }
+
+// ConsumerHeartbeat is a ConsumerGroupHeartbeat request (key 68, KIP-848), unchecked. A nil pointer or slice is a null field, which
+// means "as before". The machine keeps the event until it has answered. TopicSeen events for the topics that it names go first.
+type ConsumerHeartbeat struct {
+	Req              ReqID
+	Version          int16
+	Group            string
+	MemberID         string
+	FreshID          string // the id for a member that joins by v0 without one
+	Epoch            int32
+	InstanceID       *string
+	Rack             *string
+	Client           image.Client
+	RebalanceTimeout int32 // milliseconds; -1: as before
+	Topics           []string
+	Regex            *string
+	RegexBad         string      // Kafka's message if Regex does not compile
+	Match            *RegexMatch // may come with any heartbeat; ignored unless it is for the member's regex
+	Assignor         *string
+	Owned            []TopicPartitions
+	Config           *GroupConfig // nil: the group has none
+}
+
+// Full tells whether the request has all fields, by which a client asks for its assignment.
+func (h *ConsumerHeartbeat) Full() bool {
+	return h.RebalanceTimeout != -1 && (h.Topics != nil || h.Regex != nil) && h.Owned != nil
+}
+
+// ConsumerHeartbeatResult answers [ConsumerHeartbeat]. An error has Code and Message only.
+type ConsumerHeartbeatResult struct {
+	Code       image.Code
+	Message    string // "": null
+	MemberID   string
+	Epoch      int32
+	Interval   time.Duration
+	Assignment []TopicPartitions // nil: as before
+	Regex      string            // the member's, for whoever resolves it; not part of Kafka's answer
+}
+
+// DescribeConsumers is a ConsumerGroupDescribe request (key 69). The answer is a [DescribeResult] whose groups have Consumer set,
+// or an error.
+type DescribeConsumers struct {
+	Req    ReqID
+	Groups []string
+}
+
+// ConsumerDescription is what a consumer group has beyond a [DescribedGroup], whose Generation is the group epoch and whose
+// Protocol is the assignor.
+type ConsumerDescription struct {
+	AssignmentEpoch int32
+	Members         []DescribedConsumer // parallel to DescribedGroup.Members
+}
+
+// DescribedConsumer is what a member of a consumer group has beyond a [DescribedMember].
+type DescribedConsumer struct {
+	Classic    bool // it speaks JoinGroup and SyncGroup
+	Epoch      int32
+	Rack       string // "": none
+	Topics     []string
+	Regex      string
+	Assignment []TopicPartitions // with those that it has yet to give up
+	Target     []TopicPartitions
+}
+
+func (*ConsumerHeartbeat) event()        {}
+func (DescribeConsumers) event()         {}
+func (*ConsumerHeartbeatResult) result() {}

@@ -1,0 +1,38 @@
+package kind
+
+import "time"
+
+// MigrationPolicy says which conversions between classic and consumer groups are made while members are present.
+type MigrationPolicy string
+
+// The migration policies.
+const (
+	MigrateBoth      MigrationPolicy = "bidirectional"
+	MigrateUpgrade   MigrationPolicy = "upgrade"
+	MigrateDowngrade MigrationPolicy = "downgrade"
+	MigrateNever     MigrationPolicy = "disabled"
+)
+
+// ConsumerConfig holds the settings of the consumer protocol (KIP-848). Their names begin with group.consumer.
+type ConsumerConfig struct {
+	SessionTimeout     time.Duration   // session.timeout.ms
+	HeartbeatInterval  time.Duration   // heartbeat.interval.ms
+	AssignmentInterval time.Duration   // assignment.interval.ms: least time between two targets
+	MaxSize            int             // max.size
+	Migration          MigrationPolicy // migration.policy
+	RebalanceInterval  time.Duration   // rebalance.heartbeat.interval.ms: for members that give or await partitions; 0: the usual one
+	StaticRejoin       bool            // static.rejoin.enable: a static member may join again under its own member id
+}
+
+// A member learns of a rebalance by its next heartbeat, so both intervals are shorter than Kafka's (docs/divergences.md).
+func defaultConsumerConfig() ConsumerConfig {
+	return ConsumerConfig{
+		SessionTimeout:     45 * time.Second,
+		HeartbeatInterval:  time.Second,
+		AssignmentInterval: 100 * time.Millisecond,
+		MaxSize:            1<<31 - 1,
+		Migration:          MigrateBoth,
+		RebalanceInterval:  200 * time.Millisecond,
+		StaticRejoin:       true,
+	}
+}
