@@ -71,6 +71,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
 ifneq ($(INTEROP),quick)
+	$(MAKE) interop-share
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestAGroupMovesUnderLoad -v ./cmd/coordinatord
@@ -93,6 +94,10 @@ exactly-once: ## transactions of five client libraries on a real Apache Kafka, u
 .PHONY: interop-franz
 interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon, where those of KIP-848 groups skip (RECORDS=500000)
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
+
+.PHONY: interop-share
+interop-share: ## share groups and their tools through three daemons beside three real brokers; one of each is killed
+	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)

@@ -37,6 +37,14 @@ var addressFields = map[string]string{
 	"15 Groups.Members.ClientHost": "own",       // Where the member's connection comes from.
 	"29 Resources.ACLs.Host":       "no broker", // The client host that an ACL is about.
 	"31 Results.MatchingACLs.Host": "no broker",
+
+	"77 Groups.Members.ClientHost": "no broker",
+	"78 NodeEndpoints":             "rewritten",
+	"78 NodeEndpoints.Host":        "rewritten",
+	"78 NodeEndpoints.Port":        "rewritten",
+	"79 NodeEndpoints":             "rewritten",
+	"79 NodeEndpoints.Host":        "rewritten",
+	"79 NodeEndpoints.Port":        "rewritten",
 }
 
 var looksLikeAddress = regexp.MustCompile(`(?i)host|port$|endpoint|listener|address`)

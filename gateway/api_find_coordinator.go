@@ -17,8 +17,7 @@ const (
 
 // FindCoordinator answers a lookup of group coordinators; whether a group exists does not matter. The answer names a live
 // broker's id with the address that Metadata names for it. A lookup of transaction coordinators is not local: it passes,
-// and its answer is rewritten. Share coordinators are refused as by a Kafka whose share groups are off, unknown kinds as by
-// any Kafka.
+// and its answer is rewritten. Share coordinators, which only brokers need, and unknown kinds are refused.
 func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kmsg.FindCoordinatorResponse, local bool) {
 	kind := req.CoordinatorType
 	if req.Version == 0 {
@@ -171,6 +170,9 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
 		return wire.Verdict{Pass: true}, nil
+	}
+	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
+		return wire.Verdict{}, err
 	}
 	u.unstick(resp, time.Now())
 	answer, err := u.permitLookup(h.ClientID, req, resp)

@@ -172,6 +172,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
 	u.marker = markers[req.ClientSoftwareName]
+	u.retriesDeletion = retriesDeletion(req.ClientSoftwareName)
 	u.spares.Store(needsSpares(req.ClientSoftwareName))
 	u.aliases.Store(needsAliases(req.ClientSoftwareName))
 	if resp := u.misdirected(req); resp != nil {

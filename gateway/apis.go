@@ -39,6 +39,10 @@ type api struct {
 	// or positions and retries. The answer may share memory with msg. nil: the connection is closed, as a dead broker's would be.
 	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
 
+	// merge adds Kafka's share and streams groups to the daemon's own response, in place.
+	merge func(u *upstream, req *wire.Request, resp kmsg.Response) error
+
+	share       bool // offered only while share groups are passed through
 	directs     bool // clients ask this to find their way after a lost connection, so the answer must not name a dead daemon
 	brokerLocal bool // the request concerns the broker that it is sent to, so no stand-in may answer
 	beforeLogin bool // a client may send the request before it has logged in
@@ -90,6 +94,18 @@ func init() {
 		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, brokerLocal: true},
 		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*upstream).viewIncrementalAlterConfigs, brokerLocal: true},
 
+		kmsg.ListGroups:   {newest: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
+		kmsg.DeleteGroups: {newest: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
+
+		kmsg.ShareGroupHeartbeat:       {newest: 1, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.AlterShareGroupOffsets:    {newest: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.DeleteShareGroupOffsets:   {newest: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.ShareGroupDescribe:        {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.DescribeShareGroupOffsets: {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
+		// A member has one share session per broker. At a stand-in, these two would disturb the session that it has there.
+		kmsg.ShareFetch:       {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
+		kmsg.ShareAcknowledge: {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
+
 		kmsg.InitProducerID:      {newest: anyVersion, refuse: refuseInitProducerID},
 		kmsg.AddOffsetsToTxn:     {newest: anyVersion, refuse: refuseAddOffsetsToTxn},
 		kmsg.EndTxn:              {newest: anyVersion, refuse: refuseEndTxn},
@@ -128,7 +144,7 @@ func (u *upstream) meets(c condition) bool {
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.
 func (d *Directory) passed(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
-	if wire.ClassOf(key) != wire.Passed {
+	if wire.ClassOf(key) != wire.Passed || apiOf(key).share && !d.passesShareGroups() {
 		return 0, 0, false
 	}
 	limits := wire.PassedVersions(key, d.cfg.LeaderHints)

@@ -50,6 +50,8 @@ type DirectoryConfig struct {
 	Ports Ports
 	// LeaderHints passes Fetch above version 15 (KIP-951), whose answers must then be buffered and searched for addresses.
 	LeaderHints bool
+	// ShareGroups reports whether share groups are passed through now; nil: never. It is called from any goroutine.
+	ShareGroups func() bool
 	// KeyRangeVersion is the highest keyrange.version that ApiVersions offers; 0 offers none.
 	KeyRangeVersion int16
 	// TransactionVersion returns the highest transaction.version that is offered now: with 1 TxnOffsetCommit is served up to

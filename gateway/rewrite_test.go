@@ -116,6 +116,32 @@ func oracle(ports Ports, resp kmsg.Response) {
 				}
 			}
 		}
+	case *kmsg.ShareFetchResponse:
+		for i := range resp.Topics {
+			for j := range resp.Topics[i].Partitions {
+				if l := &resp.Topics[i].Partitions[j].CurrentLeader; len(resp.NodeEndpoints) > 0 && l.LeaderID >= 0 && !mapped(l.LeaderID) {
+					l.LeaderID, l.LeaderEpoch = -1, -1
+				}
+			}
+		}
+		resp.NodeEndpoints = slices.DeleteFunc(resp.NodeEndpoints, func(b kmsg.ShareFetchResponseNodeEndpoint) bool { return !mapped(b.NodeID) })
+		for i := range resp.NodeEndpoints {
+			b := &resp.NodeEndpoints[i]
+			address(b.NodeID, &b.Host, &b.Port)
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for i := range resp.Topics {
+			for j := range resp.Topics[i].Partitions {
+				if l := &resp.Topics[i].Partitions[j].CurrentLeader; len(resp.NodeEndpoints) > 0 && l.LeaderID >= 0 && !mapped(l.LeaderID) {
+					l.LeaderID, l.LeaderEpoch = -1, -1
+				}
+			}
+		}
+		resp.NodeEndpoints = slices.DeleteFunc(resp.NodeEndpoints, func(b kmsg.ShareAcknowledgeResponseNodeEndpoint) bool { return !mapped(b.NodeID) })
+		for i := range resp.NodeEndpoints {
+			b := &resp.NodeEndpoints[i]
+			address(b.NodeID, &b.Host, &b.Port)
+		}
 	default:
 		panic(fmt.Sprintf("no oracle for %T", resp))
 	}
@@ -196,7 +222,7 @@ func TestRewriteNoAddressGetsThrough(t *testing.T) {
 
 func TestRewriteRefusesWhatItDoesNotKnow(t *testing.T) {
 	d := idleDirectory(t, testPorts)
-	for _, bad := range []struct{ key, version int16 }{{3, 14}, {3, -1}, {10, 7}, {60, 3}, {0, 14}, {1, 19}, {78, 0}, {-1, 0}} {
+	for _, bad := range []struct{ key, version int16 }{{3, 14}, {3, -1}, {10, 7}, {60, 3}, {0, 14}, {1, 19}, {78, 3}, {76, 0}, {-1, 0}} {
 		_, err := d.Rewrite(bad.key, bad.version, []byte{0})
 		require.ErrorIs(t, err, errAddress, "%d v%d", bad.key, bad.version)
 	}

@@ -26,8 +26,8 @@ const (
 	RightsKafka RightsMode = "kafka" // Kafka's ACLs are enforced
 )
 
-// Permit implements wire.AuthorizingUpstream. Requests for which everything is known cost no allocation and no lock that connections share.
-func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+// authorize checks a client's rights. Requests for which everything is known cost no allocation and no lock that connections share.
+func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Rights.Mode == RightsOff {
 		return wire.Permission{}, nil
 	}

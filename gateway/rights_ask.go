@@ -59,11 +59,7 @@ func (u *upstream) askRights(grants []*grant) error {
 func (u *upstream) away(grants []*grant) error {
 	for _, g := range grants {
 		if g.state.Load()&1 == 0 {
-			if nc, err := u.dialTo(u.peer); err == nil {
-				_ = nc.Close() // the dial only tested the broker
-				return errLostLogin
-			}
-			return nil
+			return u.demandLogin()
 		}
 	}
 	return nil

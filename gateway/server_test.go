@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,8 @@ type stand struct {
 	srv     *gateway.Server
 	ports   gateway.Ports
 	access  []kgo.Opt // what a client of the cluster needs
+
+	shareGroups atomic.Bool
 }
 
 func freePorts(t testing.TB, n int) int32 { return gateway.FreePorts(t, n) }
@@ -57,7 +60,7 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	s := &stand{t: t, ports: gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + int32(n)}}
 	var err error
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
-	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports}
+	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load}
 	if len(security) > 0 {
 		dirCfg.Security = security[0]
 	}

@@ -66,6 +66,8 @@ type upstream struct {
 	spares    atomic.Bool // see needsSpares
 	searching time.Time   // see beginSearch; zero: the client is not searching
 
+	retriesDeletion bool // see the function of that name
+
 	awaited atomic.Bool // a goroutine waits in settle
 	settled sync.Cond   // signalled when pending reaches 0, and by Close
 
@@ -89,6 +91,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		if err := u.permits(h); err != nil {
 			return 0, err
 		}
+	}
+	if apiOf(h.Key).share && !u.srv.dir.passesShareGroups() {
+		return 0, fmt.Errorf("api key %d is not served until all daemons pass share groups through", h.Key)
 	}
 	if apiOf(h.Key).directs {
 		u.beginSearch()

@@ -42,10 +42,8 @@ var hidden = [...]int16{
 	56, 58, 62, 63, 67, // AlterPartition, Envelope, broker registration, heartbeat, AllocateProducerIds
 	64, 70, 73, 80, 81, 82, 94, // registration and voters of controllers
 	68, 69, // ConsumerGroupHeartbeat, ConsumerGroupDescribe: KIP-848 is not served yet
-	76, 77, 78, 79, // share groups (KIP-932)
 	83, 84, 85, 86, 87, // state of share groups, brokers among themselves
-	88, 89, 93, // streams groups (KIP-1071)
-	90, 91, 92, // offsets of share groups
+	88, 89, 93, // streams groups (KIP-1071); see ADR 25
 }
 
 const (

@@ -207,6 +207,7 @@ func (p *process) startDirectory() error {
 		Seeds:              p.cfg.KafkaBrokers,
 		Ports:              p.cfg.ports(),
 		LeaderHints:        p.cfg.LeaderHints,
+		ShareGroups:        p.passesShareGroups,
 		KeyRangeVersion:    krframe.Version,
 		Security:           security,
 		Addresses:          p.addressesForClients,

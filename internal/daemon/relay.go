@@ -37,6 +37,8 @@ func (p *process) openRelay(registry *registry) {
 	}
 	port.Handle(peer.Relay, relays.router.Serve)
 	p.relay.Store(relays)
+	port.Handle(peer.Redirect, p.receiveRedirects)
+	p.workers.Go(func() { p.spreadRedirects(port) })
 }
 
 // members lists the nodes of the cluster for the leader's links.

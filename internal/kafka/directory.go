@@ -87,6 +87,8 @@ type Directory struct {
 	put    sync.Mutex    // held while the table is replaced
 	kick   chan struct{} // capacity 1: a refresh is wanted soon
 
+	redirects *Redirects
+
 	versions versionCache
 	views    atomic.Pointer[view.Image]
 	newViews atomic.Bool // their topics have not been asked for
@@ -118,7 +120,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 		return nil, err
 	}
 	d := &Directory{
-		cfg: cfg, log: log, client: client,
+		cfg: cfg, log: log, client: client, redirects: newRedirects(),
 		kick: make(chan struct{}, 1), news: make(chan struct{}),
 		failed: map[string]time.Time{}, logged: map[any]time.Time{}, asked: map[int32]string{},
 		stopped: make(chan struct{}),

@@ -16,6 +16,8 @@ const (
 	Relay Kind = 2 // requests of clients, passed to the leader
 	Admin Kind = 3 // the operator's commands and what nodes ask one another
 	Ping  Kind = 4 // single bytes that are echoed; see Probe
+
+	Redirect Kind = 5 // hashes of groups that Kafka coordinates, 8 bytes each, unanswered
 )
 
 // String names the kind for the log.
@@ -29,6 +31,8 @@ func (k Kind) String() string {
 		return "admin"
 	case Ping:
 		return "ping"
+	case Redirect:
+		return "redirect"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

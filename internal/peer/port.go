@@ -273,7 +273,7 @@ func (p *Port) admit(c *Conn, kind Kind) (func(*Conn), Status, string) {
 	if p.closed {
 		return nil, StatusNotReady, fmt.Sprintf("node %d is stopping", p.cfg.NodeID)
 	}
-	if kind < Raft || kind > Ping {
+	if kind < Raft || kind > Redirect {
 		return nil, StatusKind, fmt.Sprintf("node %d does not know connections of %s", p.cfg.NodeID, kind)
 	}
 	handle := p.handlers[kind]

@@ -33,6 +33,9 @@ var tools = map[string]string{
 	"kafka-features":            "org.apache.kafka.tools.FeatureCommand",
 	"kafka-transactions":        "org.apache.kafka.tools.TransactionsCommand",
 	"kafka-storage":             "kafka.tools.StorageTool",
+
+	"kafka-share-groups":           "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
 }
 
 // ToolCommand is the command that runs one of Kafka's tools: the name of its

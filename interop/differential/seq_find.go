@@ -105,7 +105,7 @@ func findSequences(add adder) {
 
 // hiddenSequences are those of the APIs that Kafka serves and the daemon does not yet.
 func hiddenSequences(add adder) {
-	for _, key := range []int16{68, 69, 76, 77, 88, 89} {
+	for _, key := range []int16{68, 69, 88, 89} {
 		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.21", nil, func(s *Script) {
 			r := kmsg.NewPtrApiVersionsRequest()
 			r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 3, "differential", "1.0"

@@ -1,0 +1,80 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// deletions points to entries of a DeleteGroups response, by group.
+type deletions map[string]*kmsg.DeleteGroupsResponseGroup
+
+// retriesDeletion tells by a client's software name whether it is known to repeat DeleteGroups after NOT_COORDINATOR.
+func retriesDeletion(software string) bool {
+	return software == "apache-kafka-java" || software == "kgo"
+}
+
+// mergeDeleteGroups has Kafka delete the share and streams groups among the groups that the daemon has not found.
+func (u *upstream) mergeDeleteGroups(r *wire.Request, answer kmsg.Response) error {
+	resp := answer.(*kmsg.DeleteGroupsResponse)
+	missing := deletions{}
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code {
+			missing[g.Group] = g
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	listed, code, err := u.listKafkaGroups(r.ClientID, kafkaGroupTypes, nil)
+	if code != codeNone {
+		return err
+	}
+	here := deletions{}
+	for i := range listed {
+		if g := missing[listed[i].Group]; g != nil && isKafkaGroupType(listed[i].GroupType) {
+			here[g.Group] = g
+			delete(missing, g.Group)
+		}
+	}
+	if err := u.redirectDeletions(r.ClientID, missing); err != nil || len(here) == 0 {
+		return err
+	}
+	return u.deleteOnKafka(r.ClientID, resp.Version, here)
+}
+
+// redirectDeletions sends the client on to the other brokers that may have the groups.
+func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
+	if !u.retriesDeletion || u.broker < 0 || len(u.srv.dir.known.Table().IDs()) < 2 {
+		return nil
+	}
+	found, err := u.kafkaCoordinators(clientID, slices.Sorted(maps.Keys(groups)))
+	for name, g := range groups {
+		if c, ok := found[name]; ok && c.id != u.broker {
+			u.redirect(name)
+			g.ErrorCode = kerr.NotCoordinator.Code
+		}
+	}
+	return err
+}
+
+func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletions) error {
+	for _, g := range groups {
+		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker answers
+	}
+	version = min(version, u.srv.dir.known.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
+	answer, err := u.consult(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, writePatience)
+	if answer == nil {
+		return err
+	}
+	for _, result := range answer.(*kmsg.DeleteGroupsResponse).Groups {
+		if g := groups[result.Group]; g != nil {
+			*g = result
+		}
+	}
+	return nil
+}

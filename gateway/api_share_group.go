@@ -1,0 +1,79 @@
+package gateway
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// The APIs that go to a share group's coordinator in Kafka: ShareGroupHeartbeat, ShareGroupDescribe, and those for offsets.
+
+func (d *Directory) passesShareGroups() bool { return d.cfg.ShareGroups != nil && d.cfg.ShareGroups() }
+
+// inspectShareGroup notes the group of a request whose response does not name it. It refuses a subscription to a view, which Kafka
+// would accept and never assign.
+func (u *upstream) inspectShareGroup(h wire.Header, body []byte) (wire.Verdict, error) {
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	var group string
+	switch req := msg.(type) {
+	case *kmsg.ShareGroupHeartbeatRequest:
+		group = req.GroupID
+		leaves := req.MemberEpoch < 0
+		for _, topic := range req.SubscribedTopicNames {
+			if v := u.srv.dir.known.Views().Named(topic); v != nil && !leaves {
+				resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
+				resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, notForShareGroups(v)
+				return wire.Verdict{Resp: resp}, nil
+			}
+		}
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		group = req.GroupID
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		group = req.GroupID
+	}
+	return wire.Verdict{Pass: true, Note: strings.Clone(group)}, nil
+}
+
+func notForShareGroups(v *view.View) *string {
+	return new(fmt.Sprintf("%s is a view, which share groups cannot read: subscribe to its topic", v.Name))
+}
+
+// noteMisdirected redirects the groups that the broker does not coordinate. Kafka checks the client's rights first, so a client
+// cannot redirect a group that it may not describe.
+func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
+	msg := kmsg.ResponseForKey(s.Key)
+	if err := decode(msg, s.Version, body); err != nil {
+		return nil, fmt.Errorf("the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
+	}
+	note := func(group string, code int16) {
+		if code == kerr.NotCoordinator.Code {
+			u.redirect(group)
+		}
+	}
+	asked, _ := s.Note.(string)
+	switch resp := msg.(type) {
+	case *kmsg.ShareGroupHeartbeatResponse:
+		note(asked, resp.ErrorCode)
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		note(asked, resp.ErrorCode)
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		note(asked, resp.ErrorCode)
+	case *kmsg.ShareGroupDescribeResponse:
+		for i := range resp.Groups {
+			note(resp.Groups[i].GroupID, resp.Groups[i].ErrorCode)
+		}
+	case *kmsg.DescribeShareGroupOffsetsResponse:
+		for i := range resp.Groups {
+			note(resp.Groups[i].GroupID, resp.Groups[i].ErrorCode)
+		}
+	}
+	return body, nil
+}

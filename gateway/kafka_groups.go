@@ -1,0 +1,57 @@
+package gateway
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+const listByType = 5 // the first version of ListGroups with types
+
+// kafkaGroupTypes are the types of group that only Kafka coordinates. Kafka's groups of other types are neither listed nor deleted:
+// they are mirrors of the daemon's groups, or belong to clients that do not use the daemon.
+var kafkaGroupTypes = []string{"share", "streams"}
+
+func isKafkaGroupType(name string) bool {
+	return slices.Contains(kafkaGroupTypes, strings.ToLower(name))
+}
+
+// Permit implements wire.AuthorizingUpstream. Kafka's part of an answer is added last, and Kafka checks the rights to that part itself.
+func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+	p, err := u.authorize(req)
+	if err != nil || p.Resp != nil {
+		return p, err
+	}
+	merge := apiOf(req.Msg.Key()).merge
+	if merge == nil || !u.hasShareGroups() {
+		return p, nil
+	}
+	finish := p.Finish
+	return wire.Permission{Finish: func(resp kmsg.Response) (_ kmsg.Response, err error) {
+		if finish != nil {
+			if resp, err = finish(resp); err != nil {
+				return nil, err
+			}
+		}
+		return resp, merge(u, req, resp)
+	}}, nil
+}
+
+// hasShareGroups reports whether the port offers share groups.
+func (u *upstream) hasShareGroups() bool {
+	_, err := u.srv.dir.newest(int16(kmsg.ShareGroupHeartbeat), u.broker)
+	return err == nil
+}
+
+// listKafkaGroups returns the groups that the port's broker coordinates, or the error code that says why they are not known.
+func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
+	answer, err := u.consult(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, readPatience)
+	if answer == nil {
+		return nil, codeCoordinatorNotAvailable, err
+	}
+	resp := answer.(*kmsg.ListGroupsResponse)
+	return resp.Groups, resp.ErrorCode, nil
+}

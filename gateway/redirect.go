@@ -1,0 +1,60 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A lookup does not say which type of group it is for, and a share group is served only by its coordinator in Kafka. So Kafka's
+// NOT_COORDINATOR redirects the group: the lookups that follow are put to Kafka (ADR 25).
+
+const findBatched = 4 // the first version of FindCoordinator with several keys
+
+func (u *upstream) redirect(group string) { u.srv.dir.known.Redirects().Add(group, time.Now()) }
+
+// followRedirects names Kafka's coordinator for the redirected groups of a lookup. Where Kafka names none, resp stays as it is,
+// because the daemon may have a group of the same name.
+func (u *upstream) followRedirects(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
+	keys := req.CoordinatorKeys
+	if req.Version < findBatched {
+		keys = []string{req.CoordinatorKey}
+	}
+	var groups []string
+	now := time.Now()
+	for _, key := range keys {
+		if req.CoordinatorType == coordinatorGroup && u.srv.dir.known.Redirects().Has(key, now) {
+			groups = append(groups, key)
+		}
+	}
+	found, err := u.kafkaCoordinators(clientID, groups)
+	if c, ok := found[req.CoordinatorKey]; ok && req.Version < findBatched {
+		resp.NodeID, resp.Host, resp.Port = c.id, c.host, c.port
+	}
+	for i := range resp.Coordinators {
+		entry := &resp.Coordinators[i]
+		if c, ok := found[entry.Key]; ok {
+			entry.NodeID, entry.Host, entry.Port = c.id, c.host, c.port
+		}
+	}
+	return err
+}
+
+// kafkaCoordinators returns Kafka's coordinators with their advertised addresses, for those groups that have one now. The lookup
+// also makes Kafka create __consumer_offsets.
+func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[string]coordinator, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	answer, err := u.consult(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, readPatience)
+	if answer == nil {
+		return nil, err
+	}
+	table, found := u.srv.dir.known.Table(), map[string]coordinator{}
+	for _, c := range answer.(*kmsg.FindCoordinatorResponse).Coordinators {
+		if host, port, ok := table.Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
+			found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}
+		}
+	}
+	return found, nil
+}
