@@ -2,6 +2,7 @@ package group
 
 import (
 	"github.com/coordinatord/coordinatord/group/classic"
+	"github.com/coordinatord/coordinatord/group/consumer"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -13,21 +14,45 @@ import (
 // awakeGroup is the volatile half of a group.
 type awakeGroup struct {
 	kind.Group
-	isRange bool      // which kind is awake
-	heir    kind.Kind // prepares the conversion that a join asks for; nil: none does
-	place   int       // in Machine.order
+	id    kindID    // of the kind that is awake
+	heir  kind.Kind // prepares the conversion to a range group that a join asks for; nil: none does
+	place int       // in Machine.order
+}
+
+// kindID names a kind of group.
+type kindID uint8
+
+const (
+	classicKind kindID = iota
+	rangeKind
+	consumerKind
+)
+
+// kindOf returns the kind of an image, which may be nil.
+func kindOf(im *image.Group) kindID {
+	switch {
+	case im.IsRange():
+		return rangeKind
+	case im.IsConsumer():
+		return consumerKind
+	}
+	return classicKind
 }
 
 // newKind returns the kind that the image of a group asks for.
 func newKind(g *kind.Group) kind.Kind {
-	if g.Image.IsRange() {
+	switch kindOf(g.Image) {
+	case rangeKind:
 		return ranges.New(g)
+	case consumerKind:
+		return consumer.New(g)
+	default:
+		return classic.New(g)
 	}
-	return classic.New(g)
 }
 
 // outdated tells whether the image is of another kind than the one that is awake.
-func (g *awakeGroup) outdated() bool { return g.isRange != g.Image.IsRange() }
+func (g *awakeGroup) outdated() bool { return g.id != kindOf(g.Image) }
 
 // enter returns a group that is about to take an event, as the kind that its image has; nil if the group is asleep or missing.
 // The image may have changed its kind at any time: a record that was reported as failed can still be committed.
@@ -42,8 +67,9 @@ func (m *Machine) enter(name string) *awakeGroup {
 // become retires the kind that is awake and begins that of the image. It returns the group, or nil if that has gone to sleep.
 func (m *Machine) become(g *awakeGroup) *awakeGroup {
 	legacy := g.Kind.Retire()
-	g.Kind, g.heir, g.isRange = g.heir, nil, g.Image.IsRange()
-	if g.Kind == nil {
+	if g.id = kindOf(g.Image); g.id == rangeKind && g.heir != nil {
+		g.Kind, g.heir = g.heir, nil
+	} else {
 		g.Kind = newKind(&g.Group)
 	}
 	g.Kind.Begin(&legacy)
@@ -63,6 +89,9 @@ func (g *awakeGroup) convertFor(j *event.Join) {
 	g.heir.Join(j)
 }
 
+// upgradeFor takes a heartbeat that needs a consumer group.
+func (g *awakeGroup) upgradeFor(h *event.ConsumerHeartbeat) { consumer.Upgrade(&g.Group, h) }
+
 // eachKind calls f for the kind that is awake, and for its heir.
 func (g *awakeGroup) eachKind(f func(kind.Kind)) {
 	f(g.Kind)
@@ -77,14 +106,14 @@ func (m *Machine) reader(im *image.Group) kind.Kind {
 	if g := m.awake[im.Name]; g != nil && !g.outdated() {
 		return g.Kind
 	}
-	if len(im.Members) == 0 {
+	if len(im.Members) == 0 && !im.IsConsumer() {
 		return nil
 	}
 	standIn := m.reign.NewGroup(im.Name)
 	return newKind(&standIn)
 }
 
-// create begins a group that has neither half yet. All groups begin as classic ones.
+// create begins a group that has neither half yet, as a classic one.
 func (m *Machine) create(name string) *awakeGroup {
 	g := m.addAwake(name)
 	first := classic.New(&g.Group)
@@ -96,7 +125,7 @@ func (m *Machine) create(name string) *awakeGroup {
 // wake builds the volatile half of a sleeping group from its image.
 func (m *Machine) wake(name string) *awakeGroup {
 	g := m.addAwake(name)
-	g.Kind, g.isRange = newKind(&g.Group), g.Image.IsRange()
+	g.Kind, g.id = newKind(&g.Group), kindOf(g.Image)
 	g.Kind.Begin(nil)
 	g.Kind.Proceed()
 	return g
@@ -134,4 +163,9 @@ func (m *Machine) sleepIfIdle(g *awakeGroup) {
 }
 
 // markKind tells operators the kind of a listed group, which need not be awake.
-func markKind(listed *event.ListedGroup, im *image.Group) { listed.IsRange = im.IsRange() }
+func markKind(listed *event.ListedGroup, im *image.Group) {
+	listed.Type, listed.IsRange = "classic", im.IsRange()
+	if im.IsConsumer() {
+		listed.Type = "consumer"
+	}
+}

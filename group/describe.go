@@ -8,22 +8,41 @@ import (
 
 // describe answers DescribeGroups (key 15). A group that is named again and again is described again and again, as in Kafka,
 // but not without end: a few bytes of a request must not become a large group each.
-func (m *Machine) describe(d *event.Describe) {
-	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(d.Groups))}
+func (m *Machine) describe(names []string, version int16) event.DescribeResult {
+	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(names))}
 	again := repeats{room: repeatedItems}
-	for i, name := range d.Groups {
+	for i, name := range names {
 		twice := again.named(name)
 		if twice && again.room < 0 {
 			r.Groups[i] = event.DescribedGroup{Group: name, Code: image.UnknownServerError, State: kind.StateDead}
 			continue
 		}
-		r.Groups[i] = m.described(name, d.Version)
+		r.Groups[i] = m.described(name, version)
 		if twice {
 			again.room -= len(r.Groups[i].Members)
 		}
 	}
+	return r
+}
+
+// describeConsumers answers ConsumerGroupDescribe (key 69).
+func (m *Machine) describeConsumers(d *event.DescribeConsumers) {
+	r := m.describe(d.Groups, reportsMissing)
+	for i, g := range r.Groups {
+		switch {
+		case g.Group == "":
+			r.Groups[i] = event.DescribedGroup{Code: image.InvalidGroupID}
+		case g.Code != image.None:
+			r.Groups[i].State = ""
+		case g.Consumer == nil:
+			r.Groups[i] = event.DescribedGroup{Group: g.Group, Code: image.GroupIDNotFound, Message: "Group " + g.Group + " is not a consumer group."}
+		}
+	}
 	m.reign.Reply(d.Req, r)
 }
+
+// reportsMissing is the version of DescribeGroups from which a missing group is an error (KIP-1043).
+const reportsMissing = 6
 
 // repeatedItems is how many members or offsets an answer may hold because groups are named more than once.
 const repeatedItems = 1 << 16
@@ -49,7 +68,7 @@ func (m *Machine) described(name string, version int16) event.DescribedGroup {
 	im := m.image.Group(name)
 	if im == nil {
 		d := event.DescribedGroup{Group: name, State: kind.StateDead}
-		if version >= 6 { // KIP-1043
+		if version >= reportsMissing {
 			d.Code, d.Message = image.GroupIDNotFound, "Group "+name+" not found."
 		}
 		return d

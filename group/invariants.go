@@ -19,6 +19,7 @@ import (
 //	I11 Every member has a deadline, unless it is parked; a group that prepares a rebalance and is not busy has a deadline at which
 //	    that ends.
 //	I12 Deadlines form a heap, and no deadline stands later than it is due.
+//	I18 In a consumer group no partition is assigned to, or being revoked by, two members.
 
 // mustHold panics when an invariant is broken. A check looks at the whole image, so a large one is not checked each time.
 func (m *Machine) mustHold() {

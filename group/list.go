@@ -8,23 +8,23 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// classicType is the type of all groups here, as ListGroups v5 says it.
-const classicType = "classic"
-
 // list answers ListGroups (key 16).
 func (m *Machine) list(l *event.List) {
 	var r event.ListResult
-	if len(l.Types) == 0 || slices.ContainsFunc(l.Types, func(t string) bool { return strings.EqualFold(t, classicType) }) {
-		var wanted [kind.StateCount]bool
-		for s := range wanted {
-			wanted[s] = matches(l.States, kind.State(s).String())
+	var wanted [kind.StateCount]bool
+	for s := range wanted {
+		wanted[s] = matches(l.States, kind.State(s).String())
+	}
+	types := make(map[string]bool)
+	for _, t := range l.Types {
+		types[strings.ToLower(t)] = true
+	}
+	for _, im := range m.image.Groups() {
+		if !wanted[m.stateOf(im)] {
+			continue
 		}
-		for _, im := range m.image.Groups() {
-			if !wanted[m.stateOf(im)] {
-				continue
-			}
-			listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String(), Type: classicType}
-			markKind(&listed, im)
+		listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String()}
+		if markKind(&listed, im); len(types) == 0 || types[listed.Type] {
 			r.Groups = append(r.Groups, listed)
 		}
 	}

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"cmp"
+
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -15,6 +17,10 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
 	case event.Heartbeat:
 		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
+	case *event.ConsumerHeartbeat:
+		m.reign.Reply(ev.Req, cmp.Or(checkHeartbeat(ev), &event.ConsumerHeartbeatResult{Code: code}))
+	case event.DescribeConsumers:
+		m.answerLoading(event.Describe{Req: ev.Req, Groups: ev.Groups})
 	case event.Join:
 		switch {
 		case ev.Group == "":

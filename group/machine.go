@@ -19,7 +19,7 @@ type Machine struct {
 	image   *image.State
 	reign   kind.Reign
 
-	upserting map[string]bool // topics with a TopicUpsert in flight
+	upserting map[string][]*event.ConsumerHeartbeat // topics with a TopicUpsert in flight, and what waits for it
 	sweep     kind.Deadline
 	sweeps    []string // groups that the current sweep has yet to look at
 	unchecked int      // steps since the invariants were last checked, under their build tag
@@ -27,7 +27,7 @@ type Machine struct {
 
 // New returns a machine with an empty image that does not lead.
 func New(cfg Config) *Machine {
-	m := &Machine{awake: make(map[string]*awakeGroup), upserting: make(map[string]bool)}
+	m := &Machine{awake: make(map[string]*awakeGroup), upserting: make(map[string][]*event.ConsumerHeartbeat)}
 	m.image = image.New(func(name string, im *image.Group) {
 		if g := m.awake[name]; g != nil {
 			g.Image = im
@@ -91,6 +91,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.commit(ev)
 	case *event.Committed:
 		m.landed(ev)
+	case *event.ConsumerHeartbeat:
+		m.consumerHeartbeat(ev)
 	case event.Heartbeat:
 		m.heartbeat(&ev)
 	case event.Committed:
@@ -108,7 +110,9 @@ func (m *Machine) dispatch(ev event.Event) {
 	case event.DeleteOffsets:
 		m.deleteOffsets(&ev)
 	case event.Describe:
-		m.describe(&ev)
+		m.reign.Reply(ev.Req, m.describe(ev.Groups, ev.Version))
+	case event.DescribeConsumers:
+		m.describeConsumers(&ev)
 	case event.List:
 		m.list(&ev)
 	case event.OffsetsListed:

@@ -17,6 +17,10 @@ func (m *Machine) join(j event.Join) {
 		m.reign.RefuseJoin(&j, image.InvalidSessionTimeout, j.MemberID)
 		return
 	}
+	if image.ProfileOf(j.Protocols) != nil {
+		m.reign.RefuseJoin(&j, image.InconsistentGroupProtocol, j.MemberID)
+		return
+	}
 	g := m.enter(j.Group)
 	switch {
 	case g != nil:

@@ -11,14 +11,14 @@ import (
 // topicSeen asks to remember what Kafka tells of a topic, if it is news.
 func (m *Machine) topicSeen(s *event.TopicSeen) {
 	t := m.image.Topic(s.Name)
-	if m.upserting[s.Name] || t != nil && t.Known && t.ID == s.ID && t.Partitions == s.Partitions {
+	if _, inFlight := m.upserting[s.Name]; inFlight || t != nil && t.Known && t.ID == s.ID && t.Partitions == s.Partitions {
 		return
 	}
 	name := strings.Clone(s.Name)
-	m.upserting[name] = true
+	m.upserting[name] = nil
+	done := func(code image.Code) { m.upserted(name, code) }
 	m.reign.Propose(&image.TopicUpsert{Name: name, ID: s.ID, Partitions: s.Partitions}, &kind.Waiter{
-		Landed: func(image.Outcome) { delete(m.upserting, name) },
-		Failed: func(image.Code) { delete(m.upserting, name) },
+		Landed: func(image.Outcome) { done(image.None) }, Failed: done, Abandoned: done,
 	})
 }
 

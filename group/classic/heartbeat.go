@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -30,4 +31,13 @@ func (g *Group) Vouch(memberID string, instance *string) image.Code {
 		g.Renew(&mb.Member)
 	}
 	return code
+}
+
+// ConsumerHeartbeat leaves a join by the consumer protocol to a consumer group, and refuses any other heartbeat of that protocol.
+func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
+	if h.Epoch == event.EpochJoin {
+		return false
+	}
+	g.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
+	return true
 }

@@ -55,11 +55,9 @@ func (g *Group) Begin(from *kind.Legacy) {
 	case len(g.Members) > g.Config.MaxSize:
 		g.prepare("group is larger than group.max.size")
 	case g.Image.OwesRebalance():
-		g.prepare(afterConversion)
+		g.prepare("the group has become a classic one")
 	}
 }
-
-const afterConversion = "the last range member has left"
 
 // inherit goes on with the sessions and generations that the members had before the conversion.
 func (g *Group) inherit(from *kind.Legacy) {
@@ -76,7 +74,9 @@ func (g *Group) inherit(from *kind.Legacy) {
 		}
 	}
 	g.Notice(event.Notice{Kind: event.RangeGroupEnded, Group: g.Name, Generation: g.Generation, Count: len(g.Members)})
-	g.prepare(afterConversion)
+	if g.Image.OwesRebalance() {
+		g.prepare(from.Why)
+	}
 }
 
 // Retire tells all clients that wait to try again.

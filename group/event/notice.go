@@ -34,6 +34,7 @@ const (
 	OffsetsDeleted      NoticeKind = "offsets deleted"
 	TopicOffsetsDropped NoticeKind = "topic offsets dropped"
 	StagedDropped       NoticeKind = "staged offsets dropped"
+	ConsumerGroupBegun  NoticeKind = "group speaks the consumer protocol"
 
 	RangeGroupBegun     NoticeKind = "group is shared" // the text is the value of a metric's label
 	RangeGroupEnded     NoticeKind = "group is classic again"

@@ -36,6 +36,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyViewUpdate(r)
 	case *RangeUpdate:
 		o = st.applyRangeUpdate(index, r)
+	case *ConsumerUpdate:
+		o = st.applyConsumerUpdate(r)
 	case *RangeCommit:
 		o = st.applyRangeCommit(r)
 	case *OffsetRest:
@@ -64,6 +66,9 @@ func (st *State) applyMeta(r *GroupMeta) Outcome {
 	im := st.imageOf(r.Group)
 	if im.IsRange() {
 		im.Ranges.deactivate()
+	}
+	if im.IsConsumer() || r.Generation != im.Generation {
+		im.Consumers = nil
 	}
 	st.setMeta(im, r)
 	st.touch(im)
@@ -128,6 +133,9 @@ func (st *State) applyImage(r *GroupImage) {
 	if r.Shared != nil {
 		st.restoreRanges(im, r.Shared, r.Meta.StateTime)
 	}
+	if r.Consumers != nil {
+		st.restoreConsumers(im, r.Consumers)
+	}
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())
 	}
@@ -173,7 +181,7 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 	if im.IsRange() {
 		return st.applyCommitToRanges(im, r)
 	}
-	if code := im.guard(&r.Guard); code != None {
+	if code := im.guardOffsets(&r.Guard, r.Topics); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im == nil {

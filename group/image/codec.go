@@ -38,6 +38,9 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
 	case *GroupImage:
+		if r.Consumers != nil {
+			return appendConsumers(appendStagedImage(append(dst, codec.Format, codec.KindConsumerImage), r), r.Consumers)
+		}
 		if len(r.Staged) > 0 {
 			return appendStagedImage(append(dst, codec.Format, codec.KindStagedImage), r)
 		}
@@ -46,6 +49,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 			return appendRangeImage(dst, r.Shared)
 		}
 		return appendGroupImage(append(dst, codec.Format, codec.KindGroupImage), r)
+	case *ConsumerUpdate:
+		return appendConsumerUpdate(append(dst, codec.Format, codec.KindConsumerUpdate), r)
 	case *RangeUpdate:
 		return appendRangeUpdate(append(dst, codec.Format, codec.KindRangeUpdate), r)
 	case *RangeCommit:
@@ -122,6 +127,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readTxnEnd(&r)
 	case codec.KindStagedImage:
 		rec = readStagedImage(&r)
+	case codec.KindConsumerUpdate:
+		rec = readConsumerUpdate(&r)
+	case codec.KindConsumerImage:
+		rec = readConsumerImage(&r)
 	case codec.KindOffsetRest:
 		rec = readOffsetRest(&r)
 	default:

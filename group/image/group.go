@@ -5,7 +5,7 @@ import "slices"
 // Group is the durable half of a group. Only records change it.
 type Group struct {
 	Name         string
-	Sequence     uint64 // of the last GroupMeta or RangeUpdate
+	Sequence     uint64 // of the last GroupMeta, RangeUpdate or ConsumerUpdate
 	Phase        Phase
 	Generation   int32
 	ProtocolType string
@@ -15,6 +15,7 @@ type Group struct {
 	Members      []MemberImage
 	Topics       []*Offsets // sorted by name and id
 	Ranges       *Ranges    // nil: the group never was a range group
+	Consumers    *Consumers // nil: the group is no consumer group
 	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
 
 	index map[string]int // of Members by id; nil while they are few
@@ -27,12 +28,12 @@ type Group struct {
 // IsRange tells whether the group, which may be nil, is a range group.
 func (im *Group) IsRange() bool { return im != nil && im.Ranges != nil && im.Ranges.active }
 
-// OwesRebalance tells whether a classic group still has the assignment with which it ceased to be a range group.
+// OwesRebalance tells whether a classic group still has the assignment with which it ceased to be of another kind.
 func (im *Group) OwesRebalance() bool {
-	return im.Phase == PhaseStable && im.Ranges != nil && im.Ranges.Generation == im.Generation
+	return im.Phase == PhaseStable && (im.Consumers != nil || im.Ranges != nil && im.Ranges.Generation == im.Generation)
 }
 
-// NextSequence is the sequence of the next GroupMeta or RangeUpdate of the group, which may be nil.
+// NextSequence is the sequence of the next structural record of the group, which may be nil.
 func (im *Group) NextSequence() uint64 {
 	if im == nil {
 		return 1
@@ -118,7 +119,7 @@ func (im *Group) fill(r *GroupImage) {
 		})
 	}
 	r.Topics = topics
-	r.Shared, r.Staged = im.Ranges.image(), im.Staged
+	r.Shared, r.Staged, r.Consumers = im.Ranges.image(), im.Staged, im.Consumers
 }
 
 // Refusal is what a member is told that the image no longer has: whether it may come back, or has been replaced.

@@ -51,6 +51,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.Shared != nil {
 		h.ranges(r.Shared)
 	}
+	if r.Consumers != nil {
+		h.bytes(appendConsumers(nil, r.Consumers))
+	}
 	if r.Staged != nil {
 		h.bytes(appendStaged(nil, r.Staged))
 	}

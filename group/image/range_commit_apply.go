@@ -246,7 +246,7 @@ func (p *PartitionImage) moveWhole(to keyrange.Position) {
 // applyStrayCommit takes a commit that was decided on while the group was a range group, or that creates a group: its plain
 // partitions go the classic way, and nobody holds a range.
 func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
-	if code := im.guard(&r.Guard); code != None {
+	if code := im.guardOffsets(&r.Guard, r.partitions()); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im == nil {

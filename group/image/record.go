@@ -119,6 +119,8 @@ type GroupImage struct {
 	Topics []StoredTopic
 	Shared *RangeImage // nil: the group never was a range group, or nothing is left of that
 	Staged []Staged
+
+	Consumers *Consumers // nil: the group is no consumer group
 }
 
 // Outcome is what Apply says of a record. For a record with partitions, Partitions is nil when all have the code Code.

@@ -23,6 +23,12 @@ func (im *Group) Subscribed() Subscribed {
 		return Subscribed{}
 	}
 	s := Subscribed{topics: make(map[string]struct{})}
+	if im.IsConsumer() {
+		for _, topic := range im.ConsumerTopics() {
+			s.topics[topic] = struct{}{}
+		}
+		return s
+	}
 	if im.IsRange() {
 		for i := range im.Ranges.Members {
 			for _, topic := range im.Ranges.Members[i].Topics {

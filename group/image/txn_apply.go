@@ -13,7 +13,7 @@ const MaxStaged = 1 << 16
 func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	c := &r.Commit
 	im := st.groups[c.Group]
-	mb, code := im.guardStage(&c.Guard)
+	mb, code := im.guardStage(c)
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
@@ -51,7 +51,8 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 }
 
 // guardStage checks the sender of a TxnStage to a group that may be nil. The member is nil unless the group is a range group.
-func (im *Group) guardStage(d *Guard) (*RangeMember, Code) {
+func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
+	d := &c.Guard
 	switch {
 	case im != nil && len(im.Staged) >= MaxStaged:
 		return nil, CoordinatorNotAvailable
@@ -59,6 +60,8 @@ func (im *Group) guardStage(d *Guard) (*RangeMember, Code) {
 		return im.Ranges.guard(d)
 	case d.Simple:
 		return nil, None
+	case im.IsConsumer():
+		return nil, im.GuardConsumer(d, c.partitions()).InTransaction()
 	}
 	return nil, im.guard(d)
 }
@@ -106,9 +109,9 @@ func (im *Group) mayExceed(of *PartitionImage, f *keyrange.Frontier, steps int) 
 	return len(slices.Compact(starts)) > steps
 }
 
-// InTransaction returns the code to send in a TxnOffsetCommit, where Java takes REBALANCE_IN_PROGRESS as fatal.
+// InTransaction returns the code to send in a TxnOffsetCommit, where Java takes REBALANCE_IN_PROGRESS and STALE_MEMBER_EPOCH as fatal.
 func (c Code) InTransaction() Code {
-	if c == RebalanceInProgress {
+	if c == RebalanceInProgress || c == StaleMemberEpoch {
 		return IllegalGeneration
 	}
 	return c

@@ -10,8 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// awaitConversion takes the join of a range member to a classic group. It waits until the group is Stable or Empty, which then
-// becomes a range group.
+// awaitConversion takes the join of a range member to a group of another kind, which then becomes a range group.
 func (g *Group) awaitConversion(j *event.Join) {
 	if why := g.unfit(j); why != "" {
 		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
@@ -35,14 +34,19 @@ func (g *Group) awaitConversion(j *event.Join) {
 	g.convert()
 }
 
-// convert makes a classic group a range group for the range members that wait, if it is Stable or Empty and the starts of
+// rebalancing tells whether a classic group is between two assignments, so that the image does not say who holds what.
+func (g *Group) rebalancing() bool {
+	return g.State == kind.StatePreparing || g.State == kind.StateCompleting
+}
+
+// convert makes the group a range group for the range members that wait, if it is not rebalancing and the starts of
 // what its members hold are known.
 func (g *Group) convert() {
 	for {
 		if len(g.waiting) == 0 || g.Busy || g.Image == nil {
 			return
 		}
-		if g.State != kind.StateStable && g.State != kind.StateEmpty {
+		if g.rebalancing() {
 			return
 		}
 		in := g.waiting[0]
@@ -68,7 +72,7 @@ func (g *Group) convert() {
 
 // convertTimeout refuses the joins that wait for starts that Kafka does not tell.
 func (g *Group) convertTimeout() {
-	if g.Busy || g.State != kind.StateStable && g.State != kind.StateEmpty {
+	if g.Busy || g.rebalancing() {
 		return
 	}
 	for _, in := range g.waiting {
@@ -97,6 +101,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	type taking struct {
 		key    partKey
 		number keyrange.Worker
+		drain  bool
 	}
 	var takes []taking
 	seen := make(map[heldKey]struct{})
@@ -107,17 +112,27 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			continue // the range member comes in its place, and it has given up what it had
 		}
 		sm, ok := plainMember(mi, im.Generation)
+		consumer := im.Consumer(mi.MemberID)
+		if consumer != nil {
+			sm, ok = plainConsumer(consumer), true
+		}
 		if !ok {
 			return "the subscription of member " + mi.MemberID + " cannot be read", false
 		}
 		if v := g.viewAmong(sm.Topics); v != "" {
 			return "member " + mi.MemberID + " reads the view " + v, false
 		}
+		if consumer != nil && consumer.Classic() && protocolOf(mi.Protocols, true) == "" {
+			return "member " + mi.MemberID + " offers no standard assignor", false
+		}
 		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: usualWeight}}
 		c.next++
 		held, ok := consumerproto.ReadAssignment(mi.Assignment)
 		if !ok {
 			return "the assignment of member " + mi.MemberID + " cannot be read", false
+		}
+		if consumer != nil {
+			held = g.existing(consumer.Held()).Sets()
 		}
 		for _, set := range held {
 			id := image.TopicID{}
@@ -130,7 +145,8 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 					return "two members hold partition " + partText(partKey{set.Topic, id, p}), false
 				}
 				seen[k] = struct{}{}
-				takes = append(takes, taking{partKey{set.Topic, id, p}, sm.Workers[0].Number})
+				drain := consumer != nil && consumer.Revoking.Find(set.Topic, p) != nil
+				takes = append(takes, taking{partKey{set.Topic, id, p}, sm.Workers[0].Number, drain})
 			}
 		}
 		c.r.Members = append(c.r.Members, sm)
@@ -139,7 +155,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	// What a cooperative generation gives to nobody is with whoever had it before, until that member joins without it.
 	for i := range c.r.Members {
 		sm := &c.r.Members[i]
-		if !sm.Cooperative {
+		if !sm.Cooperative || im.IsConsumer() {
 			continue
 		}
 		for _, set := range consumerproto.ReadOwned(sm.Member.Protocols[0].Metadata) {
@@ -150,7 +166,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 					continue
 				}
 				seen[k] = struct{}{}
-				takes = append(takes, taking{partKey{t.Name, t.ID, p}, sm.Workers[0].Number})
+				takes = append(takes, taking{partKey{t.Name, t.ID, p}, sm.Workers[0].Number, false})
 			}
 		}
 	}
@@ -175,6 +191,9 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		open := changeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
 		open.Position = at
 		c.r.Changes = append(c.r.Changes, open, changeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
+		if t.drain {
+			c.r.Changes = append(c.r.Changes, changeOf(image.ChangeDrain, t.key, keyrange.Whole(), t.number, 0))
+		}
 	}
 	if !ready {
 		return "", false
@@ -218,4 +237,20 @@ func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bo
 	}
 	slices.Sort(sm.Topics)
 	return sm, len(mi.Protocols) > 0
+}
+
+// plainConsumer is a member of a consumer group as one of a range group: its epoch becomes its generation.
+func plainConsumer(m *image.ConsumerMember) image.RangeMember {
+	sm, _ := plainMember(&m.Member, m.Epoch)
+	if sm.Topics = m.Topics(); !m.Classic() {
+		sm.Member.Protocols, sm.Cooperative = m.Protocols(), true
+	}
+	return sm
+}
+
+// existing leaves out the partitions of topics that were deleted since they were assigned.
+func (g *Group) existing(list image.Grants) image.Grants {
+	return slices.DeleteFunc(slices.Clone(list), func(p image.Grant) bool {
+		return p.ID != (image.TopicID{}) && p.ID != g.Durable.PresentID(p.Topic, image.TopicID{})
+	})
 }

@@ -18,6 +18,9 @@ func (g *Group) Commit(c *event.Commit) {
 	g.Renew(&mb.Member)
 	r, codes, releases := g.rangeCommit(mb, c)
 	if len(r.Topics) == 0 {
+		for i := 0; mb.profile != nil && i < len(codes); i++ {
+			codes[i] = codes[i].ByEpoch()
+		}
 		g.Reply(c.Req, &event.CommitResult{Partitions: codes})
 		return
 	}
@@ -25,7 +28,9 @@ func (g *Group) Commit(c *event.Commit) {
 	if releases {
 		then = &kind.Waiter{Landed: g.released}
 	}
-	g.AwaitCommit(g.Propose(r, then), g.Name, c, codes)
+	f := g.Propose(r, then)
+	f.ByEpoch = mb.profile != nil
+	g.AwaitCommit(f, g.Name, c, codes)
 }
 
 // committer returns the member that sends a commit, or refuses the commit and returns nil.

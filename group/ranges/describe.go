@@ -22,6 +22,9 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 		d.Members[i] = event.DescribedMember{
 			MemberID: mi.MemberID, InstanceID: mi.InstanceID, Client: mi.Client, Shared: g.assignmentFor(mi.MemberID),
 		}
+		if p := image.ProfileOf(mi.Protocols); p != nil {
+			d.Members[i].Metadata = consumerproto.EncodeSubscription(p.Topics())
+		}
 		for k := range mi.Protocols {
 			if mi.Protocols[k].Name == protocolOf(mi.Protocols, im.Ranges.MemberAt(i).Plain) {
 				d.Members[i].Metadata = mi.Protocols[k].Metadata

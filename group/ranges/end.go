@@ -18,7 +18,7 @@ func (c *composer) endsRangeGroup(withJoins bool) bool {
 		return false
 	}
 	members := c.members()
-	if slices.ContainsFunc(members, func(sm *image.RangeMember) bool { return !sm.Plain }) {
+	if slices.ContainsFunc(members, func(sm *image.RangeMember) bool { return !sm.Plain || image.ProfileOf(sm.Member.Protocols) != nil }) {
 		return false
 	}
 	return len(members) == 0 || commonProtocol(members) != ""

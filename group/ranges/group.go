@@ -3,6 +3,7 @@ package ranges
 import (
 	"time"
 
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -32,6 +33,8 @@ type Group struct {
 	leaves  []*leaving
 	gone    []*member           // whose time has run out
 	fenced  map[string]struct{} // ids of members whose workers were all claimed by others
+
+	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // parked as a join, a sync or a leave
 
 	target  *plan
 	adopted *plan         // the target by which ranges may be taken from live workers
@@ -75,6 +78,9 @@ func (g *Group) Proceed() {
 		return
 	}
 	g.mirror()
+	if g.becomeConsumerGroup() {
+		return
+	}
 	g.plan()
 	g.reconcile()
 	if g.planned != g.structure { // a partition that nobody can begin

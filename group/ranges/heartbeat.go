@@ -17,7 +17,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.IllegalGeneration
 	}
 	g.Renew(&mb.Member)
-	if !g.Busy && (g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()) {
+	if !g.Busy && g.behind() {
 		g.Proceed()
 		if g.ByID[mb.ID] != mb {
 			return g.Image.Refusal(mb.Instance) // a record that was reported as failed has removed or replaced it
@@ -33,10 +33,16 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	return image.None
 }
 
+// behind tells whether Proceed has anything to catch up with.
+func (g *Group) behind() bool {
+	return g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()
+}
+
 // inGeneration tells whether a generation is the member's own. Until its next sync a member that has joined again may still have
-// requests under way in the generation before.
+// requests under way in the generation before. A member of the consumer protocol may have any epoch from before the conversion.
 func (mb *member) inGeneration(generation int32) bool {
-	return generation == mb.generation || mb.joined && generation == mb.oldGeneration && generation > 0
+	return generation == mb.generation || generation > 0 &&
+		(mb.joined && generation == mb.oldGeneration || mb.profile != nil && generation < mb.generation)
 }
 
 // mustRejoin tells whether a member is to be told to join again. One that is in the middle of it is not.

@@ -19,6 +19,9 @@ type joining struct {
 	ticket     bool   // it has used an issued id
 	generation int32  // as proposed
 	held       map[heldKey][]event.HeldRange
+
+	consumer bool         // it stands for a ConsumerGroupHeartbeat
+	released image.Grants // by that heartbeat
 }
 
 // heldKey names a partition in a frame, which knows no topic ids.
@@ -53,20 +56,27 @@ func (g *Group) admit(j *event.Join) {
 	if done {
 		return
 	}
-	if !fresh {
+	if mb = nil; !fresh {
 		var code image.Code
 		if mb, code = g.findMember(j.MemberID, j.InstanceID); code != image.None {
 			g.RefuseJoin(j, code, j.MemberID)
 			return
 		}
+	}
+	g.await(in, mb)
+	g.Proceed()
+}
+
+// await parks a join until the next record; mb is nil for a new member.
+func (g *Group) await(in *joining, mb *member) {
+	if mb != nil {
 		in.known = true
-		g.AnswerSync(&mb.Member, event.SyncResult{Code: image.RebalanceInProgress}) // one that it sent before is superseded
+		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // one that it sent before is superseded
 		mb.joining++
 		g.Renew(&mb.Member)
 	}
 	g.joins = append(g.joins, in)
 	g.Parked++
-	g.Proceed()
 }
 
 // identify gives a join that is not one of a member the id of the member that it is to be. Such a join is fresh; done tells that
@@ -193,8 +203,13 @@ func (c *composer) composeJoin(in *joining) bool {
 	if old < 0 {
 		c.count++
 	}
-	c.r.Generation++
-	sm.Generation, in.generation = c.r.Generation, c.r.Generation
+	if in.consumer && before != nil && replaces == "" {
+		sm.Generation = before.Generation
+	} else {
+		c.r.Generation++
+		sm.Generation = c.r.Generation
+	}
+	in.generation = sm.Generation
 	c.r.Members = append(c.r.Members, sm)
 	c.touched[in.id] = true
 	if replaces != "" {
@@ -230,7 +245,7 @@ func (g *Group) answerJoining(in *joining, r event.JoinResult) {
 		g.revive(mb)
 	}
 	g.Parked--
-	g.Reply(in.Req, r)
+	g.reply(in.Req, r.Code, r)
 }
 
 // answerJoined answers a join whose record is committed.
@@ -243,7 +258,7 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 	if !in.known {
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
-	mb.joined, mb.rejoinDemanded, mb.had = true, false, had
+	mb.joined, mb.rejoinDemanded, mb.had = !in.consumer, false, had
 	mb.declared = mb.declared[:0]
 	if in.Range != nil {
 		for _, w := range in.Range.Workers {

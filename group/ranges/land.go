@@ -36,7 +36,7 @@ func (g *Group) landed(fl *update, o image.Outcome) {
 		for _, in := range fl.joins {
 			g.Parked--
 			in.MemberID = in.id // the member that it has become joins the rebalance that begins
-			g.Dispatch(in.Join)
+			g.Dispatch(g.original(in.Req, in.Join))
 		}
 		return
 	}
@@ -120,7 +120,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 	g.retryAt = g.Now + kind.RetryDelay
 	for _, s := range fl.syncs {
 		if s.mb.Sync == s.req {
-			g.AnswerSync(&s.mb.Member, event.SyncResult{Code: code})
+			g.answerSync(s.mb, event.SyncResult{Code: code})
 			g.revive(s.mb)
 		}
 	}
@@ -141,7 +141,7 @@ func (g *Group) refuseUpdate(fl *update, code image.Code) {
 	}
 	for _, l := range fl.leaves {
 		g.Parked--
-		g.Reply(l.req, event.LeaveResult{Code: code})
+		g.reply(l.req, code, event.LeaveResult{Code: code})
 	}
 }
 

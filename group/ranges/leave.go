@@ -41,7 +41,7 @@ func (g *Group) Leave(l *event.Leave) {
 		out.members = append(out.members, mb)
 	}
 	if len(out.members) == 0 {
-		g.Reply(l.Req, out.result)
+		g.reply(l.Req, image.None, out.result)
 		return
 	}
 	g.leaves = append(g.leaves, out)
@@ -82,6 +82,6 @@ func (c *composer) composeLeaves() {
 func (g *Group) answerLeaves(list []*leaving) {
 	for _, l := range list {
 		g.Parked--
-		g.Reply(l.req, l.result)
+		g.reply(l.req, image.None, l.result)
 	}
 }

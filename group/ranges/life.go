@@ -27,6 +27,7 @@ func New(base *kind.Group) *Group {
 		late:      make(map[partKey]bool),
 		since:     make(map[keyrange.Lease]int64),
 	}
+	g.heartbeats = make(map[event.ReqID]*event.ConsumerHeartbeat)
 	g.timer = g.NewDeadline(g.timerDue)
 	return g
 }
@@ -44,21 +45,24 @@ func (g *Group) Retire() kind.Legacy {
 	g.active = false
 	g.Timers.Disarm(&g.timer)
 	g.unseatRemoved()
-	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members))}
+	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last range member has left"}
 	for _, mb := range g.Members {
 		was := kind.FormerMember{Generation: mb.generation}
 		if mb.Expiry.Armed() {
 			was.SessionEnd = mb.Expiry.Due()
 		}
 		legacy.Members[mb.ID] = was
+		if mb.profile != nil && g.heartbeats[mb.Sync] != nil {
+			legacy.Requests, mb.Sync = append(legacy.Requests, g.original(mb.Sync, nil)), 0
+		}
 		g.unseat(mb, image.RebalanceInProgress)
 	}
 	for _, in := range g.joins {
 		g.reissue(in)
-		legacy.Requests = append(legacy.Requests, in.Join)
+		legacy.Requests = append(legacy.Requests, g.original(in.Req, in.Join))
 	}
 	for _, l := range g.leaves {
-		legacy.Requests = append(legacy.Requests, l.Leave)
+		legacy.Requests = append(legacy.Requests, g.original(l.req, l.Leave))
 	}
 	g.Parked -= len(legacy.Requests)
 	g.Members, g.joins, g.leaves = nil, nil, nil
@@ -68,7 +72,7 @@ func (g *Group) Retire() kind.Legacy {
 // Resign answers all parked requests with NotCoordinator.
 func (g *Group) Resign() {
 	for _, mb := range g.Members {
-		g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator})
+		g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator})
 	}
 	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
 }

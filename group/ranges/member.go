@@ -40,6 +40,9 @@ type member struct {
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
 	had         []partKey // what an eager member gave up with its join and may get back with its sync
 
+	profile *image.Profile // of a member of the consumer protocol; nil for the others
+	resend  bool           // such a member may not know its assignment
+
 	syncAt   time.Duration // when its last sync came
 	syncedAt time.Duration // when its last sync was answered
 	limit    kind.Deadline // by when it has to join, or to sync
@@ -88,6 +91,7 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	}
 	mb.generation, mb.plain, mb.cooperative, mb.workers, mb.topics = sm.Generation, sm.Plain, sm.Cooperative, sm.Workers, sm.Topics
 	mb.reset, mb.resetAge = sm.Reset, sm.ResetAge
+	mb.profile, mb.resend = image.ProfileOf(mb.Protocols), true
 	mb.protocol = protocolOf(mb.Protocols, sm.Plain)
 	return changed
 }
@@ -124,7 +128,7 @@ func (g *Group) unseatRemoved() bool {
 
 // unseat lets go of a member that the caller takes out of Members. Its parked sync is answered with the code.
 func (g *Group) unseat(mb *member, code image.Code) {
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: code})
+	g.answerSync(mb, event.SyncResult{Code: code})
 	g.Timers.Disarm(&mb.Expiry)
 	g.Timers.Disarm(&mb.limit)
 	g.Unindex(mb, &mb.Member)

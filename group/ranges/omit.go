@@ -44,6 +44,10 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 		c.omittedBy[in.id]++
 	}
 	switch {
+	case re.before.Plain && in.consumer:
+		if len(pi.Drains) > 0 && in.released.Find(key.topic, key.partition) != nil {
+			free(r)
+		}
 	case re.before.Plain && in.Range == nil && !in.Subscription.Cooperative:
 		free(r) // an eager member gives up all that it had
 		c.had[in.id] = append(c.had[in.id], key)

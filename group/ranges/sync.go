@@ -18,12 +18,26 @@ func (g *Group) Sync(s *event.Sync) {
 		g.Reply(s.Req, event.SyncResult{Code: code})
 		return
 	}
+	g.parkSync(mb, s.Req)
+	g.Proceed()
+}
+
+// parkSync keeps a request until the next record has served its member.
+func (g *Group) parkSync(mb *member, req event.ReqID) {
 	g.Renew(&mb.Member)
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
-	mb.Sync = s.Req
+	g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
+	mb.Sync = req
 	g.Parked++
 	mb.syncAt = g.Now
-	g.Proceed()
+}
+
+// answerSync answers the parked sync of a member, if there is one.
+func (g *Group) answerSync(mb *member, result event.SyncResult) {
+	if req := mb.Sync; req != 0 {
+		mb.Sync = 0
+		g.Parked--
+		g.reply(req, result.Code, result)
+	}
 }
 
 func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
@@ -47,7 +61,7 @@ func (g *Group) answerAssignment(mb *member) {
 	g.Timers.Disarm(&mb.limit)
 	g.Renew(&mb.Member)
 	protocolType, protocol := consumerproto.Type, mb.protocol
-	g.AnswerSync(&mb.Member, event.SyncResult{
+	g.answerSync(mb, event.SyncResult{
 		ProtocolType: &protocolType, ProtocolName: &protocol, Shared: g.assignmentFor(mb.ID),
 	})
 }

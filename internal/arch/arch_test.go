@@ -19,13 +19,14 @@ const module = "github.com/coordinatord/coordinatord"
 var allowed = map[string][]string{
 	"keyrange":                     {},
 	"assignment":                   {"keyrange"},
-	"group":                        {"group/classic", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/consumerproto", "internal/plant", "keyrange"},
+	"group":                        {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/consumerproto", "internal/plant", "keyrange"},
 	"group/classic":                {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/plant"},
 	"group/event":                  {"group/image", "keyrange"},
 	"group/image":                  {"group/internal/build", "internal/codec", "internal/consumerproto", "internal/kafka/view", "internal/plant", "keyrange"},
 	"group/internal/build":         {},
 	"group/internal/grouptest":     {"group", "group/event", "group/image"},
 	"group/internal/kind":          {"assignment", "group/event", "group/image", "keyrange"},
+	"group/consumer":               {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "keyrange"},
 	"group/ranges":                 {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"internal/codec":               {},
 	"internal/consumerproto":       {},
@@ -90,7 +91,7 @@ const everywhere = "internal/plant"
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
-	"assignment", "group", "group/classic", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
 	"internal/codec", "internal/consumerproto", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // kinds are the packages that each decide for one kind of group.
-var kinds = []string{"group/classic", "group/ranges"}
+var kinds = []string{"group/classic", "group/consumer", "group/ranges"}
 
 const door = "group/become.go"
 

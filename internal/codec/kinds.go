@@ -26,6 +26,9 @@ const (
 	KindTxnStage     = 17
 	KindTxnEnd       = 18
 	KindStagedImage  = 19 // a GroupImage with staged offsets, which older releases must not pass over
+
+	KindConsumerUpdate = 20
+	KindConsumerImage  = 21 // a GroupImage of a consumer group
 )
 
 // ErrFormat tells that a record was written by a newer release.

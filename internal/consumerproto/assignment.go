@@ -37,3 +37,19 @@ func EncodeAssignment(held []PartitionSet) []byte {
 	}
 	return binary.BigEndian.AppendUint32(b, math.MaxUint32) // a length of -1: null
 }
+
+// EncodeAssignmentFor is [EncodeAssignment] in the version of a subscription, or the newest one known.
+func EncodeAssignmentFor(subscription []byte, held []PartitionSet) []byte {
+	const newest = 3
+	r, b := reader{b: subscription}, EncodeAssignment(held)
+	binary.BigEndian.PutUint16(b, uint16(min(max(r.int16(), 0), newest)))
+	return b
+}
+
+// HasUserData tells whether an assignor has added bytes of its own to an assignment.
+func HasUserData(assignment []byte) bool {
+	r := reader{b: assignment}
+	r.int16()
+	r.partitionSets(math.MaxInt32, math.MaxInt32)
+	return len(r.nullableBytes()) > 0
+}

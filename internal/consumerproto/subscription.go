@@ -1,6 +1,7 @@
 package consumerproto
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 )
@@ -70,4 +71,13 @@ func (r *reader) subscription(maxTopics, maxOwned int) Subscription {
 		s.Owned = r.partitionSets(maxTopics, maxOwned)
 	}
 	return s
+}
+
+// EncodeSubscription writes a subscription in version 0, without user data.
+func EncodeSubscription(topics []string) []byte {
+	b := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(len(topics)))
+	for _, topic := range topics {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(topic))), topic...)
+	}
+	return binary.BigEndian.AppendUint32(b, math.MaxUint32) // a length of -1: null
 }

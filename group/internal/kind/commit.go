@@ -56,6 +56,9 @@ func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
 		if o.Stale {
 			r.Notice(event.Notice{Kind: event.CommitStale, Group: strings.Clone(f.name), Reason: code.String()})
 		}
+		if f.ByEpoch {
+			code = code.ByEpoch()
+		}
 		r.Reply(f.req, CommitResult(code))
 		return
 	}
@@ -68,6 +71,9 @@ func (r *Reign) commitLanded(f *Flight, o *image.Outcome) {
 	if codes == nil && refused == nil {
 		r.Reply(f.req, committed)
 		return
+	}
+	for i := 0; f.ByEpoch && i < len(codes); i++ {
+		codes[i] = codes[i].ByEpoch()
 	}
 	r.noticeRefused(f.name, refused)
 	r.Reply(f.req, &event.CommitResult{Partitions: codes, Refused: refused})

@@ -16,6 +16,7 @@ type Flight struct {
 	req     event.ReqID
 	version int16
 	commit  bool
+	ByEpoch bool // the sender speaks the consumer protocol, which has its own code for an outdated commit
 
 	open bool // false: landed, or never there
 }

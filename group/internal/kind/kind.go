@@ -22,9 +22,13 @@ type Kind interface {
 	Sync(s *event.Sync)
 	// Heartbeat takes the fields of the event, which would escape to the heap through an interface.
 	Heartbeat(memberID string, instance *string, generation int32) image.Code
+	// ConsumerHeartbeat answers or parks key 68. False: the member needs another kind of group, and the request is still open.
+	ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool
 	Leave(l *event.Leave)
 	Commit(c *event.Commit)
 	TxnCommit(c *event.TxnCommit)
+	// Has tells whether a member is in the group as the leader sees it, which may be ahead of the image.
+	Has(memberID string) bool
 	// Vouch renews the session of a member whose join waits for a conversion, or says why there is no such member.
 	Vouch(memberID string, instance *string) image.Code
 
@@ -51,6 +55,7 @@ type Kind interface {
 type Legacy struct {
 	Members  map[string]FormerMember // by id; a member that is missing gets a full session
 	Requests []event.Event           // unanswered; dispatched again when the next kind has begun
+	Why      string                  // the group changes its kind; for the log
 }
 
 // FormerMember is a member as the retiring kind knew it.

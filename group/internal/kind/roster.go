@@ -21,6 +21,14 @@ func NewRoster[M any]() Roster[M] {
 // Enrol adds a member; as is its common part.
 func (r *Roster[M]) Enrol(mb *M, as *Member) {
 	r.Members = append(r.Members, mb)
+	r.Index(mb, as)
+}
+
+// Has tells whether there is a member of this id.
+func (r *Roster[M]) Has(id string) bool { return r.ByID[id] != nil }
+
+// Index makes a member of Members found by its ids.
+func (r *Roster[M]) Index(mb *M, as *Member) {
 	r.ByID[as.ID] = mb
 	if as.Instance != nil {
 		r.ByInstance[*as.Instance] = mb

@@ -19,10 +19,12 @@ const (
 	StatePreparing
 	StateCompleting
 	StateStable
+	StateAssigning   // of a consumer group: the targets are older than the group epoch
+	StateReconciling // of a consumer group: a member has not reached its target
 )
 
 // StateCount is the number of states.
-const StateCount = int(StateStable) + 1
+const StateCount = int(StateReconciling) + 1
 
 // StateDead is what DescribeGroups says of a group that is missing.
 const StateDead = "Dead"
@@ -38,12 +40,16 @@ func (s State) String() string {
 		return "CompletingRebalance"
 	case StateStable:
 		return "Stable"
+	case StateAssigning:
+		return "Assigning"
+	case StateReconciling:
+		return "Reconciling"
 	default:
 		return "Unknown"
 	}
 }
 
-// MayFollow tells whether a group may go from the state before to s.
+// MayFollow tells whether a classic group may go from the state before to s.
 func (s State) MayFollow(before State) bool {
 	switch s {
 	case StateEmpty, StateCompleting:

@@ -1,0 +1,163 @@
+package consumer
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// The requests of classic members. JoinGroup does what a heartbeat does for the others, SyncGroup fetches the assignment, and
+// Heartbeat says when to join again. The generation is the member epoch, and nobody leads.
+
+// Join takes a JoinGroup (key 11). A range member is not taken: it needs a range group.
+func (g *Group) Join(j *event.Join) bool {
+	g.refresh()
+	switch {
+	case j.OffersRanges():
+		return false
+	case len(g.Members) == 0:
+		g.makeClassicFor(j)
+	case !g.hasRoom(j.MemberID, j.InstanceID):
+		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
+	case !g.supports(j):
+		g.RefuseJoin(j, image.InconsistentGroupProtocol, "")
+	case j.MemberID == "" && j.InstanceID == nil && j.Version >= 4: // KIP-394; any id is let in, so none is remembered
+		g.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, j.FreshID))
+	default:
+		g.admit(j)
+	}
+	return true
+}
+
+func (g *Group) supports(j *event.Join) bool {
+	return (g.Config.Consumer.Migration != kind.MigrateNever || g.ByID[j.MemberID] != nil) &&
+		j.ProtocolType == consumerproto.Type && j.Subscription != nil &&
+		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.offered[p.Name] >= g.classics })
+}
+
+func (g *Group) admit(j *event.Join) {
+	id := strings.Clone(j.MemberID)
+	if id == "" {
+		id = j.FreshID
+	} else if _, code := g.Find(id, j.InstanceID); j.InstanceID != nil && code != image.None {
+		g.RefuseJoin(j, code, "")
+		return
+	}
+	before := g.predecessor(id, j.InstanceID, j.Reason)
+	to := before
+	to.Profile = image.Profile{Names: kind.SortedNames(before.Names, j.Subscription.Topics)}
+	to.Member = image.MemberImage{
+		MemberID: id, InstanceID: image.CloneInstance(j.InstanceID), Protocols: image.CloneProtocols(j.Protocols),
+		Client:         image.Client{ID: strings.Clone(j.Client.ID), Host: strings.Clone(j.Client.Host)},
+		SessionTimeout: kind.Milliseconds(j.SessionTimeout), RebalanceTimeout: kind.Milliseconds(j.RebalanceTimeout),
+	}
+	to.Assignor = before.Assignor // a replacement alone is no reason for a rebalance
+	mb := g.update(&before, &to, func() kind.Owned { return kind.OwnedByName(j.Subscription.Owned) })
+	g.Timers.Disarm(&mb.limit)
+	g.demand(mb, dutySync)
+	protocolType := consumerproto.Type
+	g.answer(nil, j.Req, *j, event.JoinResult{
+		Generation: mb.now.Epoch, ProtocolType: &protocolType, ProtocolName: &mb.Protocols[0].Name, MemberID: id,
+	})
+}
+
+// findClassic returns the classic member that sends a request in its generation.
+func (g *Group) findClassic(id string, instance *string, generation int32) (*member, image.Code) {
+	g.refresh()
+	switch mb, code := g.Find(id, instance); {
+	case code != image.None:
+		return nil, code
+	case !mb.now.Classic():
+		return nil, image.UnknownMemberID
+	case generation == mb.now.Epoch:
+		return mb, image.None
+	case generation == mb.toldEpoch:
+		return nil, image.RebalanceInProgress // the answer to its join is on its way
+	}
+	return nil, image.IllegalGeneration
+}
+
+// Sync takes a SyncGroup (key 14).
+func (g *Group) Sync(s *event.Sync) {
+	mb, code := g.findClassic(s.MemberID, s.InstanceID, s.Generation)
+	result := event.SyncResult{Code: code}
+	switch {
+	case code != image.None:
+		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
+	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.Protocols[0].Name:
+		result.Code = image.InconsistentGroupProtocol
+	case mb.now.Epoch < g.TargetEpoch && len(mb.now.Revoking) == 0:
+		result.Code = image.RebalanceInProgress
+		g.demand(mb, dutyJoin)
+	default:
+		result = event.SyncResult{ProtocolType: s.ProtocolType, ProtocolName: s.ProtocolName, Assignment: mb.now.ClassicAssignment(mb.now.Assigned)}
+		g.Renew(&mb.Member)
+		if mb.duty == dutySync {
+			g.Timers.Disarm(&mb.limit)
+		}
+	}
+	g.answer(mb, s.Req, *s, result)
+}
+
+// Heartbeat answers key 12.
+func (g *Group) Heartbeat(memberID string, instance *string, generation int32) image.Code {
+	mb, code := g.findClassic(memberID, instance, generation)
+	if code != image.None {
+		g.NoticeFenced(code, generation, memberID, "heartbeat")
+		return code
+	}
+	g.Renew(&mb.Member)
+	if g.classics == len(g.Members) { // no ConsumerGroupHeartbeat will come to do this
+		g.advance("")
+		g.retarget()
+		g.Proceed()
+	}
+	if !g.mustRejoin(mb) {
+		return image.None
+	}
+	g.demand(mb, dutyJoin)
+	return image.RebalanceInProgress
+}
+
+func (g *Group) mustRejoin(mb *member) bool {
+	m := &mb.now
+	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.limit.Armed() && mb.duty == dutyJoin {
+		return true
+	}
+	return !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
+		return g.owners[partition{p.Topic, p.Partition}] == nil && m.Subscribes(p.Topic)
+	})
+}
+
+// Leave takes a LeaveGroup (key 13), by which an operator removes members of either protocol.
+func (g *Group) Leave(l *event.Leave) {
+	g.refresh()
+	result, before := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}, len(g.Members)
+	for i, lm := range l.Members {
+		mb, code := g.Find(lm.MemberID, lm.InstanceID)
+		if static := g.static(lm.InstanceID); static != nil && lm.MemberID == "" {
+			mb, code = static, image.None
+		}
+		if code == image.None {
+			g.leave(mb, event.MemberLeft, kind.Reason(lm.Reason))
+		}
+		result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: code}
+	}
+	if len(g.Members) < before {
+		g.afterLeaves()
+	}
+	g.answer(nil, l.Req, *l, result)
+}
+
+// Vouch renews the session of a member whose join waits for a conversion.
+func (g *Group) Vouch(memberID string, instance *string) image.Code {
+	mb, code := g.Find(memberID, instance)
+	if code == image.None {
+		g.Renew(&mb.Member)
+	}
+	return code
+}

@@ -1,0 +1,168 @@
+package consumer
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// Group is a consumer group on the leader.
+type Group struct {
+	*kind.Group
+	kind.Roster[member]
+	image.ConsumerEpochs
+	active   bool   // between Begin and Retire
+	sequence uint64 // of the image on which the working copy is based
+
+	// Indexes of the members, kept by count.
+	owners      map[partition]*member
+	subscribers map[string]int // by topic
+	votes       map[string]int // by assignor
+	offered     kind.Offers    // by classic members
+	classics    int
+	reconciling int // members that have not reached the target
+
+	assignor     string             // for which the group epoch stands
+	topicChanges uint64             // the image's, plus one, when TopicsHash was last checked; 0: the subscribed topics have changed
+	config       *event.GroupConfig // as the last heartbeat brought it
+	targetAt     time.Duration      // when the targets were last computed; negative: the next time is not delayed
+
+	next   batch
+	flight *batch // nil: no ConsumerUpdate of this value is in flight
+}
+
+// partition has no topic id: a topic that was created anew waits until the old one of its name is given up.
+type partition struct {
+	topic  string
+	number int32
+}
+
+// New returns a consumer group that has no members before [Group.Begin].
+func New(base *kind.Group) *Group {
+	return &Group{
+		Group: base, Roster: kind.NewRoster[member](), targetAt: -1,
+		owners: make(map[partition]*member), subscribers: make(map[string]int), votes: make(map[string]int), offered: make(kind.Offers),
+	}
+}
+
+// Begin seats the members of the image, each with a full session.
+func (g *Group) Begin(from *kind.Legacy) {
+	g.active = true
+	g.load(from != nil)
+	if from != nil {
+		g.notice(event.ConsumerGroupBegun, "", "")
+	}
+}
+
+// load makes the working copy what the image says. Sessions go on. With resend, each member is told its assignment again.
+func (g *Group) load(resend bool) {
+	im := g.Image
+	for _, mb := range g.Members {
+		g.count(mb, -1)
+		if im.MemberIndex(mb.ID) < 0 {
+			g.disarm(mb)
+		}
+	}
+	before := g.ByID
+	g.Roster = kind.NewRoster[member]()
+	g.sequence, g.ConsumerEpochs, g.assignor, g.topicChanges = im.Sequence, im.Consumers.ConsumerEpochs, im.Protocol, 0
+	for i := range im.Consumers.Members {
+		mb := before[im.Members[i].MemberID]
+		if mb == nil {
+			mb = g.newMember()
+		}
+		mb.unwritten, mb.inFlight, mb.resend = false, false, resend
+		g.seat(mb, &im.Consumers.Members[i])
+	}
+	g.show()
+}
+
+// refresh catches up with a record that was reported as failed, and committed all the same. While changes are on their way, their
+// record finds that out by being stale.
+func (g *Group) refresh() {
+	if g.sequence != g.Image.Sequence && g.flight == nil && g.next.changes == 0 {
+		g.load(true)
+	}
+}
+
+// show updates what lists and metrics see.
+func (g *Group) show() {
+	g.State, g.Generation, g.ProtocolType = stateOf(g.ConsumerEpochs, len(g.Members), g.reconciling), min(g.Epoch, g.Image.Generation), consumerproto.Type
+}
+
+func stateOf(e image.ConsumerEpochs, members, reconciling int) kind.State {
+	switch {
+	case members == 0:
+		return kind.StateEmpty
+	case e.TargetEpoch < e.Epoch:
+		return kind.StateAssigning
+	case reconciling > 0:
+		return kind.StateReconciling
+	}
+	return kind.StateStable
+}
+
+func (g *Group) notice(what event.NoticeKind, memberID, reason string) {
+	n := event.Notice{Kind: what, Group: g.Name, Generation: g.Epoch, Member: memberID, Reason: reason}
+	if memberID == "" {
+		n.Count = len(g.Members)
+	}
+	g.Notice(n)
+}
+
+// Retire drops the decisions that were not proposed, and leaves their requests to the next kind.
+func (g *Group) Retire() kind.Legacy {
+	g.active = false
+	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last member of the consumer protocol has left"}
+	for _, mb := range g.Members {
+		legacy.Members[mb.ID] = kind.FormerMember{Generation: mb.toldEpoch, SessionEnd: mb.Expiry.Due()}
+		g.disarm(mb)
+	}
+	for _, a := range g.takeNext().answers {
+		g.Parked--
+		legacy.Requests = append(legacy.Requests, a.request)
+	}
+	return legacy
+}
+
+// Resign answers all parked requests with NotCoordinator.
+func (g *Group) Resign() { g.refuse(g.takeNext().answers, image.NotCoordinator) }
+
+// Idle tells whether the group is empty, and the image says so.
+func (g *Group) Idle() bool { return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil }
+
+// TicketGone changes nothing: no member waits for another to join.
+func (*Group) TicketGone(bool) {}
+
+// TopicLost changes nothing: the next heartbeat looks at the topics.
+func (*Group) TopicLost(string) {}
+
+// OffsetsListed changes nothing: a consumer group asks Kafka for no offsets.
+func (*Group) OffsetsListed([]event.ListedOffset) {}
+
+// Check returns which of the invariants I6, I11 and I18 of package group is broken, if any.
+func (g *Group) Check() error {
+	held, reconciling := 0, 0
+	for _, mb := range g.Members {
+		if !mb.Expiry.Armed() {
+			return fmt.Errorf("I11: no deadline for %s", mb.ID)
+		}
+		for _, p := range slices.Concat(mb.now.Assigned, mb.now.Revoking) {
+			if held++; g.owners[partition{p.Topic, p.Partition}] != mb {
+				return fmt.Errorf("I18: %s is not the only owner of %s-%d", mb.ID, p.Topic, p.Partition)
+			}
+		}
+		if !mb.now.Reconciled(g.TargetEpoch) {
+			reconciling++
+		}
+	}
+	if held != len(g.owners) || reconciling != g.reconciling {
+		return fmt.Errorf("I18: %d partitions held, counted %d; %d members reconcile, counted %d", held, len(g.owners), reconciling, g.reconciling)
+	}
+	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })
+}

@@ -1,0 +1,80 @@
+package consumer
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
+func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
+	g.refresh()
+	mb := g.ByID[h.MemberID]
+	if refusal := g.check(h, mb); refusal != nil {
+		g.NoticeRefusal(h, refusal)
+		g.answer(nil, h.Req, h, refusal)
+		return true
+	}
+	switch h.Epoch {
+	case event.EpochLeave:
+		g.leave(mb, event.MemberLeft, kind.Reason(""))
+		g.afterLeaves()
+	case event.EpochAway:
+		away := mb.now
+		away.Away, away.Revoking = true, nil
+		g.put(&away)
+	default:
+		g.beat(h, mb)
+		return true
+	}
+	g.answer(nil, h.Req, h, &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
+	return true
+}
+
+// check returns the refusal of a heartbeat, in Kafka's order, or nil. The member may be nil.
+func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
+	if h.Epoch >= 0 && !g.hasRoom(h.MemberID, h.InstanceID) {
+		return kind.GroupFull(g.Config.Consumer.MaxSize)
+	}
+	sender := kind.Sender{Known: mb != nil && !mb.now.Classic()}
+	if owner := g.static(h.InstanceID); owner != nil {
+		sender.Owner, sender.Replaceable = owner.ID, owner.now.Away || owner.now.Classic()
+	}
+	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
+		return refusal
+	}
+	if h.Epoch > 0 {
+		if refusal := kind.CheckEpoch(h, &mb.now); refusal != nil {
+			return refusal
+		}
+	}
+	return kind.BadRegex(h)
+}
+
+// beat takes the heartbeat of a member that joins, for which mb may be nil, or stays.
+func (g *Group) beat(h *event.ConsumerHeartbeat, mb *member) {
+	changes := g.next.changes
+	var before image.ConsumerMember
+	if h.Epoch == event.EpochJoin {
+		before = g.predecessor(h.MemberID, h.InstanceID, "")
+	} else {
+		before = mb.now
+	}
+	to := before
+	g.Amend(&to, h)
+	g.config = h.Config
+	mb = g.update(&before, &to, func() kind.Owned { return kind.OwnedByID(h.Owned) })
+	result := &event.ConsumerHeartbeatResult{
+		MemberID: mb.ID, Epoch: mb.now.Epoch, Regex: mb.now.Regex, Interval: g.HeartbeatInterval(h, !mb.now.Reconciled(g.Epoch)),
+	}
+	changed := g.next.changes != changes
+	if mb.resend || h.Full() || changed && !slices.Equal(before.Assigned, mb.now.Assigned) {
+		result.Assignment, mb.resend = kind.ByTopicID(mb.now.Assigned), false
+	}
+	if changed {
+		mb = nil // a description that follows the answer shows the new group epoch
+	}
+	g.answer(mb, h.Req, h, result)
+}

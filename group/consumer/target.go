@@ -1,0 +1,108 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// advance raises the group epoch, once, if the caller has a reason or the assignor or the topics have changed.
+func (g *Group) advance(reason string) {
+	because := func(changed bool, why string) {
+		if changed && reason == "" {
+			reason = why
+		}
+	}
+	because(g.next.left, "a member has left")
+	assignor := kind.AssignorUniform
+	if g.votes[kind.AssignorRange] > g.votes[kind.AssignorUniform] {
+		assignor = kind.AssignorRange
+	}
+	because(assignor != g.assignor, "the assignor has changed")
+	if changes := g.Durable.TopicChanges() + 1; changes != g.topicChanges {
+		hash := g.Durable.TopicsHash(g.topics())
+		because(hash != g.TopicsHash, "a topic has changed")
+		g.TopicsHash, g.topicChanges = hash, changes
+	}
+	if reason == "" {
+		return
+	}
+	if g.TargetEpoch == g.Epoch && len(g.Members) > 0 {
+		g.notice(event.RebalanceStarted, "", reason)
+	}
+	g.assignor, g.next.left = assignor, false
+	g.Epoch++
+	g.next.changes++
+}
+
+func (g *Group) topics() []string { return slices.Sorted(maps.Keys(g.subscribers)) }
+
+// retarget computes the targets for the group epoch, unless the assignment interval has yet to pass.
+func (g *Group) retarget() {
+	if g.TargetEpoch == g.Epoch || g.targetAt >= 0 && g.Now < g.targetAt+g.GroupConfig(g.config).AssignmentInterval {
+		return
+	}
+	assign := assignment.Uniform
+	if g.assignor == kind.AssignorRange {
+		assign = assignment.Range
+	}
+	in, topics := g.assignorInput()
+	targets := make([]image.Grants, len(g.Members))
+	for i, pieces := range assign(in).Partitions {
+		if p, w := in.Partitions[i], pieces[0].Worker; w != 0 {
+			targets[w-1] = append(targets[w-1], image.Grant{Topic: topics[p.Topic].Name, ID: topics[p.Topic].ID, Partition: p.Partition})
+		}
+	}
+	for i, mb := range g.Members {
+		if !slices.Equal(mb.now.Target, targets[i]) {
+			mb.now.Target = targets[i]
+			g.touch(mb)
+		}
+	}
+	g.TargetEpoch, g.targetAt, g.reconciling = g.Epoch, g.Now, len(g.Members)
+	g.next.changes++
+	g.notice(event.AssignmentStored, "", "")
+}
+
+// assignorInput numbers the members from 1 in the order of the roster. The former targets count as held, so that they stick.
+func (g *Group) assignorInput() (*assignment.Input, []*image.Topic) {
+	in := &assignment.Input{MaxOwners: 1}
+	var topics []*image.Topic
+	type place struct{ topic, firstPartition int }
+	places := make(map[string]place)
+	for _, name := range g.topics() {
+		t := g.Durable.Topic(name)
+		if t == nil || !t.Known {
+			continue
+		}
+		places[name] = place{len(topics), len(in.Partitions)}
+		for p := range t.Partitions {
+			in.Partitions = append(in.Partitions, assignment.Partition{Topic: len(topics), Partition: p})
+		}
+		in.Topics, topics = append(in.Topics, name), append(topics, t)
+	}
+	for i, mb := range g.Members {
+		w := assignment.Worker{Worker: keyrange.Worker(i + 1), Name: "member " + mb.ID, Weight: 1, Whole: true}
+		if mb.Instance != nil {
+			w.Name = "instance " + *mb.Instance // sorts first, as in Kafka's range assignor
+		}
+		for _, name := range mb.now.Topics() {
+			if at, ok := places[name]; ok {
+				w.Topics = append(w.Topics, at.topic)
+			}
+		}
+		whole := []assignment.Piece{{Range: keyrange.Whole(), Worker: w.Worker}}
+		for _, p := range mb.now.Target {
+			if at, ok := places[p.Topic]; ok && p.Partition >= 0 && p.Partition < topics[at.topic].Partitions {
+				in.Partitions[at.firstPartition+int(p.Partition)].Now = whole
+			}
+		}
+		in.Workers = append(in.Workers, w)
+	}
+	return in, topics
+}

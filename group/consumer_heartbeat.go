@@ -1,0 +1,95 @@
+package group
+
+import (
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// consumerHeartbeat takes a ConsumerGroupHeartbeat (key 68).
+func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
+	if refusal := checkHeartbeat(h); refusal != nil {
+		m.reign.RefuseHeartbeat(h, refusal)
+		return
+	}
+	if h.MemberID == "" && h.Epoch == event.EpochJoin {
+		h.MemberID = h.FreshID
+	}
+	if m.awaitTopics(h, h.Topics) || h.Match != nil && m.awaitTopics(h, h.Match.Topics) {
+		return
+	}
+	g := m.enter(h.Group)
+	switch {
+	case g != nil:
+	case h.Epoch == event.EpochJoin || m.image.Group(h.Group) != nil:
+		g = m.wake(h.Group)
+	case h.Epoch > 0:
+		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Consumer group %s not found.", h.Group))
+		return
+	default:
+		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s not found.", h.Group))
+		return
+	}
+	if !g.Kind.ConsumerHeartbeat(h) {
+		g.upgradeFor(h)
+	}
+	m.sleepIfIdle(g)
+}
+
+// awaitTopics parks a heartbeat while news of one of its topics is on the way to the image, so that a first answer has partitions.
+func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat, topics []string) bool {
+	for _, name := range topics {
+		if waiting, ok := m.upserting[name]; ok {
+			m.upserting[name] = append(waiting, h)
+			m.reign.Parked++
+			return true
+		}
+	}
+	return false
+}
+
+// upserted takes up the heartbeats that waited for a topic, or refuses them with a code other than None.
+func (m *Machine) upserted(name string, code image.Code) {
+	waiting := m.upserting[name]
+	delete(m.upserting, name)
+	for _, h := range waiting {
+		if m.reign.Parked--; code == image.None {
+			m.consumerHeartbeat(h)
+		} else {
+			m.reign.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: code})
+		}
+	}
+}
+
+// checkHeartbeat returns the refusal of a request that is wrong whatever its group, or nil. Order and messages are Kafka's.
+func checkHeartbeat(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
+	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	joins, message := h.Epoch == event.EpochJoin, ""
+	switch {
+	case blank(&h.MemberID) && (h.Version >= 1 || h.Epoch > 0 || h.Epoch == event.EpochLeave):
+		message = "MemberId can't be empty."
+	case blank(&h.Group):
+		message = "GroupId can't be empty."
+	case blank(h.InstanceID):
+		message = "InstanceId can't be empty."
+	case blank(h.Rack):
+		message = "RackId can't be empty."
+	case joins && h.RebalanceTimeout == -1:
+		message = "RebalanceTimeoutMs must be provided in first request."
+	case joins && (h.Owned == nil || len(h.Owned) > 0):
+		message = "TopicPartitions must be empty when (re-)joining."
+	case joins && h.Topics == nil && h.Regex == nil:
+		message = "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
+	case h.Epoch == event.EpochAway && h.InstanceID == nil:
+		message = "InstanceId can't be null."
+	case h.Epoch < event.EpochAway:
+		message = "MemberEpoch is invalid."
+	case h.Assignor != nil && *h.Assignor != kind.AssignorUniform && *h.Assignor != kind.AssignorRange:
+		return kind.HeartbeatError(image.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: uniform, range.", *h.Assignor)
+	default:
+		return nil
+	}
+	return &event.ConsumerHeartbeatResult{Code: image.InvalidRequest, Message: message}
+}

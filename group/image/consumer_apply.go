@@ -1,0 +1,176 @@
+package image
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// IsConsumer tells whether the group, which may be nil, is a consumer group (KIP-848).
+func (im *Group) IsConsumer() bool { return im != nil && im.Consumers != nil && im.Consumers.Active }
+
+// TopicsHash sums up the ids and sizes of those of the named topics that exist; 0 if none does.
+func (st *State) TopicsHash(names []string) uint64 {
+	sum, h := uint64(0), hasher{fnv.New64a()}
+	for _, name := range names {
+		if t := st.topics[name]; t != nil && t.Known {
+			h.Reset()
+			h.number(int64(t.Partitions))
+			h.text(name)
+			h.bytes(t.ID[:])
+			sum += h.Sum64()
+		}
+	}
+	return sum
+}
+
+// ConsumerTopics returns the topics that the members of a consumer group name or match, sorted; nil for any other group.
+func (im *Group) ConsumerTopics() []string {
+	if !im.IsConsumer() {
+		return nil
+	}
+	return TopicsOfConsumers(im.Consumers.Members)
+}
+
+// TopicsOfConsumers returns the topics that any of the members subscribes to, sorted.
+func TopicsOfConsumers(members []ConsumerMember) []string {
+	var topics []string
+	for i := range members {
+		if m := &members[i]; i == 0 || !m.SameSubscription(&members[i-1].Profile) {
+			topics = append(append(topics, m.Names...), m.Matched...)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+func (st *State) applyConsumerUpdate(r *ConsumerUpdate) Outcome {
+	if im := st.groups[r.Group]; r.Sequence != im.NextSequence() || r.Begin == im.IsConsumer() {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	im := st.imageOf(r.Group)
+	st.touch(im)
+	before := len(im.Members)
+	if r.Begin {
+		im.beginConsumers()
+	}
+	im.removeConsumers(r.Removed)
+	im.putConsumers(r.Members)
+	st.members += len(im.Members) - before
+	im.Sequence, im.Generation, im.Consumers.ConsumerEpochs = r.Sequence, r.Epoch, r.ConsumerEpochs
+	im.Protocol, im.StateTime = keepString(im.Protocol, r.Protocol), r.Time
+	if r.End && len(im.Members) > 0 {
+		im.endConsumers(r.Rebalance)
+	}
+	return Outcome{}
+}
+
+func (im *Group) beginConsumers() {
+	if im.IsRange() {
+		im.Ranges.deactivate()
+	}
+	im.setMembers(nil)
+	im.Consumers, im.ProtocolType, im.Leader = &Consumers{Active: true}, consumerproto.Type, ""
+}
+
+func (im *Group) endConsumers(rebalance bool) {
+	c := im.Consumers
+	for i := range c.Members {
+		im.Members[i].Assignment = c.Members[i].ClassicAssignment(c.Members[i].Held())
+	}
+	im.Leader, c.Active, c.Members = im.Members[0].MemberID, false, nil
+	if !rebalance {
+		im.Consumers = nil
+	}
+}
+
+// ClassicAssignment returns partitions as SyncGroup carries them, in the version of the member's subscription.
+func (m *ConsumerMember) ClassicAssignment(list Grants) []byte {
+	if !m.Classic() {
+		return consumerproto.EncodeAssignment(list.Sets())
+	}
+	return consumerproto.EncodeAssignmentFor(m.Member.Protocols[0].Metadata, list.Sets())
+}
+
+func (im *Group) removeConsumers(ids []string) {
+	if len(ids) == 0 {
+		return
+	}
+	gone := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		gone[id] = true
+	}
+	c := im.Consumers
+	c.Members = slices.DeleteFunc(c.Members, func(m ConsumerMember) bool { return gone[m.Member.MemberID] })
+	im.setMembers(slices.DeleteFunc(im.Members, func(m MemberImage) bool { return gone[m.MemberID] }))
+}
+
+// putConsumers adds or replaces members, and sets the phase by their number.
+func (im *Group) putConsumers(members []ConsumerMember) {
+	c := im.Consumers
+	for i := range members {
+		at := im.MemberIndex(members[i].Member.MemberID)
+		if at >= 0 {
+			c.Members[at] = members[i].clone(&c.Members[at])
+			im.Members[at] = c.Members[at].Member
+			continue
+		}
+		like := new(ConsumerMember)
+		if len(c.Members) > 0 {
+			like = &c.Members[0] // most members subscribe alike
+		}
+		m := members[i].clone(like)
+		c.Members = append(c.Members, m)
+		im.addMember(m.Member)
+	}
+	if im.Phase = PhaseStable; len(im.Members) == 0 {
+		im.Phase = PhaseEmpty
+	}
+}
+
+// clone copies a member out of a record, and shares memory with another one where they are alike.
+func (m *ConsumerMember) clone(like *ConsumerMember) ConsumerMember {
+	to := *m
+	to.Member = cloneWithoutAssignment(&m.Member, &like.Member)
+	to.Names, to.Matched = cloneStrings(like.Names, m.Names), cloneStrings(like.Matched, m.Matched)
+	to.Regex, to.Assignor, to.Rack = keepString(like.Regex, m.Regex), keepString(like.Assignor, m.Assignor), keepString(like.Rack, m.Rack)
+	to.Target, to.Assigned, to.Revoking = m.Target.clone(like.Target), m.Assigned.clone(like.Assigned), m.Revoking.clone(nil)
+	return to
+}
+
+func (list Grants) clone(like Grants) Grants {
+	if sameList(list, like) {
+		return like
+	}
+	to, name := slices.Clone(list), ""
+	for i := range to {
+		if to[i].Topic != name {
+			name = strings.Clone(to[i].Topic)
+		}
+		to[i].Topic = name
+	}
+	return to
+}
+
+func (st *State) restoreConsumers(im *Group, from *Consumers) {
+	im.Consumers = new(Consumers)
+	if from.Active {
+		st.members -= len(im.Members)
+		im.beginConsumers()
+		im.putConsumers(from.Members)
+		st.members += len(im.Members)
+	}
+	im.Consumers.ConsumerEpochs = from.ConsumerEpochs
+}
+
+func (im *Group) checkConsumers() error {
+	if im.IsRange() || !slices.EqualFunc(im.Members, im.Consumers.Members, func(a MemberImage, b ConsumerMember) bool {
+		return a.MemberID == b.Member.MemberID
+	}) {
+		return fmt.Errorf("I17: %d members, %d consumers, range group: %t", len(im.Members), len(im.Consumers.Members), im.IsRange())
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package image
+
+// Consumer returns a member of a consumer group, or nil. It is valid until the next record is applied.
+func (im *Group) Consumer(id string) *ConsumerMember {
+	if i := im.MemberIndex(id); i >= 0 && im.IsConsumer() {
+		return &im.Consumers.Members[i]
+	}
+	return nil
+}
+
+// stale is the code for a request with the wrong epoch.
+func (m *ConsumerMember) stale() Code {
+	if m.Classic() {
+		return IllegalGeneration
+	}
+	return StaleMemberEpoch
+}
+
+// heldSince tells whether the member has held a partition in this epoch and ever since.
+func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) bool {
+	p := m.Assigned.Find(topic, partition)
+	if p == nil {
+		p = m.Revoking.Find(topic, partition)
+	}
+	return p != nil && p.Epoch <= epoch
+}
+
+// GuardConsumer checks a commit of a member of a consumer group. An older epoch is good for partitions that the member has held
+// ever since (KIP-1251).
+func (im *Group) GuardConsumer(d *Guard, topics []OffsetTopic) Code {
+	m := im.Consumer(d.MemberID)
+	switch {
+	case m == nil:
+		return UnknownMemberID
+	case m.Away || d.Generation > m.Epoch:
+		return m.stale()
+	case d.Generation == m.Epoch:
+		return None
+	}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if !m.heldSince(d.Generation, t.Name, p.Partition) {
+				return m.stale()
+			}
+		}
+	}
+	return None
+}
+
+// guardOffsets checks a commit to a group that may be nil, and is no range group.
+func (im *Group) guardOffsets(d *Guard, topics []OffsetTopic) Code {
+	if im.IsConsumer() && !d.Simple {
+		return im.GuardConsumer(d, topics)
+	}
+	return im.guard(d)
+}
+
+// partitions returns which partitions the commit names, without their offsets.
+func (r *RangeCommit) partitions() []OffsetTopic {
+	topics := make([]OffsetTopic, len(r.Topics))
+	for i, t := range r.Topics {
+		topics[i] = OffsetTopic{Name: t.Name, Partitions: make([]OffsetPartition, len(t.Partitions))}
+		for j := range t.Partitions {
+			topics[i].Partitions[j].Partition = t.Partitions[j].Partition
+		}
+	}
+	return topics
+}
+
+// GuardFetch checks the member that an OffsetFetch names. Only consumer groups do; the group may be nil.
+func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
+	if !im.IsConsumer() || memberID == nil && epoch < 0 {
+		return None
+	}
+	if memberID == nil {
+		return UnknownServerError // as Kafka answers
+	}
+	switch m := im.Consumer(*memberID); {
+	case m == nil:
+		return UnknownMemberID
+	case m.Away || m.Epoch != epoch:
+		return m.stale()
+	}
+	return None
+}
+
+// ByEpoch returns the code to send in an OffsetCommit to a member of the consumer protocol, which knows no generations.
+func (c Code) ByEpoch() Code {
+	if c == RebalanceInProgress || c == IllegalGeneration {
+		return StaleMemberEpoch
+	}
+	return c
+}

@@ -1,0 +1,251 @@
+package kind
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// What consumer groups and range groups have in common when they take a ConsumerGroupHeartbeat. The messages are Kafka's.
+
+// The server-side assignors.
+const (
+	AssignorUniform = "uniform"
+	AssignorRange   = "range"
+)
+
+// HeartbeatError is a refusal of a ConsumerGroupHeartbeat, with a formatted message.
+func HeartbeatError(code image.Code, format string, args ...any) *event.ConsumerHeartbeatResult {
+	return &event.ConsumerHeartbeatResult{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// RefuseHeartbeat answers a ConsumerGroupHeartbeat with an error and reports it.
+func (r *Reign) RefuseHeartbeat(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
+	r.NoticeRefusal(h, refusal)
+	r.Reply(h.Req, refusal)
+}
+
+// NoticeRefusal reports a refused ConsumerGroupHeartbeat.
+func (r *Reign) NoticeRefusal(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
+	what := event.RequestRefused
+	if refusal.Code == image.FencedMemberEpoch || refusal.Code == image.FencedInstanceID {
+		what = event.MemberFenced
+	}
+	r.Notice(event.Notice{
+		Kind: what, Group: h.Group, Generation: h.Epoch, Member: h.MemberID, Reason: "heartbeat: " + refusal.Code.String() + ": " + refusal.Message,
+	})
+}
+
+// GroupFull refuses a member for which there is no room.
+func GroupFull(maxSize int) *event.ConsumerHeartbeatResult {
+	return HeartbeatError(image.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", maxSize)
+}
+
+// BadRegex refuses a heartbeat whose regex does not compile; nil for any other.
+func BadRegex(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
+	if h.RegexBad == "" {
+		return nil
+	}
+	return &event.ConsumerHeartbeatResult{Code: image.InvalidRegularExpression, Message: h.RegexBad}
+}
+
+// Sender is what a group knows of the ids in a heartbeat.
+type Sender struct {
+	Known       bool   // the member id is that of a consumer-protocol member
+	Owner       string // the member that has the instance id; "": none
+	Replaceable bool   // Owner is away, or a classic member
+}
+
+// CheckSender returns the refusal of a heartbeat whose ids do not fit the group, or nil.
+func (r *Reign) CheckSender(h *event.ConsumerHeartbeat, s Sender) *event.ConsumerHeartbeatResult {
+	switch {
+	case h.Epoch == event.EpochJoin:
+		if s.Owner == "" || s.Replaceable || s.Owner == h.MemberID && r.Config.Consumer.StaticRejoin {
+			return nil
+		}
+		return HeartbeatError(image.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", h.MemberID, *h.InstanceID, s.Owner)
+	case h.InstanceID != nil && s.Owner == "":
+		return HeartbeatError(image.UnknownMemberID, "Instance id %s is unknown.", *h.InstanceID)
+	case h.InstanceID != nil && s.Owner != h.MemberID:
+		return HeartbeatError(image.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", h.MemberID, *h.InstanceID, s.Owner)
+	case !s.Known:
+		return HeartbeatError(image.UnknownMemberID, "Member %s is not a member of group %s.", h.MemberID, h.Group)
+	}
+	return nil
+}
+
+// CheckEpoch returns the refusal of a heartbeat with a positive epoch that is not the member's, or nil. The epoch before passes if
+// the member owns only what it is assigned: the answer with the new epoch was lost.
+func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.ConsumerHeartbeatResult {
+	epoch, than := m.Epoch, "smaller"
+	if m.Away {
+		epoch = event.EpochAway
+	}
+	switch {
+	case h.Epoch == epoch:
+		return nil
+	case h.Epoch > epoch:
+		than = "greater"
+	case h.Epoch == m.Previous && h.Owned != nil && OwnedByID(h.Owned).within(m.Assigned):
+		return nil
+	}
+	return HeartbeatError(image.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group "+
+		"coordinator (%d). The member must abandon all its partitions and rejoin.", than, h.Epoch, epoch)
+}
+
+// Owned is the set of partitions that a member reports, by topic id or by name. Nil: the member has not said.
+type Owned map[image.Grant]struct{}
+
+// OwnedByID returns the report of a heartbeat.
+func OwnedByID(topics []event.TopicPartitions) Owned {
+	if topics == nil {
+		return nil
+	}
+	o := make(Owned)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			o[image.Grant{ID: t.ID, Partition: p}] = struct{}{}
+		}
+	}
+	return o
+}
+
+// OwnedByName returns the report of a JoinGroup, which is never nil.
+func OwnedByName(sets []image.PartitionSet) Owned {
+	o := make(Owned)
+	for _, t := range sets {
+		for _, p := range t.Partitions {
+			o[image.Grant{Topic: t.Topic, Partition: p}] = struct{}{}
+		}
+	}
+	return o
+}
+
+// MayHave tells whether the member may still consume a partition.
+func (o Owned) MayHave(p image.Grant) bool {
+	_, byID := o[image.Grant{ID: p.ID, Partition: p.Partition}]
+	_, byName := o[image.Grant{Topic: p.Topic, Partition: p.Partition}]
+	return o == nil || byID || byName
+}
+
+func (o Owned) within(list image.Grants) bool {
+	found := 0
+	for _, p := range list {
+		if o.MayHave(p) {
+			found++
+		}
+	}
+	return found == len(o)
+}
+
+// ByTopicID returns partitions as answers carry them; never nil.
+func ByTopicID(list image.Grants) []event.TopicPartitions {
+	topics := []event.TopicPartitions{}
+	for i, p := range list {
+		if i == 0 || list[i-1].Topic != p.Topic || list[i-1].ID != p.ID {
+			topics = append(topics, event.TopicPartitions{Topic: p.Topic, ID: p.ID})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, p.Partition)
+	}
+	return topics
+}
+
+// SortedNames copies names out of a request, sorted and each once. It returns the old list if that is the same.
+func SortedNames(old, names []string) []string {
+	if slices.Equal(old, names) {
+		return old
+	}
+	out := make([]string, len(names))
+	for i := range names {
+		out[i] = strings.Clone(names[i])
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// Amend takes the fields of a heartbeat that are not null into a member.
+func (r *Reign) Amend(m *image.ConsumerMember, h *event.ConsumerHeartbeat) {
+	mi := &m.Member
+	if h.Epoch == event.EpochJoin {
+		mi.MemberID, mi.Protocols, m.Away = strings.Clone(h.MemberID), nil, false
+		if h.InstanceID != nil {
+			mi.InstanceID = image.CloneInstance(h.InstanceID)
+		}
+	}
+	amend(&mi.Client.ID, &h.Client.ID)
+	amend(&mi.Client.Host, &h.Client.Host)
+	amend(&m.Rack, h.Rack)
+	amend(&m.Assignor, h.Assignor)
+	mi.SessionTimeout = Milliseconds(r.GroupConfig(h.Config).SessionTimeout)
+	if h.RebalanceTimeout != -1 {
+		mi.RebalanceTimeout = h.RebalanceTimeout
+	}
+	if h.Topics != nil {
+		m.Names = SortedNames(m.Names, h.Topics)
+	}
+	if amend(&m.Regex, h.Regex) {
+		m.Matched = nil
+	}
+	if h.Match != nil && h.Match.Regex == m.Regex && m.Regex != "" {
+		m.Matched = SortedNames(m.Matched, h.Match.Topics)
+	}
+}
+
+func amend(field, with *string) (changed bool) {
+	if changed = with != nil && *with != *field; changed {
+		*field = strings.Clone(*with)
+	}
+	return changed
+}
+
+// GroupConfig completes a group's own configs, which may be nil, with the daemon's settings.
+func (r *Reign) GroupConfig(own *event.GroupConfig) event.GroupConfig {
+	if own == nil {
+		own = &event.GroupConfig{SessionTimeout: -1, HeartbeatInterval: -1, AssignmentInterval: -1}
+	}
+	or := func(set, usual time.Duration) time.Duration {
+		if set < 0 {
+			return usual
+		}
+		return set
+	}
+	c := &r.Config.Consumer
+	return event.GroupConfig{
+		SessionTimeout:     or(own.SessionTimeout, c.SessionTimeout),
+		HeartbeatInterval:  or(own.HeartbeatInterval, c.HeartbeatInterval),
+		AssignmentInterval: or(own.AssignmentInterval, c.AssignmentInterval),
+	}
+}
+
+// HeartbeatInterval returns when a member is to send its next heartbeat: sooner if a rebalance waits for it.
+func (r *Reign) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) time.Duration {
+	usual := r.GroupConfig(h.Config).HeartbeatInterval
+	if short := r.Config.Consumer.RebalanceInterval; rebalancing && short > 0 {
+		return min(short, usual)
+	}
+	return usual
+}
+
+// EnqueueHeartbeat keeps a ConsumerGroupHeartbeat until the group is no longer busy.
+func (g *Group) EnqueueHeartbeat(h *event.ConsumerHeartbeat) {
+	g.enqueue(h.Req, h, func(code image.Code) event.Result { return &event.ConsumerHeartbeatResult{Code: code} })
+}
+
+// ConvertFor proposes a record that changes the kind of the group, and takes the request again when the record has landed.
+func (g *Group) ConvertFor(record image.Record, request event.Event, refuse func(image.Code)) {
+	g.Parked++
+	failed := func(code image.Code) {
+		g.Parked--
+		refuse(code)
+	}
+	g.ProposeAlone(record, &Waiter{Failed: failed, Abandoned: failed, Landed: func(image.Outcome) {
+		g.Parked--
+		g.Dispatch(request)
+	}})
+}

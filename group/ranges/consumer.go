@@ -1,0 +1,212 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
+)
+
+// A member of the consumer protocol (KIP-848) is a plain cooperative member here. Its heartbeat stands for a join if the member has
+// news, and for a sync if the group has. Its epoch is its generation, which never changes: leases fence its commits.
+
+// ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68).
+func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
+	if !g.Busy && g.behind() {
+		g.Proceed()
+	}
+	mb := g.ByID[h.MemberID]
+	if g.Busy && (mb == nil || h.Epoch <= 0 || mb.joining > 0) { // the checks need the roster as the record leaves it
+		g.EnqueueHeartbeat(h)
+		return true
+	}
+	if refusal := g.checkConsumer(h, mb); refusal != nil {
+		g.RefuseHeartbeat(h, refusal)
+		return true
+	}
+	g.heartbeats[h.Req] = h
+	if h.Epoch == event.EpochLeave {
+		g.Leave(&event.Leave{Req: h.Req, Group: h.Group, Members: []event.LeaveMember{{MemberID: h.MemberID}}})
+		return true
+	}
+	switch in := g.joinFor(h, mb); {
+	case in != nil:
+		g.await(in, mb)
+	case g.mustRejoin(mb) || mb.resend || mb.Sync != 0:
+		g.parkSync(mb, h.Req)
+	default:
+		delete(g.heartbeats, h.Req)
+		g.Renew(&mb.Member)
+		g.Reply(h.Req, g.heartbeatResult(h, mb, h.Full()))
+		return true
+	}
+	g.Proceed()
+	return true
+}
+
+// checkConsumer returns the refusal of a heartbeat, or nil. The member may be nil.
+func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
+	sender := kind.Sender{Known: mb != nil && mb.profile != nil}
+	if h.InstanceID != nil {
+		if owner := g.ByInstance[*h.InstanceID]; owner != nil {
+			sender.Owner, sender.Replaceable = owner.ID, owner.profile == nil || owner.profile.Away
+		}
+	}
+	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
+		return refusal
+	}
+	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.profile.Away) {
+		m := mb.consumer()
+		m.Assigned, _ = g.grantsOf(mb.ID)
+		m.Previous = h.Epoch // an answer from before the conversion may have been lost
+		if refusal := kind.CheckEpoch(h, &m); refusal != nil {
+			return refusal
+		}
+	}
+	if mb == nil && g.Config.PlainJoin == kind.PlainReject {
+		return kind.HeartbeatError(image.InvalidRequest, "Group %s has key-range members, and group.keyrange.plain.join is reject.", g.Name)
+	}
+	if v := g.viewAmong(h.Topics); v != "" {
+		return kind.HeartbeatError(image.InvalidRequest, "%s is a view, and group %s has key-range members.", v, g.Name)
+	}
+	return kind.BadRegex(h)
+}
+
+// consumer returns a consumer-protocol member as a consumer group would hold it, without partitions.
+func (mb *member) consumer() image.ConsumerMember {
+	return image.ConsumerMember{Profile: *mb.profile, Epoch: mb.generation, Member: image.MemberImage{
+		MemberID: mb.ID, InstanceID: mb.Instance, Client: mb.Client,
+		SessionTimeout: kind.Milliseconds(mb.Session), RebalanceTimeout: kind.Milliseconds(mb.Rebalance),
+	}}
+}
+
+// grantsOf returns the partitions that a plain member holds by the image.
+func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
+	sm := g.Image.Ranges.Member(id)
+	if sm == nil {
+		return nil, nil
+	}
+	for _, pi := range g.Image.Ranges.Partitions {
+		if _, whole := pi.WholeOf(sm); !whole || g.outdated(pi) {
+			continue
+		}
+		if p := (image.Grant{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition}); len(pi.Drains) > 0 {
+			revoking = append(revoking, p)
+		} else {
+			assigned = append(assigned, p)
+		}
+	}
+	return assigned, revoking
+}
+
+// joinFor returns the join that a heartbeat stands for; nil if the member, which may be nil, is as before and gives nothing back.
+func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
+	var before image.ConsumerMember
+	if mb != nil && mb.profile != nil {
+		before = mb.consumer()
+	}
+	m, owned := before, kind.OwnedByID(h.Owned)
+	if h.Epoch == event.EpochAway {
+		m.Away, owned = true, kind.Owned{}
+	} else {
+		g.Amend(&m, h)
+	}
+	before.Member.Client = m.Member.Client // a range group keeps that of the first join
+	same := m.Equal(&before) && h.Epoch != event.EpochAway
+	if same && owned == nil {
+		return nil
+	}
+	// Only what the member was told to give back counts as released: a client reports a new partition some heartbeats late.
+	_, revoking := g.grantsOf(h.MemberID)
+	released := slices.DeleteFunc(revoking, owned.MayHave)
+	if same && len(released) == 0 {
+		return nil
+	}
+	return &joining{id: h.MemberID, consumer: true, released: released, Join: event.Join{
+		Req: h.Req, Group: h.Group, MemberID: h.MemberID, InstanceID: m.Member.InstanceID, Client: m.Member.Client,
+		SessionTimeout:   time.Duration(m.Member.SessionTimeout) * time.Millisecond,
+		RebalanceTimeout: time.Duration(m.Member.RebalanceTimeout) * time.Millisecond,
+		ProtocolType:     consumerproto.Type, Protocols: m.Protocols(),
+		Subscription: &event.Subscription{Topics: m.Topics(), Cooperative: true},
+	}}
+}
+
+func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
+	result := &event.ConsumerHeartbeatResult{
+		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.profile.Regex, Interval: g.HeartbeatInterval(h, mb.give || mb.owes),
+	}
+	if withAssignment {
+		assigned, _ := g.grantsOf(mb.ID)
+		result.Assignment, mb.resend = kind.ByTopicID(assigned), false
+	}
+	return result
+}
+
+// reply answers a join, sync or leave whose outcome is code. If the request is a heartbeat, that goes on to its next stage.
+func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
+	h := g.heartbeats[req]
+	if h == nil {
+		g.Reply(req, result)
+		return
+	}
+	_, joined := result.(event.JoinResult)
+	switch mb := g.ByID[h.MemberID]; {
+	case code == image.None && h.Epoch < 0:
+		result = &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch}
+	case code == image.RebalanceInProgress, code == image.None && mb.profile == nil:
+		result = &event.ConsumerHeartbeatResult{Code: image.CoordinatorNotAvailable} // clients come back with a full request
+	case code != image.None:
+		result = &event.ConsumerHeartbeatResult{Code: code}
+	case joined:
+		g.parkSync(mb, req)
+		return
+	default:
+		// The sync may have taken a partition that the client never had, and will therefore never acknowledge.
+		if in := g.joinFor(h, mb); in != nil && len(in.released) > 0 {
+			g.await(in, mb)
+			return
+		}
+		result = g.heartbeatResult(h, mb, true)
+	}
+	delete(g.heartbeats, req)
+	g.Reply(req, result)
+}
+
+// original returns the request that a join or leave came as, for the next kind of group.
+func (g *Group) original(req event.ReqID, as event.Event) event.Event {
+	if h := g.heartbeats[req]; h != nil {
+		delete(g.heartbeats, req)
+		return h
+	}
+	return as
+}
+
+// becomeConsumerGroup proposes the conversion if the last range member has left and a consumer-protocol member stays.
+func (g *Group) becomeConsumerGroup() bool {
+	if slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain }) ||
+		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.profile != nil }) ||
+		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.gone) > 0 || g.Now < g.retryAt {
+		return false
+	}
+	im := g.Image
+	r := &image.ConsumerUpdate{
+		Group: g.Name, Sequence: im.NextSequence(), Time: g.Wall, Begin: true, Protocol: kind.AssignorUniform,
+		ConsumerEpochs: image.ConsumerEpochs{Epoch: im.Generation + 1, TargetEpoch: im.Generation},
+	}
+	for _, mi := range im.Members {
+		mb := g.ByID[mi.MemberID]
+		m := image.ConsumerMember{Member: mi, Profile: image.Profile{Names: mb.topics}, Epoch: mb.generation}
+		if mb.profile != nil {
+			m = mb.consumer()
+		}
+		m.Assigned, m.Revoking = g.grantsOf(mb.ID)
+		m.Target = m.Assigned
+		r.Members = append(r.Members, m)
+	}
+	r.TopicsHash = g.Durable.TopicsHash(image.TopicsOfConsumers(r.Members))
+	g.ProposeAlone(r, &kind.Waiter{Failed: func(image.Code) { g.retryAt = g.Now + kind.RetryDelay }})
+	return true
+}
