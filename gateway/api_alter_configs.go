@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -45,4 +47,21 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 // refuseConfigs says whose settings to change instead of a view's.
 func refuseConfigs(v *view.View) *refusal {
 	return refusef(kerr.PolicyViolation, "%s is a view and has the settings of its topic: change those of %s", v.Name, v.Topic)
+}
+
+// noteAltered sees the answer to a request that may have altered group configs.
+func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
+	// The answers of AlterConfigs and IncrementalAlterConfigs differ only in the first flexible version.
+	version := s.Version
+	if s.Key == int16(kmsg.IncrementalAlterConfigs) {
+		version++
+	}
+	var resp kmsg.AlterConfigsResponse
+	ofGroup := func(r kmsg.AlterConfigsResponseResource) bool {
+		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ErrorCode == 0
+	}
+	if decode(&resp, version, body) == nil && slices.ContainsFunc(resp.Resources, ofGroup) {
+		u.srv.dir.known.GroupConfigsAltered()
+	}
+	return body, nil
 }

@@ -118,8 +118,11 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
-	level := d.transactionLevel()
+	level, consumers := d.transactionLevel(), d.offersConsumerProtocol()
 	for _, own := range wire.OwnKeys() {
+		if isConsumerKey(own.Key) && !consumers {
+			continue
+		}
 		if own.Key == keyTxnOffsetCommit {
 			if own.Max = newestTxnCommit(level); own.Max < 0 {
 				continue
@@ -132,6 +135,9 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	slices.SortFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })
 	if version >= 3 {
 		d.setFeatures(resp, fromBroker, max(level, 1)) // transactions without offsets need nothing of the daemon
+		if consumers {
+			addGroupVersion(resp)
+		}
 	}
 	return resp
 }

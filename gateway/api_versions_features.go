@@ -83,3 +83,12 @@ next:
 	}
 	return out
 }
+
+// addGroupVersion shows the feature of the consumer protocol. Kafka's own level does not matter, since the daemon serves these groups.
+func addGroupVersion(resp *kmsg.ApiVersionsResponse) {
+	const name = "group.version"
+	resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: 1, MaxVersionLevel: 1})
+	if resp.Version >= 4 { // older versions cannot have a lowest level of 0
+		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: name, MaxVersion: 1})
+	}
+}

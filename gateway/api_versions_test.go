@@ -101,6 +101,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		d := idleDirectory(t, testPorts)
 		d.cfg.LeaderHints = false
 		d.cfg.TransactionVersion = func() int16 { return 2 }
+		d.cfg.ConsumerProtocol = func() bool { return true }
 		resp := edit(t, d, kafka44(version), 1)
 		keys := keysOf(resp)
 		require.Len(t, keys, len(resp.ApiKeys), "no key twice")
@@ -122,7 +123,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		} {
 			require.Equal(t, want, keys[key], "key %d", key)
 		}
-		for _, key := range []int16{27, 68, 69, 76, 78, 88, 92, 250} {
+		for _, key := range []int16{27, 76, 78, 88, 92, 250} {
 			require.NotContains(t, keys, key)
 		}
 		if version >= 1 {
@@ -140,6 +141,20 @@ func TestAPIVersionsKeys(t *testing.T) {
 		}
 		d.cfg.LeaderHints = true
 		require.Equal(t, [2]int16{4, 18}, keysOf(edit(t, d, kafka44(version), 1))[1])
+	}
+}
+
+// Some programs choose the protocol by the feature and others by the APIs, so the two have to agree.
+func TestAPIVersionsOfTheConsumerProtocol(t *testing.T) {
+	d := idleDirectory(t, testPorts)
+	for _, offered := range []bool{false, true} {
+		d.cfg.ConsumerProtocol = func() bool { return offered }
+		resp := edit(t, d, kafka44(4), 1)
+		_, heartbeat := keysOf(resp)[keyConsumerHeartbeat]
+		_, describe := keysOf(resp)[keyConsumerDescribe]
+		feature := slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "group.version" })
+		require.Equal(t, []bool{offered, offered, offered}, []bool{heartbeat, describe, feature})
+		require.True(t, isGateway(resp))
 	}
 }
 

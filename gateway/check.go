@@ -206,7 +206,9 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 			}
 		}
 	}
-	delete(own, keyTxnOffsetCommit) // its versions depend on the settings of all daemons
+	delete(own, keyTxnOffsetCommit)   // its versions depend on the settings of all daemons
+	delete(own, keyConsumerHeartbeat) // hidden during an upgrade
+	delete(own, keyConsumerDescribe)
 	return len(own) == 0
 }
 

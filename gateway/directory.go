@@ -57,6 +57,9 @@ type DirectoryConfig struct {
 	// TransactionVersion returns the highest transaction.version that is offered now: with 1 TxnOffsetCommit is served up to
 	// version 4, with 2 in all versions. With 0, or nil, that API is hidden. It is called from any goroutine.
 	TransactionVersion func() int16
+	// ConsumerProtocol reports whether the APIs of the consumer protocol (KIP-848) and group.version are offered now; nil: never. It is
+	// called from any goroutine.
+	ConsumerProtocol func() bool
 	// Security is for the daemon's own client.
 	Security Security
 	// Encrypted says that the daemon's own ports speak TLS; [Check] has to know.

@@ -25,6 +25,9 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	if err != nil || p.Resp != nil {
 		return p, err
 	}
+	if msg, ok := req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+		return u.resolveRegex(req, msg)
+	}
 	merge := apiOf(req.Msg.Key()).merge
 	if merge == nil || !u.hasShareGroups() {
 		return p, nil

@@ -72,6 +72,8 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 	switch r := msg.(type) {
 	case *kmsg.HeartbeatRequest:
 		return u.has(rights.Group, r.Group, now)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return len(r.SubscribedTopicNames) == 0 && u.has(rights.Group, r.Group, now)
 	case *kmsg.OffsetCommitRequest:
 		return u.commits(r, now)
 	case *wire.OffsetCommit:
@@ -105,7 +107,7 @@ func (u *upstream) has(kind rights.Kind, name string, now int64) bool {
 		return false
 	}
 	if g.needsRenewal(now, u.srv.cfg.Rights.Cache) {
-		u.renew(g, now)
+		u.renew(now, g)
 	}
 	return true
 }
@@ -136,7 +138,7 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 		}
 		now := u.srv.clock()
 		if g := u.grant(right{rights.Group, rights.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == rights.Unknown {
-			u.renew(g, now)
+			u.renew(now, g)
 		}
 	}
 	return resp, nil

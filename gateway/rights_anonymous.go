@@ -65,15 +65,21 @@ func (a *anonymous) unguarded(now int64) bool {
 	return a.guard.state.Load()&1 == 1
 }
 
-// renew asks for a right again, in the background.
-func (a *anonymous) renew(g *grant) {
+// renew asks for rights of one kind again, in the background.
+func (a *anonymous) renew(grants ...*grant) {
 	now := a.srv.clock()
-	if now < a.away.Load() || !g.asked.CompareAndSwap(0, now) {
+	if now < a.away.Load() {
+		return
+	}
+	due := slices.DeleteFunc(slices.Clone(grants), func(g *grant) bool { return !g.asked.CompareAndSwap(0, now) })
+	if len(due) == 0 {
 		return
 	}
 	a.srv.done.Go(func() {
-		a.ask([]*grant{g})
-		g.asked.Store(0)
+		a.ask(due)
+		for _, g := range due {
+			g.asked.Store(0)
+		}
 	})
 }
 

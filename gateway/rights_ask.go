@@ -65,18 +65,18 @@ func (u *upstream) away(grants []*grant) error {
 	return nil
 }
 
-// renew probes a right again without waiting for the answer.
-func (u *upstream) renew(g *grant, now int64) {
+// renew probes rights of one kind again without waiting for the answer.
+func (u *upstream) renew(now int64, grants ...*grant) {
 	switch {
 	case u.login == nil:
-		u.srv.anonymous.renew(g)
+		u.srv.anonymous.renew(grants...)
 	case u.lost.IsZero():
 		if u.pending.Load() == 0 && !u.isOpen() {
 			u.lose()
 			return
 		}
 		// If this fails, so does the flush that follows, unless the client has nothing to lose.
-		_ = u.probe([]*grant{g}, now)
+		_ = u.probe(grants, now)
 	}
 }
 

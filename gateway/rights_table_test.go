@@ -75,6 +75,8 @@ func sample(key int16) kmsg.Request {
 		r.Groups = []kmsg.OffsetFetchRequestGroup{{Group: group, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}}}
 	case *kmsg.DescribeGroupsRequest:
 		r.Groups = []string{group}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		r.Groups = []string{group}
 	case *kmsg.DeleteGroupsRequest:
 		r.Groups = []string{group}
 	}
@@ -99,7 +101,9 @@ func TestKnownRightsCostNothing(t *testing.T) {
 	for _, r := range []right{{rights.Group, rights.Read, "g"}, {rights.Topic, rights.Read, "t"}} {
 		l.grant(r).record(rights.Allowed, l.srv.clock())
 	}
-	for _, msg := range []kmsg.Request{&kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
+	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {toldAt: l.srv.clock()}}
+	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
+	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
 		req := &wire.Request{Msg: msg}
 		require.Zero(t, testing.AllocsPerRun(100, func() {
 			if p, err := l.Permit(req); err != nil || p.Resp != nil || p.Finish != nil {

@@ -61,6 +61,8 @@ type upstream struct {
 	peer       string              // where nc leads
 	lost       time.Time           // when the connection with the client's login was found closed; zero: it is open
 
+	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
+
 	marker    feed.Marker // what the client takes at the end of a view's partition
 	aliases   atomic.Bool // see needsAliases
 	spares    atomic.Bool // see needsSpares
@@ -105,7 +107,7 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		return 0, fmt.Errorf("api key %d is not served in version %d at this transaction.version", h.Key, h.Version)
 	}
 	if wire.ClassOf(h.Key) == wire.Own {
-		return wire.Serve, nil
+		return wire.Serve, u.checkOffered(h.Key)
 	}
 	return wire.Forward, nil
 }

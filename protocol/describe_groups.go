@@ -61,6 +61,12 @@ func (d *describeGroups) Answer(res event.Result) kmsg.Response {
 }
 
 func (d *describeGroups) group(g *event.DescribedGroup) kmsg.DescribeGroupsResponseGroup {
+	if g.Consumer != nil { // this API knows classic groups only
+		g = &event.DescribedGroup{Group: g.Group, State: "Dead", Message: "Group " + g.Group + " is not a classic group."}
+		if d.version >= describeGroupsMessage {
+			g.Code = image.GroupIDNotFound
+		}
+	}
 	out := kmsg.DescribeGroupsResponseGroup{
 		ErrorCode:            int16(g.Code),
 		Group:                g.Group,
@@ -94,9 +100,14 @@ func (d *describeGroups) group(g *event.DescribedGroup) kmsg.DescribeGroupsRespo
 }
 
 func (d *describeGroups) Fail(code image.Code) kmsg.Response {
-	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(d.ev.Groups))}
-	for i, name := range d.ev.Groups {
+	return d.Answer(undescribed(d.ev.Groups, code))
+}
+
+// undescribed gives each group the same error.
+func undescribed(groups []string, code image.Code) event.DescribeResult {
+	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(groups))}
+	for i, name := range groups {
 		r.Groups[i] = event.DescribedGroup{Group: name, Code: code}
 	}
-	return d.Answer(r)
+	return r
 }

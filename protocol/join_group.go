@@ -55,7 +55,7 @@ func newJoinGroup(msg *kmsg.JoinGroupRequest, client image.Client, freshID strin
 }
 
 // wanted returns the topics that the coordinator itself will assign: those of a range member, and of each member of a
-// range group. Elsewhere a subscription is between the members, and topics are of no interest.
+// range group or consumer group. Elsewhere a subscription is between the members, and topics are of no interest.
 func (j *joinGroup) wanted() []string {
 	if j.ev.Subscription == nil || j.ev.Range == nil && !j.inRangeGroup {
 		return nil

@@ -9,8 +9,8 @@ import (
 // Bounds of what one request may name, where each thing named takes far more bytes in the answer and on the way to it than
 // in the request. Kafka has no such bounds.
 const (
-	maxGroups     = 100_000   // in DescribeGroups, DeleteGroups and OffsetFetch
-	maxPartitions = 1_000_000 // in OffsetFetch, over all groups; a topic counts as one more
+	maxGroups     = 100_000   // in DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch
+	maxPartitions = 1_000_000 // in ConsumerGroupHeartbeat and in OffsetFetch, over all groups; a topic counts as one more
 )
 
 // checkNumbers refuses a request that names more than has to be answered.
@@ -19,6 +19,13 @@ func checkNumbers(msg kmsg.Request) error {
 	switch m := msg.(type) {
 	case *kmsg.DescribeGroupsRequest:
 		groups = len(m.Groups)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		groups = len(m.Groups)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		partitions = len(m.SubscribedTopicNames)
+		for i := range m.Topics {
+			partitions += 1 + len(m.Topics[i].Partitions)
+		}
 	case *kmsg.DeleteGroupsRequest:
 		groups = len(m.Groups)
 	case *kmsg.OffsetFetchRequest:

@@ -10,6 +10,7 @@ import (
 type Questioner interface {
 	Request
 	// Question fills q, which is empty. isRange reports whether a group is a range group, whose requests are read differently.
+	// For a JoinGroup it has to be true of consumer groups too.
 	Question(q *Question, isRange func(group string) bool)
 	// Accept takes the answer and sorts the request's partitions: those that exist make up the event, the others are refused.
 	// It is called once, after Question and before Event.

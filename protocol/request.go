@@ -33,7 +33,7 @@ type FramedCommit interface {
 }
 
 // New translates a decoded request of one of the coordinator's own keys, whose version has been checked. freshID makes a
-// new UUID, from which a member id is made if one is needed. The strings of commits and of Heartbeat alias msg, so msg
+// new UUID, from which a member id is made if one is needed. The strings of commits and heartbeats alias msg, so msg
 // has to live until they are answered; all others are copied. An error means that there is no answer: the connection has
 // to be closed.
 func New(msg kmsg.Request, client image.Client, freshID func() string) (Request, error) {
@@ -47,6 +47,10 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 		return newTxnOffsetCommit(m), nil
 	case *kmsg.HeartbeatRequest:
 		return newHeartbeat(m), nil
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return newConsumerHeartbeat(m, client, freshID), nil
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return newConsumerDescribe(m), nil
 	case *kmsg.OffsetFetchRequest:
 		return newOffsetFetch(m), nil
 	case *kmsg.JoinGroupRequest:
@@ -86,6 +90,13 @@ func cloneAll(in []string) []string {
 		out[i] = strings.Clone(s)
 	}
 	return out
+}
+
+func orNull(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return new(s)
 }
 
 func orEmpty(s *string) string {

@@ -127,7 +127,7 @@ func TestApiVersionsOfAnyVersionIsLookedAt(t *testing.T) {
 
 // TestRefusedRequests: Kafka closes the connection, after the answers to what was asked before.
 func TestRefusedRequests(t *testing.T) {
-	hidden := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	hidden := kmsg.NewPtrWriteTxnMarkersRequest()
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version = 16
 	tooNew := heartbeat(2)

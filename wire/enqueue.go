@@ -75,7 +75,7 @@ func (c *Conn) enqueue(e entry) error {
 	if own {
 		c.own++
 		c.served = true
-		c.exclusive = !pipelined(e.Key)
+		c.exclusive = !e.pipelined()
 	}
 	c.held += int64(e.held)
 	c.queue.push(e)
@@ -93,5 +93,5 @@ func (c *Conn) mustWait(e entry, own bool) bool {
 	if c.queue.n >= c.cfg.MaxInFlight || c.held > 0 && c.held+int64(e.held) > int64(c.cfg.MaxHeldBytes) {
 		return true
 	}
-	return own && c.own > 0 && (c.exclusive || !pipelined(e.Key) || c.held+int64(e.held) > pipelineBytes)
+	return own && c.own > 0 && (c.exclusive || !e.pipelined() || c.held+int64(e.held) > pipelineBytes)
 }

@@ -18,7 +18,7 @@ type Request struct {
 // Local answers requests of our own keys.
 type Local interface {
 	// Serve takes the requests of one connection in their order, on the connection's reading goroutine. It calls
-	// req.Reply exactly once, now or later, from any goroutine. OffsetCommit and Heartbeat are handed over without waiting
+	// req.Reply exactly once, now or later, from any goroutine. OffsetCommit and plain heartbeats are handed over without waiting
 	// for the answers of earlier ones; before any other request all earlier ones have been answered.
 	Serve(req *Request)
 }

@@ -74,6 +74,11 @@ var layouts = map[int16][]field{
 	int16(kmsg.ListGroups):     {arr(4, str(4)), arr(5, str(5))},
 	int16(kmsg.DeleteGroups):   {arr(0, str(0))},
 	int16(kmsg.OffsetDelete):   {str(0), arr(0, str(0), arr(0, fix(4, 0)))},
+	int16(kmsg.ConsumerGroupHeartbeat): {
+		str(0), str(0), fix(4, 0), str(0), str(0), fix(4, 0), arr(0, str(0)).nullFrom(0), str(1), str(0),
+		arr(0, fix(16, 0), arr(0, fix(4, 0))).nullFrom(0),
+	},
+	int16(kmsg.ConsumerGroupDescribe): {arr(0, str(0)), fix(1, 0)},
 }
 
 // checkNulls refuses a request in which something is null that must not be. kmsg has read body as msg without an error.

@@ -32,6 +32,8 @@ var own = [...]Range{
 	{Key: 28, Min: 0, Max: 6}, // TxnOffsetCommit; the gateway may offer fewer versions, or none
 	{Key: 42, Min: 0, Max: 3}, // DeleteGroups
 	{Key: 47, Min: 0, Max: 0}, // OffsetDelete
+	{Key: 68, Min: 0, Max: 1}, // ConsumerGroupHeartbeat; the gateway may hide it
+	{Key: 69, Min: 0, Max: 1}, // ConsumerGroupDescribe; likewise
 }
 
 // hidden lists the keys that no client of ours may use.
@@ -41,7 +43,6 @@ var hidden = [...]int16{
 	52, 53, 54, 59, // Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot: controllers
 	56, 58, 62, 63, 67, // AlterPartition, Envelope, broker registration, heartbeat, AllocateProducerIds
 	64, 70, 73, 80, 81, 82, 94, // registration and voters of controllers
-	68, 69, // ConsumerGroupHeartbeat, ConsumerGroupDescribe: KIP-848 is not served yet
 	83, 84, 85, 86, 87, // state of share groups, brokers among themselves
 	88, 89, 93, // streams groups (KIP-1071); see ADR 25
 }
@@ -143,5 +144,11 @@ func PassedVersions(key int16, leaderHints bool) Range {
 	return Range{Key: key, Min: 0, Max: passedMax(key, leaderHints)}
 }
 
-// pipelined says whether requests of a key are taken without waiting for the answers to earlier ones.
-func pipelined(key int16) bool { return key == keyOffsetCommit || key == keyHeartbeat }
+// pipelined says whether a request of ours is taken without waiting for the answers to earlier ones. A ConsumerGroupHeartbeat by which a
+// member gives partitions up is not: the commits before it have to be stored first.
+func (e *entry) pipelined() bool {
+	if h, ok := e.req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+		return h.MemberEpoch > 0 && h.Topics == nil && h.SubscribedTopicNames == nil && h.SubscribedTopicRegex == nil
+	}
+	return e.Key == keyOffsetCommit || e.Key == keyHeartbeat
+}

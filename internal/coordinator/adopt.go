@@ -47,6 +47,10 @@ func groupsOf(msg kmsg.Request) (groups []string, use Use) {
 		return []string{m.Group}, ToConsume
 	case *kmsg.JoinGroupRequest:
 		return []string{m.Group}, ToConsume
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		if m.MemberEpoch == event.EpochJoin {
+			return []string{m.Group}, ToConsume
+		}
 	case *kmsg.OffsetDeleteRequest:
 		return []string{m.Group}, ToDelete
 	case *kmsg.DeleteGroupsRequest:

@@ -18,11 +18,11 @@ import (
 // into commands and answers, and collects them in an [Output]. It has no goroutine, clock or lock; [Loop] drives it, and
 // so can a simulation.
 type Core struct {
-	m       *group.Machine
-	decoder image.Decoder
-	topics  *kafka.ImageTopics
-	ranges  *rangeGroups
-	linked  sync.Map // names of groups that are known to have a link; connections read it
+	m        *group.Machine
+	decoder  image.Decoder
+	topics   *kafka.ImageTopics
+	assigned *assignedGroups
+	linked   sync.Map // names of groups that are known to have a link; connections read it
 
 	leading bool
 	term    uint64 // the newest one in which this node has led
@@ -102,7 +102,7 @@ type Reply struct {
 
 // NewCore returns a core with an empty machine that does not lead.
 func NewCore(cfg group.Config) *Core {
-	return &Core{m: group.New(cfg), topics: kafka.NewImageTopics(), ranges: newRangeGroups(), seen: make(map[string]seenTopic)}
+	return &Core{m: group.New(cfg), topics: kafka.NewImageTopics(), assigned: newAssignedGroups(), seen: make(map[string]seenTopic)}
 }
 
 // Take returns what has been collected since [Core.Reset].
@@ -284,7 +284,7 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	if link, ok := rec.(*image.Link); ok && link.Drop {
 		c.linked.Delete(link.Group)
 	}
-	c.ranges.applied(c.m, rec)
+	c.assigned.applied(c.m, rec)
 	if own {
 		if took != nil {
 			took(now.Sub(p.at))
@@ -318,7 +318,7 @@ func (c *Core) effects(now time.Time, e event.Effects) {
 			c.out.Replies = append(c.out.Replies, Reply{To: r.To, Resp: resp, Key: r.Key, Code: code, Fate: c.fateOf(r.Key, code), Refused: commit.Refused})
 			continue
 		}
-		if r.Read && c.leading {
+		if (r.Read || endsMember(r.Key, code)) && c.leading {
 			c.held = append(c.held, heldRead{req: r, resp: resp, code: code})
 			continue
 		}
@@ -345,6 +345,8 @@ func resultCode(res event.Result) image.Code {
 	case *event.CommitResult:
 		return firstCode(r.Code, r.Partitions)
 	case event.HeartbeatResult:
+		return r.Code
+	case *event.ConsumerHeartbeatResult:
 		return r.Code
 	case event.JoinResult:
 		return r.Code

@@ -224,7 +224,7 @@ func FuzzServe(f *testing.F) {
 			cr := &Request{Request: req, Key: key, To: to, Read: key == 9 || key == 15 || key == 16}
 			if q, ok := req.(protocol.Questioner); ok {
 				var question protocol.Question
-				q.Question(&question, b.core.ranges.has)
+				q.Question(&question, b.core.assigned.isRange)
 				question.Missing(known)
 				answer := protocol.Answer{Topics: known}
 				if wait%2 == 1 {

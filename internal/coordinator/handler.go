@@ -30,6 +30,7 @@ func (l *Loop) Lead(term uint64) {
 		l.core.Lead(now, term)
 		l.leading.Store(true)
 		l.txns.due = true
+		l.core.assigned.signalChange()
 		s := l.core.m.Stats()
 		l.cfg.Logger.Info("leading", zap.Uint64("term", term), zap.Uint64("index", l.core.index),
 			zap.Int("groups", s.Groups), zap.Int("members", s.Members), zap.Int("offsets", s.Offsets))
@@ -95,7 +96,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
 		l.core.linked.Clear()
-		l.core.ranges.load(m)
+		l.core.assigned.load(m)
 	})
 }
 

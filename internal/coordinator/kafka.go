@@ -36,11 +36,20 @@ func (l loopGroups) HeldBy(groups []string) (held []Topic) {
 	return held
 }
 
-func (l loopGroups) HasRangeGroups() bool { return l.core.ranges.some.Load() }
+func (l loopGroups) AssignsAny() bool { return l.core.assigned.some.Load() }
 
-func (l loopGroups) Subscribed() []string { return l.core.ranges.subscribed() }
+func (l loopGroups) Subscribed() []string { return l.core.assigned.subscribed() }
 
-func (l loopGroups) SubscriptionsChanged() <-chan struct{} { return l.core.ranges.changed }
+func (l loopGroups) SubscriptionsChanged() <-chan struct{} { return l.core.assigned.changed }
+
+func (l loopGroups) HasProgress(t Topic) bool {
+	has := true
+	_ = l.whileLeading(func(st *image.State) {
+		has = l.core.assigned.sharedByRanges(t.Name) || stagerOf(st, t.Name) != ""
+		st.HeldTopics(func(name string, _ image.TopicID) { has = has || name == t.Name })
+	})
+	return has
+}
 
 func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(now, t) }) }
 

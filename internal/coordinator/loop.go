@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/txn"
@@ -36,6 +37,9 @@ type Config struct {
 	// Owner names the broker id that FindCoordinator gives for a group, so that each broker's port lists the groups that
 	// clients look for there. ok is false when no broker is known; then every port lists every group.
 	Owner func(group string) (broker int32, ok bool)
+
+	// GroupConfig returns what Kafka's group configs set for a group, or nil. It may block only with fresh. nil: no group has any.
+	GroupConfig func(group string, fresh bool) *event.GroupConfig
 
 	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
 	Adopter Adopter
@@ -116,7 +120,7 @@ func New(cfg Config) *Loop {
 		notices: newNoticeLog(cfg.Logger, cfg.Metrics),
 		wake:    make(chan struct{}, 1),
 	}
-	l.isRange = l.core.ranges.has
+	l.isRange = l.core.assigned.isRange
 	l.core.deadline.timeout = cfg.Group.OffsetCommitTimeout
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.kafka = kafka.NewResolver(l.ctx, kafka.ResolverConfig{

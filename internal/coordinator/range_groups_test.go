@@ -102,12 +102,12 @@ func (w *world) apply(r image.Record) {
 func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
 	w := newWorld(t)
 	w.lead().settle()
-	require.False(t, w.loop.core.ranges.has("g"))
-	require.Nil(t, w.loop.core.ranges.subscribed())
+	require.False(t, w.loop.core.assigned.isRange("g"))
+	require.Nil(t, w.loop.core.assigned.subscribed())
 	w.makeRangeGroup("g", 1, []string{"orders", "later"}, []string{"orders"})
-	require.True(t, w.loop.core.ranges.has("g"))
-	require.False(t, w.loop.core.ranges.has("h"))
-	require.Equal(t, []string{"later", "orders"}, w.loop.core.ranges.subscribed())
+	require.True(t, w.loop.core.assigned.isRange("g"))
+	require.False(t, w.loop.core.assigned.isRange("h"))
+	require.Equal(t, []string{"later", "orders"}, w.loop.core.assigned.subscribed())
 	known := func(name string) Topic {
 		topic, _ := w.loop.core.topics.ByName(name)
 		return topic
@@ -141,8 +141,8 @@ func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
 
 	// The end of sharing is the end of the questions.
 	w.apply(&image.RangeUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
-	require.False(t, w.loop.core.ranges.has("g"))
-	require.Nil(t, w.loop.core.ranges.subscribed())
+	require.False(t, w.loop.core.assigned.isRange("g"))
+	require.Nil(t, w.loop.core.assigned.subscribed())
 }
 
 // TestRangeGroupsAreFoundInTheCopy: a node that starts from its copy reads requests as the one before did.
@@ -153,10 +153,10 @@ func TestRangeGroupsAreFoundInTheCopy(t *testing.T) {
 	kept.collect(w.loop)
 	other := newWorld(t)
 	require.NoError(t, other.loop.Load(1, kept.next()))
-	require.True(t, other.loop.core.ranges.has("g"))
-	require.Equal(t, []string{"orders"}, other.loop.core.ranges.subscribed())
+	require.True(t, other.loop.core.assigned.isRange("g"))
+	require.Equal(t, []string{"orders"}, other.loop.core.assigned.subscribed())
 	require.NoError(t, other.loop.Load(2, make(copyOf).next()))
-	require.False(t, other.loop.core.ranges.has("g"))
+	require.False(t, other.loop.core.assigned.isRange("g"))
 }
 
 // TestRangeGauges: what an operator is to be warned of.

@@ -33,6 +33,8 @@ func (l *Loop) Serve(c Call) {
 				return !ok || owner == c.Broker
 			}
 		}
+	case *protocol.ConsumerHeartbeat:
+		l.prepareHeartbeat(r, q)
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
@@ -40,7 +42,7 @@ func (l *Loop) Serve(c Call) {
 			return
 		}
 	default:
-		r.Read = r.Key == int16(kmsg.DescribeGroups)
+		r.Read = r.Key == int16(kmsg.DescribeGroups) || r.Key == int16(kmsg.ConsumerGroupDescribe)
 	}
 	if !l.admit(r, c.Msg) {
 		return
@@ -73,7 +75,11 @@ const maxPooledTopics = 4096
 // resolve has a request's question about Kafka answered. False means that the client has to send the request again.
 func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	q := questions.Get().(*protocol.Question)
-	req.Question(q, l.isRange)
+	if r.Key == int16(kmsg.JoinGroup) {
+		req.Question(q, l.core.assigned.has)
+	} else {
+		req.Question(q, l.isRange)
+	}
 	answer, changed, ok := l.kafka.Answer(q)
 	if ok {
 		req.Accept(answer)

@@ -148,7 +148,7 @@ func (s *sim) serve(msg kmsg.Request, version int16, r *simReply) {
 	req, err := protocol.New(msg, image.Client{ID: "c", Host: "/127.0.0.1"}, func() string { return fmt.Sprint("id-", s.sent) })
 	require.NoError(s.t, err)
 	if q, ok := req.(protocol.Questioner); ok {
-		q.Question(new(protocol.Question), s.core.ranges.has)
+		q.Question(new(protocol.Question), s.core.assigned.isRange)
 		answer := protocol.Answer{Topics: newModelTopics(orders)}
 		if msg.Key() == int16(kmsg.OffsetCommit) && !s.pick(10) {
 			answer.Ends = endsAt(simEnd)

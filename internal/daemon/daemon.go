@@ -96,7 +96,9 @@ type process struct {
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
-	txnAwait sync.Once
+
+	consumers     atomic.Bool // all daemons knew the consumer protocol when last looked at
+	announcements sync.Once   // see awaitAnnouncements
 
 	leads  atomic.Bool
 	once   sync.Once
@@ -213,6 +215,7 @@ func (p *process) startDirectory() error {
 		Addresses:          p.addressesForClients,
 		Refresh:            p.cfg.KafkaRefresh,
 		TransactionVersion: p.transactionVersion,
+		ConsumerProtocol:   p.consumerProtocol,
 		OnChange: func() {
 			select {
 			case p.keep <- struct{}{}:

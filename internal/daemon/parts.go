@@ -40,6 +40,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
+		GroupConfig:        p.directory.GroupConfig,
 	})
 	p.loop.Store(loop)
 	p.migration.mirror = bridge.Mirror(loop)

@@ -39,7 +39,7 @@ func (p *process) transactionVersion() int16 {
 	if store == nil {
 		return 0
 	}
-	p.txnAwait.Do(func() { p.awaitAnnouncements(store) })
+	p.announcements.Do(func() { p.awaitAnnouncements(store) })
 	im, _ := p.nodes.Image()
 	common := commonTransactionVersion(im, store.Members(), int16(p.txnLevel.Load()))
 	if p.txnLevel.Swap(int32(common)) != int32(common) {

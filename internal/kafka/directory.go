@@ -94,6 +94,8 @@ type Directory struct {
 	newViews atomic.Bool // their topics have not been asked for
 	topics   topicCache
 	offsets  offsetAsker
+	lister   topicLister
+	configs  groupConfigs
 	asked    map[int32]string // brokers that said what they support, and where; only run uses it
 
 	mu          sync.Mutex
@@ -129,6 +131,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)
 	d.offsets.init(d)
+	d.lister.poller, d.configs.poller = newPoller(), newPoller()
 	return d, nil
 }
 
@@ -142,6 +145,10 @@ func (d *Directory) Start(ctx context.Context) {
 	go func() {
 		defer close(d.stopped)
 		defer stop()
+		var pollers sync.WaitGroup
+		defer pollers.Wait()
+		pollers.Go(func() { d.lister.run(d.shutdown, d.listTopics) })
+		pollers.Go(func() { d.configs.run(d.shutdown, d.readGroupConfigs) })
 		d.run(d.shutdown)
 	}()
 }

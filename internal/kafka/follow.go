@@ -5,17 +5,24 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// followTopics polls the topics that range groups subscribe to, since no member leads such a group and watches them. The machine
+// followTopics polls the topics that range and consumer groups subscribe to, since no member leads such a group and watches them. The machine
 // learns of a new, grown or recreated topic within TopicFollow, also without commits.
 func (r *Resolver) followTopics() {
 	f := follower{unknown: make(map[string]struct{})}
+	var due time.Time // of the next poll, which changes of subscriptions must not put off
 	for {
 		var fired <-chan time.Time
 		stop := func() bool { return false }
-		if r.cfg.Groups.HasRangeGroups() {
-			fired, stop = r.cfg.Clock.NewTimer(r.cfg.TopicFollow)
+		if r.cfg.Groups.AssignsAny() {
+			now := r.cfg.Clock.Now()
+			if due.IsZero() {
+				due = now.Add(r.cfg.TopicFollow)
+			}
+			fired, stop = r.cfg.Clock.NewTimer(max(0, due.Sub(now)))
 		}
 		changed := false
 		select {
@@ -26,6 +33,7 @@ func (r *Resolver) followTopics() {
 			stop()
 			changed = true
 		case <-fired:
+			due = time.Time{}
 		}
 		if r.cfg.Groups.Leading() {
 			r.follow(&f, changed)
@@ -90,12 +98,33 @@ func (r *Resolver) follow(f *follower, changed bool) {
 			r.cfg.Logger.Debug("subscribed topics could not be asked for", zap.Error(err))
 		} else {
 			f.noteUnknown(r.cfg.Clock.Now(), subscribed, known, r.cfg.TopicFollow)
+			r.dropDeleted(asked)
 		}
 	}
 	for _, name := range subscribed {
 		now, ok := r.cfg.Topics.ByName(name)
 		if known, knows := r.cfg.Image.ByName(name); ok && (!knows || known != now) {
 			r.cfg.Groups.TopicSeen(now)
+		}
+	}
+}
+
+// dropDeleted checks the topics of the image that Kafka has just called unknown, so that members lose their partitions. A topic in
+// which no progress can be lost is dropped at once.
+func (r *Resolver) dropDeleted(asked []string) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
+	defer cancel()
+	for _, name := range asked {
+		t, _ := r.cfg.Image.ByName(name)
+		if _, exists := r.cfg.Topics.ByName(name); exists || t.ID == (image.TopicID{}) {
+			continue
+		}
+		var patience time.Duration
+		if r.cfg.Groups.HasProgress(t) {
+			patience = r.cfg.TopicGone
+		}
+		if err := r.checkTopic(ctx, t, patience); err != nil {
+			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", name), zap.Error(err))
 		}
 	}
 }

@@ -51,12 +51,14 @@ type Groups interface {
 	AllTopics() (known, held []Topic)
 	// HeldBy returns the topics in which these groups have offsets; none unless this node leads.
 	HeldBy(groups []string) []Topic
-	// HasRangeGroups reports whether there is a range group.
-	HasRangeGroups() bool
-	// Subscribed returns the topics that members of range groups subscribe to.
+	// AssignsAny reports whether there is a range group or a consumer group.
+	AssignsAny() bool
+	// Subscribed returns the topics that members of such groups subscribe to.
 	Subscribed() []string
 	// SubscriptionsChanged receives a value when the result of Subscribed may have changed.
 	SubscriptionsChanged() <-chan struct{}
+	// HasProgress reports whether dropping a topic could lose offsets, staged offsets or frontiers.
+	HasProgress(t Topic) bool
 	// TopicSeen reports a topic that is new to the image, has grown or has a new id.
 	TopicSeen(t Topic)
 	// TopicGone reports a deleted topic, whose offsets are to be dropped.
@@ -67,7 +69,7 @@ type Groups interface {
 type Timing struct {
 	AskTimeout  time.Duration // how long a request waits for Kafka to tell of an unknown topic; default 3 s
 	EndTimeout  time.Duration // how long a commit waits for Kafka to tell where a log ends; default 1 s
-	TopicFollow time.Duration // how often topics that members of shared groups subscribe to are asked about; default 5 s
+	TopicFollow time.Duration // how often the subscribed topics of range and consumer groups are asked about; default 5 s
 	AskAgain    time.Duration // how often Kafka is asked again while it does not answer; default 5 s
 	TopicCheck  time.Duration // how often the topics of the image are compared with Kafka's; default 30 s
 	TopicGone   time.Duration // least time between the two answers that make a topic gone; default 30 s

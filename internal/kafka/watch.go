@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -52,7 +53,7 @@ func (r *Resolver) checkTopics() {
 			continue
 		}
 		checked[t.ID] = true
-		if err := r.checkTopic(ctx, t); err != nil {
+		if err := r.checkTopic(ctx, t, r.cfg.TopicGone); err != nil {
 			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", t.Name), zap.Error(err))
 		}
 	}
@@ -93,8 +94,8 @@ func topicNames(lists ...[]Topic) []string {
 	return slices.Compact(names)
 }
 
-// checkTopic asks about an id that Kafka did not give for any name.
-func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
+// checkTopic asks about an id that Kafka did not give for any name, and drops it once it has been unknown for patience.
+func (r *Resolver) checkTopic(ctx context.Context, t Topic, patience time.Duration) error {
 	if _, ok := r.cfg.Topics.ByID(t.ID); ok {
 		r.known.deleted.forget(t.ID)
 		return nil
@@ -107,7 +108,7 @@ func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 		r.known.deleted.forget(t.ID)
 		return nil
 	}
-	if r.suspect(t) < r.cfg.TopicGone {
+	if r.suspect(t) < patience {
 		return nil
 	}
 	r.ForgetEnds(t)

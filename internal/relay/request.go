@@ -38,15 +38,21 @@ func (q *request) commits() bool { return q.client.Msg.Key() == int16(kmsg.Offse
 func (q *request) parks() bool { return parks(q.client.Msg.Key()) }
 
 // moves reports whether refusing the request sends its member to another daemon without loss.
-func (q *request) moves() bool { return q.parks() || q.client.Msg.Key() == int16(kmsg.Heartbeat) }
+func (q *request) moves() bool {
+	if h, ok := q.client.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+		return h.MemberEpoch >= 0 // a member that leaves does not try again
+	}
+	return q.parks() || q.client.Msg.Key() == int16(kmsg.Heartbeat)
+}
 
 func parks(key int16) bool { return key == int16(kmsg.JoinGroup) || key == int16(kmsg.SyncGroup) }
 
 // repeatable says whether the request may be sent to the next leader although the last one may have served it: no client
-// sees a difference. A commit is not: it could undo one that somebody else has made since.
+// sees a difference. A commit is not: it could undo one that somebody else has made since. Nor is a ConsumerGroupHeartbeat: its
+// epoch may have passed, or its answer may have had an assignment. After NOT_COORDINATOR clients send a full one, which recovers both.
 func (q *request) repeatable() bool {
 	switch kmsg.Key(q.client.Msg.Key()) { //nolint:exhaustive // everything else is not.
-	case kmsg.Heartbeat, kmsg.SyncGroup, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ListGroups:
+	case kmsg.Heartbeat, kmsg.SyncGroup, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ListGroups:
 		return true
 	case kmsg.JoinGroup:
 		j, ok := q.client.Msg.(*kmsg.JoinGroupRequest)

@@ -21,7 +21,7 @@ const minLogCheck = 100
 
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
 func Group(g *group.Config) []Setting {
-	return []Setting{
+	return append([]Setting{
 		{
 			"group.initial.rebalance.delay.ms", Millis(&g.InitialRebalanceDelay, 0),
 			"milliseconds that an empty group waits for more members at its first rebalance",
@@ -98,6 +98,39 @@ func Group(g *group.Config) []Setting {
 			"group.keyrange.log.check.ms", Millis(&g.LogCheck, minLogCheck),
 			"milliseconds between looks at the ends of the logs that range groups read",
 		},
+	}, consumer(&g.Consumer)...)
+}
+
+func consumer(c *group.ConsumerConfig) []Setting {
+	return []Setting{
+		{
+			"group.consumer.session.timeout.ms", Millis(&c.SessionTimeout, 1),
+			"milliseconds without a heartbeat after which a member with group.protocol=consumer is removed",
+		},
+		{
+			"group.consumer.heartbeat.interval.ms", Millis(&c.HeartbeatInterval, 1),
+			"milliseconds between the heartbeats of such a member",
+		},
+		{
+			"group.consumer.rebalance.heartbeat.interval.ms", Millis(&c.RebalanceInterval, 0),
+			"milliseconds between its heartbeats while it gives up or awaits partitions; 0: the usual interval",
+		},
+		{
+			"group.consumer.assignment.interval.ms", Millis(&c.AssignmentInterval, 0),
+			"least milliseconds between two target assignments of a consumer group",
+		},
+		{
+			"group.consumer.max.size", count(&c.MaxSize, 1, unbounded),
+			"most members of one consumer group",
+		},
+		{
+			"group.consumer.migration.policy", Word(&c.Migration, group.MigrateBoth, group.MigrateUpgrade, group.MigrateDowngrade, group.MigrateNever),
+			"which conversions between classic and consumer groups are made while members are present: bidirectional, upgrade, downgrade or disabled",
+		},
+		{
+			"group.consumer.static.rejoin.enable", either(&c.StaticRejoin, "false", "true"),
+			"whether a static member may join again under its own member id: true or false",
+		},
 	}
 }
 
@@ -112,6 +145,9 @@ func CheckGroup(g *group.Config) (keys []string, err error) {
 	case g.MinSessionTimeout > g.MaxSessionTimeout:
 		return []string{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
 			fmt.Errorf("the minimum of %d ms exceeds the maximum of %d ms", g.MinSessionTimeout.Milliseconds(), g.MaxSessionTimeout.Milliseconds())
+	case g.Consumer.HeartbeatInterval >= g.Consumer.SessionTimeout:
+		return []string{"group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"},
+			fmt.Errorf("a heartbeat every %d ms cannot keep a session of %d ms", g.Consumer.HeartbeatInterval.Milliseconds(), g.Consumer.SessionTimeout.Milliseconds())
 	case g.MaxOwners > g.MaxRanges:
 		return []string{"group.keyrange.max.owners.per.partition", "group.keyrange.max.ranges"},
 			fmt.Errorf("%d workers do not fit into %d ranges", g.MaxOwners, g.MaxRanges)

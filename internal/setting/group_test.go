@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -41,10 +42,18 @@ func TestDocsHaveTheTable(t *testing.T) {
 // A field without a row could differ between the daemons of a cluster unnoticed.
 func TestEachFieldHasOneRow(t *testing.T) {
 	zero := texts(group.Config{})
-	for field := range reflect.TypeFor[group.Config]().Fields() {
+	fields := slices.Collect(reflect.TypeFor[group.Config]().Fields())
+	for ; len(fields) > 0; fields = fields[1:] {
+		field := fields[0]
 		var g group.Config
 		switch v := reflect.ValueOf(&g).Elem().FieldByIndex(field.Index); {
 		case v.Kind() == reflect.Func:
+			continue
+		case v.Kind() == reflect.Struct:
+			for inner := range v.Type().Fields() {
+				inner.Index = slices.Concat(field.Index, inner.Index)
+				fields = append(fields, inner)
+			}
 			continue
 		case v.CanInt():
 			v.SetInt(int64(time.Hour))

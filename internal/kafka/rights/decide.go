@@ -53,6 +53,10 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 		return d.member(r, r.Group)
 	case *kmsg.LeaveGroupRequest:
 		return d.member(r, r.Group)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return d.consumerHeartbeat(r)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return d.consumerDescribe(r)
 	case *kmsg.OffsetCommitRequest:
 		return d.offsetCommit(r)
 	case *kmsg.TxnOffsetCommitRequest:

@@ -66,4 +66,7 @@ var Table = map[int16]Rule{
 	int16(kmsg.TxnOffsetCommit): {Transaction: Write, Group: Read, Topic: Read, Away: codeNotCoordinator},
 	int16(kmsg.DeleteGroups):    {Group: Delete, Away: codeNotCoordinator},
 	int16(kmsg.OffsetDelete):    {Group: Delete, Topic: Read, Away: codeNotCoordinator},
+
+	int16(kmsg.ConsumerGroupHeartbeat): {Group: Read, Topic: Describe, Away: codeNotCoordinator},
+	int16(kmsg.ConsumerGroupDescribe):  {Group: Describe, Topic: Describe, Away: codeNotCoordinator},
 }

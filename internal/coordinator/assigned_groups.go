@@ -1,0 +1,124 @@
+package coordinator
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// assignedGroups are the groups whose partitions the coordinator assigns, range groups and consumer groups, with the topics that their
+// members subscribe to. The loop writes them, the connections read them: they decide how a request is read, before it reaches the
+// loop. A reader may be a moment behind: the machine judges each request by its own image.
+type assignedGroups struct {
+	some   atomic.Bool // there is one at least: spares all others the lock
+	mu     sync.RWMutex
+	groups map[string]assignedGroup
+
+	changed chan struct{} // capacity 1: subscriptions have changed
+}
+
+type assignedGroup struct {
+	topics  []string
+	isRange bool
+}
+
+func newAssignedGroups() *assignedGroups {
+	return &assignedGroups{groups: make(map[string]assignedGroup), changed: make(chan struct{}, 1)}
+}
+
+func (s *assignedGroups) get(name string) (g assignedGroup, ok bool) {
+	if s.some.Load() {
+		s.mu.RLock()
+		g, ok = s.groups[name]
+		s.mu.RUnlock()
+	}
+	return g, ok
+}
+
+func (s *assignedGroups) has(name string) bool {
+	_, ok := s.get(name)
+	return ok
+}
+
+func (s *assignedGroups) isRange(name string) bool {
+	g, _ := s.get(name)
+	return g.isRange
+}
+
+// subscribed returns all topics that members subscribe to, each once, by name.
+func (s *assignedGroups) subscribed() []string {
+	s.mu.RLock()
+	var names []string
+	for _, g := range s.groups {
+		names = append(names, g.topics...)
+	}
+	s.mu.RUnlock()
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// sharedByRanges reports whether a range group subscribes to a topic.
+func (s *assignedGroups) sharedByRanges(topic string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, g := range s.groups {
+		if g.isRange && slices.Contains(g.topics, topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// applied follows what a record has done to a group of the machine.
+func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
+	var name string
+	switch r := rec.(type) {
+	case *image.RangeUpdate:
+		name = r.Group
+	case *image.ConsumerUpdate:
+		name = r.Group
+	case *image.GroupDelete:
+		if name = r.Group; !s.has(name) {
+			return
+		}
+	default:
+		return
+	}
+	im := m.Image().Group(name)
+	topics, _ := m.Image().RangeTopics(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if im == nil || !im.IsRange() && !im.IsConsumer() {
+		delete(s.groups, name)
+		s.some.Store(len(s.groups) > 0)
+		return
+	}
+	old, known := s.groups[name]
+	s.groups[name] = assignedGroup{topics, im.IsRange()}
+	s.some.Store(true)
+	if !known || !slices.Equal(old.topics, topics) {
+		s.signalChange()
+	}
+}
+
+func (s *assignedGroups) signalChange() {
+	select {
+	case s.changed <- struct{}{}:
+	default: // it will be looked at
+	}
+}
+
+// load starts anew from a machine's image.
+func (s *assignedGroups) load(m *group.Machine) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.groups)
+	m.Image().RangeGroups(func(name string, topics []string) {
+		s.groups[name] = assignedGroup{topics, m.Image().Group(name).IsRange()}
+	})
+	s.some.Store(len(s.groups) > 0)
+	s.signalChange()
+}

@@ -1,0 +1,32 @@
+package coordinator
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// prepareHeartbeat gives a ConsumerGroupHeartbeat its group's configs and its topics. Only a request that states a subscription
+// waits for Kafka; new matches of a regex are found by following the subscribed topics.
+func (l *Loop) prepareHeartbeat(r *Request, h *protocol.ConsumerHeartbeat) {
+	if name := h.Group(); l.cfg.GroupConfig != nil && name != "" && (h.Joins() || l.core.assigned.has(name)) {
+		h.Configure(l.cfg.GroupConfig(name, h.Joins()))
+	}
+	if h.Subscribes() {
+		l.resolve(r, h) // only a fetch can be without a safe answer
+	}
+}
+
+// endsMember reports whether an answer ends a consumer, or takes its partitions, on account of the group's state. Such an answer
+// needs a proof of leadership: a deposed leader knows nothing of newer groups, members and epochs.
+func endsMember(key int16, code image.Code) bool {
+	if key != int16(kmsg.ConsumerGroupHeartbeat) {
+		return false
+	}
+	switch code { //nolint:exhaustive // other codes are retriable, or do not depend on the group.
+	case image.GroupIDNotFound, image.UnknownMemberID, image.FencedMemberEpoch, image.FencedInstanceID, image.UnreleasedInstanceID, image.GroupMaxSizeReached:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,85 @@
+package kafka
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// pollEvery is the least pause between two regular rounds of a poller.
+	pollEvery = 5 * time.Second
+	// pollIdle is for how long a poller keeps up what nobody reads.
+	pollIdle = 2 * time.Minute
+	// pollPatience bounds how long a request waits for a round.
+	pollPatience = time.Second
+)
+
+// poller repeats a question to Kafka in the background. Callers that need a fresh answer share one extra round.
+type poller struct {
+	wake chan struct{} // capacity 1
+
+	mu     sync.Mutex
+	next   chan struct{} // closed at the end of the round that begins next
+	failed bool          // the last round has failed, or the present one is late
+}
+
+func newPoller() *poller { return &poller{wake: make(chan struct{}, 1), next: make(chan struct{})} }
+
+// run calls round until ctx ends. Regular rounds take at most a twentieth of the time, however large the cluster is.
+func (p *poller) run(ctx context.Context, round func(ctx context.Context, regular bool) error) {
+	timer := time.NewTimer(pollEvery)
+	defer timer.Stop()
+	for {
+		regular := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.wake:
+		case <-timer.C:
+			regular = true
+		}
+		p.mu.Lock()
+		done := p.next
+		p.next = make(chan struct{})
+		p.mu.Unlock()
+		begin := time.Now()
+		bounded, cancel := context.WithTimeout(ctx, askTimeout)
+		err := round(bounded, regular)
+		cancel()
+		p.setFailed(err != nil)
+		close(done)
+		if regular && err == nil {
+			timer.Reset(max(pollEvery, trustShare*time.Since(begin)))
+		} else if regular {
+			timer.Reset(pollEvery)
+		}
+	}
+}
+
+func (p *poller) setFailed(failed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failed = failed
+}
+
+// request asks for an extra round, and with wait awaits its end for pollPatience. While Kafka fails, the regular rounds have to do.
+func (p *poller) request(wait bool) {
+	p.mu.Lock()
+	done, failed := p.next, p.failed
+	p.mu.Unlock()
+	if failed {
+		return
+	}
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+	if wait {
+		select {
+		case <-done:
+		case <-time.After(pollPatience):
+			p.setFailed(true)
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TopicList has the sorted names of all topics that the daemon's user may describe, without views. It never changes.
+type TopicList struct{ Names []string }
+
+// topicLister keeps the list for as long as somebody subscribes by regex.
+type topicLister struct {
+	*poller
+	list atomic.Pointer[TopicList]
+	used lastTime
+}
+
+// TopicList returns the same pointer for as long as the topics are the same, and nil while no recent list is known. With fresh it
+// waits for Kafka, at most a second; otherwise it never blocks.
+func (d *Directory) TopicList(fresh bool) *TopicList {
+	l := &d.lister
+	l.used.note(time.Now())
+	if fresh || l.list.Load() == nil {
+		l.request(fresh)
+	}
+	return l.list.Load()
+}
+
+func (d *Directory) listTopics(ctx context.Context, _ bool) error {
+	l := &d.lister
+	if !l.used.within(pollIdle, time.Now()) {
+		l.list.Store(nil)
+		return nil
+	}
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, d.client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		l.list.Store(nil) // an old list would take newer topics from a member that comes from another daemon
+		return err
+	}
+	names, views := make([]string, 0, len(resp.Topics)), d.Views()
+	for i := range resp.Topics {
+		if name := resp.Topics[i].Topic; name != nil && LegalTopic(*name) && views.Named(*name) == nil {
+			names = append(names, *name)
+		}
+	}
+	slices.Sort(names)
+	if old := l.list.Load(); old == nil || !slices.Equal(old.Names, names) {
+		l.list.Store(&TopicList{names})
+	}
+	return nil
+}
