@@ -120,8 +120,12 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	if g.LagPartial {
 		about = " (at least: some log ends are not known)"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, generation %d, %s, protocol %s, lag %d%s\n",
-		printable(g.Group), g.State, g.Generation, counted(len(g.Members), "member"), cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
+	generation, protocol := "generation", "protocol"
+	if g.Consumer != nil {
+		generation, protocol = "epoch", "assignor"
+	}
+	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n", printable(g.Group), g.State,
+		generation, g.Generation, counted(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
 		return err
 	}
 	if t := memberTable(g); len(t.rows) > 0 {
@@ -143,12 +147,12 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 // memberTable has a row for every member.
 func memberTable(g *httpapi.Group) *table {
 	t := &table{heading: []string{"MEMBER", "INSTANCE", "CLIENT", "HOST", "HEARD", "ASSIGNMENT"}}
+	if g.Consumer != nil {
+		t.heading = append(t.heading, "TARGET", "EPOCH", "PROTOCOL")
+	}
 	for i := range g.Members {
 		m := &g.Members[i]
-		var parts []string
-		for _, t := range m.Assignment {
-			parts = append(parts, t.Topic+":"+joinInts(t.Partitions))
-		}
+		parts := partitionWords(m.Assignment)
 		if m.Reason != "" {
 			parts = append(parts, "nothing: "+m.Reason)
 		}
@@ -160,9 +164,20 @@ func memberTable(g *httpapi.Group) *table {
 		if m.Silent {
 			heard = "silent since " + heard
 		}
-		t.add(id, m.InstanceID, m.ClientID, m.Host, heard, strings.Join(parts, " "))
+		row := []any{id, m.InstanceID, m.ClientID, m.Host, heard, strings.Join(parts, " ")}
+		if c := m.Consumer; c != nil {
+			row = append(row, strings.Join(partitionWords(c.Target), " "), c.Epoch, c.Protocol)
+		}
+		t.add(row...)
 	}
 	return t
+}
+
+func partitionWords(topics []httpapi.TopicPartition) (words []string) {
+	for _, t := range topics {
+		words = append(words, t.Topic+":"+joinInts(t.Partitions))
+	}
+	return words
 }
 
 // offsetTable has a row for every partition of the group's topics, by topic and partition.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,13 +172,19 @@ func (c *clientFlags) refuseMembers(ctx context.Context, admin *kadm.Client, gro
 		return fmt.Errorf("group %s cannot be looked up: %w", printable(group), c.refused(err))
 	}
 	g := described[group]
+	members := len(g.Members)
+	if strings.Contains(g.ErrMessage, "not a classic group") {
+		consumers, err := admin.DescribeConsumerGroups(ctx, group)
+		found := consumers[group]
+		g.State, g.Err, members = found.State, cmp.Or(err, found.Err), len(found.Members)
+	}
 	switch {
 	case errors.Is(g.Err, kerr.GroupIDNotFound):
 		return nil // offsets can be set before the first member comes
 	case g.Err != nil:
 		return fmt.Errorf("group %s cannot be looked up: %s", printable(group), groupError(g.Err))
 	case g.State != "Empty" && g.State != "Dead":
-		return fmt.Errorf("group %s has %s (%s): stop its members first, their next commit would undo it", printable(group), counted(len(g.Members), "member"), g.State)
+		return fmt.Errorf("group %s has %s (%s): stop its members first, their next commit would undo it", printable(group), counted(members, "member"), g.State)
 	}
 	return nil
 }

@@ -258,9 +258,23 @@ var stateNames = map[image.Phase]string{
 	image.PhaseEmpty: "Empty", image.PhaseCompleting: "CompletingRebalance", image.PhaseStable: "Stable",
 }
 
+func inspectedState(g *image.GroupImage) string {
+	if c := g.Consumers; c != nil && c.Active {
+		for i := range c.Members {
+			if c.TargetEpoch < c.Epoch {
+				return "Assigning"
+			}
+			if !c.Members[i].Reconciled(c.TargetEpoch) {
+				return "Reconciling"
+			}
+		}
+	}
+	return stateNames[g.Meta.Phase]
+}
+
 func inspectedGroup(g *image.GroupImage) inspectGroup {
 	out := inspectGroup{
-		Group: g.Meta.Group, State: stateNames[g.Meta.Phase], Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
+		Group: g.Meta.Group, State: inspectedState(g), Sequence: g.Meta.Sequence, Generation: g.Meta.Generation,
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
 		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g), Staged: daemon.StagedJSON(g.Staged),
 	}
@@ -346,6 +360,9 @@ func recordText(rec image.Record) string {
 		return txnStageText(r)
 	case *image.TxnEnd:
 		return txnEndText(r)
+	case *image.ConsumerUpdate:
+		return fmt.Sprintf("ConsumerUpdate group=%q sequence=%d epoch=%d target=%d begin=%t end=%t members=%d removed=%d",
+			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.End, len(r.Members), len(r.Removed))
 	case *image.RangeUpdate:
 		return rangeUpdateText(r)
 	case *image.RangeCommit:

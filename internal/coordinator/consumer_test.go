@@ -38,9 +38,16 @@ func TestDeletedTopicIsDroppedAtOnceUnlessItHasOffsets(t *testing.T) {
 	require.Zero(t, commitCode(t, w.send(commitRequest("g", "m", joined.MemberEpoch, "orders", 0, 3), 9)))
 	known := func(name string) bool { _, ok := w.loop.core.topics.ByName(name); return ok }
 	awaitDropped := func(name string) {
-		require.Eventually(t, func() bool { w.clock.advance(time.Second); return !known(name) }, patience, time.Millisecond)
+		require.Eventually(t, func() bool {
+			drain(w.topics.done)
+			w.clock.advance(time.Second)
+			return !known(name)
+		}, patience, time.Millisecond)
 	}
-	w.topics.set(func() { clear(w.topics.kafka) })
+	w.topics.set(func() {
+		clear(w.topics.kafka)
+		w.topics.gone[orders.ID], w.topics.gone[image.TopicID{8}] = true, true
+	})
 	awaitDropped("unread")
 	require.True(t, known("orders"))
 	w.clock.advance(100 * time.Hour)

@@ -66,7 +66,10 @@ func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged),
 	}
 	for i := range d.Members {
-		g.Members = append(g.Members, memberJSON(&d.Members[i]))
+		g.Members = append(g.Members, memberJSON(d, i))
+	}
+	if d.Consumer != nil {
+		g.Consumer = &httpapi.ConsumerGroup{AssignmentEpoch: d.Consumer.AssignmentEpoch}
 	}
 	for _, t := range d.Offsets {
 		for _, p := range t.Partitions {
@@ -83,19 +86,41 @@ func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	return g
 }
 
-func memberJSON(m *event.DescribedMember) httpapi.Member {
+func memberJSON(d *coordinator.Description, i int) httpapi.Member {
+	m := &d.Members[i]
 	out := httpapi.Member{
-		MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host, Assignment: assignmentJSON(m),
+		MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host, Assignment: assignmentJSON(d, i),
 		LastHeard: time.UnixMilli(m.Heard).UTC(), Silent: m.Silent, Reason: m.Idle,
 	}
 	if m.InstanceID != nil {
 		out.InstanceID = *m.InstanceID
 	}
+	if d.Consumer != nil {
+		c := &d.Consumer.Members[i]
+		out.Consumer = &httpapi.ConsumerMember{
+			Protocol: "consumer", Epoch: c.Epoch, Rack: c.Rack, Topics: append([]string{}, c.Topics...), Regex: c.Regex, Target: partitionsJSON(c.Target),
+		}
+		if c.Classic {
+			out.Consumer.Protocol = "classic"
+		}
+	}
+	return out
+}
+
+func partitionsJSON(topics []event.TopicPartitions) []httpapi.TopicPartition {
+	out := make([]httpapi.TopicPartition, len(topics))
+	for i, t := range topics {
+		out[i] = httpapi.TopicPartition{Topic: t.Topic, Partitions: t.Partitions}
+	}
 	return out
 }
 
 // assignmentJSON lists the partitions that a member holds, whole or in part. It is empty for protocols other than the consumer's.
-func assignmentJSON(m *event.DescribedMember) (out []httpapi.TopicPartition) {
+func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.TopicPartition) {
+	if d.Consumer != nil {
+		return partitionsJSON(d.Consumer.Members[member].Assignment)
+	}
+	m := &d.Members[member]
 	if m.Shared != nil {
 		for _, t := range m.Shared.Topics {
 			held := httpapi.TopicPartition{Topic: t.Topic}

@@ -101,7 +101,7 @@ func positionsIn(d *coordinator.Description, topic string) (committed map[int32]
 		}
 	}
 	for i := range d.Members {
-		for _, a := range assignmentJSON(&d.Members[i]) {
+		for _, a := range assignmentJSON(d, i) {
 			reads = reads || a.Topic == topic
 		}
 	}
@@ -150,7 +150,7 @@ func findOwner(k *httpapi.Key, d *coordinator.Description) {
 		}
 	}
 	for i := range d.Members {
-		for _, a := range assignmentJSON(&d.Members[i]) {
+		for _, a := range assignmentJSON(d, i) {
 			if a.Topic == k.Topic && slices.Contains(a.Partitions, k.Partition) {
 				k.Range.State, k.Range.MemberID, k.Range.Plain = string(event.RangeOwned), d.Members[i].MemberID, true
 			}

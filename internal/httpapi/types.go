@@ -55,8 +55,8 @@ type Groups struct {
 // GroupSummary is one group of the list.
 type GroupSummary struct {
 	Group        string `json:"group"`
-	State        string `json:"state"` // Kafka's word: Empty, PreparingRebalance, CompletingRebalance, Stable
-	Type         string `json:"type"`  // Kafka's word: classic
+	State        string `json:"state"` // Kafka's word: Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable
+	Type         string `json:"type"`  // Kafka's word: classic or consumer
 	ProtocolType string `json:"protocol_type"`
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
 }
@@ -79,6 +79,23 @@ type Group struct {
 
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
+
+	Consumer *ConsumerGroup `json:"consumer,omitempty"` // absent: its type is classic
+}
+
+// ConsumerGroup is what a group of the type consumer (KIP-848) adds to a [Group], whose Generation is the group epoch.
+type ConsumerGroup struct {
+	AssignmentEpoch int32 `json:"assignment_epoch"` // the group epoch for which the targets were computed
+}
+
+// ConsumerMember is what a member of such a group adds to a [Member].
+type ConsumerMember struct {
+	Protocol string           `json:"protocol"` // the member's group.protocol: consumer or classic
+	Epoch    int32            `json:"epoch"`    // -2: a static member that has left for now
+	Rack     string           `json:"rack,omitempty"`
+	Topics   []string         `json:"topics"`
+	Regex    string           `json:"regex,omitempty"`
+	Target   []TopicPartition `json:"target"`
 }
 
 // Member is one member of a group.
@@ -91,6 +108,8 @@ type Member struct {
 	LastHeard  time.Time        `json:"last_heard"`       // when it last sent something, or was given a full session
 	Silent     bool             `json:"silent"`           // nothing has come since, for half its session timeout or longer
 	Reason     string           `json:"reason,omitempty"` // why a member of a range group has nothing
+
+	Consumer *ConsumerMember `json:"consumer,omitempty"`
 }
 
 // TopicPartition is the partitions of one topic that a member was assigned.

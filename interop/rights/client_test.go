@@ -112,6 +112,11 @@ func show(resp kmsg.Response, err error) string {
 				g.AuthorizedOperations &^= 1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
 			}
 		}
+	case *kmsg.ConsumerGroupDescribeResponse:
+		order(r.Groups, func(g *kmsg.ConsumerGroupDescribeResponseGroup) (string, int16) { return g.Group, g.ErrorCode })
+		for i := range r.Groups {
+			r.Groups[i].AuthorizedOperations &^= 1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
+		}
 	case *kmsg.DeleteGroupsResponse:
 		order(r.Groups, func(g *kmsg.DeleteGroupsResponseGroup) (string, int16) { return g.Group, g.ErrorCode })
 	case *kmsg.ListGroupsResponse:

@@ -156,6 +156,8 @@ func TestRights(t *testing.T) {
 		})
 	}
 	t.Run("a transaction", func(t *testing.T) { transactionWithLeastRights(t, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("consumer groups", func(t *testing.T) { consumerGroups(t, plain, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("a regex", func(t *testing.T) { regexFollowsRights(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("a login that is repeated", func(t *testing.T) { repeated(t, k.Bootstrap(), follower.Bootstrap) })
 	t.Run("while the leader is killed", func(t *testing.T) { refusedThroughout(t, k, c, leader, follower) })
 	t.Run("taken away and given back", func(t *testing.T) { revoked(t, k, follower) })

@@ -39,10 +39,10 @@ function summary(group) {
   const silent = members.filter((member) => member.silent).length;
   return tiles([
     ["Lag", groupLag(group), group.lag_partial ? "some log ends are unknown" : shared ? "from the low watermarks" : "in all partitions"],
-    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `generation ${group.generation}`],
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer ? "epoch" : "generation"} ${group.generation}`],
     shared
       ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
-      : ["Protocol", name(group.protocol || "–"), "chosen by the members"],
+      : [group.consumer ? "Assignor" : "Protocol", name(group.protocol || "–"), group.consumer ? "run by the coordinator" : "chosen by the members"],
     ["Partitions", number((shared?.partitions ?? partitionsOf(group)).length), `in ${count(topicsOf(group).length, "topic")}`],
   ]);
 }
@@ -55,17 +55,27 @@ function membersCard(group, now) {
   return card("Members", filterField("members"), paged("members", group.members, text, (page) => table(page, (m) => m.member_id, [
     ["Member", (m) => [
       name(m.client_id), " ", m.member_id === group.leader && badge("plain", "leader"),
+      m.consumer?.protocol === "classic" && badge("plain", "classic"),
       h("p.muted.clamp", {}, name(m.member_id)),
       m.instance_id && h("p.muted", {}, "instance ", name(m.instance_id)),
+      m.consumer?.regex && h("p.muted.clamp", {}, "regex ", name(m.consumer.regex)),
     ], "wide"],
     ["Host", (m) => m.host.replace(/^\//, "")],
     ["Last heard", (m) => [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
     ["Assignment", (m) => [
       ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []))),
       m.assignment.length === 0 && name(m.reason ?? "none"),
+      pendingTarget(m),
       h("p.chips", {}, workers.get(m.member_id)?.map(ownerChip)),
     ], "wide"],
   ])));
+}
+
+/** The target of a consumer group's member, until the member has it. @param {Member} member */
+function pendingTarget({ assignment, consumer }) {
+  if (!consumer) return false;
+  const [held, target] = [assignment, consumer.target].map((topics) => topics.map((t) => `${t.topic}: ${runs(t.partitions ?? [])}`).join("; "));
+  return held !== target && h("p.muted", {}, "target ", name(target || "none"));
 }
 
 /** A group's partitions, with or without an offset, and who reads them. @param {Group} group */

@@ -22,6 +22,7 @@ export interface Group {
   lag: Int64;
   lag_partial: boolean;
   shared?: RangeGroup;
+  consumer?: { assignment_epoch: number };
 }
 
 export interface Member {
@@ -33,6 +34,7 @@ export interface Member {
   last_heard: string;
   silent: boolean;
   reason?: string;
+  consumer?: { protocol: string; regex?: string; target: Member["assignment"] };
 }
 
 export interface Offset { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64; lag?: Int64 }
