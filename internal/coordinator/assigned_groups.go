@@ -80,6 +80,10 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 		name = r.Group
 	case *image.ConsumerUpdate:
 		name = r.Group
+	case *image.GroupMeta:
+		if name = r.Group; !s.has(name) {
+			return
+		}
 	case *image.GroupDelete:
 		if name = r.Group; !s.has(name) {
 			return
@@ -87,21 +91,28 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	default:
 		return
 	}
-	im := m.Image().Group(name)
-	topics, _ := m.Image().RangeTopics(name)
+	g, ok := assignedGroupOf(m.Image(), name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if im == nil || !im.IsRange() && !im.IsConsumer() {
+	if !ok {
 		delete(s.groups, name)
 		s.some.Store(len(s.groups) > 0)
 		return
 	}
 	old, known := s.groups[name]
-	s.groups[name] = assignedGroup{topics, im.IsRange()}
+	s.groups[name] = g
 	s.some.Store(true)
-	if !known || !slices.Equal(old.topics, topics) {
+	if !known || !slices.Equal(old.topics, g.topics) {
 		s.signalChange()
 	}
+}
+
+func assignedGroupOf(st *image.State, name string) (assignedGroup, bool) {
+	if topics, isRange := st.RangeTopics(name); isRange {
+		return assignedGroup{topics, true}, true
+	}
+	im := st.Group(name)
+	return assignedGroup{topics: im.ConsumerTopics()}, im.IsConsumer()
 }
 
 func (s *assignedGroups) signalChange() {
@@ -116,9 +127,11 @@ func (s *assignedGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.groups)
-	m.Image().RangeGroups(func(name string, topics []string) {
-		s.groups[name] = assignedGroup{topics, m.Image().Group(name).IsRange()}
-	})
+	for _, im := range m.Image().Groups() {
+		if g, ok := assignedGroupOf(m.Image(), im.Name); ok {
+			s.groups[im.Name] = g
+		}
+	}
 	s.some.Store(len(s.groups) > 0)
 	s.signalChange()
 }
