@@ -35,6 +35,7 @@ var addressFields = map[string]string{
 	"55 Nodes.Listeners.Host":      "rewritten",
 	"55 Nodes.Listeners.Port":      "rewritten",
 	"15 Groups.Members.ClientHost": "own",       // Where the member's connection comes from.
+	"69 Groups.Members.ClientHost": "own",       // Where the member's connection comes from.
 	"29 Resources.ACLs.Host":       "no broker", // The client host that an ACL is about.
 	"31 Results.MatchingACLs.Host": "no broker",
 

@@ -144,7 +144,7 @@ func TestRefusedRequests(t *testing.T) {
 		frame []byte
 		want  string
 	}{
-		"hidden key":                   {request(2, hidden), "api key 68 is not served"},
+		"hidden key":                   {request(2, hidden), "api key 27 is not served"},
 		"fetch with addresses":         {request(2, fetch), "api key 1 is not served in version 16"},
 		"version too new":              {tooNew, "api key 12 is not served in version 5"},
 		"version too old":              {tooOld, "api key 8 is not served in version 0"},
