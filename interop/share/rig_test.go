@@ -135,7 +135,7 @@ func (r *rig) tool(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// A consumer collects the values that the one member of a share group has read.
+// A consumer collects the values that the one member of a share group has read, and its log.
 type consumer struct {
 	group string
 
@@ -150,10 +150,14 @@ func (c *consumer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (c *consumer) missing(values []string) []string {
+func (c *consumer) output() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	read := strings.Fields(string(c.lines))
+	return string(c.lines)
+}
+
+func (c *consumer) missing(values []string) []string {
+	read := strings.Fields(c.output())
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return slices.Contains(read, v) })
 }
 
@@ -174,18 +178,17 @@ func (r *rig) startFranz(t *testing.T, group string) *consumer {
 	return c
 }
 
-func (r *rig) startJava(t *testing.T, group string) *consumer {
+func (r *rig) startJava(t *testing.T, topic, group string) *consumer {
 	t.Helper()
 	r.fromStart(t, group)
 	c := &consumer{group: group}
 	cmd, err := realkafka.ToolCommand(t.Context(), "kafka-console-share-consumer", "--bootstrap-server", r.daemons.Bootstrap(), "--topic", topic, "--group", group)
 	require.NoError(t, err)
-	var log strings.Builder
-	cmd.Stdout, cmd.Stderr = c, &log
+	cmd.Stdout, cmd.Stderr = c, c
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		if err := cmd.Wait(); t.Failed() {
-			t.Log(err, log.String())
+			t.Log(err, c.output())
 		}
 	})
 	return c

@@ -29,7 +29,7 @@ func TestShareGroups(t *testing.T) {
 	step("a view is refused", r.testView)
 	step("a streams group is refused", r.testStreams)
 
-	consumers := []*consumer{r.startJava(t, r.groupAt(t, "java", 1))}
+	consumers := []*consumer{r.startJava(t, topic, r.groupAt(t, "java", 1))}
 	for broker := range int32(brokers) {
 		consumers = append(consumers, r.startFranz(t, r.groupAt(t, "franz", broker+1)))
 	}
@@ -68,7 +68,9 @@ func (r *rig) testHeartbeats(t *testing.T, consumers []*consumer) {
 func (r *rig) testView(t *testing.T) {
 	_, err := kadm.NewClient(r.client(t)).CreateTopic(t.Context(), -1, -1, map[string]*string{"view.of": new(topic), "view.factor": new("2")}, "jobs.x2")
 	require.NoError(t, err)
-	require.Contains(t, r.tool(t, "kafka-console-share-consumer", "--topic", "jobs.x2", "--group", "viewer"), "jobs.x2 is a view, which share groups cannot read")
+	// The tool may never exit: Java can hold a fatal error back until the timeout of poll, and the tool sets none.
+	c := r.startJava(t, "jobs.x2", "viewer")
+	require.Eventually(t, func() bool { return strings.Contains(c.output(), "jobs.x2 is a view, which share groups cannot read") }, patience, interval)
 }
 
 func (r *rig) testStreams(t *testing.T) {
