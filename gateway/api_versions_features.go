@@ -13,9 +13,10 @@ const (
 	featureTransaction = "transaction.version"
 )
 
-// hiddenFeatures switch on groups that the daemon does not serve: without group.version there are no consumer groups of
-// KIP-848, as on a cluster where it is at level 0.
-var hiddenFeatures = map[string]bool{"group.version": true, "share.version": true, "streams.version": true}
+// hidesFeature reports whether a feature of the brokers is left out. The daemon has a group.version of its own.
+func (d *Directory) hidesFeature(name string) bool {
+	return name == "group.version" || name == "streams.version" || name == "share.version" && !d.passesShareGroups()
+}
 
 // setFeatures puts the features into an answer: the levels that all known brokers support, and the finalized levels that
 // have the highest epoch. They are alike on every port, since clients mix what they hear from all of them. The epoch stays
@@ -25,7 +26,7 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	if len(answers) == 0 {
 		answers = []*kmsg.ApiVersionsResponse{fromBroker}
 	}
-	resp.SupportedFeatures = commonFeatures(answers, transactionCap)
+	resp.SupportedFeatures = d.commonFeatures(answers, transactionCap)
 	newest := answers[0]
 	for _, a := range answers[1:] {
 		if a.FinalizedFeaturesEpoch > newest.FinalizedFeaturesEpoch {
@@ -34,7 +35,7 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	}
 	resp.FinalizedFeaturesEpoch = newest.FinalizedFeaturesEpoch
 	for _, f := range newest.FinalizedFeatures {
-		if hiddenFeatures[f.Name] {
+		if d.hidesFeature(f.Name) {
 			continue
 		}
 		if f.Name == featureTransaction {
@@ -56,11 +57,11 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 }
 
 // commonFeatures returns the levels of features that every broker supports, in the first one's order.
-func commonFeatures(answers []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
+func (d *Directory) commonFeatures(answers []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:
 	for _, f := range answers[0].SupportedFeatures {
-		if hiddenFeatures[f.Name] || f.Name == featureKeyRange {
+		if d.hidesFeature(f.Name) || f.Name == featureKeyRange {
 			continue
 		}
 		for _, other := range answers[1:] {

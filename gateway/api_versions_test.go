@@ -173,6 +173,15 @@ func TestAPIVersionsOfTransactions(t *testing.T) {
 	}
 }
 
+func TestAPIVersionsOfShareGroups(t *testing.T) {
+	d := idleDirectory(t, testPorts)
+	d.cfg.ShareGroups = func() bool { return true }
+	resp := edit(t, d, kafka44(4), 1)
+	require.Equal(t, [2]int16{1, 2}, keysOf(resp)[int16(kmsg.ShareFetch)])
+	require.NotContains(t, keysOf(resp), int16(kmsg.StreamsGroupHeartbeat))
+	require.Contains(t, resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: "share.version", MinVersionLevel: 2, MaxVersionLevel: 2})
+}
+
 func TestAPIVersionsFeatures(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	d.cfg.KeyRangeVersion = 1
