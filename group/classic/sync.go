@@ -41,6 +41,8 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 		return nil, image.RebalanceInProgress
 	case s.Generation != g.Generation:
 		return nil, image.IllegalGeneration
+	case mb.OffersInstead(s.ProtocolName, g.protocol) && g.Image.OwesRebalance():
+		return nil, image.RebalanceInProgress
 	case s.ProtocolType != nil && *s.ProtocolType != g.ProtocolType,
 		s.ProtocolName != nil && g.protocol != "" && *s.ProtocolName != g.protocol:
 		return nil, image.InconsistentGroupProtocol

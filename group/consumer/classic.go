@@ -88,6 +88,9 @@ func (g *Group) Sync(s *event.Sync) {
 	switch {
 	case code != image.None:
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
+	case mb.duty != dutySync && mb.OffersInstead(s.ProtocolName, mb.Protocols[0].Name):
+		result.Code = image.RebalanceInProgress
+		g.demand(mb, dutyJoin)
 	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.Protocols[0].Name:
 		result.Code = image.InconsistentGroupProtocol
 	case mb.now.Epoch < g.TargetEpoch && len(mb.now.Revoking) == 0:

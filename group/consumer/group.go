@@ -34,6 +34,9 @@ type Group struct {
 
 	next   batch
 	flight *batch // nil: no ConsumerUpdate of this value is in flight
+
+	failedSequence uint64        // of the last record that was reported as failed
+	retry          kind.Deadline // ends the doubt about that record if no request does
 }
 
 // partition has no topic id: a topic that was created anew waits until the old one of its name is given up.
@@ -53,6 +56,11 @@ func New(base *kind.Group) *Group {
 // Begin seats the members of the image, each with a full session.
 func (g *Group) Begin(from *kind.Legacy) {
 	g.active = true
+	g.retry = g.NewDeadline(func() {
+		g.refresh()
+		g.endDoubt()
+		g.Proceed()
+	})
 	g.load(from != nil)
 	if from != nil {
 		g.notice(event.ConsumerGroupBegun, "", "")
@@ -118,6 +126,7 @@ func (g *Group) notice(what event.NoticeKind, memberID, reason string) {
 // Retire drops the decisions that were not proposed, and leaves their requests to the next kind.
 func (g *Group) Retire() kind.Legacy {
 	g.active = false
+	g.Timers.Disarm(&g.retry)
 	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last member of the consumer protocol has left"}
 	for _, mb := range g.Members {
 		legacy.Members[mb.ID] = kind.FormerMember{Generation: mb.toldEpoch, SessionEnd: mb.Expiry.Due()}
@@ -134,7 +143,9 @@ func (g *Group) Retire() kind.Legacy {
 func (g *Group) Resign() { g.refuse(g.takeNext().answers, image.NotCoordinator) }
 
 // Idle tells whether the group is empty, and the image says so.
-func (g *Group) Idle() bool { return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil }
+func (g *Group) Idle() bool {
+	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.inDoubt()
+}
 
 // TicketGone changes nothing: no member waits for another to join.
 func (*Group) TicketGone(bool) {}

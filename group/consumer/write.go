@@ -40,6 +40,10 @@ func (g *Group) takeNext() batch {
 
 // answer replies as soon as the state that the result shows is committed: that of one member, or of the whole group if about is nil.
 func (g *Group) answer(about *member, req event.ReqID, request event.Event, result event.Result) {
+	if g.inDoubt() {
+		g.endDoubt()
+		about = nil
+	}
 	switch a := (answer{req, request, result}); {
 	case g.next.changes > 0 && (about == nil || about.unwritten):
 		g.next.answers = append(g.next.answers, a)
@@ -51,6 +55,16 @@ func (g *Group) answer(about *member, req event.ReqID, request event.Event, resu
 		g.Reply(req, result)
 	}
 	g.Proceed()
+}
+
+// inDoubt tells whether a record that was reported as failed may still take effect, and so contradict an answer given now.
+func (g *Group) inDoubt() bool { return g.sequence < g.failedSequence }
+
+// endDoubt sees to a record of the same sequence as the failed one, even an empty one: only one of the two can take effect.
+func (g *Group) endDoubt() {
+	if g.inDoubt() && g.flight == nil {
+		g.next.changes++
+	}
 }
 
 // Proceed proposes one record for all that was decided since the last one.
@@ -72,7 +86,8 @@ func (g *Group) Proceed() {
 		Group: g.Name, Sequence: g.sequence + 1, Time: g.Wall, ConsumerEpochs: g.ConsumerEpochs, Protocol: g.assignor, Removed: b.removed,
 	}
 	if protocol != "" {
-		r.End, r.Protocol, r.Rebalance = true, protocol, b.left || g.State != kind.StateStable
+		r.End, r.Protocol, r.Rebalance = true, protocol, b.left || g.State != kind.StateStable ||
+			slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Protocols[0].Name != protocol }) // as its join was answered
 	}
 	b.members = slices.DeleteFunc(b.members, func(mb *member) bool { return g.ByID[mb.ID] != mb })
 	for _, mb := range b.members {
@@ -82,7 +97,7 @@ func (g *Group) Proceed() {
 	g.flight = &b
 	g.ProposeAlone(r, &kind.Waiter{
 		Landed:    func(o image.Outcome) { g.landed(r, o) },
-		Failed:    func(code image.Code) { g.refuse(g.rollBack(), code) },
+		Failed:    func(code image.Code) { g.failed(r, code) },
 		Abandoned: func(code image.Code) { g.refuse(b.answers, code) },
 	})
 }
@@ -103,6 +118,14 @@ func (g *Group) landed(r *image.ConsumerUpdate, o image.Outcome) {
 	for _, a := range b.answers {
 		g.Parked--
 		g.Reply(a.req, a.result)
+	}
+}
+
+func (g *Group) failed(r *image.ConsumerUpdate, code image.Code) {
+	g.refuse(g.rollBack(), code)
+	if g.active {
+		g.failedSequence = r.Sequence
+		g.Timers.Arm(&g.retry, g.Now+kind.RetryDelay)
 	}
 }
 

@@ -60,7 +60,8 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	}
 	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.profile.Away) {
 		m := mb.consumer()
-		m.Assigned, _ = g.grantsOf(mb.ID)
+		m.Assigned, m.Revoking = g.grantsOf(mb.ID)
+		m.Assigned = m.Held()
 		m.Previous = h.Epoch // an answer from before the conversion may have been lost
 		if refusal := kind.CheckEpoch(h, &m); refusal != nil {
 			return refusal

@@ -49,6 +49,8 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 		return nil, image.RebalanceInProgress
 	case s.Generation != mb.generation:
 		return nil, image.IllegalGeneration
+	case !mb.joined && mb.OffersInstead(s.ProtocolName, mb.protocol):
+		return nil, image.RebalanceInProgress
 	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.protocol:
 		return nil, image.InconsistentGroupProtocol
 	}

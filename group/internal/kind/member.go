@@ -1,6 +1,7 @@
 package kind
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,12 @@ func (mb *Member) Refresh(mi *image.MemberImage) {
 	mb.Protocols = mi.Protocols
 	mb.Session = time.Duration(mi.SessionTimeout) * time.Millisecond
 	mb.Rebalance = time.Duration(mi.RebalanceTimeout) * time.Millisecond
+}
+
+// OffersInstead tells whether a SyncGroup names one of the member's protocols other than the expected one. That is no fault of a
+// client whose join was answered before a conversion: each kind of group chooses the protocol in its own way.
+func (mb *Member) OffersInstead(named *string, expected string) bool {
+	return named != nil && *named != expected && slices.ContainsFunc(mb.Protocols, func(p image.Protocol) bool { return p.Name == *named })
 }
 
 // Renew gives a member a full session from now, be that later or sooner than what it had.
