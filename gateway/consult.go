@@ -32,7 +32,7 @@ func (u *upstream) consult(clientID string, req kmsg.Request, patience time.Dura
 		u.lose()
 		return nil, u.demandLogin()
 	case err != nil:
-		return nil, nil
+		return nil, nil //nolint:nilerr // An unreachable broker is a result here.
 	}
 	nc := u.nc
 	timeout := time.AfterFunc(patience, func() { _ = nc.Close() })
