@@ -109,8 +109,7 @@ func (r *Resolver) follow(f *follower, changed bool) {
 	}
 }
 
-// dropDeleted checks the topics of the image that Kafka has just called unknown, so that members lose their partitions. A topic in
-// which no progress can be lost is dropped at once.
+// dropDeleted checks the topics of the image that Kafka has just called unknown, so that members lose their partitions.
 func (r *Resolver) dropDeleted(asked []string) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
 	defer cancel()
@@ -119,11 +118,7 @@ func (r *Resolver) dropDeleted(asked []string) {
 		if _, exists := r.cfg.Topics.ByName(name); exists || t.ID == (image.TopicID{}) {
 			continue
 		}
-		var patience time.Duration
-		if r.cfg.Groups.HasProgress(t) {
-			patience = r.cfg.TopicGone
-		}
-		if err := r.checkTopic(ctx, t, patience); err != nil {
+		if err := r.checkTopic(ctx, t, true); err != nil {
 			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", name), zap.Error(err))
 		}
 	}

@@ -3,12 +3,14 @@ package kafka
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -53,6 +55,9 @@ type groupConfig struct {
 func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 	entry, known := d.configs.groups.Load(group)
 	if !known {
+		if len(group) > math.MaxInt16 || !utf8.ValidString(group) {
+			return nil // Kafka would fail the request that all groups share
+		}
 		entry, _ = d.configs.groups.LoadOrStore(strings.Clone(group), &groupConfig{lastUse: time.Now()})
 	}
 	c := entry.(*groupConfig)
