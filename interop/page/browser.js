@@ -33,7 +33,7 @@ export async function openTab(browser, url) {
   page.on("dialog", (dialog) => complaints.push(`dialog ${dialog.message()}`) && dialog.dismiss());
   page.on("console", (message) => {
     const failedApiCall = /\/(v1\/|readyz)/.test(message.location().url); // the page shows these itself
-    if (message.type() === "error" && !failedApiCall) complaints.push(message.text());
+    if (message.type() === "error" && !failedApiCall) complaints.push(`${message.text()} (${message.location().url})`);
   });
   await page.addInitScript(axe.source);
   await page.goto(url);

@@ -115,6 +115,19 @@ describe("the page", () => {
     assert.equal(await page.getByLabel("Who has this key?").inputValue(), "xyz");
   });
 
+  test("shows a consumer group, and the target of a member that waits", async () => {
+    const first = startClient("match", "orders.*", "audit");
+    await openGroup("audit");
+    await sees(".tiles", /epoch \d.*Assignoruniform/);
+    await sees("tr", /regex .*orders: 0–1$/);
+    first.kill("SIGKILL");
+    const second = startClient("match", "orders.*", "audit");
+    await sees("tr", /nonetarget orders: \d$/);
+    await sees(".badge", "Reconciling");
+    if (!quick) await inspectPaused("consumer-group");
+    second.kill();
+  });
+
   test("keeps typed text and focus while the data changes", async () => {
     await openGroup("nightly-export");
     const field = page.getByLabel("Who has this key?");

@@ -4,6 +4,7 @@
 //	client BOOTSTRAP commit TOPIC OFFSET GROUP...      commits for each group, with the group's name as metadata
 //	client BOOTSTRAP produce TOPIC                     produces 100 records a second
 //	client BOOTSTRAP consume TOPIC GROUP NAME          is a plain consumer
+//	client BOOTSTRAP match REGEX GROUP                 subscribes by regex, with the consumer protocol
 //	client BOOTSTRAP work TOPIC GROUP NAME FAILING-KEY is a range member with three workers
 package main
 
@@ -42,6 +43,8 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 	switch {
 	case role == "work" && len(args) == 3:
 		return work(ctx, brokers, topic, args[0], args[1], args[2])
+	case role == "match" && len(args) == 1:
+		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeRegex(), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ServerSideBalancer())
 	case role == "consume" && len(args) == 2:
 		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ClientID(args[1]))
 	}
