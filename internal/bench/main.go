@@ -62,6 +62,7 @@ var measurements = []measurement{
 	{"security", security},
 	{"restart", restart},
 	{"soak", soak},
+	{"consumer", consumerProtocol}, // last, as it leaves Kafka with over a thousand partitions
 }
 
 func run(ctx context.Context, only string, quick bool, out string) (held bool, err error) {
