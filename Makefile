@@ -92,7 +92,7 @@ exactly-once: ## transactions of five client libraries on a real Apache Kafka, u
 	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
 
 .PHONY: interop-franz
-interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon, where those of KIP-848 groups skip (RECORDS=500000)
+interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
 
 .PHONY: interop-share

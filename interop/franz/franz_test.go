@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/lab"
@@ -39,10 +38,6 @@ func TestTransactionsPassAsOnKafka(t *testing.T) {
 	require.True(t, t.Run("Kafka", func(t *testing.T) { want = run(t, tests, kafka.Bootstrap()) }))
 	for name, outcome := range want {
 		require.Equal(t, "PASS", outcome, name)
-		if strings.Contains(name, "/848") {
-			want[name] = "SKIP"
-			t.Logf("%s skips itself at the daemon, which offers no KIP-848 groups", name)
-		}
 	}
 	for _, version := range []string{"1", "2"} {
 		t.Run("daemon with transaction version "+version, func(t *testing.T) {

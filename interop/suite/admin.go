@@ -101,13 +101,23 @@ func (a *admin) atEnd(ctx context.Context, group, topic string, want map[int32]i
 	return nil
 }
 
-// members are the client ids of the members of a group.
+// members are the client ids of the members of a group of any type.
 func (a *admin) members(ctx context.Context, group string) ([]string, error) {
+	var consumers kadm.DescribedConsumerGroup
 	g, err := a.group(ctx, group)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		consumers, err = a.consumerGroup(ctx, group)
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) { // converted between the two requests
+		g, err = a.group(ctx, group)
+	}
 	if err != nil {
 		return nil, err
 	}
 	var out []string
+	for _, m := range consumers.Members {
+		out = append(out, m.ClientID)
+	}
 	for _, m := range g.Members {
 		out = append(out, strings.TrimSuffix(m.ClientID, "-StreamThread-1-consumer"))
 	}

@@ -46,6 +46,8 @@ type Client struct {
 	Outdated bool
 	// Lacks are the codecs that it cannot read without further packages.
 	Lacks []string
+	// Classic is the same library with the classic protocol; nil unless this one uses the consumer protocol.
+	Classic *Client
 	// program is what runs it; filled by Install.
 	program []string
 	env     []string
@@ -137,6 +139,11 @@ func RangeMembers() []*Client {
 		{Name: "go-worker", Leaves: true, handler: rangeHandler},
 		{Name: "python-member", Leaves: true, handler: rangeHandler, example: true},
 	}
+}
+
+// ranged is whether the client is one of RangeMembers.
+func (c *Client) ranged() bool {
+	return slices.ContainsFunc(RangeMembers(), func(r *Client) bool { return r.Name == c.Name })
 }
 
 // rangeHandler is how long range members handle a record, usually.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // RunPattern has a member subscribe to all topics of a pattern. A view that is made then must not join them, or everything would be read
@@ -43,11 +44,11 @@ func RunPattern(ctx context.Context, c *Client, target Target, dir string) (*Res
 		if err := s.reads(ctx, late); err != nil {
 			return err
 		}
-		g, err := s.admin.group(ctx, s.group)
+		assigned, err := s.assigned(ctx)
 		if err != nil {
 			return err
 		}
-		topics := g.AssignedPartitions().Topics()
+		topics := assigned.Topics()
 		if slices.Sort(topics); !slices.Equal(topics, []string{first, late}) {
 			return fmt.Errorf("a member of all topics %s is given %v", s.topic, topics)
 		}
@@ -61,6 +62,16 @@ func RunPattern(ctx context.Context, c *Client, target Target, dir string) (*Res
 		}
 	}
 	return s.result, s.journal.save(filepath.Join(dir, "journal.jsonl"))
+}
+
+// assigned are the partitions of all members.
+func (s *scenario) assigned(ctx context.Context) (kadm.TopicsSet, error) {
+	if s.client.Consumer() {
+		g, err := s.awaitConsumers(ctx)
+		return g.AssignedPartitions(), err
+	}
+	g, err := s.admin.group(ctx, s.group)
+	return g.AssignedPartitions(), err
 }
 
 // fillNamed creates a topic with some records.

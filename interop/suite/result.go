@@ -35,10 +35,17 @@ const (
 	Secure Kind = "secure"
 	// Pattern: a member subscribes to all topics of a pattern; a view that is made is none of them.
 	Pattern Kind = "pattern"
+	// WithClassic: members of the consumer protocol and classic members in one group, which is converted both ways.
+	WithClassic Kind = "with-classic"
+	// WithRange: members of the consumer protocol and range members in one group, which is converted both ways.
+	WithRange Kind = "with-range"
 )
 
 // Kinds are all scenarios.
-var Kinds = []Kind{Dynamic, Static, Range, Mixed, Example, View1x8, View3x4, ViewMoves, Pattern, Secure}
+var Kinds = []Kind{Dynamic, Static, Range, Mixed, WithClassic, WithRange, Example, View1x8, View3x4, ViewMoves, Pattern, Secure}
+
+// OnKafka is whether Kafka can play the scenario as a control.
+func (k Kind) OnKafka() bool { return k == Dynamic || k == Static || k == WithClassic }
 
 // OfView is whether members read a view.
 func (k Kind) OfView() bool { return k == View1x8 || k == View3x4 || k == ViewMoves }
@@ -50,6 +57,8 @@ func (k Kind) Steps() []string {
 		return []string{"fill", "join", "restart", "kill", "crash", "drain", "end", "resume", "records", "offsets"}
 	case Mixed:
 		return []string{"fill", "join", "plain", "leave", "kill", "rejoin", "crash", "drain", "end", "resume", "records", "offsets"}
+	case WithClassic, WithRange:
+		return []string{"fill", "join", "convert", "leave", "again", "replace", "kill", "rejoin", "crash", "drain", "end", "resume", "records", "offsets"}
 	case Example:
 		return []string{"start", "fill", "join", "share", "give", "take", "drain", "end", "records"}
 	case Pattern:

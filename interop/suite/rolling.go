@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // Rollable is a target of several processes that can be restarted in order, one after another, as in an upgrade.
@@ -40,8 +42,13 @@ type Rolled struct {
 // Moved is how often partitions were assigned or taken away, of all clients, and members had to join again.
 func (r *Rolled) Moved() int { return sum(r.Rebalances) + r.Steady.Joins }
 
-// Complained is how many lines all clients wrote.
-func (r *Rolled) Complained() int { return sum(r.Complaints) }
+// Complained is how many lines the clients wrote.
+func (r *Rolled) Complained(clients []*Client) (n int) {
+	for _, c := range clients {
+		n += r.Complaints[c.Name]
+	}
+	return n
+}
 
 func sum(m map[string]int) (n int) {
 	for _, v := range m {
@@ -53,6 +60,16 @@ func sum(m map[string]int) (n int) {
 // RunRolling has two members of each client consume a topic of their own, and steady groups commit, while the target is
 // restarted. Logs stay in dir. An error is a promise that was broken, or that something did not work before or after.
 func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir string) (*Rolled, error) {
+	var encryption *tls.Config
+	if c, ok := target.(*Cluster); ok && c.authority != nil {
+		encryption = c.authority.Client()
+	}
+	if slices.ContainsFunc(clients, (*Client).Consumer) {
+		if err := awaitConsumerProtocol(ctx, target.Bootstrap(), encryption); err != nil {
+			return nil, err
+		}
+	}
+	before := map[string]kadm.DescribedConsumerGroup{} // by client of the consumer protocol
 	var crowds []*scenario
 	defer func() {
 		for _, s := range crowds {
@@ -65,17 +82,20 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 		if s != nil {
 			crowds = append(crowds, s)
 		}
+		if err == nil && c.Consumer() {
+			err = within(ctx, func(ctx context.Context) (err error) {
+				before[c.Name], err = s.awaitConsumers(ctx)
+				return err
+			})
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s, before the restart: %w", c.Name, err)
 		}
 	}
-	var encryption *tls.Config
-	if c, ok := target.(*Cluster); ok && c.authority != nil {
-		encryption = c.authority.Client()
-	}
+	control := target.Kafka() == target.Bootstrap()
 	steady := lab.StartSteady(ctx, rollingGroups, load.SteadyConfig{
 		Group: "steady", Topic: crowds[0].topic, Partitions: Partitions, Addrs: strings.Split(target.Bootstrap(), ","), TLS: encryption,
-		Session: steadySession, Pace: steadyPace, Forgive: target.Kafka() == target.Bootstrap(),
+		Session: steadySession, Pace: steadyPace, Forgive: control,
 	})
 	defer func() { _ = steady.Stop() }()
 	again := func(ctx context.Context) error {
@@ -103,6 +123,15 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 		name := s.client.Name
 		err = errors.Join(err, within(ctx, func(ctx context.Context) error { return s.share(ctx, s.journal.mark(), "A", "B") }))
 		entries, _ := s.journal.since(marks[i])
+		if s.client.Consumer() {
+			// franz-go calls its listeners without partitions whenever it has lost its connection.
+			entries = slices.DeleteFunc(slices.Clone(entries), func(e entry) bool {
+				return (e.line.Event == "assigned" || e.line.Event == "revoked") && len(e.line.Partitions) == 0
+			})
+			if !control {
+				err = errors.Join(err, within(ctx, func(ctx context.Context) error { return s.keptPlaces(ctx, before[name]) }))
+			}
+		}
 		r.Rebalances[name] = moves(entries, "A") + moves(entries, "B")
 		r.Complaints[name] = s.complaints() - written[i]
 		r.Pauses[name] = pauseOf(entries)

@@ -94,6 +94,8 @@ func Run(ctx context.Context, c *Client, target Target, kind Kind, dir string) (
 		switch guarded, ok := target.(*Guarded); {
 		case ok:
 			s.playSecure(ctx, guarded)
+		case kind == Static && c.Consumer():
+			s.playStaticConsumers(ctx)
 		case kind == Static:
 			s.playStatic(ctx)
 		default:
@@ -222,13 +224,15 @@ func (s *scenario) step(ctx context.Context, name string, f func(context.Context
 	return err == nil
 }
 
-// start starts members. The instance id of a static member is the first letter
-// of its name, so that C2 is C restarted.
+// instanceOf is the instance id of a static member. It has the first letter of the name, so that C2 is C restarted.
+func instanceOf(name string) string { return "instance-" + name[:1] }
+
+// start starts members.
 func (s *scenario) start(names ...string) error {
 	for _, n := range names {
 		instance := ""
 		if s.kind == Static {
-			instance = "instance-" + n[:1]
+			instance = instanceOf(n)
 		}
 		p, err := start(s.client, s.journal, s.dir, s.target.Bootstrap(), s.topic, s.group, n, instance)
 		if err != nil {
@@ -299,8 +303,12 @@ func (s *scenario) ends() map[int32]int64 {
 	return ends
 }
 
-// describe notes what DescribeGroups says of the group.
+// describe notes what DescribeGroups says of a classic group, and checks that a consumer group is one.
 func (s *scenario) describe(ctx context.Context) error {
+	if s.client.Consumer() {
+		_, err := s.awaitConsumers(ctx)
+		return err
+	}
 	return retry(ctx, func(ctx context.Context) error {
 		facts, err := s.admin.describe(ctx, s.group)
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/oracle"
@@ -49,6 +50,7 @@ type crowd struct {
 }
 
 // RunRange plays a scenario of a range group: Range with a client that is a range member, Mixed with plain clients too.
+// It also plays WithClassic and WithRange, whose clients are one of the consumer protocol and the other one.
 // The logs of the members stay in dir. An error is one of the suite itself; what goes wrong is in the result.
 func RunRange(ctx context.Context, kind Kind, name string, clients []*Client, target Target, dir string) (*Result, error) {
 	s, err := newCrowd(kind, name, dir)
@@ -75,9 +77,12 @@ func RunRange(ctx context.Context, kind Kind, name string, clients []*Client, ta
 	if s.step(ctx, "fill", s.fillRange) {
 		s.stalls = watchStalls()
 		s.feeder.run()
-		if kind == Mixed {
+		switch kind { //nolint:exhaustive // The others are not played here.
+		case Mixed:
 			s.playMixed(ctx)
-		} else {
+		case WithClassic, WithRange:
+			s.playConversion(ctx, clients[0].Name, clients[1].Name)
+		default:
 			s.playRange(ctx, name)
 		}
 	}
@@ -102,7 +107,7 @@ func (s *crowd) fillRange(ctx context.Context) error {
 		return err
 	}
 	n := int64(prefill)
-	if s.kind == Mixed {
+	if s.kind != Range {
 		n = mixedPrefill
 	}
 	s.feeder.feed(n)
@@ -128,7 +133,7 @@ func (s *crowd) playRange(ctx context.Context, client string) {
 func (s *crowd) playMixed(ctx context.Context) {
 	var ranged, plain []string
 	for _, name := range slices.Sorted(maps.Keys(s.clients)) {
-		if slices.ContainsFunc(RangeMembers(), func(c *Client) bool { return c.Name == name }) {
+		if s.clients[name].ranged() {
 			ranged = append(ranged, name)
 		} else {
 			plain = append(plain, name)
@@ -169,7 +174,7 @@ func (s *crowd) finishRange(ctx context.Context, ok bool, back string) {
 		for _, ranged := range []bool{true, false} {
 			var names []string
 			for name, p := range s.members {
-				if slices.ContainsFunc(RangeMembers(), func(c *Client) bool { return c.Name == p.client.Name }) == ranged {
+				if p.client.ranged() == ranged {
 					names = append(names, name)
 				}
 			}
@@ -185,7 +190,14 @@ func (s *crowd) finishRange(ctx context.Context, ok bool, back string) {
 	if !ok {
 		return
 	}
-	s.step(ctx, "records", func(context.Context) error { return j.Err() })
+	s.step(ctx, "records", func(context.Context) error {
+		if s.kind == WithClassic { // The oracle lets plain members repeat records; this judge knows their commits.
+			if faults := s.journal.judge(s.ends(), 0, false).Faults; len(faults) > 0 {
+				return errors.New(strings.Join(faults, "; "))
+			}
+		}
+		return j.Err()
+	})
 	s.step(ctx, "offsets", func(ctx context.Context) error {
 		if err := s.admin.atEnd(ctx, s.group, s.topic, s.ends()); err != nil {
 			return err
@@ -297,13 +309,21 @@ func busy(entries []entry, names []string) error {
 	return nil
 }
 
-// shown is an error if the group is not shown as a range group with its members.
+// shown is an error if the group is not shown with its members, and with the type that they call for.
 func (s *crowd) shown(ctx context.Context) error {
+	var ranged, consumer bool
+	for _, p := range s.members {
+		ranged, consumer = ranged || p.client.ranged(), consumer || p.client.Consumer()
+	}
+	if consumer && !ranged {
+		_, err := s.stableConsumers(ctx)
+		return err
+	}
 	g, err := s.admin.group(ctx, s.group)
 	if err != nil {
 		return err
 	}
-	if g.State != "Stable" || g.Protocol != "keyrange" || len(g.Members) != len(s.members) {
+	if g.State != "Stable" || (g.Protocol == "keyrange") != ranged || len(g.Members) != len(s.members) {
 		return fmt.Errorf("the group is shown as %s %q with %d members, there are %d", g.State, g.Protocol, len(g.Members), len(s.members))
 	}
 	return nil
@@ -332,15 +352,15 @@ func (s *crowd) leave(ctx context.Context, names ...string) error {
 		return err
 	}
 	for closed := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		g, err := s.admin.group(ctx, s.group)
+		members, err := s.admin.members(ctx, s.group)
 		if err != nil {
 			return err
 		}
-		if len(g.Members) == len(s.members) {
+		if len(members) == len(s.members) {
 			return nil
 		}
 		if time.Since(closed) >= leaveTime {
-			return fmt.Errorf("after %v were closed the group has %d members, there are %d", names, len(g.Members), len(s.members))
+			return fmt.Errorf("after %v were closed the group has %d members, there are %d", names, len(members), len(s.members))
 		}
 	}
 }

@@ -61,9 +61,9 @@ type Direct struct {
 	cluster *realkafka.Cluster
 }
 
-// StartDirect starts one broker.
-func StartDirect(ctx context.Context, heap string) (*Direct, error) {
-	cluster, err := realkafka.Start(ctx, realkafka.Options{Heap: heap})
+// StartDirect starts one broker. The properties are added.
+func StartDirect(ctx context.Context, heap string, properties map[string]string) (*Direct, error) {
+	cluster, err := realkafka.Start(ctx, realkafka.Options{Heap: heap, Properties: properties})
 	if err != nil {
 		return nil, err
 	}

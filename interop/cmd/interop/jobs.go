@@ -23,6 +23,7 @@ type job struct {
 	kind    suite.Kind
 	on      place
 	pair    *suite.Pair
+	control bool // another job plays the control; otherwise it is played only after a failure
 }
 
 // jobs are the scenarios to run, the controls next to what they control.
@@ -38,7 +39,7 @@ func jobs(clients, ranged []*suite.Client, o options) (out []*job) {
 	add := func(kind suite.Kind, name string, clients ...*suite.Client) {
 		pair := &suite.Pair{}
 		for _, on := range o.places(kind, name) {
-			out = append(out, &job{name, clients, kind, on, pair})
+			out = append(out, &job{name, clients, kind, on, pair, o.control})
 			if !o.control {
 				pair = &suite.Pair{} // each may come to need a control
 			}
@@ -77,6 +78,7 @@ func jobs(clients, ranged []*suite.Client, o options) (out []*job) {
 					add(kind, c.Name, c)
 				}
 			}
+		case suite.WithClassic, suite.WithRange: // see consumerJobs
 		case suite.Dynamic, suite.Static:
 			for _, c := range clients {
 				if kind == suite.Dynamic || c.Static {
@@ -88,22 +90,77 @@ func jobs(clients, ranged []*suite.Client, o options) (out []*job) {
 	return out
 }
 
+// consumerJobs are the scenarios of clients with the consumer protocol. To save time, some are played in one place only, unless
+// --scenarios names them.
+func consumerJobs(consumers []*suite.Client, o options) (out []*job) {
+	worker := suite.RangeMembers()[0]
+	for _, row := range []struct {
+		kind        suite.Kind
+		full, quick []place
+	}{
+		{suite.WithRange, []place{onCluster}, nil},
+		{suite.WithClassic, []place{onDaemon}, nil},
+		{suite.Static, []place{onDaemon, onCluster}, nil},
+		{suite.View3x4, []place{onDaemon}, nil},
+		{suite.Dynamic, []place{onDaemon, onCluster}, []place{onDaemon}},
+		{suite.Pattern, []place{onCluster}, nil},
+	} {
+		places := row.full
+		switch {
+		case o.kinds != "" && !slices.Contains(strings.Split(o.kinds, ","), string(row.kind)):
+			continue
+		case o.kinds != "":
+			places = []place{onDaemon, onCluster}
+		case o.quick:
+			places = row.quick
+		}
+		places = slices.DeleteFunc(places, func(on place) bool { return !strings.Contains(o.on, string(on)) })
+		if o.direct {
+			if len(places) == 0 || !row.kind.OnKafka() {
+				continue
+			}
+			places = []place{onKafka}
+		}
+		for _, c := range consumers {
+			clients := []*suite.Client{c}
+			if other := map[suite.Kind]*suite.Client{suite.WithClassic: c.Classic, suite.WithRange: worker}[row.kind]; other != nil {
+				clients = append(clients, other)
+			}
+			for _, on := range places {
+				out = append(out, &job{name: c.Name, clients: clients, kind: row.kind, on: on, pair: &suite.Pair{}})
+			}
+		}
+	}
+	return out
+}
+
+// clientsOf are the clients that the jobs need, each once.
+func clientsOf(all []*job) (out []*suite.Client) {
+	for _, j := range all {
+		for _, c := range j.clients {
+			if !slices.Contains(out, c) {
+				out = append(out, c)
+			}
+		}
+	}
+	return out
+}
+
 // places are where a scenario of a client is played.
 func (o options) places(kind suite.Kind, client string) (out []place) {
-	controlled := kind == suite.Dynamic || kind == suite.Static // Kafka has no key ranges.
 	if !o.direct && strings.Contains(o.on, string(onDaemon)) {
 		out = append(out, onDaemon)
 	}
 	switch kind {
 	case suite.ViewMoves, suite.Pattern, suite.Secure:
 		return out // What is tried does not depend on how many daemons there are.
-	case suite.Dynamic, suite.Static, suite.Range, suite.Mixed, suite.Example, suite.View1x8, suite.View3x4:
+	case suite.Dynamic, suite.Static, suite.Range, suite.Mixed, suite.WithClassic, suite.WithRange, suite.Example, suite.View1x8, suite.View3x4:
 	}
 	if !o.direct && strings.Contains(o.on, string(onCluster)) && kind != suite.Example && // which has a daemon with a Kafka in it
 		(!o.quick || kind == suite.Dynamic && among(suite.Few(), client)) {
 		out = append(out, onCluster)
 	}
-	if controlled && (o.direct || o.control) {
+	if kind.OnKafka() && (o.direct || o.control) {
 		out = append(out, onKafka)
 	}
 	return out

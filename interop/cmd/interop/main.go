@@ -43,8 +43,8 @@ func main() {
 	flag.BoolVar(&o.direct, "direct", false, "only the control: directly on Kafka, without a daemon")
 	flag.BoolVar(&o.control, "control", true, "run the control too (not with --quick, unless it is given)")
 	flag.StringVar(&o.on, "on", "daemon,cluster", "what the clients go through: one daemon, a cluster of three, or both; with --quick few go through a cluster")
-	flag.StringVar(&o.clients, "clients", ".", "a regular expression of the clients to run")
-	flag.StringVar(&o.kinds, "scenarios", "", "the scenarios to run, of dynamic,static,range,mixed,example,view-1x8,view-3x4,view-moves,pattern,secure; default all, with --quick all but static")
+	flag.StringVar(&o.clients, "clients", ".", "a regular expression of the clients to run; consumer: those with the consumer protocol")
+	flag.StringVar(&o.kinds, "scenarios", "", "the scenarios to run, of dynamic,static,range,mixed,with-classic,with-range,example,view-1x8,view-3x4,view-moves,pattern,secure; default all, with --quick all but static")
 	flag.BoolVar(&o.tools, "tools", true, "compare Kafka's command line tools too")
 	flag.IntVar(&o.parallel, "parallel", 3, "how many scenarios run at once; more than two cores can start in time make members late")
 	flag.IntVar(&o.brokers, "brokers", 0, "how many brokers are behind the daemons; default 3, with --quick 1")
@@ -87,14 +87,16 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	unwanted := func(c *suite.Client) bool { return !wanted.MatchString(c.Name) }
 	clients = slices.DeleteFunc(clients, unwanted)
 	ranged := slices.DeleteFunc(suite.RangeMembers(), unwanted)
+	all := append(jobs(clients, ranged, o), consumerJobs(slices.DeleteFunc(suite.Consumers(), unwanted), o)...)
+	needed := clientsOf(all)
 	begin := time.Now()
 	if _, err := realkafka.Install(ctx); err != nil {
 		return 0, err
 	}
-	if err := suite.Install(ctx, slices.Concat(clients, ranged)); err != nil {
+	if err := suite.Install(ctx, needed); err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(os.Stdout, "installed %d clients in %.0f s\n", len(clients)+len(ranged), time.Since(begin).Seconds())
+	fmt.Fprintf(os.Stdout, "installed %d clients in %.0f s\n", len(needed), time.Since(begin).Seconds())
 
 	if o.logs != "" {
 		if err := os.MkdirAll(o.logs, 0o755); err != nil {
@@ -116,7 +118,7 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	if err := r.prepare(ctx); err != nil {
 		return 0, errors.Join(err, r.close())
 	}
-	pairs, err := r.play(ctx, jobs(clients, ranged, o))
+	pairs, err := r.play(ctx, all)
 	var cases []suite.ToolCase
 	if err == nil && o.tools && !o.direct {
 		cases, err = r.compareTools(ctx)

@@ -154,7 +154,7 @@ func (r *runner) one(ctx context.Context, j *job) (err error) {
 		} else {
 			j.pair.Daemon = result
 		}
-		if err != nil || !result.Failed() || r.control || j.kind != suite.Dynamic && j.kind != suite.Static {
+		if err != nil || !result.Failed() || j.control || !j.kind.OnKafka() {
 			return err
 		}
 		// No control was run: it is now, and only where it fails too the scenario is played again.
@@ -184,15 +184,18 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 	if j.kind == suite.Example {
 		return suite.RunExample(ctx, r.binary, dir, j.clients[0], j.clients[1])
 	}
-	ranged := j.kind == suite.Range || j.kind == suite.Mixed
+	ranged := j.kind == suite.Range || j.kind == suite.Mixed || j.kind == suite.WithRange
 	var flags []string
 	if ranged {
 		flags = suite.RangeFlags
 	}
+	if j.clients[0].Consumer() {
+		flags = slices.Concat(flags, suite.ConsumerFlags(j.kind))
+	}
 	var target suite.Target
 	switch on {
 	case onKafka:
-		target, err = suite.StartDirect(ctx, "512m")
+		target, err = suite.StartDirect(ctx, "512m", suite.ConsumerProperties(j.kind))
 	case onCluster:
 		target, err = suite.StartCluster(ctx, r.binary, dir, r.kafka.Bootstrap(), r.kafka.Brokers()[0].ID,
 			append([]string{"--group.initial.rebalance.delay.ms=0"}, flags...)...)
@@ -216,7 +219,7 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, target.Close()) }()
-	if ranged {
+	if ranged || j.kind == suite.WithClassic {
 		return suite.RunRange(ctx, j.kind, j.name, j.clients, target, dir)
 	}
 	if j.kind == suite.Pattern {

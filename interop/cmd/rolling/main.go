@@ -56,7 +56,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 			return err
 		}
 	}
-	clients := suite.Few()
+	clients := append(suite.Few(), suite.Consumers()...)
 	if err := suite.Install(ctx, clients); err != nil {
 		return err
 	}
@@ -91,7 +91,8 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 
 // rolled is a rolling restart of the daemons, and what it was for.
 type rolled struct {
-	what string
+	what    string
+	clients []*suite.Client
 	*suite.Rolled
 }
 
@@ -122,11 +123,15 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		if cluster.Change = step.change; step.encrypted {
 			cluster.Encrypt(encryption)
 		}
-		r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-"+step.what))
+		present := clients
+		if step.what == "upgrade" { // The release before does not have the consumer protocol.
+			present = slices.DeleteFunc(slices.Clone(clients), (*suite.Client).Consumer)
+		}
+		r, err := suite.RunRolling(ctx, cluster, present, filepath.Join(dir, "rolling-"+step.what))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", step.what, err)
 		}
-		all = append(all, rolled{step.what, r})
+		all = append(all, rolled{step.what, present, r})
 	}
 	return all, nil
 }
@@ -135,7 +140,7 @@ func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Ro
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	columns := ours
 	if theirs != nil {
-		columns = append(slices.Clone(ours), rolled{"Kafka itself", theirs})
+		columns = append(slices.Clone(ours), rolled{"Kafka itself", clients, theirs})
 	}
 	for _, r := range columns {
 		fmt.Fprintf(w, "\t%s", r.what)
@@ -149,9 +154,17 @@ func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Ro
 		fmt.Fprintln(w, "\t")
 	}
 	for _, c := range clients {
-		row(c.Name+": partitions assigned or taken away", func(r *suite.Rolled) any { return r.Rebalances[c.Name] })
-		row(c.Name+": lines of complaint", func(r *suite.Rolled) any { return r.Complaints[c.Name] })
-		row(c.Name+": longest pause", func(r *suite.Rolled) any { return r.Pauses[c.Name].Round(time.Millisecond) })
+		clientRow := func(what string, of func(*suite.Rolled) any) {
+			row(c.Name+": "+what, func(r *suite.Rolled) any {
+				if _, present := r.Rebalances[c.Name]; !present {
+					return "-"
+				}
+				return of(r)
+			})
+		}
+		clientRow("partitions assigned or taken away", func(r *suite.Rolled) any { return r.Rebalances[c.Name] })
+		clientRow("lines of complaint", func(r *suite.Rolled) any { return r.Complaints[c.Name] })
+		clientRow("longest pause", func(r *suite.Rolled) any { return r.Pauses[c.Name].Round(time.Millisecond) })
 	}
 	row("steady groups: members that had to join again", func(r *suite.Rolled) any { return r.Steady.Joins })
 	row("steady groups: times that acknowledged commits were gone", func(r *suite.Rolled) any { return r.Steady.Broken })
@@ -166,8 +179,8 @@ func checkTargets(ours []rolled, theirs *suite.Rolled, target time.Duration) err
 		if n := r.Moved(); n > 0 {
 			short = append(short, fmt.Sprintf("%s: %d rebalances", r.what, n))
 		}
-		if theirs != nil && r.Complained() > theirs.Complained() {
-			short = append(short, fmt.Sprintf("%s: %d lines of complaint, and %d when Kafka itself is restarted", r.what, r.Complained(), theirs.Complained()))
+		if theirs != nil && r.Complained(r.clients) > theirs.Complained(r.clients) {
+			short = append(short, fmt.Sprintf("%s: %d lines of complaint, and %d when Kafka itself is restarted", r.what, r.Complained(r.clients), theirs.Complained(r.clients)))
 		}
 		if p := r.Steady.Pause; target > 0 && p > target {
 			short = append(short, fmt.Sprintf("%s: no commit for %v, more than %v", r.what, p.Round(time.Millisecond), target))

@@ -52,6 +52,9 @@ func run(ctx context.Context, a member.Args) error {
 	if a.Variant == "eager" {
 		opts = append(opts, kgo.Balancers(kgo.RangeBalancer()))
 	}
+	if a.Variant == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer(), kgo.WithHooks(noFallback{}))
+	}
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
@@ -71,6 +74,16 @@ func run(ctx context.Context, a member.Args) error {
 		client.AllowRebalance()
 	}
 	return nil
+}
+
+// noFallback ends the driver when franz-go falls back to the classic protocol, which it does silently.
+type noFallback struct{}
+
+func (noFallback) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.JoinGroup.Int16() {
+		fmt.Fprintln(os.Stderr, "franz-go fell back to the classic protocol")
+		os.Exit(1)
+	}
 }
 
 // commit commits what was polled. A refusal is no reason to stop: the next

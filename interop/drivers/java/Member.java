@@ -18,7 +18,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
-/** Interop driver of the Java consumer; the variant "cooperative" uses the cooperative assignor alone. */
+/** Interop driver of the Java consumer; the variant "cooperative" uses the cooperative assignor alone, "consumer" the consumer protocol. */
 public final class Member {
   private static volatile boolean stop;
   private static volatile boolean closed;
@@ -31,8 +31,12 @@ public final class Member {
     c.put(ConsumerConfig.CLIENT_ID_CONFIG, a.member);
     c.put(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "earliest");
     c.put(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, "false");
-    c.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, a.sessionMs());
-    c.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, Lines.HEARTBEAT_MS);
+    if (a.variant.equals("consumer")) {
+      c.put(ConsumerConfig.GROUP_PROTOCOL_CONFIG, "consumer");
+    } else {
+      c.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, a.sessionMs());
+      c.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, Lines.HEARTBEAT_MS);
+    }
     c.put(ConsumerConfig.MAX_POLL_RECORDS_CONFIG, Lines.MAX_POLL);
     Lines.login(c);
     if (!a.instance.isEmpty()) {
@@ -73,7 +77,12 @@ public final class Member {
           Lines.assigned(numbers(p));
         }
       };
-      if (a.topic.startsWith("^")) {
+      if (a.topic.startsWith("^") && a.variant.equals("consumer")) {
+        // The coordinator resolves this kind of pattern. By reflection, since this file is also compiled against 3.9.
+        Class<?> regex = Class.forName("org.apache.kafka.clients.consumer.SubscriptionPattern");
+        KafkaConsumer.class.getMethod("subscribe", regex, ConsumerRebalanceListener.class)
+            .invoke(consumer, regex.getConstructor(String.class).newInstance(a.topic), listener);
+      } else if (a.topic.startsWith("^")) {
         consumer.subscribe(Pattern.compile(a.topic), listener);
       } else {
         consumer.subscribe(List.of(a.topic), listener);

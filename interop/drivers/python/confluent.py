@@ -1,4 +1,4 @@
-"""Interop driver of confluent-kafka (librdkafka). The variant "cooperative" uses its cooperative assignor."""
+"""Interop driver of confluent-kafka (librdkafka). The variant "cooperative" uses its cooperative assignor, "consumer" the consumer protocol."""
 
 import confluent_kafka as ck
 
@@ -14,12 +14,16 @@ def main():
         "client.id": a.member,
         "auto.offset.reset": "earliest",
         "enable.auto.commit": False,
-        "session.timeout.ms": member.session_ms(a),
-        "heartbeat.interval.ms": member.HEARTBEAT_MS,
         "error_cb": lambda e: member.problem("client", e),
     }
+    if a.variant == "consumer":
+        config["group.protocol"] = "consumer"
+    else:
+        config.update({"session.timeout.ms": member.session_ms(a), "heartbeat.interval.ms": member.HEARTBEAT_MS})
     if login := member.login():
-        config.update({"security.protocol": "SASL_SSL", "ssl.ca.location": login.ca, "sasl.mechanism": "PLAIN",
+        config.update({"security.protocol": "SSL", "ssl.ca.location": login.ca})
+    if login and login.user:
+        config.update({"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN",
                        "sasl.username": login.user, "sasl.password": login.password})
     if a.instance:
         config["group.instance.id"] = a.instance
