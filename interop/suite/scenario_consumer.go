@@ -3,11 +3,8 @@ package suite
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/coordinatord/coordinatord/interop/member"
 )
 
 // playStaticConsumers is the scenario Static for the consumer protocol. There a member that was killed keeps its instance id until its
@@ -24,7 +21,7 @@ func (s *scenario) playStaticConsumers(ctx context.Context) {
 		before, err = s.awaitConsumers(ctx)
 		return err
 	}) && s.step(ctx, "restart", func(ctx context.Context) error {
-		mark, begin := s.journal.mark(), time.Now()
+		mark := s.journal.mark()
 		if err := s.stop(ctx, "C"); err != nil {
 			return err
 		}
@@ -33,9 +30,6 @@ func (s *scenario) playStaticConsumers(ctx context.Context) {
 		}
 		if err := s.share(ctx, mark, "A", "B", "C2"); err != nil {
 			return err
-		}
-		if time.Since(begin) >= (member.Args{Instance: "C"}).Session() {
-			return nil // The restart outlasted the session.
 		}
 		return s.keptPlaces(ctx, before)
 	}) && s.step(ctx, "kill", func(ctx context.Context) error {

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -73,7 +74,28 @@ func run(ctx context.Context, a member.Args) error {
 		}
 		client.AllowRebalance()
 	}
+	if a.Variant == "consumer" && a.Instance != "" {
+		return releaseInstance(ctx, client, a)
+	}
 	return nil
+}
+
+// releaseInstance leaves as a static member of the consumer protocol. franz-go 1.22 omits the instance id from that request, so any
+// coordinator refuses it, and a restarted member would have to wait for the end of the session.
+func releaseInstance(ctx context.Context, client *kgo.Client, a member.Args) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Group, req.InstanceID, req.MemberEpoch = a.Group, &a.Instance, -2
+	req.MemberID, _ = client.GroupMetadata()
+	if err := client.LeaveGroupContext(ctx); !errors.Is(err, kerr.InvalidRequest) {
+		return err
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // noFallback ends the driver when franz-go falls back to the classic protocol, which it does silently.
