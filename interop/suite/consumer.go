@@ -9,12 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/load"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/load"
-
-	"github.com/coordinatord/coordinatord/interop/member"
 )
 
 // consumerVariant makes a driver use the consumer protocol (KIP-848).
@@ -36,13 +33,12 @@ func Consumers() (out []*Client) {
 // Consumer is whether the client uses the consumer protocol.
 func (c *Client) Consumer() bool { return c.Variant == consumerVariant }
 
-// consumerSession is the session timeout that classic members of a scenario ask for. In the consumer protocol the coordinator sets it.
+// consumerSession is the session timeout of a scenario, in milliseconds. In the consumer protocol the coordinator sets it.
 func consumerSession(kind Kind) string {
-	var args member.Args
 	if kind == Static {
-		args.Instance = "any"
+		return "60000" // No step waits for its end, and a restart on a busy machine has to fit into it.
 	}
-	return fmt.Sprint(args.Session().Milliseconds())
+	return fmt.Sprint(session.Milliseconds())
 }
 
 // ConsumerFlags are the flags of a daemon for a scenario with the consumer protocol.
