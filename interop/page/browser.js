@@ -33,7 +33,9 @@ export async function openTab(browser, url) {
   page.on("dialog", (dialog) => complaints.push(`dialog ${dialog.message()}`) && dialog.dismiss());
   page.on("console", (message) => {
     const failedApiCall = /\/(v1\/|readyz)/.test(message.location().url); // the page shows these itself
-    if (message.type() === "error" && !failedApiCall) complaints.push(`${message.text()} (${message.location().url})`);
+    // Chromium fetches the icon again at times of its own, also while a test has killed the daemon.
+    const unreachableIcon = message.location().url.endsWith("/icon.svg") && /ERR_(CONNECTION_|EMPTY_RESPONSE)/.test(message.text());
+    if (message.type() === "error" && !failedApiCall && !unreachableIcon) complaints.push(`${message.text()} (${message.location().url})`);
   });
   await page.addInitScript(axe.source);
   await page.goto(url);
