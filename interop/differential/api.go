@@ -21,6 +21,9 @@ const (
 	keyTxnOffsetCommit int16 = 28
 	keyDeleteGroups    int16 = 42
 	keyOffsetDelete    int16 = 47
+
+	keyConsumerHeartbeat int16 = 68
+	keyConsumerDescribe  int16 = 69
 )
 
 // versions are the inclusive ranges that Apache Kafka 4.4.0 serves.
@@ -28,13 +31,14 @@ var versions = map[int16][2]int16{
 	keyOffsetCommit: {2, 10}, keyOffsetFetch: {1, 10}, keyFindCoordinator: {0, 6}, keyJoinGroup: {0, 9},
 	keyHeartbeat: {0, 4}, keyLeaveGroup: {0, 5}, keySyncGroup: {0, 5}, keyDescribeGroups: {0, 6},
 	keyListGroups: {0, 5}, keyAPIVersions: {0, 5}, keyDeleteGroups: {0, 3}, keyOffsetDelete: {0, 0},
-	keyTxnOffsetCommit: {0, 6},
+	keyTxnOffsetCommit: {0, 6}, keyConsumerHeartbeat: {0, 1}, keyConsumerDescribe: {0, 1},
 }
 
 // apiOrder is the order of the table's columns.
 var apiOrder = []int16{
 	keyOffsetCommit, keyOffsetFetch, keyFindCoordinator, keyJoinGroup, keyHeartbeat, keyLeaveGroup, keySyncGroup,
 	keyDescribeGroups, keyListGroups, keyAPIVersions, keyTxnOffsetCommit, keyDeleteGroups, keyOffsetDelete,
+	keyConsumerHeartbeat, keyConsumerDescribe,
 }
 
 var ownAPIs = func() map[int16]bool {
@@ -116,6 +120,16 @@ func codes(resp kmsg.Response) []int16 {
 		}
 	case *kmsg.ApiVersionsResponse:
 		out = append(out, r.ErrorCode)
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		out = append(out, r.ErrorCode)
+	case *kmsg.ConsumerGroupDescribeResponse:
+		for _, g := range r.Groups {
+			out = append(out, g.ErrorCode)
+		}
+	case *kmsg.IncrementalAlterConfigsResponse:
+		for _, c := range r.Resources {
+			out = append(out, c.ErrorCode)
+		}
 	default:
 		return txnCodes(resp)
 	}

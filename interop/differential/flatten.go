@@ -2,6 +2,7 @@ package differential
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"reflect"
@@ -19,6 +20,9 @@ type Field struct{ Path, Value string }
 
 // uuidTail finds generated member ids: a prefix, a dash and a random UUID.
 var uuidTail = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
+
+// ownTopicLabel stands for the topic that a sequence made for itself.
+const ownTopicLabel = "the topic of this sequence"
 
 // A normaliser replaces what two targets may legitimately choose for themselves: generated ids by their order of
 // appearance in the script, the sequence's own prefix of group names, topic ids by topic names, the coordinator's
@@ -42,9 +46,12 @@ func newNormaliser(prefix string, t *Target) *normaliser {
 }
 
 func (n *normaliser) text(s string) string {
+	if num, ok := n.ids[s]; ok && shortID.MatchString(s) {
+		return "<short id" + strconv.Itoa(num) + ">"
+	}
 	s = strings.ReplaceAll(s, n.prefix, "~")
 	if n.ownTopic != "" {
-		s = strings.ReplaceAll(s, n.ownTopic, "the topic of this sequence")
+		s = strings.ReplaceAll(s, n.ownTopic, ownTopicLabel)
 	}
 	return uuidTail.ReplaceAllStringFunc(s, func(id string) string {
 		num, ok := n.ids[id]
@@ -58,7 +65,7 @@ func (n *normaliser) text(s string) string {
 
 // seen reports the number that a string's generated id already has, or a number after all known ones.
 func (n *normaliser) seen(s string) int {
-	if num, ok := n.ids[uuidTail.FindString(s)]; ok {
+	if num, ok := n.ids[cmp.Or(uuidTail.FindString(s), s)]; ok {
 		return num
 	}
 	return 1 << 30
@@ -147,7 +154,14 @@ func (n *normaliser) bytes(b []byte) string {
 // address, in place.
 func (n *normaliser) canonical(req kmsg.Request, resp kmsg.Response) {
 	switch r := resp.(type) {
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		n.canonicalBeat(r)
+	case *kmsg.ConsumerGroupDescribeResponse:
+		n.canonicalConsumers(r)
+	case *kmsg.SyncGroupResponse:
+		r.MemberAssignment = sortedAssignment(r.MemberAssignment)
 	case *kmsg.JoinGroupResponse:
+		n.noteMember(r.MemberID)
 		sort.SliceStable(r.Members, func(i, j int) bool {
 			return n.memberLess(r.Members[i].MemberID, r.Members[j].MemberID)
 		})
@@ -155,6 +169,9 @@ func (n *normaliser) canonical(req kmsg.Request, resp kmsg.Response) {
 		// Groups are answered by the partition of the internal topic that they live in, in no fixed order.
 		sort.SliceStable(r.Groups, func(i, j int) bool { return r.Groups[i].Group < r.Groups[j].Group })
 		for _, g := range r.Groups {
+			for i, m := range g.Members {
+				g.Members[i].MemberAssignment = sortedAssignment(m.MemberAssignment)
+			}
 			sort.SliceStable(g.Members, func(i, j int) bool {
 				return n.memberLess(g.Members[i].MemberID, g.Members[j].MemberID)
 			})

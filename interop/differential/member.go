@@ -14,6 +14,8 @@ type Group struct {
 	era era
 	// began is a moment just before the last request that started timers: the last join phase's end or syncs.
 	began time.Time
+	// session is the group config consumer.session.timeout.ms; 0 if it is not set.
+	session time.Duration
 }
 
 // A Member is one consumer: a connection and what it knows of its membership. Its defaults are long timeouts, so that

@@ -11,7 +11,6 @@ type rule struct {
 const (
 	layout = "the rule does not read the version; the layout of the version is met under 1.9–1.19"
 	byEra  = "companion request; its own suite meets every version"
-	kip848 = "KIP-848 groups: not served yet (68 and 69 are hidden)"
 	inside = "not visible from outside one broker that stays up; the tests of the group package have it"
 	acl    = "the test brokers have no authorizer"
 	client = "a fact about clients; the client matrix runs them"
@@ -40,7 +39,7 @@ var rules = []rule{
 	{"1.18", "ListGroups versions", ""},
 	{"1.19", "DeleteGroups versions", ""},
 	{"1.20", "TxnOffsetCommit versions", ""},
-	{"1.21", "ConsumerGroupHeartbeat versions", kip848},
+	{"1.21", "ConsumerGroupHeartbeat versions", ""},
 	{"1.22", "versions of kafka-go", client},
 	{"1.23", "versions of kafkajs", client},
 	{"1.24", "versions of librdkafka", client},
@@ -101,7 +100,7 @@ var rules = []rule{
 	{"2.49", "OffsetDelete asks the group without topics", ""},
 	{"2.50", "TxnOffsetCommit order", ""},
 	{"2.51", "TxnOffsetCommit validation", ""},
-	{"2.52", "TxnOffsetCommit in a consumer group", kip848},
+	{"2.52", "TxnOffsetCommit in a consumer group", ""},
 	{"2.53", "member check: instance first, then member", byEra},
 
 	// 3: group states, members and timers.

@@ -116,15 +116,19 @@ func (s *Script) makeTopic(topic string, partitions int32) {
 		s.stop("%v", err)
 	}
 	s.ownID = ids[topic]
-	s.norm.topics[s.ownID] = "the topic of this sequence"
+	s.norm.topics[s.ownID] = ownTopicLabel
 	s.norm.ownTopic = topic
 }
 
 // ownTopic creates a topic of two partitions for this sequence and this target alone.
 func (s *Script) ownTopic() string {
-	topic := "own-" + s.prefix[:1] + s.prefix[len(s.prefix)-10:] // side, number of the play, hash of the sequence
+	topic := s.ownTopicName()
 	s.createTopic(topic, 2)
 	return topic
+}
+
+func (s *Script) ownTopicName() string {
+	return "own-" + s.prefix[:1] + s.prefix[len(s.prefix)-10:] // side, number of the play, hash of the sequence
 }
 
 func (s *Script) createTopic(topic string, partitions int32) {

@@ -35,5 +35,32 @@ func Suite() []Sequence {
 		part(inVersions(plain, 5, 6))
 	}
 	stagedExpirySequences(inVersions(add(Sequence{Profile: Slow}), 4))
+	consumerSuite(add)
 	return out
+}
+
+// consumerSuite adds the sequences of the consumer protocol.
+func consumerSuite(add func(Sequence) adder) {
+	plain, long := add(Sequence{Profile: Plain}), add(Sequence{Profile: Plain, Long: true})
+	focus := only(keyConsumerHeartbeat, keyConsumerDescribe)
+	both := func(a adder) consumerAdder { return inEras(a, focus, 9, 10) }
+	for _, part := range []func(consumerAdder){
+		beatCheckSequences, beatAnswerSequences, epochSequences, reconcileSequences, assignorSequences, staticConsumerSequences,
+		consumerTimerSequences, consumerOffsetSequences, consumerAdminSequences, upgradeSequences, downgradeSequences, mixedTimerSequences,
+	} {
+		part(both(plain))
+	}
+	topicChangeSequences(both(long))
+	groupConfigSequences(both(long))
+	regexSequences(inEras(long, only(keyConsumerHeartbeat), 10))
+	offsetVersionSequences(inEras(plain, only(keyOffsetCommit, keyOffsetFetch), eras(1, 10)...))
+	classicMemberSequences(inEras(plain, only(keyJoinGroup, keySyncGroup, keyHeartbeat, keyLeaveGroup, keyOffsetCommit), eras(0, 10)...))
+	consumerTxnSequences(inVersions(add(Sequence{Profile: Fresh}), 0, 1, 2, 3, 4))
+	consumerTxnSequences(inVersions(plain, 5, 6))
+	consumerRestartSequences(both(add(Sequence{Profile: Restart, Long: true})))
+	defaultSequences(both(add(Sequence{Profile: Slow})))
+	oversizeSequences(both(add(Sequence{Profile: Slow})))
+	for _, p := range []Profile{Plain, Fresh, Slow, Restart} {
+		policySequences(both(add(Sequence{Profile: p, Long: p == Restart})), migrationPolicies[p])
+	}
 }

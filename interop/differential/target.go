@@ -25,17 +25,23 @@ const (
 	Fresh Profile = "fresh"
 	// Restart is like Plain; in the middle of its sequences both sides are stopped in order and started again.
 	Restart Profile = "restart"
-	// Slow has an initial rebalance delay and a frequent sweep of expired offsets.
+	// Slow has an initial rebalance delay and a frequent sweep of expired offsets. In it alone both sides keep
+	// their own defaults for the intervals of consumer groups.
 	Slow Profile = "slow"
 )
 
+// migrationPolicies gives each profile another group.consumer.migration.policy, so that none needs a broker of its own.
+var migrationPolicies = map[Profile]string{Plain: "bidirectional", Fresh: "downgrade", Slow: "upgrade", Restart: "disabled"}
+
 // The settings that sequences rely on.
 const (
-	minSession   = 100
-	maxSession   = 60000
-	maxMembers   = 4
-	initialDelay = 2 * time.Second
-	sweepEvery   = time.Second
+	minSession      = 100
+	maxSession      = 60000
+	consumerSession = 300000
+	maxMembers      = 4
+	maxConsumers    = 5
+	initialDelay    = 2 * time.Second
+	sweepEvery      = time.Second
 )
 
 // Settings are a profile's group settings, by Kafka's names.
@@ -47,11 +53,18 @@ func (p Profile) Settings() map[string]string {
 		"group.max.size":                      strconv.Itoa(maxMembers),
 		"offsets.retention.check.interval.ms": "600000",
 		"offsets.retention.minutes":           "10080",
+		"group.consumer.session.timeout.ms":   strconv.Itoa(consumerSession),
+		"group.consumer.migration.policy":     migrationPolicies[p],
 	}
 	if p == Slow {
 		s["group.initial.rebalance.delay.ms"] = strconv.Itoa(int(initialDelay.Milliseconds()))
 		s["offsets.retention.check.interval.ms"] = strconv.Itoa(int(sweepEvery.Milliseconds()))
 		s["offsets.retention.minutes"] = "1"
+		s["group.consumer.max.size"] = "2"
+	} else {
+		s["group.consumer.max.size"] = strconv.Itoa(maxConsumers)
+		s["group.consumer.heartbeat.interval.ms"] = "5000"
+		s["group.consumer.assignment.interval.ms"] = "0"
 	}
 	return s
 }
@@ -62,6 +75,9 @@ func (p Profile) flags() []string {
 	var out []string
 	for _, n := range slices.Sorted(maps.Keys(settings)) {
 		out = append(out, "--"+n+"="+settings[n])
+	}
+	if p != Slow {
+		out = append(out, "--group.consumer.rebalance.heartbeat.interval.ms=0", "--group.consumer.static.rejoin.enable=false")
 	}
 	if p == Plain {
 		out = append(out, "--transaction-version=2")
@@ -105,6 +121,9 @@ func startKafka(ctx context.Context, p Profile) (*realkafka.Cluster, *Target, er
 	props := p.Settings()
 	props["offsets.topic.num.partitions"] = strconv.Itoa(offsetsPartitions)
 	props["transaction.abort.timed.out.transaction.cleanup.interval.ms"] = "500"
+	props["group.consumer.min.heartbeat.interval.ms"] = "1000"
+	props["group.consumer.min.session.timeout.ms"] = "2000"
+	props["group.consumer.max.session.timeout.ms"] = strconv.Itoa(consumerSession)
 	props["auto.create.topics.enable"] = "false"
 	props["transaction.state.log.num.partitions"] = "1"
 	props["connections.max.idle.ms"] = "600000"

@@ -1,0 +1,137 @@
+package differential
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A consumerAdder adds a sequence that plays in one consumer group.
+type consumerAdder func(name, rules string, run func(*Script, *Group))
+
+// inEras plays each sequence once per era. Eras 9 and 10 are those whose offset requests carry member epochs.
+func inEras(add adder, focus []int16, eras ...era) consumerAdder {
+	return func(name, rules string, run func(*Script, *Group)) {
+		for _, e := range eras {
+			add(fmt.Sprintf("consumer/%s/v%d", name, e), rules, focus, func(s *Script) { run(s, s.Group("g", e)) })
+		}
+	}
+}
+
+// beatVersion is the version of ConsumerGroupHeartbeat and ConsumerGroupDescribe: 0 in odd eras, 1 in even ones.
+func (g *Group) beatVersion() int16 { return int16(1 - g.era%2) }
+
+func (g *Group) consumersRequest() *kmsg.ConsumerGroupDescribeRequest {
+	return &kmsg.ConsumerGroupDescribeRequest{Version: g.beatVersion(), Groups: []string{g.ID}}
+}
+
+// consumers describes the group without recording it.
+func (g *Group) consumers() kmsg.ConsumerGroupDescribeResponseGroup {
+	return g.onlyGroup(g.s.ask(g.consumersRequest()))
+}
+
+func (g *Group) onlyGroup(resp kmsg.Response) kmsg.ConsumerGroupDescribeResponseGroup {
+	groups := resp.(*kmsg.ConsumerGroupDescribeResponse).Groups
+	if len(groups) != 1 {
+		g.s.stop("describing one group gave %d", len(groups))
+	}
+	return groups[0]
+}
+
+// look sends a request that belongs to no member.
+func (s *Script) look(req kmsg.Request) *Call {
+	call := s.control().Send(req)
+	call.label = fmt.Sprintf("step %d, %s v%d", len(s.steps)+1, apiName(req.Key()), req.GetVersion())
+	return call
+}
+
+// shows records the whole description. The sequence expects this state, group epoch and assignment epoch.
+func (g *Group) shows(state string, epoch, assignmentEpoch int32) {
+	d := g.onlyGroup(g.s.look(g.consumersRequest()).Want(0))
+	g.s.Check(d.State == state && d.Epoch == epoch && d.AssignmentEpoch == assignmentEpoch,
+		"%s %d %d, the sequence expects %s %d %d", d.State, d.Epoch, d.AssignmentEpoch, state, epoch, assignmentEpoch)
+}
+
+// hasType records the sequence's only group as ListGroups shows it.
+func (g *Group) hasType(want string) {
+	groups := g.s.look(&kmsg.ListGroupsRequest{Version: 5}).Want(0).(*kmsg.ListGroupsResponse).Groups
+	g.s.Check(len(groups) == 1 && groups[0].GroupType == want, "%v, the sequence expects the type %s", groups, want)
+}
+
+// revoking lets two members join. a stays in epoch 2, and has been told to give up partitions 2 and 3; b awaits them in epoch 3.
+func revoking(a, b *consumer) (_, _ *consumer) {
+	a.join().is("2 orders[0 1 2 3]")
+	b.join().is("3 none")
+	a.short().is("2 orders[0 1]")
+	return a, b
+}
+
+// sharing lets two members join and reach epoch 3, in which a has partitions 0 and 1, and b has 2 and 3.
+func sharing(a, b *consumer) (_, _ *consumer) {
+	revoking(a, b)
+	a.owning(0, 1).is("3 null")
+	b.short().is("3 orders[2 3]")
+	return a, b
+}
+
+// converge lets the members heartbeat, without recording it, until the group is stable.
+func (g *Group) converge(members ...*consumer) {
+	g.s.until("a stable group", func() bool {
+		for _, m := range members {
+			m.poll()
+		}
+		return g.consumers().State == "Stable"
+	})
+}
+
+// awaitRemoval calls meanwhile until the member is gone, and records that its timer, started after start, had run out by then.
+func (g *Group) awaitRemoval(id string, start time.Time, timer time.Duration, meanwhile func()) {
+	g.s.patient("a member to be removed", patience, func() bool {
+		meanwhile()
+		return !slices.ContainsFunc(g.consumers().Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == id })
+	})
+	g.s.Observe("the member stayed until its timeout", time.Since(start) > timer-timer/10, true)
+}
+
+// The group configs of the consumer protocol.
+const (
+	sessionConfig    = "consumer.session.timeout.ms"
+	heartbeatConfig  = "consumer.heartbeat.interval.ms"
+	assignmentConfig = "consumer.assignment.interval.ms"
+)
+
+func (g *Group) alterRequest(name, value string) kmsg.Request {
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.ID,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+	}}}
+}
+
+func (g *Group) configRequest(name string) kmsg.Request {
+	return &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.ID, ConfigNames: []string{name},
+	}}}
+}
+
+// configure sets a group config and waits until the broker shows it.
+func (g *Group) configure(name string, d time.Duration) {
+	value := strconv.FormatInt(d.Milliseconds(), 10)
+	g.s.look(g.alterRequest(name, value)).Want(0)
+	g.s.until("the broker to show "+name, func() bool {
+		r := g.s.ask(g.configRequest(name)).(*kmsg.DescribeConfigsResponse).Resources
+		return len(r) == 1 && len(r[0].Configs) == 1 && r[0].Configs[0].Value != nil && *r[0].Configs[0].Value == value
+	})
+}
+
+// shortTimer is the length of the timers whose end a sequence awaits.
+const shortTimer = 4 * time.Second
+
+// shortSessions makes sessions last shortTimer. A play in which the script lets one lapse by accident is repeated.
+func (g *Group) shortSessions() {
+	g.configure(heartbeatConfig, time.Second)
+	g.configure(sessionConfig, shortTimer)
+	g.session = shortTimer
+}

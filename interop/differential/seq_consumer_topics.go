@@ -1,0 +1,125 @@
+package differential
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// noticed bounds the wait for a changed topic or regex; Kafka resolves a group's regexes at most once in 10 s.
+	noticed = time.Minute
+	// confirmed bounds the wait for the daemon to confirm a deletion (D2).
+	confirmed = 3 * time.Minute
+)
+
+// topicChangeSequences create, grow and delete a subscribed topic behind the daemon's back.
+func topicChangeSequences(add consumerAdder) {
+	add("a topic appears and grows", "C4.1 C4.6", func(s *Script, g *Group) {
+		topic := s.ownTopicName()
+		a := g.consumer("a").subscribe(topic)
+		a.join().is("2 none")
+		s.makeTopic(topic, 2)
+		a.await(ownTopicLabel+"[0 1]", noticed)
+		g.shows("Stable", 3, 3)
+		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 4}}}
+		if _, err := roundTrip(s.target.Broker, grow); err != nil {
+			s.stop("%v", err)
+		}
+		a.await(ownTopicLabel+"[0 1 2 3]", noticed)
+		g.shows("Stable", 4, 4)
+	})
+	add("a topic is deleted", "C4.6 C10.2", func(s *Script, g *Group) {
+		topic := s.ownTopic()
+		a := g.consumer("a").subscribe(topic, "extra")
+		a.join().is("2 extra[0 1] " + ownTopicLabel + "[0 1]")
+		start := time.Now()
+		s.dropTopic(topic)
+		a.await("extra[0 1]", confirmed)
+		s.DivergesAs("D20", "the partitions stayed for 25 s", "false", "true", fmt.Sprint(time.Since(start) > 25*time.Second))
+		g.shows("Reconciling", 3, 3)
+		a.full().is("3 extra[0 1]")
+	})
+	add("a topic is created anew", "C4.6", func(s *Script, g *Group) {
+		topic := s.ownTopic()
+		a := g.consumer("a").subscribe(topic)
+		a.join().is("2 " + ownTopicLabel + "[0 1]")
+		s.norm.topics[s.ownID] = "the deleted topic"
+		s.recreateTopic(topic, 2)
+		a.await("none", noticed)
+		a.await(ownTopicLabel+"[0 1]", noticed)
+		g.shows("Stable", 3, 3)
+	})
+}
+
+// byRegex makes a member that names no topic and no assignor, so that only its regex raises the group epoch.
+func (g *Group) byRegex(id, regex string) *consumer {
+	c := g.consumer(id).matching(regex)
+	c.topics, c.assignor = nil, nil
+	return c
+}
+
+func regexSequences(add consumerAdder) {
+	add("regex that does not compile", "C2.1 C2.2 C7.1", func(s *Script, g *Group) {
+		a := g.consumer("a")
+		for _, regex := range []string{"(", "[", `\y`, "*", "a**", "(?=a)"} {
+			a.matching(regex).join().Want(128)
+		}
+		s.look(g.consumersRequest()).Want(69)
+		a.matching("").join().is("2 orders[0 1 2 3]")
+		a.matching("(").at(9).full().Want(110)
+		a.subscribe("extra").full().Want(128)
+		g.shows("Stable", 2, 2)
+	})
+	add("regex matches whole names", "C7.1 C7.3 C7.5 C9.7", func(s *Script, g *Group) {
+		const regex = "^ext|xtra|ord.*"
+		a := g.byRegex("a", regex)
+		a.join().diverges("D19", "1 none", "2 orders[0 1 2 3]")
+		a.await("orders[0 1 2 3]", noticed)
+		g.shows("Stable", 2, 2)
+		s.look(g.DeleteOffsetsRequest(tp{"orders", []int32{0}})).Want(86)
+		b := g.consumer("b").subscribe().matching(regex)
+		b.join().is("3 none")
+		a.owning().is("3 orders[0 1]")
+		b.short().is("3 orders[2 3]")
+	})
+	add("regex matches internal topics", "C7.1", func(s *Script, g *Group) {
+		a := g.byRegex("a", "__consumer.*")
+		s.patient("partitions", noticed, func() bool { a.poll(); return len(a.owned) > 0 })
+		g.shows("Stable", 2, 2)
+	})
+	add("regex and names", "C4.1 C7.2", func(_ *Script, g *Group) {
+		g.byRegex("idle", "").join().is("1 none")
+		a := g.byRegex("a", "ord.*")
+		a.await("orders[0 1 2 3]", noticed)
+		a.subscribe("extra").full().is("3 extra[0 1] orders[0 1 2 3]")
+		a.matching("").full().is("3 extra[0 1]")
+		a.full().is("4 extra[0 1]")
+		g.shows("Reconciling", 4, 4)
+	})
+	add("regex changes", "C7.4", func(_ *Script, g *Group) {
+		a := g.byRegex("a", "ord.*")
+		a.await("orders[0 1 2 3]", noticed)
+		a.matching("ext.*").full().is("2 none")
+		a.await("extra[0 1]", noticed)
+		g.shows("Stable", 3, 3)
+	})
+	add("regex finds a new topic", "C4.1 C7.4", func(s *Script, g *Group) {
+		topic := s.ownTopicName()
+		a := g.byRegex("a", "extra|"+topic)
+		a.await("extra[0 1]", noticed)
+		s.makeTopic(topic, 2)
+		// Clients send their regex only once.
+		s.patient("the new topic", noticed, func() bool { return s.ask(a.shortRequest()).(*beatResponse).Assignment != nil })
+		g.shows("Stable", 3, 3)
+	})
+	add("regex is not inherited by a classic member", "C11.17", func(_ *Script, g *Group) {
+		a := g.byRegex("a", "ext.*").static("i")
+		a.await("extra[0 1]", noticed)
+		g.byRegex("idle", "").join().is("2 none")
+		a.away().is("-2 null")
+		g.classic("m").static("i").joins(3).gets("orders[0 1 2 3]")
+		g.shows("Reconciling", 3, 3)
+	})
+}
