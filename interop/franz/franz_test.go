@@ -17,7 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var records = flag.Int("records", 500_000, "records that each case sends through its three groups; the default is franz-go's")
+var (
+	cases   = flag.String("cases", "", "run only the cases that match this subtest pattern, such as ./848")
+	records = flag.Int("records", 500_000, "records that each case sends through its three groups; the default is franz-go's")
+)
 
 // suite is the one test of package kgo that runs transactions on a broker.
 const suite = "TestTxnEtl"
@@ -57,7 +60,7 @@ func TestTransactionsPassAsOnKafka(t *testing.T) {
 // run returns PASS or SKIP for each case of the suite. A case that fails ends the test.
 func run(t *testing.T, tests, bootstrap string) map[string]string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), tests, "-test.run=^"+suite+"$", "-test.v", "-test.timeout=8m")
+	cmd := exec.CommandContext(t.Context(), tests, "-test.run=^"+suite+"$/"+*cases, "-test.v", "-test.timeout=8m")
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+bootstrap, "KGO_TEST_RF=1", "KGO_LOG_LEVEL=none", "KGO_TEST_RECORDS="+strconv.Itoa(*records))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
