@@ -34,6 +34,7 @@ func topicChangeSequences(add consumerAdder) {
 		topic := s.ownTopic()
 		a := g.consumer("a").subscribe(topic, "extra")
 		a.join().is("2 extra[0 1] " + ownTopicLabel + "[0 1]")
+		s.look(g.CommitRequest(a.epoch, a.id, nil, topic, 0, 1)).Want(0)
 		start := time.Now()
 		s.dropTopic(topic)
 		a.await("extra[0 1]", confirmed)
@@ -49,7 +50,7 @@ func topicChangeSequences(add consumerAdder) {
 		s.recreateTopic(topic, 2)
 		a.await("none", noticed)
 		a.await(ownTopicLabel+"[0 1]", noticed)
-		g.shows("Stable", 3, 3)
+		s.Observe("state", g.consumers().State, "Stable") // deletion and creation may cost one epoch or two
 	})
 }
 
