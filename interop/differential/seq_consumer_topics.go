@@ -31,7 +31,7 @@ func topicChangeSequences(add consumerAdder) {
 		g.shows("Stable", 4, 4)
 	})
 	add("a topic is deleted", "C4.6 C10.2", func(s *Script, g *Group) {
-		topic := s.ownTopic()
+		topic := g.assignableTopic()
 		a := g.consumer("a").subscribe(topic, "extra")
 		a.join().is("2 extra[0 1] " + ownTopicLabel + "[0 1]")
 		s.look(g.CommitRequest(a.epoch, a.id, nil, topic, 0, 1)).Want(0)
@@ -43,7 +43,7 @@ func topicChangeSequences(add consumerAdder) {
 		a.full().is("3 extra[0 1]")
 	})
 	add("a topic is created anew", "C4.6", func(s *Script, g *Group) {
-		topic := s.ownTopic()
+		topic := g.assignableTopic()
 		a := g.consumer("a").subscribe(topic)
 		a.join().is("2 " + ownTopicLabel + "[0 1]")
 		s.norm.topics[s.ownID] = "the deleted topic"
@@ -123,4 +123,12 @@ func regexSequences(add consumerAdder) {
 		g.classic("m").static("i").joins(3).gets("orders[0 1 2 3]")
 		g.shows("Reconciling", 3, 3)
 	})
+}
+
+// assignableTopic is ownTopic for consumer groups: Kafka's group coordinator learns of a topic later than the rest of the broker.
+func (g *Group) assignableTopic() string {
+	topic := g.s.ownTopic()
+	probe := g.s.Group("probe", g.era).consumer("probe").subscribe(topic)
+	probe.await(ownTopicLabel+"[0 1]", noticed)
+	return topic
 }
