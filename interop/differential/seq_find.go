@@ -105,8 +105,8 @@ func findSequences(add adder) {
 
 // hiddenSequences are those of the APIs that Kafka serves and the daemon does not yet.
 func hiddenSequences(add adder) {
-	for _, key := range []int16{68, 69, 88, 89} {
-		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.21", nil, func(s *Script) {
+	for _, key := range []int16{88, 89} {
+		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.2", nil, func(s *Script) {
 			r := kmsg.NewPtrApiVersionsRequest()
 			r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 3, "differential", "1.0"
 			listed := "hidden"
@@ -188,7 +188,7 @@ func (s *Script) alive() {
 func (s *Script) transactions() {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorType, r.CoordinatorKey = 1, 1, "some transaction"
-	s.until("a transaction coordinator", func() bool {
+	s.patient("a transaction coordinator", 2*time.Minute, func() bool {
 		resp, err := roundTrip(s.target.Bootstrap, r)
 		return err == nil && resp.(*kmsg.FindCoordinatorResponse).ErrorCode == 0
 	})

@@ -134,7 +134,7 @@ func startKafka(ctx context.Context, p Profile) (*realkafka.Cluster, *Target, er
 	addr := cluster.Brokers()[0].Addr
 	t := &Target{Name: "kafka", Bootstrap: addr, Broker: addr, ClusterID: cluster.ID()}
 	if err := t.prepare(p); err != nil {
-		return nil, nil, fmt.Errorf("%w (and %w)", err, cluster.Close())
+		return nil, nil, errors.Join(err, cluster.Close())
 	}
 	return cluster, t, nil
 }
