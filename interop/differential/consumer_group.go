@@ -103,11 +103,13 @@ const (
 	assignmentConfig = "consumer.assignment.interval.ms"
 )
 
-func (g *Group) alterRequest(name, value string) kmsg.Request {
-	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.ID,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	}}}
+// alterRequest sets group configs; the arguments are name, value, name, value and so on.
+func (g *Group) alterRequest(pairs ...string) kmsg.Request {
+	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.ID}
+	for pair := range slices.Chunk(pairs, 2) {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
+	}
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
 }
 
 func (g *Group) configRequest(name string) kmsg.Request {
@@ -116,14 +118,16 @@ func (g *Group) configRequest(name string) kmsg.Request {
 	}}}
 }
 
-// configure sets a group config and waits until the broker shows it.
+// configure sets a config of a group that does not exist yet, and waits until the coordinator applies it. Only the heartbeat interval
+// shows in answers, so the same request sets that too, and a temporary member looks for it.
 func (g *Group) configure(name string, d time.Duration) {
-	value := strconv.FormatInt(d.Milliseconds(), 10)
-	g.s.look(g.alterRequest(name, value)).Want(0)
-	g.s.until("the broker to show "+name, func() bool {
-		r := g.s.ask(g.configRequest(name)).(*kmsg.DescribeConfigsResponse).Resources
-		return len(r) == 1 && len(r[0].Configs) == 1 && r[0].Configs[0].Value != nil && *r[0].Configs[0].Value == value
-	})
+	const marker = 1234
+	s := g.s
+	s.look(g.alterRequest(name, strconv.FormatInt(d.Milliseconds(), 10), heartbeatConfig, strconv.Itoa(marker))).Want(0)
+	probe := g.consumer("probe")
+	s.patient(name+" to apply", noticed, func() bool { return s.ask(probe.fullRequest()).(*beatResponse).HeartbeatIntervalMillis == marker })
+	s.ask(probe.at(-1).shortRequest())
+	s.ask(g.DeleteGroupsRequest(g.ID))
 }
 
 // shortTimer is the length of the timers whose end a sequence awaits.
@@ -131,7 +135,6 @@ const shortTimer = 4 * time.Second
 
 // shortSessions makes sessions last shortTimer. A play in which the script lets one lapse by accident is repeated.
 func (g *Group) shortSessions() {
-	g.configure(heartbeatConfig, time.Second)
 	g.configure(sessionConfig, shortTimer)
 	g.session = shortTimer
 }

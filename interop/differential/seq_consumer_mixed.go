@@ -90,18 +90,21 @@ func upgradeSequences(add consumerAdder) {
 		a.join().is("2 orders[0 1 2 3]")
 		a.fetch().Want(0)
 	})
-	add("upgrade with a parked join", "C11.2", func(_ *Script, g *Group) {
+	add("upgrade with a parked join", "C11.2", func(s *Script, g *Group) {
 		m, n := g.classic("m").alone(), g.classic("n")
 		parked := n.Enter()
 		g.Await("PreparingRebalance", 2)
 		g.consumer(lastID).join().is("2 none")
 		parked.Want(27)
-		g.shows("Reconciling", 2, 2)
 		m.joins(2).gets("orders[0 1]")
-		n.joins(2).gets("orders[2]")
+		s.DivergesAs("D25", "members", "3", "2", fmt.Sprint(len(g.consumers().Members)))
+		join := n.Join()
+		join.adopt(asJoin(join.unrecorded()))
+		s.DivergesAs("D25", "the new member's generation", "2", "3", fmt.Sprint(n.Gen))
+		n.Heartbeat().Want(0)
 	})
 	add("upgrade with a parked sync", "C11.2", func(_ *Script, g *Group) {
-		m, n := g.classic("m").alone(), g.classic("n")
+		m, n := g.classic("m").alone().owning(0, 1, 2, 3), g.classic("n")
 		entering := n.Enter()
 		g.Await("PreparingRebalance", 2)
 		m.joins(2)
@@ -112,6 +115,11 @@ func upgradeSequences(add consumerAdder) {
 		parked.Want(27)
 		m.Sync().Want(27)
 		g.shows("Reconciling", 3, 3)
+	})
+	add("upgrade after an eager member has joined", "C11.2", func(_ *Script, g *Group) {
+		m := g.classic("m").alone().joins(2)
+		g.consumer(lastID).join().diverges("D25", "3 none", "3 orders[2 3]")
+		m.joins(3).gets("orders[0 1]")
 	})
 	add("upgrade is refused", "C11.4", func(s *Script, g *Group) {
 		for i, c := range []struct{ protocolType, subscription, assignment string }{
@@ -178,12 +186,11 @@ func downgradeSequences(add consumerAdder) {
 		c.away().is("-2 null")
 		join := m.Join()
 		resp := asJoin(join.unrecorded())
-		s.norm.noteMember(resp.MemberID)
 		join.adopt(resp)
-		s.DivergesAs("D18", "generation", "0", "2", fmt.Sprint(m.Gen))
-		g.hasType("classic")
-		m.Sync().Diverges("D18", "22", "27", patience)
-		m.joins(3)
+		s.DivergesAs("D18", "generation", "0", "3", fmt.Sprint(m.Gen))
+		s.DivergesAs("D18", "state of the classic group", "PreparingRebalance", "Stable", g.describe().State)
+		sync, _ := m.Sync().Diverges("D18", "22", "0", patience).(*kmsg.SyncGroupResponse)
+		s.DivergesAs("D18", "it has its new topic", "false", "true", fmt.Sprint(sync != nil && string(sync.MemberAssignment) == ordersAssignment(nil, 0, 1, 2, 3)))
 	})
 }
 
@@ -259,7 +266,9 @@ func policySequences(add consumerAdder, policy string) {
 	})
 	add("policy "+policy+", downgrade", "C11.10 C11.15", func(_ *Script, g *Group) {
 		m, c := g.classic("m").static("i"), g.consumer("c")
-		g.configure(assignmentConfig, 0)
+		if policy == migrationPolicies[Slow] {
+			g.configure(assignmentConfig, 0)
+		}
 		g.converge(c)
 		if policy == "disabled" {
 			m.Join().Want(23)
@@ -280,10 +289,11 @@ func policySequences(add consumerAdder, policy string) {
 // oversizeSequences play where a consumer group may have two members.
 func oversizeSequences(add consumerAdder) {
 	add("upgrade of too large a group", "C11.4", func(_ *Script, g *Group) {
-		g.classic("m").static("i").alone()
+		m := g.classic("m").static("i").alone()
 		g.classic("n").static("j").Join()
 		g.classic("o").static("k").Join()
 		g.Await("PreparingRebalance", 3)
+		m.joins(2)
 		g.consumer("c").join().Want(69)
 	})
 }

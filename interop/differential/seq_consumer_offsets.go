@@ -1,10 +1,6 @@
 package differential
 
-import (
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // offsetVersionSequences play in every version of OffsetCommit and OffsetFetch.
 func offsetVersionSequences(add consumerAdder) {
@@ -161,9 +157,9 @@ func groupConfigSequences(add consumerAdder) {
 		}
 		s.look(g.alterRequest("nosuch", "1")).Want(40)
 		s.look((&Group{}).alterRequest(sessionConfig, "50000")).Want(42)
-		g.configure(heartbeatConfig, 7*time.Second)
-		s.look(g.configRequest(heartbeatConfig)).Answer()
+		s.look(g.alterRequest(heartbeatConfig, "7000")).Want(0)
 		s.patient("the new interval", noticed, func() bool { return s.ask(a.shortRequest()).(*beatResponse).HeartbeatIntervalMillis == 7000 })
+		s.look(g.configRequest(heartbeatConfig)).Answer()
 		a.short().is("2 null")
 	})
 }

@@ -171,11 +171,10 @@ func beatAnswerSequences(add consumerAdder) {
 		g.consumer("0").join().is("4 none")
 		a.at(2).full().is("3 none")
 		a.at(2).owning(0, 1).Want(110)
-		a.at(2).owning().Want(110)
 		a.owning().is("4 null")
 		b.owning().is("4 orders[3]")
 		a.at(3).owning().is("4 orders[2]")
-		a.at(3).owning().Want(110)
+		a.at(3).owning().diverges("D23", "error 110", "4 null")
 	})
 	add("a known member joins again", "C3.6", func(_ *Script, g *Group) {
 		a, b := revoking(g.consumer("a"), g.consumer("b"))

@@ -68,7 +68,7 @@ func staticConsumerSequences(add consumerAdder) {
 		a.commit(0).Want(113)
 		b.short().is("3 null")
 		n.join().is("3 orders[0 1]")
-		n.at(1).commit(0).Answer()
+		n.at(1).commit(0).Diverges("D24", "0", "113", patience)
 		n.at(2).commit(0).Want(0)
 		a.short().Want(82)
 		a.instance, n.instance = nil, nil
@@ -131,6 +131,7 @@ func defaultSequences(add consumerAdder) {
 		g.converge(a)
 		a.join().diverges("D16", "error 111", "2 orders[0 1 2 3]")
 		g.consumer("n").static("i").join().Want(111)
+		g.converge(a.at(2))
 		g.shows("Stable", 2, 2)
 	})
 }

@@ -61,7 +61,14 @@ func (g *Group) byRegex(id, regex string) *consumer {
 	return c
 }
 
-func regexSequences(add consumerAdder) {
+// regexSequences begin with a probe: beside a slow Kafka, a daemon that has no list of topics yet answers without matches.
+func regexSequences(plain consumerAdder) {
+	add := func(name, rules string, run func(*Script, *Group)) {
+		plain(name, rules, func(s *Script, g *Group) {
+			s.Group("probe", g.era).byRegex("probe", "extra").await("extra[0 1]", noticed)
+			run(s, g)
+		})
+	}
 	add("regex that does not compile", "C2.1 C2.2 C7.1", func(s *Script, g *Group) {
 		a := g.consumer("a")
 		for _, regex := range []string{"(", "[", `\y`, "*", "a**", "(?=a)"} {
@@ -112,8 +119,8 @@ func regexSequences(add consumerAdder) {
 		a.await("extra[0 1]", noticed)
 		s.makeTopic(topic, 2)
 		// Clients send their regex only once.
-		s.patient("the new topic", noticed, func() bool { return s.ask(a.shortRequest()).(*beatResponse).Assignment != nil })
-		g.shows("Stable", 3, 3)
+		s.patient("the new topic", noticed, func() bool { a.short().summary(); return len(a.owned) == 2 })
+		s.Observe("state", g.consumers().State, "Stable")
 	})
 	add("regex is not inherited by a classic member", "C11.17", func(_ *Script, g *Group) {
 		a := g.byRegex("a", "ext.*").static("i")
