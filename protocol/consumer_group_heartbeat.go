@@ -6,14 +6,13 @@ package protocol
 //	v1  subscription by regex; the client makes the member id (KIP-1082)
 
 import (
-	"encoding/base64"
-	"encoding/hex"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/topicregex"
 )
 
@@ -37,7 +36,7 @@ func newConsumerHeartbeat(msg *kmsg.ConsumerGroupHeartbeatRequest, client image.
 		ev.Group, ev.MemberID = strings.Clone(ev.Group), strings.Clone(ev.MemberID)
 		ev.Client = image.Client{ID: strings.Clone(client.ID), Host: strings.Clone(client.Host)}
 		if ev.MemberID == "" {
-			ev.FreshID = shortID(freshID())
+			ev.FreshID = consumerproto.ShortID(freshID())
 		}
 	}
 	if msg.SubscribedTopicNames != nil {
@@ -57,15 +56,6 @@ func newConsumerHeartbeat(msg *kmsg.ConsumerGroupHeartbeatRequest, client image.
 		ev.Match = &event.RegexMatch{Regex: note.Regex, Topics: note.Topics}
 	}
 	return h
-}
-
-// shortID writes a UUID in the 22 characters that Kafka uses.
-func shortID(uuid string) string {
-	raw, err := hex.DecodeString(strings.ReplaceAll(uuid, "-", ""))
-	if err != nil {
-		return uuid
-	}
-	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
 // Group returns the group's name, which may point into the request.

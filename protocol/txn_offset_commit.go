@@ -7,7 +7,7 @@ package protocol
 //	v3   flexible; generation, member id and group instance id (KIP-447)
 //	v4   TRANSACTION_ABORTABLE (KIP-890)
 //	v5   adds the group to the transaction (transaction.version 2)
-//	v6   topic ids instead of names, in both directions; GROUP_ID_NOT_FOUND for a missing group
+//	v6   topic ids instead of names, in both directions; GROUP_ID_NOT_FOUND for a missing group; STALE_MEMBER_EPOCH
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	txnCommitLoading  = 2
-	txnCommitTopicIDs = 6
+	txnCommitLoading    = 2
+	txnCommitTopicIDs   = 6
+	txnCommitStaleEpoch = 6
 )
 
 // TxnOffsetCommit is a [Questioner] whose topics, frames and response order are those of an OffsetCommit.
@@ -85,7 +86,10 @@ func (c *TxnOffsetCommit) response(plain kmsg.Response) kmsg.Response {
 	for i, t := range topics {
 		partitions := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
-			code := image.Code(p.ErrorCode).InTransaction()
+			code := image.Code(p.ErrorCode)
+			if code != image.StaleMemberEpoch || c.Msg.Version < txnCommitStaleEpoch {
+				code = code.InTransaction()
+			}
 			if code == image.CoordinatorLoadInProgress && c.Msg.Version < txnCommitLoading {
 				code = image.CoordinatorNotAvailable
 			}

@@ -26,7 +26,7 @@ func (g *Group) Join(j *event.Join) bool {
 	case !g.supports(j):
 		g.RefuseJoin(j, image.InconsistentGroupProtocol, "")
 	case j.MemberID == "" && j.InstanceID == nil && j.Version >= 4: // KIP-394; any id is let in, so none is remembered
-		g.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, j.FreshID))
+		g.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, consumerproto.ShortID(j.FreshID)))
 	default:
 		g.admit(j)
 	}
@@ -42,7 +42,7 @@ func (g *Group) supports(j *event.Join) bool {
 func (g *Group) admit(j *event.Join) {
 	id := strings.Clone(j.MemberID)
 	if id == "" {
-		id = j.FreshID
+		id = consumerproto.ShortID(j.FreshID)
 	} else if _, code := g.Find(id, j.InstanceID); j.InstanceID != nil && code != image.None {
 		g.RefuseJoin(j, code, "")
 		return

@@ -34,7 +34,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
 	if code := g.Image.GuardConsumer(&guard, c.Topics); code != image.None {
-		g.Reply(c.Req, kind.CommitResult(code.InTransaction()))
+		g.Reply(c.Req, kind.CommitResult(code))
 		return
 	}
 	g.StageOffsets(c, guard)

@@ -26,6 +26,9 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 			Classic: m.Classic(), Epoch: m.Epoch, Rack: m.Rack, Topics: m.Names, Regex: m.Regex,
 			Assignment: g.existing(m.Held()), Target: g.existing(m.Target),
 		}
+		if m.Classic() {
+			own.Rack = consumerproto.ReadRack(m.Member.Protocols[0].Metadata)
+		}
 		if m.Away {
 			own.Epoch = event.EpochAway
 		}

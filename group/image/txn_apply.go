@@ -61,7 +61,7 @@ func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
 	case d.Simple:
 		return nil, None
 	case im.IsConsumer():
-		return nil, im.GuardConsumer(d, c.partitions()).InTransaction()
+		return nil, im.GuardConsumer(d, c.partitions())
 	}
 	return nil, im.guard(d)
 }

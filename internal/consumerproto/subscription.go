@@ -48,6 +48,17 @@ func ReadOwned(b []byte) []PartitionSet {
 	return r.subscription(math.MaxInt32, math.MaxInt32).Owned
 }
 
+// ReadRack returns the rack that a subscription names; "" if it has none or cannot be read.
+func ReadRack(b []byte) string {
+	if version := (&reader{b: b}).int16(); version < 3 {
+		return ""
+	}
+	r := reader{b: b}
+	r.subscription(math.MaxInt32, math.MaxInt32)
+	r.int32() // the generation
+	return string(r.next(int(r.int16())))
+}
+
 // ReadTopics adds the topics of a subscription to a set, and tells whether they could be read. Like Kafka it looks at nothing else.
 func ReadTopics(b []byte, into map[string]struct{}) bool {
 	r := reader{b: b}
