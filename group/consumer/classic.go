@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // The requests of classic members. JoinGroup does what a heartbeat does for the others, SyncGroup fetches the assignment, and
@@ -131,7 +132,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.limit.Armed() && mb.duty == dutyJoin {
 		return true
 	}
-	return !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
+	return !plant.NoRejoinHint && !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
 		return g.owners[partition{p.Topic, p.Partition}] == nil && m.Subscribes(p.Topic)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
@@ -70,7 +71,7 @@ func (g *Group) beat(h *event.ConsumerHeartbeat, mb *member) {
 		MemberID: mb.ID, Epoch: mb.now.Epoch, Regex: mb.now.Regex, Interval: g.HeartbeatInterval(h, !mb.now.Reconciled(g.Epoch)),
 	}
 	changed := g.next.changes != changes
-	if mb.resend || h.Full() || changed && !slices.Equal(before.Assigned, mb.now.Assigned) {
+	if mb.resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.now.Assigned) {
 		result.Assignment, mb.resend = kind.ByTopicID(mb.now.Assigned), false
 	}
 	if changed {

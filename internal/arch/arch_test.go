@@ -26,7 +26,7 @@ var allowed = map[string][]string{
 	"group/internal/build":         {},
 	"group/internal/grouptest":     {"group", "group/event", "group/image"},
 	"group/internal/kind":          {"assignment", "group/event", "group/image", "keyrange"},
-	"group/consumer":               {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "keyrange"},
+	"group/consumer":               {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"group/ranges":                 {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"internal/codec":               {},
 	"internal/consumerproto":       {},

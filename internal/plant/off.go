@@ -35,6 +35,9 @@ const (
 	HeartbeatCompleting = false // answers Heartbeat with REBALANCE_IN_PROGRESS while a rebalance completes
 	JoinV3              = false // answers JoinGroup below v4 with MEMBER_ID_REQUIRED
 	LeaveMemberCode     = false // puts a member's error at the top of a LeaveGroup response
+	NoRejoinHint        = false // does not tell a classic member of a consumer group that its partitions are free
+	ShortAssignment     = false // answers every ConsumerGroupHeartbeat with the assignment
+	StrictCommitEpoch   = false // refuses every commit with an older member epoch
 )
 
 // Faults of replication, which `make linearizability` and `make durability` must find.

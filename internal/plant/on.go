@@ -26,6 +26,9 @@ var (
 	HeartbeatCompleting = named("hb_completing")
 	JoinV3              = named("join_v3_79")
 	LeaveMemberCode     = named("leave_member_code")
+	NoRejoinHint        = named("no_rejoin_hint")
+	ShortAssignment     = named("short_assignment")
+	StrictCommitEpoch   = named("strict_commit_epoch")
 
 	EarlyAck    = named("early_ack")
 	NoSync      = named("nosync")
