@@ -94,6 +94,7 @@ func samples() map[string]Record {
 	}
 	maps.Copy(all, sharedSamples(id, &meta))
 	maps.Copy(all, txnSamples(id, all))
+	maps.Copy(all, consumerSamples(id, all))
 	return all
 }
 
@@ -126,7 +127,9 @@ func newOfKind(kind string) Record {
 		return new(TxnStage)
 	case "TxnEnd":
 		return new(TxnEnd)
-	case "GroupImage", "StagedImage":
+	case "ConsumerUpdate":
+		return new(ConsumerUpdate)
+	case "GroupImage", "StagedImage", "ConsumerImage":
 		return new(GroupImage)
 	case "SharedUpdate":
 		return new(RangeUpdate)
@@ -139,6 +142,9 @@ func newOfKind(kind string) Record {
 }
 
 func kindOf(r Record) string {
+	if g, ok := r.(*GroupImage); ok && g.Consumers != nil {
+		return "ConsumerImage"
+	}
 	if g, ok := r.(*GroupImage); ok && g.Staged != nil {
 		return "StagedImage"
 	}
@@ -184,7 +190,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 16, "a golden record of each kind")
+	require.Len(t, seen, 18, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.
@@ -224,7 +230,7 @@ func TestUnknownFormatAndKindAreToldApartFromDamage(t *testing.T) {
 // allocated for them.
 func TestCountsAreNotTrusted(t *testing.T) {
 	huge := []byte{0xff, 0xff, 0xff, 0xff, 0x0f}
-	for kind := byte(codec.KindOffsetCommit); kind <= codec.KindStagedImage; kind++ {
+	for kind := byte(codec.KindOffsetCommit); kind <= codec.KindConsumerImage; kind++ {
 		for pad := range 24 {
 			b := append([]byte{codec.Format, kind}, make([]byte, pad)...)
 			b = append(b, huge...)

@@ -83,6 +83,9 @@ func sameList[T comparable](a, b []T) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
+// AnyEpoch as [ConsumerMember.Previous] stands for all older epochs: a range group does not store the one before.
+const AnyEpoch = -1
+
 // ConsumerMember is a member of a consumer group (KIP-848).
 type ConsumerMember struct {
 	Member MemberImage // without an assignment; only classic members have protocols
