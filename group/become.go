@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/coordinatord/coordinatord/group/classic"
 	"github.com/coordinatord/coordinatord/group/consumer"
 	"github.com/coordinatord/coordinatord/group/event"
@@ -73,9 +75,11 @@ func (m *Machine) become(g *awakeGroup) *awakeGroup {
 		g.Kind = newKind(&g.Group)
 	}
 	g.Kind.Begin(&legacy)
+	younger := len(g.Queue)
 	for _, ev := range legacy.Requests {
 		m.dispatch(ev)
 	}
+	g.Queue = slices.Concat(g.Queue[younger:], g.Queue[:younger]) // requests that were taken before stay ahead
 	m.sleepIfIdle(g)
 	return m.awake[g.Name]
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -17,7 +18,7 @@ func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	if h.MemberID == "" && h.Epoch == event.EpochJoin {
 		h.MemberID = h.FreshID
 	}
-	if m.awaitTopics(h, h.Topics) || h.Match != nil && m.awaitTopics(h, h.Match.Topics) {
+	if len(m.upserting) > 0 && m.awaitTopics(h) {
 		return
 	}
 	g := m.enter(h.Group)
@@ -38,11 +39,20 @@ func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	m.sleepIfIdle(g)
 }
 
+type sender struct{ group, member string }
+
 // awaitTopics parks a heartbeat while news of one of its topics is on the way to the image, so that a first answer has partitions.
-func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat, topics []string) bool {
+// Later heartbeats of the member wait behind it.
+func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat) bool {
+	from, topics := sender{h.Group, h.MemberID}, h.Topics
+	if name, ok := m.awaited[from]; ok {
+		topics = []string{name}
+	} else if h.Match != nil {
+		topics = slices.Concat(topics, h.Match.Topics)
+	}
 	for _, name := range topics {
 		if waiting, ok := m.upserting[name]; ok {
-			m.upserting[name] = append(waiting, h)
+			m.upserting[name], m.awaited[from] = append(waiting, h), name
 			m.reign.Parked++
 			return true
 		}
@@ -54,6 +64,9 @@ func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat, topics []string) bool 
 func (m *Machine) upserted(name string, code image.Code) {
 	waiting := m.upserting[name]
 	delete(m.upserting, name)
+	for _, h := range waiting {
+		delete(m.awaited, sender{h.Group, h.MemberID})
+	}
 	for _, h := range waiting {
 		if m.reign.Parked--; code == image.None {
 			m.consumerHeartbeat(h)

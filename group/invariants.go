@@ -58,7 +58,7 @@ func (m *Machine) checkAwake(g *awakeGroup, flights int) error {
 	switch {
 	case !m.leading || g.idle():
 		return fmt.Errorf("I5: leading=%t, state %s", m.leading, g.State)
-	case (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
+	case !g.outdated() && (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
 		return fmt.Errorf("I9: generation %d in %s", g.Generation, g.State)
 	case flights > 1 || g.Busy != (flights == 1):
 		return fmt.Errorf("I10: busy=%t with %d flights", g.Busy, flights)

@@ -20,6 +20,7 @@ type Machine struct {
 	reign   kind.Reign
 
 	upserting map[string][]*event.ConsumerHeartbeat // topics with a TopicUpsert in flight, and what waits for it
+	awaited   map[sender]string                     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
 	sweeps    []string // groups that the current sweep has yet to look at
 	unchecked int      // steps since the invariants were last checked, under their build tag
@@ -27,7 +28,7 @@ type Machine struct {
 
 // New returns a machine with an empty image that does not lead.
 func New(cfg Config) *Machine {
-	m := &Machine{awake: make(map[string]*awakeGroup), upserting: make(map[string][]*event.ConsumerHeartbeat)}
+	m := &Machine{awake: make(map[string]*awakeGroup), upserting: make(map[string][]*event.ConsumerHeartbeat), awaited: make(map[sender]string)}
 	m.image = image.New(func(name string, im *image.Group) {
 		if g := m.awake[name]; g != nil {
 			g.Image = im

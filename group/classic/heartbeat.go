@@ -38,6 +38,10 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if h.Epoch == event.EpochJoin {
 		return false
 	}
+	if g.Busy { // perhaps with the conversion for this very member
+		g.EnqueueHeartbeat(h)
+		return true
+	}
 	g.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
 	return true
 }

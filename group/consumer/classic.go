@@ -20,6 +20,8 @@ func (g *Group) Join(j *event.Join) bool {
 	switch {
 	case j.OffersRanges():
 		return false
+	case g.mustQueue():
+		g.EnqueueJoin(j)
 	case len(g.Members) == 0:
 		g.makeClassicFor(j)
 	case !g.hasRoom(j.MemberID, j.InstanceID):
@@ -118,6 +120,10 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	if g.classics == len(g.Members) { // no ConsumerGroupHeartbeat will come to do this
 		g.advance("")
 		g.retarget()
+		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never came
+			g.next.left = true
+			g.next.changes++
+		}
 		g.Proceed()
 	}
 	if !g.mustRejoin(mb) {

@@ -144,7 +144,7 @@ func (g *Group) Resign() { g.refuse(g.takeNext().answers, image.NotCoordinator) 
 
 // Idle tells whether the group is empty, and the image says so.
 func (g *Group) Idle() bool {
-	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.inDoubt()
+	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.retry.Armed()
 }
 
 // TicketGone changes nothing: no member waits for another to join.

@@ -11,6 +11,10 @@ import (
 
 // ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
 func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
+	if g.mustQueue() {
+		g.EnqueueHeartbeat(h)
+		return true
+	}
 	g.refresh()
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {

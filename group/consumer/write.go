@@ -38,6 +38,10 @@ func (g *Group) takeNext() batch {
 	return b
 }
 
+// mustQueue tells whether a request has to wait undecided: for a conversion or deletion, or behind others that wait. Requests keep
+// their order, or else the repeated join of a static member would be fenced by its first one.
+func (g *Group) mustQueue() bool { return g.Busy && (g.flight == nil || len(g.Queue) > 0) }
+
 // answer replies as soon as the state that the result shows is committed: that of one member, or of the whole group if about is nil.
 func (g *Group) answer(about *member, req event.ReqID, request event.Event, result event.Result) {
 	if g.inDoubt() {
@@ -74,7 +78,7 @@ func (g *Group) Proceed() {
 		return
 	}
 	protocol := ""
-	if len(g.next.removed) > 0 {
+	if len(g.next.removed) > 0 || g.next.left {
 		protocol = g.downgradeTo()
 	}
 	if protocol == "" && g.next.left {
@@ -103,6 +107,10 @@ func (g *Group) Proceed() {
 }
 
 func (g *Group) landed(r *image.ConsumerUpdate, o image.Outcome) {
+	if o.Stale && !g.active { // the next kind has later requests already, which these must not undo
+		g.refuse(g.rollBack(), image.CoordinatorNotAvailable)
+		return
+	}
 	if o.Stale {
 		for _, a := range g.rollBack() {
 			g.Parked--

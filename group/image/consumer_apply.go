@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // IsConsumer tells whether the group, which may be nil, is a consumer group (KIP-848).
@@ -18,7 +19,9 @@ func (st *State) TopicsHash(names []string) uint64 {
 	for _, name := range names {
 		if t := st.topics[name]; t != nil && t.Known {
 			h.Reset()
-			h.number(int64(t.Partitions))
+			if !plant.GrowthUnseen {
+				h.number(int64(t.Partitions))
+			}
 			h.text(name)
 			h.bytes(t.ID[:])
 			sum += h.Sum64()

@@ -1,5 +1,7 @@
 package image
 
+import "github.com/coordinatord/coordinatord/internal/plant"
+
 // Consumer returns a member of a consumer group, or nil. It is valid until the next record is applied.
 func (im *Group) Consumer(id string) *ConsumerMember {
 	if i := im.MemberIndex(id); i >= 0 && im.IsConsumer() {
@@ -22,7 +24,7 @@ func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) b
 	if p == nil {
 		p = m.Revoking.Find(topic, partition)
 	}
-	return p != nil && p.Epoch <= epoch
+	return p != nil && p.Epoch <= epoch && !plant.StrictEpoch
 }
 
 // GuardConsumer checks a commit of a member of a consumer group. An older epoch is good for partitions that the member has held

@@ -101,6 +101,8 @@ func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
 	switch {
 	case i < 0:
 		return nil, UnknownMemberID
+	case d.Generation < s.Members[i].Generation && ProfileOf(s.im.Members[i].Protocols) != nil:
+		// A consumer group has let an older epoch pass (KIP-1251), and was converted before the commit is applied.
 	case s.Members[i].Generation != d.Generation:
 		return nil, IllegalGeneration
 	}

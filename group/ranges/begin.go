@@ -43,7 +43,12 @@ func (g *Group) rebalancing() bool {
 // what its members hold are known.
 func (g *Group) convert() {
 	for {
-		if len(g.waiting) == 0 || g.Busy || g.Image == nil {
+		if len(g.waiting) == 0 || g.Busy {
+			return
+		}
+		if g.Image == nil { // deleted meanwhile; the next join creates it
+			g.refuseUpdate(&update{joins: g.waiting}, image.CoordinatorNotAvailable)
+			g.waiting = nil
 			return
 		}
 		if g.rebalancing() {

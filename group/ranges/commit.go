@@ -78,6 +78,9 @@ func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, 
 			partitions = append(partitions, image.RangePartition{Partition: t.Partitions[j].Partition, End: image.EndUnknown})
 			p := &partitions[len(partitions)-1]
 			code, refused := g.rangePartition(mb, c, &t.Partitions[j], at, p)
+			if mb.profile != nil && g.holdsWhole(mb, g.commitKey(t, p.Partition)) {
+				p.Applied = 0 // a new lease that is under way does not interrupt the owner (KIP-1251)
+			}
 			if refused != "" {
 				if bad++; why == "" {
 					why = refused

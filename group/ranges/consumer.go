@@ -61,8 +61,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.profile.Away) {
 		m := mb.consumer()
 		m.Assigned, m.Revoking = g.grantsOf(mb.ID)
-		m.Assigned = m.Held()
-		m.Previous = h.Epoch // an answer from before the conversion may have been lost
+		m.Assigned = m.Held() // an answer from before the conversion may have been lost, and one since
 		if refusal := kind.CheckEpoch(h, &m); refusal != nil {
 			return refusal
 		}
@@ -78,7 +77,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 
 // consumer returns a consumer-protocol member as a consumer group would hold it, without partitions.
 func (mb *member) consumer() image.ConsumerMember {
-	return image.ConsumerMember{Profile: *mb.profile, Epoch: mb.generation, Member: image.MemberImage{
+	return image.ConsumerMember{Profile: *mb.profile, Epoch: mb.generation, Previous: image.AnyEpoch, Member: image.MemberImage{
 		MemberID: mb.ID, InstanceID: mb.Instance, Client: mb.Client,
 		SessionTimeout: kind.Milliseconds(mb.Session), RebalanceTimeout: kind.Milliseconds(mb.Rebalance),
 	}}
@@ -101,6 +100,12 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 		}
 	}
 	return assigned, revoking
+}
+
+// holdsWhole tells whether a plain member holds a partition by the image.
+func (g *Group) holdsWhole(mb *member, key partKey) bool {
+	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+	return pi != nil && holds(pi, mb.workers[0].Number)
 }
 
 // joinFor returns the join that a heartbeat stands for; nil if the member, which may be nil, is as before and gives nothing back.

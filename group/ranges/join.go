@@ -32,9 +32,12 @@ type heldKey struct {
 
 // Join takes a JoinGroup (key 11) of any member. Before the group is a range group, the join waits for the conversion.
 func (g *Group) Join(j *event.Join) bool {
-	if g.active {
+	switch {
+	case j.InstanceID != nil && g.Busy && len(g.Queue) > 0: // an earlier join of the instance would fence this one
+		g.EnqueueJoin(j)
+	case g.active:
 		g.admit(j)
-	} else {
+	default:
 		g.awaitConversion(j)
 	}
 	return true

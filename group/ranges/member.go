@@ -86,6 +86,11 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 		mb = g.seat(mi, sm)
 	}
 	mb.Refresh(mi)
+	if mb.Instance != mi.InstanceID { // a member may join again under another instance id
+		g.Unindex(mb, &mb.Member)
+		mb.Instance = mi.InstanceID
+		g.Index(mb, &mb.Member)
+	}
 	if mb.generation != sm.Generation {
 		mb.oldGeneration = mb.generation
 	}

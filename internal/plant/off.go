@@ -28,6 +28,13 @@ const (
 	StagedLost  = false // drops staged offsets at an election
 )
 
+// Faults of consumer groups, which `make sim-selftest` must find.
+const (
+	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
+	NullReleases = false // takes a heartbeat without owned partitions for one that owns none
+	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251
+)
+
 // Deviations from Kafka, which the self-test of interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND

@@ -21,6 +21,10 @@ var (
 	PlainUndone = named("plain_undone")
 	StagedLost  = named("staged_lost")
 
+	GrowthUnseen = named("growth_unseen")
+	NullReleases = named("null_releases")
+	StrictEpoch  = named("strict_epoch")
+
 	FetchMissingGroup   = named("fetch_missing_group")
 	FollowerRejoin      = named("follower_rejoin")
 	HeartbeatCompleting = named("hb_completing")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // What consumer groups and range groups have in common when they take a ConsumerGroupHeartbeat. The messages are Kafka's.
@@ -91,7 +92,7 @@ func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.Cons
 		return nil
 	case h.Epoch > epoch:
 		than = "greater"
-	case h.Epoch == m.Previous && h.Owned != nil && OwnedByID(h.Owned).within(m.Assigned):
+	case (h.Epoch == m.Previous || m.Previous == image.AnyEpoch) && h.Owned != nil && OwnedByID(h.Owned).within(m.Assigned):
 		return nil
 	}
 	return HeartbeatError(image.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group "+
@@ -130,7 +131,7 @@ func OwnedByName(sets []image.PartitionSet) Owned {
 func (o Owned) MayHave(p image.Grant) bool {
 	_, byID := o[image.Grant{ID: p.ID, Partition: p.Partition}]
 	_, byName := o[image.Grant{Topic: p.Topic, Partition: p.Partition}]
-	return o == nil || byID || byName
+	return o == nil && !plant.NullReleases || byID || byName
 }
 
 func (o Owned) within(list image.Grants) bool {
