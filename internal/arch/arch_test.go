@@ -82,6 +82,8 @@ var allowed = map[string][]string{
 	"internal/bench":               {"group", "group/image", "internal/authority", "internal/httpapi", "internal/lab", "internal/load", "internal/realkafka", "keyrange", "worker"},
 	"internal/oracle":              {},
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "internal/oracle", "keyrange", "worker"},
+	"internal/consumersim":         {"assignment", "group", "group/event", "group/image", "internal/consumerproto", "keyrange"},
+	"internal/consumersim/cmd/sim": {"internal/consumersim"},
 	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "keyrange"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
 	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},

@@ -1,0 +1,24 @@
+package consumersim
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAShortRunBreaksNoRuleAndCoversAllCases(t *testing.T) {
+	stats, violation := Run(0, 60_000)
+	require.NoError(t, violation)
+	require.Empty(t, stats.Rare())
+}
+
+func TestAnEpisodeIsTheSameEachTime(t *testing.T) {
+	for seed := range uint64(3) {
+		var first, second strings.Builder
+		require.NoError(t, Play(seed, new(Stats), &first))
+		require.NoError(t, Play(seed, new(Stats), &second))
+		require.NotEmpty(t, first.String())
+		require.Equal(t, first.String(), second.String())
+	}
+}
