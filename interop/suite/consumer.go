@@ -36,7 +36,7 @@ func (c *Client) Consumer() bool { return c.Variant == consumerVariant }
 // consumerSession is the session timeout of a scenario, in milliseconds. In the consumer protocol the coordinator sets it.
 func consumerSession(kind Kind) string {
 	if kind == Static {
-		return "60000" // No step waits for its end, and a restart on a busy machine has to fit into it.
+		return fmt.Sprint(stepTimeout.Milliseconds()) // No step waits for its end, and a restart on a busy machine has to fit into it.
 	}
 	return fmt.Sprint(session.Milliseconds())
 }
@@ -51,6 +51,7 @@ func ConsumerProperties(kind Kind) map[string]string {
 	return map[string]string{
 		"group.consumer.session.timeout.ms":        consumerSession(kind),
 		"group.consumer.min.session.timeout.ms":    consumerSession(kind),
+		"group.consumer.max.session.timeout.ms":    consumerSession(kind),
 		"group.consumer.heartbeat.interval.ms":     "1000",
 		"group.consumer.min.heartbeat.interval.ms": "1000",
 	}
