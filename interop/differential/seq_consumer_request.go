@@ -126,6 +126,7 @@ func beatCheckSequences(add consumerAdder) {
 		a.id = ""
 		if g.beatVersion() > 0 {
 			a.join().Want(42)
+			s.look(g.consumersRequest()).Want(69)
 			return
 		}
 		a.join().is("2 orders[0 1 2 3]")

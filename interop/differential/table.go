@@ -82,7 +82,7 @@ func versionsOf(n map[cell]int, id string, key int16) (have, miss []int16) {
 // stands for a case.
 func (r *report) table() {
 	n := coverage(r.results)
-	fmt.Fprintln(r.out, "rule   API                 cases by version (v:sequences, - for the reason)")
+	fmt.Fprintln(r.out, "rule   API                    cases by version (v:sequences, - for the reason)")
 	for _, l := range allRules() {
 		fmt.Fprintf(r.out, "%-6s %s\n", l.id, l.title)
 		rows := 0
@@ -100,7 +100,7 @@ func (r *report) table() {
 					cells = append(cells, fmt.Sprintf("%d:-", v))
 				}
 			}
-			fmt.Fprintf(r.out, "       %-19s %s", apiName(key), strings.Join(cells, " "))
+			fmt.Fprintf(r.out, "       %-22s %s", apiName(key), strings.Join(cells, " "))
 			if len(miss) > 0 {
 				fmt.Fprintf(r.out, "   (-: %s)", cmp.Or(l.reason, "NO REASON"))
 			}

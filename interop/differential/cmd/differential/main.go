@@ -41,7 +41,7 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.Tags, "tags", "", "build tags of the daemon")
 	fs.BoolVar(&o.Verbose, "v", false, "print every step with Kafka's answer")
 	fs.StringVar(&o.DaemonLog, "daemon-log", "", "file prefix for the daemons' standard error")
-	fs.DurationVar(&o.Timeout, "timeout", 10*time.Minute, "bound of the whole run")
+	fs.DurationVar(&o.Timeout, "timeout", 20*time.Minute, "bound of the whole run")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
