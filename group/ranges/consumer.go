@@ -126,8 +126,11 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 		return nil
 	}
 	// Only what the member was told to give back counts as released: a client reports a new partition some heartbeats late.
-	_, revoking := g.grantsOf(h.MemberID)
-	released := slices.DeleteFunc(revoking, owned.MayHave)
+	// And all of it or nothing: a client that still revokes may be about to take up a partition that it does not report.
+	_, released := g.grantsOf(h.MemberID)
+	if slices.ContainsFunc(released, owned.MayHave) {
+		released = nil
+	}
 	if same && len(released) == 0 {
 		return nil
 	}

@@ -141,3 +141,16 @@ func TestAWorkerIsAnsweredWhoseConsumerGroupIsBeingDeleted(t *testing.T) {
 	require.Contains(t, w.replies, j.Req)
 	worker.rejoin()
 }
+
+func TestAMemberThatStillRevokesReleasesNothing(t *testing.T) {
+	w, a := consumerGroup(t, nil)
+	worker := w.worker("w")
+	worker.rejoin()
+	a.Beat("e=2 t[0]")
+	a.Beat("e=2 none", grouptest.Topics(), grouptest.Owns(1))
+	w.settle(worker)
+	require.Empty(t, worker.partitions(), "the client may take up partition 0 before it has the answer")
+	a.Send(grouptest.Owns())
+	w.settle(worker)
+	require.Equal(t, []int32{0, 1}, worker.partitions())
+}
