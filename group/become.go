@@ -77,7 +77,7 @@ func (m *Machine) become(g *awakeGroup) *awakeGroup {
 	g.Kind.Begin(&legacy)
 	younger := len(g.Queue)
 	for _, ev := range legacy.Requests {
-		m.dispatch(ev)
+		m.redispatch(ev)
 	}
 	g.Queue = slices.Concat(g.Queue[younger:], g.Queue[:younger]) // requests that were taken before stay ahead
 	m.sleepIfIdle(g)

@@ -18,9 +18,21 @@ func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	if h.MemberID == "" && h.Epoch == event.EpochJoin {
 		h.MemberID = h.FreshID
 	}
-	if len(m.upserting) > 0 && m.awaitTopics(h) {
-		return
+	if len(m.upserting) == 0 || !m.awaitTopics(h) {
+		m.deliverHeartbeat(h)
 	}
+}
+
+// redispatch takes a request that a group has put off. A heartbeat waits for no topic again, or later ones would overtake it.
+func (m *Machine) redispatch(ev event.Event) {
+	if h, ok := ev.(*event.ConsumerHeartbeat); ok {
+		m.deliverHeartbeat(h)
+	} else {
+		m.dispatch(ev)
+	}
+}
+
+func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 	g := m.enter(h.Group)
 	switch {
 	case g != nil:

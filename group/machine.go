@@ -34,7 +34,7 @@ func New(cfg Config) *Machine {
 			g.Image = im
 		}
 	})
-	m.reign = kind.Reign{Config: cfg, Durable: m.image, Flights: kind.NewFlights(), Dispatch: m.dispatch}
+	m.reign = kind.Reign{Config: cfg, Durable: m.image, Flights: kind.NewFlights(), Dispatch: m.redispatch}
 	m.sweep.Action = m.expireOffsets
 	return m
 }

@@ -138,3 +138,14 @@ func TestARepeatedStaticJoinIsNotFencedByTheFirstAcrossAnUpgrade(t *testing.T) {
 	c.hear(last, "generation 2")
 	c.beat(image.None)
 }
+
+func TestAJoinThatIsDecidedAnewStaysAheadOfALeaveThatWaitsForItsTopic(t *testing.T) {
+	w := newWorld(t)
+	w.Hold = true
+	a := w.static("a")
+	a.Send(full())
+	w.topic("t", 1, 5)
+	a.Send(full(), away)
+	w.Release()
+	w.static("b").Join("e=3 t[0 1 2 3 4]")
+}

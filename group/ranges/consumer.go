@@ -127,8 +127,8 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	}
 	// Only what the member was told to give back counts as released: a client reports a new partition some heartbeats late.
 	// And all of it or nothing: a client that still revokes may be about to take up a partition that it does not report.
-	_, released := g.grantsOf(h.MemberID)
-	if slices.ContainsFunc(released, owned.MayHave) {
+	assigned, released := g.grantsOf(h.MemberID)
+	if owned == nil || !owned.Within(assigned) {
 		released = nil
 	}
 	if same && len(released) == 0 {

@@ -148,6 +148,7 @@ func TestAMemberThatStillRevokesReleasesNothing(t *testing.T) {
 	worker.rejoin()
 	a.Beat("e=2 t[0]")
 	a.Beat("e=2 none", grouptest.Topics(), grouptest.Owns(1))
+	a.Send(grouptest.Owns(7)) // as of a deleted topic
 	w.settle(worker)
 	require.Empty(t, worker.partitions(), "the client may take up partition 0 before it has the answer")
 	a.Send(grouptest.Owns())

@@ -92,7 +92,7 @@ func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.Cons
 		return nil
 	case h.Epoch > epoch:
 		than = "greater"
-	case (h.Epoch == m.Previous || m.Previous == image.AnyEpoch) && h.Owned != nil && OwnedByID(h.Owned).within(m.Assigned):
+	case (h.Epoch == m.Previous || m.Previous == image.AnyEpoch) && h.Owned != nil && OwnedByID(h.Owned).Within(m.Assigned):
 		return nil
 	}
 	return HeartbeatError(image.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group "+
@@ -134,7 +134,8 @@ func (o Owned) MayHave(p image.Grant) bool {
 	return o == nil && !plant.NullReleases || byID || byName
 }
 
-func (o Owned) within(list image.Grants) bool {
+// Within tells whether a report, which is not nil, names only partitions of the list.
+func (o Owned) Within(list image.Grants) bool {
 	found := 0
 	for _, p := range list {
 		if o.MayHave(p) {
