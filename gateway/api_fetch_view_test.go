@@ -95,9 +95,11 @@ func TestSilentKeysReachTheEnd(t *testing.T) {
 		req := newFetch(version, "orders.x8")
 		req.Topics[0].TopicID = v.ID
 		req.Topics[0].Partitions[0].Partition = silent
-		resp := c.ask(int32(version), req)
-		p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		require.Zero(t, p.ErrorCode)
+		p := kmsg.FetchResponseTopicPartition{HighWatermark: -1}
+		for try := 0; p.HighWatermark < 0 && try < 100; try++ { // a fetch may end before the cache has heard from Kafka
+			p = c.ask(int32(version), req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			require.Zero(t, p.ErrorCode)
+		}
 		require.NotNil(t, p.RecordBatches)
 		require.Empty(t, p.RecordBatches)
 		require.Equal(t, int64(100), p.HighWatermark)

@@ -29,7 +29,7 @@ func TestFailedAddressIsLeftAloneForAMoment(t *testing.T) {
 	_, first := d.dial(t.Context(), addr)
 	require.Error(t, first)
 	f := d.failed[addr]
-	require.Equal(t, minBackoff, f.wait)
+	require.GreaterOrEqual(t, f.wait, minBackoff) // more if the dial itself took longer
 	f.until = f.until.Add(time.Hour) // the moment is not over, however busy the machine is
 	d.failed[addr] = f
 	require.False(t, d.due(addr))
