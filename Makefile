@@ -22,7 +22,7 @@ help: ## show this list
 
 # Packages of one goroutine, tests included (internal/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/consumersim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/board
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/groupsim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/board
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
@@ -176,7 +176,7 @@ sim: ## simulate range groups and transactions: SEED (1), STEPS (1000000, and a 
 
 .PHONY: sim-consumer
 sim-consumer: ## simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
-	$(GO) run ./internal/consumersim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+	$(GO) run ./internal/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
 sim-selftest: ## plant faults in range groups, transactions and consumer groups, one after another: the simulation has to find each
@@ -186,7 +186,7 @@ sim-selftest: ## plant faults in range groups, transactions and consumer groups,
 	done
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/consumersim/cmd/sim -expect-violation -seed $(SEED); \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/groupsim/cmd/sim -expect-violation -seed $(SEED); \
 	done
 
 .PHONY: fuzz

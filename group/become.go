@@ -48,9 +48,9 @@ func newKind(g *kind.Group) kind.Kind {
 		return ranges.New(g)
 	case consumerKind:
 		return consumer.New(g)
-	default:
-		return classic.New(g)
+	case classicKind:
 	}
+	return classic.New(g)
 }
 
 // outdated tells whether the image is of another kind than the one that is awake.

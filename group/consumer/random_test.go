@@ -19,7 +19,7 @@ import (
 
 var walks = flag.Uint64("walks", 60, "of TestAnyRequestsKeepTheInvariants")
 
-// Package consumersim has clients that keep the rules. These keep none: they use one another's ids, epochs and protocols.
+// Package groupsim has clients that keep the rules. These keep none: they use one another's ids, epochs and protocols.
 func TestAnyRequestsKeepTheInvariants(t *testing.T) {
 	for seed := range *walks {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -58,9 +58,11 @@ func TestAThousandJoinsShareFewRecords(t *testing.T) {
 func BenchmarkShortHeartbeat(b *testing.B) {
 	w, _ := crowd(b, 1000)
 	for range 2 {
+		w.Hold = true
 		for i := range 1000 {
 			w.consumer(fmt.Sprint("m", i)).Send(full())
 		}
+		w.Release()
 	}
 	w.is("Stable 1001/1001")
 	h := &event.ConsumerHeartbeat{Req: 1, Version: 1, Group: "g", MemberID: "m500", Epoch: 1001, RebalanceTimeout: -1}

@@ -58,9 +58,9 @@ func (s State) MayFollow(before State) bool {
 		return before == StateEmpty || before == StateCompleting || before == StateStable
 	case StateStable:
 		return before == StateCompleting
-	default:
-		return false
+	case StateAssigning, StateReconciling: // of consumer groups
 	}
+	return false
 }
 
 // StateOf is the state in which a group of this durable phase begins a leadership.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/coordinatord/coordinatord/internal/consumersim"
+	"github.com/coordinatord/coordinatord/internal/groupsim"
 )
 
 func main() {
@@ -24,9 +24,9 @@ func main() {
 
 func run(seed, steps, episode uint64, expect bool) error {
 	if episode != 0 {
-		return consumersim.Play(episode, new(consumersim.Stats), os.Stdout)
+		return groupsim.Play(episode, new(groupsim.Stats), os.Stdout)
 	}
-	stats, violation := consumersim.Run(seed, steps)
+	stats, violation := groupsim.Run(seed, steps)
 	switch {
 	case expect && violation == nil:
 		return errors.New("the planted fault was not found")

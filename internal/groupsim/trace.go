@@ -1,4 +1,4 @@
-package consumersim
+package groupsim
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func brief(v reflect.Value) string {
 		return x.String()
 	}
 	var parts []string
-	switch v.Kind() {
+	switch v.Kind() { //nolint:exhaustive // all other kinds print well
 	case reflect.Pointer:
 		return brief(v.Elem())
 	case reflect.Slice:

@@ -1,4 +1,4 @@
-package consumersim
+package groupsim
 
 import (
 	"fmt"
