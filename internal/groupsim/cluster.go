@@ -183,7 +183,7 @@ func (w *world) kind() string {
 	switch im := w.leader.Image().Group(groupName); {
 	case im == nil || len(im.Members) == 0:
 		return "empty"
-	case im.IsRange():
+	case im.Protocol == image.RangeProtocol: // as DescribeGroups shows it
 		return "range"
 	case im.IsConsumer():
 		return "consumer"
