@@ -105,7 +105,10 @@ var pureImports = []string{
 
 // pureImportsOf adds to pureImports for one package.
 var pureImportsOf = map[string][]string{
-	"internal/consumerproto": {"encoding/base64", "encoding/hex"}, "internal/kafka/rights": {"github.com/twmb/franz-go/pkg/kmsg"}, "keyrange": {"github.com/cespare/xxhash/v2"}}
+	"internal/consumerproto": {"encoding/base64", "encoding/hex"},
+	"internal/kafka/rights":  {"github.com/twmb/franz-go/pkg/kmsg"},
+	"keyrange":               {"github.com/cespare/xxhash/v2"},
+}
 
 // denied lists what a package must not import from outside the module, by the beginning of the path.
 var denied = map[string]string{
