@@ -139,7 +139,8 @@ func timeGroup(ctx context.Context, addr string, size groupSize, rounds int) (re
 // consumerMemory measures how much a daemon grows by members in stable groups, without their connections.
 func consumerMemory(ctx context.Context, e *env) error {
 	const groups = 100
-	s, err := e.server("--pprof")
+	// Members of a finished group send no more heartbeats, and must not expire before the last group is formed.
+	s, err := e.server("--pprof", "--group.consumer.session.timeout.ms", "600000")
 	if err != nil {
 		return err
 	}
