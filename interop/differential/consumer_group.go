@@ -87,13 +87,13 @@ func (g *Group) converge(members ...*consumer) {
 	})
 }
 
-// awaitRemoval calls meanwhile until the member is gone, and records that its timer, started after start, had run out by then.
-func (g *Group) awaitRemoval(id string, start time.Time, timer time.Duration, meanwhile func()) {
+// awaitRemoval calls meanwhile until the member is gone, and records that shortTimer had passed since start.
+func (g *Group) awaitRemoval(id string, start time.Time, meanwhile func()) {
 	g.s.patient("a member to be removed", patience, func() bool {
 		meanwhile()
 		return !slices.ContainsFunc(g.consumers().Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == id })
 	})
-	g.s.Observe("the member stayed until its timeout", time.Since(start) > timer-timer/10, true)
+	g.s.Observe("the member stayed until its timeout", time.Since(start) > shortTimer-shortTimer/10, true)
 }
 
 // The group configs of the consumer protocol.

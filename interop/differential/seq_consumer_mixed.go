@@ -204,7 +204,7 @@ func mixedTimerSequences(add consumerAdder) {
 		m.alone()
 		s.OnTime(start, shortTimer)
 		c.join().is("2 none")
-		g.awaitRemoval(m.ID, time.Now(), shortTimer, func() { s.ask(m.HeartbeatRequest()) })
+		g.awaitRemoval(m.ID, time.Now(), func() { s.ask(m.HeartbeatRequest()) })
 		m.Heartbeat().Want(25)
 		c.short().is("3 orders[0 1 2 3]")
 	})
@@ -214,7 +214,7 @@ func mixedTimerSequences(add consumerAdder) {
 		m.Rebalance = short
 		start := time.Now()
 		m.joins(3)
-		g.awaitRemoval(m.ID, start, shortTimer, func() { s.ask(m.HeartbeatRequest()) })
+		g.awaitRemoval(m.ID, start, func() { s.ask(m.HeartbeatRequest()) })
 		g.shows("Assigning", 4, 3)
 	})
 	add("a classic member has its own session", "C11.7", func(s *Script, g *Group) {
@@ -227,13 +227,13 @@ func mixedTimerSequences(add consumerAdder) {
 		renewal := m.Heartbeat()
 		renewal.Want(0)
 		s.OnTime(start, shortTimer)
-		g.awaitRemoval(m.ID, renewal.sentAt, shortTimer, func() {})
+		g.awaitRemoval(m.ID, renewal.sentAt, func() {})
 		g.shows("Assigning", 4, 3)
 	})
 	add("downgrade by the end of a session", "C11.15", func(_ *Script, g *Group) {
 		g.shortSessions()
 		m, c := mixed(g.classic("m"), g.consumer(lastID))
-		g.awaitRemoval(c.id, c.renewed, shortTimer, func() {})
+		g.awaitRemoval(c.id, c.renewed, func() {})
 		g.hasType("classic")
 		m.Heartbeat().Want(27)
 		m.joins(3)

@@ -7,7 +7,7 @@ func consumerTimerSequences(add consumerAdder) {
 	add("only heartbeats renew a session", "C2.2 C5.8 C6.1 C10.6", func(s *Script, g *Group) {
 		g.shortSessions()
 		a, b := sharing(g.consumer("a"), g.consumer("b"))
-		g.awaitRemoval(b.id, b.renewed, shortTimer, func() {
+		g.awaitRemoval(b.id, b.renewed, func() {
 			a.poll()
 			s.ask(b.commitRequest(2))
 			s.ask(b.fetchRequest())
@@ -23,7 +23,7 @@ func consumerTimerSequences(add consumerAdder) {
 		a.full().is("2 orders[0 1 2 3]")
 		b.join().is("3 none")
 		a.short().is("2 orders[0 1]")
-		g.awaitRemoval(a.id, a.renewed, shortTimer, func() { s.ask(a.shortRequest()) })
+		g.awaitRemoval(a.id, a.renewed, func() { s.ask(a.shortRequest()) })
 		a.short().Want(25)
 		b.short().is("4 orders[0 1 2 3]")
 	})
@@ -41,7 +41,7 @@ func consumerTimerSequences(add consumerAdder) {
 		a := g.consumer("a").static("i")
 		a.join().is("2 orders[0 1 2 3]")
 		a.away().is("-2 null")
-		g.awaitRemoval(a.id, a.renewed, shortTimer, func() {})
+		g.awaitRemoval(a.id, a.renewed, func() {})
 		g.shows("Empty", 3, 3)
 	})
 	add("a killed static member returns after its session", "C6.4", func(s *Script, g *Group) {
@@ -50,7 +50,7 @@ func consumerTimerSequences(add consumerAdder) {
 		a.join().is("2 orders[0 1 2 3]")
 		n.join().Want(111)
 		s.OnTime(a.renewed, shortTimer)
-		g.awaitRemoval(a.id, a.renewed, shortTimer, func() {})
+		g.awaitRemoval(a.id, a.renewed, func() {})
 		n.join().is("4 orders[0 1 2 3]")
 	})
 }
