@@ -30,7 +30,7 @@ func TestFailedAddressIsLeftAloneForAMoment(t *testing.T) {
 	require.Error(t, first)
 	f := d.failed[addr]
 	require.GreaterOrEqual(t, f.wait, minBackoff) // more if the dial itself took longer
-	f.until = f.until.Add(time.Hour) // the moment is not over, however busy the machine is
+	f.until = f.until.Add(time.Hour)              // the moment is not over, however busy the machine is
 	d.failed[addr] = f
 	require.False(t, d.due(addr))
 	_, second := d.dial(t.Context(), addr)
