@@ -22,7 +22,7 @@ help: ## show this list
 
 # Packages of one goroutine, tests included (internal/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/board
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/groupsim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/board
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
@@ -71,6 +71,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
 ifneq ($(INTEROP),quick)
+	$(MAKE) interop-share
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestAGroupMovesUnderLoad -v ./cmd/coordinatord
@@ -91,8 +92,12 @@ exactly-once: ## transactions of five client libraries on a real Apache Kafka, u
 	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
 
 .PHONY: interop-franz
-interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon, where those of KIP-848 groups skip (RECORDS=500000)
+interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
+
+.PHONY: interop-share
+interop-share: ## share groups and their tools through three daemons beside three real brokers; one of each is killed
+	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
@@ -167,12 +172,21 @@ durability: ## count the syncs of a serial client's commits (needs strace), and 
 .PHONY: sim
 sim: ## simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+	$(if $(EPISODE),,$(MAKE) sim-consumer)
+
+.PHONY: sim-consumer
+sim-consumer: ## simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
+	$(GO) run ./internal/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
-sim-selftest: ## plant faults in range groups and transactions, one after another: the simulation has to find each
+sim-selftest: ## plant faults in range groups, transactions and consumer groups, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
+	done
+	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/groupsim/cmd/sim -expect-violation -seed $(SEED); \
 	done
 
 .PHONY: fuzz

@@ -50,11 +50,16 @@ type DirectoryConfig struct {
 	Ports Ports
 	// LeaderHints passes Fetch above version 15 (KIP-951), whose answers must then be buffered and searched for addresses.
 	LeaderHints bool
+	// ShareGroups reports whether share groups are passed through now; nil: never. It is called from any goroutine.
+	ShareGroups func() bool
 	// KeyRangeVersion is the highest keyrange.version that ApiVersions offers; 0 offers none.
 	KeyRangeVersion int16
 	// TransactionVersion returns the highest transaction.version that is offered now: with 1 TxnOffsetCommit is served up to
 	// version 4, with 2 in all versions. With 0, or nil, that API is hidden. It is called from any goroutine.
 	TransactionVersion func() int16
+	// ConsumerProtocol reports whether the APIs of the consumer protocol (KIP-848) and group.version are offered now; nil: never. It is
+	// called from any goroutine.
+	ConsumerProtocol func() bool
 	// Security is for the daemon's own client.
 	Security Security
 	// Encrypted says that the daemon's own ports speak TLS; [Check] has to know.

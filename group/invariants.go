@@ -19,6 +19,7 @@ import (
 //	I11 Every member has a deadline, unless it is parked; a group that prepares a rebalance and is not busy has a deadline at which
 //	    that ends.
 //	I12 Deadlines form a heap, and no deadline stands later than it is due.
+//	I18 In a consumer group no partition is assigned to, or being revoked by, two members.
 
 // mustHold panics when an invariant is broken. A check looks at the whole image, so a large one is not checked each time.
 func (m *Machine) mustHold() {
@@ -57,7 +58,7 @@ func (m *Machine) checkAwake(g *awakeGroup, flights int) error {
 	switch {
 	case !m.leading || g.idle():
 		return fmt.Errorf("I5: leading=%t, state %s", m.leading, g.State)
-	case (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
+	case !g.outdated() && (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
 		return fmt.Errorf("I9: generation %d in %s", g.Generation, g.State)
 	case flights > 1 || g.Busy != (flights == 1):
 		return fmt.Errorf("I10: busy=%t with %d flights", g.Busy, flights)

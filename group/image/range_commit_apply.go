@@ -101,6 +101,8 @@ func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
 	switch {
 	case i < 0:
 		return nil, UnknownMemberID
+	case d.Generation < s.Members[i].Generation && ProfileOf(s.im.Members[i].Protocols) != nil:
+		// A consumer group has let an older epoch pass (KIP-1251), and was converted before the commit is applied.
 	case s.Members[i].Generation != d.Generation:
 		return nil, IllegalGeneration
 	}
@@ -246,7 +248,7 @@ func (p *PartitionImage) moveWhole(to keyrange.Position) {
 // applyStrayCommit takes a commit that was decided on while the group was a range group, or that creates a group: its plain
 // partitions go the classic way, and nobody holds a range.
 func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
-	if code := im.guard(&r.Guard); code != None {
+	if code := im.guardOffsets(&r.Guard, r.partitions()); code != None {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im == nil {

@@ -19,27 +19,29 @@ const module = "github.com/coordinatord/coordinatord"
 var allowed = map[string][]string{
 	"keyrange":                     {},
 	"assignment":                   {"keyrange"},
-	"group":                        {"group/classic", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/consumerproto", "internal/plant", "keyrange"},
+	"group":                        {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/consumerproto", "internal/plant", "keyrange"},
 	"group/classic":                {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/plant"},
 	"group/event":                  {"group/image", "keyrange"},
 	"group/image":                  {"group/internal/build", "internal/codec", "internal/consumerproto", "internal/kafka/view", "internal/plant", "keyrange"},
 	"group/internal/build":         {},
 	"group/internal/grouptest":     {"group", "group/event", "group/image"},
 	"group/internal/kind":          {"assignment", "group/event", "group/image", "keyrange"},
+	"group/consumer":               {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"group/ranges":                 {"assignment", "group/event", "group/image", "group/internal/kind", "internal/consumerproto", "internal/plant", "keyrange"},
 	"internal/codec":               {},
 	"internal/consumerproto":       {},
+	"internal/topicregex":          {},
 	"wire":                         {},
 	"raftstore":                    {"internal/plant"},
 	"wire/krframe":                 {"keyrange"},
-	"protocol":                     {"group/event", "group/image", "internal/cluster/nodes", "internal/consumerproto", "internal/kafka/view", "internal/plant", "keyrange", "wire/krframe"},
+	"protocol":                     {"group/event", "group/image", "internal/cluster/nodes", "internal/consumerproto", "internal/kafka/view", "internal/plant", "internal/topicregex", "keyrange", "wire/krframe"},
 	"worker":                       {"keyrange", "wire/krframe", "worker/internal/board", "worker/internal/engine"},
 	"worker/internal/board":        {"keyrange", "wire/krframe"},
 	"worker/internal/engine":       {"keyrange", "worker/internal/board"},
 	"worker/internal/exactlyonce":  {"worker"},
 	"worker/internal/example":      {"worker"},
 	"worker/workertest":            {"keyrange", "worker", "worker/internal/board", "worker/internal/engine"},
-	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/view", "wire"},
+	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/view", "internal/topicregex", "wire"},
 	"internal/coordinator":         {"group", "group/event", "group/image", "internal/kafka", "internal/kafka/txn", "internal/plant", "protocol", "raftstore"},
 	"internal/httpapi":             {"internal/page"},
 	"internal/page":                {},
@@ -80,6 +82,8 @@ var allowed = map[string][]string{
 	"internal/bench":               {"group", "group/image", "internal/authority", "internal/httpapi", "internal/lab", "internal/load", "internal/realkafka", "keyrange", "worker"},
 	"internal/oracle":              {},
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "internal/oracle", "keyrange", "worker"},
+	"internal/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/consumerproto", "keyrange"},
+	"internal/groupsim/cmd/sim":    {"internal/groupsim"},
 	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "keyrange"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
 	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},
@@ -90,7 +94,7 @@ const everywhere = "internal/plant"
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
-	"assignment", "group", "group/classic", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
 	"internal/codec", "internal/consumerproto", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
@@ -100,7 +104,11 @@ var pureImports = []string{
 }
 
 // pureImportsOf adds to pureImports for one package.
-var pureImportsOf = map[string][]string{"internal/kafka/rights": {"github.com/twmb/franz-go/pkg/kmsg"}, "keyrange": {"github.com/cespare/xxhash/v2"}}
+var pureImportsOf = map[string][]string{
+	"internal/consumerproto": {"encoding/base64", "encoding/hex"},
+	"internal/kafka/rights":  {"github.com/twmb/franz-go/pkg/kmsg"},
+	"keyrange":               {"github.com/cespare/xxhash/v2"},
+}
 
 // denied lists what a package must not import from outside the module, by the beginning of the path.
 var denied = map[string]string{

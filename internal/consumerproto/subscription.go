@@ -1,6 +1,7 @@
 package consumerproto
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 )
@@ -47,6 +48,17 @@ func ReadOwned(b []byte) []PartitionSet {
 	return r.subscription(math.MaxInt32, math.MaxInt32).Owned
 }
 
+// ReadRack returns the rack that a subscription names; "" if it has none or cannot be read.
+func ReadRack(b []byte) string {
+	if version := (&reader{b: b}).int16(); version < 3 {
+		return ""
+	}
+	r := reader{b: b}
+	r.subscription(math.MaxInt32, math.MaxInt32)
+	r.int32() // the generation
+	return string(r.next(int(r.int16())))
+}
+
 // ReadTopics adds the topics of a subscription to a set, and tells whether they could be read. Like Kafka it looks at nothing else.
 func ReadTopics(b []byte, into map[string]struct{}) bool {
 	r := reader{b: b}
@@ -70,4 +82,13 @@ func (r *reader) subscription(maxTopics, maxOwned int) Subscription {
 		s.Owned = r.partitionSets(maxTopics, maxOwned)
 	}
 	return s
+}
+
+// EncodeSubscription writes a subscription in version 0, without user data.
+func EncodeSubscription(topics []string) []byte {
+	b := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(len(topics)))
+	for _, topic := range topics {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(topic))), topic...)
+	}
+	return binary.BigEndian.AppendUint32(b, math.MaxUint32) // a length of -1: null
 }

@@ -87,11 +87,15 @@ type Directory struct {
 	put    sync.Mutex    // held while the table is replaced
 	kick   chan struct{} // capacity 1: a refresh is wanted soon
 
+	redirects *Redirects
+
 	versions versionCache
 	views    atomic.Pointer[view.Image]
 	newViews atomic.Bool // their topics have not been asked for
 	topics   topicCache
 	offsets  offsetAsker
+	lister   topicLister
+	configs  groupConfigs
 	asked    map[int32]string // brokers that said what they support, and where; only run uses it
 
 	mu          sync.Mutex
@@ -118,7 +122,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 		return nil, err
 	}
 	d := &Directory{
-		cfg: cfg, log: log, client: client,
+		cfg: cfg, log: log, client: client, redirects: newRedirects(),
 		kick: make(chan struct{}, 1), news: make(chan struct{}),
 		failed: map[string]time.Time{}, logged: map[any]time.Time{}, asked: map[int32]string{},
 		stopped: make(chan struct{}),
@@ -127,6 +131,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)
 	d.offsets.init(d)
+	d.lister.poller, d.configs.poller = newPoller(), newPoller()
 	return d, nil
 }
 
@@ -140,6 +145,10 @@ func (d *Directory) Start(ctx context.Context) {
 	go func() {
 		defer close(d.stopped)
 		defer stop()
+		var pollers sync.WaitGroup
+		defer pollers.Wait()
+		pollers.Go(func() { d.lister.run(d.shutdown, d.listTopics) })
+		pollers.Go(func() { d.configs.run(d.shutdown, d.readGroupConfigs) })
 		d.run(d.shutdown)
 	}()
 }

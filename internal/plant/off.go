@@ -28,6 +28,13 @@ const (
 	StagedLost  = false // drops staged offsets at an election
 )
 
+// Faults of consumer groups, which `make sim-selftest` must find.
+const (
+	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
+	NullReleases = false // takes a heartbeat without owned partitions for one that owns none
+	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251
+)
+
 // Deviations from Kafka, which the self-test of interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND
@@ -35,6 +42,9 @@ const (
 	HeartbeatCompleting = false // answers Heartbeat with REBALANCE_IN_PROGRESS while a rebalance completes
 	JoinV3              = false // answers JoinGroup below v4 with MEMBER_ID_REQUIRED
 	LeaveMemberCode     = false // puts a member's error at the top of a LeaveGroup response
+	NoRejoinHint        = false // does not tell a classic member of a consumer group that its partitions are free
+	ShortAssignment     = false // answers every ConsumerGroupHeartbeat with the assignment
+	StrictCommitEpoch   = false // refuses every commit with an older member epoch
 )
 
 // Faults of replication, which `make linearizability` and `make durability` must find.

@@ -21,11 +21,18 @@ var (
 	PlainUndone = named("plain_undone")
 	StagedLost  = named("staged_lost")
 
+	GrowthUnseen = named("growth_unseen")
+	NullReleases = named("null_releases")
+	StrictEpoch  = named("strict_epoch")
+
 	FetchMissingGroup   = named("fetch_missing_group")
 	FollowerRejoin      = named("follower_rejoin")
 	HeartbeatCompleting = named("hb_completing")
 	JoinV3              = named("join_v3_79")
 	LeaveMemberCode     = named("leave_member_code")
+	NoRejoinHint        = named("no_rejoin_hint")
+	ShortAssignment     = named("short_assignment")
+	StrictCommitEpoch   = named("strict_commit_epoch")
 
 	EarlyAck    = named("early_ack")
 	NoSync      = named("nosync")

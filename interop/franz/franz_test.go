@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/coordinatord/coordinatord/internal/lab"
@@ -18,7 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var records = flag.Int("records", 500_000, "records that each case sends through its three groups; the default is franz-go's")
+var (
+	cases   = flag.String("cases", "", "run only the cases that match this subtest pattern, such as ./848")
+	records = flag.Int("records", 500_000, "records that each case sends through its three groups; the default is franz-go's")
+)
 
 // suite is the one test of package kgo that runs transactions on a broker.
 const suite = "TestTxnEtl"
@@ -39,10 +41,6 @@ func TestTransactionsPassAsOnKafka(t *testing.T) {
 	require.True(t, t.Run("Kafka", func(t *testing.T) { want = run(t, tests, kafka.Bootstrap()) }))
 	for name, outcome := range want {
 		require.Equal(t, "PASS", outcome, name)
-		if strings.Contains(name, "/848") {
-			want[name] = "SKIP"
-			t.Logf("%s skips itself at the daemon, which offers no KIP-848 groups", name)
-		}
 	}
 	for _, version := range []string{"1", "2"} {
 		t.Run("daemon with transaction version "+version, func(t *testing.T) {
@@ -62,7 +60,7 @@ func TestTransactionsPassAsOnKafka(t *testing.T) {
 // run returns PASS or SKIP for each case of the suite. A case that fails ends the test.
 func run(t *testing.T, tests, bootstrap string) map[string]string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), tests, "-test.run=^"+suite+"$", "-test.v", "-test.timeout=8m")
+	cmd := exec.CommandContext(t.Context(), tests, "-test.run=^"+suite+"$/"+*cases, "-test.v", "-test.timeout=8m")
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+bootstrap, "KGO_TEST_RF=1", "KGO_LOG_LEVEL=none", "KGO_TEST_RECORDS="+strconv.Itoa(*records))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
