@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
+)
+
+// Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
+type Config struct {
+	Group   group.Config
+	Topics  kafka.Topics
+	Offsets kafka.Offsets
+	Logger  *zap.Logger
+
+	// Transactions is asked about the transactions in which offsets are committed, and TransactionVersion returns the
+	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
+	Transactions       txn.Kafka
+	TransactionVersion func() int16
+
+	// Metrics counts what happens; see [NewMetrics].
+	Metrics *Metrics
+
+	// Owner names the broker id that FindCoordinator gives for a group, so that each broker's port lists the groups that
+	// clients look for there. ok is false when no broker is known; then every port lists every group.
+	Owner func(group string) (broker int32, ok bool)
+
+	// GroupConfig returns what Kafka's group configs set for a group, or nil. It may block only with fresh. nil: no group has any.
+	GroupConfig func(group string, fresh bool) *event.GroupConfig
+
+	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
+	Adopter Adopter
+
+	// Fatal ends the process: a committed record cannot be understood, and going on would make this node disagree with the
+	// others. It must not return. Default: panic.
+	Fatal func(err error)
+
+	Clock   Clock         // default: [SystemClock]
+	FreshID func() string // makes a random UUID, from which member ids are made; default: from crypto/rand
+
+	kafka.Timing
+}
+
+func (c *Config) setDefaults() {
+	if c.Fatal == nil {
+		c.Fatal = func(err error) { panic(err) }
+	}
+	if c.Clock == nil {
+		c.Clock = SystemClock{}
+	}
+	if c.FreshID == nil {
+		c.FreshID = randomUUID
+	}
+	if c.Transactions == nil || c.TransactionVersion == nil {
+		c.TransactionVersion = func() int16 { return 0 }
+	}
+	if c.Owner == nil {
+		c.Owner = func(string) (int32, bool) { return 0, false }
+	}
+}
