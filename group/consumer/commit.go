@@ -4,7 +4,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Commits are checked against the image, not the working copy: clients know committed state only. They renew no session.
@@ -17,9 +16,6 @@ func (g *Group) Commit(c *event.Commit) {
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
 	code := g.Image.GuardConsumer(&guard, c.Topics)
-	if plant.StrictCommitEpoch && code == image.None {
-		code = g.Image.GuardFetch(&c.MemberID, c.Generation)
-	}
 	if code != image.UnknownMemberID && c.Version < 9 && !g.Image.Consumer(c.MemberID).Classic() {
 		code = image.UnsupportedVersion
 	}

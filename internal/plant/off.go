@@ -32,7 +32,7 @@ const (
 const (
 	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
 	NullReleases = false // takes a heartbeat without owned partitions for one that owns none
-	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251
+	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; interop/differential must find it too
 )
 
 // Deviations from Kafka, which the self-test of interop/differential must find.
@@ -44,7 +44,6 @@ const (
 	LeaveMemberCode     = false // puts a member's error at the top of a LeaveGroup response
 	NoRejoinHint        = false // does not tell a classic member of a consumer group that its partitions are free
 	ShortAssignment     = false // answers every ConsumerGroupHeartbeat with the assignment
-	StrictCommitEpoch   = false // refuses every commit with an older member epoch
 )
 
 // Faults of replication, which `make linearizability` and `make durability` must find.

@@ -32,7 +32,6 @@ var (
 	LeaveMemberCode     = named("leave_member_code")
 	NoRejoinHint        = named("no_rejoin_hint")
 	ShortAssignment     = named("short_assignment")
-	StrictCommitEpoch   = named("strict_commit_epoch")
 
 	EarlyAck    = named("early_ack")
 	NoSync      = named("nosync")

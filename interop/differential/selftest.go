@@ -23,7 +23,7 @@ var plants = []plant{
 	{"plant_fetch_missing_group", "OffsetFetch of a missing group answers 69", regexp.MustCompile(`^fetch/missing group/`)},
 	{"plant_leave_member_code", "LeaveGroup puts a member's error at the top", regexp.MustCompile(`^leave/(refusals|batch)`)},
 	{"plant_short_assignment", "a short ConsumerGroupHeartbeat gets the assignment", regexp.MustCompile(`^consumer/only full requests`)},
-	{"plant_strict_commit_epoch", "a commit with an older member epoch is refused", regexp.MustCompile(`^consumer/commits with an older epoch`)},
+	{"plant_strict_epoch", "a commit with an older member epoch is refused", regexp.MustCompile(`^consumer/commits with an older epoch`)},
 	{"plant_no_rejoin_hint", "a classic member is not told that its partitions are free", regexp.MustCompile(`^consumer/a classic member joins and leaves`)},
 }
 
