@@ -83,7 +83,7 @@ func (m *Machine) upserted(name string, code image.Code) {
 		if m.reign.Parked--; code == image.None {
 			m.consumerHeartbeat(h)
 		} else {
-			m.reign.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: code})
+			m.reign.Fail(h, code)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func (g *Group) Leave(l *event.Leave) {
 	result, before := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}, len(g.Members)
 	for i, lm := range l.Members {
 		mb, code := g.Find(lm.MemberID, lm.InstanceID)
-		if static := g.static(lm.InstanceID); static != nil && lm.MemberID == "" {
+		if static := g.Static(lm.InstanceID); static != nil && lm.MemberID == "" {
 			mb, code = static, image.None
 		}
 		if code == image.None {

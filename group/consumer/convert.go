@@ -33,7 +33,7 @@ func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 		g.RefuseHeartbeat(h, refusal)
 		return
 	}
-	g.ConvertFor(r, h, func(code image.Code) { g.Reply(h.Req, &event.ConsumerHeartbeatResult{Code: code}) })
+	g.ConvertFor(r, h)
 }
 
 // takeOver puts the members of a classic group into the record that converts it, or says in Kafka's words why it cannot.
@@ -137,6 +137,6 @@ func (g *Group) makeClassicFor(j *event.Join) {
 		g.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
 	default:
 		r := &image.GroupMeta{Group: g.Name, Sequence: g.sequence + 1, Phase: image.PhaseEmpty, StateTime: g.Wall}
-		g.ConvertFor(r, *j, func(code image.Code) { g.Reply(j.Req, kind.RefusedJoin(code, "")) })
+		g.ConvertFor(r, *j)
 	}
 }

@@ -44,7 +44,7 @@ func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHea
 		return kind.GroupFull(g.Config.Consumer.MaxSize)
 	}
 	sender := kind.Sender{Known: mb != nil && !mb.now.Classic()}
-	if owner := g.static(h.InstanceID); owner != nil {
+	if owner := g.Static(h.InstanceID); owner != nil {
 		sender.Owner, sender.Replaceable = owner.ID, owner.now.Away || owner.now.Classic()
 	}
 	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {

@@ -106,7 +106,7 @@ func (g *Group) put(to *image.ConsumerMember) *member {
 // predecessor returns the state from which a joining member goes on: its own, that of the static member whose place it takes, or
 // none. A member that is replaced is removed, and the caller puts its successor.
 func (g *Group) predecessor(id string, instance *string, reason string) image.ConsumerMember {
-	mb, old := g.ByID[id], g.static(instance)
+	mb, old := g.ByID[id], g.Static(instance)
 	if old != nil && (old != mb || old.now.Away) {
 		if mb != nil && mb != old {
 			g.leave(mb, event.MemberLeft, "joins under another instance id")
@@ -124,16 +124,8 @@ func (g *Group) predecessor(id string, instance *string, reason string) image.Co
 	return image.ConsumerMember{}
 }
 
-// static returns the member of an instance id; nil if either is missing.
-func (g *Group) static(instance *string) *member {
-	if instance == nil {
-		return nil
-	}
-	return g.ByInstance[*instance]
-}
-
 func (g *Group) hasRoom(id string, instance *string) bool {
-	return len(g.Members) < g.Config.Consumer.MaxSize || g.ByID[id] != nil || g.static(instance) != nil
+	return len(g.Members) < g.Config.Consumer.MaxSize || g.ByID[id] != nil || g.Static(instance) != nil
 }
 
 func (g *Group) remove(mb *member) {

@@ -150,15 +150,6 @@ func (g *Group) rollBack() []answer {
 func (g *Group) refuse(answers []answer, code image.Code) {
 	for _, a := range answers {
 		g.Parked--
-		switch request := a.request.(type) {
-		case event.Join:
-			g.Reply(a.req, kind.RefusedJoin(code, request.MemberID))
-		case event.Sync:
-			g.Reply(a.req, event.SyncResult{Code: code})
-		case event.Leave:
-			g.Reply(a.req, event.LeaveResult{Code: code})
-		default:
-			g.Reply(a.req, &event.ConsumerHeartbeatResult{Code: code})
-		}
+		g.Fail(a.request, code)
 	}
 }

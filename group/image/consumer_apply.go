@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/plant"
@@ -150,9 +149,7 @@ func (list Grants) clone(like Grants) Grants {
 	}
 	to, name := slices.Clone(list), ""
 	for i := range to {
-		if to[i].Topic != name {
-			name = strings.Clone(to[i].Topic)
-		}
+		name = keepString(name, to[i].Topic)
 		to[i].Topic = name
 	}
 	return to

@@ -50,10 +50,8 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 // checkConsumer returns the refusal of a heartbeat, or nil. The member may be nil.
 func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
 	sender := kind.Sender{Known: mb != nil && mb.profile != nil}
-	if h.InstanceID != nil {
-		if owner := g.ByInstance[*h.InstanceID]; owner != nil {
-			sender.Owner, sender.Replaceable = owner.ID, owner.profile == nil || owner.profile.Away
-		}
+	if owner := g.Static(h.InstanceID); owner != nil {
+		sender.Owner, sender.Replaceable = owner.ID, owner.profile == nil || owner.profile.Away
 	}
 	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
 		return refusal

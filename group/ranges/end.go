@@ -66,17 +66,14 @@ func (c *composer) composeEnd() {
 	c.r.Protocol = commonProtocol(members)
 	c.r.Leader = members[0].Member.MemberID
 	for _, sm := range members {
-		var held []image.PartitionSet
+		var held image.Grants
 		for _, pi := range c.im.Ranges.Partitions {
 			if _, whole := pi.WholeOf(sm); !whole || c.g.outdated(pi) {
 				continue
 			}
-			if n := len(held); n == 0 || held[n-1].Topic != pi.Topic {
-				held = append(held, image.PartitionSet{Topic: pi.Topic})
-			}
-			held[len(held)-1].Partitions = append(held[len(held)-1].Partitions, pi.Partition)
+			held = append(held, image.Grant{Topic: pi.Topic, Partition: pi.Partition})
 		}
-		c.r.Assignments = append(c.r.Assignments, image.Assignment{MemberID: sm.Member.MemberID, Bytes: consumerproto.EncodeAssignment(held)})
+		c.r.Assignments = append(c.r.Assignments, image.Assignment{MemberID: sm.Member.MemberID, Bytes: consumerproto.EncodeAssignment(held.Sets())})
 	}
 }
 

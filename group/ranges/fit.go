@@ -93,7 +93,7 @@ func (g *Group) unfitFor(j *event.Join) string {
 
 // hasRoom is the check of group.max.size for one that is not a member.
 func (g *Group) hasRoom(j *event.Join) bool {
-	if j.InstanceID != nil && g.ByInstance[*j.InstanceID] != nil {
+	if g.Static(j.InstanceID) != nil {
 		return true
 	}
 	n := len(g.Members)

@@ -1,7 +1,6 @@
 package ranges
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -184,7 +183,7 @@ func (c *composer) composeJoin(in *joining) bool {
 			Protocols: in.Protocols,
 		},
 		Plain:    in.Range == nil,
-		Topics:   topicsOf(in.Subscription),
+		Topics:   kind.SortedNames(nil, in.Subscription.Topics),
 		Replaces: replaces,
 	}
 	var before *image.RangeMember
@@ -229,16 +228,6 @@ func (c *composer) composeJoin(in *joining) bool {
 		c.rejoins = append(c.rejoins, rejoining{in, before})
 	}
 	return true
-}
-
-// topicsOf lists the topics of a subscription, sorted and each once.
-func topicsOf(s *event.Subscription) []string {
-	out := make([]string, len(s.Topics))
-	for i, t := range s.Topics {
-		out[i] = strings.Clone(t)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }
 
 // answerJoining answers a join that waited for a record.

@@ -54,10 +54,8 @@ func (g *Group) leaver(lm *event.LeaveMember) (*member, image.Code) {
 	if lm.MemberID != "" {
 		return g.findMember(lm.MemberID, lm.InstanceID)
 	}
-	if lm.InstanceID != nil {
-		if mb := g.ByInstance[*lm.InstanceID]; mb != nil {
-			return mb, image.None
-		}
+	if mb := g.Static(lm.InstanceID); mb != nil {
+		return mb, image.None
 	}
 	return nil, image.UnknownMemberID
 }

@@ -236,15 +236,15 @@ func (r *Reign) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) 
 
 // EnqueueHeartbeat keeps a ConsumerGroupHeartbeat until the group is no longer busy.
 func (g *Group) EnqueueHeartbeat(h *event.ConsumerHeartbeat) {
-	g.enqueue(h.Req, h, func(code image.Code) event.Result { return &event.ConsumerHeartbeatResult{Code: code} })
+	g.enqueue(h)
 }
 
 // ConvertFor proposes a record that changes the kind of the group, and takes the request again when the record has landed.
-func (g *Group) ConvertFor(record image.Record, request event.Event, refuse func(image.Code)) {
+func (g *Group) ConvertFor(record image.Record, request event.Event) {
 	g.Parked++
 	failed := func(code image.Code) {
 		g.Parked--
-		refuse(code)
+		g.Fail(request, code)
 	}
 	g.ProposeAlone(record, &Waiter{Failed: failed, Abandoned: failed, Landed: func(image.Outcome) {
 		g.Parked--

@@ -61,15 +61,15 @@ func (g *Group) NewDeadline(action func()) Deadline { return Deadline{Group: g, 
 
 // EnqueueJoin keeps a JoinGroup until the group is no longer busy.
 func (g *Group) EnqueueJoin(j *event.Join) {
-	g.enqueue(j.Req, *j, func(code image.Code) event.Result { return RefusedJoin(code, j.MemberID) })
+	g.enqueue(*j)
 }
 
 // EnqueueLeave keeps a LeaveGroup until the group is no longer busy.
 func (g *Group) EnqueueLeave(l *event.Leave) {
-	g.enqueue(l.Req, *l, func(code image.Code) event.Result { return event.LeaveResult{Code: code} })
+	g.enqueue(*l)
 }
 
-func (g *Group) enqueue(req event.ReqID, ev event.Event, refusal func(image.Code) event.Result) {
+func (g *Group) enqueue(ev event.Event) {
 	_, join := ev.(event.Join)
 	g.Parked++
 	g.Queue = append(g.Queue, Queued{
@@ -80,7 +80,7 @@ func (g *Group) enqueue(req event.ReqID, ev event.Event, refusal func(image.Code
 		},
 		Refuse: func(code image.Code) {
 			g.Parked--
-			g.Reply(req, refusal(code))
+			g.Fail(ev, code)
 		},
 	})
 }

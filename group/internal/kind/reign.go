@@ -29,6 +29,20 @@ func (r *Reign) Reply(req event.ReqID, result event.Result) {
 	r.Effects.Replies = append(r.Effects.Replies, event.Reply{Req: req, Result: result})
 }
 
+// Fail answers a Join, Sync, Leave or ConsumerHeartbeat with a bare error, and reports nothing.
+func (r *Reign) Fail(request event.Event, code image.Code) {
+	switch ev := request.(type) {
+	case event.Join:
+		r.Reply(ev.Req, RefusedJoin(code, ev.MemberID))
+	case event.Sync:
+		r.Reply(ev.Req, event.SyncResult{Code: code})
+	case event.Leave:
+		r.Reply(ev.Req, event.LeaveResult{Code: code})
+	case *event.ConsumerHeartbeat:
+		r.Reply(ev.Req, &event.ConsumerHeartbeatResult{Code: code})
+	}
+}
+
 // Notice reports to logs and metrics.
 func (r *Reign) Notice(n event.Notice) { r.Effects.Notices = append(r.Effects.Notices, n) }
 

@@ -27,6 +27,14 @@ func (r *Roster[M]) Enrol(mb *M, as *Member) {
 // Has tells whether there is a member of this id.
 func (r *Roster[M]) Has(id string) bool { return r.ByID[id] != nil }
 
+// Static returns the member of an instance id; nil if either is missing.
+func (r *Roster[M]) Static(instance *string) *M {
+	if instance == nil {
+		return nil
+	}
+	return r.ByInstance[*instance]
+}
+
 // Index makes a member of Members found by its ids.
 func (r *Roster[M]) Index(mb *M, as *Member) {
 	r.ByID[as.ID] = mb
