@@ -42,8 +42,7 @@ func (u *upstream) addAliases(resp kmsg.Response) {
 	rename := func(id *int32, host *string, port *int32) bool {
 		alias, ok := table.Alias(*id)
 		if ok {
-			*host, *port, _ = table.Advertised(*id) // resp may stem from an earlier table
-			*id = alias
+			*id, *host, *port = alias.ID, alias.Host, alias.Port
 		}
 		return ok
 	}

@@ -21,15 +21,16 @@ func TestAliases(t *testing.T) {
 	waitForVersions(t, s)
 	var dead, noticed atomic.Bool
 	s.dir.Known().Advertise(kafka.Advertised{
-		Check: func() { noticed.Store(dead.Load()) },
-		Stale: func(int32) bool { return noticed.Load() },
+		Check:   func() { noticed.Store(dead.Load()) },
+		Stale:   func(int32) bool { return noticed.Load() },
+		Address: func(int32) (string, int32, bool) { return "other.invalid", 1, true },
+		Serving: twoDaemons(s),
 	})
 	// listed returns the brokers that a client sees, and requires that all its lookups name the last.
 	listed := func(software string) []kmsg.MetadataResponseBroker {
 		c := dialAs(t, s, software)
 		brokers := c.ask(2, newMetadata()).(*kmsg.MetadataResponse).Brokers
 		want := brokers[len(brokers)-1]
-		require.Equal(t, want.Port, brokers[0].Port)
 		for kind := range int8(2) { // groups, transactions
 			one := c.ask(3, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorType: kind, CoordinatorKey: "k"}).(*kmsg.FindCoordinatorResponse)
 			many := c.ask(4, &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: kind, CoordinatorKeys: []string{"k"}}).(*kmsg.FindCoordinatorResponse)
@@ -45,6 +46,7 @@ func TestAliases(t *testing.T) {
 	brokers := listed("kgo")
 	require.Len(t, brokers, 2)
 	require.Equal(t, brokers, listed("librdkafka"))
+	require.NotEqual(t, brokers[0].Host, brokers[1].Host, "librdkafka 2.0 keeps only one id for an address")
 	require.Len(t, listed("apache-kafka-java"), 1)
 
 	dead.Store(false)
@@ -54,6 +56,12 @@ func TestAliases(t *testing.T) {
 		hello := newAPIVersions(5)
 		hello.ClusterID, hello.NodeID = &cluster, id
 		require.Equal(t, code, dialRaw(t, s.port(0)).ask(1, hello).(*kmsg.ApiVersionsResponse).ErrorCode)
+	}
+}
+
+func twoDaemons(s *stand) func(int32) iter.Seq2[string, int32] {
+	return func(int32) iter.Seq2[string, int32] {
+		return maps.All(map[string]int32{s.ports.Host: s.ports.First, "other.invalid": 1})
 	}
 }
 
@@ -67,9 +75,7 @@ func dialAs(t *testing.T, s *stand, software string) *rawClient {
 func TestJavaLearnsOfOtherDaemonsBesideOneBroker(t *testing.T) {
 	s := newStand(t, 1, localFunc(echo), nil)
 	waitForVersions(t, s)
-	s.dir.Known().Advertise(kafka.Advertised{Serving: func(int32) iter.Seq2[string, int32] {
-		return maps.All(map[string]int32{s.ports.Host: s.ports.First, "other.invalid": 1})
-	}})
+	s.dir.Known().Advertise(kafka.Advertised{Serving: twoDaemons(s)})
 	listed := func(software string, topics ...string) []kmsg.MetadataResponseBroker {
 		return dialAs(t, s, software).ask(2, newMetadata(topics...)).(*kmsg.MetadataResponse).Brokers
 	}

@@ -87,6 +87,9 @@ func (a *advertiser) publish() {
 	if im.AllHave(featureFailover) {
 		im = im.Anticipate(a.ended, a.directory.Table().IDs())
 		next.Stale, next.Serving, next.Check = im.Stale, im.Serving, a.check
+		if len(silent) > 0 {
+			next.Serving = nil // an alias might lead to a silent daemon
+		}
 	}
 	next.Reachable = im.Reachable
 	next.Address = func(id int32) (host string, port int32, ok bool) {

@@ -13,37 +13,47 @@ func aliasAt(host string, port int32) int32 {
 	return firstAlias + int32(fnv64a(fmt.Sprintf("%s:%d", host, port))%firstAlias)
 }
 
-// Alias returns a second id for a live broker's advertised address, while clients may remember a dead daemon's address for the
-// broker's own id. A client that is given the alias as its coordinator cannot use the remembered address (ADR 22).
-func (t *Table) Alias(id int32) (alias int32, ok bool) {
+// Alias returns a second id and address for a live broker, while clients may remember a dead daemon's address for the broker's own id.
+// A client that is given the alias as its coordinator cannot use the remembered address (ADR 22).
+func (t *Table) Alias(id int32) (alias Broker, ok bool) {
 	if _, live := t.brokers[id]; !live || t.advertised.Stale == nil || !t.advertised.Stale(id) {
-		return 0, false
+		return Broker{}, false
 	}
-	host, port, ok := t.Advertised(id)
-	alias = aliasAt(host, port)
-	_, taken := t.brokers[alias]
-	return alias, ok && !taken
+	all := t.aliases(id)
+	if len(all) == 0 {
+		return Broker{}, false
+	}
+	return all[int(id)%len(all)], true
 }
 
-// AnyAlias tells whether [Table.Alias] has an alias for some broker.
+// AnyAlias tells whether some broker needs an alias.
 func (t *Table) AnyAlias() bool {
 	return t.advertised.Stale != nil && slices.ContainsFunc(t.ids, t.advertised.Stale)
 }
 
-// Spares returns the aliases of Kafka's only broker at the daemons that are not advertised for it. With more brokers there are
-// none, because clients then know several daemons anyway.
-func (t *Table) Spares() (spares []Broker) {
-	if len(t.ids) != 1 || t.advertised.Serving == nil {
+// Spares returns all aliases of Kafka's only broker. With more brokers there are none, because clients then know several daemons anyway.
+func (t *Table) Spares() []Broker {
+	if len(t.ids) != 1 {
 		return nil
 	}
-	advertisedHost, advertisedPort, _ := t.Advertised(t.ids[0])
-	for host, port := range t.advertised.Serving(t.ids[0]) {
-		spare := Broker{ID: aliasAt(host, port), Host: host, Port: port}
-		if (host != advertisedHost || port != advertisedPort) && spare.ID != t.ids[0] && !slices.Contains(spares, spare) {
-			spares = append(spares, spare)
+	return t.aliases(t.ids[0])
+}
+
+// aliases returns a broker's ports at the daemons that are not advertised for it. The advertised address must not have a second id:
+// librdkafka 2.0 renames the broker that it knows at that address, and then finds no leader for the broker's partitions.
+func (t *Table) aliases(id int32) (all []Broker) {
+	advertisedHost, advertisedPort, ok := t.Advertised(id)
+	if !ok || t.advertised.Serving == nil {
+		return nil
+	}
+	for host, port := range t.advertised.Serving(id) {
+		alias := Broker{ID: aliasAt(host, port), Host: host, Port: port}
+		_, taken := t.brokers[alias.ID]
+		if (host != advertisedHost || port != advertisedPort) && !taken && !slices.Contains(all, alias) {
+			all = append(all, alias)
 		}
 	}
-	return spares
+	return all
 }
 
 // IsAlias tells whether alias stands for this daemon's port of a broker, even if it is no longer advertised.

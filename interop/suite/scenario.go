@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -211,7 +212,24 @@ func (s *scenario) crash(ctx context.Context, members ...string) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.readAsNewcomer(ctx); err != nil {
+		return err
+	}
 	return s.target.Mend(ctx)
+}
+
+// readAsNewcomer starts kcat while a daemon of a cluster is dead, so that the first brokers that it hears of include aliases.
+func (s *scenario) readAsNewcomer(ctx context.Context) error {
+	if _, cluster := s.target.(*Cluster); !cluster || !s.client.kcat {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "kcat", "-b", s.target.Bootstrap(), "-C", "-E", "-m", "30", "-t", s.topic, "-o", "beginning", "-c", "1").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("a new kcat reads nothing while a daemon is dead: %w: %s", err, out)
+	}
+	return nil
 }
 
 // step plays one step and notes how it went.
