@@ -44,7 +44,8 @@ func newViewLog(kafka, topic string, partitions, factor int32, committed bool) (
 
 func (l *viewLog) close() { l.client.Close() }
 
-// read reads on up to the present end of the topic and returns what the view has.
+// read reads on up to the present end of the topic and returns what the view has. It also waits for the markers of open transactions:
+// Kafka answers EndTxn before it writes them.
 func (l *viewLog) read(ctx context.Context) (*viewContent, error) {
 	listed, err := l.admin.ListEndOffsets(ctx, l.topic)
 	if err == nil {
@@ -60,7 +61,9 @@ func (l *viewLog) read(ctx context.Context) (*viewContent, error) {
 			whole = whole && int64(len(log)) >= end.Offset
 		}
 		if whole {
-			return contentOf(l.logs, l.factor, l.committed), nil
+			if c := contentOf(l.logs, l.factor, l.committed); !c.undecided {
+				return c, nil
+			}
 		}
 		fetches := l.client.PollFetches(ctx)
 		if ctx.Err() != nil {
@@ -77,6 +80,8 @@ type viewContent struct {
 	hidden  map[recordID]bool
 	where   map[recordID]int32 // the virtual partition of a record, by its real partition and offset
 	real    int32              // partitions
+
+	undecided bool // some records are of a transaction that may still be aborted
 }
 
 // contentOf divides the logs of a topic. The rule is told with the partitioner of a producer: a key lies where a topic with as many
@@ -103,6 +108,7 @@ func contentOf(logs [][]*kgo.Record, factor int32, committed bool) *viewContent 
 				open[r.ProducerID] = append(open[r.ProducerID], r)
 			}
 		}
+		c.undecided = c.undecided || committed && len(open) > 0
 		for _, r := range log {
 			id := recordID{int32(p), r.Offset}
 			switch {
