@@ -37,6 +37,16 @@ func (im *Group) ConsumerTopics() []string {
 	return TopicsOfConsumers(im.Consumers.Members)
 }
 
+// AssignedTopics returns the topics whose partitions the coordinator assigns in a group, and whether it does so by key ranges. ok is
+// false if the group's members assign them, or the group does not exist.
+func (st *State) AssignedTopics(name string) (topics []string, byRanges, ok bool) {
+	if topics, isRange := st.RangeTopics(name); isRange {
+		return topics, true, true
+	}
+	im := st.groups[name]
+	return im.ConsumerTopics(), false, im.IsConsumer()
+}
+
 // TopicsOfConsumers returns the topics that any of the members subscribes to, sorted.
 func TopicsOfConsumers(members []ConsumerMember) []string {
 	var topics []string

@@ -15,6 +15,9 @@ import (
 // kinds are the packages that each decide for one kind of group.
 var kinds = []string{"group/classic", "group/consumer", "group/ranges"}
 
+// judges are test harnesses that check each kind by its own rules. The daemon does not link them.
+var judges = []string{"group/internal/grouptest", "internal/groupsim"}
+
 const door = "group/become.go"
 
 // TestOnlyTheDoorKnowsTheKinds holds whatever the table of allowed imports says.
@@ -33,6 +36,7 @@ func TestKnowledgeOfKindsIsSeen(t *testing.T) {
 	require.NotEmpty(t, knowsKinds("group/classic", "join.go", `import "`+module+`/group/ranges"`))
 	require.NotEmpty(t, knowsKinds("group/ranges", "join.go", `import "`+module+`/group/classic"`))
 	require.NotEmpty(t, knowsKinds("group", "fetch.go", `if im.IsRange() {}`))
+	require.NotEmpty(t, knowsKinds("internal/coordinator", "loop.go", `if im.IsConsumer() {}`))
 }
 
 // knowsKinds says how a file goes round the door, if it does. The image stores the kind, and checks each record against it.
@@ -45,7 +49,8 @@ func knowsKinds(name, file, source string) string {
 			return "imports " + k
 		}
 	}
-	if name != "group/image" && !slices.Contains(kinds, name) && strings.Contains(source, ".IsRange()") {
+	asks := strings.Contains(source, ".IsRange()") || strings.Contains(source, ".IsConsumer()")
+	if asks && name != "group/image" && !slices.Contains(kinds, name) && !slices.Contains(judges, name) {
 		return "asks which kind a group is"
 	}
 	return ""

@@ -108,11 +108,8 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 }
 
 func assignedGroupOf(st *image.State, name string) (assignedGroup, bool) {
-	if topics, isRange := st.RangeTopics(name); isRange {
-		return assignedGroup{topics, true}, true
-	}
-	im := st.Group(name)
-	return assignedGroup{topics: im.ConsumerTopics()}, im.IsConsumer()
+	topics, byRanges, ok := st.AssignedTopics(name)
+	return assignedGroup{topics, byRanges}, ok
 }
 
 func (s *assignedGroups) signalChange() {
