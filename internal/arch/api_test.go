@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,23 +21,6 @@ var release = flag.String("release", "", "write "+releasedAPI+" from the checkou
 
 const releasedAPI = "testdata/released-api.txt"
 
-// merged are pairs of released types that are one type now. Only a type switch with a case for each of the two notices.
-var merged = map[string]string{
-	"group.AssignedStep":   "wire/krframe.Step",
-	"group.RangeEntry":     "wire/krframe.CommitRange",
-	"group.Reset":          "wire/krframe.Reset",
-	"group.SlotLoad":       "wire/krframe.SlotLoad",
-	"group.WorkerDeclared": "wire/krframe.Worker",
-}
-
-// withExceptions rewrites the released facts for merged types, and for an internal type that moved, which no importer can name.
-func withExceptions(facts string) string {
-	for name, into := range merged {
-		facts = regexp.MustCompile(regexp.QuoteMeta(name)+`\b`).ReplaceAllString(facts, into) + name + " alias " + into + "\n"
-	}
-	return strings.ReplaceAll(facts, "internal/nodes.", "internal/cluster/nodes.")
-}
-
 func TestReleasedNamesKeepTheirTypes(t *testing.T) {
 	if *release != "" {
 		facts := describeAPI(publicPackages(t, *release), nil)
@@ -46,7 +28,7 @@ func TestReleasedNamesKeepTheirTypes(t *testing.T) {
 	}
 	text, err := os.ReadFile(releasedAPI)
 	require.NoError(t, err)
-	for _, fact := range brokenFacts(strings.Split(strings.TrimSpace(withExceptions(string(text))), "\n"), publicPackages(t, "../..")) {
+	for _, fact := range brokenFacts(strings.Split(strings.TrimSpace(string(text)), "\n"), publicPackages(t, "../..")) {
 		t.Errorf("released, and no longer true: %s", fact)
 	}
 }

@@ -123,15 +123,11 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		if cluster.Change = step.change; step.encrypted {
 			cluster.Encrypt(encryption)
 		}
-		present := clients
-		if step.what == "upgrade" { // The release before does not have the consumer protocol.
-			present = slices.DeleteFunc(slices.Clone(clients), (*suite.Client).Consumer)
-		}
-		r, err := suite.RunRolling(ctx, cluster, present, filepath.Join(dir, "rolling-"+step.what))
+		r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-"+step.what))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", step.what, err)
 		}
-		all = append(all, rolled{step.what, present, r})
+		all = append(all, rolled{step.what, clients, r})
 	}
 	return all, nil
 }
@@ -155,12 +151,7 @@ func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Ro
 	}
 	for _, c := range clients {
 		clientRow := func(what string, of func(*suite.Rolled) any) {
-			row(c.Name+": "+what, func(r *suite.Rolled) any {
-				if _, present := r.Rebalances[c.Name]; !present {
-					return "-"
-				}
-				return of(r)
-			})
+			row(c.Name+": "+what, of)
 		}
 		clientRow("partitions assigned or taken away", func(r *suite.Rolled) any { return r.Rebalances[c.Name] })
 		clientRow("lines of complaint", func(r *suite.Rolled) any { return r.Complaints[c.Name] })
