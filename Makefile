@@ -140,9 +140,10 @@ bench-go: ## Go benchmarks; compare two runs with benchstat
 	$(TOOL) benchstat bench-go.txt
 
 .PHONY: crash
-crash: ## kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with raft-wal: nothing acknowledged is lost
+crash: ## kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with each older log store: nothing acknowledged is lost
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS)
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store wal
+	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store bbolt
 
 .PHONY: faults
 faults: ## every fault of internal/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
@@ -153,7 +154,7 @@ chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times,
 	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET) $(if $(FAULTS),-faults "$(FAULTS)")
 
 .PHONY: rolling
-rolling: ## upgrade three daemons one after another from the release before, under load, restart them, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
+rolling: ## upgrade three daemons one after another from the release before, under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling
 
 .PHONY: migration

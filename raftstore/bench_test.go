@@ -57,7 +57,7 @@ func (c *counter) Resign(uint64) {}
 
 // BenchmarkPropose measures closed-loop callers that each wait for their 200-byte command to be on disk and applied.
 func BenchmarkPropose(b *testing.B) {
-	for _, kind := range []string{LogStoreBBolt, LogStoreWAL} {
+	for _, kind := range []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL} {
 		for _, callers := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("%s/callers=%d", kind, callers), func(b *testing.B) { benchmarkPropose(b, kind, callers) })
 		}
@@ -111,7 +111,7 @@ func benchmarkPropose(b *testing.B, kind string, callers int) {
 // BenchmarkOpen measures a restart until the owner is told to lead, with a state of 10,000 values of 3.4 KB (a million
 // offsets) and a log of several thousand entries.
 func BenchmarkOpen(b *testing.B) {
-	for _, kind := range []string{LogStoreBBolt, LogStoreWAL} {
+	for _, kind := range []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL} {
 		b.Run(kind, func(b *testing.B) {
 			cfg := Config{NodeID: 1, Dir: b.TempDir(), LogStore: kind, QueueBytes: 64 << 20, TrailingLogs: 20_000}
 			m := newModel()
@@ -146,7 +146,7 @@ func BenchmarkOpen(b *testing.B) {
 // BenchmarkProposeWithSnapshots is the latency of commits while the log is truncated and snapshots of a large state are
 // written all the time; max-us is what nobody should wait longer than.
 func BenchmarkProposeWithSnapshots(b *testing.B) {
-	for _, kind := range []string{LogStoreBBolt, LogStoreWAL} {
+	for _, kind := range []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL} {
 		b.Run(kind, func(b *testing.B) {
 			const callers = 16
 			m := newModel()

@@ -35,12 +35,7 @@ func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 			f = nil
 		}
 	}()
-	var store closableLog
-	if cfg.LogStore == LogStoreWAL {
-		store, err = openWALLog(filepath.Join(f.dir, "wal"), newHCLog(cfg.Logger, cfg.lone()))
-	} else {
-		store, err = openBoltLog(filepath.Join(f.dir, "log.db"))
-	}
+	store, err := openLog(f.dir, cfg.LogStore, cfg.Logger)
 	if err != nil {
 		return f, nil, err
 	}

@@ -24,7 +24,7 @@ type filled struct {
 // fill makes such a directory. Values are large enough for several pages.
 func fill(t *testing.T) *filled {
 	f := &filled{cfg: testConfig(t, t.TempDir())}
-	f.cfg.TrailingLogs = 3
+	f.cfg.LogStore, f.cfg.TrailingLogs = LogStoreBBolt, 3
 	s, m := open(t, f.cfg)
 	put := func(round int) {
 		for i := range 30 {

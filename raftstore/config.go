@@ -11,12 +11,6 @@ import (
 	"go.uber.org/zap"
 )
 
-// Log stores that Config.LogStore names.
-const (
-	LogStoreBBolt = "bbolt"
-	LogStoreWAL   = "wal"
-)
-
 // Defaults of Config.
 const (
 	defaultLoneTimeout       = 25 * time.Millisecond
@@ -40,7 +34,7 @@ type Config struct {
 	Shard     uint32 // 0
 	Dir       string // --data-dir
 	ClusterID string // Kafka's cluster.id, recorded in the directory; a mismatch refuses to open. Empty: not known yet (see Store.SetClusterID)
-	LogStore  string // --raft-log-store: "bbolt" (default) or "wal"
+	LogStore  string // --raft-log-store: "segments", "bbolt" or "wal"; empty: the directory's, and "segments" for a new one
 
 	// StreamLayer carries what the nodes of a cluster say to one another; nil: this node is alone, and nothing is dialled. It
 	// is asked to dial addresses of the form id@host:port, or id@host:port,host:port, to be tried in turn. Its Addr is what
@@ -106,12 +100,8 @@ func (c *Config) validate() error {
 	if c.Dir == "" {
 		return errors.New("raftstore: no data directory is given")
 	}
-	switch c.LogStore {
-	case "":
-		c.LogStore = LogStoreBBolt
-	case LogStoreBBolt, LogStoreWAL:
-	default:
-		return fmt.Errorf("raftstore: the log store %q is neither %q nor %q", c.LogStore, LogStoreBBolt, LogStoreWAL)
+	if err := CheckLogStore(c.LogStore); err != nil && c.LogStore != "" {
+		return fmt.Errorf("raftstore: %w", err)
 	}
 	if err := c.validatePeers(); err != nil {
 		return err

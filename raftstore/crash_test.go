@@ -27,13 +27,16 @@ func TestCrashBetweenSteps(t *testing.T) {
 	for _, point := range []string{
 		"directory-created", "meta-written", "meta-renamed", "shard-created", "bolt-created", "term-written",
 		"state-before-commit", "state-committed", "snapshot-begun", "snapshot-streamed", "snapshot-persisted",
-		"log-truncating", "log-truncated",
+		"log-truncating", "log-truncated", "segment-syncing",
 	} {
 		t.Run(point, func(t *testing.T) {
 			t.Parallel()
-			cfg := hurried(t, LogStoreBBolt)
+			cfg := hurried(t, LogStoreSegments)
 			if point == "directory-created" {
 				cfg.Dir = filepath.Join(cfg.Dir, "a", "b")
+			}
+			if point == "log-truncating" || point == "bolt-created" {
+				cfg.LogStore = LogStoreBBolt
 			}
 			if point == "log-truncating" {
 				cfg.SnapshotThreshold = 3 * truncateEntries
@@ -45,6 +48,9 @@ func TestCrashBetweenSteps(t *testing.T) {
 			}
 			if point == "bolt-created" {
 				hits = []int64{1, 1, 1} // one file more each time
+			}
+			if point == "segment-syncing" {
+				hits = []int64{1, 2, 3, 1, 2, 3, 4, 50} // each step of the creation, of a start, and appends
 			}
 			for _, hit := range hits {
 				c := startChild(t, childSpec{Config: cfg, Point: point, Hit: hit})
@@ -121,14 +127,7 @@ func openAndClose(t *testing.T, cfg Config) (*Store, *model) {
 func replay(t *testing.T, cfg Config) map[string][]byte {
 	t.Helper()
 	m := newModel()
-	dir := shardDir(cfg.Dir, cfg.Shard)
-	var log closableLog
-	var err error
-	if cfg.LogStore == LogStoreWAL {
-		log, err = openWALLog(filepath.Join(dir, "wal"), newHCLog(cfg.Logger, cfg.lone()))
-	} else {
-		log, err = openBoltLog(filepath.Join(dir, "log.db"))
-	}
+	log, err := openLog(shardDir(cfg.Dir, cfg.Shard), cfg.LogStore, cfg.Logger)
 	require.NoError(t, err)
 	defer log.Close()
 	last, err := log.LastIndex()

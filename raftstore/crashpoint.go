@@ -1,6 +1,6 @@
 package raftstore
 
-// crashHook is set by the tests that end the process between two steps. The points lie on cold paths only.
+// crashHook is set by the tests that end the process between two steps.
 var crashHook func(point string)
 
 func crashpoint(point string) {

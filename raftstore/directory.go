@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// formatVersion is the layout of the data directory: 1.
-const formatVersion = 1
+// formatVersion is the newest layout of the data directory; see logLayouts.
+const formatVersion = 2
 
 const (
 	metaFile = "meta"
@@ -38,10 +38,10 @@ var (
 
 // Identity is what a data directory says about itself, kept as JSON in the file "meta".
 type Identity struct {
-	Format    int    `json:"format"`               // 1
+	Format    int    `json:"format"`               // 1, or 2 with the log store "segments"
 	NodeID    uint64 `json:"node_id"`              // at least 1
 	ClusterID string `json:"cluster_id,omitempty"` // Kafka's cluster.id; empty until it is known
-	LogStore  string `json:"log_store"`            // "bbolt" or "wal"
+	LogStore  string `json:"log_store"`            // "segments", "bbolt" or "wal"
 	LogMade   bool   `json:"log_made,omitempty"`   // the log has had its first entry, so that it must be there from now on
 
 	// Incarnation is random, of this directory: it tells a voter from one that lost its directory and came back.
@@ -76,6 +76,7 @@ type directory struct {
 }
 
 // openDirectory locks the directory, creating it when it does not exist, and compares what it records with the configuration.
+// It fills in cfg.LogStore.
 func openDirectory(cfg *Config) (*directory, error) {
 	if err := mkdirSynced(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("raftstore: the data directory %s cannot be created: %w", cfg.Dir, err)
@@ -104,8 +105,9 @@ func (d *directory) identify(cfg *Config) error {
 		if _, err := os.Stat(filepath.Join(d.path, raftDir)); err == nil {
 			return fmt.Errorf("%w: %s holds a Raft log but its file %q is missing", ErrDamaged, d.path, metaFile)
 		}
+		orDefault(&cfg.LogStore, LogStoreSegments)
 		d.id = Identity{
-			Format: formatVersion, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(), ClosedPorts: true,
+			Format: logLayouts[cfg.LogStore].format, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, LogStore: cfg.LogStore, Incarnation: rand.Text(), ClosedPorts: true,
 		}
 		return d.write()
 	case err != nil:
@@ -115,8 +117,9 @@ func (d *directory) identify(cfg *Config) error {
 	if id.NodeID != cfg.NodeID {
 		return fmt.Errorf("%w: %s is of node %d, and this is node %d", ErrOtherNode, d.path, id.NodeID, cfg.NodeID)
 	}
+	orDefault(&cfg.LogStore, id.LogStore)
 	if id.LogStore != cfg.LogStore {
-		return fmt.Errorf("%w: %s has its log in %s, and %s is asked for", ErrOtherLogStore, d.path, id.LogStore, cfg.LogStore)
+		return fmt.Errorf("%w: %s has its log in %s, and %s is asked for; leave the log store unset, or run convert-log", ErrOtherLogStore, d.path, id.LogStore, cfg.LogStore)
 	}
 	if err := d.checkMark(cfg.Shard); err != nil {
 		return err
@@ -168,11 +171,7 @@ func (d *directory) checkMark(shard uint32) error {
 	if !d.id.LogMade {
 		return nil
 	}
-	log := "log.db"
-	if d.id.LogStore == LogStoreWAL {
-		log = "wal"
-	}
-	for _, name := range []string{log, "stable.db"} {
+	for _, name := range []string{logLayouts[d.id.LogStore].name, "stable.db"} {
 		path := filepath.Join(shardDir(d.path, shard), name)
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %s has been in use, but %s is missing; put it back, or begin with another directory", ErrDamaged, d.path, path)
@@ -214,6 +213,24 @@ func shardDir(dir string, shard uint32) string {
 // maxIdentity bounds the file "meta", which holds two short strings.
 const maxIdentity = 64 << 10
 
+// requireIdentity is readIdentity for tools, which create no directory.
+func requireIdentity(dir string) (Identity, error) {
+	id, err := readIdentity(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %s has no file %q", ErrNoDataDirectory, dir, metaFile)
+	}
+	return id, err
+}
+
+// checkOwner refuses another user than the daemon's, such as root: the daemon could not write that user's new files.
+func checkOwner(dir string) error {
+	var st unix.Stat_t
+	if err := unix.Stat(filepath.Join(dir, metaFile), &st); err == nil && int(st.Uid) != os.Geteuid() {
+		return fmt.Errorf("raftstore: the files in %s belong to user %d; run the command as that user", dir, st.Uid)
+	}
+	return nil
+}
+
 func readIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, metaFile)
 	f, err := os.Open(path)
@@ -233,7 +250,7 @@ func readIdentity(dir string) (Identity, error) {
 	if id.Format > formatVersion {
 		return Identity{}, fmt.Errorf("%w: %s has format %d, and this program knows up to %d", ErrNewerFormat, dir, id.Format, formatVersion)
 	}
-	if id.Format < 1 || id.NodeID == 0 || (id.LogStore != LogStoreBBolt && id.LogStore != LogStoreWAL) {
+	if id.Format < 1 || id.NodeID == 0 || CheckLogStore(id.LogStore) != nil {
 		return Identity{}, fmt.Errorf("%w: %s is not what this program writes", ErrDamaged, path)
 	}
 	return id, nil

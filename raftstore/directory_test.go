@@ -27,7 +27,7 @@ func TestDirectoryRefuses(t *testing.T) {
 	}{
 		"another node":      {func(c *Config) { c.NodeID = 2 }, ErrOtherNode, "of node 1, and this is node 2"},
 		"another cluster":   {func(c *Config) { c.ClusterID = "kafka-b" }, ErrOtherCluster, `"kafka-a", and the brokers are of "kafka-b"`},
-		"another log store": {func(c *Config) { c.LogStore = LogStoreWAL }, ErrOtherLogStore, "bbolt, and wal is asked for"},
+		"another log store": {func(c *Config) { c.LogStore = LogStoreWAL }, ErrOtherLogStore, "segments, and wal is asked for"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other := cfg
@@ -39,11 +39,11 @@ func TestDirectoryRefuses(t *testing.T) {
 		})
 	}
 
-	newer := []byte(`{"format":2,"node_id":1,"log_store":"bbolt","a_later":"field"}`)
+	newer := []byte(`{"format":3,"node_id":1,"log_store":"bbolt","a_later":"field"}`)
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.Dir, metaFile), newer, 0o640))
 	_, err = Open(cfg, newModel())
 	require.ErrorIs(t, err, ErrNewerFormat)
-	require.ErrorContains(t, err, "has format 2, and this program knows up to 1")
+	require.ErrorContains(t, err, "has format 3, and this program knows up to 2")
 	b, err := os.ReadFile(filepath.Join(cfg.Dir, metaFile))
 	require.NoError(t, err)
 	require.Equal(t, newer, b, "nothing was changed")
@@ -54,7 +54,7 @@ func TestDirectoryRecordsCluster(t *testing.T) {
 	s, m := open(t, cfg)
 	id := s.Identity()
 	require.Len(t, id.Incarnation, 26)
-	require.Equal(t, Identity{Format: 1, NodeID: 1, LogStore: "bbolt", LogMade: true, Incarnation: id.Incarnation, ClosedPorts: true}, id)
+	require.Equal(t, Identity{Format: 2, NodeID: 1, LogStore: "segments", LogMade: true, Incarnation: id.Incarnation, ClosedPorts: true}, id)
 	require.Error(t, s.SetClusterID(""))
 	require.NoError(t, s.SetClusterID("kafka-a"))
 	require.NoError(t, s.SetClusterID("kafka-a"))
@@ -72,7 +72,7 @@ func TestDirectoryRecordsCluster(t *testing.T) {
 // TestDirectoryWithoutItsLog: a directory that has been in use never starts empty.
 func TestDirectoryWithoutItsLog(t *testing.T) {
 	logStores(t, func(t *testing.T, kind string) {
-		log := map[string]string{LogStoreBBolt: "log.db", LogStoreWAL: "wal"}[kind]
+		log := map[string]string{LogStoreSegments: "segments", LogStoreBBolt: "log.db", LogStoreWAL: "wal"}[kind]
 		for _, lost := range []string{"..", ".", log, "stable.db"} {
 			cfg := testConfig(t, t.TempDir())
 			cfg.LogStore = kind
@@ -242,6 +242,7 @@ func TestReaderFallsBackToASnapshot(t *testing.T) {
 // TestClosedPorts: directories are told apart from those of programs that left their ports open.
 func TestClosedPorts(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
+	cfg.LogStore = LogStoreBBolt
 	require.True(t, ClosedPorts(cfg.Dir), "a new one")
 	s, _ := open(t, cfg)
 	require.NoError(t, s.Close(t.Context()))

@@ -46,7 +46,7 @@ func TestDiskFull(t *testing.T) {
 				require.NoError(t, unix.Mount("tmpfs", cfg.Dir, "tmpfs", unix.MS_REMOUNT, "size=100m"))
 			}
 			acked := fill(t, cfg, 0)
-			if kind == LogStoreBBolt {
+			if kind != LogStoreWAL {
 				_, err = Open(cfg, newModel())
 				require.ErrorIs(t, err, ErrNoRoom, "a start on the full disk says so and changes nothing")
 				require.ErrorContains(t, err, "a start needs 16 MiB, and ")
@@ -58,6 +58,7 @@ func TestDiskFull(t *testing.T) {
 	})
 	t.Run("limit", func(t *testing.T) {
 		cfg := testConfig(t, t.TempDir())
+		cfg.LogStore = LogStoreBBolt // the only log that is one growing file
 		acked := fill(t, cfg, 20<<20)
 		checkAcked(t, cfg, acked)
 	})

@@ -1,4 +1,4 @@
-// Package raftstore is a replicated log of opaque commands: hashicorp/raft over a bbolt (or raft-wal) log, snapshots, a
+// Package raftstore is a replicated log of opaque commands: hashicorp/raft over a log store, snapshots, a
 // materialised copy of the owner's state in bbolt that is written behind, and leadership events.
 //
 // The owner of the state implements [Handler]. Commands that are proposed while an earlier batch is on its way to disk
@@ -8,7 +8,7 @@
 //
 //	<dir>/lock                    held by whoever has the directory open (flock)
 //	<dir>/meta                    format version, node id, Kafka's cluster.id, log store: JSON, replaced in one step
-//	<dir>/raft/<shard>/log.db     the log in bbolt, one key per entry ("wal/" with raft-wal)
+//	<dir>/raft/<shard>/segments/  the log ("log.db" with bbolt, "wal/" with raft-wal)
 //	<dir>/raft/<shard>/stable.db  Raft's term and vote
 //	<dir>/raft/<shard>/snapshots/ the newest two snapshots
 //	<dir>/raft/<shard>/state.db   the materialised copy: a value per key, and the position in the log that they stand for

@@ -13,8 +13,8 @@ import (
 // castagnoli is the polynomial of every checksum that this package writes.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// An entry of the bbolt log, big-endian: format 1, type, term 8, time appended 8 (Unix nanoseconds, 0 for none), length
-// of the extensions 4, extensions, data, CRC-32C of all before it 4. The index is the key.
+// An entry in the log stores segments and bbolt, big-endian: format 1, type, term 8, time appended 8 (Unix nanoseconds, 0 for none), length
+// of the extensions 4, extensions, data, CRC-32C of all before it 4. The store knows the index.
 const (
 	entryFormat   = 1
 	entryHead     = 1 + 1 + 8 + 8 + 4

@@ -11,16 +11,17 @@ import (
 
 // fsm is raft.FSM: it hands committed batches to the owner and makes snapshots of what the owner collects.
 type fsm struct {
-	handler   Handler
-	proposer  *proposer
-	positions positions
-	materials *materialiser
-	poison    *poison
-	led       func(term uint64) // an own marker of that term was applied
+	handler    Handler
+	proposer   *proposer
+	positions  positions
+	materials  *materialiser
+	poison     *poison
+	overlapped *overlappedLog    // nil: this node is alone
+	led        func(term uint64) // an own marker of that term was applied
 	// configured is told the members that are in force: committed ones, and those of an installed snapshot.
 	configured func(c raft.Configuration)
 	installed  func(index uint64) // a snapshot of another node was loaded
-	stuck      error              // an entry could not be read: none is applied after it; owned by Raft's goroutine of the state
+	stuck      error              // an entry could not be read or written: none is applied after it; owned by Raft's goroutine of the state
 
 	loaded atomic.Uint64 // the state was loaded at this index: entries up to it are not applied again
 	seen   atomic.Uint64 // index of the newest entry that Raft handed over, commands or not
@@ -32,6 +33,9 @@ type fsm struct {
 
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any {
+	if f.stuck == nil && f.overlapped != nil {
+		f.stuck = f.overlapped.await(l.Index)
+	}
 	if f.stuck != nil {
 		return f.stuck
 	}

@@ -27,7 +27,7 @@ func TestSnapshotInPlaceOfGivenUpEntries(t *testing.T) {
 	c.converge()
 	old, _, _ := c.split()
 	c.kill(old)
-	log, err := openBoltLog(shardDir(old.cfg.Dir, 0) + "/log.db")
+	log, err := openLog(shardDir(old.cfg.Dir, 0), LogStoreSegments, old.cfg.Logger)
 	require.NoError(t, err)
 	last, err := log.LastIndex()
 	require.NoError(t, err)

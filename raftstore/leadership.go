@@ -106,8 +106,8 @@ func (s *Store) watchStall(now time.Time) {
 			}
 		}
 	}
-	if !s.cfg.lone() && stalled > 2*s.cfg.StallTimeout && s.raft.State() == raft.Leader {
-		// Its loop is not free: only the end of the process lets another voter lead.
+	if !s.cfg.lone() && stalled > 2*s.cfg.StallTimeout && (s.raft.State() == raft.Leader || s.overlapped.unsynced.Load() != 0) {
+		// Raft's loop waits for the disk, with its next write or halfway through the hand-over: only the end of the process helps.
 		s.cfg.Fatal(errStalled)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
+	"go.uber.org/zap"
 )
 
 // conformance opens a fresh log of each kind; reopen closes it and opens it again.
@@ -22,11 +22,7 @@ func conformance(t *testing.T, f func(t *testing.T, log closableLog, reopen func
 		var log closableLog
 		openIt := func() closableLog {
 			var err error
-			if kind == LogStoreWAL {
-				log, err = openWALLog(dir, hclog.NewNullLogger())
-			} else {
-				log, err = openBoltLog(filepath.Join(dir, "log.db"))
-			}
+			log, err = openLog(dir, kind, zap.NewNop())
 			require.NoError(t, err)
 			return log
 		}

@@ -30,7 +30,7 @@ func TestPipelineEndsWithItsReader(t *testing.T) {
 	own, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, patience, io.Discard)
 	require.NoError(t, err)
 	defer own.Close()
-	p, err := (&clusterTransport{NetworkTransport: own}).AppendEntriesPipeline("1", follower.LocalAddr())
+	p, err := (&clusterTransport{log: &overlappedLog{}, NetworkTransport: own}).AppendEntriesPipeline("1", follower.LocalAddr())
 	require.NoError(t, err)
 	defer p.Close()
 	ended := make(chan error, 1)

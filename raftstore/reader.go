@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 )
 
@@ -57,10 +57,7 @@ func OpenReader(dir string, opts ...ReaderOption) (*Reader, error) {
 	for _, f := range opts {
 		f(&o)
 	}
-	id, err := readIdentity(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s has no file %q", ErrNoDataDirectory, dir, metaFile)
-	}
+	id, err := requireIdentity(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -274,12 +271,20 @@ func logEntry(l *raft.Log) (LogEntry, error) {
 
 // openLog opens the log for reading. raft-wal repairs what it opens, so it is given a copy.
 func (r *Reader) openLog() (raft.LogStore, func() error, error) {
+	path := logPath(r.dir, r.id.LogStore)
+	if r.id.LogStore == LogStoreSegments {
+		l, err := openSegmentLog(path, true, zap.NewNop())
+		if err != nil {
+			return nil, nil, err
+		}
+		return l, l.Close, nil
+	}
 	if r.id.LogStore == LogStoreWAL {
 		tmp, err := os.MkdirTemp("", "coordinatord-wal-")
 		if err != nil {
 			return nil, nil, err
 		}
-		err = os.CopyFS(filepath.Join(tmp, "wal"), os.DirFS(filepath.Join(r.dir, "wal")))
+		err = os.CopyFS(filepath.Join(tmp, "wal"), os.DirFS(path))
 		var w *walLog
 		if err == nil {
 			w, err = openWALLog(filepath.Join(tmp, "wal"), hclog.NewNullLogger())
@@ -289,7 +294,6 @@ func (r *Reader) openLog() (raft.LogStore, func() error, error) {
 		}
 		return w, func() error { return errors.Join(w.Close(), os.RemoveAll(tmp)) }, nil
 	}
-	path := filepath.Join(r.dir, "log.db")
 	db, err := readBolt(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("raftstore: %s cannot be opened: %w", path, err)

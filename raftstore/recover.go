@@ -3,7 +3,6 @@ package raftstore
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -37,10 +36,7 @@ type Recovered struct {
 // a majority is lost for good. What the lost nodes had acknowledged and this directory lacks is gone. The other nodes'
 // directories must never be used again: their majority could still elect a leader of its own.
 func Recover(r Recovery) (*Recovered, error) {
-	id, err := readIdentity(r.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s has no file %q", ErrNoDataDirectory, r.Dir, metaFile)
-	}
+	id, err := requireIdentity(r.Dir)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package raftstore
 import (
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 // Status is what /v1/cluster, /readyz and the metrics show.
@@ -25,13 +24,13 @@ type Status struct {
 	LeaderChanges uint64 // times since the start that another node was seen to lead
 }
 
-// Status returns the current status. It costs a few locks and two calls of stat.
+// Status returns the current status. It costs a few locks and a stat of each file.
 func (s *Store) Status() Status {
 	_, leader := s.raft.LeaderWithID()
 	st := Status{
 		LeaderID: nodeOf(leader), Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
 		Applied: s.fsm.seen.Load(), Snapshot: s.fsm.kept.Load(), Materialised: s.materials.index.Load(),
-		State: s.raft.State().String(), LogBytes: s.files.logBytes(), StateBytes: fileSize(s.files.statePath()),
+		State: s.raft.State().String(), LogBytes: logBytes(logPath(s.files.dir, s.cfg.LogStore)), StateBytes: fileSize(s.files.statePath()),
 	}
 	if t := s.clusterTransport; t != nil {
 		st.Voteless, st.VotesWithheld = t.voteless.Load(), t.withheld.Load()
@@ -44,19 +43,14 @@ func (s *Store) Status() Status {
 	return st
 }
 
-func (f *files) logBytes() int64 {
-	if _, ok := f.log.closableLog.(*boltLog); ok {
-		return fileSize(filepath.Join(f.dir, "log.db"))
-	}
-	var n int64
-	found, err := os.ReadDir(filepath.Join(f.dir, "wal"))
+// logBytes is the size of the log's file, or of the files in its directory.
+func logBytes(path string) (n int64) {
+	found, err := os.ReadDir(path)
 	if err != nil {
-		return 0
+		return fileSize(path)
 	}
 	for _, e := range found {
-		if i, err := e.Info(); err == nil && strings.HasSuffix(e.Name(), ".wal") {
-			n += i.Size()
-		}
+		n += fileSize(filepath.Join(path, e.Name()))
 	}
 	return n
 }

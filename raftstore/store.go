@@ -46,6 +46,7 @@ type Store struct {
 
 	clusterTransport *clusterTransport // nil: this node is alone
 	layer            *watchedLayer     // likewise
+	overlapped       *overlappedLog    // likewise
 	reloadMu         sync.Mutex        // one change of Raft's configuration at a time
 	elections        elections
 	changing         atomic.Bool // a change of the members is under way
@@ -142,10 +143,15 @@ func (s *Store) start() error {
 }
 
 func (s *Store) startRaft(b *booted) error {
-	logs := raft.LogStore(s.files.log)
+	logs, stable := raft.LogStore(s.files.log), raft.StableStore(s.files.stable)
 	if !s.cfg.lone() {
+		s.overlapped = newOverlappedLog(logs, func() bool {
+			r := s.running.Load()
+			return r != nil && r.State() == raft.Leader
+		})
+		s.fsm.overlapped, stable = s.overlapped, orderedStable{stable, s.overlapped}
 		// Replication reads what was just written. A lone voter never does, and a cache would only keep its batches alive.
-		cache, err := raft.NewLogCache(logCacheEntries, logs)
+		cache, err := raft.NewLogCache(logCacheEntries, s.overlapped)
 		if err != nil {
 			return err
 		}
@@ -158,7 +164,7 @@ func (s *Store) startRaft(b *booted) error {
 	transport, closer := s.newTransport()
 	s.transport = closer
 	var err error
-	s.raft, err = raft.NewRaft(s.raftConfig(), s.fsm, logs, s.files.stable, s.files.snapshots, transport)
+	s.raft, err = raft.NewRaft(s.raftConfig(), s.fsm, logs, stable, s.files.snapshots, transport)
 	s.files.snapshots.offerCopy(nil)
 	if err != nil {
 		return fmt.Errorf("raftstore: Raft cannot start in %s: %w", s.files.dir, err)
@@ -274,7 +280,7 @@ func (s *Store) close(ctx context.Context) error {
 	s.HandOver(ctx)
 	s.resign(0)
 	down := make(chan error, 1)
-	go func() { down <- s.raft.Shutdown().Error() }()
+	go func() { down <- s.stopRaft() }()
 	var err error
 	select {
 	case err = <-down:
@@ -282,7 +288,7 @@ func (s *Store) close(ctx context.Context) error {
 		select {
 		case err = <-down:
 		case <-time.After(closeGrace):
-			// Raft's loop is in a write that does not return. The files must stay open under it.
+			// A write does not return. The files must stay open under it.
 			return fmt.Errorf("raftstore: the disk does not answer, and %s is left as after a crash: %w", s.cfg.Dir, ctx.Err())
 		}
 	}
@@ -292,6 +298,17 @@ func (s *Store) close(ctx context.Context) error {
 	}
 	s.materials.close()
 	return errors.Join(err, s.closeFiles())
+}
+
+// stopRaft returns once nothing writes to the log any more.
+func (s *Store) stopRaft() (err error) {
+	if s.raft != nil {
+		err = s.raft.Shutdown().Error()
+	}
+	if s.overlapped != nil {
+		s.overlapped.close()
+	}
+	return err
 }
 
 // halt ends the goroutines. What Raft left unanswered when it was shut down will never be answered, and is not waited for.
@@ -324,9 +341,7 @@ func (s *Store) closeFiles() error {
 
 // abort undoes a start that failed.
 func (s *Store) abort() {
-	if s.raft != nil {
-		_ = s.raft.Shutdown().Error()
-	}
+	_ = s.stopRaft()
 	if s.materials != nil {
 		s.materials.close()
 	}

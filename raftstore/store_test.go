@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 }
 
 func logStores(t *testing.T, f func(t *testing.T, kind string)) {
-	for _, kind := range []string{LogStoreBBolt, LogStoreWAL} {
+	for _, kind := range []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL} {
 		t.Run(kind, func(t *testing.T) { f(t, kind) })
 	}
 }

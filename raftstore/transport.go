@@ -33,7 +33,7 @@ func (s *Store) newTransport() (raft.Transport, io.Closer) {
 		MaxPool: transportPool, Timeout: transportTimeout,
 	})
 	s.clusterTransport = &clusterTransport{
-		NetworkTransport: t, others: map[uint64]progress{}, confirmed: s.confirmer.confirmed,
+		NetworkTransport: t, log: s.overlapped, others: map[uint64]progress{}, confirmed: s.confirmer.confirmed,
 		consumer: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	s.clusterTransport.heartbeats = heartbeats{
@@ -111,6 +111,7 @@ type progress struct {
 // clusterTransport notes what the others answer, and keeps a node without a vote out of elections.
 type clusterTransport struct {
 	*raft.NetworkTransport
+	log        *overlappedLog
 	heartbeats heartbeats
 	voteless   atomic.Bool
 	withheld   atomic.Uint64 // requests for a vote that were refused because this node has none
@@ -190,6 +191,7 @@ func (t *clusterTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		clear(t.others)
 	}
 	t.mu.Unlock()
+	t.log.limitCommit(args)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err != nil {
 		t.note(id, args.Term, func(p *progress) { p.failed = time.Now() })
@@ -229,7 +231,7 @@ func (t *clusterTransport) AppendEntriesPipeline(id raft.ServerID, target raft.S
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, func(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+	return newPipeline(limitedPipeline{p, t.log}, func(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 		t.note(id, args.Term, func(p *progress) { p.match(args, resp) })
 	}), nil
 }

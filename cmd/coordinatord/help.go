@@ -18,7 +18,7 @@ var commandGroups = []struct {
 	commands []string
 }{
 	{"Run:", []string{"serve", "dev", "demo"}},
-	{"Manage:", []string{"groups", "views", "cluster"}},
+	{"Manage:", []string{"groups", "views", "cluster", "convert-log"}},
 	{"Diagnose:", []string{"status", "whois", "check", "inspect"}},
 }
 
@@ -53,6 +53,7 @@ var examples = []string{
 	"check --kafka-brokers kafka-1:9092 --advertise-host host-1",
 	"whois --group billing --topic orders --key customer-7",
 	"inspect --data-dir data --group billing",
+	"convert-log --data-dir data --to segments",
 	"version --output json",
 	"groups list --daemon host-1:9192",
 	"groups describe billing",

@@ -10,7 +10,7 @@ import (
 // inspect reads the state as the next start finds it: after a stop from the copy, after a kill with the log's tail too.
 func TestInspect(t *testing.T) {
 	t.Parallel()
-	for _, store := range []string{"bbolt", "wal"} {
+	for _, store := range []string{"segments", "bbolt", "wal"} {
 		t.Run(store, func(t *testing.T) {
 			dir, p := t.TempDir(), freePorts(t, 1)
 			args := append([]string{"dev", "--data-dir", dir, "--topics", "orders:2", "--raft-log-store", store}, p.args()...)

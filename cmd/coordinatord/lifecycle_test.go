@@ -68,7 +68,7 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 	require.Equal(t, 0, d.terminate())
 
 	failsWith(t, serve("--node-id", "2"), "node 1", "node 2", dir)
-	failsWith(t, serve("--raft-log-store", "wal"), "bbolt", "wal")
+	failsWith(t, serve("--raft-log-store", "wal"), "segments", "wal", "convert-log")
 
 	other := startKafka(t, t.TempDir())
 	failsWith(t, serve("--kafka-brokers", other.bootstrap), "Kafka cluster", dir)

@@ -45,7 +45,7 @@ func TestDamagedDataDirectory(t *testing.T) {
 		}},
 	}
 	whole := d.node.Dir
-	for _, file := range []string{"meta", "brokers.json", "raft/0/log.db", "raft/0/stable.db", "raft/0/state.db"} {
+	for _, file := range []string{"meta", "brokers.json", "raft/0/segments/0000000000000001.log", "raft/0/stable.db", "raft/0/state.db"} {
 		for _, damage := range damages {
 			t.Run(file+"/"+damage.name, func(t *testing.T) {
 				dir := copyDir(t, whole)

@@ -15,7 +15,7 @@ import (
 
 var (
 	kills    = flag.Int("kills", 10, "how often the daemon is killed in TestAcknowledgedCommitsSurviveKill9")
-	logStore = flag.String("raft-log-store", "bbolt", "bbolt or wal")
+	logStore = flag.String("raft-log-store", "segments", "segments, bbolt or wal")
 )
 
 const (

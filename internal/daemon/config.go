@@ -30,7 +30,7 @@ type Config struct {
 	Join         string // --join, host:port of a node of a cluster that exists: an empty directory becomes a learner of it
 	PeerTLS      PeerTLS
 	RelayTimeout time.Duration // --relay-timeout: how long a group request waits for a leader at most, at least 1 ms; of a cluster
-	RaftLogStore string        // --raft-log-store, "bbolt" or "wal"
+	RaftLogStore string        // --raft-log-store; empty: the data directory's
 	Raft         RaftTuning
 
 	HTTP       string // --http; empty serves none
@@ -118,7 +118,6 @@ func DefaultConfig() Config {
 		AdvertiseReturnDelay:  30 * time.Second,
 		RaftListen:            "127.0.0.1:9190",
 		RelayTimeout:          5 * time.Second,
-		RaftLogStore:          "bbolt",
 		Raft:                  RaftTuning{HeartbeatTimeout: 500 * time.Millisecond, SnapshotInterval: 10 * time.Second, SnapshotThreshold: 20_000, WriteBehind: time.Second},
 		KafkaRefresh:          30 * time.Second,
 		Migration:             Migration{Interval: time.Second},

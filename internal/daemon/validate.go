@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/setting"
+	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // Bounds of settings, inclusive.
@@ -44,8 +45,9 @@ func (c *Config) validateNode() error {
 		return bad("the node id is at least 1", "node-id")
 	case c.DataDir == "":
 		return bad("a directory for the daemon's state is required", "data-dir")
-	case c.RaftLogStore != "bbolt" && c.RaftLogStore != "wal":
-		return bad(fmt.Sprintf("%q is not a log store; it is bbolt or wal", c.RaftLogStore), "raft-log-store")
+	}
+	if err := raftstore.CheckLogStore(c.RaftLogStore); err != nil && c.RaftLogStore != "" {
+		return bad(err.Error(), "raft-log-store")
 	}
 	for _, d := range []struct {
 		key      string

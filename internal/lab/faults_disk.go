@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 )
 
@@ -53,7 +52,7 @@ func failSync(ctx context.Context, in *incident) error {
 
 // fillDisk limits the size of the leader's files, which needs no privilege. A test of raftstore fills a real file system.
 func fillDisk(ctx context.Context, in *incident) error {
-	const limit = 16 << 10 // an empty bbolt file: a log that is truncated often may never reach a higher limit
+	const limit = 16 << 10 // writes beyond it fail, also within a file that is larger already
 	n := in.leader
 	if err := unix.Prlimit(n.Daemon().Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: limit, Max: limit}, nil); err != nil {
 		return err
@@ -101,7 +100,7 @@ func (n *Node) Restore() error {
 
 // damageAndRestore requires that a follower refuses a damaged log, and catches up from an old copy of its directory.
 func damageAndRestore(ctx context.Context, in *incident) error {
-	const refusal = "an entry of the log is damaged"
+	const refusal = "the log is damaged"
 	n := in.followers[0]
 	if err := n.Backup(); err != nil {
 		return err
@@ -110,7 +109,7 @@ func damageAndRestore(ctx context.Context, in *incident) error {
 		return err
 	}
 	in.kill(n)
-	if err := damageLastEntry(filepath.Join(n.Dir, "raft", "0", "log.db")); err != nil {
+	if err := damageLog(filepath.Join(n.Dir, "raft", "0", "segments")); err != nil {
 		return err
 	}
 	if err := n.Start(ctx); err == nil || !strings.Contains(err.Error(), refusal) {
@@ -129,22 +128,18 @@ func damageAndRestore(ctx context.Context, in *incident) error {
 	return in.killAndRestart(ctx, leader) // the next majority needs the restored node
 }
 
-func damageLastEntry(file string) error {
-	db, err := bbolt.Open(file, 0o600, nil)
+// damageLog flips a bit in the middle of what the oldest segment holds.
+func damageLog(dir string) error {
+	segments, err := filepath.Glob(filepath.Join(dir, "*.log"))
+	if len(segments) == 0 {
+		return errors.Join(errors.New("the log has no segment to damage"), err)
+	}
+	b, err := os.ReadFile(segments[0])
 	if err != nil {
 		return err
 	}
-	defer db.Close()
-	return db.Update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket([]byte("log"))
-		k, v := b.Cursor().Last()
-		if k == nil {
-			return errors.New("the log has no entry to damage")
-		}
-		damaged := bytes.Clone(v)
-		damaged[len(damaged)/2] ^= 0x40
-		return b.Put(bytes.Clone(k), damaged)
-	})
+	b[len(bytes.TrimRight(b, "\x00"))/2] ^= 0x40
+	return os.WriteFile(segments[0], b, 0o600)
 }
 
 // loseDirectory lets one follower miss commits, wipes the other one, and keeps the leader down for a while. The two followers

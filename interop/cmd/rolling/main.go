@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -96,7 +97,7 @@ type rolled struct {
 	*suite.Rolled
 }
 
-// roll upgrades daemons of the release before, restarts them, and has them take up TLS: first for who wants it, then for everybody.
+// roll upgrades daemons of the release before, converts their logs, and has them take up TLS: first for who wants it, then for everybody.
 func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, dir, bin string) (all []rolled, err error) {
 	encryption, err := authority.New(dir)
 	if err != nil {
@@ -106,6 +107,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	if err != nil {
 		return nil, err
 	}
+	var unconverted error
 	optional := []string{"--tls-mode", "optional"}
 	for _, step := range []struct {
 		what      string
@@ -113,7 +115,11 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		change    func(*lab.Node)
 	}{
 		{"upgrade", false, func(n *lab.Node) { n.Bin = bin }},
-		{"restart", false, nil},
+		{"convert-log", false, func(n *lab.Node) {
+			if out, err := exec.CommandContext(ctx, bin, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
+				unconverted = fmt.Errorf("node %d: %w: %s", n.ID, err, out)
+			}
+		}},
 		{"tls-optional", false, func(n *lab.Node) {
 			n.Args = slices.Concat(n.Args, []string{"--tls-cert", files.Cert, "--tls-key", files.Key}, optional)
 		}},
@@ -124,7 +130,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 			cluster.Encrypt(encryption)
 		}
 		r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-"+step.what))
-		if err != nil {
+		if err = errors.Join(unconverted, err); err != nil {
 			return nil, fmt.Errorf("%s: %w", step.what, err)
 		}
 		all = append(all, rolled{step.what, clients, r})

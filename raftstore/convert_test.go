@@ -1,0 +1,72 @@
+package raftstore
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A copy of the directory at a step is what a kill there leaves. The test is not parallel, because it sets crashHook.
+func TestConversionSurvivesAKillAtEveryStep(t *testing.T) {
+	f := fill(t)
+	f.cfg.LogStore = ""
+	for _, way := range [][2]string{{LogStoreBBolt, LogStoreSegments}, {LogStoreSegments, LogStoreBBolt}} {
+		var killed []string
+		crashHook = func(string) {
+			killed = append(killed, t.TempDir())
+			require.NoError(t, os.CopyFS(killed[len(killed)-1], os.DirFS(f.cfg.Dir)))
+		}
+		done, err := ConvertLog(f.cfg.Dir, way[1])
+		crashHook = nil
+		require.NoError(t, err)
+		require.Greater(t, done.Entries, f.last-f.snapshot)
+		require.GreaterOrEqual(t, len(killed), 4)
+		for _, dir := range killed {
+			cfg := f.cfg
+			cfg.Dir = dir
+			_, m := openAndClose(t, cfg)
+			require.Equal(t, f.want, m.state())
+			_, err := ConvertLog(dir, way[1])
+			require.NoError(t, err)
+			_, err = os.Stat(logPath(shardDir(dir, 0), way[0]))
+			require.ErrorIs(t, err, os.ErrNotExist)
+			s, m := openAndClose(t, cfg)
+			require.Equal(t, f.want, m.state())
+			require.Equal(t, way[1], s.Identity().LogStore)
+		}
+	}
+}
+
+func TestConversionKeepsALogThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	f := fill(t)
+	change(t, f.path("log.db"), zeroPages)
+	_, err := ConvertLog(f.cfg.Dir, LogStoreSegments)
+	require.ErrorIs(t, err, ErrDamaged)
+	require.FileExists(t, f.path("log.db"))
+	require.NoDirExists(t, f.path("segments"))
+	_, err = ConvertLog(filepath.Join(f.cfg.Dir, "none"), LogStoreSegments)
+	require.ErrorIs(t, err, ErrNoDataDirectory)
+}
+
+func TestClusterOfMixedLogStores(t *testing.T) {
+	t.Parallel()
+	stores := []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL}
+	c := newCluster(t, func(c *Config) { c.LogStore = stores[c.NodeID-1] })
+	c.start(c.nodes...)
+	for _, n := range c.nodes {
+		c.do("before " + n.cfg.LogStore + "=1")
+		c.stop(n)
+		c.do("without " + n.cfg.LogStore + "=1")
+		n.cfg.LogStore = stores[n.cfg.NodeID%3]
+		_, err := ConvertLog(n.cfg.Dir, n.cfg.LogStore)
+		require.NoError(t, err)
+		c.start(n)
+		c.converge()
+	}
+	for _, store := range stores {
+		require.Contains(t, c.converge(), "without "+store)
+	}
+}
