@@ -22,3 +22,8 @@ func TestAnEpisodeIsTheSameEachTime(t *testing.T) {
 		require.Equal(t, first.String(), second.String())
 	}
 }
+
+// In this episode the leader frees the partitions of a recreated topic, and is replaced before their holder's next heartbeat.
+func TestAHolderOfARecreatedTopicIsToldAfterAnElection(t *testing.T) {
+	require.NoError(t, Play(1015192, new(Stats), new(strings.Builder)))
+}
