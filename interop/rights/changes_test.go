@@ -80,6 +80,9 @@ func revoke(t *testing.T, k *kafka) {
 	resp, err := as(t, k.Bootstrap(), super).ask(req)
 	require.NoError(t, err)
 	require.Len(t, resp.(*kmsg.DeleteACLsResponse).Results[0].MatchingACLs, 1)
+	// The controller has answered; the broker learns of it a moment later.
+	reader := as(t, k.Bootstrap(), "reader")
+	require.Eventually(t, func() bool { return beat(t, reader, own) == refused }, time.Minute, 20*time.Millisecond)
 }
 
 // kafkaAway kills Kafka for longer than anything is remembered: permissions stay, and nobody is refused. Once it is back, its
