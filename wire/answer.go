@@ -49,7 +49,7 @@ func (c *Conn) first() (bool, error) {
 		case c.closed:
 			return false, errClosing
 		case c.queue.n > 0:
-			if e := c.queue.first(); e.req == nil || e.req.slot.done {
+			if e := c.queue.first(); !e.awaited() {
 				c.current = *e
 				return true, nil
 			}

@@ -79,7 +79,7 @@ func (c *Conn) enqueue(e entry) error {
 	}
 	c.held += int64(e.held)
 	c.queue.push(e)
-	if c.queue.n == 1 {
+	if c.queue.n == 1 && !e.awaited() { // else reply wakes the writer
 		c.ready.Signal()
 	}
 	return nil

@@ -50,3 +50,6 @@ func (f *fifo) pop() {
 		f.ring, f.head = nil, 0
 	}
 }
+
+// awaited tells whether the answer has yet to come through reply. The caller holds the connection's lock.
+func (e *entry) awaited() bool { return e.req != nil && !e.req.slot.done }
