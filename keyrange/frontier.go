@@ -152,9 +152,14 @@ func (f *Frontier) All() iter.Seq2[Range, Position] { return f.In(Whole()) }
 
 // In returns the steps of r as All does, cut to r.
 func (f *Frontier) In(r Range) iter.Seq2[Range, Position] {
-	return func(yield func(Range, Position) bool) {
-		pieces(f.marks(), r, func(r Range, m mark) bool { return yield(r, m.position()) })
-	}
+	return func(yield func(Range, Position) bool) { f.each(r, yield) }
+}
+
+// each is not inlined, for the reason of [Ownership.each].
+//
+//go:noinline
+func (f *Frontier) each(r Range, yield func(Range, Position) bool) {
+	pieces(f.marks(), r, func(r Range, m mark) bool { return yield(r, m.position()) })
 }
 
 // Clone returns a copy that shares nothing with f.

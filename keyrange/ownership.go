@@ -171,9 +171,15 @@ func (o *Ownership) All() iter.Seq2[Range, Owner] { return o.In(Whole()) }
 
 // In returns the ranges of r as All does, cut to r.
 func (o *Ownership) In(r Range) iter.Seq2[Range, Owner] {
-	return func(yield func(Range, Owner) bool) {
-		pieces(o.arcs(), r, func(r Range, a arc) bool { return yield(r, a.owner()) })
-	}
+	return func(yield func(Range, Owner) bool) { o.each(r, yield) }
+}
+
+// each is not inlined: in another package the compiler would not see that the generic pieces keeps no yield, and would move the body of
+// every loop over In to the heap.
+//
+//go:noinline
+func (o *Ownership) each(r Range, yield func(Range, Owner) bool) {
+	pieces(o.arcs(), r, func(r Range, a arc) bool { return yield(r, a.owner()) })
 }
 
 // HeldBy returns what the worker holds and under which leases, in the order of the slots. Nobody holds nothing.

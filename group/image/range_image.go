@@ -50,6 +50,10 @@ func (s *Ranges) findNear(next *int, topic string, id TopicID, partition int32) 
 
 // search returns where a partition is, or would be.
 func (s *Ranges) search(topic string, id TopicID, partition int32) (int, bool) {
+	// The partitions of a group's first topic usually lie at their numbers.
+	if i := int(partition); i >= 0 && i < len(s.Partitions) && comparePartition(s.Partitions[i], topic, id, partition) == 0 {
+		return i, true
+	}
 	low, high := 0, len(s.Partitions)
 	for low < high {
 		mid := int(uint(low+high) >> 1)

@@ -69,7 +69,7 @@ func (g *Group) mirror() {
 	g.structure++
 	g.policies = nil
 	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })
-	g.workers = make(map[keyrange.Worker]*member)
+	g.workers = make(map[keyrange.Worker]*member, len(g.Members))
 	for _, mb := range g.Members {
 		for _, w := range mb.workers {
 			g.workers[w.Number] = mb

@@ -109,6 +109,7 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 	im := g.Image
 	in := &assignment.Input{MaxOwners: max(1, g.Config.MaxOwners), Take: g.Config.PlainJoin == kind.PlainTake}
 	in.Topics = g.planTopics()
+	in.Workers = make([]assignment.Worker, 0, len(g.workers))
 	busy := g.hotLoads(im)
 	subscribed := make([][]int, len(g.Members))
 	free := make([]int, len(in.Topics)) // workers that have time, by topic
@@ -142,6 +143,7 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 	for i, name := range in.Topics {
 		t := g.Durable.Topic(name)
 		g.notePartitionCount(t, im)
+		in.Partitions, p.parts = slices.Grow(in.Partitions, int(t.Partitions)), slices.Grow(p.parts, int(t.Partitions))
 		for n := range t.Partitions {
 			key := partKey{t.Name, t.ID, n}
 			if s := g.starts[key]; s != nil && s.none && im.Ranges.Partition(t.Name, t.ID, n) == nil {
@@ -188,6 +190,9 @@ func (g *Group) knownTopics() []knownTopic {
 func (g *Group) planTopics() []string {
 	var names []string
 	add := func(name string) {
+		if n := len(names); n > 0 && names[n-1] == name {
+			return
+		}
 		if t := g.Durable.Topic(name); t != nil && t.Known && t.Partitions > 0 {
 			names = append(names, t.Name)
 		}
