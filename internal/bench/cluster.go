@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -25,59 +24,39 @@ const (
 	theirKills  = 3 // each takes a broker half a minute
 )
 
-// trio is three daemons, one alone, and the Kafka of three brokers behind them.
+// trio is three daemons, and the Kafka of three brokers behind them.
 type trio struct {
 	*env
 	kafka   *realkafka.Cluster
 	daemons *lab.Cluster
-	alone   string
 	theirs  [][]string // for each connection groups that the broker it goes to coordinates
 }
 
-// cluster compares three daemons with three brokers: commits, also by way of a follower, and what follows a kill.
-func cluster(ctx context.Context, e *env) error {
-	kafka, err := realkafka.Start(ctx, realkafka.Options{
-		Brokers: 3, Measured: true, Properties: map[string]string{"group.max.session.timeout.ms": "1800000"},
-	})
-	if err != nil {
-		return err
-	}
-	defer kafka.Close()
-	here := *e // the helpers of env ask the Kafka that it names
-	here.kafka = kafka.Brokers()[0].Addr
-	defer func() { e.table, e.closers = here.table, here.closers }()
-	t := &trio{env: &here, kafka: kafka}
-	if err := t.start(ctx); err != nil {
-		return err
-	}
-	defer t.daemons.Close()
-	for _, measure := range []func(context.Context) error{t.commits, t.kills} {
-		if err := measure(ctx); err != nil {
+// withTrio makes a measurement that compares three daemons with three brokers.
+func withTrio(measure func(*trio, context.Context) error) func(context.Context, *env) error {
+	return func(ctx context.Context, e *env) error {
+		kafka, err := realkafka.Start(ctx, realkafka.Options{
+			Brokers: 3, Measured: true, Properties: map[string]string{"group.max.session.timeout.ms": "1800000"},
+		})
+		if err != nil {
 			return err
 		}
+		defer kafka.Close()
+		defer func(shared string) { e.kafka = shared }(e.kafka)
+		e.kafka = kafka.Brokers()[0].Addr
+		t := &trio{env: e, kafka: kafka}
+		if err := t.topic(ctx, "commits", commitPartitions); err != nil {
+			return err
+		}
+		if t.daemons, err = e.startDaemons(ctx, e.dir, lab.Options{Bin: e.bin}); err != nil {
+			return err
+		}
+		defer t.daemons.Close()
+		if err := t.find(ctx); err != nil {
+			return err
+		}
+		return measure(t, ctx)
 	}
-	return nil
-}
-
-func (t *trio) start(ctx context.Context) error {
-	if err := t.topic(ctx, "commits", commitPartitions); err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp(t.dir, "cluster-")
-	if err != nil {
-		return err
-	}
-	args := []string{"--group.initial.rebalance.delay.ms=0", "--log-level=warn"}
-	if t.daemons, err = lab.Start(ctx, lab.Options{Bin: t.bin, Dir: dir, Kafka: t.kafka.Bootstrap(), FirstBroker: t.kafka.Brokers()[0].ID, Args: args}); err != nil {
-		return err
-	}
-	alone, err := t.daemon(ctx)
-	if err != nil {
-		return err
-	}
-	t.closers = append(t.closers, alone.Kill)
-	t.alone = alone.Bootstrap
-	return t.find(ctx)
 }
 
 // find looks for groups that are coordinated by the broker that a connection goes to, and waits until they are.
@@ -135,10 +114,28 @@ func (t *trio) coordinator(ctx context.Context, group string, brokers map[int32]
 	}
 }
 
-// side is something that commits go to.
-type side struct {
-	name  string
-	addrs []string // those of the connections, in turn
+// simulatedSync is what an append takes on a simulated disk: about that of a cloud's network SSD.
+const simulatedSync = time.Millisecond
+
+// startSide starts more daemons. On simulated disks their data is in memory, and each append waits instead.
+func (t *trio) startSide(ctx context.Context, name string, mode lab.Mode, simulated bool) (s side, stop func(), err error) {
+	parent, o := t.dir, lab.Options{Mode: mode, Bin: t.bin}
+	if simulated {
+		parent, o.Bin, o.Tags = inMemory, "", []string{lab.FaultsTag}
+	}
+	c, err := t.startDaemons(ctx, parent, o)
+	if err != nil {
+		return side{}, nil, err
+	}
+	leader, err := c.Leader(ctx)
+	if err == nil && simulated {
+		err = c.DelayAppends(simulatedSync)
+	}
+	if err != nil {
+		c.Close()
+		return side{}, nil, err
+	}
+	return side{name, []string{leader.Bootstrap}}, c.Close, nil
 }
 
 func (t *trio) commits(ctx context.Context) error {
@@ -146,72 +143,49 @@ func (t *trio) commits(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kafka := side{"Kafka", strings.Split(t.kafka.Bootstrap(), ",")}
-	three := side{"three", []string{leader.Bootstrap}}
-	follower := side{"follower", []string{t.daemons.Others(leader)[0].Bootstrap}}
-	alone := side{"alone", []string{t.alone}}
-	run := func(s side, inFlight int, rate float64, d time.Duration) (load.Result, error) {
-		if err := t.flushDisk(ctx); err != nil {
-			return load.Result{}, err
-		}
-		sources := load.CommitsOf(t.theirs, "commits", commitPartitions)
-		res, err := load.Run(ctx, s.addrs, sources, load.Shape{InFlight: inFlight, Rate: rate}, d)
-		if err != nil {
-			err = fmt.Errorf("%s, %d in flight: %w", s.name, inFlight, err)
-		}
-		return res, err
+	sides := []side{
+		{"Kafka", strings.Split(t.kafka.Bootstrap(), ",")},
+		{"follower", []string{t.daemons.Others(leader)[0].Bootstrap}},
+		{"three", []string{leader.Bootstrap}},
 	}
-	sides := []side{kafka, three, follower, alone}
-	for _, s := range sides {
-		warm := t.seconds(3)
-		if s.name == kafka.name {
-			warm = t.seconds(25)
-		}
-		if _, err := run(s, 16, 0, warm); err != nil {
+	for _, more := range []struct {
+		name      string
+		mode      lab.Mode
+		simulated bool
+	}{{"alone", lab.Single, false}, {"three, simulated", lab.Replicated, true}, {"alone, simulated", lab.Single, true}} {
+		s, stop, err := t.startSide(ctx, more.name, more.mode, more.simulated)
+		if err != nil {
 			return err
 		}
+		defer stop()
+		sides = append(sides, s)
 	}
-	rate := map[string]spread{}
-	for _, inFlight := range []int{1, 8} {
-		for round := range t.rounds(5) {
-			for _, s := range turns(sides, round) {
-				res, err := run(s, inFlight, 0, t.seconds(4))
-				if err != nil {
-					return err
-				}
-				key := fmt.Sprint(s.name, inFlight)
-				rate[key] = append(rate[key], res.PerSecond())
-				t.say("%s, %d in flight: %.0f/s, p99 %v", s.name, inFlight, res.PerSecond(), res.Latency.Quantile(0.99))
-			}
-		}
+	c := commitLoad{t.env, func() []load.Source { return load.CommitsOf(t.theirs, "commits", commitPartitions) }}
+	if err := c.warm(ctx, sides, 60); err != nil {
+		return err
 	}
-	add := func(what, ours, theirs string, goal float64) {
-		ratio := rate[ours].over(rate[theirs])
-		t.table.add(row{what, fmt.Sprintf("%.0f", rate[ours].median()), fmt.Sprintf("%.0f", rate[theirs].median()), ratio.String(), fmt.Sprintf(">= %v x", goal), verdictIf(ratio.median() >= goal)})
+	one, err := c.compare(ctx, sides[2:], load.Shape{InFlight: 1})
+	if err != nil {
+		return err
 	}
-	add("three nodes: OffsetCommit/s, 8 in flight", "three8", "Kafka8", 10)
-	add("… through a follower's port, against the leader's", "follower8", "three8", 0.8)
-	add("… against a single node", "three8", "alone8", 0.5)
-	add("… against a single node, 1 in flight", "three1", "alone1", 0.25)
-
-	half := rate["Kafka8"].median() / 2
-	late := map[string]spread{}
-	for round := range t.rounds(5) {
-		for _, s := range turns([]side{kafka, three}, round) {
-			res, err := run(s, 1000, half, t.seconds(4))
-			if err != nil {
-				return err
-			}
-			t.say("%s at %.0f/s: p50 %v, p99 %v", s.name, half, res.Latency.Quantile(0.5), res.Latency.Quantile(0.99))
-			late[s.name] = append(late[s.name], ms(res.Latency.Quantile(0.99)))
-		}
+	eight, err := c.compare(ctx, sides, load.Shape{InFlight: 8})
+	if err != nil {
+		return err
 	}
-	ratio := late["three"].over(late["Kafka"])
-	t.table.add(row{
-		fmt.Sprintf("… p99 ms at %.0f/s, half of what Kafka can do", half), fmt.Sprintf("%.2f", late["three"].median()), fmt.Sprintf("%.2f", late["Kafka"].median()),
-		ratio.String(), "<= 0.33 x", verdictIf(ratio.median() <= 1.0/3),
-	})
+	half := eight["Kafka"].rate.median() / 2
+	paced, err := c.compare(ctx, []side{sides[0], sides[2]}, load.Shape{InFlight: 1000, Rate: half})
+	if err != nil {
+		return err
+	}
+	t.table.addRate("three nodes: OffsetCommit/s, 8 in flight", eight["three"], eight["Kafka"], 20)
+	t.table.addLatency(fmt.Sprintf("… p99 ms at %.0f/s, half of what Kafka can do", half), paced["three"], paced["Kafka"], 1.0/3)
+	t.table.addRate("… through a follower's port, against the leader's", eight["follower"], eight["three"], 0.8)
+	t.table.addRate("… against a single node, simulated disks of their own", eight["three, simulated"], eight["alone, simulated"], 0.5)
+	t.table.addRate("… the same, 1 in flight", one["three, simulated"], one["alone, simulated"], 0.5)
+	t.table.addRate("… against a single node, all on one disk", eight["three"], eight["alone"], 0)
+	t.table.addRate("… the same, 1 in flight", one["three"], one["alone"], 0.25)
 	t.table.note("Three nodes: all on this machine and on one disk, as Kafka's three brokers (RF 3, min ISR 2). A daemon acknowledges when a majority has the commit on disk.")
+	t.table.note("A simulated disk is a directory in memory, and a wait of %v in each append.", simulatedSync)
 	return nil
 }
 

@@ -31,7 +31,6 @@ func disk(_ context.Context, e *env) error {
 		}
 		l.Record(time.Since(begin))
 	}
-	e.fdatasync = l.Quantile(0.5)
-	e.table.add(row{what: "fdatasync of 4 KiB, ms p50 / p99", ours: fmt.Sprintf("%.2f / %.2f", ms(e.fdatasync), ms(l.Quantile(0.99)))})
+	e.table.add(row{what: "fdatasync of 4 KiB that extend a file, ms p50 / p99", ours: fmt.Sprintf("%.2f / %.2f", ms(l.Quantile(0.5)), ms(l.Quantile(0.99)))})
 	return nil
 }

@@ -31,8 +31,7 @@ type env struct {
 	authority  *authority.Authority
 	table      table
 	quick      bool
-	topics     int // how many were made for speed
-	fdatasync  time.Duration
+	topics     int     // how many were made for speed
 	compressed float64 // bytes of the topic behind the view, as Kafka has it
 	closers    []func()
 }

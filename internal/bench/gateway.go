@@ -29,9 +29,6 @@ func gateway(ctx context.Context, e *env) error {
 		return err
 	}
 	defer d.Kill()
-	if err := smallRequests(ctx, e, d.Bootstrap); err != nil {
-		return err
-	}
 	if err := produce(ctx, e, d.Bootstrap); err != nil {
 		return err
 	}
@@ -45,7 +42,12 @@ func gateway(ctx context.Context, e *env) error {
 }
 
 // smallRequests measures what the gateway adds to a request that passes through: ListOffsets of one partition.
-func smallRequests(ctx context.Context, e *env, through string) error {
+func smallRequests(ctx context.Context, e *env) error {
+	d, err := e.daemon(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.Kill()
 	if err := e.topic(ctx, "small", 1); err != nil {
 		return err
 	}
@@ -63,11 +65,11 @@ func smallRequests(ctx context.Context, e *env, through string) error {
 	var added spread
 	var direct, ours spread
 	for round := range e.rounds(7) + 1 {
-		a, err := load.Closed(ctx, e.kafka, source(), 1, e.seconds(3))
+		a, err := load.Closed(ctx, e.kafka, source(), 1, e.seconds(2))
 		if err != nil {
 			return err
 		}
-		b, err := load.Closed(ctx, through, source(), 1, e.seconds(3))
+		b, err := load.Closed(ctx, d.Bootstrap, source(), 1, e.seconds(2))
 		if err != nil {
 			return err
 		}

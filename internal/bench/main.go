@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"time"
 )
 
@@ -47,22 +48,42 @@ var measurements = []measurement{
 	{"disk", disk},
 	{"commits", commits},
 	{"transactions", transactions},
-	{"cluster", cluster},
+	{"cluster-commits", withTrio((*trio).commits)},
+	{"cluster-kills", withTrio((*trio).kills)},
 	{"failover", failover},
 	{"range-commits", rangeCommits},
 	{"range-speed", rangeSpeed},
 	{"range-times", rangeTimes},
 	{"range-decide", rangeDecide},
+	{"range-join", rangeJoin},
 	{"range-size", rangeSize},
 	{"heartbeats", heartbeats},
 	{"rebalance", rebalance},
 	{"members", manyMembers},
+	{"small-requests", smallRequests},
 	{"gateway", gateway},
 	{"views", views},
 	{"security", security},
 	{"restart", restart},
 	{"soak", soak},
 	{"consumer", consumerProtocol}, // last, as it leaves Kafka with over a thousand partitions
+}
+
+// alsoSelects has the measurements that a name selects beside its own.
+var alsoSelects = map[string][]string{
+	"commits":      {"disk", "cluster-commits", "range-commits", "range-join", "small-requests"},
+	"cluster":      {"cluster-commits", "cluster-kills"},
+	"gateway":      {"small-requests"},
+	"range-decide": {"range-join"},
+}
+
+func selected(match *regexp.Regexp, name string) bool {
+	for set, names := range alsoSelects {
+		if match.MatchString(set) && slices.Contains(names, name) {
+			return true
+		}
+	}
+	return match.MatchString(name)
 }
 
 func run(ctx context.Context, only string, quick bool, out string) (held bool, err error) {
@@ -77,7 +98,7 @@ func run(ctx context.Context, only string, quick bool, out string) (held bool, e
 	defer e.close()
 	var failed []error // the others are worth their minutes all the same
 	for _, m := range measurements {
-		if !match.MatchString(m.name) || ctx.Err() != nil {
+		if !selected(match, m.name) || ctx.Err() != nil {
 			continue
 		}
 		begin := time.Now()

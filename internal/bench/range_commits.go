@@ -42,7 +42,7 @@ func rangeCommits(ctx context.Context, e *env) error {
 				if err := e.flushDisk(ctx); err != nil {
 					return err
 				}
-				res, err := load.Closed(ctx, d.Bootstrap, sources[kind], inFlight, e.seconds(3))
+				res, err := load.Closed(ctx, d.Bootstrap, sources[kind], inFlight, e.seconds(2))
 				if err != nil {
 					return fmt.Errorf("%s with %d in flight: %w", kind, inFlight, err)
 				}

@@ -12,19 +12,23 @@ import (
 	"github.com/coordinatord/coordinatord/internal/realkafka"
 )
 
-// rangeDecide runs the Go benchmarks of what the coordinator computes: the target of a large topic, and a join. Each is
-// judged by the median of its slowest case.
+// rangeDecide runs the Go benchmark of the target of a large topic.
 func rangeDecide(ctx context.Context, e *env) error {
 	target, err := goBench(ctx, e, "./assignment", "^BenchmarkKeyRange$/^1000x10000,_32_owners$")
 	if err != nil {
 		return err
 	}
-	join, err := goBench(ctx, e, "./group", "^BenchmarkSharedJoin$/^1000_workers")
-	if err != nil {
-		return err
-	}
 	for _, c := range target {
 		e.table.add(row{what: "1,000 partitions x 10,000 workers, " + c.name + ", ms", ours: c.took.String(), target: "< 50", holds: verdictIf(c.took.median() < 50)})
+	}
+	return nil
+}
+
+// rangeJoin runs the Go benchmark of what the coordinator computes for a join.
+func rangeJoin(ctx context.Context, e *env) error {
+	join, err := goBench(ctx, e, "./group/ranges", "^BenchmarkRangeJoin$/^1000_workers")
+	if err != nil {
+		return err
 	}
 	for _, c := range join {
 		e.table.add(row{what: "a join to " + c.name + ", ms", ours: c.took.String(), target: "< 5", holds: verdictIf(c.took.median() < 5)})

@@ -29,7 +29,7 @@ type needs struct {
 
 var (
 	proxied = needs{network: true}
-	hooked  = needs{tags: []string{faultsTag}}
+	hooked  = needs{tags: []string{FaultsTag}}
 )
 
 // LeaderKilled kills the leader with SIGKILL and restarts it once the others serve.
@@ -86,7 +86,7 @@ var catalogue = []Fault{
 	{"sync fails", hooked, failSync},
 	{"disk full", needs{}, fillDisk},
 	{"log damaged and restored", needs{}, damageAndRestore},
-	{"clocks jump", needs{tags: []string{faultsTag, clocksTag}}, jumpClocks},
+	{"clocks jump", needs{tags: []string{FaultsTag, clocksTag}}, jumpClocks},
 	{"directory lost", needs{}, loseDirectory},
 }
 

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// faultsTag is the build tag with which raftstore obeys the hook file before each append to the log.
-const faultsTag = "faults"
+// FaultsTag is the build tag with which raftstore obeys the hook file before each append to the log.
+const FaultsTag = "faults"
 
 func (n *Node) hookFile() string { return filepath.Join(n.Dir, "fault") }
 
@@ -25,6 +25,14 @@ func (n *Node) setHook(command string) error {
 		return err
 	}
 	return os.Rename(draft, n.hookFile())
+}
+
+// DelayAppends makes each append of each node wait from now on. The daemons need [FaultsTag].
+func (c *Cluster) DelayAppends(d time.Duration) (err error) {
+	for _, n := range c.Nodes {
+		err = errors.Join(err, n.setHook("slow "+d.String()))
+	}
+	return err
 }
 
 // hook has the nodes obey a command for a while.
