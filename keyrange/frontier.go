@@ -62,6 +62,9 @@ func (f *Frontier) own() []mark {
 // there are more steps than there ever were; the caller bounds them with Cap.
 func (f *Frontier) Raise(r Range, p Position) bool {
 	p = p.inLog()
+	if m := f.sole(r, p); m != nil {
+		return m.set(m.raised(p))
+	}
 	var moved bool
 	f.steps, moved = edit(f.own(), r, func(m mark) mark { return m.raised(p) })
 	return moved
@@ -90,6 +93,9 @@ func (f *Frontier) LowerTo(o *Frontier) bool {
 // member, a commit that is flagged so. A negative offset means the beginning of the log.
 func (f *Frontier) Reset(r Range, p Position) bool {
 	p = p.inLog()
+	if m := f.sole(r, p); m != nil {
+		return m.set(m.moved(p))
+	}
 	var moved bool
 	f.steps, moved = edit(f.own(), r, func(m mark) mark { return m.moved(p) })
 	return moved
@@ -103,8 +109,14 @@ func (f *Frontier) At(slot uint32) Position {
 
 // LowWatermark returns the least position of all: what a plain client sees as committed.
 func (f *Frontier) LowWatermark() Position {
-	p, _ := f.Low(Whole())
-	return p
+	marks := f.marks()
+	low := marks[0].position()
+	for _, m := range marks[1:] {
+		if m.before(low) {
+			low = m.position()
+		}
+	}
+	return low
 }
 
 // Low returns the least position in r, and false if r is empty.
@@ -167,3 +179,25 @@ func (f *Frontier) Clone() Frontier { return Frontier{steps: slices.Clip(slices.
 
 // Equal tells whether f and o have the same position in each slot.
 func (f *Frontier) Equal(o *Frontier) bool { return slices.Equal(f.marks(), o.marks()) }
+
+// sole returns the step whose slots are exactly r, unless p would join it to a neighbour. Most commits move one such step, in place.
+func (f *Frontier) sole(r Range, p Position) *mark {
+	steps := f.steps
+	i := 0
+	if len(steps) > 1 {
+		i = find(steps, r.Lo)
+	}
+	if len(steps) == 0 || steps[i].lo != r.Lo || i > 0 && steps[i-1].position() == p {
+		return nil
+	}
+	if i+1 == len(steps) && r.Hi == lastSlot || i+1 < len(steps) && r.Hi == steps[i+1].lo-1 && steps[i+1].position() != p {
+		return &steps[i]
+	}
+	return nil
+}
+
+// set replaces the mark, and tells whether it has changed.
+func (m *mark) set(to mark) (changed bool) {
+	changed, *m = *m != to, to
+	return changed
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,8 +21,6 @@ const (
 	// commands a sync instead of 8.
 	maxInFlight     = 2
 	maxInFlightLone = 1
-	// minBatchBuffer is what a batch's buffer starts with.
-	minBatchBuffer = 1 << 10
 )
 
 // batch is what becomes one Raft entry.
@@ -60,8 +59,11 @@ type proposer struct {
 	queued   int      // bytes of commands in queue
 	inFlight []*batch
 	sequence uint64
-	sizeHint int
-	idle     sync.Cond // inFlight or queue became empty
+	scratch  struct { // the next batch grows here, and leaves with copies of the right size
+		buf  []byte
+		refs []Ref
+	}
+	idle sync.Cond // inFlight or queue became empty
 
 	batches, commands uint64
 }
@@ -74,7 +76,7 @@ func newProposer(cfg *Config, h Handler) (*proposer, error) {
 	p := &proposer{
 		slots: maxInFlight, handler: h, origin: binary.BigEndian.Uint64(origin[:]), observer: cfg.Observer, bound: cfg.QueueBytes,
 		timeout: cfg.ProposeTimeout, wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		waiting: make(chan *batch, maxInFlight), sizeHint: minBatchBuffer,
+		waiting: make(chan *batch, maxInFlight),
 	}
 	if cfg.lone() {
 		p.slots = maxInFlightLone
@@ -103,7 +105,8 @@ func (p *proposer) propose(ref Ref, cmd []byte) error {
 		b = p.queue[n-1]
 	}
 	if b == nil || len(b.buf)+size > maxBatchBytes {
-		b = &batch{buf: make([]byte, envelopeHead, max(p.sizeHint, envelopeHead+size)), begun: time.Now()}
+		b = &batch{buf: append(p.scratch.buf, make([]byte, envelopeHead)...), refs: p.scratch.refs, begun: time.Now()}
+		p.scratch.buf, p.scratch.refs = nil, nil
 		p.queue = append(p.queue, b)
 	}
 	b.buf = binary.AppendUvarint(b.buf, uint64(len(cmd)))
@@ -141,8 +144,10 @@ func (p *proposer) next() *batch {
 	p.queued -= b.payload
 	p.sequence++
 	b.sequence, b.term, b.sent = p.sequence, p.term, time.Now()
-	// The next batch is probably as large as this one.
-	p.sizeHint = min(max(len(b.buf)+len(b.buf)/4, minBatchBuffer), maxBatchBytes)
+	if cap(b.buf) <= maxKeptBuffer {
+		p.scratch.buf, p.scratch.refs = b.buf[:0], b.refs[:0]
+		b.buf, b.refs = slices.Clone(b.buf), slices.Clone(b.refs)
+	}
 	p.inFlight = append(p.inFlight, b)
 	p.batches++
 	p.commands += uint64(len(b.refs))

@@ -21,30 +21,42 @@ type unsafeReader interface {
 // Decode reads the body of a request of a key and version of the tables; the result aliases body. The range of versions
 // is checked first: kmsg would read a newer one with the newest layout that it knows.
 func Decode(key, version int16, body []byte) (kmsg.Request, error) {
+	r, own := OwnVersions(key)
+	served := !own || r.Min <= version && version <= r.Max
+	if key == keyOffsetCommit && version >= commitFlexible && served {
+		msg, err := decodeCommit(version, body)
+		return msg, decodeError(key, version, body, err)
+	}
 	msg := kmsg.RequestForKey(key)
 	if msg == nil || version < 0 || version > msg.MaxVersion() {
 		return nil, fmt.Errorf("api key %d is not known in version %d", key, version)
 	}
-	if r, ok := OwnVersions(key); ok && (version < r.Min || version > r.Max) {
+	if !served {
 		return nil, fmt.Errorf("api key %d is not served in version %d", key, version)
 	}
 	msg.SetVersion(version)
 	var err error
-	if key == keyOffsetCommit && version >= commitFlexible {
-		msg, err = decodeCommit(version, body)
-	} else if u, ok := msg.(unsafeReader); ok {
+	if u, ok := msg.(unsafeReader); ok {
 		err = u.UnsafeReadFrom(body)
 	} else {
 		err = msg.ReadFrom(body)
 	}
-	if err == nil && (key != keyOffsetCommit || version < commitFlexible) {
+	if err == nil {
 		err = checkNulls(msg, body)
+	}
+	if err != nil {
+		return nil, decodeError(key, version, body, err)
+	}
+	return msg, nil
+}
+
+// decodeError names the request in err, which may be nil.
+func decodeError(key, version int16, body []byte, err error) error {
+	if err == nil {
+		return nil
 	}
 	if errors.Is(err, kbin.ErrNotEnoughData) {
 		err = errCut
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s request, version %d, of %d bytes: %w", kmsg.NameForKey(key), version, len(body), err)
-	}
-	return msg, nil
+	return fmt.Errorf("%s request, version %d, of %d bytes: %w", kmsg.NameForKey(key), version, len(body), err)
 }

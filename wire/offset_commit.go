@@ -9,18 +9,23 @@ import (
 // in a map for each partition, which costs more than all else that is done for such a commit.
 type OffsetCommit struct {
 	kmsg.OffsetCommitRequest
-	frames [][]byte // by partition, topics one after another; those after the last one that has a frame are left out
+	body   []byte
+	frames []span // by partition, topics one after another; those after the last one that has a frame are left out
 }
+
+// span is a part of a request's body; the zero span is none. It is a third of a slice, and nothing for the collector to scan.
+type span struct{ from, to int32 }
 
 // Commit returns the request without its frames.
 func (c *OffsetCommit) Commit() *kmsg.OffsetCommitRequest { return &c.OffsetCommitRequest }
 
 // Frame returns the frame of a partition, counted from 0 on over all topics; nil: it has none. It aliases the request.
 func (c *OffsetCommit) Frame(i int) []byte {
-	if i >= len(c.frames) {
+	if i >= len(c.frames) || c.frames[i].to == 0 {
 		return nil
 	}
-	return c.frames[i]
+	s := c.frames[i]
+	return c.body[s.from:s.to:s.to]
 }
 
 // frameTag is the tagged field that holds a frame: krframe.Tag.
@@ -43,7 +48,7 @@ const (
 // fields: of these it keeps the frames only. Where there is none, the result is a plain kmsg request. It aliases body.
 func decodeCommit(version int16, body []byte) (kmsg.Request, error) {
 	b := kbin.Reader{Src: body}
-	c := new(OffsetCommit)
+	c := &OffsetCommit{body: body}
 	c.Default()
 	c.Version = version
 	c.Group = b.UnsafeCompactString()
@@ -67,9 +72,9 @@ func decodeCommit(version int16, body []byte) (kmsg.Request, error) {
 			return nil, err
 		}
 		partitions += len(t.Partitions)
-		commitFrame(&b)
+		c.readTags(&b)
 	}
-	commitFrame(&b)
+	c.readTags(&b)
 	if !b.Ok() {
 		return nil, kbin.ErrNotEnoughData
 	}
@@ -97,12 +102,12 @@ func (c *OffsetCommit) readPartitions(b *kbin.Reader, t *kmsg.OffsetCommitReques
 			texts[i] = kbin.UnsafeString(b.Span(size))
 			p.Metadata = &texts[i]
 		}
-		if frame := commitFrame(b); frame != nil {
+		if frame := c.readTags(b); frame.to != 0 {
 			if c.frames == nil {
-				c.frames = make([][]byte, 0, before+n)
+				c.frames = make([]span, 0, before+n)
 			}
 			for len(c.frames) < before+i {
-				c.frames = append(c.frames, nil)
+				c.frames = append(c.frames, span{})
 			}
 			c.frames = append(c.frames, frame)
 		}
@@ -122,20 +127,23 @@ func commitCount(b *kbin.Reader, size int64) (int, error) {
 	return int(n), nil
 }
 
-// commitFrame reads tagged fields and returns the one that holds a frame; nil: there is none. Of two the last one counts.
-func commitFrame(b *kbin.Reader) (frame []byte) {
+// readTags reads tagged fields and returns the one that holds a frame, if any. Of two the last one counts.
+func (c *OffsetCommit) readTags(b *kbin.Reader) (frame span) {
+	justRead := func(size int) span {
+		end := len(c.body) - len(b.Src)
+		return span{int32(end - size), int32(end)}
+	}
 	if src := b.Src; len(src) > 0 && src[0] == 0 {
 		b.Src = src[1:]
-		return nil
+		return span{}
 	} else if len(src) > 4 && string(src[:3]) == oneFrame && src[3] < 0x80 && int(src[3]) <= len(src)-4 {
-		end := 4 + int(src[3])
-		b.Src = src[end:]
-		return src[4:end:end]
+		b.Src = src[4+int(src[3]):]
+		return justRead(int(src[3]))
 	}
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
 		if value := b.Span(int(size)); tag == frameTag {
-			frame = value
+			frame = justRead(len(value))
 		}
 	}
 	return frame

@@ -52,13 +52,16 @@ func (im *Group) TopicIndex(name string, id TopicID) (int, bool) {
 	low, high := 0, len(im.Topics)
 	for low < high {
 		mid := int(uint(low+high) >> 1)
-		if compareTopics(im.Topics[mid], name, id) < 0 {
+		switch c := compareTopics(im.Topics[mid], name, id); {
+		case c == 0:
+			return mid, true
+		case c < 0:
 			low = mid + 1
-		} else {
+		default:
 			high = mid
 		}
 	}
-	return low, low < len(im.Topics) && compareTopics(im.Topics[low], name, id) == 0
+	return low, false
 }
 
 func compareTopics(o *Offsets, name string, id TopicID) int {
