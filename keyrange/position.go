@@ -19,7 +19,9 @@ func (p Position) Compare(q Position) int {
 }
 
 // Less tells whether p comes before q in the order of Compare.
-func (p Position) Less(q Position) bool { return p.Compare(q) < 0 }
+func (p Position) Less(q Position) bool {
+	return p.Offset < q.Offset || p.Offset == q.Offset && p.LeaderEpoch < q.LeaderEpoch
+}
 
 // inLog returns p, or the beginning of each log where p is before it.
 func (p Position) inLog() Position {

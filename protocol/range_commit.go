@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -110,7 +111,9 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 		r.entries = append(r.entries, f.Ranges...)
 		out.Entries = r.entries[from:len(r.entries):len(r.entries)]
 	}
-	out.Loads = append(out.Loads, f.Loads...)
+	if len(f.Loads) > 0 {
+		out.Loads = slices.Clone(f.Loads)
+	}
 }
 
 // reach is the highest offset that a partition of a commit names.

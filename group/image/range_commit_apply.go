@@ -47,7 +47,7 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 		for i := range c.Entries {
 			took, code := p.commitEntry(mb, &c.Entries[i], c.End)
 			taken = taken || took
-			if e := &c.Entries[i]; took && e.Reset {
+			if e := &c.Entries[i]; took && e.Reset && im.Staged != nil {
 				im.lowerStaged(p, e.Range, e.Position)
 			}
 			if code != None {
