@@ -27,9 +27,10 @@ const (
 // trio is three daemons, and the Kafka of three brokers behind them.
 type trio struct {
 	*env
-	kafka   *realkafka.Cluster
-	daemons *lab.Cluster
-	theirs  [][]string // for each connection groups that the broker it goes to coordinates
+	kafka     *realkafka.Cluster
+	daemons   *lab.Cluster
+	hookedBin string     // a daemon whose appends can be delayed
+	theirs    [][]string // for each connection groups that the broker it goes to coordinates
 }
 
 // withTrio makes a measurement that compares three daemons with three brokers.
@@ -121,7 +122,7 @@ const simulatedSync = time.Millisecond
 func (t *trio) startSide(ctx context.Context, name string, mode lab.Mode, simulated bool) (s side, stop func(), err error) {
 	parent, o := t.dir, lab.Options{Mode: mode, Bin: t.bin}
 	if simulated {
-		parent, o.Bin, o.Tags = inMemory, "", []string{lab.FaultsTag}
+		parent, o.Bin = inMemory, t.hookedBin
 	}
 	c, err := t.startDaemons(ctx, parent, o)
 	if err != nil {
@@ -141,6 +142,9 @@ func (t *trio) startSide(ctx context.Context, name string, mode lab.Mode, simula
 func (t *trio) commits(ctx context.Context) error {
 	leader, err := t.daemons.Leader(ctx)
 	if err != nil {
+		return err
+	}
+	if t.hookedBin, err = lab.Build(ctx, t.dir, lab.FaultsTag); err != nil {
 		return err
 	}
 	sides := []side{
