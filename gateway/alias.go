@@ -48,8 +48,11 @@ func (u *upstream) addAliases(resp kmsg.Response) {
 	}
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:
-		for _, b := range resp.Brokers {
+		for i, b := range resp.Brokers {
 			if rename(&b.NodeID, &b.Host, &b.Port) {
+				// resp may stem from an earlier table, in which the broker had the address that its alias has now.
+				broker := &resp.Brokers[i]
+				broker.Host, broker.Port, _ = table.Advertised(broker.NodeID)
 				resp.Brokers = append(resp.Brokers, b)
 			}
 		}
