@@ -30,11 +30,15 @@ func ConvertLog(dir, to string) (*Converted, error) {
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
-	d, err := openDirectory(&Config{NodeID: id.NodeID, Dir: dir})
+	cfg := &Config{NodeID: id.NodeID, Dir: dir, Logger: zap.NewNop(), cluster: true}
+	d, err := openDirectory(cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer d.close()
+	if err := checkStart(cfg); err != nil {
+		return nil, err
+	}
 	shard, done := shardDir(dir, 0), &Converted{From: d.id.LogStore, To: to}
 	if done.From != to {
 		if done.Entries, err = copyLog(shard, done.From, to); err != nil {
@@ -50,6 +54,17 @@ func ConvertLog(dir, to string) (*Converted, error) {
 		}
 	}
 	return done, err
+}
+
+// checkStart refuses files that a node could not start from: nothing of them may be removed.
+func checkStart(cfg *Config) error {
+	f, damage, err := openFiles(cfg, &poison{fatal: func(error) {}})
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	_, err = f.boot(cfg, discard{}, damage)
+	return err
 }
 
 // copyLog makes a new log with the entries of the old one, and returns their number.

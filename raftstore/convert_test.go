@@ -47,8 +47,23 @@ func TestConversionKeepsALogThatItCannotRead(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 	require.FileExists(t, f.path("log.db"))
 	require.NoDirExists(t, f.path("segments"))
+	require.NoError(t, os.Mkdir(f.path("wal"), 0o750))
+	_, err = ConvertLog(f.cfg.Dir, LogStoreBBolt)
+	require.ErrorIs(t, err, ErrDamaged)
+	require.DirExists(t, f.path("wal"), "what an earlier conversion left may be the only sound log")
 	_, err = ConvertLog(filepath.Join(f.cfg.Dir, "none"), LogStoreSegments)
 	require.ErrorIs(t, err, ErrNoDataDirectory)
+}
+
+func TestConversionRefusesALogThatEndsBeforeTheState(t *testing.T) {
+	t.Parallel()
+	f := fill(t)
+	log, err := openBoltLog(f.path("log.db"))
+	require.NoError(t, err)
+	require.NoError(t, log.DeleteRange(f.copied, f.last))
+	require.NoError(t, log.Close())
+	_, err = ConvertLog(f.cfg.Dir, LogStoreSegments)
+	require.ErrorIs(t, err, ErrDamaged)
 }
 
 func TestClusterOfMixedLogStores(t *testing.T) {

@@ -22,18 +22,22 @@ command again to finish. The nodes of a cluster may have different log stores.`,
 			if dir == "" {
 				return usagef("--data-dir: a directory to convert is required")
 			}
+			if to == "" {
+				return usagef("--to: a log store is required: segments, bbolt or wal")
+			}
 			if err := raftstore.CheckLogStore(to); err != nil {
 				return usagef("--to: %v", err)
 			}
 			done, err := raftstore.ConvertLog(dir, to)
 			switch {
 			case err != nil:
+				err = raftstore.Sentence(err)
 			case output == formatJSON:
 				err = a.printJSON(done)
 			case done.From == to:
 				_, err = fmt.Fprintf(a.stdout, "the log is in %s already\n", to)
 			default:
-				_, err = fmt.Fprintf(a.stdout, "%d entries moved from %s to %s\nif the daemon's settings have --raft-log-store, remove it\n", done.Entries, done.From, to)
+				_, err = fmt.Fprintf(a.stdout, "%d entries moved from %s to %s\nif the daemon's settings have --raft-log-store, change it too\n", done.Entries, done.From, to)
 			}
 			return err
 		}),

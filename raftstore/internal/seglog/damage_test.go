@@ -69,12 +69,30 @@ func TestDamageIsNamedAndLeftAlone(t *testing.T) {
 	}
 }
 
-func TestAReaderDoesNotRepair(t *testing.T) {
+// A blank sector may hide the heads of all later frames. What is left still shows that more than one write is missing.
+func TestBlanksThatNoTornWriteLeaves(t *testing.T) {
+	for _, blanked := range [][2]int{{sector, 2 * sector}, {672, 672 + headSize}} {
+		l, err := Open(filepath.Join(t.TempDir(), "segments"), small())
+		require.NoError(t, err)
+		for i := range uint64(2) { // frames at 32 and 672
+			require.NoError(t, l.Append(i+1, [][]byte{bytes.Repeat([]byte{1}, 600)}))
+		}
+		require.NoError(t, l.Close())
+		files := readFiles(t, l.dir)
+		clear(files[segmentPath("", 1)][blanked[0]:blanked[1]])
+		writeFiles(t, l.dir, files)
+		_, err = Open(l.dir, small())
+		require.ErrorIs(t, err, ErrDamaged, blanked)
+	}
+}
+
+// The caller may yet find that the dropped frame was needed.
+func TestATornFrameStaysUntilTheFirstChange(t *testing.T) {
 	l, want := threeSegments(t)
 	files := readFiles(t, l.dir)
 	clear(files[filepath.Base(segmentPath("", 3))][(l.offset-1)/sector*sector:])
 	writeFiles(t, l.dir, files)
-	r, err := Open(l.dir, Options{ReadOnly: true})
+	r, err := Open(l.dir, small())
 	require.NoError(t, err)
 	delete(want, 11)
 	require.Equal(t, want, contentOf(t, r))

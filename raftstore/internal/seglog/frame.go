@@ -85,7 +85,7 @@ func hasHead(data []byte, salt uint32, offset int) bool {
 func decodeFrame(data []byte, salt uint32, offset int) (frame, error) {
 	b := data[offset:]
 	if !hasHead(data, salt, offset) {
-		if blank(b[:min(len(b), headSize)]) {
+		if blank(b[:min(len(b), sector-offset%sector)]) {
 			return frame{}, errUnwritten
 		}
 		return frame{}, errChecksum
@@ -97,7 +97,7 @@ func decodeFrame(data []byte, salt uint32, offset int) (frame, error) {
 	body := b[headSize:size]
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(b[24:]) {
 		for at := (offset/sector + 1) * sector; at < offset+size; at += sector {
-			if blank(data[at:min(at+sector, offset+size)]) {
+			if blank(data[at:min(at+sector, offset+size)]) && blank(b[size:]) {
 				return frame{}, errUnwritten
 			}
 		}

@@ -32,6 +32,7 @@ type Log struct {
 	segments []*segment    // the last one is active
 	offset   int           // of the next frame in the active segment
 	spare    chan *segment // yields the next segment, or nil if it could not be made; a nil channel: none is being prepared
+	unerased int           // bytes of a torn frame at offset; they stay until the first change, as evidence if the caller refuses the log
 	buf      []byte
 	failed   error
 
@@ -136,6 +137,9 @@ func (l *Log) change(f *frame) error {
 	size := f.size()
 	if size > maxFrame {
 		return fmt.Errorf("an append of %d bytes exceeds the limit of %d", size, maxFrame)
+	}
+	if l.failed == nil && l.unerased > 0 {
+		l.failed, l.unerased = l.options.erase(l.active().file, l.offset, l.offset+l.unerased), 0
 	}
 	if l.failed == nil && l.offset+size+sealSize > l.active().size {
 		l.failed = l.rotate(headSize + size + sealSize)

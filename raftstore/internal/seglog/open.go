@@ -172,8 +172,6 @@ func (r *replay) repair() error {
 			return err
 		}
 	}
-	if err := r.options.erase(r.active().file, r.offset, r.offset+r.torn); err != nil {
-		return err
-	}
+	r.unerased = r.torn
 	return r.options.syncDir(r.dir)
 }

@@ -111,8 +111,11 @@ func (s *segment) read(buf []byte) ([]byte, error) {
 	if _, err := s.file.ReadAt(data, 0); err != nil {
 		return nil, err
 	}
+	if size := binary.BigEndian.Uint64(data[16:]); size != uint64(s.size) {
+		return nil, fmt.Errorf("%w: %s has %d bytes, and its head says %d", ErrDamaged, s.file.Name(), s.size, size)
+	}
 	if s.salt = binary.BigEndian.Uint32(data[24:]); !slices.Equal(s.head(), data[:headSize]) {
-		return nil, fmt.Errorf("%w: the head of %s does not match the file's name and its %d bytes", ErrDamaged, s.file.Name(), s.size)
+		return nil, fmt.Errorf("%w: the head of %s does not match its checksum or the file's name", ErrDamaged, s.file.Name())
 	}
 	return data, nil
 }

@@ -9,7 +9,7 @@ import (
 // Sync makes a file's data, or a directory's names, durable. It leaves out timestamps, which would cost a journal commit.
 func Sync(f *os.File) error {
 	for {
-		switch err := unix.Fdatasync(int(f.Fd())); err { //nolint:errorlint // a bare errno
+		switch err := unix.Fdatasync(int(f.Fd())); err {
 		case nil:
 			return nil
 		case unix.EINTR:
