@@ -63,6 +63,7 @@ var measurements = []measurement{
 	{"small-requests", smallRequests},
 	{"gateway", gateway},
 	{"views", views},
+	{"view-soak", viewSoak},
 	{"security", security},
 	{"restart", restart},
 	{"soak", soak},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,12 +18,46 @@ import (
 
 const (
 	viewFactor = 8
-	viewRecord = 500 // bytes
+	viewRecord = 500       // bytes
+	viewMemory = 256 + 100 // MiB: the cache, and all else
 	viewsRead  = "coordinatord_view_read_bytes_total"
 )
 
 // views compares a topic of one partition, read through its view, with a real topic of eight partitions that has the same records.
 func views(ctx context.Context, e *env) error {
+	return e.withView(ctx, func(s *lab.Server, d *lab.Daemon, records int) error {
+		if err := e.readViews(ctx, s, d, records, viewFactor, "eight consumers", 0.8); err != nil {
+			return err
+		}
+		return e.readViews(ctx, s, d, records, 1, "one consumer", 0.5)
+	})
+}
+
+// viewSoak has eight consumers read the view again and again for ten minutes, and notes the daemon's memory after each pass.
+func viewSoak(ctx context.Context, e *env) error {
+	return e.withView(ctx, func(_ *lab.Server, d *lab.Daemon, records int) error {
+		var resident spread
+		for end := time.Now().Add(e.seconds(600)); len(resident) < 2 || time.Now().Before(end); {
+			if _, err := readAll(ctx, d.Bootstrap, "view-one.x8", records, viewFactor); err != nil {
+				return err
+			}
+			all, _, err := d.Resident()
+			if err != nil {
+				return err
+			}
+			resident = append(resident, float64(all>>20))
+		}
+		early, late := resident[:len(resident)/2], resident[len(resident)/2:]
+		e.table.add(row{
+			what: "view, resident MiB over ten minutes: first half; second", ours: fmt.Sprintf("%v; %v", early, late),
+			target: fmt.Sprintf("flat, <= %d", viewMemory), holds: verdictIf(late.median() <= 1.03*early.median() && slices.Max(resident) <= viewMemory),
+		})
+		return nil
+	})
+}
+
+// withView runs a measurement on a daemon that has the view of a filled topic.
+func (e *env) withView(ctx context.Context, measure func(s *lab.Server, d *lab.Daemon, records int) error) error {
 	records := 1_600_000
 	if e.quick {
 		records = 40_000
@@ -36,7 +71,11 @@ func views(ctx context.Context, e *env) error {
 		return err
 	}
 	defer d.Kill()
-	for name, partitions := range map[string]int{"view-one": 1, "view-eight": viewFactor} {
+	unfilled := map[string]int{"view-one": 1, "view-eight": viewFactor}
+	if e.compressed > 0 {
+		clear(unfilled)
+	}
+	for name, partitions := range unfilled {
 		if err := e.topic(ctx, name, partitions); err != nil {
 			return err
 		}
@@ -48,10 +87,7 @@ func views(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("views create: %w: %s", err, out)
 	}
-	if err := e.readViews(ctx, s, d, records, viewFactor, "eight consumers", 0.8); err != nil {
-		return err
-	}
-	return e.readViews(ctx, s, d, records, 1, "one consumer", 0.5)
+	return measure(s, d, records)
 }
 
 // readViews has consumers read both topics in turns.
@@ -102,8 +138,7 @@ func (e *env) readViews(ctx context.Context, s *lab.Server, d *lab.Daemon, recor
 			return err
 		}
 		e.table.add(row{"  the topic read from Kafka, times", fetched.String(), "1", "", "<= 1.2", verdictIf(fetched.median() <= 1.2)})
-		const bound = 256 + 100
-		e.table.add(row{"  resident memory, MiB", fmt.Sprintf("%d (own %d)", all>>20, own>>20), "", "", fmt.Sprintf("<= %d", bound), verdictIf(all>>20 <= bound)})
+		e.table.add(row{"  resident memory, MiB", fmt.Sprintf("%d (own %d)", all>>20, own>>20), "", "", fmt.Sprintf("<= %d", viewMemory), verdictIf(all>>20 <= viewMemory)})
 	}
 	return nil
 }
