@@ -1,6 +1,7 @@
 """What the Python drivers share: the arguments they take and the lines they print."""
 
 import argparse
+import faulthandler
 import json
 import os
 import signal
@@ -23,6 +24,7 @@ class Stop:
 
     def _ask(self, *_):
         self.asked = True
+        faulthandler.dump_traceback_later(30)  # shows where a client hangs that does not close
 
     def __bool__(self):
         return self.asked
