@@ -76,7 +76,7 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 	meta := filepath.Join(dir, "meta")
 	text, err := os.ReadFile(meta)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(meta, bytes.Replace(text, []byte(`"format":1`), []byte(`"format":2`), 1), 0o600))
+	require.NoError(t, os.WriteFile(meta, bytes.Replace(text, []byte(`"format":2`), []byte(`"format":3`), 1), 0o600))
 	failsWith(t, serve(), "newer", dir)
 	require.NoError(t, os.WriteFile(meta, text, 0o600))
 
