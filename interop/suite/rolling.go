@@ -43,12 +43,7 @@ type Rolled struct {
 func (r *Rolled) Moved() int { return sum(r.Rebalances) + r.Steady.Joins }
 
 // Complained is how many lines the clients wrote.
-func (r *Rolled) Complained(clients []*Client) (n int) {
-	for _, c := range clients {
-		n += r.Complaints[c.Name]
-	}
-	return n
-}
+func (r *Rolled) Complained() int { return sum(r.Complaints) }
 
 func sum(m map[string]int) (n int) {
 	for _, v := range m {

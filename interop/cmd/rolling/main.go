@@ -92,8 +92,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 
 // rolled is a rolling restart of the daemons, and what it was for.
 type rolled struct {
-	what    string
-	clients []*suite.Client
+	what string
 	*suite.Rolled
 }
 
@@ -133,7 +132,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		if err = errors.Join(unconverted, err); err != nil {
 			return nil, fmt.Errorf("%s: %w", step.what, err)
 		}
-		all = append(all, rolled{step.what, clients, r})
+		all = append(all, rolled{step.what, r})
 	}
 	return all, nil
 }
@@ -142,7 +141,7 @@ func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Ro
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	columns := ours
 	if theirs != nil {
-		columns = append(slices.Clone(ours), rolled{"Kafka itself", clients, theirs})
+		columns = append(slices.Clone(ours), rolled{"Kafka itself", theirs})
 	}
 	for _, r := range columns {
 		fmt.Fprintf(w, "\t%s", r.what)
@@ -176,8 +175,8 @@ func checkTargets(ours []rolled, theirs *suite.Rolled, target time.Duration) err
 		if n := r.Moved(); n > 0 {
 			short = append(short, fmt.Sprintf("%s: %d rebalances", r.what, n))
 		}
-		if theirs != nil && r.Complained(r.clients) > theirs.Complained(r.clients) {
-			short = append(short, fmt.Sprintf("%s: %d lines of complaint, and %d when Kafka itself is restarted", r.what, r.Complained(r.clients), theirs.Complained(r.clients)))
+		if theirs != nil && r.Complained() > theirs.Complained() {
+			short = append(short, fmt.Sprintf("%s: %d lines of complaint, and %d when Kafka itself is restarted", r.what, r.Complained(), theirs.Complained()))
 		}
 		if p := r.Steady.Pause; target > 0 && p > target {
 			short = append(short, fmt.Sprintf("%s: no commit for %v, more than %v", r.what, p.Round(time.Millisecond), target))
