@@ -34,6 +34,9 @@ def main():
     if login := member.login():
         config.update(security_protocol="SASL_SSL", ssl_cafile=login.ca, sasl_mechanism="PLAIN",
                       sasl_plain_username=login.user, sasl_plain_password=login.password)
+        # On any broker, the heartbeat thread can take the answer to a login that the main thread is waiting for. The wait
+        # ends only at the request timeout, by default after five minutes. The timeout must exceed the session.
+        config["request_timeout_ms"] = member.session_ms(a) + 4000
     if a.instance:
         config["group_instance_id"] = a.instance
     consumer = kafka.KafkaConsumer(**config)
