@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -17,28 +19,37 @@ func needsAliases(software string) bool {
 	return true
 }
 
-// needsSpares tells whether a client may go on dialling the only broker that it knows, instead of its bootstrap servers.
-func needsSpares(software string) bool { return software == "apache-kafka-java" }
+// needsSpares tells whether a client is slow to leave the only broker that it knows. Java goes on dialling it instead of the bootstrap
+// servers; franz-go dials it between any two of them, and doubles its backoff each time. librdkafka bootstraps again at once.
+func needsSpares(software string) bool { return software == "apache-kafka-java" || software == "kgo" }
 
-// addSpares lists the spares. Java's admin client learns the brokers from responses without topics, and so never sees any.
+// addSpares lists the spares that are not listed as an alias already. The admin clients of Java and franz-go learn the brokers from
+// responses without topics, and so see none.
 func addSpares(table *kafka.Table, resp *kmsg.MetadataResponse) {
-	if len(resp.Topics) == 0 {
+	if len(resp.Topics) == 0 || len(resp.Brokers) == 0 {
 		return
 	}
+	rack := resp.Brokers[0].Rack // as an alias has it: franz-go drops its connections to a broker whose rack changes
 	for _, spare := range table.Spares() {
-		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: spare.ID, Host: spare.Host, Port: spare.Port})
+		if !slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == spare.ID }) {
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: spare.ID, Host: spare.Host, Port: spare.Port, Rack: rack})
+		}
 	}
 }
 
-// addAliases lists the aliases in a Metadata response, and names coordinators by their aliases in a FindCoordinator response.
+// addAliases puts the aliases and spares that the client needs into a Metadata or FindCoordinator response.
 func (u *upstream) addAliases(resp kmsg.Response) {
 	table := u.srv.dir.known.Table()
+	if u.aliases.Load() {
+		nameAliases(table, resp)
+	}
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok && u.spares.Load() {
 		addSpares(table, metadata)
 	}
-	if !u.aliases.Load() {
-		return
-	}
+}
+
+// nameAliases lists the aliases in a Metadata response, and names coordinators by their aliases in a FindCoordinator response.
+func nameAliases(table *kafka.Table, resp kmsg.Response) {
 	rename := func(id *int32, host *string, port *int32) bool {
 		alias, ok := table.Alias(*id)
 		if ok {

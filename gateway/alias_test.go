@@ -72,18 +72,24 @@ func dialAs(t *testing.T, s *stand, software string) *rawClient {
 	return c
 }
 
-func TestJavaLearnsOfOtherDaemonsBesideOneBroker(t *testing.T) {
+func TestClientsLearnOfOtherDaemonsBesideOneBroker(t *testing.T) {
 	s := newStand(t, 1, localFunc(echo), nil)
 	waitForVersions(t, s)
 	s.dir.Known().Advertise(kafka.Advertised{Serving: twoDaemons(s)})
 	listed := func(software string, topics ...string) []kmsg.MetadataResponseBroker {
 		return dialAs(t, s, software).ask(2, newMetadata(topics...)).(*kmsg.MetadataResponse).Brokers
 	}
-	brokers := listed("apache-kafka-java", "orders")
-	require.Len(t, brokers, 2)
-	require.Equal(t, "other.invalid", brokers[1].Host)
-	require.Len(t, listed("apache-kafka-java"), 1, "the admin client")
-	require.Len(t, listed("kgo", "orders"), 1)
+	for _, software := range []string{"apache-kafka-java", "kgo"} {
+		brokers := listed(software, "orders")
+		require.Len(t, brokers, 2, software)
+		require.Equal(t, "other.invalid", brokers[1].Host, software)
+		require.Len(t, listed(software), 1, "the admin client of %s", software)
+	}
+	require.Len(t, listed("librdkafka", "orders"), 1)
+
+	before := listed("kgo", "orders")
+	s.dir.Known().Advertise(kafka.Advertised{Serving: twoDaemons(s), Stale: func(int32) bool { return true }})
+	require.Equal(t, before, listed("kgo", "orders"), "a spare that is also the broker's alias is listed once")
 }
 
 func TestPollsAreShortWhileAClientSearches(t *testing.T) {
