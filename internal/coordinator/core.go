@@ -253,16 +253,23 @@ func (c *Core) Confirmed(err error) {
 // Apply applies a committed batch; took, if not nil, is told how long each own proposal was under way. An error means that
 // this node cannot go on: it would no longer agree with the others.
 func (c *Core) Apply(now time.Time, b *Batch, took func(time.Duration)) error {
-	for i, cmd := range b.Commands {
+	return c.applyPart(now, b, 0, len(b.Commands), took)
+}
+
+// applyPart applies the commands of a batch from one up to another. No other batch may be applied until this one is whole.
+func (c *Core) applyPart(now time.Time, b *Batch, from, to int, took func(time.Duration)) error {
+	for i := from; i < to; i++ {
 		var ref uint64
 		if b.Refs != nil {
 			ref = b.Refs[i]
 		}
-		if err := c.applyOne(now, b.Index, ref, cmd, took); err != nil {
+		if err := c.applyOne(now, b.Index, ref, b.Commands[i], took); err != nil {
 			return fmt.Errorf("entry %d, command %d: %w", b.Index, i, err)
 		}
 	}
-	c.index = b.Index
+	if to == len(b.Commands) {
+		c.index = b.Index
+	}
 	return nil
 }
 

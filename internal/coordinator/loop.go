@@ -185,10 +185,21 @@ func (l *Loop) round(batch []input, since time.Time) {
 	l.gauge(now)
 }
 
+// answerEvery is how many commands of a batch are applied before their answers go out. Other cores then write those answers while
+// the rest is applied.
+const answerEvery = 48
+
 func (l *Loop) apply(now time.Time, b *Batch) {
-	if err := l.core.Apply(now, b, l.cfg.Metrics.proposed); err != nil {
-		l.cfg.Fatal(err)
-		panic(err)
+	for from := 0; ; from += answerEvery {
+		to := min(from+answerEvery, len(b.Commands))
+		if err := l.core.applyPart(now, b, from, to, l.cfg.Metrics.proposed); err != nil {
+			l.cfg.Fatal(err)
+			panic(err)
+		}
+		if to == len(b.Commands) {
+			return
+		}
+		l.flush(now)
 	}
 }
 

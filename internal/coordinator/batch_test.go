@@ -1,0 +1,31 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEachCommandOfALongBatchIsAppliedOnceAndInOrder(t *testing.T) {
+	for _, size := range []int{answerEvery - 1, answerEvery, answerEvery + 1, 3 * answerEvery} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			w := newWorld(t).lead()
+			w.log.set(func() { w.log.manual = true })
+			var replies []reply
+			for offset := range int64(size) {
+				replies = append(replies, w.commit("g", "", -1, offset))
+			}
+			w.settle()
+			w.log.deliver(size)
+			for _, r := range replies {
+				require.Zero(t, commitCode(t, r))
+			}
+			w.log.set(func() { w.log.manual = false })
+			_, offset := fetched(t, w.fetch("g"))
+			require.EqualValues(t, size-1, offset)
+			index, _ := w.loop.Collect()
+			require.Equal(t, w.log.index, index)
+		})
+	}
+}
