@@ -43,7 +43,7 @@ type offsetCommit struct {
 	inRangeGroup bool
 	framed       bool         // some partition may have a frame
 	frames       FramedCommit // nil: they are in the unknown tags
-	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
+	reader       *rangeReader // has the memory of ev.Ranges or ev.Fine; nil: there are none
 
 	topic     [1]image.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
@@ -135,6 +135,9 @@ func (c *offsetCommit) Accept(a Answer) {
 	if !clean {
 		c.resolveSome(a.Topics, a.Absent)
 	}
+	if clean && c.frames != nil && c.inRangeGroup && a.Ends != nil && c.readFine(a.Ends) {
+		return
+	}
 	if c.framed {
 		c.readFrames()
 	}
@@ -159,11 +162,27 @@ func (c *offsetCommit) readFrames() {
 	}
 }
 
+// readFine reads the usual commit of a range member into ev.Fine, and says false for any other. The event has all partitions of the request.
+func (c *offsetCommit) readFine(findEnds func(group string, topics []image.OffsetTopic, offsets []int64)) bool {
+	r := rangeReaders.Get().(*rangeReader)
+	r.begin(true)
+	if !r.readFine(c.frames, c.ev.Topics, c.partitionCount()) {
+		r.end()
+		return false
+	}
+	findEnds(c.msg.Group, c.ev.Topics, r.ends)
+	for i, end := range r.ends {
+		r.fine[i].End = end
+	}
+	c.ev.Fine, c.reader = r.fine, r
+	return true
+}
+
 // release gives back what the answer has no need of. Nobody else has it either: the record that was made of it has been
 // applied, or is known by its bytes only.
 func (c *offsetCommit) release() {
 	if c.reader != nil {
-		c.ev.Ranges, c.ev.Room = nil, nil
+		c.ev.Ranges, c.ev.Room, c.ev.Fine = nil, nil, nil
 		c.reader.end()
 		c.reader = nil
 	}

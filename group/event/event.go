@@ -88,6 +88,10 @@ type Commit struct {
 	// Room is memory that the record of the commit may take, if it is enough; nil: there is none. The record has no need of it
 	// once the commit is answered.
 	Room []image.RangePartition
+	// Fine replaces Ranges, Ends and Room in the usual commit of a range member: each partition has a sound frame of the fine form,
+	// without loads or a release. These are the partitions as the record will have them, topics one after another, and the record
+	// needs them until the commit is answered.
+	Fine []image.RangePartition
 }
 
 // FetchGroup is one group of an OffsetFetch request.

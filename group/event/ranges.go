@@ -49,6 +49,15 @@ type PartitionRanges struct {
 	Loads    []keyrange.SlotLoad
 }
 
+// Expand turns Fine into Ranges and Ends, for code that knows the general form only.
+func (c *Commit) Expand() {
+	for i := range c.Fine {
+		c.Ranges = append(c.Ranges, PartitionRanges{Form: image.CommitFine, Entries: c.Fine[i].Entries})
+		c.Ends = append(c.Ends, c.Fine[i].End)
+	}
+	c.Fine = nil
+}
+
 // Ask asks for an offset of a partition at Kafka; the answer comes as [OffsetsListed].
 type Ask struct {
 	Group     string

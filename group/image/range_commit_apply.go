@@ -10,6 +10,9 @@ import (
 // applyRangeCommit raises the frontiers of a range group, and frees what is given back with it. What is refused is
 // refused alone.
 func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
+	if plant.UnappliedRanges {
+		return Outcome{}
+	}
 	im := st.groups[r.Group]
 	if !im.IsRange() {
 		return st.applyStrayCommit(im, r)
@@ -22,9 +25,15 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		id := st.PresentID(t.Name, t.ID)
+		var offsets *Offsets // of the topic, once a partition is taken
 		for j := range t.Partitions {
+			c := &t.Partitions[j]
 			out.at = at
-			if p := im.Ranges.findNear(&next, t.Name, id, t.Partitions[j].Partition); st.commitRanges(im, mb, p, &t.Partitions[j], r, &out) {
+			if p := im.Ranges.findNear(&next, t.Name, &id, c.Partition); commitRanges(im, mb, p, c, r.MaxSteps, &out) {
+				if offsets == nil {
+					offsets = st.offsetsOf(im, p.Topic, p.ID)
+				}
+				st.putLowWatermark(offsets, p, r.CommitTime, c.plainMetadata())
 				taken = true
 			}
 			at++
@@ -36,12 +45,21 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	return Outcome{Partitions: out.codes, Refused: out.ranges}
 }
 
-// commitRanges commits one partition, nil if it has no frontier, and tells whether any of it was taken.
-func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartition, r *RangeCommit, out *refusals) bool {
+// plainMetadata returns the metadata to be stored: only the plain form has any.
+func (c *RangePartition) plainMetadata() string {
+	if c.Form != CommitPlain {
+		return ""
+	}
+	return c.Metadata
+}
+
+// commitRanges commits one partition, nil if it has no frontier, and tells whether any of it was taken. If so, the caller stores
+// the low watermark.
+func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartition, maxSteps int, out *refusals) bool {
 	if p == nil {
 		p = &unopenedPartition
 	}
-	taken, metadata := false, ""
+	taken := false
 	switch c.Form {
 	case CommitFine:
 		for i := range c.Entries {
@@ -61,7 +79,6 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 		}
 	case CommitPlain:
 		code := p.commitPlain(mb, c)
-		metadata = c.Metadata
 		if taken = code == None; !taken {
 			out.partition(code)
 		}
@@ -70,13 +87,12 @@ func (st *State) commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *
 	}
 	if taken {
 		if plant.DroppedStep || plant.MergeHigher {
-			plantCap(&p.Frontier, r.MaxSteps)
+			plantCap(&p.Frontier, maxSteps)
 		}
 		if im.Staged != nil && mb.Plain { // raises of ranges need no order among themselves
 			overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
 		}
-		p.Frontier.Cap(r.MaxSteps)
-		st.storeLowWatermark(im, p, r.CommitTime, metadata)
+		p.Frontier.Cap(maxSteps)
 	}
 	return taken
 }
@@ -291,7 +307,7 @@ func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
-	rc, at, taken := RangeCommit{CommitTime: r.CommitTime, MaxSteps: maxClassicSteps}, 0, false
+	at, taken := 0, false
 	total := 0
 	for i := range r.Topics {
 		total += len(r.Topics[i].Partitions)
@@ -308,7 +324,10 @@ func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
 			}
 			out.at = at
 			at++
-			taken = st.commitRanges(im, mb, im.Ranges.Partition(t.Name, id, c.Partition), &c, &rc, &out) || taken
+			if p := im.Ranges.Partition(t.Name, id, c.Partition); commitRanges(im, mb, p, &c, maxClassicSteps, &out) {
+				st.storeLowWatermark(im, p, r.CommitTime, c.Metadata)
+				taken = true
+			}
 		}
 	}
 	if taken {

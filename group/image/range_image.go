@@ -36,13 +36,16 @@ func (s *Ranges) Partition(topic string, id TopicID, partition int32) *Partition
 }
 
 // findNear is Partition for callers that go through partitions in order. It tries the index *next first, and advances it.
-func (s *Ranges) findNear(next *int, topic string, id TopicID, partition int32) *PartitionImage {
-	i := *next
-	if i >= len(s.Partitions) || comparePartition(s.Partitions[i], topic, id, partition) != 0 {
-		var ok bool
-		if i, ok = s.search(topic, id, partition); !ok {
-			return nil
+func (s *Ranges) findNear(next *int, topic string, id *TopicID, partition int32) *PartitionImage {
+	if i := *next; i < len(s.Partitions) {
+		if p := s.Partitions[i]; p.Partition == partition && p.ID == *id && p.Topic == topic {
+			*next = i + 1
+			return p
 		}
+	}
+	i, ok := s.search(topic, *id, partition)
+	if !ok {
+		return nil
 	}
 	*next = i + 1
 	return s.Partitions[i]

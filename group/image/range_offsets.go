@@ -21,8 +21,20 @@ func (st *State) PresentID(topic string, id TopicID) TopicID {
 
 // storeLowWatermark puts the low watermark of a partition into the group's offsets.
 func (st *State) storeLowWatermark(im *Group, p *PartitionImage, now int64, metadata string) {
+	st.putLowWatermark(st.offsetsOf(im, p.Topic, p.ID), p, now, metadata)
+}
+
+// putLowWatermark is storeLowWatermark for a caller that has the offsets of the partition's topic.
+func (st *State) putLowWatermark(o *Offsets, p *PartitionImage, now int64, metadata string) {
 	low := p.Frontier.LowWatermark()
-	o := st.offsetsOf(im, p.Topic, p.ID)
+	if i := int(p.Partition); metadata == "" && uint(i) < uint(len(o.dense)) && o.dense[i].slot == plain { // the usual case
+		place := &o.dense[i]
+		if place.Offset != low.Offset {
+			p.LowSince = now
+		}
+		place.Offset, place.CommitTime, place.Epoch = low.Offset, now, low.LeaderEpoch
+		return
+	}
 	if before, ok := o.Get(p.Partition); !ok || before.Offset != low.Offset {
 		p.LowSince = now
 	}

@@ -2,6 +2,7 @@ package ranges
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -58,9 +59,24 @@ func (g *Group) released(o image.Outcome) {
 // rangeCommit makes the record of a commit. Partitions that are refused before have their code in codes, which is nil if
 // there are none.
 func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, codes []image.Code, releases bool) {
-	r = &image.RangeCommit{Group: g.Name, CommitTime: g.Wall, MaxSteps: max(1, g.Config.MaxSteps)}
+	both := new(struct { // one allocation for a commit of one topic
+		record image.RangeCommit
+		topic  [1]image.RangeTopic
+	})
+	r = &both.record
+	r.Group, r.CommitTime, r.MaxSteps, r.Topics = g.Name, g.Wall, max(1, g.Config.MaxSteps), slices.Grow(both.topic[:0], len(c.Topics))
 	// The member's own generation of now: what it may commit is a matter of leases.
 	r.Guard = image.Guard{Generation: mb.generation, MemberID: mb.ID, InstanceID: c.InstanceID}
+	if c.Fine != nil && !mb.plain && len(g.hot) == 0 {
+		rest := c.Fine
+		for i := range c.Topics {
+			if t, n := &c.Topics[i], len(c.Topics[i].Partitions); n > 0 {
+				r.Topics, rest = append(r.Topics, image.RangeTopic{Name: t.Name, ID: t.ID, Partitions: rest[:n:n]}), rest[n:]
+			}
+		}
+		return r, nil, false
+	}
+	c.Expand()
 	total := 0
 	for i := range c.Topics {
 		total += len(c.Topics[i].Partitions)
@@ -69,7 +85,6 @@ func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, 
 	if cap(partitions) < total {
 		partitions = make([]image.RangePartition, 0, total)
 	}
-	r.Topics = make([]image.RangeTopic, 0, len(c.Topics))
 	at, bad, why := 0, 0, ""
 	for i := range c.Topics {
 		t := &c.Topics[i]

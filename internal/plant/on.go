@@ -52,3 +52,6 @@ func init() {
 		panic(`plant: no fault is named "` + chosen + `"`)
 	}
 }
+
+// UnappliedRanges is described in off.go.
+var UnappliedRanges = named("unapplied_ranges")

@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // cluster is the model of the replicated log and its nodes. Two of them lead in turn, as nodes do that are elected; the
@@ -102,6 +103,9 @@ func (c *cluster) deliver(r *request) {
 			c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, code)})
 			return
 		}
+		if c.nextReq%2 == 0 {
+			condense(commit)
+		}
 	}
 	switch {
 	case c.stale != none && c.dice.chance(500):
@@ -144,6 +148,25 @@ func (c *cluster) complete(commit *event.Commit) image.Code {
 		}
 	}
 	return image.None
+}
+
+// condense gives a commit the form in which the codec passes the usual one on, if it is such a commit.
+func condense(commit *event.Commit) {
+	var fine []image.RangePartition
+	for _, t := range commit.Topics {
+		for _, p := range t.Partitions {
+			at := len(fine)
+			if at >= len(commit.Ranges) {
+				return
+			}
+			r := &commit.Ranges[at]
+			if r.Form != image.CommitFine || r.Bad != "" || r.Loads != nil || slices.ContainsFunc(r.Entries, func(e keyrange.CommitRange) bool { return e.Release }) {
+				return
+			}
+			fine = append(fine, image.RangePartition{Partition: p.Partition, Form: r.Form, Entries: r.Entries, End: commit.Ends[at]})
+		}
+	}
+	commit.Fine, commit.Ranges, commit.Ends = fine, nil, nil
 }
 
 // take does what a step of the leader asks for.

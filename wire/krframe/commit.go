@@ -108,18 +108,18 @@ func parseSlowly(r *reader, f *Commit) error {
 	return r.close(&f.Loads)
 }
 
-// fineHeader begins each commit in the fine form.
-var fineHeader = append(appendHeader(nil, KindCommit), formFine)
+// fineHeader is the first six bytes of each commit in the fine form.
+const fineHeader = uint64(Magic)<<32 | uint64(Version)<<24 | uint64(KindCommit)<<16 | uint64(keyrange.HashID)<<8 | formFine
 
 // parseFine reads what nearly all commits are: the fine form without a tagged field. It says false, and why is found out by
 // reading it field by field, if there is anything else about b.
 func parseFine(f *Commit, b []byte) bool {
-	head := len(fineHeader) + 2
+	const head = 6 + 2 // the header and the number of ranges
 	size := len(b) - head - 2
-	if size < 0 || string(b[:len(fineHeader)]) != string(fineHeader) || b[len(b)-1] != 0 || b[len(b)-2] != 0 {
+	if size < 0 || binary.BigEndian.Uint64(b)>>16 != fineHeader || b[len(b)-1] != 0 || b[len(b)-2] != 0 {
 		return false
 	}
-	n := int(binary.BigEndian.Uint16(b[len(fineHeader):]))
+	n := int(binary.BigEndian.Uint16(b[head-2:]))
 	if n > MaxRanges || size != n*commitSize {
 		return false
 	}
@@ -127,10 +127,11 @@ func parseFine(f *Commit, b []byte) bool {
 	if n > cap(ranges) || ranges == nil {
 		ranges = make([]keyrange.CommitRange, 0, n)
 	}
+	ranges = ranges[:n]
 	prev := int64(-1)
-	for b = b[head:]; len(b) > commitSize; b = b[commitSize:] {
-		e := b[:commitSize:commitSize]
-		lo, hi := binary.BigEndian.Uint32(e), binary.BigEndian.Uint32(e[4:])
+	for i := range ranges {
+		e := (*[commitSize]byte)(b[head+i*commitSize:])
+		lo, hi := binary.BigEndian.Uint32(e[:]), binary.BigEndian.Uint32(e[4:])
 		lease, flags := binary.BigEndian.Uint64(e[8:]), e[16]
 		epoch := int32(binary.BigEndian.Uint32(e[25:]))
 		if int64(lo) <= prev || lo > hi || lease == 0 || lease > uint64(keyrange.MaxLease) ||
@@ -138,10 +139,9 @@ func parseFine(f *Commit, b []byte) bool {
 			return false
 		}
 		prev = int64(hi)
-		ranges = append(ranges, keyrange.CommitRange{
-			Range: keyrange.Range{Lo: lo, Hi: hi}, Lease: keyrange.Lease(lease), Release: flags&flagRelease != 0, Reset: flags&flagReset != 0,
-			Position: keyrange.Position{Offset: int64(binary.BigEndian.Uint64(e[17:])), LeaderEpoch: epoch},
-		})
+		g := &ranges[i] // field by field: a literal would be built on the stack and copied
+		g.Range.Lo, g.Range.Hi, g.Lease, g.Release, g.Reset = lo, hi, keyrange.Lease(lease), flags&flagRelease != 0, flags&flagReset != 0
+		g.Position.Offset, g.Position.LeaderEpoch = int64(binary.BigEndian.Uint64(e[17:])), epoch
 	}
 	f.Ranges = ranges
 	return true

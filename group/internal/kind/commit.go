@@ -28,7 +28,7 @@ func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
 // flight; the guard of each is checked again when it is applied.
 func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
 	topics, codes := c.Topics, []image.Code(nil)
-	if c.Ranges != nil || r.anyTooLarge(topics) {
+	if c.Expand(); c.Ranges != nil || r.anyTooLarge(topics) {
 		if topics, codes = r.withoutRefused(c); len(topics) == 0 {
 			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
 			return
