@@ -11,6 +11,7 @@ func TestEachCommandOfALongBatchIsAppliedOnceAndInOrder(t *testing.T) {
 	for _, size := range []int{answerEvery - 1, answerEvery, answerEvery + 1, 3 * answerEvery} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			w := newWorld(t).lead()
+			require.Zero(t, commitCode(t, w.commit("g", "", -1, 0))) // the topic has its record before the batch
 			w.log.set(func() { w.log.manual = true })
 			var replies []reply
 			for offset := range int64(size) {
