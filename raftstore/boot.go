@@ -192,7 +192,7 @@ func (f *files) checkLog(cfg *Config, base, first, last uint64, fromCopy bool, p
 				ErrDamaged, f.dir, pos.index, l.Term, pos.term)
 		}
 	}
-	if last > 0 && last < base {
+	if last > 0 && last < base && !cfg.keepLog {
 		// The process ended between the installation of a snapshot and the removal of the log that it replaced.
 		if err := f.log.DeleteRange(first, last); err != nil {
 			return err

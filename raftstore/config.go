@@ -68,6 +68,7 @@ type Config struct {
 
 	wrapLog func(closableLog) closableLog // tests put a faulty disk here
 	cluster bool                          // of several nodes, although nobody is reached: Recover
+	keepLog bool                          // the files are only checked: a log that a snapshot has replaced is not removed
 }
 
 // Peer is an initial voter.

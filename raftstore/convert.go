@@ -30,7 +30,7 @@ func ConvertLog(dir, to string) (*Converted, error) {
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
-	cfg := &Config{NodeID: id.NodeID, Dir: dir, Logger: zap.NewNop(), cluster: true}
+	cfg := &Config{NodeID: id.NodeID, Dir: dir, Logger: zap.NewNop(), cluster: true, keepLog: true}
 	d, err := openDirectory(cfg)
 	if err != nil {
 		return nil, err

@@ -66,6 +66,22 @@ func TestConversionRefusesALogThatEndsBeforeTheState(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 }
 
+func TestConversionKeepsALogThatEndsBeforeTheSnapshot(t *testing.T) {
+	t.Parallel()
+	f := fill(t)
+	require.NoError(t, os.Remove(f.path("state.db")))
+	log, err := openBoltLog(f.path("log.db"))
+	require.NoError(t, err)
+	first, err := log.FirstIndex()
+	require.NoError(t, err)
+	require.NoError(t, log.DeleteRange(f.snapshot, f.last))
+	require.NoError(t, log.Close())
+	require.Less(t, first, f.snapshot)
+	done, err := ConvertLog(f.cfg.Dir, LogStoreSegments)
+	require.NoError(t, err)
+	require.Equal(t, f.snapshot-first, done.Entries, "only the node knows at its start whether such a log is damaged or replaced")
+}
+
 func TestClusterOfMixedLogStores(t *testing.T) {
 	t.Parallel()
 	stores := []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL}
