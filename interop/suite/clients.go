@@ -38,6 +38,9 @@ type Client struct {
 	// kafka-go fetches its offsets for a new generation first, and commits
 	// what it had read before under that generation afterwards.
 	Stale bool
+	// Replans is whether a static leader that restarts may ask for a rebalance: franz-go computes the assignment anew, and joins
+	// again if its own share differs.
+	Replans bool
 	// Committed is whether it leaves aborted records out unless it is told otherwise.
 	Committed bool
 	// Patterns is whether its driver takes a topic that begins with ^ for a pattern.
@@ -68,7 +71,7 @@ func Clients() []*Client {
 	streams := plain("kafka-streams-4.4", "", true)
 	streams.Leaves, streams.Even, streams.Counts = false, false, true
 	java, franz := plain("java-4.4", "", true), plain("franz-go", "", true)
-	java.Patterns, franz.Patterns = true, true
+	java.Patterns, franz.Patterns, franz.Replans = true, true, true
 	kcat := plain("kcat", "", true)
 	kcat.Patterns = true
 	kcat.kcat, kcat.Drops, kcat.Committed = true, 1, true
@@ -124,7 +127,10 @@ func Families() (out []*Client) {
 // Variants are further ways of using some of the clients, for the whole run.
 func Variants() []*Client {
 	variant := func(name, variant string) *Client {
-		return &Client{Name: name + "-" + variant, Variant: variant, Static: true, Leaves: true, Even: true, Committed: name == "confluent-kafka"}
+		return &Client{
+			Name: name + "-" + variant, Variant: variant, Static: true, Leaves: true, Even: true,
+			Committed: name == "confluent-kafka", Replans: name == "franz-go",
+		}
 	}
 	return []*Client{
 		variant("java-4.4", "cooperative"),

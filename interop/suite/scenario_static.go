@@ -24,6 +24,9 @@ func (s *scenario) playStatic(ctx context.Context) {
 		if time.Since(begin) >= (member.Args{Instance: name}).Session() {
 			return nil // It took so long that its session has ended, which disturbs the others.
 		}
+		if s.client.Replans && old == "B" {
+			return nil // B leads, so the client decides whether the others are disturbed.
+		}
 		entries, _ := s.journal.since(mark)
 		n := 0
 		for _, o := range others {
@@ -33,7 +36,7 @@ func (s *scenario) playStatic(ctx context.Context) {
 		return nil
 	}
 	ok := s.step(ctx, "join", func(ctx context.Context) error {
-		if err := s.start("A", "B", "C"); err != nil {
+		if err := s.startStatic(ctx); err != nil {
 			return err
 		}
 		if err := s.share(ctx, 0, "A", "B", "C"); err != nil {
@@ -46,4 +49,18 @@ func (s *scenario) playStatic(ctx context.Context) {
 		return restart(ctx, "B", "B2", func() error { s.kill("B"); return nil }, "A", "C2")
 	})
 	s.finish(ctx, ok, "A", "B2", "C2")
+}
+
+// startStatic starts A, B and C. The first to join leads the group, so B goes ahead where a leader's restart differs from another's.
+func (s *scenario) startStatic(ctx context.Context) error {
+	if !s.client.Replans {
+		return s.start("A", "B", "C")
+	}
+	if err := s.start("B"); err != nil {
+		return err
+	}
+	if err := s.share(ctx, 0, "B"); err != nil {
+		return err
+	}
+	return s.start("A", "C")
 }
