@@ -105,6 +105,8 @@ const run = async () => {
 const start = () =>
   run().catch(err => {
     console.error(err)
+    // After a crash the client's old connections may still be closing, which fails the new start.
+    if (err.retriable) return start()
     process.exit(1)
   })
 start()
