@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"errors"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"syscall"
@@ -17,7 +16,10 @@ import (
 // leader is over, instead of after one to three times that. Nothing is safe or unsafe by it: the others grant no vote, nor a
 // pre-vote, as long as they hear from the leader themselves.
 
-const probeTimeout = 200 * time.Millisecond
+const (
+	probeTimeout = 200 * time.Millisecond
+	maxTurn      = 250 * time.Millisecond // Raft's shutdown waits for a round of turns
+)
 
 // watchedLayer tells when connections of other nodes end.
 type watchedLayer struct {
@@ -127,18 +129,37 @@ func leaves(err error) []error {
 	return []error{err}
 }
 
+// turns returns how long this node lets the other survivors go first, and how long it takes until all have had their turn. They
+// stand for election in the order of their ids: at the same moment, each would vote for itself.
+func (s *Store) turns(gone uint64) (wait, round time.Duration) {
+	turn := min(s.cfg.HeartbeatTimeout/12, maxTurn)
+	round = turn
+	_, others := s.voters()
+	for _, id := range others {
+		if id == gone {
+			continue
+		}
+		if round += turn; id < s.cfg.NodeID {
+			wait += turn
+		}
+	}
+	return wait, round
+}
+
 // hurry shortens the time-outs until another node leads, or for a while.
 func (s *Store) hurry(gone uint64) {
 	lease := s.cfg.HeartbeatTimeout / 2
-	// The nodes do not do so at the same moment, or each would vote for itself.
-	wait := lease + rand.N(lease/2) - time.Since(s.raft.LastContact())
-	if !s.pause(max(0, wait)) {
+	wait, round := s.turns(gone)
+	// Counted from now, since the followers notice the death together but may have heard the leader at different times.
+	if !s.pause(lease + wait) {
 		return
 	}
 	if leader, _ := s.Leader(); leader != gone || time.Since(s.raft.LastContact()) < lease {
 		return
 	}
 	s.log.Info("the leader has gone, its port refuses connections: this node stands for election", zap.Uint64("leader", gone))
+	s.clusterTransport.askAgain.Store(int64(round))
+	defer s.clusterTransport.askAgain.Store(0)
 	s.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = lease, lease })
 	defer s.reload(func(c *raft.ReloadableConfig) {
 		c.HeartbeatTimeout, c.ElectionTimeout = s.cfg.HeartbeatTimeout, s.cfg.HeartbeatTimeout

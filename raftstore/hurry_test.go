@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -69,4 +70,45 @@ func (n *node) leads() bool {
 	n.m.mu.Lock()
 	defer n.m.mu.Unlock()
 	return n.m.leading != 0
+}
+
+// TestSurvivorWithMoreEntriesWinsAtOnce: the leader dies before its last entry has reached both followers. Whichever of the two has
+// the entry is elected without an election time-out. The follower that stands first is refused, as the other still has a leader then.
+func TestSurvivorWithMoreEntriesWinsAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, firstLags := range map[string]bool{"first lags": true, "second lags": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			core, seen := observer.New(zapcore.InfoLevel)
+			c := newCluster(t, func(c *Config) { c.Logger = zap.New(zapcore.NewTee(core, c.Logger.Core())) })
+			c.start(c.nodes...)
+			c.do("a=1")
+			c.converge()
+			dead, ahead, behind := c.split()
+			if firstLags {
+				ahead, behind = behind, ahead
+			}
+			dead.sendEntry(t, ahead)
+			seen.TakeAll()
+			require.NoError(t, dead.s.raft.Shutdown().Error())
+			require.NoError(t, dead.port.Close())
+			require.Less(t, behind.s.raft.LastIndex(), ahead.s.raft.LastIndex())
+			require.Eventually(t, func() bool { return ahead.s.raft.State() == raft.Leader }, patience, time.Millisecond)
+			require.Zero(t, seen.FilterMessageSnippet("Election timeout reached").Len())
+			c.kill(dead)
+		})
+	}
+}
+
+// sendEntry has an idle leader send one more entry to a single follower.
+func (n *node) sendEntry(t *testing.T, to *node) {
+	t.Helper()
+	transport, term, last := n.s.clusterTransport, n.s.raft.CurrentTerm(), n.s.raft.LastIndex()
+	req := raft.AppendEntriesRequest{
+		RPCHeader: transport.heartbeats.header, Term: term, PrevLogEntry: last, PrevLogTerm: term,
+		Entries: []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogNoop}},
+	}
+	var resp raft.AppendEntriesResponse
+	require.NoError(t, transport.NetworkTransport.AppendEntries(serverID(to.cfg.NodeID), "", &req, &resp))
+	require.True(t, resp.Success)
 }

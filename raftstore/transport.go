@@ -122,6 +122,7 @@ type clusterTransport struct {
 
 	transferTerm atomic.Uint64             // newest term in which this node stood for election because it was asked to lead
 	stood        atomic.Pointer[time.Time] // when this node last asked for a vote
+	askAgain     atomic.Int64              // while the leader is known to be dead: the time.Duration after which a refused pre-vote is repeated
 
 	confirmed func(id uint64, asked time.Time, term uint64) // a node has confirmed a leader's term when it was asked at that time
 
@@ -253,6 +254,16 @@ func (t *clusterTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 func (t *clusterTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if t.voteless.Load() {
 		return errVoteless
+	}
+	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	round := time.Duration(t.askAgain.Load())
+	if err != nil || resp.Granted || resp.Term > args.Term || round == 0 {
+		return err
+	}
+	// The first survivor to stand is refused, because the others still have a leader. If their logs are shorter, they are refused
+	// in their turn, and Raft would wait for an election time-out.
+	if time.Sleep(round); t.askAgain.Load() == 0 {
+		return nil
 	}
 	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
 }
