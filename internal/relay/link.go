@@ -37,6 +37,11 @@ type followerEnd struct {
 // declineTime is how long a resigned leader may take to decline its open requests.
 const declineTime = time.Second
 
+// lossDelay is how long the open requests of a broken link stay unanswered. The leader has probably died, and its connections to
+// clients close a little later than the link. A client that is refused sooner may send its lookup to the dead daemon, and librdkafka
+// then waits up to a second before the next one.
+const lossDelay = 100 * time.Millisecond
+
 var errReplaced = errors.New("there is a newer leader")
 
 // retire ends the link. A leader that has resigned gets time to report which requests had no effect; any other is cut off at
@@ -114,9 +119,12 @@ func (l *followerEnd) serve(over func()) error {
 	})
 	over()
 	l.mu.Lock()
-	open := l.open
+	open, broken := l.open, !l.retired && !l.resigned
 	l.open = nil
 	l.mu.Unlock()
+	if broken && len(open) > 0 {
+		time.Sleep(lossDelay)
+	}
 	for _, w := range open {
 		w.lose()
 	}
