@@ -112,9 +112,14 @@ func TestPollsAreShortWhileAClientSearches(t *testing.T) {
 	c.ask(2, newMetadata())
 	asked := wait(11)
 	s.dir.Known().Advertise(kafka.Advertised{Stale: func(int32) bool { return true }})
+	require.Less(t, wait(11), asked, "a lookup may follow on any connection")
+	require.Eventually(t, func() bool { return wait(11) == asked }, patience, 100*time.Millisecond)
+	s.dir.Known().Advertise(kafka.Advertised{Stale: func(int32) bool { return true }})
+	require.Equal(t, asked, wait(11), "the alias is no news")
 	for _, version := range []int16{11, 15} {
 		c.ask(2, newMetadata())
 		require.Less(t, wait(version), asked)
 	}
-	require.Eventually(t, func() bool { return wait(11) == asked }, patience, 100*time.Millisecond)
+	c = dialAs(t, s, "kgo")
+	require.Equal(t, asked, wait(11), "franz-go's lookups do not wait behind its fetches")
 }

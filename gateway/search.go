@@ -24,6 +24,19 @@ func (u *upstream) beginSearch() {
 	}
 }
 
+// expectSearch begins a search at the first Fetch after a daemon's death: the lookup may come on any connection, and too late to
+// shorten the poll before it. franz-go, the one client with aliases and spares, has other connections for its lookups.
+func (u *upstream) expectSearch() {
+	table := u.srv.dir.known.Table()
+	if table == u.polled || !u.aliases.Load() || u.spares.Load() {
+		return
+	}
+	if table.AnyAlias() && (u.polled == nil || !u.polled.AnyAlias()) {
+		u.searching = time.Now()
+	}
+	u.polled = table
+}
+
 // shortens tells whether a request is a Fetch of a searching client.
 func (u *upstream) shortens(h wire.Header) bool {
 	return h.Key == keyFetch && !u.searching.IsZero()

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -63,10 +64,11 @@ type upstream struct {
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
-	marker    feed.Marker // what the client takes at the end of a view's partition
-	aliases   atomic.Bool // see needsAliases
-	spares    atomic.Bool // see needsSpares
-	searching time.Time   // see beginSearch; zero: the client is not searching
+	marker    feed.Marker  // what the client takes at the end of a view's partition
+	aliases   atomic.Bool  // see needsAliases
+	spares    atomic.Bool  // see needsSpares
+	searching time.Time    // see beginSearch; zero: the client is not searching
+	polled    *kafka.Table // at the last Fetch; see expectSearch
 
 	retriesDeletion bool // see the function of that name
 
@@ -99,6 +101,8 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	}
 	if apiOf(h.Key).directs {
 		u.beginSearch()
+	} else if h.Key == keyFetch {
+		u.expectSearch()
 	}
 	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
