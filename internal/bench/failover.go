@@ -19,9 +19,11 @@ const (
 	failoverTopic   = "failover"
 	failoverPace    = 100 * time.Millisecond
 	failoverKills   = 3
-	failoverCalm    = 3 * time.Second // before each kill: the restarted daemon gets its broker ids back
 	failoverTimeout = 2 * time.Minute
 	failoverTarget  = 1.0 // seconds
+	// failoverCalm is the age of the clients at a kill. franz-go does not ask for Metadata within 5 s of its last request, and
+	// librdkafka doubles its backoff for a connection that is younger than 10 s.
+	failoverCalm = 11 * time.Second
 )
 
 // failover measures how long real client libraries cannot commit after a kill, beside one broker and beside three.
@@ -88,49 +90,54 @@ func failoverBeside(ctx context.Context, e *env, brokers int, libs []library) er
 	})
 }
 
-// killDaemons starts three daemons and repeatedly kills the one that is advertised for a broker, after making it the leader:
-// clients lose their connections and wait for an election.
+// killDaemons measures several kills. Each has daemons and consumers of its own, since those that have seen a daemon die use
+// aliases, and so keep their coordinators away from the next victim.
 func killDaemons(ctx context.Context, e *env, kafka string, broker int, lib library) (took spread, err error) {
+	for range e.rounds(failoverKills) {
+		pause, err := killDaemon(ctx, e, kafka, broker, lib)
+		if err != nil {
+			return nil, err
+		}
+		took = append(took, pause.Seconds())
+		e.say("%s: every group commits again after %v", lib.name, pause.Round(time.Millisecond))
+	}
+	return took, nil
+}
+
+// killDaemon starts three daemons and kills the one that is advertised for a broker, after making it the leader: clients lose
+// their connections and wait for an election. It returns the longest pause in the commits of a group.
+func killDaemon(ctx context.Context, e *env, kafka string, broker int, lib library) (pause time.Duration, err error) {
 	dir, err := os.MkdirTemp(e.dir, "failover-")
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	args := []string{lab.NoInitialDelay, "--advertise-return-delay=1s", "--log-level=warn"}
 	daemons, err := lab.Start(ctx, lab.Options{Bin: e.bin, Dir: dir, Kafka: kafka, FirstBroker: broker, Args: args})
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	defer daemons.Close()
 	err = withConsumers(ctx, daemons.Bootstrap(), []library{lib}, func(ctx context.Context, seen []*recovery) error {
-		for range e.rounds(failoverKills) {
-			lab.Pause(ctx, failoverCalm)
-			victim, err := daemons.Advertised(ctx, int32(broker))
-			if err != nil {
-				return err
-			}
-			if err := daemons.Transfer(ctx, victim); err != nil {
-				return err
-			}
-			seen[0].mark()
-			if _, err := seen[0].wait(ctx); err != nil {
-				return err
-			}
-			at := time.Now()
-			victim.Kill()
-			seen[0].mark()
-			last, err := seen[0].wait(ctx)
-			if err != nil {
-				return err
-			}
-			took = append(took, last.Sub(at).Seconds())
-			e.say("%s: node %d killed; every group commits again after %v", lib.name, victim.ID, last.Sub(at).Round(time.Millisecond))
-			if err := victim.Start(ctx); err != nil {
-				return err
-			}
+		lab.Pause(ctx, failoverCalm)
+		victim, err := daemons.Advertised(ctx, int32(broker))
+		if err != nil {
+			return err
 		}
-		return nil
+		if err := daemons.Transfer(ctx, victim); err != nil {
+			return err
+		}
+		seen[0].mark()
+		if _, err := seen[0].wait(ctx); err != nil {
+			return err
+		}
+		at := time.Now()
+		victim.Kill()
+		seen[0].mark()
+		last, err := seen[0].wait(ctx)
+		pause = last.Sub(at)
+		return err
 	})
-	return took, err
+	return pause, err
 }
 
 // withConsumers calls measure once all groups of the libraries commit, and stops the consumers afterwards.
