@@ -59,7 +59,11 @@ func (g *awakeGroup) outdated() bool { return g.id != kindOf(g.Image) }
 // enter returns a group that is about to take an event, as the kind that its image has; nil if the group is asleep or missing.
 // The image may have changed its kind at any time: a record that was reported as failed can still be committed.
 func (m *Machine) enter(name string) *awakeGroup {
-	g := m.awake[name]
+	g := m.entered
+	if g == nil || g.Name != name {
+		g = m.awake[name]
+		m.entered = g
+	}
 	if g != nil && g.outdated() {
 		return m.become(g)
 	}
@@ -157,7 +161,7 @@ func (m *Machine) sleepIfIdle(g *awakeGroup) {
 		return
 	}
 	g.Kind.Retire()
-	g.Kind = nil
+	g.Kind, m.entered = nil, nil
 	delete(m.awake, g.Name)
 	last := len(m.order) - 1
 	m.order[last].place = g.place

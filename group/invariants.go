@@ -40,6 +40,9 @@ func (m *Machine) Check() error {
 	}
 	flights := make(map[*kind.Group]int)
 	m.reign.Flights.Each(func(f *kind.Flight) { flights[f.Group]++ })
+	if g := m.entered; g != nil && m.awake[g.Name] != g {
+		return fmt.Errorf("I5: group %s was entered last, but is not awake", g.Name)
+	}
 	if len(m.order) != len(m.awake) {
 		return fmt.Errorf("I5: %d groups awake in order, %d by name", len(m.order), len(m.awake))
 	}

@@ -16,6 +16,7 @@ type Machine struct {
 	epoch   time.Time // when the reign began
 	awake   map[string]*awakeGroup
 	order   []*awakeGroup // so that they can be walked without the order of a map
+	entered *awakeGroup   // the awake group of the last event, or nil: pipelined commits and rebalances come in runs
 	image   *image.State
 	reign   kind.Reign
 
@@ -166,7 +167,7 @@ func (m *Machine) resign() {
 	clear(m.awake)
 	clear(m.upserting)
 	m.reign.Timers.Reset()
-	m.order, m.sweeps, m.leading, m.reign.Parked = nil, nil, false, 0
+	m.order, m.entered, m.sweeps, m.leading, m.reign.Parked = nil, nil, nil, false, 0
 }
 
 // tick lets the deadlines that have come take effect, in their order. Deadlines that these arm for the same instant wait for

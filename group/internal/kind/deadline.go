@@ -56,13 +56,9 @@ type Deadlines struct {
 	seq  uint64
 }
 
-func (h *Deadlines) less(i, j int) bool {
-	a, b := h.heap[i], h.heap[j]
-	if a.at != b.at {
-		return a.at < b.at
-	}
-	return a.seq < b.seq
-}
+func (d *Deadline) before(o *Deadline) bool { return d.at < o.at || d.at == o.at && d.seq < o.seq }
+
+func (h *Deadlines) less(i, j int) bool { return h.heap[i].before(h.heap[j]) }
 
 func (h *Deadlines) swap(i, j int) {
 	h.heap[i], h.heap[j] = h.heap[j], h.heap[i]
@@ -80,21 +76,21 @@ func (h *Deadlines) up(i int) {
 	}
 }
 
+// down is on the path of each heartbeat, and so moves the deadline once instead of swapping it at each level.
 func (h *Deadlines) down(i int) {
-	for {
-		child := 2*i + 1
-		if child >= len(h.heap) {
-			return
+	heap, d := h.heap, h.heap[i]
+	for child := 2*i + 1; child < len(heap); child = 2*i + 1 {
+		first := heap[child]
+		if right := child + 1; right < len(heap) && heap[right].before(first) {
+			child, first = right, heap[right]
 		}
-		if right := child + 1; right < len(h.heap) && h.less(right, child) {
-			child = right
+		if !first.before(d) {
+			break
 		}
-		if !h.less(child, i) {
-			return
-		}
-		h.swap(i, child)
+		heap[i], first.pos = first, i+1
 		i = child
 	}
+	heap[i], d.pos = d, i+1
 }
 
 // Arm sets when d takes effect, whether it was armed or not.
