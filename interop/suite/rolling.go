@@ -116,6 +116,10 @@ func RunRolling(ctx context.Context, target Rollable, clients []*Client, dir str
 	r.Steady = steady.Tally()
 	for i, s := range crowds {
 		name := s.client.Name
+		if ended := s.alive(); ended != nil { // the waits below would last until their timeouts
+			err = errors.Join(err, fmt.Errorf("%s: %w", name, ended))
+			continue
+		}
 		err = errors.Join(err, within(ctx, func(ctx context.Context) error { return s.share(ctx, s.journal.mark(), "A", "B") }))
 		entries, _ := s.journal.since(marks[i])
 		if s.client.Consumer() {
