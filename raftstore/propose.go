@@ -59,7 +59,8 @@ type proposer struct {
 	queued   int      // bytes of commands in queue
 	inFlight []*batch
 	sequence uint64
-	scratch  struct { // the next batch grows here, and leaves with copies of the right size
+	gather   gathering // of a lone voter only
+	scratch  struct {  // the next batch grows here, and leaves with copies of the right size
 		buf  []byte
 		refs []Ref
 	}
@@ -114,7 +115,9 @@ func (p *proposer) propose(ref Ref, cmd []byte) error {
 	b.refs = append(b.refs, ref)
 	b.payload += len(cmd)
 	p.queued += len(cmd)
-	p.signal()
+	if n := len(b.refs); n == 1 || n >= p.gather.want {
+		p.signal()
+	}
 	return nil
 }
 
@@ -129,21 +132,28 @@ func (p *proposer) signal() {
 	}
 }
 
-// next takes the oldest batch if one may leave.
-func (p *proposer) next() *batch {
+// next takes the oldest batch if one may leave. If the batch is still gathering, next sets the timer to the end of that.
+func (p *proposer) next(gathered *time.Timer) *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.queue) == 0 || len(p.inFlight) >= p.slots {
 		return nil
 	}
-	b := p.queue[0]
-	p.queue[0] = nil
+	b, now := p.queue[0], time.Now()
+	if len(p.queue) == 1 {
+		if wait := p.gather.wait(now, len(b.refs)); wait > 0 {
+			gathered.Reset(wait)
+			return nil
+		}
+	}
+	gathered.Stop()
+	p.gather.want, p.queue[0] = 0, nil
 	if p.queue = p.queue[1:]; len(p.queue) == 0 {
 		p.queue = nil
 	}
 	p.queued -= b.payload
 	p.sequence++
-	b.sequence, b.term, b.sent = p.sequence, p.term, time.Now()
+	b.sequence, b.term, b.sent = p.sequence, p.term, now
 	if cap(b.buf) <= maxKeptBuffer {
 		p.scratch.buf, p.scratch.refs = b.buf[:0], b.refs[:0]
 		b.buf, b.refs = slices.Clone(b.buf), slices.Clone(b.refs)
@@ -157,16 +167,19 @@ func (p *proposer) next() *batch {
 // send hands batches to Raft until stop.
 func (p *proposer) send() {
 	defer close(p.waiting)
+	gathered := time.NewTimer(0)
+	defer gathered.Stop()
 	for {
 		select {
 		case <-p.stop:
 			return
 		case <-p.wake:
+		case <-gathered.C:
 		}
 		// Whoever was answered together with the one that woke us is runnable now and about to propose again: with 16 callers
 		// letting them go first makes it 13 commands a sync instead of 8. When nobody is runnable this costs nothing.
 		runtime.Gosched()
-		for b := p.next(); b != nil; b = p.next() {
+		for b := p.next(gathered); b != nil; b = p.next(gathered) {
 			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sent.UnixMilli())
 			if p.observer != nil {
 				p.observer.Proposed(len(b.refs), len(b.buf))
@@ -221,6 +234,13 @@ func classify(err error) (unknown bool, _ error) {
 func (p *proposer) applied(sequence uint64) []Ref {
 	p.mu.Lock()
 	b, abandoned := p.remove(sequence)
+	if b != nil && p.slots == maxInFlightLone {
+		queued, now := 0, time.Now()
+		if len(p.queue) > 0 {
+			queued = len(p.queue[0].refs)
+		}
+		p.gather.committed(now, now.Sub(b.sent), len(b.refs), queued)
+	}
 	p.mu.Unlock()
 	if b == nil {
 		return nil
