@@ -120,6 +120,7 @@ func TestPollsAreShortWhileAClientSearches(t *testing.T) {
 		c.ask(2, newMetadata())
 		require.Less(t, wait(version), asked)
 	}
+	require.Eventually(t, func() bool { return wait(11) == asked }, patience, 100*time.Millisecond, "a search ends")
 	c = dialAs(t, s, "kgo")
 	require.Equal(t, asked, wait(11), "franz-go's lookups do not wait behind its fetches")
 }

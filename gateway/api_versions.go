@@ -181,6 +181,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	u.retriesDeletion = retriesDeletion(req.ClientSoftwareName)
 	u.spares.Store(needsSpares(req.ClientSoftwareName))
 	u.aliases.Store(needsAliases(req.ClientSoftwareName))
+	u.search.anywhere = searchesAnywhere(req.ClientSoftwareName)
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}

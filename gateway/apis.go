@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	keyProduce       = int16(kmsg.Produce)
-	keyFetch         = int16(kmsg.Fetch)
-	keyMetadata      = int16(kmsg.Metadata)
-	keyAPIVersions   = int16(kmsg.ApiVersions)
-	keySASLHandshake = int16(kmsg.SASLHandshake)
+	keyProduce         = int16(kmsg.Produce)
+	keyFetch           = int16(kmsg.Fetch)
+	keyMetadata        = int16(kmsg.Metadata)
+	keyFindCoordinator = int16(kmsg.FindCoordinator)
+	keyAPIVersions     = int16(kmsg.ApiVersions)
+	keySASLHandshake   = int16(kmsg.SASLHandshake)
 )
 
 // api is what the gateway does with one API key. The functions are in the key's file, api_<name>.go.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/binary"
+	"net"
 	"time"
 
 	"github.com/coordinatord/coordinatord/wire"
@@ -15,37 +16,63 @@ const (
 	searchFetchWait = 40          // ms
 )
 
-// beginSearch prepares for a request by which a client may be searching for the successor of a dead daemon.
+// search is what one connection knows of its client's search for the successor of a dead daemon.
+type search struct {
+	anywhere bool      // see searchesAnywhere
+	since    time.Time // zero: the client is not searching
+	sawAlias bool      // there was an alias at the last Fetch
+	socket   net.Conn  // the client's, below TLS; nil once expectLookups has dealt with it
+}
+
+// searchesAnywhere tells by a client's software name whether its lookups may come on any connection but the coordinator's, as
+// librdkafka's do. franz-go has connections of their own for them.
+func searchesAnywhere(software string) bool { return needsAliases(software) && software != "kgo" }
+
+// beginSearch prepares for a request by which a client may be searching.
 func (u *upstream) beginSearch() {
 	known := u.srv.dir.known
 	known.CheckAdvertised()
 	if u.aliases.Load() && known.Table().AnyAlias() {
-		u.searching = time.Now()
+		u.search.since = time.Now()
 	}
 }
 
-// expectSearch begins a search at the first Fetch after a daemon's death: the lookup may come on any connection, and too late to
-// shorten the poll before it. franz-go, the one client with aliases and spares, has other connections for its lookups.
+// expectSearch begins a search at the first Fetch after a daemon's death, since the lookup would come too late to shorten the poll
+// before it.
 func (u *upstream) expectSearch() {
-	table := u.srv.dir.known.Table()
-	if table == u.polled || !u.aliases.Load() || u.spares.Load() {
+	if !u.search.anywhere {
 		return
 	}
-	if table.AnyAlias() && (u.polled == nil || !u.polled.AnyAlias()) {
-		u.searching = time.Now()
+	alias := u.srv.dir.known.Table().AnyAlias()
+	if alias && !u.search.sawAlias {
+		u.search.since = time.Now()
 	}
-	u.polled = table
+	u.search.sawAlias = alias
+}
+
+// expectLookups has the connection closed before the coordinator's if the daemon dies. A client that loses its coordinator first may
+// send its lookup here, and librdkafka waits 0.5 to 1.5 s after a lookup that is lost.
+func (u *upstream) expectLookups() {
+	if !u.search.anywhere || u.search.socket == nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.closed {
+		u.unpin = closeFirst(u.search.socket)
+	}
+	u.search.socket = nil
 }
 
 // shortens tells whether a request is a Fetch of a searching client.
 func (u *upstream) shortens(h wire.Header) bool {
-	return h.Key == keyFetch && !u.searching.IsZero()
+	return h.Key == keyFetch && !u.search.since.IsZero()
 }
 
 // shortenFetch lowers max_wait_ms in the body of a Fetch request, in place. The first Fetch after searchTime is the last.
 func (u *upstream) shortenFetch(version int16, body []byte) {
-	if time.Since(u.searching) > searchTime {
-		u.searching = time.Time{}
+	if time.Since(u.search.since) > searchTime {
+		u.search.since = time.Time{}
 	}
 	at := 0
 	if version < 15 {

@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -64,11 +63,10 @@ type upstream struct {
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
-	marker    feed.Marker  // what the client takes at the end of a view's partition
-	aliases   atomic.Bool  // see needsAliases
-	spares    atomic.Bool  // see needsSpares
-	searching time.Time    // see beginSearch; zero: the client is not searching
-	polled    *kafka.Table // at the last Fetch; see expectSearch
+	marker  feed.Marker // what the client takes at the end of a view's partition
+	aliases atomic.Bool // see needsAliases
+	spares  atomic.Bool // see needsSpares
+	search  search
 
 	retriesDeletion bool // see the function of that name
 
@@ -78,6 +76,7 @@ type upstream struct {
 	mu     sync.Mutex
 	cancel context.CancelFunc // of a dial that goes on
 	closed bool
+	unpin  func() // of closeFirst; nil: there is no duplicate
 }
 
 func newUpstream(srv *Server, broker int32) *upstream {
@@ -103,6 +102,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		u.beginSearch()
 	} else if h.Key == keyFetch {
 		u.expectSearch()
+	}
+	if h.Key == keyFetch || h.Key == keyFindCoordinator {
+		u.expectLookups()
 	}
 	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
@@ -195,6 +197,10 @@ func (u *upstream) Close() {
 	}
 	if u.nc != nil {
 		_ = u.nc.Close() // there is nobody to tell
+	}
+	if u.unpin != nil {
+		u.unpin()
+		u.unpin = nil
 	}
 	u.settled.Broadcast()
 }
