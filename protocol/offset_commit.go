@@ -43,7 +43,7 @@ type offsetCommit struct {
 	inRangeGroup bool
 	framed       bool         // some partition may have a frame
 	frames       FramedCommit // nil: they are in the unknown tags
-	reader       *rangeReader // has the memory of ev.Ranges or ev.Fine; nil: there are none
+	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
 
 	topic     [1]image.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
@@ -122,6 +122,9 @@ func (c *offsetCommit) Accept(a Answer) {
 		c.ev.Topics = make([]image.OffsetTopic, 0, len(c.msg.Topics))
 		c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(c.msg.Topics))
 	}
+	if c.acceptCompact(a) {
+		return
+	}
 	clean := true
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
@@ -134,9 +137,6 @@ func (c *offsetCommit) Accept(a Answer) {
 	}
 	if !clean {
 		c.resolveSome(a.Topics, a.Absent)
-	}
-	if clean && c.frames != nil && c.inRangeGroup && a.Ends != nil && c.readFine(a.Ends) {
-		return
 	}
 	if c.framed {
 		c.readFrames()
@@ -162,27 +162,11 @@ func (c *offsetCommit) readFrames() {
 	}
 }
 
-// readFine reads the usual commit of a range member into ev.Fine, and says false for any other. The event has all partitions of the request.
-func (c *offsetCommit) readFine(findEnds func(group string, topics []image.OffsetTopic, offsets []int64)) bool {
-	r := rangeReaders.Get().(*rangeReader)
-	r.begin(true)
-	if !r.readFine(c.frames, c.ev.Topics, c.partitionCount()) {
-		r.end()
-		return false
-	}
-	findEnds(c.msg.Group, c.ev.Topics, r.ends)
-	for i, end := range r.ends {
-		r.fine[i].End = end
-	}
-	c.ev.Fine, c.reader = r.fine, r
-	return true
-}
-
 // release gives back what the answer has no need of. Nobody else has it either: the record that was made of it has been
 // applied, or is known by its bytes only.
 func (c *offsetCommit) release() {
 	if c.reader != nil {
-		c.ev.Ranges, c.ev.Room, c.ev.Fine = nil, nil, nil
+		c.ev.Ranges, c.ev.Room = nil, nil
 		c.reader.end()
 		c.reader = nil
 	}
@@ -243,17 +227,22 @@ func (c *offsetCommit) addTopic(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
 	if len(t.Partitions) == 0 {
 		return
 	}
-	answers := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-	c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
-	for i := range t.Partitions {
-		answers[i].Partition = t.Partitions[i].Partition
-	}
+	c.layOut(t)
 	ps := make([]image.OffsetPartition, len(t.Partitions))
 	for i := range t.Partitions {
 		ps[i] = offsetPartition(&t.Partitions[i])
 		c.framed = c.framed || mayHaveFrame(&t.Partitions[i])
 	}
 	c.ev.Topics = append(c.ev.Topics, image.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: ps})
+}
+
+// layOut adds a topic to the response, without errors.
+func (c *offsetCommit) layOut(t *kmsg.OffsetCommitRequestTopic) {
+	answers := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+	c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
+	for i := range t.Partitions {
+		answers[i].Partition = t.Partitions[i].Partition
+	}
 }
 
 func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) image.OffsetPartition {
@@ -267,7 +256,7 @@ func offsetPartition(p *kmsg.OffsetCommitRequestTopicPartition) image.OffsetPart
 
 // Event implements [Request]. There is none when no partition exists: the group is then not asked at all.
 func (c *offsetCommit) Event(id event.ReqID) event.Event {
-	if len(c.ev.Topics) == 0 {
+	if len(c.ev.Topics) == 0 && c.ev.Compact == nil {
 		return nil
 	}
 	c.ev.Req = id

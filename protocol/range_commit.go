@@ -38,8 +38,6 @@ type rangeReader struct {
 	ranges  []event.PartitionRanges
 	entries []keyrange.CommitRange // of all partitions, as far as one piece of memory goes
 	room    []image.RangePartition
-	fine    []image.RangePartition // readFine sets only the fields of the fine form, so no other form may use this memory
-	ends    []int64                // parallel to fine
 	found   bool
 	total   int  // ranges of all partitions, those that are refused too
 	alien   bool // ranges or room may point to memory of others
@@ -66,7 +64,7 @@ func (r *rangeReader) lend() []image.RangePartition {
 
 // end gives the reader back; what it has read must not be used any more.
 func (r *rangeReader) end() {
-	if cap(r.entries) > maxKeptEntries || cap(r.ranges) > maxKeptEntries || cap(r.fine) > maxKeptEntries {
+	if cap(r.entries) > maxKeptEntries || cap(r.ranges) > maxKeptEntries {
 		return
 	}
 	if r.alien {
@@ -116,48 +114,6 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 	if len(f.Loads) > 0 {
 		out.Loads = slices.Clone(f.Loads)
 	}
-}
-
-// readFine reads the frames of n partitions into r.fine, and their highest offsets into r.ends. It says false if they are not
-// what [event.Commit.Fine] is for; read then finds out why.
-func (r *rangeReader) readFine(frames FramedCommit, topics []image.OffsetTopic, n int) bool {
-	if n == 0 || n > maxKeptEntries {
-		return false
-	}
-	r.fine, r.ends = slices.Grow(r.fine[:0], n)[:n], slices.Grow(r.ends[:0], n)[:n]
-	var f krframe.Commit
-	entries, at := slices.Grow(r.entries[:0], n), 0
-	for i := range topics {
-		for j := range topics[i].Partitions {
-			from := len(entries)
-			f.Ranges = entries[from:] // the frame is parsed in place if there is room
-			frame := frames.Frame(at)
-			if frame == nil || krframe.ParseCommitInto(&f, frame) != nil || f.Coarse != nil || f.Loads != nil {
-				return false
-			}
-			switch to := from + len(f.Ranges); {
-			case to > krframe.MaxCommitRanges:
-				return false
-			case to <= cap(entries):
-				entries = entries[:to]
-			default:
-				entries = append(entries, f.Ranges...)
-			}
-			highest := int64(-1)
-			for k := range f.Ranges {
-				if f.Ranges[k].Release {
-					return false
-				}
-				highest = max(highest, f.Ranges[k].Position.Offset)
-			}
-			p := &r.fine[at]
-			p.Partition, p.Form, p.Entries = topics[i].Partitions[j].Partition, image.CommitFine, slices.Clip(entries[from:])
-			r.ends[at] = highest
-			at++
-		}
-	}
-	r.entries = entries
-	return true
 }
 
 // reach is the highest offset that a partition of a commit names.

@@ -14,6 +14,7 @@ func (g *Group) Commit(c *event.Commit) {
 		g.CommitWithoutMembers(g.Image, c)
 		return
 	}
+	c.Expand()
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
 	code := g.Image.GuardConsumer(&guard, c.Topics)
 	if code != image.UnknownMemberID && c.Version < 9 && !g.Image.Consumer(c.MemberID).Classic() {

@@ -69,7 +69,8 @@ type Leave struct {
 	Members []LeaveMember
 }
 
-// Commit is an OffsetCommit request (key 8), v2 and later, reduced to the partitions that exist. It has at least one.
+// Commit is an OffsetCommit request (key 8), v2 and later, reduced to the partitions that exist. It has at least one,
+// in Topics or in Compact.
 type Commit struct {
 	Req        ReqID
 	Version    int16
@@ -88,9 +89,13 @@ type Commit struct {
 	// Room is memory that the record of the commit may take, if it is enough; nil: there is none. The record has no need of it
 	// once the commit is answered.
 	Room []image.RangePartition
-	// Fine replaces Ranges, Ends and Room in the usual commit of a range member: each partition has a sound frame of the fine form,
-	// without loads or a release. These are the partitions as the record will have them, topics one after another, and the record
-	// needs them until the commit is answered.
+	// Compact replaces Topics, Ranges, Ends and Room in the usual commit of a range member: each partition has no metadata, and a
+	// sound frame of the fine form with ranges, but without loads or a release. These are the topics as the record will have them,
+	// with [image.RangeTopic.Compact].
+	Compact []image.RangeTopic
+	// Fine replaces Ranges, Ends and Room by partitions of the fine form, topics one after another.
+	//
+	// Deprecated: Use Compact, which is faster.
 	Fine []image.RangePartition
 }
 

@@ -49,13 +49,26 @@ type PartitionRanges struct {
 	Loads    []keyrange.SlotLoad
 }
 
-// Expand turns Fine into Ranges and Ends, for code that knows the general form only.
+// Expand turns Compact or Fine into Topics, Ranges and Ends, for code that knows the general form only.
 func (c *Commit) Expand() {
-	for i := range c.Fine {
-		c.Ranges = append(c.Ranges, PartitionRanges{Form: image.CommitFine, Entries: c.Fine[i].Entries})
-		c.Ends = append(c.Ends, c.Fine[i].End)
+	for i := range c.Compact {
+		from := &c.Compact[i]
+		fine, topic := from.Expanded(), image.OffsetTopic{Name: from.Name, ID: from.ID}
+		for j := range fine {
+			topic.Partitions = append(topic.Partitions, image.OffsetPartition{Partition: fine[j].Partition, LeaderEpoch: -1, Offset: -1})
+		}
+		c.Topics = append(c.Topics, topic)
+		c.expand(fine)
 	}
-	c.Fine = nil
+	c.expand(c.Fine)
+	c.Compact, c.Fine = nil, nil
+}
+
+func (c *Commit) expand(fine []image.RangePartition) {
+	for i := range fine {
+		c.Ranges = append(c.Ranges, PartitionRanges{Form: image.CommitFine, Entries: fine[i].Entries})
+		c.Ends = append(c.Ends, fine[i].End)
+	}
 }
 
 // Ask asks for an offset of a partition at Kafka; the answer comes as [OffsetsListed].

@@ -45,15 +45,23 @@ func appendRangeCommit(dst []byte, c *RangeCommit) []byte {
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		dst = appendTopic(dst, t.Name, t.ID)
-		dst = binary.AppendUvarint(dst, uint64(len(t.Partitions)))
-		next := int64(0)
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			dst = codec.AppendVarint(dst, int64(p.Partition)-next)
-			next = int64(p.Partition) + 1
-			slots.next = 0
-			dst = appendRangePartition(dst, p, &slots)
+		if t.Compact != nil {
+			dst = appendCompact(dst, t, &slots)
+		} else {
+			dst = appendRangePartitions(dst, t.Partitions, &slots)
 		}
+	}
+	return dst
+}
+
+func appendRangePartitions(dst []byte, partitions []RangePartition, slots *rangeCoder) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(partitions)))
+	next := int64(0)
+	for i := range partitions {
+		p := &partitions[i]
+		dst = codec.AppendVarint(dst, int64(p.Partition)-next)
+		next, slots.next = int64(p.Partition)+1, 0
+		dst = appendRangePartition(dst, p, slots)
 	}
 	return dst
 }

@@ -61,9 +61,10 @@ func (im *Group) guardOffsets(d *Guard, topics []OffsetTopic) Code {
 func (r *RangeCommit) partitions() []OffsetTopic {
 	topics := make([]OffsetTopic, len(r.Topics))
 	for i, t := range r.Topics {
-		topics[i] = OffsetTopic{Name: t.Name, Partitions: make([]OffsetPartition, len(t.Partitions))}
-		for j := range t.Partitions {
-			topics[i].Partitions[j].Partition = t.Partitions[j].Partition
+		partitions := t.Expanded()
+		topics[i] = OffsetTopic{Name: t.Name, Partitions: make([]OffsetPartition, len(partitions))}
+		for j := range partitions {
+			topics[i].Partitions[j].Partition = partitions[j].Partition
 		}
 	}
 	return topics

@@ -1,8 +1,6 @@
 package image
 
 import (
-	"slices"
-
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -21,28 +19,76 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
-	out, at, taken, next := refusals{topics: r.Topics}, 0, false, 0
+	c := rangeCommitter{st: st, im: im, mb: mb, record: r, out: refusals{topics: r.Topics}}
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		id := st.PresentID(t.Name, t.ID)
-		var offsets *Offsets // of the topic, once a partition is taken
-		for j := range t.Partitions {
-			c := &t.Partitions[j]
-			out.at = at
-			if p := im.Ranges.findNear(&next, t.Name, &id, c.Partition); commitRanges(im, mb, p, c, r.MaxSteps, &out) {
-				if offsets == nil {
-					offsets = st.offsetsOf(im, p.Topic, p.ID)
-				}
-				st.putLowWatermark(offsets, p, r.CommitTime, c.plainMetadata())
-				taken = true
-			}
-			at++
+		c.topic, c.id, c.offsets = t.Name, st.PresentID(t.Name, t.ID), nil
+		if t.Compact != nil {
+			c.commitCompact(t.Compact)
+		} else {
+			c.commitPartitions(t.Partitions)
 		}
 	}
-	if taken {
+	if c.taken {
 		st.touch(im)
 	}
-	return Outcome{Partitions: out.codes, Refused: out.ranges}
+	return Outcome{Partitions: c.out.codes, Refused: c.out.ranges}
+}
+
+// rangeCommitter applies the partitions of one commit in their order.
+type rangeCommitter struct {
+	st     *State
+	im     *Group
+	mb     *RangeMember
+	record *RangeCommit
+	out    refusals
+	next   int // see findNear
+	taken  bool
+
+	topic   string
+	id      TopicID
+	offsets *Offsets // of the topic, once a partition is taken
+}
+
+func (c *rangeCommitter) commitPartitions(partitions []RangePartition) {
+	for i := range partitions {
+		from := &partitions[i]
+		if p := c.im.Ranges.findNear(&c.next, c.topic, &c.id, from.Partition); commitRanges(c.im, c.mb, p, from, c.record.MaxSteps, &c.out) {
+			c.store(p, from.plainMetadata())
+		}
+		c.out.at++
+	}
+}
+
+func (c *rangeCommitter) commitCompact(rest []CompactRange) {
+	for ; len(rest) > 0; rest = rest[rest[0].Count:] {
+		first, taken := &rest[0], false
+		p := c.im.Ranges.findNear(&c.next, c.topic, &c.id, first.Partition)
+		if p == nil {
+			p = &unopenedPartition
+		}
+		for i := range int(first.Count) {
+			e := &rest[i].CommitRange
+			took, code := p.commitEntry(c.mb, e, first.End)
+			if taken = taken || took; code != None || c.im.Staged != nil {
+				followEntry(c.im, p, e, i, took, code, &c.out)
+			}
+		}
+		if taken {
+			followPartition(c.im, c.mb, p, c.record.MaxSteps)
+			c.store(p, "")
+		}
+		c.out.at++
+	}
+}
+
+// store stores the low watermark of a partition that was taken.
+func (c *rangeCommitter) store(p *PartitionImage, metadata string) {
+	if c.offsets == nil {
+		// The image's own name is quicker to compare with that of the other partitions.
+		c.topic, c.offsets, c.taken = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
+	}
+	c.st.putLowWatermark(c.offsets, p, c.record.CommitTime, metadata)
 }
 
 // plainMetadata returns the metadata to be stored: only the plain form has any.
@@ -65,12 +111,7 @@ func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartiti
 		for i := range c.Entries {
 			took, code := p.commitEntry(mb, &c.Entries[i], c.End)
 			taken = taken || took
-			if e := &c.Entries[i]; took && e.Reset && im.Staged != nil {
-				im.lowerStaged(p, e.Range, e.Position)
-			}
-			if code != None {
-				out.add(i, code)
-			}
+			followEntry(im, p, &c.Entries[i], i, took, code, out)
 		}
 	case CommitCoarse:
 		code := p.commitCoarse(mb, c)
@@ -86,15 +127,30 @@ func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartiti
 		out.partition(InvalidRequest)
 	}
 	if taken {
-		if plant.DroppedStep || plant.MergeHigher {
-			plantCap(&p.Frontier, maxSteps)
-		}
-		if im.Staged != nil && mb.Plain { // raises of ranges need no order among themselves
-			overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
-		}
-		p.Frontier.Cap(maxSteps)
+		followPartition(im, mb, p, maxSteps)
 	}
 	return taken
+}
+
+// followEntry does what follows from the outcome of commitEntry for a partition's range i.
+func followEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, took bool, code Code, out *refusals) {
+	if took && e.Reset && im.Staged != nil {
+		im.lowerStaged(p, e.Range, e.Position)
+	}
+	if code != None {
+		out.add(i, code)
+	}
+}
+
+// followPartition does what follows once any of a partition was taken.
+func followPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int) {
+	if plant.DroppedStep || plant.MergeHigher {
+		plantCap(&p.Frontier, maxSteps)
+	}
+	if im.Staged != nil && mb.Plain { // raises of ranges need no order among themselves
+		overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
+	}
+	p.Frontier.Cap(maxSteps)
 }
 
 // unopenedPartition stands for a partition without a frontier: nobody holds any of it, so it is never written to.
@@ -273,8 +329,7 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 	out, at := refusals{topics: r.Topics}, 0
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		for j := range t.Partitions {
-			c := &t.Partitions[j]
+		for _, c := range t.Expanded() {
 			out.at = at
 			at++
 			switch c.Form {
@@ -338,59 +393,3 @@ func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
 
 // maxClassicSteps is beyond what a plain commit could leave of steps.
 const maxClassicSteps = 1<<31 - 1
-
-// refusals collects what a commit is refused, and costs nothing as long as that is nothing.
-type refusals struct {
-	topics []RangeTopic
-	total  int // of partitions; 0: to be counted
-	at     int // the partition that is being committed, topics one after another
-	codes  []Code
-	ranges [][]RefusedRange
-}
-
-// partition refuses the partition as a whole.
-func (f *refusals) partition(code Code) {
-	if f.codes == nil {
-		f.codes = make([]Code, f.count())
-	}
-	f.codes[f.at] = moreSevere(f.codes[f.at], code)
-}
-
-// add refuses one range of the partition.
-func (f *refusals) add(index int, code Code) {
-	onPartition := code
-	if code == IllegalGeneration {
-		onPartition = RebalanceInProgress // the other would make clients give up all that they hold
-	}
-	f.partition(onPartition)
-	if f.ranges == nil {
-		f.ranges = make([][]RefusedRange, f.count())
-	}
-	f.ranges[f.at] = append(f.ranges[f.at], RefusedRange{Index: index, Code: code})
-}
-
-func (f *refusals) count() int {
-	if f.total == 0 {
-		for i := range f.topics {
-			f.total += len(f.topics[i].Partitions)
-		}
-	}
-	return f.total
-}
-
-// transientCodes are the codes that a client recovers from by itself, mildest first.
-var transientCodes = [...]Code{None, RebalanceInProgress, CoordinatorLoadInProgress}
-
-// moreSevere picks the code that the client gets: its own mistake outranks a transient code.
-func moreSevere(a, b Code) Code {
-	rank := func(c Code) int {
-		if i := slices.Index(transientCodes[:], c); i >= 0 {
-			return i
-		}
-		return len(transientCodes)
-	}
-	if rank(b) > rank(a) {
-		return b
-	}
-	return a
-}

@@ -94,6 +94,8 @@ type RangeTopic struct {
 	Name       string
 	ID         TopicID
 	Partitions []RangePartition
+	// Compact, if not nil, stands for Partitions. Only a RangeCommit that is a record of its own may have it, and a decoded one has not.
+	Compact []CompactRange
 }
 
 // RangeCommit is a commit of a member of a range group. Its Guard's generation is the member's own.

@@ -2,7 +2,6 @@ package ranges
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -17,6 +16,10 @@ func (g *Group) Commit(c *event.Commit) {
 		return
 	}
 	g.Renew(&mb.Member)
+	if c.Compact != nil && !mb.plain && len(g.hot) == 0 {
+		g.proposeCommit(mb, c, g.commitRecord(mb, c, c.Compact), nil, nil)
+		return
+	}
 	r, codes, releases := g.rangeCommit(mb, c)
 	if len(r.Topics) == 0 {
 		for i := 0; mb.profile != nil && i < len(codes); i++ {
@@ -29,6 +32,10 @@ func (g *Group) Commit(c *event.Commit) {
 	if releases {
 		then = &kind.Waiter{Landed: g.released}
 	}
+	g.proposeCommit(mb, c, r, codes, then)
+}
+
+func (g *Group) proposeCommit(mb *member, c *event.Commit, r *image.RangeCommit, codes []image.Code, then *kind.Waiter) {
 	f := g.Propose(r, then)
 	f.ByEpoch = mb.profile != nil
 	g.AwaitCommit(f, g.Name, c, codes)
@@ -56,27 +63,18 @@ func (g *Group) released(o image.Outcome) {
 	}
 }
 
+// commitRecord makes the record of a commit of these topics.
+func (g *Group) commitRecord(mb *member, c *event.Commit, topics []image.RangeTopic) *image.RangeCommit {
+	// The member's own generation of now: what it may commit is a matter of leases.
+	guard := image.Guard{Generation: mb.generation, MemberID: mb.ID, InstanceID: c.InstanceID}
+	return &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Wall, MaxSteps: max(1, g.Config.MaxSteps), Topics: topics}
+}
+
 // rangeCommit makes the record of a commit. Partitions that are refused before have their code in codes, which is nil if
 // there are none.
 func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, codes []image.Code, releases bool) {
-	both := new(struct { // one allocation for a commit of one topic
-		record image.RangeCommit
-		topic  [1]image.RangeTopic
-	})
-	r = &both.record
-	r.Group, r.CommitTime, r.MaxSteps, r.Topics = g.Name, g.Wall, max(1, g.Config.MaxSteps), slices.Grow(both.topic[:0], len(c.Topics))
-	// The member's own generation of now: what it may commit is a matter of leases.
-	r.Guard = image.Guard{Generation: mb.generation, MemberID: mb.ID, InstanceID: c.InstanceID}
-	if c.Fine != nil && !mb.plain && len(g.hot) == 0 {
-		rest := c.Fine
-		for i := range c.Topics {
-			if t, n := &c.Topics[i], len(c.Topics[i].Partitions); n > 0 {
-				r.Topics, rest = append(r.Topics, image.RangeTopic{Name: t.Name, ID: t.ID, Partitions: rest[:n:n]}), rest[n:]
-			}
-		}
-		return r, nil, false
-	}
 	c.Expand()
+	r = g.commitRecord(mb, c, make([]image.RangeTopic, 0, len(c.Topics)))
 	total := 0
 	for i := range c.Topics {
 		total += len(c.Topics[i].Partitions)

@@ -55,7 +55,8 @@ type entry struct {
 type proposal struct {
 	token event.Token
 	bytes []byte
-	quiet bool // the leader was told that it failed
+	own   image.Record // a compact commit, which the leader applies in place of what it decodes; else nil
+	quiet bool         // the leader was told that it failed
 }
 
 const none = -1
@@ -152,21 +153,28 @@ func (c *cluster) complete(commit *event.Commit) image.Code {
 
 // condense gives a commit the form in which the codec passes the usual one on, if it is such a commit.
 func condense(commit *event.Commit) {
-	var fine []image.RangePartition
+	var compact []image.RangeTopic
+	at := 0
 	for _, t := range commit.Topics {
+		topic := image.RangeTopic{Name: t.Name, ID: t.ID}
 		for _, p := range t.Partitions {
-			at := len(fine)
-			if at >= len(commit.Ranges) {
+			if at >= len(commit.Ranges) || p.Metadata != "" || !compactable(&commit.Ranges[at]) {
 				return
 			}
-			r := &commit.Ranges[at]
-			if r.Form != image.CommitFine || r.Bad != "" || r.Loads != nil || slices.ContainsFunc(r.Entries, func(e keyrange.CommitRange) bool { return e.Release }) {
-				return
+			entries := commit.Ranges[at].Entries
+			for _, e := range entries {
+				topic.Compact = append(topic.Compact, image.CompactRange{CommitRange: e, End: commit.Ends[at], Partition: p.Partition, Count: int32(len(entries))})
 			}
-			fine = append(fine, image.RangePartition{Partition: p.Partition, Form: r.Form, Entries: r.Entries, End: commit.Ends[at]})
+			at++
 		}
+		compact = append(compact, topic)
 	}
-	commit.Fine, commit.Ranges, commit.Ends = fine, nil, nil
+	commit.Compact, commit.Topics, commit.Ranges, commit.Ends = compact, nil, nil, nil
+}
+
+func compactable(r *event.PartitionRanges) bool {
+	releases := slices.ContainsFunc(r.Entries, func(e keyrange.CommitRange) bool { return e.Release })
+	return r.Form == image.CommitFine && r.Bad == "" && r.Loads == nil && len(r.Entries) > 0 && !releases
 }
 
 // take does what a step of the leader asks for.

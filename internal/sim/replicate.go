@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,6 +18,9 @@ func (c *cluster) propose(p event.Proposal) {
 		return
 	}
 	q := proposal{token: p.Token, bytes: image.AppendRecord(nil, p.Record)}
+	if r, ok := p.Record.(*image.RangeCommit); ok && r.Topics[0].Compact != nil {
+		q.own = r
+	}
 	delay := c.dice.around(c.w.ep.Setting.Delay)
 	if c.doubt > 0 {
 		c.doubt--
@@ -65,7 +69,7 @@ func (c *cluster) commit(n int) {
 		if m := c.leading(); m != nil {
 			c.catchUp(c.leader, len(c.log)-1)
 			c.nodes[c.leader].applied++
-			got := m.ApplyAt(c.index, rec)
+			got := m.ApplyAt(c.index, cmp.Or(p.own, rec))
 			if !sameOutcome(&got, &want) {
 				c.w.fail("replicas say different things of a record: %+v and %+v", got, want)
 			}

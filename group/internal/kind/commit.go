@@ -27,8 +27,9 @@ func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
 // CommitOffsets proposes the plain offsets of a commit whose sender may commit. Any number of a group's commits may be in
 // flight; the guard of each is checked again when it is applied.
 func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) {
+	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
-	if c.Expand(); c.Ranges != nil || r.anyTooLarge(topics) {
+	if c.Ranges != nil || r.anyTooLarge(topics) {
 		if topics, codes = r.withoutRefused(c); len(topics) == 0 {
 			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
 			return

@@ -22,8 +22,9 @@ func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 
 // StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit.
 func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
+	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
-	if c.Expand(); c.Ranges != nil || r.anyTooLarge(topics) {
+	if c.Ranges != nil || r.anyTooLarge(topics) {
 		if topics, codes = r.withoutRefused(&c.Commit); len(topics) == 0 {
 			r.Reply(c.Req, &event.CommitResult{Partitions: codes})
 			return

@@ -14,11 +14,12 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// The listener's decoding takes the short way to Commit.Fine, and kmsg's the general one. Both must mean the same, also
+// The listener's decoding takes the short way to Commit.Compact, and kmsg's the general one. Both must mean the same, also
 // while the memory of earlier commits is used again.
-func TestFineCommitsMeanWhatGeneralOnesDo(t *testing.T) {
+func TestCompactCommitsMeanWhatGeneralOnesDo(t *testing.T) {
 	dice := rand.New(rand.NewPCG(1, 1))
 	short := 0
+	var earlier kmsg.Request = &kmsg.OffsetCommitRequest{Version: 8, Topics: []kmsg.OffsetCommitRequestTopic{commitTopic(orders, 0)}}
 	const commits = 2000
 	for range commits {
 		in, usual := randomRangeCommit(dice)
@@ -26,18 +27,16 @@ func TestFineCommitsMeanWhatGeneralOnesDo(t *testing.T) {
 		require.NoError(t, err)
 		req, got := acceptedInRangeGroup(t, msg)
 		general, want := acceptedInRangeGroup(t, overWire(t, in, in.Version))
-		require.Nil(t, want.Fine)
-		require.Equal(t, usual, got.Fine != nil)
+		require.Nil(t, want.Compact)
+		require.Equal(t, usual, got.Compact != nil)
 		if usual {
 			short++
 			require.Nil(t, got.Ranges)
-			at := 0
-			for _, topic := range got.Topics {
-				for _, p := range topic.Partitions {
-					require.Equal(t, image.RangePartition{
-						Partition: p.Partition, Form: image.CommitFine, Entries: got.Fine[at].Entries, End: want.Ends[at],
-					}, got.Fine[at])
-					at++
+			acceptedInRangeGroup(t, earlier) // uses the reader's memory again
+			earlier = msg
+			for _, topic := range want.Topics {
+				for i := range topic.Partitions {
+					topic.Partitions[i].Offset, topic.Partitions[i].LeaderEpoch = -1, -1 // they mean nothing beside a frame
 				}
 			}
 		}
@@ -74,7 +73,7 @@ func acceptedInRangeGroup(t *testing.T, msg kmsg.Request) (Request, *event.Commi
 	return req, req.Event(reqID).(*event.Commit)
 }
 
-// randomRangeCommit returns a commit of seven partitions, and whether it is one for Commit.Fine.
+// randomRangeCommit returns a commit of seven partitions, and whether it is one for Commit.Compact.
 func randomRangeCommit(dice *rand.Rand) (in *kmsg.OffsetCommitRequest, usual bool) {
 	in = &kmsg.OffsetCommitRequest{Version: 8 + int16(dice.IntN(3)), Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
 		commitTopic(orders, 5, 0, 1, 2, 3, 4), commitTopic(audit, 0),
@@ -83,7 +82,8 @@ func randomRangeCommit(dice *rand.Rand) (in *kmsg.OffsetCommitRequest, usual boo
 	for _, topic := range in.Topics {
 		for i := range topic.Partitions {
 			f := &krframe.Commit{Ranges: randomRanges(dice)}
-			switch dice.IntN(64) {
+			topic.Partitions[i].Metadata = []*string{nil, new("")}[dice.IntN(2)]
+			switch dice.IntN(96) {
 			case 0:
 				usual = false
 				continue
@@ -98,6 +98,10 @@ func randomRangeCommit(dice *rand.Rand) (in *kmsg.OffsetCommitRequest, usual boo
 				usual, f.Ranges = false, fineCommit().Ranges // with a release
 			case 5:
 				usual, topic.Partitions[i].Partition = false, 99
+			case 6:
+				usual, f.Ranges = false, nil
+			case 7:
+				usual, topic.Partitions[i].Metadata = false, new("text")
 			}
 			topic.Partitions[i] = tagged(topic.Partitions[i], krframe.AppendCommit(nil, f))
 		}
@@ -106,7 +110,7 @@ func randomRangeCommit(dice *rand.Rand) (in *kmsg.OffsetCommitRequest, usual boo
 }
 
 func randomRanges(dice *rand.Rand) (ranges []keyrange.CommitRange) {
-	for i := range uint32(dice.IntN(1 << dice.IntN(9))) {
+	for i := range uint32(1 + dice.IntN(1<<dice.IntN(9))) {
 		ranges = append(ranges, keyrange.CommitRange{
 			Range: keyrange.Range{Lo: i << 16, Hi: i<<16 + dice.Uint32N(1<<16)}, Lease: 1 + keyrange.Lease(dice.IntN(9)), Reset: dice.IntN(2) == 0,
 			Position: keyrange.Position{Offset: dice.Int64N(1 << 40), LeaderEpoch: dice.Int32N(4) - 1},

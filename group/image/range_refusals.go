@@ -1,0 +1,59 @@
+package image
+
+import "slices"
+
+// refusals collects what a commit is refused, and costs nothing as long as that is nothing.
+type refusals struct {
+	topics []RangeTopic
+	total  int // of partitions; 0: to be counted
+	at     int // the partition that is being committed, topics one after another
+	codes  []Code
+	ranges [][]RefusedRange
+}
+
+// partition refuses the partition as a whole.
+func (f *refusals) partition(code Code) {
+	if f.codes == nil {
+		f.codes = make([]Code, f.count())
+	}
+	f.codes[f.at] = moreSevere(f.codes[f.at], code)
+}
+
+// add refuses one range of the partition.
+func (f *refusals) add(index int, code Code) {
+	onPartition := code
+	if code == IllegalGeneration {
+		onPartition = RebalanceInProgress // the other would make clients give up all that they hold
+	}
+	f.partition(onPartition)
+	if f.ranges == nil {
+		f.ranges = make([][]RefusedRange, f.count())
+	}
+	f.ranges[f.at] = append(f.ranges[f.at], RefusedRange{Index: index, Code: code})
+}
+
+func (f *refusals) count() int {
+	if f.total == 0 {
+		for i := range f.topics {
+			f.total += f.topics[i].partitionCount()
+		}
+	}
+	return f.total
+}
+
+// transientCodes are the codes that a client recovers from by itself, mildest first.
+var transientCodes = [...]Code{None, RebalanceInProgress, CoordinatorLoadInProgress}
+
+// moreSevere picks the code that the client gets: its own mistake outranks a transient code.
+func moreSevere(a, b Code) Code {
+	rank := func(c Code) int {
+		if i := slices.Index(transientCodes[:], c); i >= 0 {
+			return i
+		}
+		return len(transientCodes)
+	}
+	if rank(b) > rank(a) {
+		return b
+	}
+	return a
+}
