@@ -55,6 +55,9 @@ func (g *gathering) wait(now time.Time, queued int) time.Duration {
 	return 0
 }
 
+// full ends the wait of a batch that has no room for more.
+func (g *gathering) full() { g.want = 0 }
+
 func (g *gathering) backOff() {
 	g.pause = min(2*g.pause+1, maxGatherPause)
 	g.skip = g.pause

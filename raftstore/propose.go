@@ -43,7 +43,8 @@ type proposer struct {
 	origin   uint64
 	observer Observer
 	bound    int
-	slots    int // batches that may be in flight
+	slots    int  // batches that may be in flight
+	lone     bool // there is no other voter
 	timeout  time.Duration
 	lost     func(term uint64) // leadership of that term was lost
 	refused  func(err error)   // is told why a batch failed
@@ -79,7 +80,7 @@ func newProposer(cfg *Config, h Handler) (*proposer, error) {
 		timeout: cfg.ProposeTimeout, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		waiting: make(chan *batch, maxInFlight),
 	}
-	if cfg.lone() {
+	if p.lone = cfg.lone(); p.lone {
 		p.slots = maxInFlightLone
 	}
 	p.idle.L = &p.mu
@@ -140,14 +141,14 @@ func (p *proposer) next(gathered *time.Timer) *batch {
 		return nil
 	}
 	b, now := p.queue[0], time.Now()
-	if len(p.queue) == 1 {
-		if wait := p.gather.wait(now, len(b.refs)); wait > 0 {
-			gathered.Reset(wait)
-			return nil
-		}
+	if len(p.queue) > 1 {
+		p.gather.full()
+	} else if wait := p.gather.wait(now, len(b.refs)); wait > 0 {
+		gathered.Reset(wait)
+		return nil
 	}
 	gathered.Stop()
-	p.gather.want, p.queue[0] = 0, nil
+	p.queue[0] = nil
 	if p.queue = p.queue[1:]; len(p.queue) == 0 {
 		p.queue = nil
 	}
@@ -176,8 +177,8 @@ func (p *proposer) send() {
 		case <-p.wake:
 		case <-gathered.C:
 		}
-		// Whoever was answered together with the one that woke us is runnable now and about to propose again: with 16 callers
-		// letting them go first makes it 13 commands a sync instead of 8. When nobody is runnable this costs nothing.
+		// Whoever was answered together with the one that woke us is runnable now and about to propose again. Letting them go first
+		// makes the batch larger, and costs nothing when nobody is runnable.
 		runtime.Gosched()
 		for b := p.next(gathered); b != nil; b = p.next(gathered) {
 			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sent.UnixMilli())
@@ -234,7 +235,7 @@ func classify(err error) (unknown bool, _ error) {
 func (p *proposer) applied(sequence uint64) []Ref {
 	p.mu.Lock()
 	b, abandoned := p.remove(sequence)
-	if b != nil && p.slots == maxInFlightLone {
+	if b != nil && p.lone {
 		queued, now := 0, time.Now()
 		if len(p.queue) > 0 {
 			queued = len(p.queue[0].refs)

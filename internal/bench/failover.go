@@ -111,7 +111,7 @@ func killDaemon(ctx context.Context, e *env, kafka string, broker int, lib libra
 	if err != nil {
 		return 0, err
 	}
-	args := []string{lab.NoInitialDelay, "--advertise-return-delay=1s", "--log-level=warn"}
+	args := []string{lab.NoInitialDelay, "--log-level=warn"}
 	daemons, err := lab.Start(ctx, lab.Options{Bin: e.bin, Dir: dir, Kafka: kafka, FirstBroker: broker, Args: args})
 	if err != nil {
 		return 0, err
