@@ -6,6 +6,13 @@ package keyrange
 // difference and the number of slots that are lowered; of equal ones that of the lowest slots. Memory that was needed for more
 // steps than there are now is given back.
 func (f *Frontier) Cap(limit int) int {
+	if len(f.steps) <= limit && cap(f.steps) <= spareSteps { // the usual case, kept small enough to be inlined
+		return 0
+	}
+	return f.merge(limit)
+}
+
+func (f *Frontier) merge(limit int) int {
 	before := f.Len()
 	if limit = max(limit, 1); before > limit+capByOne {
 		f.capMany(limit)
@@ -28,9 +35,12 @@ func (f *Frontier) Cap(limit int) int {
 // square of their number.
 const capByOne = 4
 
+// spareSteps is the room for steps that any frontier may keep.
+const spareSteps = 16
+
 // fit moves steps that lie in far more memory than they need.
 func fit(steps []mark) []mark {
-	if cap(steps) <= len(steps)+len(steps)/4+16 {
+	if cap(steps) <= len(steps)+len(steps)/4+spareSteps {
 		return steps
 	}
 	return append(make([]mark, 0, (len(steps)+7)&^7), steps...)

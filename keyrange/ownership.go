@@ -149,9 +149,16 @@ func (o *Ownership) Holds(r Range, owner Owner) bool {
 
 // At returns who holds the slot, and all the slots around it that are held by the same grant (or are free with it).
 func (o *Ownership) At(slot uint32) (Range, Owner) {
-	arcs := o.arcs()
-	i := find(arcs, slot)
-	return reach(arcs, i), arcs[i].owner()
+	// Each committed range comes here, and find and reach would make an indirect call for each step that they look at.
+	arcs, hi := o.arcs(), uint32(lastSlot)
+	for len(arcs) > 1 {
+		if mid := len(arcs) / 2; arcs[mid].lo <= slot {
+			arcs = arcs[mid:]
+		} else {
+			arcs, hi = arcs[:mid], arcs[mid].lo-1
+		}
+	}
+	return Range{Lo: arcs[0].lo, Hi: hi}, arcs[0].owner()
 }
 
 // Len returns the number of ranges that are held: neighbours under one grant count once.

@@ -142,7 +142,9 @@ func (r *Reader) Next(n int) ([]byte, error) {
 
 // ReadFull appends n bytes to dst. It grows dst as bytes arrive and never by what a length prefix promises.
 func (r *Reader) ReadFull(dst []byte, n int) ([]byte, error) {
-	dst = slices.Grow(dst, min(n, max(r.Buffered(), stashMax)))
+	if r.Buffered() < n { // else one append makes the room, and does not clear it first
+		dst = slices.Grow(dst, min(n, max(r.Buffered(), stashMax)))
+	}
 	r.inside = true
 	defer func() { r.inside = false }()
 	for n > 0 {

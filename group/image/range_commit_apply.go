@@ -54,7 +54,7 @@ func (c *rangeCommitter) commitPartitions(partitions []RangePartition) {
 	for i := range partitions {
 		from := &partitions[i]
 		if p := c.im.Ranges.findNear(&c.next, c.topic, &c.id, from.Partition); commitRanges(c.im, c.mb, p, from, c.record.MaxSteps, &c.out) {
-			c.store(p, from.plainMetadata())
+			c.st.putLowWatermark(c.offsetsOf(p), p, c.record.CommitTime, from.plainMetadata())
 		}
 		c.out.at++
 	}
@@ -76,19 +76,23 @@ func (c *rangeCommitter) commitCompact(rest []CompactRange) {
 		}
 		if taken {
 			followPartition(c.im, c.mb, p, c.record.MaxSteps)
-			c.store(p, "")
+			c.st.putLowWatermark(c.offsetsOf(p), p, c.record.CommitTime, "")
 		}
 		c.out.at++
 	}
 }
 
-// store stores the low watermark of a partition that was taken.
-func (c *rangeCommitter) store(p *PartitionImage, metadata string) {
+// offsetsOf returns the offsets of the topic of a partition that was taken.
+func (c *rangeCommitter) offsetsOf(p *PartitionImage) *Offsets {
 	if c.offsets == nil {
-		// The image's own name is quicker to compare with that of the other partitions.
-		c.topic, c.offsets, c.taken = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
+		c.takeTopic(p)
 	}
-	c.st.putLowWatermark(c.offsets, p, c.record.CommitTime, metadata)
+	return c.offsets
+}
+
+func (c *rangeCommitter) takeTopic(p *PartitionImage) {
+	// The image's own name is quicker to compare with that of the other partitions.
+	c.topic, c.offsets, c.taken = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
 }
 
 // plainMetadata returns the metadata to be stored: only the plain form has any.
