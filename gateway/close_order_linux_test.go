@@ -1,12 +1,10 @@
 package gateway_test
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -29,13 +27,13 @@ func TestKilledProcessClosesTheCoordinatorsConnectionLast(t *testing.T) {
 		_, _ = io.Copy(io.Discard, os.Stdin) // ends with the parent
 		return
 	}
-	gateway, addr := startDoomed(t)
+	gateway, _, addr := startChild(t, doomed+"=1", "-test.run=^"+t.Name()+"$")
 	closes, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC) // lists descriptors in the order in which they became ready
 	require.NoError(t, err)
 	defer unix.Close(closes)
 	roles := []string{"coordinator", "fetches", "coordinator", "lookups", "coordinator"}
 	for i, role := range roles {
-		c, hello := dialRaw(t, addr), newAPIVersions(3)
+		c, hello := dialRaw(t, strings.TrimSpace(addr)), newAPIVersions(3)
 		hello.ClientSoftwareName = "librdkafka"
 		c.ask(1, hello)
 		c.ask(2, map[string]kmsg.Request{
@@ -53,20 +51,6 @@ func TestKilledProcessClosesTheCoordinatorsConnectionLast(t *testing.T) {
 	events := make([]unix.EpollEvent, len(roles))
 	require.Eventually(t, func() bool { n, _ := unix.EpollWait(closes, events, 0); return n == len(roles) }, patience, time.Millisecond)
 	require.ElementsMatch(t, []string{"fetches", "lookups"}, []string{roles[events[0].Fd], roles[events[1].Fd]})
-}
-
-// startDoomed runs the calling test in a child process, and returns the address that it prints.
-func startDoomed(t *testing.T) (child *exec.Cmd, addr string) {
-	child = exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), doomed+"=1")
-	_, err := child.StdinPipe()
-	require.NoError(t, err)
-	out, err := child.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, child.Start())
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err)
-	return child, strings.TrimSpace(line)
 }
 
 func TestConnectionWithADuplicateIsClosedAsAnyOther(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strconv"
@@ -87,16 +86,7 @@ func TestIdleConnectionsAreCheap(t *testing.T) {
 	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), nil)
 	waitForVersions(t, s)
 	before, dialled := memory(), broker.accepted()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d", idleClients, s.port(0), count))
-	cmd.Stderr = os.Stderr
-	stdin, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	stdout, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	line, err := bufio.NewReader(stdout).ReadString('\n')
-	require.NoError(t, err)
+	cmd, stdin, line := startChild(t, fmt.Sprintf("%s=%s %d", idleClients, s.port(0), count))
 	require.Equal(t, "open\n", line)
 	each := (memory() - before) / count
 	t.Logf("%d bytes for each of %d idle connections", each, count)

@@ -70,9 +70,8 @@ func (c *rangeCommitter) commitCompact(rest []CompactRange) {
 		for i := range int(first.Count) {
 			e := &rest[i].CommitRange
 			took, code := p.commitEntry(c.mb, e, first.End)
-			if taken = taken || took; code != None || c.im.Staged != nil {
-				followEntry(c.im, p, e, i, took, code, &c.out)
-			}
+			taken = taken || took
+			followEntry(c.im, p, e, i, took, code, &c.out)
 		}
 		if taken {
 			followPartition(c.im, c.mb, p, c.record.MaxSteps)
