@@ -204,17 +204,13 @@ func TestSleepLongerThanASession(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	m := load.Member{Group: "sleepers"}
-	for again := true; again; {
-		req := m.JoinRequest()
-		req.SessionTimeoutMillis = 1000
-		resp, err := c.Request(req)
-		require.NoError(t, err)
-		again, err = m.Joined(resp)
-		require.NoError(t, err)
-	}
-	resp, err := c.Request(m.SyncRequest())
+	require.NoError(t, m.JoinAlone(c))
+	// Only the last join asks for a short session, which a slow disk could otherwise end between two requests.
+	m.Round, m.Session = 1, time.Second
+	resp, err := c.Request(m.JoinRequest())
 	require.NoError(t, err)
-	require.NoError(t, m.Synced(resp))
+	_, err = m.Joined(resp)
+	require.NoError(t, err)
 	require.NoError(t, d.Hang())
 	require.NoError(t, c.Send(m.HeartbeatRequest())) // waits in the socket
 	time.Sleep(1500 * time.Millisecond)              // longer than the session: what is tested is the passing of time

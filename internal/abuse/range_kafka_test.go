@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -215,11 +216,15 @@ func TestSilentWorkers(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.keyrange.rebalance.pause.ms", "20", "--group.min.session.timeout.ms", "100")
 	produceTo(t, d.Bootstrap, "steady", 0, 100)
-	silent := newWorker(t, d.Bootstrap, "g", "steady", "silent")
-	silent.Session = 500 * time.Millisecond
-	require.NoError(t, silent.Join(silent.c))
+	silent := joinWorker(t, d.Bootstrap, "g", "steady", "silent")
 	require.NoError(t, silent.CommitAll(silent.c, "steady", 0, 10))
 	lease := silent.Ranges("steady", 0)[0].Lease
+	// Only its last request asks for a short session, which a slow disk could otherwise end between two requests.
+	last := silent.JoinRequest()
+	last.SessionTimeoutMillis = 500
+	resp, err := silent.c.Request(last)
+	require.NoError(t, err)
+	require.Zero(t, resp.(*kmsg.JoinGroupResponse).ErrorCode)
 	a := joinWorker(t, d.Bootstrap, "g", "steady", "a")
 	settle(t, "steady", 0, 0, a)
 	for _, r := range a.Ranges("steady", 0) {
