@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -85,9 +86,10 @@ func TestClusterCommands(t *testing.T) {
 				gone = leader
 			}
 			c.daemons[gone-1].kill()
+			silent := regexp.MustCompile(fmt.Sprintf(`(?m)^%d .* (not for|no\b)`, gone)) // "no": a leader that was elected since
 			require.Eventually(t, func() bool {
 				r := c.cluster(asked, "members")
-				return r.code == exitFailed && strings.Contains(r.stdout, "not for")
+				return r.code == exitFailed && silent.MatchString(r.stdout)
 			}, patience, 20*time.Millisecond)
 			r = c.cluster(asked, "remove", fmt.Sprint(asked))
 			require.Equal(t, exitFailed, r.code)

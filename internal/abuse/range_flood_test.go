@@ -366,6 +366,7 @@ func TestKillUnderRangeGroups(t *testing.T) {
 				}
 			})
 		}
+		require.Eventually(t, func() bool { return committed(t, d.Bootstrap, "g", "steady", 0) >= 0 }, patience, time.Millisecond)
 		time.Sleep(500 * time.Millisecond) // what is tested is a kill at any moment
 		low := committed(t, d.Bootstrap, "g", "steady", 0)
 		d.Kill()
