@@ -38,7 +38,8 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 		return wire.Permission{}, nil
 	}
 	msg := req.Msg
-	if _, framed := msg.(*wire.OffsetCommit); framed {
+	switch msg.(type) {
+	case *wire.OffsetCommit, *wire.FineCommit:
 		plain := kmsg.NewPtrOffsetCommitRequest() // which keeps the frames, in their tagged fields
 		plain.Version = msg.GetVersion()
 		if err := plain.ReadFrom(req.Body); err != nil {
@@ -78,6 +79,8 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 		return u.commits(r, now)
 	case *wire.OffsetCommit:
 		return u.commits(r.Commit(), now)
+	case *wire.FineCommit:
+		return u.commits(&r.OffsetCommitRequest, now)
 	}
 	return false
 }

@@ -5,10 +5,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/rights"
+	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire"
+	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // fixedVerdict gives one verdict on everything.
@@ -111,6 +114,38 @@ func TestKnownRightsCostNothing(t *testing.T) {
 			}
 		}))
 	}
+}
+
+// The topics of a fine commit have no partitions, which must neither hide a topic nor cost the permitted ones their frames.
+func TestFineCommitLosesTheTopicsWithoutARight(t *testing.T) {
+	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
+	l.grant(right{rights.Group, rights.Read, "g"}).record(rights.Allowed, l.srv.clock())
+	l.grant(right{rights.Topic, rights.Read, "open"}).record(rights.Allowed, l.srv.clock())
+	l.grant(right{rights.Topic, rights.Read, "secret"}).record(rights.Denied, l.srv.clock())
+	commit := func(topics ...string) *wire.Request {
+		msg := &kmsg.OffsetCommitRequest{Version: 8, Group: "g"}
+		for _, name := range topics {
+			var p kmsg.OffsetCommitRequestTopicPartition
+			p.UnknownTags.Set(krframe.Tag, krframe.AppendCommit(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{{Lease: 1}}}))
+			msg.Topics = append(msg.Topics, kmsg.OffsetCommitRequestTopic{Topic: name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}})
+		}
+		body := msg.AppendTo(nil)
+		fine, err := wire.DecodeFine(msg.Key(), msg.Version, body)
+		require.NoError(t, err)
+		return &wire.Request{Msg: fine.(*wire.FineCommit), Body: body}
+	}
+	require.True(t, l.covered(commit("open").Msg))
+
+	p, err := l.Permit(commit("secret"))
+	require.NoError(t, err)
+	require.Equal(t, kerr.TopicAuthorizationFailed.Code, p.Resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+
+	req := commit("open", "secret")
+	p, err = l.Permit(req)
+	require.NoError(t, err)
+	require.NotNil(t, p.Finish)
+	require.Equal(t, commit("open").Body, req.Body)
+	require.NotEmpty(t, req.Msg.(*wire.OffsetCommit).Frame(0))
 }
 
 func TestUserInTheLogin(t *testing.T) {

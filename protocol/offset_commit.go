@@ -50,7 +50,13 @@ type offsetCommit struct {
 }
 
 func newOffsetCommit(msg *kmsg.OffsetCommitRequest) *offsetCommit {
-	c := &offsetCommit{msg: msg}
+	c := new(offsetCommit)
+	c.init(msg)
+	return c
+}
+
+func (c *offsetCommit) init(msg *kmsg.OffsetCommitRequest) {
+	c.msg = msg
 	c.ev = event.Commit{
 		Version:    msg.Version,
 		Group:      msg.Group,
@@ -63,7 +69,6 @@ func newOffsetCommit(msg *kmsg.OffsetCommitRequest) *offsetCommit {
 		c.ev.Retention = durationOf(msg.RetentionTimeMillis)
 	}
 	c.resp.Version = msg.Version
-	return c
 }
 
 func newFramedCommit(f FramedCommit) *offsetCommit {
@@ -91,17 +96,21 @@ func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
 	q.Purpose = ToStore
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
-		ref := partitionsOf(t.Topic, noTopicID)
-		if c.msg.Version >= offsetCommitTopicIDs {
-			if ref.ID = t.TopicID; ref.ID == noTopicID {
-				continue // no topic has this id, so Kafka need not be asked
+		if ref, ok := c.topicRef(t); ok {
+			for j := range t.Partitions {
+				ref.include(t.Partitions[j].Partition)
 			}
+			q.Topics = append(q.Topics, ref)
 		}
-		for j := range t.Partitions {
-			ref.include(t.Partitions[j].Partition)
-		}
-		q.Topics = append(q.Topics, ref)
 	}
+}
+
+// topicRef names a topic without its partitions. False stands for the id that no topic has, so that Kafka need not be asked.
+func (c *offsetCommit) topicRef(t *kmsg.OffsetCommitRequestTopic) (TopicRef, bool) {
+	if c.msg.Version >= offsetCommitTopicIDs {
+		return partitionsOf(t.Topic, t.TopicID), t.TopicID != noTopicID
+	}
+	return partitionsOf(t.Topic, noTopicID), true
 }
 
 func allWithin(partitions []kmsg.OffsetCommitRequestTopicPartition, count int32) bool {
@@ -121,9 +130,6 @@ func (c *offsetCommit) Accept(a Answer) {
 	if len(c.msg.Topics) > 1 {
 		c.ev.Topics = make([]image.OffsetTopic, 0, len(c.msg.Topics))
 		c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(c.msg.Topics))
-	}
-	if c.acceptCompact(a) {
-		return
 	}
 	clean := true
 	for i := range c.msg.Topics {

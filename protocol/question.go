@@ -56,6 +56,9 @@ type Answer struct {
 	// Ends looks up log ends for a commit of a range group, and may wait for Kafka. offsets has the highest committed offset
 	// of each partition of topics, in order; each is replaced by the log end or by image.EndUnknown. nil: no end is known.
 	Ends func(group string, topics []image.OffsetTopic, offsets []int64)
+	// CachedEnds spares a compact topic the call of Ends. Each partition has its highest committed offset as its End, which is replaced
+	// by a remembered log end at or above it. False means that some partition has none; the others may have been replaced. May be nil.
+	CachedEnds func(topic *image.RangeTopic) bool
 }
 
 // partitionsOf returns a reference that names no partition yet; see include.

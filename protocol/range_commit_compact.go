@@ -1,104 +1,144 @@
 package protocol
 
 import (
-	"slices"
-	"sync"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// acceptCompact takes the usual commit of a range member as ev.Compact. For any other it says false and changes nothing.
-func (c *offsetCommit) acceptCompact(a Answer) bool {
-	if c.frames == nil || !c.inRangeGroup || a.Ends == nil || len(c.msg.Topics) == 0 {
-		return false
+// FineCommit is an OffsetCommit request whose partitions are still encoded. Its event usually has [event.Commit.Compact].
+type FineCommit interface {
+	kmsg.Request
+	// Fine returns the request without its partitions, and the partitions of each of its topics.
+	Fine() (*kmsg.OffsetCommitRequest, []krframe.FinePartitions)
+	// General returns the same request as a [FramedCommit].
+	General() kmsg.Request
+}
+
+// compactCommit is the short way of a [FineCommit]. Whatever is unusual about it is left to offsetCommit, after expand.
+type compactCommit struct {
+	offsetCommit
+	fine       FineCommit
+	partitions []krframe.FinePartitions // by topic
+	compact    [1]image.RangeTopic
+}
+
+func newCompactCommit(f FineCommit) *compactCommit {
+	msg, partitions := f.Fine()
+	c := &compactCommit{fine: f, partitions: partitions}
+	c.init(msg)
+	return c
+}
+
+// expand gives offsetCommit the partitions of the request.
+func (c *compactCommit) expand() {
+	if c.frames == nil {
+		c.frames, c.framed = c.fine.General().(FramedCommit), true
+		c.msg = c.frames.Commit()
 	}
-	r := compactReaders.Get().(*compactReader)
-	defer r.end()
-	for i := range c.msg.Topics {
+}
+
+// Question implements [Questioner].
+func (c *compactCommit) Question(q *Question, isRange func(group string) bool) {
+	c.inRangeGroup = isRange(c.msg.Group)
+	q.Purpose = ToStore
+	for i := range c.partitions {
+		if ref, ok := c.topicRef(&c.msg.Topics[i]); ok {
+			ref.include(c.partitions[i].Lowest)
+			ref.include(c.partitions[i].Highest)
+			q.Topics = append(q.Topics, ref)
+		}
+	}
+}
+
+// Accept implements [Questioner].
+func (c *compactCommit) Accept(a Answer) {
+	if !c.inRangeGroup || a.Ends == nil || !c.readCompact(a.Topics) {
+		c.ev.Compact = nil
+		c.expand()
+		c.offsetCommit.Accept(a)
+		return
+	}
+	cached := a.CachedEnds != nil
+	for i := 0; cached && i < len(c.ev.Compact); i++ {
+		cached = a.CachedEnds(&c.ev.Compact[i])
+	}
+	if !cached {
+		c.askEnds(a)
+	}
+}
+
+// readCompact fills ev.Compact, with each partition's highest offset as its end, and lays the response out. It says false unless all
+// partitions exist and all their ranges are well-formed and kept.
+func (c *compactCommit) readCompact(known Lookup) bool {
+	c.ev.Compact, c.resp.Topics = c.compact[:0], c.respTopic[:0]
+	total := 0
+	for i, partitions := range c.partitions {
 		t := &c.msg.Topics[i]
-		if topic, ok := c.lookup(a.Topics, t); !ok || !r.readTopic(topic, t.Partitions, c.frames) {
+		topic, ok := c.lookup(known, t)
+		if total += partitions.Ranges; !ok || !within(partitions.Highest, topic.Partitions) || total > krframe.MaxCommitRanges {
 			return false
 		}
-	}
-	a.Ends(c.msg.Group, r.topics, r.ends)
-	c.ev.Compact = r.result()
-	for i := range c.msg.Topics {
-		c.layOut(&c.msg.Topics[i])
+		ranges, answers := make([]image.CompactRange, partitions.Ranges), make([]kmsg.OffsetCommitResponseTopicPartition, partitions.Count)
+		if !readPartitions(partitions, ranges, answers) {
+			return false
+		}
+		c.ev.Compact = append(c.ev.Compact, image.RangeTopic{Name: topic.Name, ID: topic.ID, Compact: ranges})
+		c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
 	}
 	return true
 }
 
-// compactReader is scratch memory for one call of acceptCompact. The event gets a copy, so that this memory stays in the core's cache.
-type compactReader struct {
-	topics     []image.OffsetTopic
-	partitions []image.OffsetPartition // of all topics; only their numbers are set
-	ends       []int64                 // for each partition its highest offset, and then the end of its log
-	ranges     []image.CompactRange    // of all partitions
-	frame      krframe.Commit
-}
-
-var compactReaders = sync.Pool{New: func() any { return new(compactReader) }}
-
-func (r *compactReader) end() {
-	if max(cap(r.partitions), cap(r.ranges)) <= maxKeptEntries {
-		r.topics, r.partitions, r.ends, r.ranges = r.topics[:0], r.partitions[:0], r.ends[:0], r.ranges[:0]
-		compactReaders.Put(r)
-	}
-}
-
-func (r *compactReader) readTopic(topic Topic, partitions []kmsg.OffsetCommitRequestTopicPartition, frames FramedCommit) bool {
-	from := len(r.partitions)
-	if len(partitions) == 0 || from+len(partitions) > krframe.MaxCommitRanges {
-		return false
-	}
-	r.partitions = slices.Grow(r.partitions, len(partitions))[:from+len(partitions)]
-	for i := range partitions {
-		p := &partitions[i]
-		if !within(p.Partition, topic.Partitions) || orEmpty(p.Metadata) != "" || !r.readFrame(p.Partition, frames.Frame(from+i)) {
-			return false
+func readPartitions(from krframe.FinePartitions, ranges []image.CompactRange, answers []kmsg.OffsetCommitResponseTopicPartition) bool {
+	for i := range answers {
+		partition, frame := from.Next()
+		n, highest := frame.Len(), int64(-1)
+		for j := range n {
+			to := &ranges[j].CommitRange
+			if !frame.Read(j, to) || to.Release {
+				return false
+			}
+			highest = max(highest, to.Position.Offset)
 		}
-		r.partitions[from+i].Partition = p.Partition
+		first := &ranges[0]
+		first.End, first.Partition, first.Count, answers[i].Partition = highest, partition, int32(n), partition
+		ranges = ranges[n:]
 	}
-	r.topics = append(r.topics, image.OffsetTopic{Name: topic.Name, ID: topic.ID, Partitions: r.partitions[from:]})
 	return true
 }
 
-func (r *compactReader) readFrame(partition int32, frame []byte) bool {
-	f, from := &r.frame, len(r.ranges)
-	if frame == nil || krframe.ParseCommitInto(f, frame) != nil || f.Coarse != nil || f.Loads != nil {
-		return false
-	}
-	n := len(f.Ranges)
-	if n == 0 || from+n > krframe.MaxCommitRanges {
-		return false
-	}
-	r.ranges = slices.Grow(r.ranges, n)[:from+n]
-	highest := int64(-1)
-	for i := range f.Ranges {
-		e, to := &f.Ranges[i], &r.ranges[from+i]
-		if e.Release {
-			return false
-		}
-		to.CommitRange, to.Partition, to.Count = *e, partition, int32(n)
-		highest = max(highest, e.Position.Offset)
-	}
-	r.ends = append(r.ends, highest)
-	return true
-}
-
-// result returns what was read, with the log ends, in memory of its own.
-func (r *compactReader) result() []image.RangeTopic {
-	topics, ranges, ends := make([]image.RangeTopic, len(r.topics)), slices.Clone(r.ranges), r.ends
+// askEnds replaces what the partitions of ev.Compact have as their ends by the ends of their logs.
+func (c *compactCommit) askEnds(a Answer) {
+	topics := make([]image.OffsetTopic, len(c.ev.Compact))
+	var ends []int64
 	for i := range topics {
-		t, n := &r.topics[i], 0
-		for range t.Partitions {
-			ranges[n].End, ends = ends[0], ends[1:]
-			n += int(ranges[n].Count)
+		t := &c.ev.Compact[i]
+		topics[i] = image.OffsetTopic{Name: t.Name, ID: t.ID, Partitions: make([]image.OffsetPartition, 0, c.partitions[i].Count)}
+		for rest := t.Compact; len(rest) > 0; rest = rest[rest[0].Count:] {
+			topics[i].Partitions = append(topics[i].Partitions, image.OffsetPartition{Partition: rest[0].Partition})
+			ends = append(ends, rest[0].End)
 		}
-		topics[i].Name, topics[i].ID, topics[i].Compact, ranges = t.Name, t.ID, ranges[:n:n], ranges[n:]
 	}
-	return topics
+	a.Ends(c.msg.Group, topics, ends)
+	for i := range topics {
+		for rest := c.ev.Compact[i].Compact; len(rest) > 0; rest = rest[rest[0].Count:] {
+			rest[0].End, ends = ends[0], ends[1:]
+		}
+	}
+}
+
+// Answer implements [Request].
+func (c *compactCommit) Answer(res event.Result) kmsg.Response {
+	if r, _ := res.(*event.CommitResult); r != nil && r.Refused != nil {
+		c.expand()
+	}
+	return c.offsetCommit.Answer(res)
+}
+
+// Fail implements [Request].
+func (c *compactCommit) Fail(code image.Code) kmsg.Response {
+	c.expand()
+	return c.offsetCommit.Fail(code)
 }

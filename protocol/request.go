@@ -67,6 +67,8 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 		return newDeleteGroups(m), nil
 	case *kmsg.OffsetDeleteRequest:
 		return newOffsetDelete(m), nil
+	case FineCommit:
+		return newCompactCommit(m), nil
 	case FramedCommit:
 		return newFramedCommit(m), nil
 	}

@@ -30,6 +30,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// LeaderHints lets Fetch pass in versions whose responses carry addresses (KIP-951).
 	LeaderHints bool
+	// FineCommits has requests decoded by [DecodeFine] instead of [Decode].
+	FineCommits bool
 	// Metrics may be nil.
 	Metrics Metrics
 	// Log gets one line for each connection that is closed for a reason worth knowing.

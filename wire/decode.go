@@ -21,10 +21,19 @@ type unsafeReader interface {
 // Decode reads the body of a request of a key and version of the tables; the result aliases body. The range of versions
 // is checked first: kmsg would read a newer one with the newest layout that it knows.
 func Decode(key, version int16, body []byte) (kmsg.Request, error) {
+	return decode(key, version, body, false)
+}
+
+// DecodeFine is [Decode], but returns the usual commit of a range member as a [*FineCommit].
+func DecodeFine(key, version int16, body []byte) (kmsg.Request, error) {
+	return decode(key, version, body, true)
+}
+
+func decode(key, version int16, body []byte, fine bool) (kmsg.Request, error) {
 	r, own := OwnVersions(key)
 	served := !own || r.Min <= version && version <= r.Max
 	if key == keyOffsetCommit && version >= commitFlexible && served {
-		msg, err := decodeCommit(version, body)
+		msg, err := decodeCommit(version, body, fine)
 		return msg, decodeError(key, version, body, err)
 	}
 	msg := kmsg.RequestForKey(key)

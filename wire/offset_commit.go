@@ -3,6 +3,8 @@ package wire
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // OffsetCommit is an OffsetCommit request with frames of key ranges in its partitions (docs/protocol.md). kmsg would keep them
@@ -28,9 +30,6 @@ func (c *OffsetCommit) Frame(i int) []byte {
 	return c.body[s.from:s.to:s.to]
 }
 
-// frameTag is the tagged field that holds a frame: krframe.Tag.
-const frameTag = 10000
-
 // oneFrame begins the tagged fields of nearly all partitions that have one: it is the only one, and shorter than 128 bytes.
 const oneFrame = "\x01\x90\x4e"
 
@@ -46,28 +45,30 @@ const (
 
 // decodeCommit reads an OffsetCommit of a flexible version to just what kmsg and checkNulls make of it, but for tagged
 // fields: of these it keeps the frames only. Where there is none, the result is a plain kmsg request. It aliases body.
-func decodeCommit(version int16, body []byte) (kmsg.Request, error) {
+// With fine it returns a [FineCommit] where it can.
+func decodeCommit(version int16, body []byte, fine bool) (kmsg.Request, error) {
 	b := kbin.Reader{Src: body}
-	c := &OffsetCommit{body: body}
-	c.Default()
-	c.Version = version
-	c.Group = b.UnsafeCompactString()
-	c.Generation = b.Int32()
-	c.MemberID = b.UnsafeCompactString()
-	c.InstanceID = b.UnsafeCompactNullableString()
+	head := kmsg.NewOffsetCommitRequest()
+	head.Version = version
+	head.Group = b.UnsafeCompactString()
+	head.Generation = b.Int32()
+	head.MemberID = b.UnsafeCompactString()
+	head.InstanceID = b.UnsafeCompactNullableString()
 	n, err := commitCount(&b, minCommitTopic)
 	if err != nil {
 		return nil, err
 	}
+	if fine {
+		if c := skimCommit(&head, n, b, body); c != nil {
+			return c, nil
+		}
+	}
+	c := &OffsetCommit{OffsetCommitRequest: head, body: body}
 	c.Topics = make([]kmsg.OffsetCommitRequestTopic, n)
 	partitions := 0
 	for i := range c.Topics {
 		t := &c.Topics[i]
-		if version >= 10 {
-			t.TopicID = b.Uuid()
-		} else {
-			t.Topic = b.UnsafeCompactString()
-		}
+		readCommitTopic(&b, version, t)
 		if err := c.readPartitions(&b, t, partitions); err != nil {
 			return nil, err
 		}
@@ -82,6 +83,15 @@ func decodeCommit(version int16, body []byte) (kmsg.Request, error) {
 		return &c.OffsetCommitRequest, nil
 	}
 	return c, nil
+}
+
+// readCommitTopic reads what names a topic.
+func readCommitTopic(b *kbin.Reader, version int16, t *kmsg.OffsetCommitRequestTopic) {
+	if version >= 10 {
+		t.TopicID = b.Uuid()
+	} else {
+		t.Topic = b.UnsafeCompactString()
+	}
 }
 
 // readPartitions reads the partitions of one topic; before is how many the topics before it have.
@@ -142,7 +152,7 @@ func (c *OffsetCommit) readTags(b *kbin.Reader) (frame span) {
 	}
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
-		if value := b.Span(int(size)); tag == frameTag {
+		if value := b.Span(int(size)); tag == krframe.Tag {
 			frame = justRead(len(value))
 		}
 	}

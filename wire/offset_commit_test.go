@@ -93,7 +93,6 @@ func same(t require.TestingT, want *kmsg.OffsetCommitRequest, wantErr error, got
 }
 
 func TestCommitIsReadAsKmsgDoes(t *testing.T) {
-	require.Equal(t, krframe.Tag, frameTag)
 	for version := int16(commitFlexible); version <= 10; version++ {
 		for _, framed := range [][]int{nil, {0}, {3}, {0, 1, 2, 3}, {2}} {
 			body := sampleCommit(version, framed...).AppendTo(nil)

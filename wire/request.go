@@ -153,7 +153,7 @@ func (c *Conn) serve(h Header) error {
 			return err
 		}
 	}
-	msg, err := Decode(h.Key, h.Version, body)
+	msg, err := decode(h.Key, h.Version, body, c.cfg.FineCommits)
 	if err != nil {
 		c.giveLarge(large, h.Size)
 		return err

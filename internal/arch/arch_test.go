@@ -31,7 +31,7 @@ var allowed = map[string][]string{
 	"internal/codec":               {},
 	"internal/consumerproto":       {},
 	"internal/topicregex":          {},
-	"wire":                         {},
+	"wire":                         {"wire/krframe"},
 	"raftstore":                    {"internal/plant", "raftstore/internal/seglog"},
 	"raftstore/internal/seglog":    {},
 	"wire/krframe":                 {"keyrange"},

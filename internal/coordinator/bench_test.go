@@ -233,7 +233,8 @@ func BenchmarkRangeCommit(b *testing.B) {
 		loop.kafka.ListOffsets([]event.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: event.AskLatest}})
 		offsets.set(func() { offsets.ends = nil })
 	}
-	var msgs []*wire.OffsetCommit
+	var msgs []*wire.FineCommit
+	var framed []*wire.OffsetCommit // the same bytes
 	for i := range 2 * inFlight {
 		name := fmt.Sprintf("group-%d", i%64)
 		var body []byte
@@ -243,9 +244,10 @@ func BenchmarkRangeCommit(b *testing.B) {
 		} else {
 			body = slices.Clone(bodies[i%64])
 		}
-		msg, err := wire.Decode(int16(kmsg.OffsetCommit), 8, body)
+		msg, err := wire.DecodeFine(int16(kmsg.OffsetCommit), 8, body)
 		require.NoError(b, err)
-		msgs = append(msgs, msg.(*wire.OffsetCommit))
+		msgs = append(msgs, msg.(*wire.FineCommit))
+		framed = append(framed, msgs[i].General().(*wire.OffsetCommit))
 	}
 	to := &counter{slots: make(chan struct{}, inFlight), done: make(chan struct{}), bad: new(atomic.Int64)}
 	to.left.Store(int64(b.N))
@@ -254,11 +256,11 @@ func BenchmarkRangeCommit(b *testing.B) {
 	report := cpu(b)
 	for i := range b.N {
 		to.slots <- struct{}{}
-		m := msgs[i%len(msgs)] // its last use has been answered: answers come in order
+		m := framed[i%len(msgs)] // its last use has been answered: answers come in order
 		for p := range m.Topics[0].Partitions {
 			binary.BigEndian.PutUint64(m.Frame(p)[25:], uint64(i))
 		}
-		loop.Serve(Call{Msg: m, Host: "/127.0.0.1", Broker: -1, To: to})
+		loop.Serve(Call{Msg: msgs[i%len(msgs)], Host: "/127.0.0.1", Broker: -1, To: to})
 	}
 	<-to.done
 	report()

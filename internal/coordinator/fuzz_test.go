@@ -208,7 +208,7 @@ func FuzzServe(f *testing.F) {
 			if version >= r[0] && version <= r[1] {
 				v = version
 			}
-			msg, err := wire.Decode(key, v, body)
+			msg, err := wire.DecodeFine(key, v, body)
 			if err != nil {
 				continue // the listener closes the connection
 			}

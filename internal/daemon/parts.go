@@ -112,6 +112,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 
 		Rights: gateway.Rights{Mode: p.cfg.GroupAuthorization, Cache: p.cfg.AuthorizationCache},
 		Wire: wire.Config{
+			FineCommits:     true,
 			MaxRequestBytes: p.cfg.SocketRequestMaxBytes,
 			IdleTimeout:     p.cfg.ConnectionsMaxIdle,
 			LeaderHints:     p.cfg.LeaderHints,

@@ -23,15 +23,15 @@ func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []To
 		return a, nil, false
 	}
 	if r.upToDate(q) {
-		return protocol.Answer{Topics: r.known, Ends: r.endsOf}, nil, true
+		return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
 	}
 	if !r.askMissing(q) {
-		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf}, nil, true
+		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
 	}
 	if q.Purpose == protocol.ToStore {
 		changed = r.changedTopics(q)
 	}
-	return protocol.Answer{Topics: r.known, Ends: r.endsOf}, changed, true
+	return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, changed, true
 }
 
 // upToDate reports the ordinary case, with one lookup for each topic: the cache has all partitions, and the image agrees.

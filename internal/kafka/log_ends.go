@@ -56,6 +56,24 @@ func (t *topicEnds) place(partition int32) *logEnd {
 	return &t.ends[partition]
 }
 
+// fill is the CachedEnds of a [protocol.Answer].
+func (e *logEnds) fill(t *image.RangeTopic) bool {
+	ends := e.topic(keyOf(t.Name, t.ID))
+	for i := 0; i < len(t.Compact); i += int(t.Compact[i].Count) {
+		first := &t.Compact[i]
+		p := ends.place(first.Partition)
+		if p == nil {
+			return false
+		}
+		end := p.next.Load() - 1
+		if end < first.End {
+			return false
+		}
+		first.End = end
+	}
+	return true
+}
+
 // put remembers an end. The partition exists.
 func (e *logEnds) put(name string, id image.TopicID, partition int32, end int64) {
 	// An answer that was overtaken is as true as the newer one; the end may also have gone back.

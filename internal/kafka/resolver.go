@@ -122,8 +122,9 @@ type Resolver struct {
 	ends     *logEnds
 
 	// Methods that are bound once, so that a commit does not allocate them.
-	isFresh func(name string) bool
-	endsOf  func(group string, topics []image.OffsetTopic, offsets []int64)
+	isFresh    func(name string) bool
+	endsOf     func(group string, topics []image.OffsetTopic, offsets []int64)
+	cachedEnds func(topic *image.RangeTopic) bool
 }
 
 // NewResolver returns a resolver whose questions to Kafka end with ctx.
@@ -135,7 +136,7 @@ func NewResolver(ctx context.Context, cfg ResolverConfig) *Resolver {
 		asked:    askState{again: make(chan topicQuestion, 1)},
 		renewals: renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)},
 	}
-	r.isFresh, r.endsOf = r.fresh, r.FindEnds
+	r.isFresh, r.endsOf, r.cachedEnds = r.fresh, r.FindEnds, r.ends.fill
 	return r
 }
 

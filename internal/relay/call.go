@@ -74,7 +74,7 @@ func (c *call) serve() {
 	if c.parks() {
 		defer c.link.room.Release(c.size)
 	}
-	msg, err := wire.Decode(c.key, c.version, c.body)
+	msg, err := wire.DecodeFine(c.key, c.version, c.body)
 	if err != nil {
 		c.link.follower.server.cfg.Logger.Warn("a request that another node has passed on was refused",
 			zap.Uint64("node", c.link.follower.id), zap.ByteString("client", c.client), zap.Error(err))

@@ -76,7 +76,7 @@ func (q *request) message() (kmsg.Request, error) {
 	if !q.again {
 		return q.client.Msg, nil
 	}
-	return wire.Decode(q.client.Msg.Key(), q.client.Msg.GetVersion(), q.client.Body)
+	return wire.DecodeFine(q.client.Msg.Key(), q.client.Msg.GetVersion(), q.client.Body)
 }
 
 // appendTo implements frame.

@@ -108,45 +108,6 @@ func parseSlowly(r *reader, f *Commit) error {
 	return r.close(&f.Loads)
 }
 
-// fineHeader is the first six bytes of each commit in the fine form.
-const fineHeader = uint64(Magic)<<32 | uint64(Version)<<24 | uint64(KindCommit)<<16 | uint64(keyrange.HashID)<<8 | formFine
-
-// parseFine reads what nearly all commits are: the fine form without a tagged field. It says false, and why is found out by
-// reading it field by field, if there is anything else about b.
-func parseFine(f *Commit, b []byte) bool {
-	const head = 6 + 2 // the header and the number of ranges
-	size := len(b) - head - 2
-	if size < 0 || binary.BigEndian.Uint64(b)>>16 != fineHeader || b[len(b)-1] != 0 || b[len(b)-2] != 0 {
-		return false
-	}
-	n := int(binary.BigEndian.Uint16(b[head-2:]))
-	if n > MaxRanges || size != n*commitSize {
-		return false
-	}
-	ranges := f.Ranges[:0]
-	if n > cap(ranges) || ranges == nil {
-		ranges = make([]keyrange.CommitRange, 0, n)
-	}
-	ranges = ranges[:n]
-	prev := int64(-1)
-	for i := range ranges {
-		e := (*[commitSize]byte)(b[head+i*commitSize:])
-		lo, hi := binary.BigEndian.Uint32(e[:]), binary.BigEndian.Uint32(e[4:])
-		lease, flags := binary.BigEndian.Uint64(e[8:]), e[16]
-		epoch := int32(binary.BigEndian.Uint32(e[25:]))
-		if int64(lo) <= prev || lo > hi || lease == 0 || lease > uint64(keyrange.MaxLease) ||
-			flags > flagRelease|flagReset || epoch < keyrange.NoLeaderEpoch {
-			return false
-		}
-		prev = int64(hi)
-		g := &ranges[i] // field by field: a literal would be built on the stack and copied
-		g.Range.Lo, g.Range.Hi, g.Lease, g.Release, g.Reset = lo, hi, keyrange.Lease(lease), flags&flagRelease != 0, flags&flagReset != 0
-		g.Position.Offset, g.Position.LeaderEpoch = int64(binary.BigEndian.Uint64(e[17:])), epoch
-	}
-	f.Ranges = ranges
-	return true
-}
-
 func (r *reader) committed(prev *int64) keyrange.CommitRange {
 	g := keyrange.CommitRange{Range: r.span(prev), Lease: r.lease()}
 	flags := r.flags(flagRelease | flagReset)
