@@ -71,7 +71,7 @@ func (c *compactCommit) Accept(a Answer) {
 }
 
 // readCompact fills ev.Compact, with each partition's highest offset as its end, and lays the response out. It says false unless all
-// partitions exist and all their ranges are well-formed and kept.
+// partitions exist, all ranges are well-formed, and none is released.
 func (c *compactCommit) readCompact(known Lookup) bool {
 	c.ev.Compact, c.resp.Topics = c.compact[:0], c.respTopic[:0]
 	total := 0

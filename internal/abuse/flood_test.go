@@ -195,8 +195,8 @@ func TestStopUnderLoad(t *testing.T) {
 	d.stop(t)
 }
 
-// TestSleepLongerThanASession: a daemon that was stopped (SIGSTOP) for longer than its members' sessions wakes up without
-// expelling the members whose requests arrive right then.
+// TestSleepLongerThanASession: a daemon that was stopped (SIGSTOP) for longer than its members' sessions wakes up and answers
+// the heartbeat that has waited. Whether it reads that before it ends the session is open.
 func TestSleepLongerThanASession(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.min.session.timeout.ms", "100")
