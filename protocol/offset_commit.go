@@ -42,6 +42,7 @@ type offsetCommit struct {
 
 	inRangeGroup bool
 	framed       bool         // some partition may have a frame
+	allTagged    bool         // every partition has a frame in a tagged field
 	frames       FramedCommit // nil: they are in the unknown tags
 	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
 

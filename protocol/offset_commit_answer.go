@@ -115,7 +115,7 @@ func (c *offsetCommit) answerRefused(refused [][]image.RefusedRange) {
 	})
 	n := 0
 	c.each(func(p *kmsg.OffsetCommitResponseTopicPartition) {
-		if n < len(refused) && n < len(tagged) && tagged[n] && len(refused[n]) > 0 {
+		if n < len(refused) && len(refused[n]) > 0 && (c.allTagged || n < len(tagged) && tagged[n]) {
 			p.UnknownTags.Set(krframe.Tag, resultFrame(refused[n]))
 		}
 		n++

@@ -57,7 +57,8 @@ type Answer struct {
 	// of each partition of topics, in order; each is replaced by the log end or by image.EndUnknown. nil: no end is known.
 	Ends func(group string, topics []image.OffsetTopic, offsets []int64)
 	// CachedEnds spares a compact topic the call of Ends. Each partition has its highest committed offset as its End, which is replaced
-	// by a remembered log end at or above it. False means that some partition has none; the others may have been replaced. May be nil.
+	// by a remembered log end at or above it. False means that some partition has none; Ends is then called, with the ends that were
+	// found in the place of their offsets. May be nil.
 	CachedEnds func(topic *image.RangeTopic) bool
 }
 

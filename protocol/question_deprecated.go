@@ -110,6 +110,14 @@ func (c *offsetCommit) Reaches(f func(topic string, id image.TopicID, partition 
 	}
 }
 
+func (c *compactCommit) Missing(known Lookup) ([]string, []image.TopicID) {
+	return questionOf(c, c.inRangeGroup).Missing(known)
+}
+
+func (c *compactCommit) Resolve(known Lookup, absent image.Code) {
+	c.Accept(Answer{Topics: known, Absent: absent})
+}
+
 func (f *offsetFetch) Missing(known Lookup) ([]string, []image.TopicID) {
 	return questionOf(f, false).Missing(known)
 }

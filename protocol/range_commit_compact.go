@@ -3,12 +3,11 @@ package protocol
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// FineCommit is an OffsetCommit request whose partitions are still encoded. Its event usually has [event.Commit.Compact].
+// FineCommit is an OffsetCommit request whose partitions are still encoded. Its event usually has event.Commit.Compact.
 type FineCommit interface {
 	kmsg.Request
 	// Fine returns the request without its partitions, and the partitions of each of its topics.
@@ -29,6 +28,7 @@ func newCompactCommit(f FineCommit) *compactCommit {
 	msg, partitions := f.Fine()
 	c := &compactCommit{fine: f, partitions: partitions}
 	c.init(msg)
+	c.allTagged = true
 	return c
 }
 
@@ -127,14 +127,6 @@ func (c *compactCommit) askEnds(a Answer) {
 			rest[0].End, ends = ends[0], ends[1:]
 		}
 	}
-}
-
-// Answer implements [Request].
-func (c *compactCommit) Answer(res event.Result) kmsg.Response {
-	if r, _ := res.(*event.CommitResult); r != nil && r.Refused != nil {
-		c.expand()
-	}
-	return c.offsetCommit.Answer(res)
 }
 
 // Fail implements [Request].

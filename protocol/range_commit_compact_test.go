@@ -64,6 +64,21 @@ func TestFineCommitIsRefusedOnEachPartitionBeforeItIsAccepted(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
+func TestFineCommitServesTheDeprecatedInterfaces(t *testing.T) {
+	in := commitOfRanges(1, 2)
+	in.Topics[0].Partitions[1].Partition = 99
+	req, got := resolvedMessage(t, decodedFine(t, in).(FineCommit), true)
+	general, want := resolvedMessage(t, overWire(t, in, in.Version), true)
+	require.NotNil(t, got)
+	require.Equal(t, want.Ranges, got.Ranges)
+	require.Equal(t, general.Answer(&event.CommitResult{}), req.Answer(&event.CommitResult{}))
+
+	unresolved, err := New(decodedFine(t, in), client, freshID)
+	require.NoError(t, err)
+	names, _ := unresolved.(TopicRequest).Missing(topics{orders})
+	require.Equal(t, []string{orders.Name}, names)
+}
+
 func TestFineCommitHasTheLimitOfRanges(t *testing.T) {
 	full := slices.Repeat([]int{512}, krframe.MaxCommitRanges/512)
 	_, _, ev := acceptCommit(t, decodedFine(t, commitOfRanges(full...)), true, 0)

@@ -31,7 +31,7 @@ func tagged(p kmsg.OffsetCommitRequestTopicPartition, frame []byte) kmsg.OffsetC
 	return p
 }
 
-// resolved is a commit of a group that is, or is not, a range group, decoded as the listener does.
+// resolved is a commit of a group that is, or is not, a range group, decoded by wire.Decode.
 func resolved(t *testing.T, in *kmsg.OffsetCommitRequest, version int16, shared bool) (EndsRequest, *event.Commit) {
 	t.Helper()
 	in.SetVersion(version)

@@ -19,7 +19,7 @@ type FineCommit struct {
 	onePartitions [1]krframe.FinePartitions
 }
 
-// Fine returns the request without its partitions, and the partitions of each of its topics. Neither may be changed.
+// Fine returns the request without its partitions, and the partitions of each of its topics. Neither may be changed: call Next on a copy.
 func (c *FineCommit) Fine() (*kmsg.OffsetCommitRequest, []krframe.FinePartitions) {
 	return &c.OffsetCommitRequest, c.partitions
 }

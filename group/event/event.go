@@ -89,9 +89,8 @@ type Commit struct {
 	// Room is memory that the record of the commit may take, if it is enough; nil: there is none. The record has no need of it
 	// once the commit is answered.
 	Room []image.RangePartition
-	// Compact replaces Topics, Ranges, Ends and Room in the usual commit of a range member: each partition has no metadata, and a
-	// sound frame of the fine form with ranges, but without loads or a release. These are the topics as the record will have them,
-	// with [image.RangeTopic.Compact].
+	// Compact replaces Topics, Ranges, Ends and Room in the usual commit of a range member (protocol.FineCommit). No partition has
+	// metadata, loads or a release, and each has ranges. These are the topics as the record will have them, with [image.RangeTopic.Compact].
 	Compact []image.RangeTopic
 	// Fine replaces Ranges, Ends and Room by partitions of the fine form, topics one after another.
 	//

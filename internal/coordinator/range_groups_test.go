@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/protocol"
 )
 
 // ends returns the log ends for a commit of a range group that reaches these offsets, by partition.
@@ -61,6 +62,18 @@ func TestEndsOfLogs(t *testing.T) {
 	w.loop.kafka.ForgetEnds(orders)
 	require.Equal(t, []int64{14}, w.ends(3))
 	require.Equal(t, []int32{0}, w.asked())
+}
+
+func TestAnswerHasTheCachedEnds(t *testing.T) {
+	w := newWorld(t)
+	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10} })
+	w.lead().settle()
+	w.ends(5)
+	answer, _, ok := w.loop.kafka.Answer(new(protocol.Question))
+	require.True(t, ok)
+	topic := image.RangeTopic{Name: orders.Name, ID: orders.ID, Compact: []image.CompactRange{{End: 7, Count: 1}}}
+	require.True(t, answer.CachedEnds(&topic))
+	require.EqualValues(t, 10, topic.Compact[0].End)
 }
 
 // TestEndsAreWaitedForOnlySoLong: a commit is not held up by a Kafka that does not answer.

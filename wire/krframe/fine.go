@@ -12,14 +12,14 @@ type Fine struct{ b []byte }
 
 const (
 	// fineHeader is the first six bytes of each commit in the fine form.
-	fineHeader = uint64(Magic)<<32 | uint64(Version)<<24 | uint64(KindCommit)<<16 | uint64(keyrange.HashID)<<8 | formFine
-	fineHead   = 6 + 2 // the header and the number of ranges
-	fineTail   = 2     // the number of tagged fields
+	fineHeader   = uint64(Magic)<<32 | uint64(Version)<<24 | uint64(KindCommit)<<16 | uint64(keyrange.HashID)<<8 | formFine
+	beforeRanges = 6 + 2 // bytes of the header and of the number of ranges
+	afterRanges  = 2     // bytes of the number of tagged fields
 )
 
 // isFine tells whether all of frame but its ranges is as in a [Fine].
 func isFine(frame []byte) bool {
-	size := len(frame) - fineHead - fineTail
+	size := len(frame) - beforeRanges - afterRanges
 	if size < 0 {
 		return false
 	}
@@ -28,7 +28,7 @@ func isFine(frame []byte) bool {
 	return head>>16 == fineHeader && n <= MaxRanges && size == n*commitSize && frame[len(frame)-1]|frame[len(frame)-2] == 0
 }
 
-func fineOf(frame []byte) Fine { return Fine{frame[fineHead : len(frame)-fineTail]} }
+func fineOf(frame []byte) Fine { return Fine{frame[beforeRanges : len(frame)-afterRanges]} }
 
 // Len returns the number of ranges.
 func (f Fine) Len() int { return len(f.b) / commitSize }
@@ -93,7 +93,7 @@ func SkimPartitions(b []byte, count int) (p FinePartitions, rest []byte, ok bool
 			return p, nil, false
 		}
 		from, to := frameBounds(rest)
-		if to > len(rest) || !isFine(rest[from:to]) || to-from == fineHead+fineTail {
+		if to > len(rest) || !isFine(rest[from:to]) || to-from == beforeRanges+afterRanges {
 			return p, nil, false
 		}
 		number := binary.BigEndian.Uint32(rest)
