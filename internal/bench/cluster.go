@@ -149,7 +149,6 @@ func (t *trio) commits(ctx context.Context) error {
 	}
 	sides := []side{
 		{"Kafka", strings.Split(t.kafka.Bootstrap(), ",")},
-		{"follower", []string{t.daemons.Others(leader)[0].Bootstrap}},
 		{"three", []string{leader.Bootstrap}},
 	}
 	for _, more := range []struct {
@@ -168,7 +167,13 @@ func (t *trio) commits(ctx context.Context) error {
 	if err := c.warm(ctx, sides, 60); err != nil {
 		return err
 	}
-	one, err := c.compare(ctx, sides[2:], load.Shape{InFlight: 1})
+	one, err := c.compare(ctx, sides[1:], load.Shape{InFlight: 1})
+	if err != nil {
+		return err
+	}
+	ports, err := compareClosely(ctx, t.env, []daemonLoad{
+		{"follower", t.daemons.Others(leader)[0].Bootstrap, c.sources()}, {"leader", leader.Bootstrap, c.sources()},
+	}, 8)
 	if err != nil {
 		return err
 	}
@@ -177,13 +182,13 @@ func (t *trio) commits(ctx context.Context) error {
 		return err
 	}
 	half := eight["Kafka"].rate.median() / 2
-	paced, err := c.compare(ctx, []side{sides[0], sides[2]}, load.Shape{InFlight: 1000, Rate: half})
+	paced, err := c.compare(ctx, sides[:2], load.Shape{InFlight: 1000, Rate: half})
 	if err != nil {
 		return err
 	}
 	t.table.addRate("three nodes: OffsetCommit/s, 8 in flight", eight["three"], eight["Kafka"], 20)
 	t.table.addLatency(fmt.Sprintf("… p99 ms at %.0f/s, half of what Kafka can do", half), paced["three"], paced["Kafka"], 1.0/3)
-	t.table.addRate("… through a follower's port, against the leader's", eight["follower"], eight["three"], 0.8)
+	t.table.addRate("… through a follower's port, against the leader's", ports["follower"], ports["leader"], 0.8)
 	t.table.addRate("… against a single node, simulated disks of their own", eight["three, simulated"], eight["alone, simulated"], 0.5)
 	t.table.addRate("… the same, 1 in flight", one["three, simulated"], one["alone, simulated"], 0.5)
 	t.table.addRate("… against a single node, all on one disk", eight["three"], eight["alone"], 0)

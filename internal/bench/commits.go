@@ -71,6 +71,32 @@ func (c commitLoad) compare(ctx context.Context, sides []side, shape load.Shape)
 	return of, nil
 }
 
+// daemonLoad is one kind of commits at one daemon.
+type daemonLoad struct {
+	name, addr string
+	sources    []load.Source
+}
+
+// compareClosely takes many short turns: the ratios differ by less than the machine's speed does within seconds.
+func compareClosely(ctx context.Context, e *env, loads []daemonLoad, inFlight int) (map[string]figures, error) {
+	of := map[string]figures{}
+	for round := range e.rounds(31) + 1 {
+		for _, l := range turns(loads, round) {
+			if err := e.flushDisk(ctx); err != nil {
+				return nil, err
+			}
+			res, err := load.Closed(ctx, l.addr, l.sources, inFlight, 500*time.Millisecond)
+			if err != nil {
+				return nil, fmt.Errorf("%s with %d in flight: %w", l.name, inFlight, err)
+			}
+			if f := of[l.name]; round > 0 { // the first one warms up
+				of[l.name] = figures{rate: append(f.rate, res.PerSecond()), p99: append(f.p99, ms(res.Latency.Quantile(0.99)))}
+			}
+		}
+	}
+	return of, nil
+}
+
 // addRate adds a row that compares rates. The ratio has to reach goal; 0: there is no target.
 func (t *table) addRate(what string, ours, theirs figures, goal float64) {
 	ratio := ours.rate.over(theirs.rate)

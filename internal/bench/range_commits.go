@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -34,7 +33,7 @@ func rangeCommits(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	var loads []rangeLoad
+	var loads []daemonLoad
 	for _, side := range []struct{ name, bin string }{{"", e.bin}, {"limit, ", unapplied}} {
 		s, err := e.serverOf(side.bin)
 		if err != nil {
@@ -51,10 +50,10 @@ func rangeCommits(ctx context.Context, e *env) error {
 		}
 		defer leave()
 		plain := load.Commits("bench-plain", rangeCommitTopic, commitConns, commitGroups, commitPartitions)
-		loads = append(loads, rangeLoad{side.name + "plain", d.Bootstrap, plain}, rangeLoad{side.name + "range", d.Bootstrap, ranges})
+		loads = append(loads, daemonLoad{side.name + "plain", d.Bootstrap, plain}, daemonLoad{side.name + "range", d.Bootstrap, ranges})
 	}
 	for _, inFlight := range []int{1, 16} {
-		of, err := compareRangeLoads(ctx, e, loads, inFlight)
+		of, err := compareClosely(ctx, e, loads, inFlight)
 		if err != nil {
 			return err
 		}
@@ -63,32 +62,6 @@ func rangeCommits(ctx context.Context, e *env) error {
 	e.table.note("Range commits: %d connections, %d groups, one range in each of %d partitions a request, in tagged fields; both columns are the daemon's. "+
 		"The limit is a daemon that logs them and applies nothing.", commitConns, commitGroups, commitPartitions)
 	return nil
-}
-
-// rangeLoad is one kind of commits at one daemon.
-type rangeLoad struct {
-	name, addr string
-	sources    []load.Source
-}
-
-// compareRangeLoads takes many short turns: the ratios differ by less than the machine's speed does within seconds.
-func compareRangeLoads(ctx context.Context, e *env, loads []rangeLoad, inFlight int) (map[string]figures, error) {
-	of := map[string]figures{}
-	for round := range e.rounds(31) + 1 {
-		for _, l := range turns(loads, round) {
-			if err := e.flushDisk(ctx); err != nil {
-				return nil, err
-			}
-			res, err := load.Closed(ctx, l.addr, l.sources, inFlight, 500*time.Millisecond)
-			if err != nil {
-				return nil, fmt.Errorf("%s with %d in flight: %w", l.name, inFlight, err)
-			}
-			if f := of[l.name]; round > 0 { // the first one warms up
-				of[l.name] = figures{rate: append(f.rate, res.PerSecond()), p99: append(f.p99, ms(res.Latency.Quantile(0.99)))}
-			}
-		}
-	}
-	return of, nil
 }
 
 func (t *table) addRangeCommits(inFlight int, of map[string]figures) {
