@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,8 @@ const (
 	// patience is how long a client waits for an answer before it goes elsewhere.
 	patience = 2 * time.Second
 	pace     = 2 * time.Millisecond
-	clients  = 8
+	roamers  = 8  // clients that go from node to node
+	readers  = 12 // of each node
 	plain    = 4 // groups
 	ranged   = 2 // groups
 	stepBack = 10
@@ -95,19 +97,33 @@ func (r *recorder) first(g *target, addr string) error {
 	return nil
 }
 
-// run commits and fetches until ctx is done.
+// habit is how a client behaves.
+type habit struct {
+	addrs   []string
+	commits bool          // as often as it fetches
+	pace    time.Duration // the mean pause between two requests
+}
+
+// run commits and fetches until ctx is done. A stale read shows only if it begins after another leader has acknowledged a commit, and by
+// then the roamers all wait for the stopped node. So each node also has a client that stays with it, and readers that seldom ask.
 func (r *recorder) run(ctx context.Context) {
+	habits := slices.Repeat([]habit{{r.addrs, true, pace}}, roamers)
+	for i := range r.addrs {
+		node := r.addrs[i : i+1]
+		habits = append(habits, habit{node, true, 10 * pace})
+		habits = append(habits, slices.Repeat([]habit{{node, false, time.Second}}, readers)...)
+	}
 	var wg sync.WaitGroup
-	for client := range clients {
-		wg.Go(func() { r.client(ctx, client+1) })
+	for i, h := range habits {
+		wg.Go(func() { r.client(ctx, i+1, h) })
 	}
 	wg.Wait()
 }
 
-// client sends requests to random nodes, one at a time. It leaves a node that answers with an error, or not at all.
-func (r *recorder) client(ctx context.Context, id int) {
+// client sends requests to random nodes of its habit, one at a time. It leaves a connection that answers with an error, or not at all.
+func (r *recorder) client(ctx context.Context, id int, h habit) {
 	for ctx.Err() == nil {
-		c, err := load.Dial(r.addrs[rand.IntN(len(r.addrs))])
+		c, err := load.Dial(h.addrs[rand.IntN(len(h.addrs))])
 		if err != nil {
 			lab.Pause(ctx, 10*time.Millisecond)
 			continue
@@ -115,13 +131,13 @@ func (r *recorder) client(ctx context.Context, id int) {
 		c.Patience = patience
 		for left := rand.IntN(200); left > 0 && ctx.Err() == nil; left-- {
 			k := fetch
-			if rand.IntN(2) == 0 {
+			if h.commits && rand.IntN(2) == 0 {
 				k = commit
 			}
 			if o := r.do(c, r.groups[rand.IntN(len(r.groups))], id, k); o.open {
 				break
 			}
-			lab.Pause(ctx, pace)
+			lab.Pause(ctx, rand.N(2*h.pace))
 		}
 		_ = c.Close()
 	}

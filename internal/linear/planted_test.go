@@ -12,7 +12,7 @@ import (
 
 // TestPlantedFaults: a daemon that breaks a promise is found out.
 func TestPlantedFaults(t *testing.T) {
-	const rounds = 10 // A crash shows a fault only if it comes at the right moment.
+	const rounds = 20 // A fault shows only if it comes at the right moment: a stale read does in about one round of three.
 	for _, p := range []struct{ tag, fault string }{
 		{"plant_early_ack", "leader killed"},
 		{"plant_unconfirmed", "leader stopped again and again"},
