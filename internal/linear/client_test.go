@@ -28,8 +28,8 @@ const (
 	pace     = 2 * time.Millisecond
 	roamers  = 8  // clients that go from node to node
 	readers  = 12 // of each node
-	plain    = 4 // groups
-	ranged   = 2 // groups
+	plain    = 4  // groups
+	ranged   = 2  // groups
 	stepBack = 10
 )
 
