@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,10 +18,10 @@ type process struct {
 	*started
 	name  string
 	net   cable
-	dead  atomic.Bool
 	log   *runs
 	fails *rand.Rand
-	mu    sync.Mutex
+	dead  bool
+	mu    sync.Mutex // of fails and dead
 }
 
 // chance returns a number below n.
@@ -51,9 +50,19 @@ func (p *process) handle(ctx context.Context, _ *kgo.Record) error {
 
 // trace writes into the log until the process has died.
 func (p *process) trace(r Run) {
-	if !p.dead.Load() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.dead {
 		p.log.trace(r)
 	}
+}
+
+// die ends the tracing. It takes trace's lock, since a run that was logged after the death would never end.
+func (p *process) die() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dead = true
+	p.log.died(p.name)
 }
 
 func TestEverythingAtOnce(t *testing.T) {
@@ -115,10 +124,9 @@ func TestEverythingAtOnce(t *testing.T) {
 			require.NoError(t, p.stop())
 		case "kill":
 			alive = append(alive[:i], alive[i+1:]...)
-			p.dead.Store(true)
+			p.die()
 			p.net.set(true)
 			close(p.crash)
-			log.died(p.name)
 		case "cut":
 			p.net.set(true)
 			time.AfterFunc(time.Duration(dice.IntN(1500))*time.Millisecond, func() { p.net.set(false) })
