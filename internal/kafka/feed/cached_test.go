@@ -34,7 +34,7 @@ func TestWhereAVirtualPartitionGoesOn(t *testing.T) {
 // TestWhoIsFarBehindPushesOutNothing that others are about to read.
 func TestWhoIsFarBehindPushesOutNothing(t *testing.T) {
 	l := newLog()
-	feeds, v := newFeeds(t, l, 14*grain)
+	feeds, v := newFeeds(t, l, 22*grain) // room for all reads ahead, in whatever order they end
 	for range 600 {
 		l.write(keyIn(v, 0), keyIn(v, 1), keyIn(v, 2), keyIn(v, 3))
 	}
