@@ -17,6 +17,9 @@ type View struct {
 	TopicID    [16]byte
 	Partitions int32
 	Factor     int32
+	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
+	// record of the virtual partition. Otherwise only a known loss is an error.
+	FailOnDataLoss bool
 }
 
 // Bounds of a view.
