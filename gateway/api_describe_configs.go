@@ -96,12 +96,16 @@ func describedView(v *view.View, of kmsg.DescribeConfigsResponseResource, names 
 
 // viewConfigs returns the settings that make a topic a view.
 func viewConfigs(v *view.View) []kmsg.DescribeConfigsResponseResourceConfig {
-	of, factor := kmsg.NewDescribeConfigsResponseResourceConfig(), kmsg.NewDescribeConfigsResponseResourceConfig()
-	of.Name, of.Value, of.ConfigType = view.ConfigOf, &v.Topic, kmsg.ConfigTypeString
-	factor.Name, factor.Value, factor.ConfigType = view.ConfigFactor, new(strconv.Itoa(int(v.Factor))), kmsg.ConfigTypeInt
-	configs := []kmsg.DescribeConfigsResponseResourceConfig{of, factor}
-	for i := range configs {
-		configs[i].ReadOnly, configs[i].Source = true, kmsg.ConfigSourceDynamicTopicConfig
+	setting := func(name, value string, kind kmsg.ConfigType) kmsg.DescribeConfigsResponseResourceConfig {
+		c := kmsg.NewDescribeConfigsResponseResourceConfig()
+		c.Name, c.Value, c.ConfigType, c.ReadOnly, c.Source = name, &value, kind, true, kmsg.ConfigSourceDynamicTopicConfig
+		return c
 	}
-	return configs
+	return []kmsg.DescribeConfigsResponseResourceConfig{
+		setting(view.ConfigOf, v.Topic, kmsg.ConfigTypeString),
+		setting(view.ConfigFactor, strconv.Itoa(int(v.Factor)), kmsg.ConfigTypeInt),
+		setting(view.ConfigFailOnDataLoss, strconv.FormatBool(v.FailOnDataLoss), kmsg.ConfigTypeBoolean),
+		setting(view.ConfigLayout, v.Layout(), kmsg.ConfigTypeString),
+		setting(view.ConfigTopicID, view.IDText(v.TopicID), kmsg.ConfigTypeString),
+	}
 }

@@ -166,9 +166,9 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 	if topic.AuthorizedOperations < 0 { // not asked for
 		t.AuthorizedOperations = topic.AuthorizedOperations
 	}
-	byNumber := make([]*kmsg.MetadataResponseTopicPartition, v.Partitions)
+	byNumber := make([]*kmsg.MetadataResponseTopicPartition, v.RealPartitions())
 	for i := range topic.Partitions {
-		if p := &topic.Partitions[i]; p.Partition >= 0 && p.Partition < v.Partitions {
+		if p := &topic.Partitions[i]; p.Partition >= 0 && p.Partition < v.RealPartitions() {
 			byNumber[p.Partition] = p
 		}
 	}
@@ -176,6 +176,7 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, v.Size())
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()
+		p.Leader = -1 // a broker that lags does not know a new partition yet
 		if from := byNumber[v.Real(int32(i))]; from != nil {
 			p = *from
 		}

@@ -96,7 +96,8 @@ type input struct {
 	To         string       `json:"to"`
 	Partitions []relocation `json:"partitions"` // of To
 
-	before int32 // partitions of From
+	from, to *view.View // a real topic is a view of factor 1
+	before   int32      // partitions of From
 }
 
 // relocationReport is what move prints as JSON.
@@ -128,7 +129,7 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 		return err
 	}
 	for i := range inputs {
-		if err := f.relocate(ctx, admin, &inputs[i], committed); err != nil {
+		if err := f.relocate(ctx, client, &inputs[i], committed); err != nil {
 			return err
 		}
 	}
@@ -280,28 +281,29 @@ func (f *moveFlags) shown(ctx context.Context, admin *kadm.Client, names []strin
 }
 
 // relocate finds where the group goes on in each partition of what it will read.
-func (f *moveFlags) relocate(ctx context.Context, admin *kadm.Client, in *input, committed kadm.OffsetResponses) error {
-	// A view that is stopped answers with an error here: its topic is not the one any more that the offsets belong to.
-	starts, err := listed(admin.ListStartOffsets(ctx, in.From, in.To))
+func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input, committed kadm.OffsetResponses) error {
+	from, _, err := migrate.Client{Client: client}.View(ctx, in.From)
 	if err != nil {
-		return fmt.Errorf("the starts of the logs of %s and %s cannot be read: %w", printable(in.From), printable(in.To), err)
+		return fmt.Errorf("no group can move from %s: %w", printable(in.From), err)
 	}
-	from, to := starts[in.From], starts[in.To]
-	before, after := int32(len(from)), int32(len(to))
-	if before == 0 || after == 0 {
-		return fmt.Errorf("%s or %s has no partitions now: try again", printable(in.From), printable(in.To))
+	to, starts, err := migrate.Client{Client: client}.View(ctx, in.To)
+	if err != nil {
+		return fmt.Errorf("no group can move to %s: %w", printable(in.To), err)
 	}
-	logStarts := make([]int64, after)
+	if shown := int(to.RealPartitions()); shown < len(starts) {
+		return fmt.Errorf("%s shows %d of the %d partitions of %s: see coordinatord views describe", printable(in.To), shown, len(starts), printable(to.Topic))
+	}
+	logStarts := make([]int64, to.Size())
 	for v := range logStarts {
-		logStarts[v] = to[int32(v)].Offset
+		logStarts[v] = starts[to.Real(int32(v))]
 	}
-	begins := view.Begins(before, after, logStarts, func(u int32) int64 {
+	begins := view.Begins(from, to, starts, func(u int32) int64 {
 		if o, ok := committed.Lookup(in.From, u); ok {
 			return o.At
 		}
 		return -1
 	})
-	plan := make([]relocation, after)
+	plan := make([]relocation, to.Size())
 	for v, b := range begins {
 		r := &plan[v]
 		*r = relocation{Partition: int32(v), LogStart: logStarts[v], epoch: -1}
@@ -312,6 +314,8 @@ func (f *moveFlags) relocate(ctx context.Context, admin *kadm.Client, in *input,
 		case b.Offset < 0:
 			r.Note = "nothing is committed"
 			continue
+		case to.Real(int32(v)) >= from.RealPartitions():
+			r.Note = printable(in.From) + " does not show its records: from the start"
 		case b.From < 0:
 			r.Note = "a partition of " + printable(in.From) + " has no offset: from the start"
 		default:
@@ -323,7 +327,7 @@ func (f *moveFlags) relocate(ctx context.Context, admin *kadm.Client, in *input,
 		}
 		r.New = &b.Offset
 	}
-	in.before, in.Partitions = before, plan
+	in.from, in.to, in.before, in.Partitions = from, to, from.Size(), plan
 	return nil
 }
 

@@ -34,6 +34,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyTopicDrop(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
+	case *ViewGrowth:
+		st.applyViewGrowth(r)
 	case *RangeUpdate:
 		o = st.applyRangeUpdate(index, r)
 	case *ConsumerUpdate:

@@ -88,8 +88,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	if r.Err != nil {
 		return nil, fmt.Errorf("a record of %d bytes: %w", len(b), r.Err)
 	}
-	if kind == codec.KindViewsUpdated {
-		return decodeViewUpdate(b)
+	if view.ConcernsGroups(b) {
+		return decodeViews(b)
 	}
 	var rec Record
 	switch kind {
@@ -237,14 +237,4 @@ func readMember(r *reader, m *MemberImage) {
 		m.Protocols[i].Metadata = r.Bytes()
 	}
 	m.Assignment = r.Bytes()
-}
-
-// decodeViewUpdate returns what a record of the views is to groups.
-func decodeViewUpdate(b []byte) (Record, error) {
-	im, err := view.Decode(b)
-	if err != nil {
-		return nil, err
-	}
-	u, v := im.Update, im.Named(im.Update.Name)
-	return &ViewUpdate{Name: v.Name, From: u.ID, ID: v.ID, Size: v.Size(), Partitions: u.Partitions, Starts: u.Starts}, nil
 }

@@ -88,16 +88,6 @@ type TopicDrop struct {
 	ID   TopicID
 }
 
-// ViewUpdate says that a view was bound to its topic again, which has grown or was created anew. After growth its records lie in other
-// partitions of the view, and the offsets of groups go along.
-type ViewUpdate struct {
-	Name       string
-	From, ID   TopicID // of the view, before and now
-	Size       int32   // how many partitions the view has now
-	Partitions int32   // how many the topic had before
-	Starts     []int64 // of the logs of the partitions that the topic has now; nil: it is another topic
-}
-
 // StoredOffset is one partition of a [GroupImage].
 type StoredOffset struct {
 	OffsetPartition
@@ -138,7 +128,6 @@ func (*GroupMeta) record()    {}
 func (*GroupDelete) record()  {}
 func (*TopicUpsert) record()  {}
 func (*TopicDrop) record()    {}
-func (*ViewUpdate) record()   {}
 func (*GroupImage) record()   {}
 
 // TopicID is Kafka's topic id (KIP-516); the zero value means unknown.

@@ -1,5 +1,87 @@
 package image
 
+import "github.com/coordinatord/coordinatord/internal/kafka/view"
+
+// ViewUpdate says that a view was renumbered after its topic has grown, or was bound to a topic that was created anew. After renumbering
+// its records lie in other partitions, and the offsets of groups go along.
+type ViewUpdate struct {
+	Name       string
+	From, ID   TopicID // of the view, before and now
+	Size       int32   // how many partitions the view has now
+	Partitions int32   // how many the topic had when the view got the id From
+	Starts     []int64 // of the logs of the partitions that the topic has now; nil: it is another topic
+
+	growths []view.Growth // of the view before
+}
+
+// ViewGrowth says that a view has got more partitions, because its topic has.
+type ViewGrowth struct {
+	Name        string
+	ID          TopicID
+	First, Size int32   // the new partitions are those from First up to Size
+	Starts      []int64 // of the logs of the new real partitions, which the new partitions show in turns; at least one
+}
+
+func (*ViewUpdate) record() {}
+func (*ViewGrowth) record() {}
+
+// decodeViews returns what a record of the views is to groups.
+func decodeViews(b []byte) (Record, error) {
+	im, err := view.Decode(b)
+	if err != nil {
+		return nil, err
+	}
+	if g := im.Grown; g != nil {
+		v := im.Named(g.Name)
+		return &ViewGrowth{Name: v.Name, ID: v.ID, First: v.Growths[len(v.Growths)-1].First, Size: v.Size(), Starts: g.Starts}, nil
+	}
+	u, v := im.Update, im.Named(im.Update.Name)
+	return &ViewUpdate{Name: v.Name, From: u.ID, ID: v.ID, Size: v.Size(), Partitions: u.Partitions, Starts: u.Starts, growths: u.Growths}, nil
+}
+
+// applyViewGrowth commits the log start in the new partitions for each group that reads the view. Producers write there before a consumer
+// hears of them, so that one with auto.offset.reset=latest would skip records.
+func (st *State) applyViewGrowth(r *ViewGrowth) {
+	for _, im := range st.order {
+		commitTime, reads := im.lastRead(r.Name, r.ID)
+		if !reads {
+			continue
+		}
+		o := st.offsetsOf(im, r.Name, r.ID)
+		o.grow(int(r.Size), int(r.Size-r.First))
+		for partition := r.First; partition < r.Size; partition++ {
+			if _, has := o.Get(partition); !has {
+				start := r.Starts[int(partition-r.First)%len(r.Starts)]
+				o.put(&OffsetPartition{Partition: partition, LeaderEpoch: -1, Offset: start}, commitTime, -1)
+				st.offsets++
+			}
+		}
+		st.touch(im)
+	}
+}
+
+// lastRead tells whether a group has offsets of a topic, also in an open transaction, or members that subscribe to it. An offset with the
+// commit time that it returns expires with the group's last one.
+func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool) {
+	commitTime = im.StateTime
+	if at, ok := im.TopicIndex(name, id); ok {
+		reads = true
+		im.Topics[at].Each(func(_ int32, o Offset) { commitTime = max(commitTime, o.CommitTime) })
+	}
+	for _, staged := range im.Staged {
+		for i := range staged.Partitions {
+			if p := &staged.Partitions[i]; p.Topic == name && p.ID == id {
+				commitTime, reads = max(commitTime, staged.Time), true
+			}
+		}
+	}
+	if reads || im.IsRange() {
+		return commitTime, reads
+	}
+	subscribed := im.Subscribed()
+	return commitTime, !subscribed.Unknown && subscribed.Has(name)
+}
+
 // applyViewUpdate has each group go on in the new partitions of a view where it can have missed nothing; what it has committed of a topic that
 // was deleted says nothing about the next one of the name, and goes. No such group had members when the record was proposed, and one that has
 // formed since has not been told an offset yet: its generation comes later in the log.
@@ -31,32 +113,30 @@ func (st *State) carryOver(im *Group, from *Offsets, r *ViewUpdate) int {
 	return count
 }
 
-// divideOffsets gives a group offsets in the partitions that a view has after its topic has grown.
+// divideOffsets gives a group offsets in the partitions that a view has after it is renumbered. The records of a real partition are spread
+// anew, so each of its virtual partitions gets the least of their offsets, unless its rule stays the same.
 func (st *State) divideOffsets(im *Group, from *Offsets, r *ViewUpdate) {
-	// The records of a partition of the topic were spread over those of the view whose numbers leave it as the remainder, and are spread anew.
-	least := make([]OffsetPartition, len(r.Starts))
-	have, newest := make([]int32, len(r.Starts)), int64(0)
-	from.Each(func(partition int32, p Offset) {
-		at := partition % r.Partitions
-		if have[at]++; have[at] == 1 || p.Offset < least[at].Offset {
-			metadata, _ := from.Extra(p)
-			least[at] = OffsetPartition{LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata}
+	now := view.View{Partitions: int32(len(r.Starts)), Factor: r.Size / int32(len(r.Starts))}
+	before := view.View{Partitions: r.Partitions, Factor: now.Factor, Growths: r.growths}
+	newest := int64(0)
+	from.Each(func(_ int32, p Offset) { newest = max(newest, p.CommitTime) })
+	begins := view.Begins(&before, &now, r.Starts, func(partition int32) int64 {
+		if p, ok := from.Get(partition); ok {
+			return max(p.Offset, 0)
 		}
-		newest = max(newest, p.CommitTime)
+		return -1
 	})
-	factor := r.Size / int32(len(r.Starts))
 	to := st.offsetsOf(im, r.Name, r.ID)
 	to.grow(int(r.Size), int(r.Size))
-	for partition := range r.Size {
-		at := partition % int32(len(r.Starts))
-		next := least[at]
-		switch {
-		case at < r.Partitions && have[at] == 0:
+	for partition, b := range begins {
+		if b.Offset < 0 {
 			continue // as before, nothing is committed that concerns it
-		case have[at] < factor, next.Offset < r.Starts[at]:
-			next = OffsetPartition{LeaderEpoch: -1, Offset: r.Starts[at]} // one that had some of the records has none, or they are gone
 		}
-		next.Partition = partition
+		next := OffsetPartition{Partition: int32(partition), LeaderEpoch: -1, Offset: r.Starts[now.Real(int32(partition))]}
+		if p, ok := from.Get(b.From); ok && p.Offset >= next.Offset {
+			next.LeaderEpoch, next.Offset = p.Epoch, p.Offset
+			next.Metadata, _ = from.Extra(p)
+		}
 		if to.put(&next, newest, -1) {
 			st.offsets++
 		}

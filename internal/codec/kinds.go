@@ -29,6 +29,7 @@ const (
 
 	KindConsumerUpdate = 20
 	KindConsumerImage  = 21 // a GroupImage of a consumer group
+	KindViewsExtended  = 22 // the views, of which one has grown or has a setting; it may concern the offsets of groups too
 )
 
 // ErrFormat tells that a record was written by a newer release.

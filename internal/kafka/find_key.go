@@ -109,9 +109,8 @@ type keySearch struct {
 }
 
 func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]int64) {
-	order := likelyFirst(s.key, s.view.Partitions)
+	order := likelyFirst(s.key, s.view.RealPartitions())
 	starts, ends := s.offsets(ctx, d, AtEarliest), s.offsets(ctx, d, AtLatest)
-	sub := view.Sub(s.key, 0, s.view.Partitions, s.view.Factor)
 	for window := int64(searchWindow); len(order) > 0 && len(s.found) == 0; window *= 4 {
 		var unfinished []int32
 		for _, p := range order {
@@ -121,7 +120,7 @@ func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]i
 			if err == nil {
 				err = s.scan(ctx, p, from, end)
 			}
-			if at, ok := committed[s.view.Virtual(p, sub)]; ok && err == nil && window == searchWindow {
+			if at, ok := committed[s.view.Place(p, s.key, 0)]; ok && err == nil && window == searchWindow {
 				err = s.scan(ctx, p, max(at, start), min(at+window, from))
 			}
 			if err != nil && !errors.Is(err, errSearchLimit) {
@@ -137,8 +136,8 @@ func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]i
 }
 
 func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetAnswer {
-	asks := make([]OffsetAsk, s.view.Partitions)
-	for p := range s.view.Partitions {
+	asks := make([]OffsetAsk, s.view.RealPartitions())
+	for p := range s.view.RealPartitions() {
 		asks[p] = OffsetAsk{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
 	}
 	return d.ListOffsets(ctx, asks)
@@ -148,7 +147,7 @@ func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []Offse
 func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) error {
 	visit := func(key []byte, offset, timestamp int64) {
 		if key != nil && bytes.Equal(key, s.key) && offset >= s.found[partition].Offset {
-			s.found[partition] = KeyPlace{s.view.Virtual(partition, view.Sub(key, offset, s.view.Partitions, s.view.Factor)), offset, timestamp}
+			s.found[partition] = KeyPlace{s.view.Place(partition, key, offset), offset, timestamp}
 		}
 	}
 	for from < end {

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
 // Side is one of the two coordinators of a [Copier].
@@ -101,9 +99,16 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 	if err != nil {
 		return fmt.Errorf("the group's topics cannot be looked up: %w", err)
 	}
+	atSource, err := kadm.NewClient(c.From.Client.Client).ListTopicsWithInternal(ctx, offsets.Topics()...)
+	if err != nil {
+		return fmt.Errorf("the group's topics cannot be looked up: %w", err)
+	}
 	for _, name := range offsets.Topics() {
-		if t, ok := topics[name]; !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			if err := c.foldView(ctx, offsets, name); err != nil {
+		t, ok := topics[name]
+		unknown := !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition)
+		// The ids differ where Kafka has a stray topic under the name of a view.
+		if source := atSource[name]; unknown || t.Err == nil && source.Err == nil && source.ID != t.ID {
+			if err := c.foldView(ctx, offsets, name, unknown); err != nil {
 				return fmt.Errorf("view %s: %w", name, err)
 			}
 		}
@@ -118,41 +123,22 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 	return nil
 }
 
-// foldView folds the offsets of a name that only the source knows, or drops them if the name is that of a deleted topic.
-func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string) error {
-	admin := kadm.NewClient(c.From.Client.Client)
-	configs, err := admin.DescribeTopicConfigs(ctx, name)
-	if err != nil {
-		return err
-	}
-	described, err := configs.On(name, nil)
-	if err = cmp.Or(err, described.Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
+// foldView folds the offsets of a name that means something else, or nothing, at the destination. It drops them if they are those of a
+// deleted or stray topic.
+func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unknown bool) error {
+	v, starts, err := c.From.View(ctx, name)
+	switch {
+	case errors.Is(err, ErrUnknownName):
 		offsets.dropTopic(name)
-		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
-	}
-	settings := make(map[string]string)
-	for _, s := range described.Configs {
-		settings[s.Key] = s.MaybeValue()
-	}
-	factor, err := strconv.ParseInt(settings[view.ConfigFactor], 10, 32)
-	if err != nil || factor < view.MinFactor {
+	case v.Topic != name:
+		offsets.Fold(v, starts)
+	case unknown:
 		return fmt.Errorf("it is a topic that %s does not know yet", c.To.Name)
+	default:
+		offsets.dropTopic(name)
 	}
-	listed, err := admin.ListStartOffsets(ctx, name) // fails for a view that has stopped
-	if err = cmp.Or(err, listed.Error()); err != nil {
-		return err
-	}
-	v := view.View{Name: name, Topic: settings[view.ConfigOf], Factor: int32(factor), Partitions: int32(len(listed[name])) / int32(factor)}
-	if v.Partitions == 0 {
-		return errors.New("it has no partitions at present")
-	}
-	starts := make([]int64, v.Partitions)
-	for i := range starts {
-		starts[i] = listed[name][v.Virtual(int32(i), 0)].Offset
-	}
-	offsets.Fold(&v, starts)
 	return nil
 }
 

@@ -56,9 +56,9 @@ func (o Offsets) byTopic() (topics []image.OffsetTopic) {
 
 // Fold replaces the offsets of a view by offsets of its topic. A real partition gets the lowest offset of its virtual partitions, or its
 // log start if one of them has no offset. An offset that the group has of the topic itself stays if it is lower. starts has the log start
-// of each real partition.
+// of each real partition, also of those that the view does not show yet, which have not been read.
 func (o Offsets) Fold(v *view.View, starts []int64) {
-	begins := view.Begins(v.Size(), v.Partitions, starts, func(virtual int32) int64 {
+	begins := view.Begins(v, view.Whole(v.Topic, int32(len(starts))), starts, func(virtual int32) int64 {
 		if at, ok := o[Partition{v.Name, virtual}]; ok {
 			return at.At
 		}

@@ -33,10 +33,82 @@ func updatedSample() *view.Image {
 	return im
 }
 
+// grownSample comes of the second growth of a view.
+func grownSample() *view.Image {
+	im := viewsSample()
+	im.Views[0].Growths = []view.Growth{{Partitions: 4, Factor: 8, First: 24}, {Partitions: 6, Factor: 8, First: 32}}
+	im.Views[1].FailOnDataLoss = true
+	im.Grown = &view.Grown{Name: "orders.x8", Starts: []int64{0, 300}}
+	return im
+}
+
+// renumberedSample comes of renumbering a view that had grown.
+func renumberedSample() *view.Image {
+	im := updatedSample()
+	im.Update.Partitions, im.Update.Growths = 1, []view.Growth{{Partitions: 3, Factor: 8, First: 8}}
+	return im
+}
+
 // TestGoldenViews: as TestGoldenRecords.
 func TestGoldenViews(t *testing.T) {
 	goldenViews(t, "two", viewsSample())
 	goldenViews(t, "updated", updatedSample())
+	goldenViews(t, "grown", grownSample())
+	goldenViews(t, "renumbered", renumberedSample())
+}
+
+func TestOnlyGrowthAndSettingsNeedTheNewKind(t *testing.T) {
+	set := viewsSample()
+	set.Views[0].FailOnDataLoss = true
+	for _, c := range []struct {
+		im       *view.Image
+		kind     byte
+		ofGroups bool
+	}{
+		{viewsSample(), codec.KindViews, false},
+		{updatedSample(), codec.KindViewsUpdated, true},
+		{set, codec.KindViewsExtended, false},
+		{grownSample(), codec.KindViewsExtended, true},
+		{renumberedSample(), codec.KindViewsExtended, true},
+		{grownSample().Without("orders.x9"), codec.KindViewsExtended, false},
+		{grownSample().Without("orders.x9").Without("orders.x8"), codec.KindViews, false},
+	} {
+		b := view.Append(nil, c.im)
+		require.Equal(t, c.kind, b[1])
+		require.Equal(t, c.ofGroups, view.ConcernsGroups(b))
+		for n := range b {
+			_, err := view.Decode(b[:n])
+			require.Error(t, err, "cut to %d of %d bytes", n, len(b))
+		}
+	}
+}
+
+func TestAGrowthConcernsGroups(t *testing.T) {
+	im := grownSample()
+	rec, err := image.DecodeRecord(view.Append(nil, im))
+	require.NoError(t, err)
+	require.Equal(t, &image.ViewGrowth{Name: "orders.x8", ID: im.Views[0].ID, First: 32, Size: 48, Starts: []int64{0, 300}}, rec)
+	for _, change := range []func(im *view.Image){
+		func(im *view.Image) { im.Grown.Name = "ghost" },
+		func(im *view.Image) { im.Grown.Name = "orders.x9" },
+		func(im *view.Image) { im.Grown.Starts = nil },
+		func(im *view.Image) { im.Views[0].Growths[1].Partitions = 4 },
+		func(im *view.Image) { im.Views[0].Growths[0].Factor = 0 },
+		func(im *view.Image) { im.Views[0].Growths[1].Partitions = math.MaxInt32 },
+	} {
+		im := grownSample()
+		change(im)
+		_, err := image.DecodeRecord(view.Append(nil, im))
+		require.ErrorIs(t, err, codec.ErrRange)
+	}
+}
+
+// TestUnknownSettingsAreNotPassedOver: a later release has written them.
+func TestUnknownSettingsAreNotPassedOver(t *testing.T) {
+	b := view.Append(nil, grownSample().Without("orders.x8"))
+	b[len(b)-2] |= 2 // the flags of the last view
+	_, err := view.Decode(b)
+	require.ErrorIs(t, err, codec.ErrFormat)
 }
 
 func goldenViews(t *testing.T, name string, im *view.Image) {
@@ -125,6 +197,8 @@ func TestAnUpdateConcernsGroups(t *testing.T) {
 
 func FuzzDecodeViews(f *testing.F) {
 	f.Add(view.Append(nil, updatedSample()))
+	f.Add(view.Append(nil, grownSample()))
+	f.Add(view.Append(nil, renumberedSample()))
 	f.Add(view.Append(nil, viewsSample()))
 	f.Add(view.Append(nil, &view.Image{}))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -8,6 +8,7 @@ var (
 	ErrExists   = errors.New("a view of this name exists already")
 	ErrUnknown  = errors.New("there is no view of this name")
 	ErrInvalid  = errors.New("there can be no such view")
+	ErrFull     = errors.New("the view has no room for the new partitions of its topic")
 	ErrRead     = errors.New("the view is being read")
 	ErrBehind   = errors.New("not every daemon of the cluster knows views yet")
 	ErrNoLeader = errors.New("no daemon leads the cluster at the moment")

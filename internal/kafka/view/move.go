@@ -1,47 +1,80 @@
 package view
 
+import "iter"
+
 // Begin is where a group that moves over goes on in one partition.
 type Begin struct {
 	Offset int64 // -1: the group has committed nothing that concerns the partition
-	From   int32 // the old partition that gave the offset; -1: the log start, because an old partition has no offset
+	From   int32 // the old partition that gave the offset; -1: the log start, because an old partition has no offset or there is none
 }
 
-// Begins returns where a group goes on in each new partition when its partition count changes from from to to. Both are counts
-// of the topic or of a view of it. starts has the log starts of the real partitions; committed returns -1 where the group has no
-// offset.
+// Begins returns where a group that has read from goes on in each partition of to. Both are views of one topic, or the topic as [Whole]
+// gives it. starts has the log start of each real partition that to shows; committed returns -1 where the group has no offset.
 //
-// The records of a partition were in those partitions of the old division whose numbers leave the same remainder by the greatest common
-// divisor of both sizes. The least offset of these loses nothing; where the old division was the coarser one there is but one, and nothing is
-// repeated either.
-func Begins(from, to int32, starts []int64, committed func(partition int32) int64) []Begin {
-	shared := Classes(from, to)
-	least, some, missing := make([]Begin, shared), make([]bool, shared), make([]bool, shared)
-	for u := range from {
-		at, class := committed(u), u%shared
-		switch {
-		case at < 0:
-			missing[class] = true
-		case !some[class] || at < least[class].Offset:
-			least[class], some[class] = Begin{at, u}, true
-		}
+// The least offset of a partition's [Sources] loses nothing; where there is but one source, nothing is repeated either. A real partition
+// that from does not show yet has not been read, and begins at its start.
+func Begins(from, to *View, starts []int64, committed func(partition int32) int64) []Begin {
+	reads := false
+	for u := int32(0); u < from.Size() && !reads; u++ {
+		reads = committed(u) >= 0
 	}
-	begins := make([]Begin, to)
-	for v := range begins {
-		class := int32(v) % shared
-		switch {
-		case !some[class]:
-			begins[v] = Begin{-1, -1}
-		case missing[class]:
-			begins[v] = Begin{starts[v%len(starts)], -1}
-		default:
-			begins[v] = least[class]
+	begins := make([]Begin, to.Size())
+	for v := range to.Size() {
+		partition, sub := to.Real(v), to.Sub(v)
+		if n := classes(from, to, partition); sub >= n {
+			begins[v] = begins[to.Virtual(partition, sub%n)] // it has the same sources, and a lower number
+			continue
 		}
+		least, missing := Begin{-1, -1}, false
+		for u := range Sources(from, to, v) {
+			switch at := committed(u); {
+			case at < 0:
+				missing = true
+			case least.From < 0 || at < least.Offset:
+				least = Begin{at, u}
+			}
+		}
+		if missing && least.From >= 0 || reads && partition >= from.RealPartitions() {
+			least = Begin{starts[partition], -1}
+		}
+		begins[v] = least
 	}
 	return begins
 }
 
-// Classes returns the greatest common divisor of two sizes of a topic. Partitions whose numbers leave the same remainder by it share
-// records; others do not.
+// Sources yields, in ascending order, the partitions of from that may have records of a partition of to. There are none if from does not
+// show its real partition.
+func Sources(from, to *View, partition int32) iter.Seq[int32] {
+	return func(yield func(int32) bool) {
+		p := to.Real(partition)
+		if p >= from.RealPartitions() {
+			return
+		}
+		n := classes(from, to, p)
+		for sub := to.Sub(partition) % n; sub < from.RuleOf(p).Factor; sub += n {
+			if !yield(from.Virtual(p, sub)) {
+				return
+			}
+		}
+	}
+}
+
+// classes returns the number by which two sub-indexes of a real partition, one of each view, leave the same remainder if they share
+// records. Rules for different numbers of partitions use different parts of the hash, so that any two may share records.
+func classes(from, to *View, partition int32) int32 {
+	if partition >= from.RealPartitions() {
+		return 1
+	}
+	a, b := from.RuleOf(partition), to.RuleOf(partition)
+	if a.Partitions != b.Partitions {
+		return 1
+	}
+	return Classes(a.Factor, b.Factor)
+}
+
+// Classes returns the greatest common divisor of two sizes. Where records are spread by the remainder of one hash by either size,
+// partitions whose numbers leave the same remainder by it share records, and others do not. The partitions of a view that has grown are not
+// spread like that: see [Sources].
 func Classes(from, to int32) int32 {
 	for to != 0 {
 		from, to = to, from%to

@@ -6,12 +6,6 @@ import "encoding/binary"
 // A real partition keeps its rule as long as its view keeps its id.
 type Rule struct{ Partitions, Factor int32 }
 
-// RuleOf returns the rule of a real partition.
-func (v *View) RuleOf(int32) Rule { return Rule{v.Partitions, v.Factor} }
-
-// RealPartitions returns how many partitions of its topic the view shows.
-func (v *View) RealPartitions() int32 { return v.Partitions }
-
 // Sub returns the sub-index, from 0 up to factor, of a record in a real partition of a topic with so many partitions. nil is
 // the null key, whose records are spread by their offset; an empty key is a key.
 //

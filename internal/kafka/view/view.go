@@ -1,25 +1,29 @@
 package view
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
-// View shows the topic Topic, which has Partitions partitions, with Factor times as many.
+// View shows the topic Topic with Factor times as many partitions. A virtual partition keeps its real partition and its rule as long as
+// the view keeps its id.
 type View struct {
 	Name string
 	ID   [16]byte // of the view itself, as topics have one; never zero
-	// Topic is the real topic. The view is bound to its id and its number of partitions: another topic of the name, or more
-	// partitions, would change what a virtual partition holds.
-	Topic      string
-	TopicID    [16]byte
+	// Topic is the real topic. The view is bound to its id: another topic of the name would change what a virtual partition holds.
+	Topic   string
+	TopicID [16]byte
+	// Partitions is how many the topic had when the view got its id. [View.RealPartitions] tells how many the view shows now.
 	Partitions int32
 	Factor     int32
+	// Growths are those of the topic since, the oldest first; see [View.Grow].
+	Growths []Growth `json:",omitempty"`
 	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
 	// record of the virtual partition. Otherwise only a known loss is an error.
-	FailOnDataLoss bool
+	FailOnDataLoss bool `json:",omitempty"`
 }
 
 // Bounds of a view.
@@ -35,24 +39,22 @@ const (
 const (
 	ConfigOf     = "view.of"     // the real topic
 	ConfigFactor = "view.factor" // how many times as many partitions
-	// ConfigUpdate stands alone: a view of the name exists, and is bound to its topic again.
+	// ConfigFailOnDataLoss is "true" or "false": see [View.FailOnDataLoss].
+	ConfigFailOnDataLoss = "view.fail.on.data.loss"
+	// ConfigUpdate says that a view of the name exists, and is to be changed.
 	ConfigUpdate = "view.update"
+	// ConfigRenumber goes with ConfigUpdate. If it is "true", a view whose topic has grown gets the numbers of a new one.
+	ConfigRenumber = "view.renumber"
 )
 
-// Size returns the number of virtual partitions.
-func (v *View) Size() int32 { return v.Partitions * v.Factor }
+// The settings that a view only shows.
+const (
+	ConfigLayout  = "view.layout"   // see [View.Layout]
+	ConfigTopicID = "view.topic.id" // of the topic that the view is bound to, as [IDText] gives it
+)
 
-// Real returns the real partition whose records a virtual partition has.
-func (v *View) Real(partition int32) int32 { return partition % v.Partitions }
-
-// Sub returns the sub-index of a virtual partition: which of the Factor shares of its real partition it has.
-func (v *View) Sub(partition int32) int32 { return partition / v.Partitions }
-
-// Virtual returns the virtual partition that has the share sub of a real partition.
-func (v *View) Virtual(partition, sub int32) int32 { return partition + v.Partitions*sub }
-
-// Has tells whether there is such a virtual partition.
-func (v *View) Has(partition int32) bool { return partition >= 0 && partition < v.Size() }
+// IDText returns the id of a topic or view as Kafka's tools print it.
+func IDText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // Validate reports, in words that follow the view's name, what makes a view impossible.
 func (v *View) Validate() error {
@@ -78,14 +80,23 @@ type Image struct {
 	Views    []View // by name
 	// Update says that this image came of the update of a view; nil: it did not.
 	Update *Update
+	// Grown says that it came of the last growth of a view; nil: it did not.
+	Grown *Grown `json:",omitempty"`
 }
 
-// Update binds a view to its topic again, which has grown or was created anew.
+// Grown names the view that has just grown. The groups that read it get offsets in its new partitions.
+type Grown struct {
+	Name   string
+	Starts []int64 // where the logs of the real partitions begin that the growth adds
+}
+
+// Update gives a view a new id and the numbers of a new view: it is renumbered, or its topic was created anew.
 type Update struct {
 	Name string // the rest of the view is in the image
 	// What the view had before.
 	ID         [16]byte
 	Partitions int32
+	Growths    []Growth `json:",omitempty"`
 	// Starts are where the logs of the topic's partitions begin, of each that it has by now; the offsets of groups go along with the update.
 	// nil: it is another topic, of which no group has read anything.
 	Starts []int64

@@ -1,0 +1,146 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// Growth gives the partitions that a topic has gained their virtual partitions, behind all that the view had before. They are numbered
+// as those of a new view are: first the sub-index 0 of each real partition, then the sub-index 1, and so on.
+type Growth struct {
+	Partitions int32 // of the topic after it
+	Factor     int32 // of the real partitions that it adds: the view's, or less near MaxPartitions; at least 1
+	First      int32 // the first virtual partition that it adds
+}
+
+// span is a run of real partitions with one rule: those that the topic had when the view was made, or those of one growth.
+type span struct {
+	Rule
+	firstReal, firstVirtual int32
+}
+
+func (s span) width() int32 { return s.Partitions - s.firstReal }
+
+// span returns the real partitions that the view has gained by its nth growth; 0: those that it began with.
+func (v *View) span(n int) span {
+	if n == 0 {
+		return span{Rule: Rule{v.Partitions, v.Factor}}
+	}
+	g, before := v.Growths[n-1], v.Partitions
+	if n > 1 {
+		before = v.Growths[n-2].Partitions
+	}
+	return span{Rule{g.Partitions, g.Factor}, before, g.First}
+}
+
+func (v *View) spanOfVirtual(partition int32) span {
+	return v.span(sort.Search(len(v.Growths), func(i int) bool { return v.Growths[i].First > partition }))
+}
+
+func (v *View) spanOfReal(partition int32) span {
+	return v.span(sort.Search(len(v.Growths), func(n int) bool { return v.span(n).Partitions > partition }))
+}
+
+// Size returns the number of virtual partitions.
+func (v *View) Size() int32 {
+	s := v.span(len(v.Growths))
+	return s.firstVirtual + s.width()*s.Factor
+}
+
+// RealPartitions returns how many partitions of its topic the view shows.
+func (v *View) RealPartitions() int32 { return v.span(len(v.Growths)).Partitions }
+
+// Has tells whether there is such a virtual partition.
+func (v *View) Has(partition int32) bool { return partition >= 0 && partition < v.Size() }
+
+// Real returns the real partition whose records a virtual partition has.
+func (v *View) Real(partition int32) int32 {
+	s := v.spanOfVirtual(partition)
+	return s.firstReal + (partition-s.firstVirtual)%s.width()
+}
+
+// Sub returns the sub-index of a virtual partition: which share of its real partition it has.
+func (v *View) Sub(partition int32) int32 {
+	s := v.spanOfVirtual(partition)
+	return (partition - s.firstVirtual) / s.width()
+}
+
+// Virtual returns the virtual partition that has the share sub of a real partition. sub is below the factor of that partition's rule.
+func (v *View) Virtual(partition, sub int32) int32 {
+	s := v.spanOfReal(partition)
+	return s.firstVirtual + partition - s.firstReal + s.width()*sub
+}
+
+// RuleOf returns the rule of a real partition that the view shows.
+func (v *View) RuleOf(partition int32) Rule { return v.spanOfReal(partition).Rule }
+
+// Place returns the virtual partition of a record of a real partition that the view shows. nil is the null key.
+func (v *View) Place(partition int32, key []byte, offset int64) int32 {
+	rule := v.RuleOf(partition)
+	return v.Virtual(partition, Sub(key, offset, rule.Partitions, rule.Factor))
+}
+
+// Grow returns the view after its topic has grown to so many partitions, or as it is if it shows these already. The error wraps [ErrFull].
+func (v *View) Grow(partitions int32) (View, error) {
+	next, added := *v, partitions-v.RealPartitions()
+	if added <= 0 {
+		return next, nil
+	}
+	factor := min(v.Factor, (MaxPartitions-v.Size())/added)
+	if factor < 1 {
+		return next, fmt.Errorf("%w: its topic has grown from %d to %d partitions, and the view has %d of at most %d",
+			ErrFull, v.RealPartitions(), partitions, v.Size(), MaxPartitions)
+	}
+	next.Growths = append(slices.Clip(v.Growths), Growth{partitions, factor, v.Size()})
+	return next, nil
+}
+
+// addGrowth appends a growth that was read from outside; false if the view cannot have had it.
+func (v *View) addGrowth(partitions, factor int32) bool {
+	added := int64(partitions) - int64(v.RealPartitions())
+	if added < 1 || factor < 1 || factor > v.Factor || int64(v.Size())+added*int64(factor) > MaxPartitions {
+		return false
+	}
+	v.Growths = append(v.Growths, Growth{partitions, factor, v.Size()})
+	return true
+}
+
+// Whole returns a real topic as a view of itself, with factor 1.
+func Whole(topic string, partitions int32) *View {
+	return &View{Name: topic, Topic: topic, Partitions: partitions, Factor: 1}
+}
+
+// Layout returns the value of [ConfigLayout]: the topic's number of partitions and the factor when the view was made, and at each
+// growth. "3x8,5x8" has 24 virtual partitions for the real partitions 0 to 2, and behind them 16 for 3 and 4.
+func (v *View) Layout() string {
+	rules := make([]string, len(v.Growths)+1)
+	for n := range rules {
+		s := v.span(n)
+		rules[n] = fmt.Sprintf("%dx%d", s.Partitions, s.Factor)
+	}
+	return strings.Join(rules, ",")
+}
+
+// ParseLayout is the inverse of [View.Layout]. The view that it returns has numbers only, and no names or ids.
+func ParseLayout(layout string) (*View, error) {
+	var v *View
+	for rule := range strings.SplitSeq(layout, ",") {
+		left, right, _ := strings.Cut(rule, "x")
+		partitions, leftErr := strconv.ParseInt(left, 10, 32)
+		factor, rightErr := strconv.ParseInt(right, 10, 32)
+		ok := leftErr == nil && rightErr == nil
+		if v == nil {
+			v = &View{Partitions: int32(partitions), Factor: int32(factor)}
+			ok = ok && partitions >= 1 && factor >= MinFactor && partitions*factor <= MaxPartitions
+		} else {
+			ok = ok && v.addGrowth(int32(partitions), int32(factor))
+		}
+		if !ok {
+			return nil, fmt.Errorf("%q is not the layout of a view", layout)
+		}
+	}
+	return v, nil
+}
