@@ -25,6 +25,7 @@ type moveFlags struct {
 	to          []string
 	streams     bool   // the group is that of a Kafka Streams application
 	application string // its new id
+	state       stateFlags
 	dryRun      bool
 }
 
@@ -40,7 +41,8 @@ group has read, some records come again. The offsets of what the group has read 
 A Kafka Streams application with state cannot go on under its application.id when the number of partitions
 changes. With --streams its changelogs are copied to a new id, each key to the task that has it then, and the
 new id goes on where the old one was. The old id keeps all it has: one can go back to it. Copying may take as
-long as --timeout says, an hour by default. After an error, give the same command again.`,
+long as --timeout says, an hour by default. After an error, give the same command again.
+Where the command cannot tell how a store or a repartition topic is keyed, it names it and asks for a flag.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			switch {
@@ -73,6 +75,7 @@ long as --timeout says, an hour by default. After an error, give the same comman
 	for _, name := range []string{"group", "to", "from", "streams", "application-id", "dry-run"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
+	f.state.register(fs)
 	f.kafkaFlags(cmd)
 	return cmd
 }
@@ -97,7 +100,6 @@ type input struct {
 	Partitions []relocation `json:"partitions"` // of To
 
 	from, to *view.View // a real topic is a view of factor 1
-	before   int32      // partitions of From
 }
 
 // relocationReport is what move prints as JSON.
@@ -105,9 +107,7 @@ type relocationReport struct {
 	Group    string  `json:"group"`
 	Executed bool    `json:"executed"`
 	Inputs   []input `json:"inputs"`
-
-	Application string             `json:"application,omitempty"` // the new id
-	Topics      []applicationTopic `json:"topics,omitempty"`
+	applicationReport
 }
 
 func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
@@ -133,10 +133,10 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 			return err
 		}
 	}
-	var topics []applicationTopic
+	var application applicationReport
 	switch {
 	case f.streams:
-		topics, err = f.moveApplication(ctx, inputs, committed)
+		application, err = f.moveApplication(ctx, inputs, committed)
 	case !f.dryRun:
 		err = f.commit(ctx, admin, inputs, committed)
 	}
@@ -144,7 +144,7 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 		return err
 	}
 	if f.output == formatJSON {
-		return a.printJSON(relocationReport{f.group, !f.dryRun, inputs, f.application, topics})
+		return a.printJSON(relocationReport{f.group, !f.dryRun, inputs, application})
 	}
 	t := table{heading: []string{"TOPIC", "PARTITION", "CURRENT", "NEW", "FROM", "LOG-START", "NOTE"}}
 	var from, to []string
@@ -159,7 +159,7 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 	}
 	before, after := strings.Join(from, " and "), strings.Join(to, " and ")
 	if f.streams {
-		return a.printApplication(f, before, after, topics)
+		return a.printApplication(f, before, after, application)
 	}
 	done := "Nothing has been changed: %s would go on in %s where it is in %s.\n"
 	if !f.dryRun {
@@ -327,7 +327,7 @@ func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input,
 		}
 		r.New = &b.Offset
 	}
-	in.from, in.to, in.before, in.Partitions = from, to, from.Size(), plan
+	in.from, in.to, in.Partitions = from, to, plan
 	return nil
 }
 

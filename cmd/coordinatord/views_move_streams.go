@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"strings"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/streams"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
 // copyTimeout is the default of --timeout where state is copied.
@@ -26,6 +27,71 @@ type applicationTopic struct {
 	Copy       string `json:"copy"`
 	Partitions int32  `json:"partitions"`
 	Records    int64  `json:"records"` // copied; 0 in a dry run
+
+	Kind      streams.Kind     `json:"kind"`
+	Retention *raisedRetention `json:"retention_ms,omitempty"` // only if the copy's is longer
+}
+
+// applicationReport is the part of move's JSON that is about state.
+type applicationReport struct {
+	Application string             `json:"application,omitempty"` // the new id
+	Topics      []applicationTopic `json:"topics,omitempty"`
+	Skipped     []string           `json:"skipped_topics,omitempty"`
+	Misplaced   int64              `json:"misplaced_records,omitempty"`
+}
+
+type raisedRetention struct {
+	Original int64 `json:"original"`
+	Copy     int64 `json:"copy"`
+}
+
+// stateFlags tell --streams what it cannot find out, and which losses are accepted.
+type stateFlags struct {
+	stores, repartitions []string
+	move                 streams.Move // has the flags after parse
+}
+
+func (s *stateFlags) register(fs *pflag.FlagSet) {
+	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window or session: it is keyed as the records that its tasks read; "+
+		"keep: its tasks keep their number. A wrong one puts state out of its task's reach. May be repeated")
+	fs.StringArrayVar(&s.repartitions, "repartition", nil, "with --streams: `NAME=KIND` of a repartition topic. resize: it has the input's size and the default partitioner; "+
+		"keep: its size is fixed. May be repeated")
+	fs.BoolVar(&s.move.AcceptExpired, "accept-expired-windows", false, "with --streams: go on although Kafka may have deleted open windows from a changelog, which then begin anew")
+	fs.BoolVar(&s.move.AcceptMisplaced, "accept-misplaced-records", false,
+		"with --streams, from a view whose topic has grown: go on although records from before the growth will reach a task without the state of their key")
+	for _, name := range []string{"store", "repartition", "accept-expired-windows", "accept-misplaced-records"} {
+		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
+	}
+}
+
+func (s *stateFlags) given() bool {
+	return len(s.stores)+len(s.repartitions) > 0 || s.move.AcceptExpired || s.move.AcceptMisplaced
+}
+
+func (s *stateFlags) parse() (err error) {
+	s.move.Stores, err = parseKinds("--store", s.stores, map[string]streams.Kind{
+		"key-value": streams.KeyValue, "window": streams.Window, "session": streams.Session, "keep": streams.Keep,
+	})
+	if err == nil {
+		s.move.Repartitions, err = parseKinds("--repartition", s.repartitions, map[string]streams.Kind{"resize": streams.KeyValue, "keep": streams.Keep})
+	}
+	return err
+}
+
+func parseKinds(flag string, values []string, kinds map[string]streams.Kind) (map[string]streams.Kind, error) {
+	declared := map[string]streams.Kind{}
+	for _, value := range values {
+		name, word, _ := strings.Cut(value, "=")
+		kind, ok := kinds[word]
+		switch {
+		case !ok || name == "":
+			return nil, usagef("%s: %q is not NAME=KIND with one of the kinds %s", flag, value, strings.Join(sortedKeys(kinds), ", "))
+		case declared[name] != "" && declared[name] != kind:
+			return nil, usagef("%s: %q has two kinds", flag, name)
+		}
+		declared[name] = kind
+	}
+	return declared, nil
 }
 
 // checkApplication completes the flags of an application that takes its state along.
@@ -33,6 +99,8 @@ func (f *moveFlags) checkApplication() error {
 	switch {
 	case !f.streams && f.application != "":
 		return usagef("--application-id is for --streams")
+	case !f.streams && f.state.given():
+		return usagef("--store, --repartition, --accept-expired-windows and --accept-misplaced-records are for --streams")
 	case !f.streams:
 		return nil
 	case f.application == "":
@@ -44,87 +112,78 @@ func (f *moveFlags) checkApplication() error {
 	if !applicationID.MatchString(f.application) {
 		return usagef("--application-id: %q is no id: letters, digits, '.', '_' and '-', and no more than 200 of them", f.application)
 	}
-	return nil
+	return f.state.parse()
 }
 
-// moveApplication copies the state of the application, and commits the offsets of its new id.
-func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committed kadm.OffsetResponses) ([]applicationTopic, error) {
+// moveApplication copies the state of the application, and commits the offsets of its new id. It corrects the offsets in inputs to these.
+func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committed kadm.OffsetResponses) (report applicationReport, err error) {
 	client, err := f.client()
 	if err != nil {
-		return nil, err
+		return report, err
 	}
 	defer client.Close()
-	m := streams.Move{From: f.group, To: f.application, Sizes: map[int32]int32{}, Inputs: map[string]string{}, Committed: committed}
+	m := f.state.move
+	m.From, m.To, m.Committed = f.group, f.application, committed
 	for _, in := range inputs {
-		after := int32(len(in.Partitions))
-		if other, ok := m.Sizes[in.before]; ok && other != after {
-			return nil, fmt.Errorf("the changelogs of %s that have %d partitions cannot have %d and %d: take views of one size", printable(f.group), in.before, other, after)
+		begins := make([]kadm.Offset, len(in.Partitions))
+		for v, r := range in.Partitions {
+			if begins[v].At = -1; r.New != nil {
+				begins[v].At, begins[v].LeaderEpoch = *r.New, r.epoch
+			}
 		}
-		m.Sizes[in.before], m.Inputs[in.From] = after, in.To
-		if err := f.refuseRepeats(&in, committed[in.From]); err != nil {
-			return nil, err
-		}
+		m.Inputs = append(m.Inputs, streams.Input{From: in.from, To: in.to, Begins: begins})
 	}
-	topics, err := streams.Plan(ctx, client, m)
+	plan, err := streams.Prepare(ctx, client, m)
 	if err == nil && !f.dryRun {
-		err = streams.Copy(ctx, client, m, topics, offsetsOf(inputs, committed, topics))
+		err = plan.Copy(ctx, client)
 	}
 	if err != nil {
 		if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
 			err = fmt.Errorf("%w: is the daemon at --bootstrap there?", err)
 		}
-		return nil, fmt.Errorf("the state of %s is not moved: %w", printable(f.group), err)
+		return report, fmt.Errorf("the state of %s is not moved: %w", printable(f.group), err)
 	}
-	report := make([]applicationTopic, len(topics))
-	for i, t := range topics {
-		report[i] = applicationTopic{t.Name, t.Copy, t.Partitions, t.Records}
+	for _, in := range inputs {
+		for v := range in.Partitions {
+			r := &in.Partitions[v]
+			if o, ok := plan.Offsets.Lookup(in.To, r.Partition); ok && o.At != *r.New {
+				r.New, r.From, r.Note = &o.At, nil, "behind the last record that is in the state"
+			}
+		}
+	}
+	report = applicationReport{f.application, make([]applicationTopic, len(plan.Topics)), plan.Skipped, plan.Misplaced}
+	for i, t := range plan.Topics {
+		report.Topics[i] = applicationTopic{Name: t.Name, Copy: t.Copy, Partitions: t.Partitions, Records: t.Records, Kind: t.Kind}
+		if t.CopyRetention != t.Retention {
+			report.Topics[i].Retention = &raisedRetention{t.Retention, t.CopyRetention}
+		}
 	}
 	return report, nil
 }
 
-// refuseRepeats refuses to read records again that the state knows already: it would count them twice.
-func (f *moveFlags) refuseRepeats(in *input, committed map[int32]kadm.OffsetResponse) error {
-	classes := view.Classes(in.before, int32(len(in.Partitions)))
-	for _, r := range in.Partitions {
-		for u := r.Partition % classes; u < in.before; u += classes {
-			if o := committed[u]; r.New != nil && o.At > *r.New {
-				return fmt.Errorf("the state of %s cannot go to %s now: partition %d would go on at %d, and %s has been read up to %d in partition %d, which would count twice; "+
-					"let the application read all there is, and stop it then", printable(f.group), printable(in.To), r.Partition, *r.New, printable(in.From), o.At, u)
-			}
+func (a *app) printApplication(f *moveFlags, before, after string, report applicationReport) error {
+	t := table{heading: []string{"TOPIC", "COPY", "PARTITIONS", "RECORDS", "KIND"}}
+	var text strings.Builder
+	for _, c := range report.Topics {
+		t.add(c.Name, c.Copy, c.Partitions, c.Records, string(c.Kind))
+		if r := c.Retention; r != nil {
+			fmt.Fprintf(&text, "%s gets retention.ms=%d, so that Kafka keeps its oldest records for %.0f hours. Start the application by then; set %d again when it has caught up.\n",
+				c.Copy, r.Copy, streams.RestoreTime.Hours(), r.Original)
 		}
-	}
-	return nil
-}
-
-// offsetsOf returns where the application goes on in all that it reads. What it has written for itself has been copied from there on.
-func offsetsOf(inputs []input, committed kadm.OffsetResponses, copied []streams.Topic) kadm.Offsets {
-	offsets, done := newOffsets(inputs), map[string]bool{}
-	for _, in := range inputs {
-		done[in.From], done[in.To] = true, true
-	}
-	for _, t := range copied {
-		done[t.Name] = true
-	}
-	for _, o := range committed.Sorted() {
-		if !done[o.Topic] && o.At >= 0 {
-			offsets.Add(o.Offset)
-		}
-	}
-	return offsets
-}
-
-func (a *app) printApplication(f *moveFlags, before, after string, topics []applicationTopic) error {
-	t := table{heading: []string{"TOPIC", "COPY", "PARTITIONS", "RECORDS"}}
-	for _, c := range topics {
-		t.add(c.Name, c.Copy, c.Partitions, c.Records)
 	}
 	if err := a.printTable(&t); err != nil {
 		return err
 	}
-	done := "Nothing has been changed: the application would go on with application.id=%s and %s where it is in %s.\n"
-	if !f.dryRun {
-		done = "Start the application with application.id=%s on %s: it goes on where it was in %s. Under its old id all is as it was.\n"
+	for _, name := range report.Skipped {
+		fmt.Fprintf(&text, "%s is left out, as a topic of another application whose id begins alike. If it is not, name its store with --store.\n", printable(name))
 	}
-	_, err := fmt.Fprintf(a.stdout, done, f.application, after, before)
+	if report.Misplaced > 0 {
+		fmt.Fprintf(&text, "%d records of the input will reach a task that does not have the state of their key.\n", report.Misplaced)
+	}
+	done := "%sNothing has been changed: the application would go on with application.id=%s and %s where it is in %s.\n"
+	if !f.dryRun {
+		done = "%sStart the application with application.id=%s on %s: it goes on where it was in %s. Under its old id all is as it was.\n"
+	}
+	_, err := fmt.Fprintf(a.stdout, done, text.String(), f.application, after, before)
 	return err
 }

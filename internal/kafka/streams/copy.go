@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,22 +15,23 @@ import (
 // mark is the metadata of the only offset that the new id has while its state is copied. Whoever finds it may replace the copy.
 const mark = "coordinatord: this state is not complete"
 
-// Copy makes the topics that the application has under its new id, with its state, and with what it has written for itself and not
-// read yet; then it commits the offsets of its input, so that it can be started. topics come from [Plan], and Copy counts the
-// records in them. The application must not run. After an error, what was made is deleted again, or by the next Copy to that id.
-func Copy(ctx context.Context, client *kgo.Client, m Move, topics []Topic, input kadm.Offsets) (err error) {
+// Copy creates the topics of the new id, fills them with the state and the unread repartition records, and reads them back. Only then
+// does it commit the offsets, so that the application can be started. It counts the records in p.Topics. After an error, the new
+// topics are deleted, or else by the next Copy to that id.
+func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
+	topics := p.Topics
 	admin := kadm.NewClient(client)
 	// A topic that the new id never reads: the mark takes no place that an input's offset needs.
 	marked := kadm.Offset{Topic: topics[0].Name, LeaderEpoch: -1, Metadata: mark}
-	if err := commit(ctx, admin, m.To, kadm.Offsets{}, marked); err != nil {
-		return fmt.Errorf("%s cannot be begun: %w", m.To, err)
+	if err := commit(ctx, admin, p.to, kadm.Offsets{}, marked); err != nil {
+		return fmt.Errorf("%s cannot be begun: %w", p.to, err)
 	}
 	var made []string
 	defer func() {
 		if err == nil {
 			return
 		}
-		if discard(admin, m.To, made) != nil {
+		if discard(admin, p.to, made) != nil {
 			err = fmt.Errorf("%w; what was copied is left over, and the same command replaces it", err)
 		}
 	}()
@@ -44,7 +46,7 @@ func Copy(ctx context.Context, client *kgo.Client, m Move, topics []Topic, input
 	made = nil
 	for i := range topics {
 		t := &topics[i]
-		_, err := admin.CreateTopic(ctx, t.Partitions, t.replicas, t.configs, t.Copy)
+		_, err := admin.CreateTopic(ctx, t.Partitions, t.replicas, t.settings.own, t.Copy)
 		if !errors.Is(err, kerr.TopicAlreadyExists) { // else it is somebody else's
 			made = append(made, t.Copy)
 		}
@@ -57,12 +59,34 @@ func Copy(ctx context.Context, client *kgo.Client, m Move, topics []Topic, input
 			return fmt.Errorf("the topic %s cannot be copied: %w", topics[i].Name, err)
 		}
 	}
+	if err := p.unchanged(ctx, client); err != nil {
+		return err
+	}
 	marked.Metadata = ""
-	if err := commit(ctx, admin, m.To, noted(input), marked); err != nil {
-		return fmt.Errorf("the offsets of %s cannot be committed: %w", m.To, err)
+	if err := commit(ctx, admin, p.to, noted(p.Offsets), marked); err != nil {
+		return fmt.Errorf("the offsets of %s cannot be committed: %w", p.to, err)
 	}
 	// Without its text the mark means nothing any more, so that it may stay if it must.
-	_, _ = admin.DeleteOffsets(ctx, m.To, kadm.TopicsSet{marked.Topic: {marked.Partition: {}}})
+	_, _ = admin.DeleteOffsets(ctx, p.to, kadm.TopicsSet{marked.Topic: {marked.Partition: {}}})
+	return nil
+}
+
+// unchanged fails if the application has run since the plan was made: the copy would not fit the offsets.
+func (p *Plan) unchanged(ctx context.Context, client *kgo.Client) error {
+	admin := kadm.NewClient(client)
+	if _, err := idle(ctx, admin, p.from, p.to); err != nil {
+		return err
+	}
+	for i := range p.Topics {
+		t := &p.Topics[i]
+		ends, err := listOffsets(ctx, admin.ListEndOffsets, t.Name, t.before())
+		if err != nil {
+			return fmt.Errorf("the end of %s cannot be read: %w", t.Name, err)
+		}
+		if !slices.EqualFunc(ends, t.extents, func(end int64, e extent) bool { return end == e.end }) {
+			return fmt.Errorf("the topic %s was written to during the move: stop all instances of %s", t.Name, p.from)
+		}
+	}
 	return nil
 }
 

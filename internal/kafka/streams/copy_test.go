@@ -1,301 +1,364 @@
 package streams
 
 import (
-	"encoding/base64"
-	"encoding/binary"
-	"errors"
+	"bytes"
 	"fmt"
-	"maps"
+	"math/rand/v2"
 	"slices"
+	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
-// world is a Kafka with the topics of an application.
-type world struct {
-	t      *testing.T
-	kafka  *kfake.Cluster
-	client *kgo.Client
-	admin  *kadm.Client
-}
-
-func newWorld(t *testing.T) *world {
-	t.Helper()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
-	require.NoError(t, err)
-	t.Cleanup(kafka.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return &world{t, kafka, client, kadm.NewClient(client)}
-}
-
-func (w *world) topic(name string, partitions int32, policy string) {
-	w.t.Helper()
-	_, err := w.admin.CreateTopic(w.t.Context(), partitions, 1, map[string]*string{"cleanup.policy": &policy}, name)
-	require.NoError(w.t, err)
-}
-
-// move copies an application as the command does.
-func (w *world) move(m Move, input kadm.Offsets) ([]Topic, error) {
-	w.t.Helper()
-	m.Committed = w.committed(m.From)
-	client, err := kgo.NewClient(w.client.Opts()...) // which remembers no topics
-	require.NoError(w.t, err)
-	defer client.Close()
-	topics, err := Plan(w.t.Context(), client, m)
-	if err != nil {
-		return nil, err
-	}
-	return topics, Copy(w.t.Context(), client, m, topics, input)
-}
-
-func (w *world) committed(group string) kadm.OffsetResponses {
-	w.t.Helper()
-	offsets, err := w.admin.FetchOffsets(w.t.Context(), group)
-	if !errors.Is(err, kerr.GroupIDNotFound) {
-		require.NoError(w.t, err)
-	}
-	return offsets
-}
-
-func (w *world) commit(group, topic string, at int64, metadata string) {
-	w.t.Helper()
-	offsets := kadm.Offsets{}
-	offsets.Add(kadm.Offset{Topic: topic, At: at, LeaderEpoch: -1, Metadata: metadata})
-	require.NoError(w.t, w.admin.CommitAllOffsets(w.t.Context(), group, offsets))
-}
-
-// keyed is a record that belongs to the task of a key.
-type keyed struct {
-	key    string
-	record kgo.Record
-}
-
-// written are the records of a store: some keys come several times, and some end with a tombstone. suffix follows each key.
-func written(n int, suffix func(n int) []byte) []keyed {
-	var all []keyed
-	for i := range n {
-		key := fmt.Sprintf("key-%d", i%50)
-		r := kgo.Record{
-			Key: append([]byte(key), suffix(i%50)...), Value: fmt.Append(nil, i), Timestamp: time.UnixMilli(1_700_000_000_000 + int64(i)),
-			Headers: []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, i)}},
-		}
-		if i%7 == 0 {
-			r.Value = nil
-		}
-		all = append(all, keyed{key, r})
-	}
-	return all
-}
-
-func partitionOf(key string, partitions int32) int32 {
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, int(partitions)))
-}
-
-func (w *world) write(topic string, partitions int32, all []keyed) {
-	w.t.Helper()
-	for _, k := range all {
-		r := k.record
-		r.Topic, r.Partition = topic, partitionOf(k.key, partitions)
-		require.NoError(w.t, w.client.ProduceSync(w.t.Context(), &r).FirstErr())
-	}
-}
-
-// requireCopy compares a copy with what was written.
-func (w *world) requireCopy(topic string, partitions int32, all []keyed) {
-	w.t.Helper()
-	want := map[int32][]string{}
-	for _, k := range all {
-		p := partitionOf(k.key, partitions)
-		want[p] = append(want[p], show(&k.record))
-	}
-	reader, err := kgo.NewClient(append(w.client.Opts(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
-	require.NoError(w.t, err)
-	defer reader.Close()
-	got := map[int32][]string{}
-	for n := 0; n < len(all); {
-		fetches := reader.PollFetches(w.t.Context())
-		require.NoError(w.t, fetches.Err())
-		for r := range fetches.RecordsAll() {
-			got[r.Partition] = append(got[r.Partition], show(r))
-			n++
-		}
-	}
-	require.Equal(w.t, want, got)
-	details, err := w.admin.ListTopics(w.t.Context(), topic)
-	require.NoError(w.t, err)
-	require.Len(w.t, details[topic].Partitions, int(partitions))
-}
-
-func show(r *kgo.Record) string {
-	return fmt.Sprintf("%x %q nil=%t %d %v", r.Key, r.Value, r.Value == nil, r.Timestamp.UnixMilli(), r.Headers)
-}
-
-func none(int) []byte { return nil }
-
-func window(n int) []byte {
-	start := binary.BigEndian.AppendUint64(nil, uint64(1_700_000_000_000+3_600_000*n))
-	return binary.BigEndian.AppendUint32(start, uint32(n))
-}
-
-func session(n int) []byte {
-	start := uint64(1_700_000_000_000 + 1000*n)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, start+uint64(n)), start)
-}
+const windows = "compact,delete"
 
 func TestStateGoesWhereItsTaskIs(t *testing.T) {
-	for name, sizes := range map[string][2]int32{"to a view": {1, 8}, "to a finer one": {2, 6}, "back": {6, 2}} {
+	for name, tt := range map[string]struct{ partitions, from, to int32 }{"to a view": {1, 1, 8}, "to a finer one": {1, 2, 6}, "back": {2, 3, 1}} {
 		t.Run(name, func(t *testing.T) {
-			before, after := sizes[0], sizes[1]
+			before, after := tt.partitions*tt.from, tt.partitions*tt.to
 			w := newWorld(t)
-			const windows = "compact,delete"
-			for store, of := range map[string]struct {
-				policy string
-				suffix func(int) []byte
-			}{"counts": {"compact", none}, "windows": {windows, window}, "sessions": {windows, session}} {
-				w.topic("app-"+store+changelog, before, of.policy)
-				w.write("app-"+store+changelog, before, written(200, of.suffix))
+			w.topic("orders", tt.partitions, "delete")
+			w.write("orders", tt.partitions, written(200, none))
+			m := moveOf(w.view("orders", tt.partitions, tt.from), w.view("orders", tt.partitions, tt.to))
+			for u := range before {
+				w.commit("app", m.Inputs[0].From.Name, u, 17, "")
 			}
-			w.topic("app-other"+changelog, 3, "compact") // its tasks read another topic
-			w.write("app-other"+changelog, 3, written(60, none))
-			w.topic("app-by-name"+repartition, before, "delete")
-			waiting := written(100, none)
-			w.write("app-by-name"+repartition, before, waiting)
-			read := map[int32]int64{}
-			for _, k := range waiting[:40] {
-				read[partitionOf(k.key, before)]++
-			}
-			offsets := kadm.Offsets{}
-			for p, n := range read {
-				offsets.AddOffset("app-by-name"+repartition, p, n, -1)
-			}
-			committed, err := w.admin.CommitOffsets(t.Context(), "app", offsets)
-			require.NoError(t, err)
-			require.NoError(t, committed.Error())
-			w.topic("input", 1, "delete")
+			w.store("counts"+changelog, before, "compact", written(200, none))
+			w.store("windows"+changelog, before, windows, written(200, window))
+			w.store("sessions"+changelog, before, windows, written(200, session))
+			w.store("other"+changelog, 3, "compact", written(60, window)) // its tasks read another topic
 			// An application whose id begins alike, and a group that is none.
 			w.topic("app-two-counts"+changelog, 1, "compact")
-			w.commit("app-two", "input", 1, base64.StdEncoding.EncodeToString(append([]byte{2}, make([]byte, 8)...)))
-			w.commit("app-by", "input", 1, "")
-			w.commit("app-counts", "input", 1, "")
+			w.commit("app-two", "orders", 0, 1, metadata(0))
+			w.commit("app-counts", "orders", 0, 1, "")
 
-			goesOn := kadm.Offsets{}
-			goesOn.AddOffset("input", 0, 17, -1)
-			topics, err := w.move(Move{From: "app", To: "new", Sizes: map[int32]int32{before: after}}, goesOn)
-			require.NoError(t, err)
-			copied := map[string]int64{}
-			for _, topic := range topics {
-				copied[topic.Copy] = topic.Records
+			copied := map[string]string{}
+			for _, topic := range w.requireMove(m) {
+				copied[topic.Copy] = fmt.Sprint(topic.Records, " ", topic.Kind)
 			}
-			committed = w.committed("new")
-			require.Len(t, committed.Sorted(), 1)
-			require.Equal(t, int64(17), committed["input"][0].At)
-			require.True(t, streamTime(committed["input"][0].Metadata))
-			require.Equal(t, map[string]int64{
-				"new-counts" + changelog: 200, "new-windows" + changelog: 200, "new-sessions" + changelog: 200, "new-other" + changelog: 60,
-				"new-by-name" + repartition: 60,
+			require.Equal(t, map[string]string{
+				"new-counts" + changelog: "200 key-value", "new-windows" + changelog: "200 window", "new-sessions" + changelog: "200 session",
+				"new-other" + changelog: "60 keep",
 			}, copied)
-			if before < after { // else the partitions that are joined come one after the other
-				w.requireCopy("new-counts"+changelog, after, written(200, none))
-				w.requireCopy("new-windows"+changelog, after, written(200, window))
-				w.requireCopy("new-sessions"+changelog, after, written(200, session))
-				w.requireCopy("new-by-name"+repartition, after, waiting[40:])
+			committed := w.committed("new").Sorted()
+			require.Len(t, committed, int(after))
+			for _, o := range committed {
+				require.Equal(t, m.Inputs[0].To.Name, o.Topic)
+				require.Equal(t, int64(17), o.At)
+				require.True(t, streamTime(o.Metadata))
 			}
-			w.requireCopy("new-other"+changelog, 3, written(60, none))
-			configs, err := w.admin.DescribeTopicConfigs(t.Context(), "new-windows"+changelog)
-			require.NoError(t, err)
-			i := slices.IndexFunc(configs[0].Configs, func(c kadm.Config) bool { return c.Key == "cleanup.policy" })
-			require.Equal(t, windows, *configs[0].Configs[i].Value)
+			in := func(all []keyed) []keyed { // partitions that are merged come one after the other
+				return sortedBy(all, func(k keyed) int32 { return partitionOf(k.key, before) })
+			}
+			w.requireCopy("new-counts"+changelog, after, in(written(200, none)))
+			w.requireCopy("new-windows"+changelog, after, in(written(200, window)))
+			w.requireCopy("new-sessions"+changelog, after, in(written(200, session)))
+			w.requireCopy("new-other"+changelog, 3, written(60, window))
+			require.Equal(t, windows, w.setting("new-windows"+changelog, "cleanup.policy"))
 		})
 	}
 }
 
-// What cannot be copied leaves nothing behind.
+func TestAStoreThatMayBeOfAnotherApplication(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, written(60, none))
+	w.store("counts"+changelog, 1, "compact", written(60, none))
+	w.store("two-counts"+changelog, 1, "compact", written(60, none))
+	w.commit("app-two", "orders", 0, 1, metadata(0))
+	plan, _, err := w.prepare(m)
+	require.NoError(t, err)
+	require.Equal(t, []string{"app-two-counts" + changelog}, plan.Skipped)
+	m.Stores = map[string]Kind{"two-counts": KeyValue}
+	w.requireMove(m)
+	w.requireCopy("new-two-counts"+changelog, 4, written(60, none))
+}
+
+// Entries of aborted transactions are neither copied nor evidence.
+func TestAbortedEntries(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, written(60, none))
+	w.store("counts"+changelog, 1, "compact", written(60, none))
+	producer, err := kgo.NewClient(append(w.client.Opts(), kgo.TransactionalID("aborts"))...)
+	require.NoError(t, err)
+	defer producer.Close()
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "app-counts" + changelog, Key: []byte("aborted")}).FirstErr())
+	require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryAbort))
+	require.Equal(t, int64(60), w.requireMove(m)[0].Records)
+	w.requireCopy("new-counts"+changelog, 4, written(60, none))
+}
+
+// Unread repartition records are copied whatever their headers are: those belong to the application.
+func TestUnreadRepartitionRecords(t *testing.T) {
+	for _, value := range []string{"2", "\x02"} {
+		t.Run(strconv.Quote(value), func(t *testing.T) {
+			w := newWorld(t)
+			m := w.orders(1, 4, nil)
+			records := written(100, none)
+			w.store("counts"+changelog, 1, "compact", records[:40])
+			records = written(100, none)
+			for i := range records {
+				records[i].record.Headers = []kgo.RecordHeader{{Key: "v", Value: []byte(value)}}
+			}
+			w.store("counts"+repartition, 1, "delete", records)
+			w.commit("app", "app-counts"+repartition, 0, 40, "")
+			w.requireMove(m)
+			w.requireCopy("new-counts"+repartition, 4, records[40:])
+			require.Len(t, w.committed("new")["new-counts"+repartition], 4, "auto.offset.reset has no say")
+		})
+	}
+}
+
+func TestRecordsOfAnySizeThatTheOriginalHolds(t *testing.T) {
+	random := func(n int) []byte {
+		b := make([]byte, n)
+		_, _ = rand.NewChaCha8([32]byte{byte(n)}).Read(b)
+		return b
+	}
+	for name, tt := range map[string]struct {
+		limit string
+		value func(n int) []byte
+	}{
+		"one of 1.5 MB":                  {"5000000", func(n int) []byte { return random(10 + 1_500_000*(n%30/29)) }},
+		"within the limit if compressed": {"100000", func(n int) []byte { return bytes.Repeat([]byte{1}, 10+1_500_000*(n%30/29)) }},
+		"a low limit":                    {"3000", func(n int) []byte { return random(2000 + n) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			var all []keyed
+			for n := range 40 {
+				key := fmt.Sprint("key-", n%3)
+				all = append(all, entry(n, key, key))
+			}
+			m := w.orders(1, 4, all)
+			w.topic("app-blobs"+changelog, 1, "compact", "max.message.bytes="+tt.limit)
+			for n := range all {
+				all[n].record.Value = tt.value(n)
+				w.write("app-blobs"+changelog, 1, all[n:n+1])
+			}
+			w.requireMove(m)
+			w.requireCopy("new-blobs"+changelog, 4, all)
+		})
+	}
+}
+
+// In a backfill the event times are far older than the retention, and Kafka would delete the copy at its next check.
+func TestTheCopyOutlivesTheFirstRestore(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, age := range map[string]time.Duration{"a backfill": 400 * day, "about to expire": 2*day - 2*time.Hour, "young": 0} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			m := w.orders(1, 4, written(60, none))
+			all := shifted(written(60, window), -age)
+			retention := fmt.Sprint((2 * day).Milliseconds())
+			w.store("windows"+changelog, 1, windows, all, "retention.ms="+retention)
+			w.requireMove(m)
+			w.kafka.ApplyRetention()
+			starts, err := w.admin.ListStartOffsets(t.Context(), "new-windows"+changelog)
+			require.NoError(t, err)
+			starts.Each(func(o kadm.ListedOffset) { require.Zero(t, o.Offset) })
+			w.requireCopy("new-windows"+changelog, 4, all)
+			got := w.setting("new-windows"+changelog, "retention.ms")
+			if age == 0 {
+				require.Equal(t, retention, got)
+				return
+			}
+			millis, err := strconv.Atoi(got)
+			require.NoError(t, err)
+			expires := all[0].record.Timestamp.Add(time.Duration(millis) * time.Millisecond)
+			require.WithinRange(t, expires, recently.Add(time.Hour+day), time.Now().Add(day))
+		})
+	}
+}
+
+// The original may have lost windows in the same way, which the instances still have on their disks.
+func TestWindowsThatKafkaHasDeleted(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, tt := range map[string]struct {
+		age, span time.Duration // of the newest record; from the oldest to the newest
+		deleted   int64
+		lost      bool
+	}{
+		"a backfill":                   {400 * day, time.Hour, 10, true},
+		"a backfill, all deleted":      {400 * day, time.Hour, 60, true},
+		"a backfill, only closed ones": {400 * day, 10 * day, 10, false},
+		"up to date":                   {0, time.Hour, 10, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			m := w.orders(1, 4, written(60, none))
+			all := written(60, window)
+			for n := range all {
+				all[n].record.Timestamp = recently.Add(-tt.age - tt.span*time.Duration(59-n)/59).Truncate(time.Millisecond)
+			}
+			w.store("windows"+changelog, 1, windows, all, fmt.Sprint("retention.ms=", (2*day).Milliseconds()))
+			w.purge("app-windows"+changelog, 0, tt.deleted)
+			if tt.lost {
+				w.requireRefusal(m, "the store windows may have open windows that exist only on the instances' disks", "--accept-expired-windows")
+				m.AcceptExpired = true
+			}
+			w.requireMove(m)
+			w.requireCopy("new-windows"+changelog, 4, all[tt.deleted:])
+		})
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	for name, tt := range map[string]struct {
-		prepare func(w *world)
+		prepare func(w *world, m *Move)
 		says    string
 	}{
-		"suppress":        {func(w *world) { w.topic("app-KTABLE-SUPPRESS-STATE-STORE-0000000004"+changelog, 1, "compact") }, "suppress()"},
-		"a left join":     {func(w *world) { w.topic("app-orders-left-shared-join-store"+changelog, 1, "compact,delete") }, "join"},
-		"the copy exists": {func(w *world) { w.topic("new-counts"+changelog, 8, "compact") }, "new-counts-changelog exists already"},
-		"a suppress with another name": {func(w *world) {
-			w.topic("app-late-store"+changelog, 1, "compact")
-			w.write("app-late-store"+changelog, 1, []keyed{{"k", kgo.Record{Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "v", Value: []byte{3}}}}}})
-		}, "suppress()"},
-		"no window": {func(w *world) {
-			w.topic("app-windows"+changelog, 1, "compact,delete")
-			w.write("app-windows"+changelog, 1, written(1, none))
-		}, "window"},
-		"the new application has worked": {func(w *world) { w.commit("new", "app-counts"+changelog, 1, "") }, "new has offsets already"},
-		"the application runs": {func(w *world) {
+		"the copy exists":                {func(w *world, _ *Move) { w.topic("new-counts"+changelog, 8, "compact") }, "new-counts-changelog exists already"},
+		"the new application has worked": {func(w *world, _ *Move) { w.commit("new", "orders", 0, 1, "") }, "new has offsets already"},
+		"a flag for no store":            {func(_ *world, m *Move) { m.Stores = map[string]Kind{"count": KeyValue} }, `the application has no topic "app-count-changelog"`},
+		"the application runs": {func(w *world, _ *Move) {
 			member, err := kgo.NewClient(append(w.client.Opts(), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("app-counts"+changelog))...)
 			require.NoError(w.t, err)
 			w.t.Cleanup(member.Close)
 			require.NoError(w.t, member.PollFetches(w.t.Context()).Err())
 		}, "app runs"},
+		"an open transaction": {func(w *world, _ *Move) {
+			producer, err := kgo.NewClient(append(w.client.Opts(), kgo.TransactionalID("open"))...)
+			require.NoError(w.t, err)
+			w.t.Cleanup(producer.Close)
+			require.NoError(w.t, producer.BeginTransaction())
+			require.NoError(w.t, producer.ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-counts" + changelog, Key: []byte("key-1")}).FirstErr())
+		}, "a transaction in it has not ended"},
+		// With topology.optimization=all a table has no changelog that would point to its topic.
+		"an input of the same size stays behind": {func(w *world, _ *Move) {
+			w.topic("names", 1, "compact")
+			w.commit("app", "names", 0, 8, "")
+		}, "it also reads names, which has as many partitions as an input that moves, and so needs a view of 8 partitions too"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.topic("app-counts"+changelog, 1, "compact")
-			w.write("app-counts"+changelog, 1, written(10, none))
-			tt.prepare(w)
-			before, err := w.admin.ListTopics(t.Context())
-			require.NoError(t, err)
-			_, err = w.move(Move{From: "app", To: "new", Sizes: map[int32]int32{1: 8}}, kadm.Offsets{})
-			require.ErrorContains(t, err, tt.says)
-			after, err := w.admin.ListTopics(t.Context())
-			require.NoError(t, err)
-			require.ElementsMatch(t, slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after)))
-			if name != "the new application has worked" {
-				require.Empty(t, w.committed("new"))
-			}
+			m := w.orders(1, 8, written(10, none))
+			w.store("counts"+changelog, 1, "compact", written(10, none))
+			tt.prepare(w, &m)
+			w.requireRefusal(m, tt.says)
 		})
 	}
 }
 
-// Records that were not partitioned by their key alone belong to tasks that nobody can find out.
-func TestAnotherPartitioner(t *testing.T) {
-	w := newWorld(t)
-	w.topic("app-counts"+changelog, 2, "compact")
-	w.write("app-counts"+changelog, 2, []keyed{{"a", kgo.Record{Key: []byte("b")}}, {"b", kgo.Record{Key: []byte("a")}}, {"c", kgo.Record{Key: []byte("d")}}, {"e", kgo.Record{Key: []byte("c")}}})
-	_, err := w.move(Move{From: "app", To: "new", Sizes: map[int32]int32{2: 8}}, kadm.Offsets{})
-	require.ErrorContains(t, err, "partitioned as they do by default")
-}
-
 func TestApplicationsThatHaveNothingToCopy(t *testing.T) {
 	w := newWorld(t)
-	_, err := w.move(Move{From: "app", To: "new", Sizes: map[int32]int32{2: 8}}, kadm.Offsets{})
-	require.ErrorContains(t, err, "it has no changelogs (app-…-changelog)")
+	m := w.orders(2, 4, nil)
+	w.requireRefusal(m, "it has no changelogs (app-…-changelog)")
 	w.topic("app-counts"+changelog, 3, "compact")
-	_, err = w.move(Move{From: "app", To: "new", Sizes: map[int32]int32{2: 8}}, kadm.Offsets{})
-	require.ErrorContains(t, err, "none of its changelogs has as many partitions as its input (app-counts-changelog has 3)")
+	w.requireRefusal(m, "none of its changelogs has as many partitions as its input (app-counts-changelog has 3)")
 }
 
 // Kafka Streams calls the store of a table after its topic, which has another name now.
 func TestTablesAreCalledAfterTheirTopic(t *testing.T) {
 	w := newWorld(t)
+	m := w.orders(1, 8, nil)
+	w.topic("names", 1, "compact")
+	w.commit("app", "names", 0, 0, "")
 	for _, topic := range []string{"orders", "names"} {
-		w.topic(topic, 1, "delete")
-		w.commit("app", topic, 1, "")
 		w.topic("app-"+topic+"-STATE-STORE-0000000001"+changelog, 1, "compact")
 	}
-	m := Move{From: "app", To: "new", Sizes: map[int32]int32{1: 8}, Inputs: map[string]string{"orders": "orders.x8"}}
-	_, err := w.move(m, kadm.Offsets{})
-	require.ErrorContains(t, err, "the application has a table of names, which needs a view, too: name that with another --to")
-	m.Inputs["names"] = "names.x8"
-	topics, err := w.move(m, kadm.Offsets{})
+	w.requireRefusal(m, "it also reads names", "name that with another --to")
+	m.Inputs = append(m.Inputs, Input{From: view.Whole("names", 1), To: w.view("names", 1, 8)})
+	topics := w.requireMove(m)
+	require.Equal(t, "new-names.1x8-STATE-STORE-0000000001"+changelog, topics[0].Copy)
+	require.Equal(t, "new-orders.1x8-STATE-STORE-0000000001"+changelog, topics[1].Copy)
+}
+
+// Kafka acknowledges the copy's first batch, but its log gets something else.
+func TestTheCopyIsReadBack(t *testing.T) {
+	for name, tt := range map[string]struct {
+		instead func(all []keyed) []keyed // of the records of partition 0
+		says    string
+	}{
+		"one is lost":    {func(all []keyed) []keyed { return all[1:] }, "but its log reaches from offset 0 to"},
+		"one is doubled": {func(all []keyed) []keyed { return append(all, all[0]) }, "but its log reaches from offset 0 to"},
+		"another order":  {func(all []keyed) []keyed { return append(all[1:], all[0]) }, "do not hold the records that were written"},
+		"a tombstone is an empty value": {func(all []keyed) []keyed {
+			all[slices.IndexFunc(all, func(k keyed) bool { return k.record.Value == nil })].record.Value = []byte{}
+			return all
+		}, "do not hold the records that were written"},
+		"another timestamp": {func(all []keyed) []keyed { return shifted(all, time.Millisecond) }, "do not hold the records that were written"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			all := slices.DeleteFunc(written(200, none), func(k keyed) bool { return partitionOf(k.key, 2) != 0 })
+			m := w.orders(1, 2, all)
+			w.store("counts"+changelog, 1, "compact", all)
+			var own atomic.Int32 // 1: this test writes, 2: it has written
+			w.kafka.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+				w.kafka.KeepControl()
+				if produced := r.(*kmsg.ProduceRequest); produced.Acks == 1 {
+					return nil, nil, false
+				}
+				if own.CompareAndSwap(0, 1) {
+					w.kafka.SleepControl(func() {
+						other := *w
+						other.client, _ = kgo.NewClient(append(w.client.Opts(), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))...)
+						defer other.client.Close()
+						other.write("new-counts"+changelog, 2, tt.instead(slices.Clone(all)))
+					})
+				}
+				return answerProduce(r, 0), nil, true
+			})
+			w.requireRefusal(m, tt.says)
+		})
+	}
+}
+
+func answerProduce(r kmsg.Request, code int16) kmsg.Response {
+	resp := r.ResponseKind().(*kmsg.ProduceResponse)
+	for _, asked := range r.(*kmsg.ProduceRequest).Topics {
+		answer := kmsg.ProduceResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
+		for _, p := range asked.Partitions {
+			answer.Partitions = append(answer.Partitions, kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+		}
+		resp.Topics = append(resp.Topics, answer)
+	}
+	return resp
+}
+
+// Old timestamps roll segments, so the log cleaner may well be at work before the copy is read back.
+func TestACompactedCopyPasses(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 2, written(3000, none))
+	w.topic("app-counts"+changelog, 1, "compact", "max.message.bytes=10000") // the last batch is not compacted
+	for batch := range slices.Chunk(written(3000, none), 100) {
+		w.write("app-counts"+changelog, 1, batch)
+	}
+	plan, client, err := w.prepare(m)
 	require.NoError(t, err)
-	require.Equal(t, "new-names.x8-STATE-STORE-0000000001"+changelog, topics[0].Copy)
-	require.Equal(t, "new-orders.x8-STATE-STORE-0000000001"+changelog, topics[1].Copy)
+	w.kafka.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+		w.kafka.DropControl()
+		w.kafka.SleepControl(w.kafka.Compact)
+		return nil, nil, false
+	})
+	require.NoError(t, plan.Copy(t.Context(), client))
+	logs, err := extents(t.Context(), w.client, "new-counts"+changelog, 2)
+	require.NoError(t, err)
+	left := int64(0)
+	require.NoError(t, scan(t.Context(), w.client, "new-counts"+changelog, 0, logs[0], readCommitted, func(*kgo.Record) error { left++; return nil }))
+	require.Less(t, left, logs[0].end)
+}
+
+func TestAnApplicationThatWritesDuringTheMove(t *testing.T) {
+	w := newWorld(t)
+	m := w.orders(1, 4, written(60, none))
+	w.store("counts"+changelog, 1, "compact", written(59, none))
+	plan, client, err := w.prepare(m)
+	require.NoError(t, err)
+	w.write("app-counts"+changelog, 1, written(60, none)[59:])
+	require.ErrorContains(t, plan.Copy(t.Context(), client), "the topic app-counts-changelog was written to during the move")
+	require.Empty(t, w.committed("new"))
+	require.NotContains(t, w.topics(), "new-counts"+changelog)
 }
 
 // A copy that breaks off, and cannot even tidy up, is replaced by the next one to the same id: also where that begins like the old one.
@@ -306,29 +369,21 @@ func TestACopyThatBrokeOffIsMadeAnew(t *testing.T) {
 			w.topic("app-counts"+changelog, 1, "compact")
 			w.topic("app-sums"+changelog, 1, "compact")
 			w.write("app-counts"+changelog, 1, written(60, none))
-			w.topic("input", 1, "delete")
-			m := Move{From: "app", To: id, Sizes: map[int32]int32{1: 8}}
+			m := w.orders(1, 8, written(60, none))
+			m.To = id
 
-			broken := true
+			var mended atomic.Bool
 			refuse := func(answer func(kmsg.Request) kmsg.Response) func(kmsg.Request) (kmsg.Response, error, bool) {
 				return func(req kmsg.Request) (kmsg.Response, error, bool) {
 					w.kafka.KeepControl()
-					if !broken {
+					if mended.Load() {
 						return nil, nil, false
 					}
 					return answer(req), nil, true
 				}
 			}
 			w.kafka.ControlKey(int16(kmsg.Produce), refuse(func(r kmsg.Request) kmsg.Response {
-				resp := r.ResponseKind().(*kmsg.ProduceResponse)
-				for _, asked := range r.(*kmsg.ProduceRequest).Topics {
-					answer := kmsg.ProduceResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
-					for _, p := range asked.Partitions {
-						answer.Partitions = append(answer.Partitions, kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: kerr.TopicAuthorizationFailed.Code})
-					}
-					resp.Topics = append(resp.Topics, answer)
-				}
-				return resp
+				return answerProduce(r, kerr.TopicAuthorizationFailed.Code)
 			}))
 			w.kafka.ControlKey(int16(kmsg.DeleteTopics), refuse(func(r kmsg.Request) kmsg.Response {
 				resp := r.ResponseKind().(*kmsg.DeleteTopicsResponse)
@@ -337,23 +392,23 @@ func TestACopyThatBrokeOffIsMadeAnew(t *testing.T) {
 				}
 				return resp
 			}))
-			_, err := w.move(m, kadm.Offsets{})
+			_, err := w.move(m)
 			require.ErrorContains(t, err, "TOPIC_AUTHORIZATION_FAILED")
 			require.ErrorContains(t, err, "the same command replaces it")
 			left, err := w.admin.ListTopics(t.Context(), id+"-counts"+changelog)
 			require.NoError(t, err)
 			require.True(t, left.Has(id+"-counts"+changelog))
 
-			broken = false
-			topics, err := w.move(m, kadm.Offsets{"input": {0: {Topic: "input", At: 5, LeaderEpoch: -1}}})
+			mended.Store(true)
+			topics, err := w.move(m)
 			require.NoError(t, err)
 			require.Len(t, topics, 2)
 			w.requireCopy(id+"-counts"+changelog, 8, written(60, none))
-			_, err = w.move(m, kadm.Offsets{})
+			_, err = w.move(m)
 			require.ErrorContains(t, err, id+" has offsets already")
 
 			m.To = "third"
-			topics, err = w.move(m, kadm.Offsets{})
+			topics, err = w.move(m)
 			require.NoError(t, err)
 			require.Len(t, topics, 2, "the copy is no store of the application")
 		})

@@ -2,59 +2,53 @@ package streams
 
 import (
 	"encoding/binary"
-	"errors"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
-// What follows the key of a record in the changelog of a windowed store.
+// Kind says how the records of an internal topic find their partition in the copy. It holds for the whole topic: the bytes of one key
+// can fit several kinds.
+type Kind string
+
+// The record key is the key of the input or repartition record for which a task has written an entry.
 const (
-	windowSuffix  = 8 + 4 // the window's start, and a number
-	sessionSuffix = 8 + 8 // the session's end and start
+	KeyValue Kind = "key-value" // the entry's key is the record key
+	Window   Kind = "window"    // the record key, the window's start and a sequence number
+	Session  Kind = "session"   // the record key, the session's end and its start
+	Keep     Kind = "keep"      // the copy has as many partitions as the original, and each record stays in its own
+)
+
+// keyedKinds are the kinds that have a record key.
+var keyedKinds = [...]Kind{KeyValue, Window, Session}
+
+// The bytes behind the record key.
+const (
+	windowSuffix  = 8 + 4
+	sessionSuffix = 8 + 8
 )
 
 // latest bounds the milliseconds that are taken for a time: the year 6429.
 const latest = 1 << 47
 
-var (
-	errSuppressed = errors.New("it holds what suppress() keeps back, whose keys have another form")
-	errWindow     = errors.New("a key has not the form of a window")
-)
-
-// taskKey returns the part of a record's key by which its task is found: that by which the input is partitioned.
-func taskKey(r *kgo.Record, windowed bool) ([]byte, error) {
-	for _, h := range r.Headers {
-		if h.Key == "v" && len(h.Value) == 1 { // the version of suppress()'s own format
-			return nil, errSuppressed
+// recordKey returns the record key within an entry's key; false if the key cannot be of this kind.
+func (k Kind) recordKey(key []byte) ([]byte, bool) {
+	n := len(key)
+	switch k {
+	case Window:
+		if n < windowSuffix || binary.BigEndian.Uint64(key[n-windowSuffix:]) >= latest {
+			return nil, false
 		}
-	}
-	if !windowed {
-		return r.Key, nil
-	}
-	n := len(r.Key)
-	if n >= sessionSuffix {
-		end, start := binary.BigEndian.Uint64(r.Key[n-16:]), binary.BigEndian.Uint64(r.Key[n-8:])
-		// What ends the key of a window does not look so: its start would be after its end.
-		if start <= end && end < latest {
-			return r.Key[:n-sessionSuffix], nil
+		return key[:n-windowSuffix], true
+	case Session:
+		if n < sessionSuffix {
+			return nil, false
 		}
+		end, start := binary.BigEndian.Uint64(key[n-16:]), binary.BigEndian.Uint64(key[n-8:])
+		return key[:n-sessionSuffix], start <= end && end < latest
+	default:
+		return key, true
 	}
-	if n < windowSuffix || binary.BigEndian.Uint64(r.Key[n-windowSuffix:]) >= latest {
-		return nil, errWindow
-	}
-	return r.Key[:n-windowSuffix], nil
 }
 
-// foreign says why a store whose keys have another form cannot be copied; it is known by the names that Kafka Streams gives.
-func foreign(topic string) string {
-	switch {
-	case strings.Contains(topic, "-SUPPRESS-STATE-STORE-"):
-		return errSuppressed.Error()
-	case strings.Contains(topic, "-OUTERSHARED-"), strings.HasSuffix(topic, "-shared-join-store"+changelog):
-		return "it holds records of a left or outer join without a partner, whose keys have another form"
-	case strings.Contains(topic, "-FK-JOIN-"), strings.HasSuffix(topic, "-subscription-store"+changelog):
-		return "it is of a join by a foreign key, whose keys have another form"
-	}
-	return ""
-}
+// defaultPartition returns the partition that Kafka's default partitioner gives to a key that is not null.
+func defaultPartition(key []byte, partitions int32) int32 { return view.Sub(key, 0, 1, partitions) }

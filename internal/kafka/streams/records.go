@@ -2,172 +2,115 @@ package streams
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
-// fetchBytes is how much is read at a time.
-const fetchBytes = 4 << 20
+const (
+	// bufferBytes bounds the records that wait for a producer.
+	bufferBytes = 64 << 20
+	// maxRecordBytes is just below Kafka's default of socket.request.max.bytes.
+	maxRecordBytes = 99 << 20
+	// The least limit for batches that the producer accepts, and upper bounds for the framing of a batch with one record and of a header.
+	minBatchBytes, batchFraming, headerFraming = 512, 128, 10
+)
 
-// copy copies the records of a topic, those of each key in order. Each goes to the partition that the task with its key reads.
+// place returns the partition of the copy for a record of the original; false if its key is not of the topic's kind.
+func (t *Topic) place(r *kgo.Record) (int32, bool) {
+	if t.Kind == Keep {
+		return r.Partition, true
+	}
+	key, ok := t.Kind.recordKey(r.Key)
+	return view.Sub(key, r.Offset, 1, t.Partitions), ok
+}
+
+// copy copies the records of a topic, those of each key in order, and reads them back.
 func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
-	admin := kadm.NewClient(client)
-	starts, err := listed(admin.ListStartOffsets(ctx, t.Name))
-	if err != nil {
-		return err
-	}
-	// Behind the last stable offset are records whose transaction may still be aborted.
-	stable, err := listed(admin.ListCommittedOffsets(ctx, t.Name))
-	if err != nil {
-		return err
-	}
-	ends, err := listed(admin.ListEndOffsets(ctx, t.Name))
-	if err != nil {
-		return err
-	}
-	producer, err := kgo.NewClient(append(client.Opts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))...)
+	batchBytes := max(minBatchBytes, min(t.settings.maxBatchBytes, defaultBatchBytes))
+	producer, err := newProducer(client, kgo.ProducerBatchMaxBytes(int32(batchBytes)), kgo.MaxBufferedBytes(bufferBytes))
 	if err != nil {
 		return err
 	}
 	defer producer.Close()
+	// Larger records go one by one. Kafka's limit is for the compressed batch, so a record may be larger than max.message.bytes.
+	single, err := newProducer(client, kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	if err != nil {
+		return err
+	}
+	defer single.Close()
+	c := copier{Topic: t, producer: producer, single: single, batchBytes: batchBytes, ledgers: make([]ledger, t.Partitions)}
+	if err := c.write(ctx, client); err != nil {
+		return err
+	}
+	// client may remember an earlier topic of the copy's name, or that there was none.
+	return t.verify(ctx, producer, c.ledgers)
+}
+
+func newProducer(client *kgo.Client, opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(append(client.Opts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1)), opts...)...)
+}
+
+// A copier copies the partitions of a topic, one after the other.
+type copier struct {
+	*Topic
+	producer, single *kgo.Client
+	batchBytes       int64
+	ledgers          []ledger // by partition of the copy
+}
+
+func (c *copier) write(ctx context.Context, client *kgo.Client) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	// The clients would wait for ever for a Kafka that is away.
+	// The producers would wait for ever for a Kafka that is away.
 	idle := time.AfterFunc(patience, func() { fail(fmt.Errorf("no record could be read or written for %v", patience)) })
 	defer idle.Stop()
-	c := copier{t, client, producer, fail, func() { idle.Reset(patience) }}
-	for p := range t.before {
-		end, _ := ends.Lookup(t.Name, p)
-		if s, _ := stable.Lookup(t.Name, p); s.Offset < end.Offset {
-			return errors.New("a transaction in it has not ended: let it end first")
+	done := func(r *kgo.Record, err error) {
+		if err != nil {
+			fail(fmt.Errorf("%s does not take a record of %d bytes: %w", c.Copy, sizeOf(r), err))
+			return
 		}
-		start, _ := starts.Lookup(t.Name, p)
-		if err := c.partition(ctx, p, max(start.Offset, t.from[p]), end.Offset); err != nil {
-			return err
-		}
+		idle.Reset(patience)
 	}
-	err = producer.Flush(ctx)
+	var err error
+	for p := int32(0); p < c.before() && err == nil; p++ {
+		err = scan(ctx, client, c.Name, p, c.extents[p], readCommitted, func(r *kgo.Record) error { return c.produce(ctx, r, done) })
+	}
+	if err == nil {
+		err = c.producer.Flush(ctx)
+	}
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
 	return err
 }
 
-func listed(offsets kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
-	if err == nil {
-		err = offsets.Error()
+func (c *copier) produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) error {
+	partition, ok := c.place(r)
+	if !ok {
+		return fmt.Errorf("the key at offset %d of partition %d is not that of a %s store", r.Offset, r.Partition, c.Kind)
 	}
-	return offsets, err
+	copied := &kgo.Record{Topic: c.Copy, Partition: partition, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
+	c.ledgers[partition].add(c.digest(copied))
+	c.Records++
+	if sizeOf(r)+batchFraming+int64(len(r.Headers))*headerFraming <= c.batchBytes {
+		c.producer.Produce(ctx, copied, done)
+		return ctx.Err()
+	}
+	if err := c.producer.Flush(ctx); err != nil {
+		return err
+	}
+	c.single.Produce(ctx, copied, done)
+	return c.single.Flush(ctx)
 }
 
-// A copier copies the partitions of a topic, one after the other.
-type copier struct {
-	*Topic
-	client, producer *kgo.Client
-	fail             context.CancelCauseFunc
-	alive            func() // is called whenever something goes on
-}
-
-// partition copies one partition with plain fetches: a consumer would not report the empty batches that compaction can leave at
-// the end of a log.
-func (c *copier) partition(ctx context.Context, p int32, from, end int64) error {
-	for from < end {
-		records, next, err := fetch(ctx, c.client, c.Name, p, from)
-		switch {
-		case err != nil:
-			return err
-		case next <= from:
-			return fmt.Errorf("partition %d cannot be read from %d on", p, from)
-		}
-		from = next
-		c.alive()
-		for _, r := range records {
-			key, err := taskKey(r, c.windowed)
-			if err != nil {
-				return err
-			}
-			if key != nil && view.Sub(key, 0, 1, c.before) != p {
-				return fmt.Errorf("the record %d of partition %d would be in another one if producers partitioned as they do by default", r.Offset, p)
-			}
-			copied := &kgo.Record{Topic: c.Copy, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}
-			copied.Partition = view.Sub(key, r.Offset, 1, c.Partitions)
-			c.producer.Produce(ctx, copied, func(_ *kgo.Record, err error) {
-				if err != nil {
-					c.fail(fmt.Errorf("%s: %w", c.Copy, err))
-					return
-				}
-				c.alive()
-			})
-			c.Records++
-		}
+func sizeOf(r *kgo.Record) int64 {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
 	}
-	return nil
-}
-
-// retryPause is how long a read waits for a partition whose leader moves.
-const retryPause = 200 * time.Millisecond
-
-// fetch reads records from an offset on, and returns where to go on. It waits for a broker that is away as long as the context permits.
-func fetch(ctx context.Context, client *kgo.Client, topic string, partition int32, from int64) ([]*kgo.Record, int64, error) {
-	for {
-		answer, err := ask(ctx, client, topic, partition, from)
-		if err == nil {
-			read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-				Offset: from, IsolationLevel: kgo.ReadCommitted(), Topic: topic, Partition: partition,
-			}, answer, kgo.DefaultDecompressor(), nil)
-			if !kerr.IsRetriable(read.Err) {
-				return read.Records, next, read.Err
-			}
-			err = read.Err
-		}
-		if k, ok := errors.AsType[*kerr.Error](err); ok && !k.Retriable {
-			return nil, from, k
-		}
-		timer := time.NewTimer(retryPause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return nil, from, context.Cause(ctx)
-		}
-	}
-}
-
-func ask(ctx context.Context, client *kgo.Client, topic string, partition int32, from int64) (*kmsg.FetchResponseTopicPartition, error) {
-	details, err := kadm.NewClient(client).ListTopics(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	found := details[topic]
-	at, ok := found.Partitions[partition]
-	switch {
-	case found.Err != nil:
-		return nil, found.Err
-	case !ok || at.Leader < 0:
-		return nil, kerr.LeaderNotAvailable
-	}
-	req, t, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch, req.IsolationLevel = fetchBytes, 1, 1000, -1, 1 // read_committed
-	t.Topic, t.TopicID = topic, found.ID
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, from, fetchBytes
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, client.Broker(int(at.Leader)))
-	switch {
-	case err != nil:
-		return nil, err
-	case resp.ErrorCode != 0:
-		return nil, kerr.ErrorForCode(resp.ErrorCode)
-	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return nil, kerr.UnknownServerError
-	}
-	return &resp.Topics[0].Partitions[0], nil
+	return int64(size)
 }

@@ -1,0 +1,115 @@
+package streams
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A survey is the result of reading all of an internal topic.
+type survey struct {
+	records    int64
+	partitions []times
+	fits       map[Kind]*fit
+	// values counts the records that are no tombstones, and suppressed those of them that have the header of suppress().
+	values, suppressed int64
+}
+
+// A fit is the evidence for and against one kind.
+type fit struct {
+	malformed tally // the key cannot be of the kind
+	misplaced tally // the default partitioner puts the record key elsewhere
+	unknown   tally // the record key is in no sample
+	crossed   tally // see lookUp
+	keys      map[uint64]struct{}
+}
+
+// A tally counts records, and describes the first.
+type tally struct {
+	n     int64
+	first string
+}
+
+func (t *tally) add(r *kgo.Record) {
+	if t.n++; t.n == 1 {
+		t.first = fmt.Sprintf("the key %.60q at offset %d of partition %d", r.Key, r.Offset, r.Partition)
+	}
+}
+
+// proofBits: placement is a proof when chance would produce it once in 2^proofBits.
+const proofBits = 30
+
+func (f *fit) possible() bool { return f.malformed.n == 0 && f.misplaced.n == 0 }
+
+// placementProves tells whether so many record keys lie in the partition of their hash that they must have been put there by it. With
+// one partition that is never so.
+func (f *fit) placementProves(partitions int32) bool {
+	return f.possible() && float64(len(f.keys))*math.Log2(float64(partitions)) >= proofBits
+}
+
+// crossedOften leaves room for timestamps that are equal by chance.
+func (f *fit) crossedOften(records int64) bool { return f.crossed.n*10 > records }
+
+func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sample) (*survey, error) {
+	s := &survey{partitions: make([]times, t.before()), fits: map[Kind]*fit{}}
+	for _, kind := range keyedKinds {
+		s.fits[kind] = &fit{keys: map[uint64]struct{}{}}
+	}
+	for p := range t.before() {
+		err := scan(ctx, client, t.Name, p, t.extents[p], readCommitted, func(r *kgo.Record) error {
+			s.add(r, samples)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (s *survey) add(r *kgo.Record, samples []*sample) {
+	timestamp := r.Timestamp.UnixMilli()
+	s.records++
+	s.partitions[r.Partition].add(timestamp)
+	if r.Value != nil {
+		s.values++
+		// Versions 1 to 3 of the buffer's format. Ordinary stores may have the same header with 0, and the application's own headers.
+		if h := r.Headers; len(h) == 1 && h[0].Key == "v" && len(h[0].Value) == 1 && h[0].Value[0] >= 1 && h[0].Value[0] <= 3 {
+			s.suppressed++
+		}
+	}
+	for _, kind := range keyedKinds {
+		f := s.fits[kind]
+		key, ok := kind.recordKey(r.Key)
+		if !ok {
+			f.malformed.add(r)
+			continue
+		}
+		if key != nil && defaultPartition(key, int32(len(s.partitions))) != r.Partition {
+			f.misplaced.add(r)
+		}
+		if len(f.keys) < proofBits {
+			f.keys[maphash.Bytes(seed, key)] = struct{}{}
+		}
+		if known, crossed := lookUp(samples, key, timestamp); !known {
+			f.unknown.add(r)
+		} else if crossed {
+			f.crossed.add(r)
+		}
+	}
+}
+
+// likeliest returns the kind with the least evidence against it, for an error message.
+func (s *survey) likeliest() Kind {
+	best := KeyValue
+	for _, kind := range keyedKinds {
+		f, b := s.fits[kind], s.fits[best]
+		if f.malformed.n == 0 && (f.misplaced.n < b.misplaced.n || f.misplaced.n == b.misplaced.n && f.unknown.n < b.unknown.n) {
+			best = kind
+		}
+	}
+	return best
+}
