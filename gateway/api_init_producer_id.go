@@ -6,6 +6,23 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
+// gateInitProducerID passes InitProducerId on once the outcome of the id's last transaction, which it overwrites, is no longer needed.
+func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict, error) {
+	msg, err := wire.Decode(h.Key, h.Version, body)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	req := msg.(*kmsg.InitProducerIDRequest)
+	if req.TransactionalID == nil {
+		return wire.Verdict{Pass: true}, nil
+	}
+	var verdict wire.Verdict
+	if !u.srv.cfg.Transactions.InitProducerID(u.srv.ctx, *req.TransactionalID, u.broker, func() { verdict, err = u.forwardGated(h, req) }) {
+		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
+	}
+	return verdict, err
+}
+
 // refuseInitProducerID answers COORDINATOR_LOAD_IN_PROGRESS, after which Java's transaction manager retries also without a
 // transactional id. NOT_COORDINATOR would send it to look up a null id.
 func refuseInitProducerID(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {

@@ -107,9 +107,9 @@ func init() {
 		kmsg.ShareFetch:       {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
 		kmsg.ShareAcknowledge: {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
 
-		kmsg.InitProducerID:      {newest: anyVersion, refuse: refuseInitProducerID},
+		kmsg.InitProducerID:      {newest: 5, inspectIf: withGate, inspect: (*upstream).gateInitProducerID, refuse: refuseInitProducerID},
 		kmsg.AddOffsetsToTxn:     {newest: anyVersion, refuse: refuseAddOffsetsToTxn},
-		kmsg.EndTxn:              {newest: anyVersion, refuse: refuseEndTxn},
+		kmsg.EndTxn:              {newest: 5, inspectIf: withGate, inspect: (*upstream).gateEndTxn, refuse: refuseEndTxn},
 		kmsg.AlterReplicaLogDirs: {newest: anyVersion, brokerLocal: true},
 		kmsg.DescribeLogDirs:     {newest: anyVersion, brokerLocal: true},
 	}
@@ -137,10 +137,12 @@ const (
 	always    condition = iota + 1
 	withViews           // while a view exists
 	withLogin           // if the brokers ask for a login
+	withGate            // if there is a TransactionGate
 )
 
 func (u *upstream) meets(c condition) bool {
-	return c == always || c == withLogin && u.login != nil || c == withViews && len(u.srv.dir.known.Views().Views) > 0
+	return c == always || c == withLogin && u.login != nil || c == withGate && u.srv.cfg.Transactions != nil ||
+		c == withViews && len(u.srv.dir.known.Views().Views) > 0
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.

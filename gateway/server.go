@@ -49,6 +49,8 @@ type Config struct {
 	ViewCacheBytes int64
 	// Views makes and deletes views. nil: Kafka is asked to, and refuses.
 	Views Views
+	// Transactions holds EndTxn and InitProducerId until the verdicts on staged offsets are replicated. nil: both are passed on.
+	Transactions TransactionGate
 	// Metrics may be nil.
 	Metrics Metrics
 }

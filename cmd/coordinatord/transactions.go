@@ -22,7 +22,11 @@ func (a *app) printStaged(staged []httpapi.StagedOffset) error {
 }
 
 func txnText(t image.Txn) string {
-	return fmt.Sprintf("id=%q producer=%d epoch=%d partition=%d floor=%d", t.TransactionalID, t.ProducerID, t.ProducerEpoch, t.Partition, t.Floor)
+	text := fmt.Sprintf("id=%q producer=%d epoch=%d partition=%d", t.TransactionalID, t.ProducerID, t.ProducerEpoch, t.Partition)
+	if !t.HasFloor() {
+		return fmt.Sprintf("%s start=%d", text, t.Start)
+	}
+	return fmt.Sprintf("%s floor=%d", text, t.Floor)
 }
 
 func txnStageText(r *image.TxnStage) string {

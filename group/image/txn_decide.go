@@ -45,7 +45,7 @@ func Decide(staged []Txn, markersOf func(Txn) []Marker) []Decision {
 		switch n := newest[m]; {
 		case n.ProducerEpoch != t.ProducerEpoch || n.Start != t.Start:
 			verdict = TxnUnknown
-		case m.Commit && int(m.ProducerEpoch) > int(t.ProducerEpoch)+1: // a commit raises the epoch by one at most
+		case m.Commit && int(m.ProducerEpoch) != t.commitEpoch(): // the marker of a later producer
 			verdict = TxnUnknown
 		case m.Commit:
 			verdict = TxnCommitted
@@ -55,8 +55,16 @@ func Decide(staged []Txn, markersOf func(Txn) []Marker) []Decision {
 	return out
 }
 
+// commitEpoch returns the epoch of the transaction's commit marker.
+func (t Txn) commitEpoch() int {
+	if t.EpochGrows {
+		return int(t.ProducerEpoch) + 1
+	}
+	return int(t.ProducerEpoch)
+}
+
 func (m Marker) ends(t Txn) bool {
-	return m.Partition == t.Partition && m.ProducerID == t.ProducerID && (m.Offset >= t.Floor || plant.OlderMarker) &&
+	return t.HasFloor() && m.Partition == t.Partition && m.ProducerID == t.ProducerID && (m.Offset >= t.Floor || plant.OlderMarker) &&
 		(m.ProducerEpoch > t.ProducerEpoch || m.ProducerEpoch == t.ProducerEpoch && !t.EpochGrows)
 }
 

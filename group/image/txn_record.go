@@ -1,6 +1,10 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"math"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // Txn names a transaction of Kafka's as it was found open, and says where its marker will be written.
 type Txn struct {
@@ -9,9 +13,16 @@ type Txn struct {
 	ProducerEpoch   int16
 	EpochGrows      bool  // transaction.version 2: the marker has a higher epoch
 	Partition       int32 // of __consumer_offsets
-	Floor           int64 // the end of that partition while the transaction was open; markers below belong to earlier ones
-	Start           int64 // Kafka's start time in Unix milliseconds, which tells transactions of one epoch apart; 0 with EpochGrows
+	Floor           int64 // the end of that partition while the transaction was open; markers below belong to earlier ones. Or NoFloor.
+	Start           int64 // Kafka's start time in Unix milliseconds, which tells transactions of one epoch apart; 0 with EpochGrows and a floor
 }
+
+// NoFloor returns the floor of offsets that no marker decides. It is negative and grows with index, the last log index that the leader
+// has applied when it stages them. So a verdict never names offsets that were staged after Kafka was asked for it.
+func NoFloor(index uint64) int64 { return math.MinInt64 + int64(index&math.MaxInt64) }
+
+// HasFloor tells whether a marker may decide the transaction.
+func (t Txn) HasFloor() bool { return t.Floor >= 0 }
 
 // TxnStage stores offsets that count only if their transaction commits. It is taken or refused as a whole. A Simple guard passes in
 // any classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.

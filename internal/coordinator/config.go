@@ -20,6 +20,8 @@ type Config struct {
 	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
 	Transactions       txn.Kafka
 	TransactionVersion func() int16
+	// Gated reports whether every daemon holds EndTxn and InitProducerId with a [txn.Gate]. It must not block. nil: no.
+	Gated func() bool
 
 	// Metrics counts what happens; see [NewMetrics].
 	Metrics *Metrics
@@ -56,6 +58,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Transactions == nil || c.TransactionVersion == nil {
 		c.TransactionVersion = func() int16 { return 0 }
+	}
+	if c.Gated == nil {
+		c.Gated = func() bool { return false }
 	}
 	if c.Owner == nil {
 		c.Owner = func(string) (int32, bool) { return 0, false }

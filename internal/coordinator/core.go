@@ -22,7 +22,8 @@ type Core struct {
 	decoder  image.Decoder
 	topics   *kafka.ImageTopics
 	assigned *assignedGroups
-	linked   sync.Map // names of groups that are known to have a link; connections read it
+	linked   sync.Map        // names of groups that are known to have a link; connections read it
+	staged   func(image.Txn) // is told of each TxnStage; may be nil
 
 	leading bool
 	term    uint64 // the newest one in which this node has led
@@ -290,6 +291,9 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	c.topics.Applied(rec)
 	if link, ok := rec.(*image.Link); ok && link.Drop {
 		c.linked.Delete(link.Group)
+	}
+	if stage, ok := rec.(*image.TxnStage); ok && c.staged != nil {
+		c.staged(stage.Txn)
 	}
 	c.assigned.applied(c.m, rec)
 	if own {

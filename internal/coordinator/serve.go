@@ -17,6 +17,9 @@ import (
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
 // Kafka is asked about topics or log ends, within the bounds of [kafka.Timing], or about a transaction, and while a new group adopts offsets.
 func (l *Loop) Serve(c Call) {
+	if l.serveGate(c) {
+		return
+	}
 	req, err := protocol.New(c.Msg, image.Client{ID: c.ClientID, Host: c.Host}, l.cfg.FreshID)
 	if err != nil {
 		l.cfg.Logger.Warn("request refused", zap.String("client", c.Host), zap.Error(err))

@@ -21,10 +21,11 @@ type transactions struct {
 func (l *Loop) startTransactions() {
 	wake := func(time.Time) { l.txns.due = true }
 	l.txns.Tracker = txn.New(l.ctx, txn.Config{
-		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Clock: l.cfg.Clock, Logger: l.cfg.Logger,
+		Kafka: l.cfg.Transactions, Version: l.cfg.TransactionVersion, Gated: l.cfg.Gated, Clock: l.cfg.Clock, Logger: l.cfg.Logger,
 		Wake: func() { l.do(wake) }, Failed: l.cfg.Metrics.txns.failed.Inc,
 	})
 	if l.cfg.Transactions != nil {
+		l.core.staged = l.txns.Applied
 		l.done.Go(l.txns.Run)
 	}
 }
@@ -39,6 +40,9 @@ func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 		if l.core.leading && l.txns.Outdated(c.Txn) {
 			refuse(image.CoordinatorNotAvailable) // the retry is verified again
 			return
+		}
+		if !c.Txn.HasFloor() {
+			c.Txn.Floor = image.NoFloor(l.core.index)
 		}
 		l.core.Serve(now, r)
 	}

@@ -40,6 +40,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
+		Gated:              p.allGated,
 		GroupConfig:        p.directory.GroupConfig,
 	})
 	p.loop.Store(loop)
@@ -119,6 +120,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		},
 		ViewCacheBytes: p.cfg.ViewCacheBytes,
 		Views:          p.views,
+		Transactions:   p.newGate(),
 		Metrics:        newGatewayMetrics(registry),
 	}, p.answers, p.opener(), p.log.Named("gateway"))
 	if err != nil {

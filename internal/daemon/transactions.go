@@ -23,6 +23,7 @@ func featureTransactions(level int16) string {
 }
 
 func (c *Config) transactionFeatures() (features []nodes.Setting) {
+	features = append(features, nodes.Setting{Key: featureGate, Value: "1"})
 	for level := range int16(c.TransactionVersion) {
 		features = append(features, nodes.Setting{Key: featureTransactions(level + 1), Value: "1"})
 	}

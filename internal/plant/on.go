@@ -17,9 +17,13 @@ var (
 	ResurrectedLease   = named("resurrected_lease")
 	StartAboveFrontier = named("start_above_frontier")
 
-	OlderMarker = named("older_marker")
-	PlainUndone = named("plain_undone")
-	StagedLost  = named("staged_lost")
+	DeposedMarker = named("deposed_marker")
+	EndTxnTrusted = named("end_txn_trusted")
+	EndTxnUnheld  = named("end_txn_unheld")
+	StartIgnored  = named("start_ignored")
+	OlderMarker   = named("older_marker")
+	PlainUndone   = named("plain_undone")
+	StagedLost    = named("staged_lost")
 
 	GrowthUnseen = named("growth_unseen")
 	NullReleases = named("null_releases")

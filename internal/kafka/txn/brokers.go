@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -140,7 +141,14 @@ func (b *Brokers) atCoordinator(ctx context.Context, id string, ask func(broker 
 			return err
 		}
 	}
-	err = ask(broker)
+	if err = ask(broker); err != nil || !known {
+		b.remember(id, broker, err)
+	}
+	return err
+}
+
+// remember notes a broker's answer to a question about a transactional id.
+func (b *Brokers) remember(id string, broker int32, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -148,10 +156,9 @@ func (b *Brokers) atCoordinator(ctx context.Context, id string, ask func(broker 
 		delete(b.coordinators, id)
 	case len(b.coordinators) >= maxCoordinators:
 		clear(b.coordinators)
-	case !known:
-		b.coordinators[id] = broker
+	default:
+		b.coordinators[strings.Clone(id)] = broker
 	}
-	return err
 }
 
 func (b *Brokers) find(ctx context.Context, keyType int8, key string) (int32, error) {

@@ -75,7 +75,7 @@ func TestQuestionsGatherWhileOneIsUnderWay(t *testing.T) {
 	var asked sync.WaitGroup
 	for i := range producers {
 		asked.Go(func() {
-			_, err := b.Describe(t.Context(), strconv.Itoa(i))
+			_, err := b.Describe(t.Context(), strconv.Itoa(i), AnyBroker)
 			assert.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 		})
 	}
@@ -92,8 +92,8 @@ func TestQuestionsGatherWhileOneIsUnderWay(t *testing.T) {
 func TestCoordinatorThatHasMovedIsLookedUpAgain(t *testing.T) {
 	cluster, b := startBrokers(t, 2)
 	b.coordinators["a"] = 1 - cluster.CoordinatorFor("a")
-	_, err := b.Describe(t.Context(), "a")
+	_, err := b.Describe(t.Context(), "a", AnyBroker)
 	require.ErrorIs(t, err, kerr.NotCoordinator)
-	_, err = b.Describe(t.Context(), "a")
+	_, err = b.Describe(t.Context(), "a", AnyBroker)
 	require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 }

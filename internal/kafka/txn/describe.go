@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,22 +24,73 @@ type describeBatch struct {
 	done   chan struct{} // closed when states and err are final
 }
 
-// Describe implements [Kafka]. Concurrent calls for one coordinator share requests.
-func (b *Brokers) Describe(ctx context.Context, id string) (status Status, err error) {
-	err = b.atCoordinator(ctx, id, func(broker int32) error {
-		batch, err := b.join(broker, id)
-		if err != nil {
+// surveyPatience is how long the other brokers may take once one has answered as the coordinator.
+const surveyPatience = 200 * time.Millisecond
+
+// Describe implements [Kafka]. Concurrent calls for one broker share requests.
+func (b *Brokers) Describe(ctx context.Context, id string, broker int32) (status Status, err error) {
+	b.mu.Lock()
+	last, known := b.coordinators[id]
+	b.mu.Unlock()
+	if broker == AllBrokers || broker >= 0 && (!known || last != broker) {
+		status, err = b.survey(ctx, id)
+	} else {
+		err = b.atCoordinator(ctx, id, func(broker int32) (err error) {
+			status, err = b.describeAt(ctx, id, broker)
 			return err
-		}
-		select {
-		case <-batch.done:
-			status, err = batch.status(id)
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	})
+		})
+	}
 	return status, needs(err, kerr.TransactionalIDAuthorizationFailed, "DESCRIBE on the transactional id", id)
+}
+
+// survey asks all brokers, and remembers the one with the latest status as the coordinator.
+func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
+	type answer struct {
+		broker int32
+		status Status
+		err    error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	brokers := b.dir.Table().AllIDs()
+	answers := make(chan answer, len(brokers))
+	for _, broker := range brokers {
+		go func() {
+			status, err := b.describeAt(ctx, id, broker)
+			answers <- answer{broker, status, err}
+		}()
+	}
+	best, answered, declined := answer{err: kafka.ErrUnknownBroker}, false, 0
+	for range brokers {
+		a := <-answers
+		final := a.err == nil || errors.Is(a.err, kerr.TransactionalIDNotFound) || errors.Is(a.err, kerr.TransactionalIDAuthorizationFailed)
+		if !answered || a.err == nil && (best.err != nil || a.status.After(&best.status)) {
+			best = a
+		}
+		if errors.Is(a.err, kerr.NotCoordinator) {
+			declined++
+		}
+		if final && !answered {
+			answered = true
+			time.AfterFunc(surveyPatience, cancel)
+		}
+	}
+	b.remember(id, best.broker, best.err)
+	best.status.Sole = declined == len(brokers)-1
+	return best.status, best.err
+}
+
+func (b *Brokers) describeAt(ctx context.Context, id string, broker int32) (Status, error) {
+	batch, err := b.join(broker, id)
+	if err != nil {
+		return Status{}, err
+	}
+	select {
+	case <-batch.done:
+		return batch.status(id)
+	case <-ctx.Done():
+		return Status{}, ctx.Err()
+	}
 }
 
 // join adds an id to a batch that has not been sent.

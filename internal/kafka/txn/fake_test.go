@@ -23,6 +23,7 @@ type fakeKafka struct {
 	mu      sync.Mutex
 	changed chan struct{}
 	status  txn.Status
+	clock   int64 // the start of the last transaction
 	markers []image.Marker
 	end     int64
 	reading int // calls of Read under way
@@ -32,10 +33,17 @@ type fakeKafka struct {
 	away       error  // of every question
 	unreadable error  // of Read
 	afterCheck func() // runs once, before the answer of Describe arrives
+	leaderless error  // of End and Read
+
+	deposed     *txn.Status // the state at which broker 1 has stopped; nil: broker 0 is the only coordinator
+	misled      bool        // broker 1 is the one that has answered last
+	unreachable bool        // broker 0 gives no answer
+	asked       int         // calls of Describe
+	ends        int         // calls of End
 }
 
 func newFakeKafka() *fakeKafka {
-	return &fakeKafka{changed: make(chan struct{}), end: 100, status: txn.Status{State: "Empty", ProducerID: producerID}}
+	return &fakeKafka{changed: make(chan struct{}), end: 100, clock: 1000, status: txn.Status{State: "Empty", ProducerID: producerID}}
 }
 
 func (k *fakeKafka) change(f func()) {
@@ -50,7 +58,8 @@ func (k *fakeKafka) begin() { k.change(k.open) }
 
 func (k *fakeKafka) open() {
 	k.status.State, k.status.Partitions = "Ongoing", []int32{0}
-	k.status.Start++
+	k.clock++
+	k.status.Start = k.clock
 }
 
 // ending says how a transaction ends. The zero value is an abort with one marker at the same epoch.
@@ -74,6 +83,18 @@ func (k *fakeKafka) finish(e ending) {
 	})
 }
 
+// depose leaves the present state at a broker that goes on answering as the coordinator.
+func (k *fakeKafka) depose() {
+	k.change(func() { k.deposed, k.misled = new(k.status), true })
+}
+
+// initProducer is InitProducerId, repeated until Kafka accepts it.
+func (k *fakeKafka) initProducer() {
+	k.change(func() {
+		k.status = txn.Status{State: "Empty", ProducerID: producerID, ProducerEpoch: k.status.ProducerEpoch + 1, Start: -1}
+	})
+}
+
 func (k *fakeKafka) readers() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -85,7 +106,8 @@ func (k *fakeKafka) Partitions(context.Context) (int32, error) { return 1, nil }
 func (k *fakeKafka) End(context.Context, int32) (int64, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.end - k.staleBy, k.away
+	k.ends++
+	return k.end - k.staleBy, cmp.Or(k.away, k.leaderless)
 }
 
 func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) ([]image.Marker, int64, error) {
@@ -102,7 +124,7 @@ func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) 
 		k.mu.Lock()
 		k.reading--
 	}
-	switch err := cmp.Or(ctx.Err(), k.away, k.unreadable); {
+	switch err := cmp.Or(ctx.Err(), k.away, k.unreadable, k.leaderless); {
 	case err != nil || k.delayed:
 		return nil, offset, err
 	case offset > k.end:
@@ -111,9 +133,15 @@ func (k *fakeKafka) Read(ctx context.Context, _ int32, offset int64, wait bool) 
 	return slices.DeleteFunc(slices.Clone(k.markers), func(m image.Marker) bool { return m.Offset < offset }), k.end, nil
 }
 
-func (k *fakeKafka) Describe(_ context.Context, id string) (txn.Status, error) {
+func (k *fakeKafka) Describe(_ context.Context, id string, broker int32) (txn.Status, error) {
 	k.mu.Lock()
 	status, err, after := k.status, k.away, k.afterCheck
+	k.asked++
+	k.misled = k.deposed != nil && (k.unreachable || k.misled && (broker == txn.AnyBroker || broker == 1))
+	if k.misled {
+		status = *k.deposed
+	}
+	status.Sole = broker == txn.AllBrokers && k.deposed == nil
 	k.afterCheck = nil
 	k.mu.Unlock()
 	if after != nil {

@@ -23,34 +23,18 @@ type Kafka interface {
 	End(ctx context.Context, partition int32) (int64, error)
 	// Read returns all markers in [offset, next). With wait it blocks for a while at the end of the log.
 	Read(ctx context.Context, partition int32, offset int64, wait bool) (markers []image.Marker, next int64, err error)
-	// Describe returns the latest transaction of a transactional id.
-	Describe(ctx context.Context, id string) (Status, error)
+	// Describe returns the latest transaction of a transactional id. broker is the coordinator that the producer uses; all brokers
+	// are asked if that is not the one that has answered last.
+	Describe(ctx context.Context, id string, broker int32) (Status, error)
 	// AddGroup adds a group to a producer's transaction, and opens one if none is open.
 	AddGroup(ctx context.Context, t image.Txn, group string) error
 }
 
-// Status is what a transaction coordinator says of a transactional id.
-type Status struct {
-	State         string
-	ProducerID    int64
-	ProducerEpoch int16
-	Start         int64   // Unix milliseconds
-	Partitions    []int32 // of OffsetsTopic
-}
-
-// The states of a transaction, by Kafka's names.
+// What [Kafka.Describe] takes in place of a broker id.
 const (
-	stateOngoing        = "Ongoing"
-	statePrepareCommit  = "PrepareCommit"
-	statePrepareAbort   = "PrepareAbort"
-	statePrepareFence   = "PrepareEpochFence"
-	stateCompleteCommit = "CompleteCommit"
-	stateCompleteAbort  = "CompleteAbort"
+	AnyBroker  = -1 // the coordinator that has answered last
+	AllBrokers = -2 // the latest status that any broker has, which passes a deposed coordinator over
 )
-
-func (s *Status) ending() bool {
-	return s.State == statePrepareCommit || s.State == statePrepareAbort || s.State == statePrepareFence
-}
 
 // PartitionOf returns a group's partition of [OffsetsTopic], by Java's String.hashCode as Kafka does. partitions is at least 1.
 func PartitionOf(group string, partitions int32) int32 {

@@ -29,7 +29,7 @@ func ProbeMarkers(ctx context.Context, k Kafka) error {
 func ProbeProducer(ctx context.Context, k Kafka, id, group string, level int16) error {
 	return persist(ctx, func() (err error) {
 		if level < 2 {
-			_, err = k.Describe(ctx, id)
+			_, err = k.Describe(ctx, id, AnyBroker)
 		} else {
 			err = k.AddGroup(ctx, image.Txn{TransactionalID: id, ProducerID: -1, ProducerEpoch: -1}, group)
 		}

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The races have the numbers of docs/adr/0023-markers-decide-staged-offsets.md.
+// The races have the numbers of ADR 23. In this file no request passes a gate; gate_test.go has those that do.
 
 func TestR2MarkerIsReadBeforeTheRecordIsApplied(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Minute, time.Hour} { // remembered; pruned; the reader has stopped
-		run(t, func(r *rig, k *fakeKafka) {
+		runMixed(t, func(r *rig, k *fakeKafka) {
 			r.stage(10)
 			k.finish(ending{commit: true})
 			r.shows(10)
@@ -31,7 +32,7 @@ func TestR2MarkerIsReadBeforeTheRecordIsApplied(t *testing.T) {
 }
 
 func TestR2StalledCopyOfACommitTakesNothingBack(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() {
 			k.afterCheck = func() {
@@ -41,13 +42,13 @@ func TestR2StalledCopyOfACommitTakesNothingBack(t *testing.T) {
 				r.shows(20)
 			}
 		})
-		r.answers(15, commitOf(4, 0, 10))
+		r.answers(120, commitOf(4, 0, 10))
 		r.shows(20)
 	})
 }
 
 func TestR3CommitAfterTheEndOfItsTransaction(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.finish(ending{commit: true})
 		r.answers(48, commitOf(3, 0, 20))
@@ -61,7 +62,7 @@ func TestR3CommitAfterTheEndOfItsTransaction(t *testing.T) {
 
 func TestR4LateCommitInTheNextTransactionOfVersion2(t *testing.T) {
 	for _, version := range []int16{5, 6} {
-		run(t, func(r *rig, k *fakeKafka) {
+		runMixed(t, func(r *rig, k *fakeKafka) {
 			r.answers(0, commitOf(version, 0, 10))
 			k.change(func() { k.delayed = true })
 			k.finish(ending{commit: true, raiseEpoch: true})
@@ -77,7 +78,7 @@ func TestR4LateCommitInTheNextTransactionOfVersion2(t *testing.T) {
 }
 
 func TestR8NextLeaderReadsFromTheLowestFloor(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		k.change(func() { k.delayed = true })
 		r.stage(10)
 		k.finish(ending{commit: true})
@@ -91,7 +92,7 @@ func TestR8NextLeaderReadsFromTheLowestFloor(t *testing.T) {
 }
 
 func TestR9DeposedLeaderStillReads(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		r.change(func() { r.hold = true })
 		k.finish(ending{commit: true})
@@ -114,7 +115,7 @@ func TestR9DeposedLeaderStillReads(t *testing.T) {
 func TestT3aSkippedMarkerIsReplacedByTheCoordinatorsAnswer(t *testing.T) {
 	for _, version := range []int16{4, 5} {
 		for commit, want := range map[bool]int64{true: 10, false: none} {
-			run(t, func(r *rig, k *fakeKafka) {
+			runBoth(t, func(r *rig, k *fakeKafka) {
 				k.begin()
 				r.answers(0, commitOf(version, 0, 10))
 				k.finish(ending{commit: commit, skip: true, raiseEpoch: version >= 5})
@@ -128,7 +129,7 @@ func TestT3aSkippedMarkerIsReplacedByTheCoordinatorsAnswer(t *testing.T) {
 }
 
 func TestT3aNextMarkerIsNotTheSkippedOne(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.finish(ending{skip: true})
 		k.begin()
@@ -149,11 +150,11 @@ func TestR11OutcomeThatCannotBeKnownDropsTheOffsets(t *testing.T) {
 		"the id has expired":                func(k *fakeKafka) { k.change(func() { k.status.State = "Dead" }) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			run(t, func(r *rig, k *fakeKafka) {
+			runBoth(t, func(r *rig, k *fakeKafka) {
 				r.stage(10)
 				k.finish(ending{commit: true, skip: true})
 				then(k)
-				pass(10 * time.Second)
+				pass(time.Minute)
 				r.shows(none)
 				require.Equal(r, 1, r.dropped())
 				require.Contains(r, r.warnings(), txnID)
@@ -163,7 +164,7 @@ func TestR11OutcomeThatCannotBeKnownDropsTheOffsets(t *testing.T) {
 }
 
 func TestR11DelayedMarkerIsNotTakenForASkippedOne(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.delayed = true })
 		k.finish(ending{commit: true})
@@ -177,7 +178,7 @@ func TestR11DelayedMarkerIsNotTakenForASkippedOne(t *testing.T) {
 }
 
 func TestR12LogIsCutBelowTheFloor(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.end = 0 })
 		k.finish(ending{commit: true})
@@ -190,7 +191,7 @@ func TestR12LogIsCutBelowTheFloor(t *testing.T) {
 }
 
 func TestR12LogThatGrowsBackDecidesNothingOld(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.end = 0 })
 		k.finish(ending{})
@@ -204,7 +205,7 @@ func TestR12LogThatGrowsBackDecidesNothingOld(t *testing.T) {
 }
 
 func TestR13RepeatedEndTxnDecidesOnce(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.delayed = true })
 		k.finish(ending{commit: true, repeat: true})
@@ -217,7 +218,7 @@ func TestR13RepeatedEndTxnDecidesOnce(t *testing.T) {
 }
 
 func TestR14OldEndOfADeposedBrokerIsNoFloor(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.finish(ending{commit: true})
 		r.shows(10)
@@ -230,7 +231,7 @@ func TestR14OldEndOfADeposedBrokerIsNoFloor(t *testing.T) {
 }
 
 func TestVerdictIsRepeatedAfterAFailedProposal(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		r.change(func() { r.refuse = io.ErrShortWrite })
 		k.finish(ending{commit: true})
@@ -239,5 +240,99 @@ func TestVerdictIsRepeatedAfterAFailedProposal(t *testing.T) {
 		pass(2 * time.Second)
 		r.shows(10)
 		require.Equal(r, 1, int(r.metric("transaction_verdicts_total", "committed")))
+	})
+}
+
+// Kafka skips a marker when the partition has no leader, and then its end cannot be had either.
+func TestT3aOutcomeIsKeptWhileThePartitionHasNoLeader(t *testing.T) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
+		r.stage(10)
+		k.change(func() { k.leaderless = kerr.LeaderNotAvailable })
+		k.finish(ending{commit: true, skip: true})
+		pass(7 * time.Second)
+		k.begin()
+		k.change(func() { k.leaderless = nil })
+		pass(10 * time.Second)
+		r.shows(10)
+	})
+}
+
+// The transaction times out without a marker. That of the id's next producer has the group and no offsets.
+func TestT3aAbortedOffsetsAreNotCommittedByTheNextMarker(t *testing.T) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
+		r.stage(10)
+		k.finish(ending{skip: true, raiseEpoch: true})
+		k.begin()
+		k.finish(ending{commit: true})
+		pass(10 * time.Second)
+		r.shows(none)
+	})
+}
+
+// A deposed broker holds back both the floor and the reader, so the first transaction's marker lies above the floor of the second.
+func TestR14MarkerDoesNotDecideWhatTheCoordinatorKnows(t *testing.T) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
+		k.change(func() { k.delayed = true })
+		r.stage(10)
+		k.finish(ending{commit: true})
+		k.change(func() { k.staleBy = 1 })
+		r.stage(20)
+		k.change(func() { k.delayed, k.staleBy = false, 0 })
+		r.shows(unstable)
+		k.finish(ending{})
+		r.shows(none)
+		require.Equal(r, 1, r.dropped())
+	})
+}
+
+func TestOffsetsWithAFloorAreDecidedAfterTheUpgrade(t *testing.T) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
+		k.change(func() { k.delayed = true })
+		r.stage(10)
+		k.finish(ending{commit: true})
+		k.begin() // only the marker tells of the commit now
+		r.ungated.Store(false)
+		r.leader.loop.Close()
+		r.elect(1)
+		pass(time.Minute)
+		r.shows(unstable)
+		k.change(func() { k.delayed = false })
+		r.shows(10)
+
+		ends := k.ends
+		r.answers(0, commitOf(4, 0, 20))
+		r.end(ending{commit: true})
+		r.showsAtOnce(20)
+		require.Equal(r, ends, k.ends, "no floor is taken any more")
+	})
+}
+
+// A follower may learn later than the leader that its gate is needed.
+func TestFloorsOutlastTheLastAnnouncement(t *testing.T) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
+		pass(time.Minute)
+		r.ungated.Store(false)
+		k.change(func() { k.delayed = true })
+		r.stage(10)
+		k.finish(ending{commit: true})
+		k.begin()
+		k.change(func() { k.delayed = false })
+		r.shows(10)
+	})
+}
+
+func TestT3aVerdictOnTheSuccessorWaitsForTheMarkers(t *testing.T) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
+		k.change(func() { k.delayed = true })
+		r.stage(10)
+		k.finish(ending{skip: true})
+		k.begin()
+		other := commitOf(4, 0, 20)
+		other.Group = "other"
+		r.answers(0, other)
+		k.finish(ending{commit: true})
+		pass(10 * time.Second)
+		k.change(func() { k.delayed = false })
+		r.shows(none)
 	})
 }

@@ -91,7 +91,7 @@ func (t *Tracker) read(ctx context.Context, partition int32, r *reader) {
 		if wait = err == nil; wait {
 			continue
 		}
-		t.failed("transaction markers cannot be read; staged offsets wait", err)
+		t.failed("transaction markers cannot be read; verdicts on staged offsets may be late", err)
 		pause := retryPause
 		if Denied(err) {
 			pause = tickEvery

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -29,31 +31,60 @@ type rig struct {
 	logs  *observer.ObservedLogs
 	nodes [2]*node
 
-	mu     sync.Mutex
-	leader *node
-	index  uint64
-	refuse error  // of proposals
-	hold   bool   // proposals wait in held
-	held   func() // commits the last of them
+	ungated atomic.Bool // a daemon of the cluster has no gate
+
+	mu      sync.Mutex
+	cut     bool  // gates do not reach the leader
+	lagging *node // applies nothing
+	leader  *node
+	index   uint64
+	refuse  error  // of proposals
+	hold    bool   // proposals wait in held
+	held    func() // commits the last of them
 }
 
 // node implements coordinator.Log.
 type node struct {
 	rig     *rig
 	loop    *coordinator.Loop
+	gate    *txn.Gate
 	metrics *prometheus.Registry
 }
 
+const relayTimeout = 5 * time.Second
+
+// run tests a cluster in which every daemon has a gate.
 func run(t *testing.T, test func(r *rig, k *fakeKafka)) {
+	t.Helper()
+	runCluster(t, false, test)
+}
+
+// runMixed tests a cluster with an older release, in which offsets have a floor.
+func runMixed(t *testing.T, test func(r *rig, k *fakeKafka)) {
+	t.Helper()
+	runCluster(t, true, test)
+}
+
+func runBoth(t *testing.T, test func(r *rig, k *fakeKafka)) {
+	t.Helper()
+	t.Run("gated", func(t *testing.T) { run(t, test) })
+	t.Run("mixed", func(t *testing.T) { runMixed(t, test) })
+}
+
+func runCluster(t *testing.T, ungated bool, test func(r *rig, k *fakeKafka)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		r := &rig{T: t, kafka: newFakeKafka(), logs: logs}
+		r.ungated.Store(ungated)
 		for i := range r.nodes {
 			n := &node{rig: r, metrics: prometheus.NewRegistry()}
 			n.loop = coordinator.New(coordinator.Config{
 				Group: group.DefaultConfig(), Topics: oneTopic{}, Offsets: oneTopic{}, Logger: zap.New(core), Metrics: coordinator.NewMetrics(n.metrics),
-				Transactions: r.kafka, TransactionVersion: func() int16 { return 2 },
+				Transactions: r.kafka, TransactionVersion: func() int16 { return 2 }, Gated: func() bool { return !r.ungated.Load() },
+			})
+			n.gate = txn.NewGate(txn.GateConfig{
+				Kafka: r.kafka, Offered: func() bool { return true }, History: n.loop.TxnHistory, Settle: r.settle, Timeout: relayTimeout,
 			})
 			n.loop.Attach(n)
 			t.Cleanup(n.loop.Close)
@@ -76,7 +107,55 @@ func (r *rig) elect(i int) {
 	r.nodes[i].loop.Lead(uint64(i + 1))
 }
 
-func (n *node) Confirm(done func(error)) { done(nil) }
+func (n *node) Confirm(done func(error)) {
+	var err error
+	n.rig.change(func() {
+		if n.rig.leader != n {
+			err = raftstore.ErrNotLeader
+		}
+	})
+	done(err)
+}
+
+// settle is the relay.
+func (r *rig) settle(ctx context.Context, req kmsg.Request, broker int32) bool {
+	var leader *node
+	var cut bool
+	if r.change(func() { leader, cut = r.leader, r.cut }); cut {
+		<-ctx.Done()
+		return false
+	}
+	to := make(reply, 1)
+	leader.loop.Serve(coordinator.Call{Msg: req, Broker: broker, To: to})
+	select {
+	case resp := <-to:
+		if end, ok := resp.(*kmsg.EndTxnResponse); ok {
+			return end.ErrorCode == 0
+		}
+		return resp.(*kmsg.InitProducerIDResponse).ErrorCode == 0
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// endTxn ends the open transaction through the gate of the second node, and reports whether the client is told so.
+func (r *rig) endTxn(e ending) bool {
+	return r.nodes[1].gate.EndTxn(r.Context(), txnID, e.commit, 0, func() bool { r.kafka.finish(e); return true })
+}
+
+// repeatEndTxn is a commit that Kafka answers with success, and that changes nothing there.
+func (r *rig) repeatEndTxn(at *node, broker int32) bool {
+	return at.gate.EndTxn(r.Context(), txnID, true, broker, func() bool { return true })
+}
+
+func (r *rig) end(e ending) {
+	r.Helper()
+	require.True(r, r.endTxn(e), "EndTxn is answered")
+}
+
+func (r *rig) initProducer() bool {
+	return r.nodes[1].gate.InitProducerID(r.Context(), txnID, 0, r.kafka.initProducer)
+}
 
 func (n *node) Propose(ref uint64, cmd []byte) error {
 	r, commands := n.rig, [][]byte{append([]byte(nil), cmd...)}
@@ -87,7 +166,9 @@ func (n *node) Propose(ref uint64, cmd []byte) error {
 			if to == n {
 				batch.Refs = []uint64{ref}
 			}
-			to.loop.Apply(batch)
+			if to != r.lagging {
+				to.loop.Apply(batch)
+			}
 		}
 	}
 	r.mu.Lock()
@@ -164,6 +245,11 @@ const (
 func (r *rig) shows(want int64) {
 	r.Helper()
 	synctest.Wait()
+	r.showsAtOnce(want)
+}
+
+func (r *rig) showsAtOnce(want int64) {
+	r.Helper()
 	resp := <-r.leader.send(&kmsg.OffsetFetchRequest{
 		Version: 7, Group: "g", RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: input.Name, Partitions: []int32{0}}},
 	})

@@ -3,7 +3,7 @@ package txn
 import (
 	"cmp"
 	"context"
-	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +21,8 @@ type Config struct {
 	Clock kafka.Clock
 	// Version returns the transaction.version that every daemon serves: 0 (none), 1 or 2.
 	Version func() int16
+	// Gated reports whether every daemon has a [Gate]. Until then offsets are staged with a floor. It must not block.
+	Gated func() bool
 	// Wake asks for a call of [Tracker.Decide]. It must not block.
 	Wake func()
 	// Failed counts a question that Kafka did not answer.
@@ -31,6 +33,8 @@ type Config struct {
 const (
 	tickEvery = time.Second      // also the pause before a decision is repeated
 	warnEvery = 30 * time.Second // for each message
+	// gateGrace is how long floors are still taken after the last daemon has announced its gate: the followers learn of that later.
+	gateGrace = 5 * time.Second
 )
 
 // Tracker finds out how staged transactions end. Its methods are safe for concurrent use.
@@ -45,6 +49,10 @@ type Tracker struct {
 	readers map[int32]*reader // by partition of OffsetsTopic
 	asking  int               // open questions of the watch
 	warned  map[string]time.Time
+
+	ungated   time.Time        // when a daemon last lacked a gate
+	sightings recent[sighting] // of this term
+	starts    recent[int64]    // see History.Start; kept on followers too
 }
 
 // tracked is what the tracker knows of one staged transaction.
@@ -54,14 +62,62 @@ type tracked struct {
 	// floorLost: the log was truncated, so no marker can be attributed to the transaction.
 	floorLost bool
 
-	askAt   time.Time // when the watch asks next
-	asking  bool
-	outcome *outcome // nil: the watch has not seen the transaction end
+	gone     chan struct{} // closed when the transaction is no longer tracked
+	resigned bool          // the reason for that, if it is no verdict
+
+	askAt      time.Time // when the watch asks next
+	asking     bool
+	heard      int64 // markers below this offset prompt no question
+	outcome    Outcome
+	staleSince time.Time
+	end        int64 // the marker lies below, if there is one; noEnd: not known
+}
+
+const noEnd = math.MaxInt64
+
+// byMarker reports whether a marker may decide the transaction.
+func (s *tracked) byMarker(txn image.Txn) bool { return txn.HasFloor() && !s.floorLost }
+
+// needsAnswer reports whether the watch has anything left to ask.
+func (s *tracked) needsAnswer(txn image.Txn) bool {
+	return s.outcome == Open || s.outcome == Stale || s.outcome == Overwritten && s.byMarker(txn) && s.end == noEnd
 }
 
 // New returns a tracker that works until ctx ends. The caller has to call [Tracker.Run].
 func New(ctx context.Context, cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, ctx: ctx, staged: map[image.Txn]*tracked{}, readers: map[int32]*reader{}, warned: map[string]time.Time{}}
+	t := &Tracker{cfg: cfg, ctx: ctx, staged: map[image.Txn]*tracked{}, readers: map[int32]*reader{}, warned: map[string]time.Time{}}
+	t.gated()
+	return t
+}
+
+// gated reports whether every daemon has had a gate for gateGrace. The lock is not held.
+func (t *Tracker) gated() bool {
+	gated, now := t.cfg.Gated(), t.cfg.Clock.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !gated {
+		t.ungated = now
+	}
+	return now.Sub(t.ungated) >= gateGrace
+}
+
+// Applied notes a TxnStage of the log, on any node.
+func (t *Tracker) Applied(txn image.Txn) {
+	now := t.cfg.Clock.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.starts.put(txn.TransactionalID, txn.Start, now)
+}
+
+// History returns what an image and the calls of Applied show of a transactional id. The image must not change during the call.
+func (t *Tracker) History(state *image.State, id string) (h History) {
+	h.Staged = slices.ContainsFunc(state.Staging(), func(g *image.Group) bool {
+		return slices.ContainsFunc(g.Staged, func(s image.Staged) bool { return s.Txn.TransactionalID == id })
+	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h.Start, h.Known = t.starts.get(id)
+	return h
 }
 
 // Run does the periodic work. It returns when the context and all goroutines of the tracker have ended.
@@ -81,6 +137,7 @@ func (t *Tracker) Run() {
 }
 
 func (t *Tracker) tick(now time.Time) {
+	t.gated()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.tidyReaders(now)
@@ -97,8 +154,13 @@ func (t *Tracker) Resign() {
 	for _, r := range t.readers {
 		r.stop()
 	}
+	for _, s := range t.staged {
+		s.resigned = true
+		close(s.gone)
+	}
 	clear(t.readers)
 	clear(t.staged)
+	t.sightings = recent[sighting]{}
 }
 
 // Decide takes all staged transactions of the leader's image, which must not change during the call, and returns the verdicts
@@ -109,13 +171,8 @@ func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []imag
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.track(staged, now)
-	decisions := image.Decide(staged, t.markersOf)
-	for _, txn := range staged {
-		if s := t.staged[txn]; s.outcome != nil && (s.floorLost || t.readers[txn.Partition].next >= s.outcome.end) {
-			decisions = append(decisions, image.Decision{Txn: txn, Verdict: s.outcome.verdict}) // dropped below if a marker has decided
-		}
-	}
-	for _, d := range decisions {
+	t.watch(now)
+	for _, d := range t.verdicts(staged) {
 		s := t.staged[d.Txn]
 		if s.decided.IsZero() {
 			fresh = append(fresh, d.Verdict)
@@ -127,18 +184,64 @@ func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []imag
 	return due, fresh
 }
 
-// track makes staged the tracked transactions, and has each partition read from its lowest floor.
+// verdicts returns the verdicts that are known. The transaction coordinator's word comes first: a marker cannot name its
+// transaction, except by the epoch of transaction.version 2.
+func (t *Tracker) verdicts(staged []image.Txn) (out []image.Decision) {
+	marked := make(map[image.Txn]image.Verdict)
+	for _, d := range image.Decide(staged, t.markersOf) {
+		marked[d.Txn] = d.Verdict
+	}
+	waiting := make(map[int64]bool) // producers with an overwritten outcome whose marker may yet be read
+	for _, txn := range staged {
+		s := t.staged[txn]
+		verdict, hasMarker := marked[txn]
+		switch {
+		case s.outcome == Committed:
+			verdict = image.TxnCommitted
+		case s.outcome == Aborted:
+			verdict = image.TxnAborted
+		case hasMarker && (s.outcome == Overwritten || txn.EpochGrows):
+		case s.outcome != Overwritten:
+			continue
+		case !s.byMarker(txn) || t.readers[txn.Partition].next >= s.end:
+			verdict = image.TxnUnknown
+		default:
+			waiting[txn.ProducerID] = true
+			continue
+		}
+		out = append(out, image.Decision{Txn: txn, Verdict: verdict})
+	}
+	// Only a transaction that is still staged keeps its marker from being taken for the skipped one of its predecessor.
+	return slices.DeleteFunc(out, func(d image.Decision) bool { return waiting[d.Txn.ProducerID] })
+}
+
+// track makes staged the tracked transactions, has each partition read from its lowest floor, and lets new markers prompt the watch.
 func (t *Tracker) track(staged []image.Txn, now time.Time) {
 	t.round++
 	for _, txn := range staged {
-		s := t.staged[txn]
+		s, r := t.staged[txn], t.readers[txn.Partition]
 		if s == nil {
-			s = &tracked{askAt: now.Add(watchAfter)}
+			s = &tracked{gone: make(chan struct{}), askAt: now.Add(watchAfter), heard: txn.Floor, end: noEnd}
+			if !txn.HasFloor() && r != nil {
+				s.heard = r.next
+			}
 			t.staged[txn] = s
 		}
 		s.round = t.round
+		if r == nil {
+			continue
+		}
+		r.used = now
+		if markers := r.markers[txn.ProducerID]; below(markers, s.heard) < len(markers) {
+			s.heard, s.askAt = r.next, time.Time{}
+		}
 	}
-	maps.DeleteFunc(t.staged, func(_ image.Txn, s *tracked) bool { return s.round != t.round })
+	for txn, s := range t.staged {
+		if s.round != t.round {
+			close(s.gone)
+			delete(t.staged, txn)
+		}
+	}
 	for partition, floor := range t.lowestFloors() {
 		t.follow(partition, floor, now)
 	}
@@ -147,7 +250,7 @@ func (t *Tracker) track(staged []image.Txn, now time.Time) {
 func (t *Tracker) lowestFloors() map[int32]int64 {
 	floors := make(map[int32]int64)
 	for txn, s := range t.staged {
-		if floor, ok := floors[txn.Partition]; !s.floorLost && (!ok || txn.Floor < floor) {
+		if floor, ok := floors[txn.Partition]; s.byMarker(txn) && (!ok || txn.Floor < floor) {
 			floors[txn.Partition] = txn.Floor
 		}
 	}
@@ -156,13 +259,11 @@ func (t *Tracker) lowestFloors() map[int32]int64 {
 
 func (t *Tracker) markersOf(txn image.Txn) []image.Marker {
 	s := t.staged[txn]
-	if s.floorLost {
+	if !s.byMarker(txn) {
 		return nil
 	}
 	markers := t.readers[txn.Partition].markers[txn.ProducerID]
-	if s.outcome != nil {
-		markers = markers[:below(markers, s.outcome.end)] // later ones belong to later transactions
-	}
+	markers = markers[:below(markers, s.end)] // later ones belong to later transactions
 	if plant.OlderMarker {
 		return markers
 	}

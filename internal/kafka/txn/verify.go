@@ -27,8 +27,8 @@ const (
 	versionAddsGroup = 5
 )
 
-// Verify confirms that the request's transaction is open and includes the group, and finds the floor of its marker. Otherwise it
-// returns the code for the client: COORDINATOR_NOT_AVAILABLE if Kafka gives no answer within three seconds.
+// Verify confirms that the request's transaction is open and includes the group. Otherwise it returns the code for the client:
+// COORDINATOR_NOT_AVAILABLE if Kafka gives no answer within three seconds. The caller replaces a negative floor by [image.NoFloor].
 func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Code) {
 	id, level := req.TransactionalID, t.cfg.Version()
 	switch {
@@ -36,7 +36,7 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Cod
 		return image.Txn{}, image.CoordinatorNotAvailable
 	case req.Group == "":
 		return image.Txn{}, image.InvalidGroupID
-	case id == "" || len(id) > math.MaxInt16 || !utf8.ValidString(id): // Kafka would fail the questions of other clients with it
+	case !validID(id):
 		return image.Txn{}, image.InvalidRequest
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, verifyTimeout)
@@ -44,6 +44,7 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Cod
 	txn := image.Txn{
 		TransactionalID: strings.Clone(id), ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, EpochGrows: req.Version >= versionAddsGroup,
 	}
+	t.noteAttempt(id)
 	for {
 		refusal, err := t.verify(ctx, &txn, req)
 		switch {
@@ -58,9 +59,27 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Cod
 	}
 }
 
+// noteAttempt makes a transactional id known to [Tracker.History].
+func (t *Tracker) noteAttempt(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, known := t.starts.get(id); !known {
+		t.starts.put(id, 0, t.cfg.Clock.Now())
+	}
+}
+
+// validID is false for a transactional id with which Kafka would fail the questions of other clients.
+func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 && utf8.ValidString(id) }
+
 // Outdated reports whether a verified transaction has ended since, or may have. Its offsets must not be staged then: they would
-// overtake those of the producer's next transaction. Outdated does not wait for Kafka.
+// overtake later commits. Outdated does not wait for Kafka.
 func (t *Tracker) Outdated(txn image.Txn) bool {
+	if t.seenEnded(txn) {
+		return true
+	}
+	if !txn.HasFloor() {
+		return false
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.readers[txn.Partition]
@@ -71,33 +90,78 @@ func (t *Tracker) Outdated(txn image.Txn) bool {
 	return len(image.Decide([]image.Txn{txn}, func(image.Txn) []image.Marker { return markers[below(markers, txn.Floor):] })) > 0
 }
 
-// verify completes txn. The floor is taken first: after the check it could lie above the marker.
+// seenEnded reports whether an earlier answer of Kafka has shown the end of a transaction.
+func (t *Tracker) seenEnded(txn image.Txn) bool {
+	last, seen := t.lastSighting(txn.TransactionalID)
+	if !seen || txn.EpochGrows && last.ProducerEpoch == txn.ProducerEpoch {
+		return false
+	}
+	outcome := last.Outcome(txn)
+	return outcome == Committed || outcome == Aborted || outcome == Overwritten
+}
+
+// needsFloor reports whether markers may have to decide the transaction, or one before it.
+func (t *Tracker) needsFloor(id string) bool {
+	for txn := range t.trackedOf(id) {
+		if txn.HasFloor() {
+			return true
+		}
+	}
+	return !t.gated()
+}
+
+// verify completes txn.
 func (t *Tracker) verify(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffsetCommitRequest) (refusal *kerr.Error, err error) {
 	partitions, err := t.cfg.Kafka.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	txn.Partition = PartitionOf(req.Group, partitions)
-	read := t.position(txn.Partition) // a deposed leader of the partition may report an older end
-	end, err := t.cfg.Kafka.End(ctx, txn.Partition)
-	if err != nil {
-		return nil, err
+	txn.Partition, txn.Floor = PartitionOf(req.Group, partitions), image.NoFloor(0)
+	if t.needsFloor(txn.TransactionalID) { // before the check: after it, the floor could lie above the marker
+		read := t.position(txn.Partition) // a deposed leader of the partition may report an older end
+		end, err := t.cfg.Kafka.End(ctx, txn.Partition)
+		if err != nil {
+			return nil, err
+		}
+		txn.Floor = max(end, read)
 	}
-	txn.Floor = max(end, read)
-	if txn.EpochGrows {
-		refusal, err = t.addGroup(ctx, txn, req.Group)
-	} else {
-		refusal, err = t.checkOpen(ctx, txn, req.Version)
+	// The coordinator that has answered last may be deposed. All brokers are asked before a refusal, except for the moments
+	// in which the markers of the last transaction are written.
+	last, seen := t.lastSighting(txn.TransactionalID)
+	if seen {
+		refusal, err = t.check(ctx, txn, req, AnyBroker)
 	}
-	if refusal != nil || err != nil {
+	usual := refusal != nil && refusal.Code == kerr.ConcurrentTransactions.Code && t.cfg.Clock.Now().Sub(last.first) < tickEvery
+	if !seen || refusal != nil && !usual || errors.Is(err, errStale) {
+		refusal, err = t.check(ctx, txn, req, AllBrokers)
+	}
+	if refusal != nil || err != nil || !txn.HasFloor() {
 		return refusal, err
 	}
 	return nil, t.awaitReader(ctx, txn)
 }
 
+// check has the group added to a transaction of version 2, and finds the start of the transaction.
+func (t *Tracker) check(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffsetCommitRequest, broker int32) (refusal *kerr.Error, err error) {
+	if txn.EpochGrows {
+		if broker == AllBrokers {
+			_, _ = t.describe(ctx, txn.TransactionalID, AllBrokers) // finds the coordinator; AddGroup reports what fails
+		}
+		// With a floor the start stays 0, as older releases write it: their rule compares the starts within an epoch.
+		if refusal, err = t.addGroup(ctx, txn, req.Group); refusal != nil || err != nil || txn.HasFloor() {
+			return refusal, err
+		}
+		broker = AnyBroker
+	}
+	if refusal, err = t.checkOpen(ctx, txn, req.Version, broker); refusal == nil && err == nil && t.seenEnded(*txn) {
+		return nil, errStale
+	}
+	return refusal, err
+}
+
 // checkOpen makes the checks of Kafka's own coordinator, in its order.
-func (t *Tracker) checkOpen(ctx context.Context, txn *image.Txn, version int16) (refusal *kerr.Error, err error) {
-	status, err := t.cfg.Kafka.Describe(ctx, txn.TransactionalID)
+func (t *Tracker) checkOpen(ctx context.Context, txn *image.Txn, version int16, broker int32) (refusal *kerr.Error, err error) {
+	status, err := t.describe(ctx, txn.TransactionalID, broker)
 	switch {
 	case errors.Is(err, kerr.TransactionalIDNotFound):
 		return kerr.InvalidProducerIDMapping, nil
@@ -109,7 +173,7 @@ func (t *Tracker) checkOpen(ctx context.Context, txn *image.Txn, version int16) 
 		return kerr.InvalidProducerEpoch, nil
 	case status.ending():
 		return kerr.ConcurrentTransactions, nil
-	case status.State == stateOngoing && slices.Contains(status.Partitions, txn.Partition):
+	case status.State == StateOngoing && slices.Contains(status.Partitions, txn.Partition):
 		txn.Start = status.Start
 		return nil, nil
 	case version >= versionAbortable:

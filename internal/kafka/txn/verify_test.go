@@ -14,7 +14,7 @@ import (
 
 func TestRefusalsInEveryVersion(t *testing.T) {
 	type request = *kmsg.TxnOffsetCommitRequest
-	run(t, func(r *rig, k *fakeKafka) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
 		for version := range int16(7) {
 			unknownTopic, unknownGroup := int16(3), int16(22)
 			if version == 6 {
@@ -44,14 +44,15 @@ func TestRefusalsInEveryVersion(t *testing.T) {
 			k.change(func() { k.status.State = "PrepareCommit" })
 			r.answers(51, commitOf(version, 0, 10))
 		}
-		k.change(func() { k.status.State, k.status.Partitions = "Ongoing", nil })
+		k.begin()
+		k.change(func() { k.status.Partitions = nil })
 		r.answers(120, commitOf(4, 0, 10))
 		r.shows(none)
 	})
 }
 
 func TestT17OldVersionsAreNotToldThatTheCoordinatorLoads(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
 		k.begin()
 		for version, code := range []int16{15, 15, 14} {
 			require.Equal(r, code, r.nodes[1].send(commitOf(int16(version), 0, 10)).code())
@@ -60,7 +61,7 @@ func TestT17OldVersionsAreNotToldThatTheCoordinatorLoads(t *testing.T) {
 }
 
 func TestProducerVanishes(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		pass(15 * time.Minute)
 		r.shows(unstable)
@@ -76,7 +77,7 @@ func TestProducerVanishes(t *testing.T) {
 }
 
 func TestKafkaIsAwayBetweenStagingAndMarker(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runBoth(t, func(r *rig, k *fakeKafka) {
 		r.stage(10)
 		k.change(func() { k.away = io.EOF })
 		r.answers(15, commitOf(4, 0, 11))
@@ -84,13 +85,13 @@ func TestKafkaIsAwayBetweenStagingAndMarker(t *testing.T) {
 		pass(5 * time.Minute)
 		r.shows(unstable)
 		k.change(func() { k.away = nil })
-		pass(time.Second)
+		pass(6 * time.Second)
 		r.shows(10)
 	})
 }
 
 func TestNothingIsStagedWhileMarkersCannotBeRead(t *testing.T) {
-	run(t, func(r *rig, k *fakeKafka) {
+	runMixed(t, func(r *rig, k *fakeKafka) {
 		k.change(func() { k.unreadable = txn.MissingRight("READ") })
 		k.begin()
 		r.answers(15, commitOf(4, 0, 10))

@@ -10,87 +10,155 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Kafka may complete a transaction without a marker in a partition that has no leader at that moment. Its coordinator knows the
-// outcome only until the producer's next transaction, so the watch asks early.
+// The watch asks about the transactions that no gate settles: those that time out, and those whose producer or gateway has died.
 const (
-	watchAfter = 5 * time.Second
+	watchAfter = time.Second
 	watchEvery = 5 * time.Second
 	maxAsking  = 1024
+	// stalePatience is how long all brokers may give stale answers before the outcome counts as lost. An expired transactional id
+	// and a broker's clock that has stepped back look like a deposed coordinator.
+	stalePatience = 30 * time.Second
 )
 
-// outcome is the transaction coordinator's word on a transaction that is over. It counts if no marker lies below end.
-type outcome struct {
-	verdict image.Verdict
-	end     int64
-}
-
-// watch asks about the transactions that have waited long for their marker. The lock is held.
+// watch asks about the transactions that are due. The lock is held.
 func (t *Tracker) watch(now time.Time) {
 	for txn, s := range t.staged {
-		if s.asking || s.outcome != nil || now.Before(s.askAt) || t.asking == maxAsking {
+		if s.asking || !s.needsAnswer(txn) || now.Before(s.askAt) || t.asking == maxAsking || t.ctx.Err() != nil {
 			continue
 		}
-		s.asking = true
+		s.asking, s.askAt = true, now.Add(watchEvery)
 		t.asking++
 		t.running.Go(func() {
-			found, err := t.askOutcome(txn)
-			if err != nil {
-				t.failed("Kafka does not say whether a transaction has ended; its staged offsets wait", err)
+			if err := t.inspect(txn, s); err != nil {
+				t.failed("a transaction's state or its markers cannot be had from Kafka; its staged offsets wait", err)
 			}
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			t.asking--
-			s.outcome, s.asking, s.askAt = found, false, now.Add(watchEvery)
-			if found != nil {
-				t.cfg.Wake()
-			}
+			s.asking = false
+			t.cfg.Wake()
 		})
 	}
 }
 
-// askOutcome returns nil while the transaction is open.
-func (t *Tracker) askOutcome(txn image.Txn) (*outcome, error) {
+// inspect asks for the outcome of a transaction. While it is open, its markers are read from now on, since they prompt the next
+// question. If the outcome is overwritten, the end of the log bounds the search for the marker.
+func (t *Tracker) inspect(txn image.Txn, s *tracked) error {
 	ctx, cancel := context.WithTimeout(t.ctx, watchEvery)
 	defer cancel()
-	verdict, over := image.TxnUnknown, true
-	switch status, err := t.cfg.Kafka.Describe(ctx, txn.TransactionalID); {
-	case err == nil:
-		verdict, over = status.verdictOn(txn)
-	case !errors.Is(err, kerr.TransactionalIDNotFound):
-		return nil, err
+	if _, err := t.ask(ctx, t.trackedOf(txn.TransactionalID), txn.TransactionalID, AllBrokers); err != nil {
+		return err
 	}
-	if !over {
-		return nil, nil
+	t.mu.Lock()
+	listen := !txn.HasFloor() && s.outcome == Open && t.readers[txn.Partition] == nil
+	bound := s.outcome == Overwritten && s.needsAnswer(txn)
+	t.mu.Unlock()
+	if !listen && !bound {
+		return nil
 	}
 	if _, err := t.cfg.Kafka.Partitions(ctx); err != nil { // the topic may have been deleted
-		return nil, err
+		return err
 	}
-	end, err := t.cfg.Kafka.End(ctx, txn.Partition) // after Describe, so above any marker of the transaction
+	end, err := t.cfg.Kafka.End(ctx, txn.Partition) // after Describe, so above the marker of a transaction that is overwritten
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &outcome{verdict, end}, nil
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if bound {
+		s.end = end
+	} else if t.staged[txn] == s {
+		t.follow(txn.Partition, end, t.cfg.Clock.Now())
+	}
+	return nil
 }
 
-// verdictOn says what a status shows of a transaction that was once open.
-func (s *Status) verdictOn(txn image.Txn) (verdict image.Verdict, over bool) {
-	same := s.Start == txn.Start
-	if txn.EpochGrows {
-		epoch := int(txn.ProducerEpoch)
-		if s.State != stateOngoing {
-			epoch++
+// trackedOf returns the staged transactions of a transactional id.
+func (t *Tracker) trackedOf(id string) map[image.Txn]*tracked {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	of := make(map[image.Txn]*tracked)
+	for txn, s := range t.staged {
+		if txn.TransactionalID == id {
+			of[txn] = s
 		}
-		same = int(s.ProducerEpoch) == epoch
 	}
+	return of
+}
+
+// ask puts DescribeTransactions, and notes what the answer shows of transactions that were staged before the call. It returns how
+// many of them are open and how many the answer is too old for.
+func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id string, broker int32) (left unsettled, err error) {
+	status, err := t.describe(ctx, id, broker)
+	if err != nil && !errors.Is(err, kerr.TransactionalIDNotFound) {
+		return left, err
+	}
+	now, found := t.cfg.Clock.Now(), err == nil
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for txn, s := range staged {
+		outcome := Stale
+		if found {
+			outcome = status.Outcome(txn)
+		}
+		switch s.learn(outcome, now); {
+		case t.staged[txn] != s:
+		case s.outcome == Open:
+			left.open++
+		case s.outcome == Stale:
+			left.stale++
+		}
+	}
+	t.cfg.Wake()
+	return left, nil
+}
+
+// unsettled counts staged transactions whose end is not known.
+type unsettled struct{ open, stale int }
+
+// learn notes an answer. Answers may overtake one another.
+func (s *tracked) learn(outcome Outcome, now time.Time) {
 	switch {
-	case s.ending(): // whichever transaction it is, its markers are still being written
-		return image.TxnUnknown, false
-	case !same || s.ProducerID != txn.ProducerID:
-		return image.TxnUnknown, true
-	case s.State == stateCompleteCommit:
-		return image.TxnCommitted, true
-	case s.State == stateCompleteAbort:
-		return image.TxnAborted, true
+	case s.outcome == Committed || s.outcome == Aborted:
+	case s.outcome == Overwritten && (outcome == Open || outcome == Stale):
+	case outcome == Stale && s.outcome != Stale:
+		s.outcome, s.staleSince = Stale, now
+	case outcome == Stale && now.Sub(s.staleSince) >= stalePatience:
+		s.outcome = Overwritten
+	default:
+		s.outcome = outcome
 	}
-	return image.TxnUnknown, s.State != stateOngoing
+}
+
+// sighting is the latest status that the leader has seen of a transactional id.
+type sighting struct {
+	Status
+	first time.Time // when a status with this start was first seen
+}
+
+// describe is [Kafka.Describe], and remembers the latest status.
+func (t *Tracker) describe(ctx context.Context, id string, broker int32) (Status, error) {
+	before, _ := t.lastSighting(id)
+	status, err := t.cfg.Kafka.Describe(ctx, id, broker)
+	if err != nil {
+		return status, err
+	}
+	now := t.cfg.Clock.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch last, seen := t.sightings.get(id); {
+	case !seen || status.After(&last.Status) && status.Start != last.Start:
+		t.sightings.put(id, sighting{status, now}, now)
+	case status.After(&last.Status):
+		t.sightings.put(id, sighting{status, last.first}, now)
+	case status.Sole && status.Start < last.Start && status.ProducerEpoch == last.ProducerEpoch && last.first.Equal(before.first):
+		t.sightings.put(id, sighting{status, now}, now) // the coordinator's clock has stepped back
+	}
+	return status, nil
+}
+
+func (t *Tracker) lastSighting(id string) (sighting, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sightings.get(id)
 }

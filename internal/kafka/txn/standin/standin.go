@@ -18,7 +18,8 @@ import (
 
 const requestTimeout = 10 * time.Second
 
-// WriteMarkers has the stand-in write transaction markers into __consumer_offsets, as Kafka does. By itself it has no such topic.
+// WriteMarkers has the stand-in write transaction markers into __consumer_offsets and report the outcome of transactions, as Kafka
+// does. By itself it has no such topic, and calls every transaction that has ended Empty.
 // client is a client of the cluster that lives as long as the cluster. The markers have the epochs of transaction.version 1.
 func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(client.Context(), requestTimeout)
@@ -37,7 +38,7 @@ func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 		}
 		return &kmsg.AddOffsetsToTxnResponse{Version: add.Version, ErrorCode: code}, nil, true
 	})
-	return nil
+	return reportOutcomes(cluster, client)
 }
 
 // addOffsetsPartition adds a partition of __consumer_offsets to a transaction, and returns the error code.

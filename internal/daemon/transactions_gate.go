@@ -1,0 +1,101 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
+	"github.com/coordinatord/coordinatord/raftstore"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// featureGate is the key by which a daemon announces that it holds EndTxn and InitProducerId, and answers the gates of other daemons
+// while it leads.
+const featureGate = "feature.transaction-gate"
+
+// allGated reports whether every daemon has announced its gate.
+func (p *process) allGated() bool {
+	if !p.cfg.clustered() {
+		return true
+	}
+	store := p.store.Load()
+	return store != nil && len(store.Members()) > 0 && len(p.without(featureGate)) == 0
+}
+
+// hasOlderRelease reports whether a member has announced itself without a gate. One that is joining does not count: it cannot
+// lead, and the offsets that are staged without a floor depend on the gates.
+func hasOlderRelease(im *nodes.Image, members []raftstore.Member) bool {
+	return slices.ContainsFunc(members, func(m raftstore.Member) bool {
+		n, announced := im.Node(m.ID)
+		return announced && !slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == featureGate })
+	})
+}
+
+// gate is a [txn.Gate] that passes everything while an older release could lead.
+type gate struct {
+	*txn.Gate
+	p *process
+}
+
+func (p *process) newGate() gateway.TransactionGate {
+	return gate{p: p, Gate: txn.NewGate(txn.GateConfig{
+		Kafka: p.txns, Alone: !p.cfg.clustered(), Timeout: p.cfg.RelayTimeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
+		Offered: func() bool { return p.transactionVersion() > 0 },
+	})}
+}
+
+func (g gate) off() bool {
+	if !g.p.cfg.clustered() {
+		return false
+	}
+	im, _ := g.p.nodes.Image()
+	return hasOlderRelease(im, g.p.store.Load().Members())
+}
+
+// EndTxn implements gateway.TransactionGate.
+func (g gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {
+	if g.off() {
+		forward()
+		return true
+	}
+	return g.Gate.EndTxn(ctx, id, commit, broker, forward)
+}
+
+// InitProducerID implements gateway.TransactionGate.
+func (g gate) InitProducerID(ctx context.Context, id string, broker int32, forward func()) bool {
+	if g.off() {
+		forward()
+		return true
+	}
+	return g.Gate.InitProducerID(ctx, id, broker, forward)
+}
+
+// settle sends a gate's request to the leader, the way that group requests go.
+func (p *process) settle(ctx context.Context, msg kmsg.Request, broker int32) bool {
+	local, ended := p.opener()()
+	defer ended()
+	answered := make(chan kmsg.Response, 1)
+	req := wire.NewRequest(msg, "", "", broker, func(resp kmsg.Response) { answered <- resp })
+	req.Body = msg.AppendTo(nil)
+	local.Serve(req)
+	select {
+	case <-ctx.Done():
+		return false
+	case answer := <-answered:
+		resp := msg.ResponseKind()
+		if answer == nil || resp.ReadFrom(answer.AppendTo(nil)) != nil { // a follower gets the answer encoded
+			return false
+		}
+		switch resp := resp.(type) {
+		case *kmsg.EndTxnResponse:
+			return resp.ErrorCode == 0
+		case *kmsg.InitProducerIDResponse:
+			return resp.ErrorCode == 0
+		}
+		return false
+	}
+}

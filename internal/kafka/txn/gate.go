@@ -1,0 +1,184 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+// History is what a daemon's own copy of the log shows of a transactional id. A follower's copy may lack the latest entries.
+type History struct {
+	Staged bool  // offsets await a verdict
+	Known  bool  // the id has committed offsets lately, or has tried to
+	Start  int64 // of the last transaction that has staged offsets; 0: not known
+}
+
+// GateConfig says what a [Gate] works with. All fields are required.
+type GateConfig struct {
+	Kafka Kafka
+	// Alone says that the daemon is no member of a cluster, so that its history is complete.
+	Alone bool
+	// Offered reports whether TxnOffsetCommit is offered.
+	Offered func() bool
+	// History does not wait for Raft.
+	History func(id string) History
+	// Settle sends an EndTxn or InitProducerId request to the leader, which calls [Tracker.Settle], and reports success.
+	// It returns when ctx ends.
+	Settle func(ctx context.Context, req kmsg.Request, broker int32) bool
+	// Timeout is how long a producer with staged offsets waits for the leader.
+	Timeout time.Duration
+}
+
+const (
+	// doubtPatience is how long a producer waits for the leader if nothing shows whether it has staged offsets. It covers an election.
+	doubtPatience = 2 * time.Second
+	turnPatience  = time.Second // for another request of the same transactional id
+	lookPatience  = time.Second // for DescribeTransactions
+	settlePause   = 20 * time.Millisecond
+	deniedFor     = time.Minute // Kafka logs every denial
+)
+
+// Gate keeps a producer from overwriting the outcome of its transaction before the verdict on its offsets is replicated. A gate
+// gives no verdict, so one that fails to hold a request can cause repeated records, but no loss. Its methods are safe for
+// concurrent use.
+type Gate struct {
+	cfg GateConfig
+
+	mu    sync.Mutex
+	turns map[string]chan struct{} // by transactional id; closed when the request under way is answered
+	notes recent[note]
+}
+
+// note is what a gate has learned of a transactional id from Kafka.
+type note struct {
+	plain  int64     // the start of the last transaction that had no group
+	denied time.Time // when the daemon lacked the right to ask
+}
+
+// NewGate returns a gate, which needs no closing.
+func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg, turns: map[string]chan struct{}{}} }
+
+// EndTxn calls forward, which passes the request to Kafka and reports whether Kafka has answered with success. It returns false if
+// that answer must not reach the client yet. broker is the id of the port's broker, or [AnyBroker].
+func (g *Gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {
+	defer g.awaitTurn(ctx, id)()
+	need := g.need(ctx, id, commit, broker) // first, because Kafka forgets the partitions of a transaction that has ended
+	return !forward() || g.settle(ctx, need, &kmsg.EndTxnRequest{TransactionalID: id}, broker)
+}
+
+// InitProducerID calls forward, which passes the request to Kafka and waits for the answer. It returns false, without that call,
+// if the request must not reach Kafka yet.
+func (g *Gate) InitProducerID(ctx context.Context, id string, broker int32, forward func()) bool {
+	defer g.awaitTurn(ctx, id)()
+	if !g.settle(ctx, g.need(ctx, id, false, broker), &kmsg.InitProducerIDRequest{TransactionalID: &id}, broker) {
+		return false
+	}
+	forward()
+	return true
+}
+
+// awaitTurn keeps a new producer's InitProducerId from reaching Kafka between the old one's commit and the verdict. The wait is
+// bounded, since the other request may hang at a deposed broker.
+func (g *Gate) awaitTurn(ctx context.Context, id string) (done func()) {
+	ctx, cancel := context.WithTimeout(ctx, turnPatience)
+	defer cancel()
+	mine := make(chan struct{})
+	g.mu.Lock()
+	before := g.turns[id]
+	g.turns[id] = mine
+	g.mu.Unlock()
+	if before != nil {
+		select {
+		case <-before:
+		case <-ctx.Done():
+		}
+	}
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if close(mine); g.turns[id] == mine {
+			delete(g.turns, id)
+		}
+	}
+}
+
+// need says how a request depends on the leader.
+type need uint8
+
+const (
+	needNone need = iota
+	needTry       // the request goes on after doubtPatience
+	needVerdict
+)
+
+// need finds out without Raft whether a transactional id has staged offsets. commit says that the request commits an open transaction.
+func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) need {
+	if !validID(id) {
+		return needNone
+	}
+	history := g.cfg.History(id)
+	g.mu.Lock()
+	last, _ := g.notes.get(id)
+	g.mu.Unlock()
+	switch {
+	case history.Staged:
+		return needVerdict
+	case !history.Known && (g.cfg.Alone || time.Since(last.denied) < deniedFor || !g.cfg.Offered()):
+		return needNone
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	status, err := g.cfg.Kafka.Describe(ctx, id, broker) // also tells a lone daemon of a coordinator that has moved
+	switch {
+	case g.cfg.Alone || errors.Is(err, kerr.TransactionalIDNotFound):
+		return needNone
+	case Denied(err) && !history.Known:
+		g.note(id, note{denied: time.Now()})
+		return needNone
+	case err != nil:
+	case status.State == StateOngoing && len(status.Partitions) == 0:
+		g.note(id, note{plain: status.Start})
+		return needNone
+	case status.open() && commit:
+		return needVerdict
+	case status.open():
+		return needTry
+	case !status.committed() || status.Start == last.plain || status.Start == history.Start:
+		return needNone
+	}
+	if history.Known {
+		return needVerdict
+	}
+	return needTry
+}
+
+func (g *Gate) note(id string, n note) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.notes.put(id, n, time.Now())
+}
+
+// settle reports whether the request may go on.
+func (g *Gate) settle(ctx context.Context, n need, req kmsg.Request, broker int32) bool {
+	if n == needNone {
+		return true
+	}
+	patience := g.cfg.Timeout
+	if n == needTry {
+		patience = min(patience, doubtPatience)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for !g.cfg.Settle(ctx, req, broker) {
+		if !kafka.Sleep(ctx, settlePause) {
+			return n == needTry
+		}
+	}
+	return true
+}

@@ -1,0 +1,65 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+// ErrResigned says that the node has ceased to lead.
+var ErrResigned = errors.New("the node no longer leads")
+
+var errStale = errors.New("no broker reports the current state of the transaction; its coordinator may have lost the controller")
+
+// Settle returns once the verdicts on all ended transactions of a transactional id are applied. The transactions are those of the
+// last [Tracker.Decide]. With ended, Kafka has answered the producer's EndTxn, so none may be open. broker is the coordinator that
+// the producer uses, or [AnyBroker].
+//
+// applied is false if no verdict was due; the caller then has no proof that it still leads. Settle gives up after three seconds.
+func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err error) {
+	ctx, cancel := context.WithTimeout(t.ctx, verifyTimeout)
+	defer cancel()
+	staged := t.trackedOf(id)
+	for {
+		left, err := t.ask(ctx, staged, id, broker)
+		if len(staged) == 0 { // the question has only kept the sighting and the coordinator's address current
+			break
+		}
+		if err == nil && (left.stale > 0 || ended && left.open > 0) {
+			err = errStale
+		}
+		if err == nil {
+			break
+		}
+		if Denied(err) || broker == AllBrokers && !kafka.Sleep(ctx, retryPause) {
+			t.failed("the outcome of a transaction cannot be had; its producer tries again", err)
+			return false, err
+		}
+		broker = AllBrokers
+	}
+	for _, s := range staged {
+		t.mu.Lock()
+		open := s.outcome == Open
+		t.mu.Unlock()
+		if open {
+			continue
+		}
+		select {
+		case <-s.gone:
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+		if s.resigned {
+			return false, ErrResigned
+		}
+		applied = true
+	}
+	// Transactions of one epoch differ only in their start, which Kafka gives in milliseconds.
+	last, _ := t.lastSighting(id)
+	if wait := time.Millisecond - t.cfg.Clock.Now().Sub(last.first); wait > 0 {
+		kafka.Sleep(ctx, wait)
+	}
+	return applied, nil
+}
