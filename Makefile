@@ -11,7 +11,7 @@ TARGET ?= 2s
 SEED ?= 1
 STEPS ?= 1000000
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
-	release_after_return delayed_omission older_marker plain_undone staged_lost
+	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestStateMovesToAView/^count$$

@@ -85,7 +85,7 @@ var allowed = map[string][]string{
 	"internal/demo":                {"group", "internal/daemon", "internal/httpapi", "internal/oracle", "keyrange", "worker"},
 	"internal/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/consumerproto", "keyrange"},
 	"internal/groupsim/cmd/sim":    {"internal/groupsim"},
-	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "keyrange"},
+	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "internal/kafka/txn", "internal/plant", "keyrange"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
 	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},
 }

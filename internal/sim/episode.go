@@ -53,6 +53,10 @@ type Setting struct {
 	SkippedMarkers  int // transactions whose marker Kafka never writes
 	CrashesInTxn    int // transactions whose process ends between TxnOffsetCommit and EndTxn
 	RewindsAfterTxn int // transactions of plain members that a rewind follows
+	DeposedBrokers  int // ends of transactions at which a broker loses its controller, and commits of which a late copy arrives
+	GatewayDeaths   int // EndTxn requests whose gateway dies after Kafka has answered
+
+	Ungated bool // a daemon of an older release has no gate, so markers decide; no broker is deposed
 }
 
 // Goers says who comes and goes.

@@ -13,10 +13,10 @@ import (
 
 // mayTransact tells whether the process can begin a transaction now. A fenced one ends.
 func (p *process) mayTransact() bool {
-	if p.producer.owner != p {
+	if p.producer.owner != p && p.producer.claimant != p {
 		p.end()
 	}
-	return p.alive && !p.inTxn && p.stand == settled && p.producer.idle()
+	return p.alive && p.producer.owner == p && !p.inTxn && p.stand == settled && p.producer.idle()
 }
 
 func (p *process) newTxnCommit() *event.Commit {
@@ -43,11 +43,12 @@ func (p *process) runTxn(c *event.Commit, outputs []output, committed func()) {
 				p.end()
 				return
 			}
-			p.w.txns.finish(t, staged && (!p.w.faults() || p.dice.chance(850)), false)
-			if p.inTxn = false; t.committed {
-				committed()
-			}
-			p.goOn()
+			p.endTxn(t, staged && (!p.w.faults() || p.dice.chance(850)), func() {
+				if p.inTxn = false; t.committed {
+					committed()
+				}
+				p.goOn()
+			})
 		})
 	})
 }

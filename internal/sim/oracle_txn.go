@@ -20,8 +20,23 @@ type stagedCommit struct {
 }
 
 func (o *oracle) transaction(name image.Txn) *transaction {
-	name.Floor = 0
+	if name.HasFloor() {
+		name.Floor = 0
+	}
 	return o.txns[name]
+}
+
+// named notes which transaction the offsets belong to that are staged under a name without a floor.
+func (o *oracle) named(name image.Txn, t *transaction) {
+	o.txns[name] = t
+	t.misnamed = t.misnamed || name.Start != t.name.Start
+}
+
+// visible judges the answer to an EndTxn: all that the transaction had staged up to a place in the log is decided.
+func (o *oracle) visible(t *transaction, place int) {
+	if slices.ContainsFunc(o.staged, func(s stagedCommit) bool { return s.place <= place && o.transaction(s.Txn) == t }) {
+		o.w.fail("not visible: EndTxn of %+v is answered, and its offsets are still staged", t.name)
+	}
 }
 
 // published judges the outputs of a transaction that commits: nothing left out, in the order of each key, and once.
@@ -35,7 +50,7 @@ func (o *oracle) published(t *transaction) {
 		switch first := rec.publisher; {
 		case first == nil:
 			o.w.stats.add(RecordPublished)
-		case rec.repeatable || first.unknowable():
+		case rec.repeatable || o.w.unknowable(first) || t.misnamed:
 			o.w.stats.add(ExplainedRepeat)
 		default:
 			o.w.fail("twice: %+v publishes offset %d of %s, as %+v did at %v", t.name, out.offset, p, first.name, first.endedAt)
@@ -112,10 +127,11 @@ func (o *oracle) decided(r *image.TxnEnd) (counting []stagedCommit) {
 		t, counts := o.transaction(s.Txn), verdict == image.TxnCommitted
 		switch {
 		case !decided:
-		case !t.ended, counts && !t.committed, !counts && t.committed && !t.unknowable():
+		case !counts && (t.misnamed || t.counted && !s.Txn.HasFloor()): // the second is a late copy
+		case !t.ended, counts && !t.committed, !counts && t.committed && !o.w.unknowable(t):
 			o.w.fail("verdict: %s on %+v, of which Kafka says ended=%t committed=%t", verdict, s.Txn, t.ended, t.committed)
 		case counts:
-			counting = append(counting, s)
+			t.counted, counting = true, append(counting, s)
 		}
 		return decided
 	})

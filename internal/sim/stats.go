@@ -62,6 +62,8 @@ const (
 	TxnTimedOut
 	MarkerSkipped
 	MarkerRepeated
+	BrokerDeposed
+	GatewayDied
 	StagedOvertaken
 	RecordPublished
 
@@ -89,8 +91,8 @@ var eventNames = [events]string{
 	"leader change", "lost proposal", "failed but committed", "replica restarted", "truncation", "log start passed the frontier", "partition growth",
 	"topic recreation", "coarse commit", "refused range", "worker claimed by another", "connection reset", "self-fenced", "hung key", "start pinned",
 	"record done", "duplicate", "explained overlap", "record applied",
-	"transaction committed", "transaction aborted", "transaction timed out", "marker skipped", "marker repeated", "staged offset overtaken",
-	"record published in a transaction",
+	"transaction committed", "transaction aborted", "transaction timed out", "marker skipped", "marker repeated",
+	"broker deposed", "gateway died in EndTxn", "staged offset overtaken", "record published in a transaction",
 	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat in a transaction",
 }
 

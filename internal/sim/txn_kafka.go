@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 )
 
 // txnTimeout is after how long Kafka aborts a transaction: longer than a session, so that a successor finds it open.
@@ -17,6 +18,50 @@ type txnCoordinator struct {
 	producers map[int64]*producer
 	begun     int64 // how many transactions have; stands for the clock
 	end       int64 // of the partition
+	deposed   *deposedBroker
+}
+
+// deposedBroker has lost its controller. It led the partition and coordinated the transactions, and answers as things were then.
+type deposedBroker struct {
+	end      int64
+	statuses map[int64]txn.Status
+}
+
+// depose cuts the broker from its controller for a while.
+func (k *txnCoordinator) depose() {
+	b := &deposedBroker{end: k.end, statuses: make(map[int64]txn.Status)}
+	for id, pr := range k.producers {
+		b.statuses[id] = pr.status()
+	}
+	k.deposed = b
+	k.w.stats.add(BrokerDeposed)
+	k.w.after(k.dice.between(100*time.Millisecond, time.Second), func() {
+		if k.deposed == b {
+			k.deposed = nil
+		}
+	})
+}
+
+// mayDepose is called where a cut does most harm: around the end of a transaction.
+func (k *txnCoordinator) mayDepose() {
+	if k.deposed == nil && k.w.faults() && k.dice.chance(k.w.ep.Setting.DeposedBrokers) {
+		k.depose()
+	}
+}
+
+// toldEnd returns the end of the partition as the daemon is told it.
+func (k *txnCoordinator) toldEnd() int64 {
+	if k.deposed != nil {
+		return k.deposed.end
+	}
+	return k.end
+}
+
+func (k *txnCoordinator) staleStatus(pr *producer) (status txn.Status, ok bool) {
+	if k.deposed != nil {
+		status, ok = k.deposed.statuses[pr.id]
+	}
+	return status, ok
 }
 
 // producer is what Kafka knows of a transactional id.
@@ -27,6 +72,33 @@ type producer struct {
 	owner      *process // has called InitProducerId last; the others are fenced
 	last       *transaction
 	markers    []image.Marker
+	claimant   *process // has sent InitProducerId last
+	empty      bool     // InitProducerId has overwritten the outcome of last
+
+	seen   txn.Status // the latest status that the leader has had
+	seenIn int        // the term of that leader
+}
+
+// status is the answer to DescribeTransactions.
+func (pr *producer) status() txn.Status {
+	s := txn.Status{State: txn.StateEmpty, ProducerID: pr.id, ProducerEpoch: pr.epoch, Start: -1}
+	t := pr.last
+	if t == nil || pr.empty {
+		return s
+	}
+	switch s.Start = t.name.Start; {
+	case !t.ended:
+		s.State = txn.StateOngoing
+	case t.committed && t.complete:
+		s.State = txn.StateCompleteCommit
+	case t.committed:
+		s.State = txn.StatePrepareCommit
+	case t.complete:
+		s.State = txn.StateCompleteAbort
+	default:
+		s.State = txn.StatePrepareAbort
+	}
+	return s
 }
 
 // transaction is a transaction as it really is, whatever the group's coordinator believes.
@@ -39,6 +111,8 @@ type transaction struct {
 	complete  bool // its markers are written, or skipped
 	skipped   bool
 	endedAt   time.Duration
+	counted   bool // a verdict has committed its offsets
+	misnamed  bool // its offsets were staged in the name of the transaction before
 }
 
 // output is what a transaction has produced for one record.
@@ -47,8 +121,14 @@ type output struct {
 	offset int64
 }
 
-// unknowable tells whether neither a marker nor DescribeTransactions tells how the transaction ended.
-func (t *transaction) unknowable() bool { return t.skipped && t.of.last != t }
+// unknowable tells whether the daemon may fail to learn how the transaction ended. With gates that takes a wrong name; without, a
+// marker that is skipped or held back, and a later transaction.
+func (w *world) unknowable(t *transaction) bool {
+	if w.gated() {
+		return t.misnamed
+	}
+	return (t.skipped || w.ep.Setting.DeposedBrokers > 0) && t.of.last != t
+}
 
 // initProducer gives a process a transactional id: its seat's, which fences the process before, or a new one.
 func (k *txnCoordinator) initProducer(p *process) {
@@ -58,14 +138,34 @@ func (k *txnCoordinator) initProducer(p *process) {
 	}
 	pr := k.producers[id]
 	if pr == nil {
-		pr = &producer{id: id, epochGrows: k.dice.chance(400)}
+		pr = &producer{id: id, epochGrows: k.dice.chance(400), seenIn: none}
 		k.producers[id] = pr
 	}
-	if pr.last != nil && !pr.last.ended {
-		k.finish(pr.last, false, true)
+	pr.claimant, p.producer = p, pr
+	k.claim(p)
+}
+
+// claim is InitProducerId, which Kafka has repeated after it has aborted an open transaction.
+func (k *txnCoordinator) claim(p *process) {
+	pr := p.producer
+	serve := func() {
+		if pr.claimant != p {
+			return
+		}
+		if pr.last != nil && !pr.last.ended {
+			pr.owner = nil
+			k.finish(pr.last, false, true)
+			k.claim(p)
+			return
+		}
+		pr.epoch++
+		pr.owner, pr.empty = p, true
 	}
-	pr.epoch++
-	pr.owner, p.producer = p, pr
+	if k.w.gated() && pr.last != nil {
+		p.awaitSettled(false, serve)
+		return
+	}
+	serve()
 }
 
 // idle tells whether the producer may begin a transaction: all markers of the last one come first.
@@ -77,10 +177,10 @@ func (k *txnCoordinator) begin(pr *producer, outputs []output) *transaction {
 	t := &transaction{of: pr, outputs: outputs, name: image.Txn{
 		TransactionalID: strconv.FormatInt(pr.id, 10), ProducerID: pr.id, ProducerEpoch: pr.epoch, EpochGrows: pr.epochGrows,
 	}}
-	if !pr.epochGrows {
+	if !pr.epochGrows || k.w.gated() {
 		t.name.Start = k.begun
 	}
-	pr.last = t
+	pr.last, pr.empty = t, false
 	k.w.oracle.txns[t.name] = t
 	k.w.after(txnTimeout, func() {
 		if !t.ended {
@@ -97,6 +197,7 @@ func (k *txnCoordinator) finish(t *transaction, commit, forced bool) {
 	if w.trace != nil {
 		w.trace("transaction %+v ends: commit=%t forced=%t", t.name, commit, forced)
 	}
+	k.mayDepose()
 	t.ended, t.committed, t.endedAt = true, commit, w.now
 	if forced || pr.epochGrows {
 		pr.epoch++
@@ -128,4 +229,5 @@ func (k *txnCoordinator) writeMarkers(t *transaction, m image.Marker) {
 		t.of.markers = append(t.of.markers, m)
 	}
 	t.complete = true
+	k.mayDepose()
 }

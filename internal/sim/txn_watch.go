@@ -16,19 +16,28 @@ type markerReader struct {
 	planned  bool
 }
 
-// deliverTxn does what the daemon does before the machine sees a TxnOffsetCommit: it takes the floor, and has Kafka confirm the
-// transaction. A request of one transaction never passes for the next: transaction.version 1 leaves that race open, in Kafka too.
+// deliverTxn does what the daemon does before the machine sees a TxnOffsetCommit: it has Kafka confirm the transaction, and
+// without gates takes the floor. A request of one transaction never passes for the next: transaction.version 1 leaves that race open, in Kafka too.
 func (c *cluster) deliverTxn(ev *event.TxnCommit) {
 	refuse := func(code image.Code) { c.answer(event.Reply{Req: ev.Req, Result: &event.CommitResult{Code: code}}) }
 	if code := c.complete(&ev.Commit); code != image.None {
 		refuse(code)
 		return
 	}
-	if c.w.oracle.transaction(ev.Txn).ended {
+	t := c.w.oracle.transaction(ev.Txn)
+	if t.ended {
 		refuse(image.TransactionAbortable)
 		return
 	}
-	ev.Txn.Floor = c.w.txns.end
+	if c.w.gated() {
+		var open bool
+		if ev.Txn, open = c.verify(t); !open {
+			refuse(image.CoordinatorNotAvailable)
+			return
+		}
+	} else {
+		ev.Txn.Floor = c.w.txns.toldEnd()
+	}
 	term, stall := c.term, time.Duration(0)
 	if c.w.faults() && c.dice.chance(100) {
 		stall = c.dice.between(0, markerPatience/2)
@@ -37,6 +46,12 @@ func (c *cluster) deliverTxn(ev *event.TxnCommit) {
 		switch {
 		case c.leader == none || c.term != term:
 			refuse(image.NotCoordinator)
+		case c.w.gated() && c.seenEnded(t.of, ev.Txn):
+			refuse(image.CoordinatorNotAvailable)
+		case c.w.gated():
+			ev.Txn.Floor = image.NoFloor(c.index)
+			c.w.oracle.named(ev.Txn, t)
+			c.step(ev)
 		case len(image.Decide([]image.Txn{ev.Txn}, c.markersSince(ev.Txn.Floor))) > 0:
 			refuse(image.CoordinatorNotAvailable)
 		default:
@@ -75,7 +90,11 @@ func (c *cluster) readMarkers() {
 	if m == nil {
 		return
 	}
-	c.reader.position = max(c.reader.position, c.w.txns.end-int64(c.dice.below(2)))
+	if c.w.gated() {
+		c.watchStaged()
+		return
+	}
+	c.reader.position = max(c.reader.position, c.w.txns.toldEnd()-int64(c.dice.below(2)))
 	staged, lowest := m.Image().Transactions(), c.reader.position
 	for _, name := range staged {
 		lowest = min(lowest, name.Floor)
@@ -92,7 +111,7 @@ func (c *cluster) describeOverdue(staged []image.Txn, byMarker []image.Decision)
 			continue
 		}
 		d := image.Decision{Txn: name, Verdict: image.TxnAborted}
-		if t.unknowable() {
+		if c.w.unknowable(t) {
 			d.Verdict = image.TxnUnknown
 		} else if t.committed {
 			d.Verdict = image.TxnCommitted

@@ -110,14 +110,23 @@ var profiles = []profile{
 		OpStartRange: 70, OpStartEager: 30, OpStartCoop: 15, OpLeave: 30, OpCrash: 5, OpPause: 10, OpIsolate: 4, OpReset: 15, OpClaim: 8, OpHot: 8,
 		OpRestart: 10, OpRetain: 6, OpGrow: 2, OpHang: never, OpTruncate: never, OpRecreate: never,
 	}},
-	{name: "rewinds", extra: 5, pace: 100 * time.Millisecond, only: true, shape: func(_ dice, s *Setting) {
+	{name: "rewinds", extra: 5, pace: 100 * time.Millisecond, only: true, shape: func(d dice, s *Setting) {
 		s.Seats, s.PlainSeats, s.Partitions, s.Rate, s.LogCheck = 3, 2, 3, 3*time.Second, 5*time.Second
 		s.Transactional, s.SkippedMarkers, s.RewindsAfterTxn = 1000, 100, 850
+		gateways(d, s, 900) // only there a plain commit can overtake its own producer's staged offsets
 	}, weights: [opKinds]int{OpStartRange: 2, OpStartEager: 20, OpStartCoop: 20, OpLeave: 4, OpLead: 2, OpRestart: 10, OpDoubt: 2, OpReset: 4}},
-	{name: "abandon", extra: 5, pace: 150 * time.Millisecond, only: true, variant: VariantStatic, shape: func(_ dice, s *Setting) {
+	{name: "abandon", extra: 5, pace: 150 * time.Millisecond, only: true, variant: VariantStatic, shape: func(d dice, s *Setting) {
 		s.Seats, s.Partitions, s.Rate, s.LogCheck = 6, 6, 3*time.Second, 5*time.Second
 		s.Transactional, s.SkippedMarkers, s.CrashesInTxn = 1000, 300, 700
+		gateways(d, s, 200)
 	}, weights: [opKinds]int{OpStartRange: 100, OpLead: 8, OpRestart: 8}},
+}
+
+// gateways leaves so many of a thousand episodes without gates, and gives the others the faults that gates have to bear.
+func gateways(d dice, s *Setting, ungated int) {
+	if s.Ungated = d.chance(ungated); !s.Ungated {
+		s.DeposedBrokers, s.GatewayDeaths = 750, 600
+	}
 }
 
 // transactional lets all members, or most, commit in transactions. Each fault that excuses repeated records is left out of some episodes.
@@ -125,6 +134,7 @@ func transactional(d dice, s *Setting) {
 	s.Transactional, s.CrashesInTxn = []int{1000, 1000, 1000, 700}[d.below(4)], 150*d.below(3)
 	s.SkippedMarkers, s.RewindsAfterTxn = 200*d.below(3), 400*d.below(3)
 	s.Rate, s.Handler, s.LogCheck = time.Second, 50*time.Millisecond, 5*time.Second
+	gateways(d, s, 200)
 	if d.chance(400) { // the group is classic for much of the time
 		s.PlainSeats = s.Seats - 1
 	}
