@@ -74,7 +74,7 @@ ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestAGroupMovesUnderLoad -v ./cmd/coordinatord
+	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./cmd/coordinatord
 	cd interop && $(GO) run ./differential/cmd/differential --target follower
 	cd interop && $(GO) run ./differential/cmd/differential selftest
 endif

@@ -74,6 +74,20 @@ groups:
         annotations:
           summary: Kafka could not tell how a transaction ended, so its input may be processed twice. The leader's log names the group.
 
+      - alert: CoordinatordViewStopped
+        expr: max by (job) (coordinatord_views_stopped) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A view is stopped, and its consumers wait. See coordinatord views list.
+
+      - alert: CoordinatordViewWarning
+        expr: max by (job) (coordinatord_views_warned) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A view has a stray topic, or does not show all partitions of its topic. See coordinatord views list.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

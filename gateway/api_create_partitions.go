@@ -24,7 +24,7 @@ func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdic
 			askRemaining.Topics = append(askRemaining.Topics, asked)
 			continue
 		}
-		why := refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor", v.Name, v.Topic, v.Size())
+		why := refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
 		t := kmsg.NewCreatePartitionsResponseTopic()
 		t.Topic, t.ErrorCode, t.ErrorMessage = v.Name, why.code, &why.text
 		refused = append(refused, t)

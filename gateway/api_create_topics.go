@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,7 +55,7 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 }
 
 func isViewConfig(c kmsg.CreateTopicsRequestTopicConfig) bool {
-	return c.Name == view.ConfigOf || c.Name == view.ConfigFactor || c.Name == view.ConfigUpdate
+	return slices.Contains([]string{view.ConfigOf, view.ConfigFactor, view.ConfigFailOnDataLoss, view.ConfigUpdate}, c.Name)
 }
 
 func declaresView(t *kmsg.CreateTopicsRequestTopic) bool {
@@ -97,26 +98,22 @@ func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kms
 func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
-	v, replicas, refused, err := u.newView(clientID, t, req.TimeoutMillis)
+	change, refused, err := u.planView(clientID, t, req.TimeoutMillis)
 	if err != nil {
 		return out, err
 	}
 	if refused == nil && !req.ValidateOnly {
-		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error {
-			if updatesView(t) {
-				return u.updateView(ctx, v)
-			}
-			return u.srv.cfg.Views.Create(ctx, *v)
-		})
+		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return change.apply(ctx, u.srv.cfg.Views, u.srv.dir.known) })
 	}
 	if refused != nil {
 		out.ErrorCode, out.ErrorMessage = refused.code, &refused.text
 		return out, nil
 	}
+	v := &change.View
 	if made := u.srv.dir.known.Views().Named(v.Name); made != nil {
 		out.TopicID = made.ID
 	}
-	out.NumPartitions, out.ReplicationFactor = v.Size(), replicas
+	out.NumPartitions, out.ReplicationFactor = v.Size(), change.replicas
 	for _, c := range viewConfigs(v) {
 		shown := kmsg.NewCreateTopicsResponseTopicConfig()
 		shown.Name, shown.Value, shown.ReadOnly, shown.Source = c.Name, c.Value, c.ReadOnly, int8(c.Source)
@@ -125,60 +122,59 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 	return out, nil
 }
 
-// newView returns the view that a topic of a CreateTopics request declares, and the replicas that its partitions have, after Kafka has
-// said that the client may create a topic of this name and read the one behind it.
-func (u *upstream) newView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*view.View, int16, *refusal, error) {
+// planView returns the change that a topic of a CreateTopics request declares, after Kafka has said that the client may create a topic
+// of this name and read the one behind it.
+func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*viewChange, *refusal, error) {
 	views := u.srv.dir.known.Views()
-	known, update := views.Named(t.Topic), updatesView(t)
-	if known != nil && !update {
-		return nil, 0, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", known.Topic), nil
-	}
-	v, refused := declaredView(t, known)
+	c, refused := declaredView(t, views.Named(t.Topic))
 	if refused != nil {
-		return nil, 0, refused, nil
+		return nil, refused, nil
 	}
-	if refused, err := u.askName(clientID, t); refused != nil || err != nil {
-		return nil, 0, refused, err
+	// Kafka checks the right before it looks for the name, so a stray topic does not hinder an update.
+	if refused, err := u.askName(clientID, t); err != nil || refused != nil && (c.known == nil || refused.code != kerr.TopicAlreadyExists.Code) {
+		return nil, refused, err
 	}
-	if views.Named(v.Topic) != nil {
-		return nil, 0, refusef(kerr.InvalidConfig, "%s: %s is a view itself", view.ConfigOf, v.Topic), nil
+	if views.Named(c.Topic) != nil {
+		return nil, refusef(kerr.InvalidConfig, "%s: %s is a view itself", view.ConfigOf, c.Topic), nil
 	}
-	topic, refused, err := u.topicBehind(clientID, v.Topic, timeoutMillis)
+	topic, refused, err := u.topicBehind(clientID, c.Topic, timeoutMillis)
 	switch {
 	case refused != nil || err != nil:
-		return nil, 0, refused, err
+		return nil, refused, err
 	case topic.ErrorCode == codeUnknownTopic || len(topic.Partitions) == 0:
-		return nil, 0, refusef(kerr.InvalidConfig, "%s: there is no topic %s", view.ConfigOf, v.Topic), nil
+		return nil, refusef(kerr.InvalidConfig, "%s: there is no topic %s", view.ConfigOf, c.Topic), nil
 	case topic.IsInternal:
-		return nil, 0, refusef(kerr.InvalidConfig, "%s: the topic %s is Kafka's own", view.ConfigOf, v.Topic), nil
+		return nil, refusef(kerr.InvalidConfig, "%s: the topic %s is Kafka's own", view.ConfigOf, c.Topic), nil
 	}
-	v.ID, v.TopicID, v.Partitions = [16]byte{1}, topic.TopicID, int32(len(topic.Partitions)) // the registry gives the view another id
-	if update {
-		views = views.Without(v.Name)
+	c.replicas = int16(len(topic.Partitions[0].Replicas))
+	if c.known == nil {
+		c.TopicID, c.Partitions = topic.TopicID, int32(len(topic.Partitions))
+	} else if refused := c.follow(topic.TopicID, int32(len(topic.Partitions))); refused != nil {
+		return nil, refused, nil
+	} else {
+		views = views.Without(c.Name)
 	}
-	if err := views.Admits(v); err != nil {
-		return nil, 0, changeRefusal(err), nil
+	checked := c.View
+	checked.ID = [16]byte{1} // the registry gives the real one
+	if err := views.Admits(&checked); err != nil {
+		return nil, changeRefusal(err), nil
 	}
-	if t.NumPartitions != -1 && t.NumPartitions != v.Size() {
-		return nil, 0, refusef(kerr.InvalidPartitions, "%s has %d partitions, so a view of it with factor %d has %d, not %d",
-			v.Topic, v.Partitions, v.Factor, v.Size(), t.NumPartitions), nil
+	if t.NumPartitions != -1 && t.NumPartitions != c.Size() {
+		return nil, refusef(kerr.InvalidPartitions, "%s has %d partitions, so a view of it with factor %d has %d, not %d",
+			c.Topic, c.RealPartitions(), c.Factor, c.Size(), t.NumPartitions), nil
 	}
-	return v, int16(len(topic.Partitions[0].Replicas)), nil, nil
+	return c, nil, nil
 }
 
 // declaredView reads the settings of a declaration; known is the view that has the name.
-func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*view.View, *refusal) {
-	v := &view.View{Name: t.Topic}
+func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewChange, *refusal) {
 	if updatesView(t) {
-		switch {
-		case len(t.Configs) > 1:
-			return nil, refusef(kerr.InvalidConfig, "%s stands alone: a view keeps its topic and its factor", view.ConfigUpdate)
-		case known == nil:
-			return nil, refusef(kerr.UnknownTopicOrPartition, "there is no view %s", t.Topic)
-		}
-		v.Topic, v.Factor = known.Topic, known.Factor
-		return v, nil
+		return declaredUpdate(t, known)
 	}
+	if known != nil {
+		return nil, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", known.Topic)
+	}
+	v := &viewChange{View: view.View{Name: t.Topic}}
 	for _, c := range t.Configs {
 		value := ""
 		if c.Value != nil {
@@ -196,6 +192,11 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*view.Vie
 				return nil, refusef(kerr.InvalidConfig, "%s: %q is no number that a view could have", c.Name, value)
 			}
 			v.Factor = int32(n)
+		case view.ConfigFailOnDataLoss:
+			var refused *refusal
+			if v.FailOnDataLoss, refused = boolSetting(c); refused != nil {
+				return nil, refused
+			}
 		default:
 			return nil, refusef(kerr.InvalidConfig, "a view has no setting %s: it shows the records of its topic", c.Name)
 		}
@@ -207,6 +208,14 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*view.Vie
 		return nil, refusef(kerr.InvalidReplicaAssignment, "a view has no replicas of its own")
 	}
 	return v, nil
+}
+
+// boolSetting reads a setting as Kafka reads one of the type boolean.
+func boolSetting(c kmsg.CreateTopicsRequestTopicConfig) (bool, *refusal) {
+	if c.Value == nil || !strings.EqualFold(*c.Value, "true") && !strings.EqualFold(*c.Value, "false") {
+		return false, refusef(kerr.InvalidConfig, "%s must be true or false", c.Name)
+	}
+	return strings.EqualFold(*c.Value, "true"), nil
 }
 
 // askName asks Kafka whether the client could create a topic of the view's name, without creating it.

@@ -63,7 +63,9 @@ func (o *ownViews) Update(_ context.Context, v view.View, starts []int64) error 
 		return o.err
 	}
 	o.starts = starts
-	v.ID = [16]byte{0xff}
+	if v.ID == ([16]byte{}) {
+		v.ID = [16]byte{0xff}
+	}
 	o.dir.SetViews(o.dir.Views().With(v))
 	return nil
 }
@@ -213,6 +215,8 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 	admin := kadm.NewClient(s.client())
 	only := declaration("orders", "2")
 	delete(only, view.ConfigFactor)
+	vague := declaration("orders", "2")
+	vague[view.ConfigFailOnDataLoss] = new("maybe")
 	more := declaration("orders", "2")
 	more["retention.ms"] = new("1")
 	for name, tt := range map[string]struct {
@@ -226,6 +230,7 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 		"factor 1":         {"v", -1, declaration("orders", "1"), kerr.InvalidConfig, "the factor 1 is below 2"},
 		"factor 100000":    {"v", -1, declaration("orders", "100000"), kerr.InvalidConfig, "3 partitions times 100000 are 300000, and a view has at most 10000"},
 		"no number":        {"v", -1, declaration("orders", "many"), kerr.InvalidConfig, `view.factor: "many" is no number`},
+		"no boolean":       {"v", -1, vague, kerr.InvalidConfig, "view.fail.on.data.loss must be true or false"},
 		"no factor":        {"v", -1, only, kerr.InvalidConfig, "a view needs both settings"},
 		"another setting":  {"v", -1, more, kerr.InvalidConfig, "a view has no setting retention.ms"},
 		"other partitions": {"v", 7, declaration("orders", "2"), kerr.InvalidPartitions, "has 6, not 7"},
@@ -296,7 +301,7 @@ func TestNothingIsHalfDoneWithoutKafka(t *testing.T) {
 	require.Same(t, before, s.dir.Views())
 }
 
-// TestAViewIsUpdated: it stops when its topic has grown, and its update tells where the logs begin.
+// TestAViewIsUpdated: it serves while its topic has grown, keeps its numbers in an update, and gets others only when that is asked for.
 func TestAViewIsUpdated(t *testing.T) {
 	s, own := newViewStand(t, kfake.SeedTopics(2, "orders"))
 	v := s.show("orders.x4", "orders", 2, 4)
@@ -306,7 +311,7 @@ func TestAViewIsUpdated(t *testing.T) {
 	_, err := admin.UpdatePartitions(t.Context(), 3, "orders")
 	require.NoError(t, err)
 	require.NoError(t, s.dir.AskTopics(t.Context(), []string{"orders"}, nil))
-	require.ErrorContains(t, s.dir.ViewState(v), "3 partitions by now and had 2: update the view")
+	require.NoError(t, s.dir.ViewState(v))
 	checked, err := admin.ValidateCreateTopics(t.Context(), -1, -1, update, "orders.x4")
 	require.NoError(t, err)
 	require.NoError(t, checked["orders.x4"].Err)
@@ -315,7 +320,16 @@ func TestAViewIsUpdated(t *testing.T) {
 	require.NoError(t, err, updated.ErrMessage)
 	require.Equal(t, int32(12), updated.NumPartitions)
 	require.Equal(t, []int64{0, 0, 0}, own.begins())
-	require.NoError(t, s.dir.ViewState(s.dir.Views().Named("orders.x4")))
+	require.Equal(t, "2x4,3x4", *updated.Configs[view.ConfigLayout].Value)
+	require.Equal(t, v.ID, [16]byte(updated.ID))
+	update[view.ConfigFailOnDataLoss] = new("TRUE")
+	updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
+	require.NoError(t, err, updated.ErrMessage)
+	require.Equal(t, v.ID, [16]byte(updated.ID))
+	update = map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new("true")}
+	updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
+	require.NoError(t, err, updated.ErrMessage)
+	require.Equal(t, &view.View{Name: v.Name, ID: [16]byte{0xff}, Topic: v.Topic, TopicID: v.TopicID, Partitions: 3, Factor: 4, FailOnDataLoss: true}, s.dir.Views().Named(v.Name))
 
 	own.fail(fmt.Errorf("%w: stop the members of group g first", view.ErrRead))
 	updated, err = admin.CreateTopic(t.Context(), -1, -1, update, "orders.x4")
@@ -330,7 +344,7 @@ func TestAViewIsUpdated(t *testing.T) {
 	require.Contains(t, updated.ErrMessage, "a view keeps its topic and its factor")
 }
 
-// TestATopicOfAViewsName: one that appears later stops the view. Through the gateway the name is the view's, and the topic's again once the view
+// TestATopicOfAViewsName: one that appears later, and is empty, does not stop the view. Through the gateway the name is the view's, and the topic's again once the view
 // has gone.
 func TestATopicOfAViewsName(t *testing.T) {
 	s, _ := newViewStand(t, kfake.SeedTopics(1, "orders"))
@@ -341,12 +355,18 @@ func TestATopicOfAViewsName(t *testing.T) {
 	_, err = kadm.NewClient(direct).CreateTopic(t.Context(), 5, 1, nil, "orders.x2")
 	require.NoError(t, err)
 	s.dir.SetViews(s.dir.Views()) // has it look at the names
-	require.Eventually(t, func() bool { return s.dir.ViewState(v) != nil }, patience, time.Millisecond)
-	require.ErrorContains(t, s.dir.ViewState(v), "a topic of the view's name")
+	require.Eventually(t, func() bool { return s.dir.Known().HasStray(v) }, patience, time.Millisecond)
+	require.NoError(t, s.dir.ViewState(v))
+	all, err := kadm.NewClient(s.client()).ListTopicsWithInternal(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"orders"}, all.Names())
+	all, err = kadm.NewClient(s.client(kgo.ClientID("adminclient-1"))).ListTopicsWithInternal(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, v.ID, [16]byte(all["orders.x2"].ID))
 
 	admin := kadm.NewClient(s.client())
 	updated, err := admin.CreateTopic(t.Context(), -1, -1, map[string]*string{view.ConfigUpdate: new("true")}, "orders.x2")
-	require.ErrorIs(t, err, kerr.TopicAlreadyExists, updated.ErrMessage)
+	require.NoError(t, err, updated.ErrMessage)
 	deleted, err := admin.DeleteTopic(t.Context(), "orders.x2")
 	require.NoError(t, err, deleted.ErrMessage)
 	topics, err := admin.ListTopics(t.Context(), "orders.x2")

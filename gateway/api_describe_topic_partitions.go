@@ -101,12 +101,12 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 	shown := make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, v.Size())
 	for i := range shown {
 		p := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		if at := slices.IndexFunc(out.Partitions, func(p kmsg.DescribeTopicPartitionsResponseTopicPartition) bool {
-			return p.Partition == v.Real(int32(i))
-		}); at >= 0 {
+		partition := v.Real(int32(i))
+		at := slices.IndexFunc(out.Partitions, func(p kmsg.DescribeTopicPartitionsResponseTopicPartition) bool { return p.Partition == partition })
+		if at >= 0 {
 			p = out.Partitions[at]
 		}
-		if stopped {
+		if stopped || at < 0 { // a broker that lags does not know a new partition yet
 			p.LeaderID, p.ErrorCode = -1, codeLeaderNotAvailable
 		}
 		p.Partition = int32(i)

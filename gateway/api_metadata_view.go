@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,8 +21,8 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 	}
 	req := msg.(*kmsg.MetadataRequest)
 	views := u.srv.dir.known.Views()
-	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) && strings.HasPrefix(h.ClientID, toolClient) {
-		return u.listViews(h.ClientID, req, views)
+	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
+		return u.listTopics(h.ClientID, req, views)
 	}
 	shown := make([]*view.View, len(req.Topics))
 	named := false
@@ -52,22 +53,27 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 // toolClient begins the client id of Kafka's own tools. They look for a topic in the list of all before they describe, change or delete it.
 const toolClient = "adminclient-"
 
-// listViews answers a request for all topics with the views among them. They are marked as internal, so that programs which choose topics by
-// a pattern leave them out also if they use the client of the tools.
-func (u *upstream) listViews(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
+// listTopics answers a request for all topics. Stray topics are left out: a client would take their ids and sizes for those of the views.
+// For Kafka's tools the views are listed, marked as internal, so that programs which choose topics by a pattern leave them out also if they
+// use the client of the tools.
+func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
+	tool := strings.HasPrefix(clientID, toolClient)
+	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return u.srv.dir.known.HasStray(&v) }) {
+		return wire.Verdict{Pass: true}, nil
+	}
 	resp, err := u.metadata(clientID, req)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
+	resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && views.Named(*t.Topic) != nil })
 	var topics []kmsg.MetadataResponseTopic
 	for i := range views.Views {
-		v := &views.Views[i]
-		if answered(resp, &v.Topic, [16]byte{}) == nil || answered(resp, &v.Name, [16]byte{}) != nil {
-			continue // the client may not see the topic, or there is another one of the view's name
+		// Without its topic in the list, the client may not see the view.
+		if v := &views.Views[i]; tool && answered(resp, &v.Topic, [16]byte{}) != nil {
+			t := u.srv.dir.show(v, resp)
+			t.IsInternal = true
+			topics = append(topics, t)
 		}
-		t := u.srv.dir.show(v, resp)
-		t.IsInternal = true
-		topics = append(topics, t)
 	}
 	resp.Topics = append(resp.Topics, topics...)
 	return wire.Verdict{Resp: resp}, nil

@@ -158,7 +158,7 @@ func TestOffsetsOfAViewAreThoseOfItsTopic(t *testing.T) {
 // TestAViewStopsWhenItsTopicIsAnother: its partitions have no leader then, and clients wait.
 func TestAViewStopsWhenItsTopicIsAnother(t *testing.T) {
 	s := newStand(t, 1, localFunc(echo), nil, kfake.SeedTopics(1, "grows", "goes", "comes"))
-	views := []*view.View{s.show("a", "grows", 1, 2), s.show("bb", "goes", 1, 2), s.show("ccc", "comes", 1, 2)}
+	views := []*view.View{s.show("a", "grows", 1, view.MaxPartitions), s.show("bb", "goes", 1, 2), s.show("ccc", "comes", 1, 2)}
 	direct, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
 	require.NoError(t, err)
 	defer direct.Close()
@@ -170,20 +170,46 @@ func TestAViewStopsWhenItsTopicIsAnother(t *testing.T) {
 	require.NoError(t, err)
 	_, err = admin.CreateTopics(ctx, 1, 1, nil, "goes", "ccc")
 	require.NoError(t, err)
+	require.NoError(t, direct.ProduceSync(ctx, &kgo.Record{Topic: "ccc"}).FirstErr())
 	require.NoError(t, s.dir.AskTopics(ctx, []string{"a", "bb"}, nil))
-	require.ErrorContains(t, s.dir.ViewState(views[0]), "2 partitions by now")
+	require.ErrorContains(t, s.dir.ViewState(views[0]), "no room")
 	require.ErrorContains(t, s.dir.ViewState(views[1]), "created anew")
 	s.dir.SetViews(s.dir.Views()) // has it look at the names, too
 	require.Eventually(t, func() bool { return s.dir.ViewState(views[2]) != nil }, patience, time.Millisecond)
 	require.ErrorContains(t, s.dir.ViewState(views[2]), "a topic of the view's name has appeared")
 	c := dialRaw(t, s.port(0))
 	resp := c.ask(1, newMetadata("a", "bb", "ccc")).(*kmsg.MetadataResponse)
-	for _, topic := range resp.Topics {
+	for i, topic := range resp.Topics {
 		require.Zero(t, topic.ErrorCode, *topic.Topic)
-		require.Len(t, topic.Partitions, 2)
+		require.Len(t, topic.Partitions, int(views[i].Size()))
 		for _, p := range topic.Partitions {
 			require.Equal(t, int16(5), p.ErrorCode)
 			require.Equal(t, int32(-1), p.Leader)
 		}
 	}
+	_, err = admin.DeleteTopics(ctx, "ccc")
+	require.NoError(t, err)
+	s.dir.SetViews(s.dir.Views())
+	require.Eventually(t, func() bool { return s.dir.ViewState(views[2]) == nil }, patience, time.Millisecond)
+}
+
+// TestAViewServesWhileItsSizeIsNotItsTopics: one has yet to grow, as when an older daemon holds the record back; the other has grown, and
+// the broker lags.
+func TestAViewServesWhileItsSizeIsNotItsTopics(t *testing.T) {
+	s := newStand(t, 1, localFunc(echo), nil, kfake.SeedTopics(2, "orders"))
+	s.show("behind", "orders", 1, 2)
+	ahead, err := s.show("ahead", "orders", 2, 2).Grow(3)
+	require.NoError(t, err)
+	s.dir.SetViews(s.dir.Views().With(ahead))
+	var leaders [][]int32
+	for _, topic := range dialRaw(t, s.port(0)).ask(1, newMetadata("behind", "ahead")).(*kmsg.MetadataResponse).Topics {
+		var of []int32
+		for _, p := range topic.Partitions {
+			of = append(of, p.Leader)
+		}
+		leaders = append(leaders, of)
+	}
+	require.Equal(t, [][]int32{{0, 0}, {0, 0, 0, 0, -1, -1}}, leaders)
+	require.NoError(t, s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	require.Len(t, s.consume(1, kgo.ConsumeTopics("behind")), 1)
 }

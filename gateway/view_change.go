@@ -17,7 +17,8 @@ import (
 type Views interface {
 	// Create makes a view and gives it an id.
 	Create(ctx context.Context, v view.View) error
-	// Update binds a view to its topic again, and gives it another id. starts are where the logs of the topic's partitions begin.
+	// Update makes a view what v says. If v has the view's id, the view keeps its numbers, and grows to as many real partitions as starts
+	// has log starts. If v has no id, the view gets a new one: it is renumbered or, with starts nil, bound to a topic that was created anew.
 	Update(ctx context.Context, v view.View, starts []int64) error
 	Delete(ctx context.Context, name string) error
 }
@@ -53,6 +54,8 @@ func changeRefusal(err error) *refusal {
 		code = kerr.UnknownTopicOrPartition
 	case errors.Is(err, view.ErrInvalid):
 		code = kerr.InvalidConfig
+	case errors.Is(err, view.ErrFull):
+		code = kerr.InvalidPartitions
 	case errors.Is(err, view.ErrRead):
 		code = kerr.GroupSubscribedToTopic
 	case errors.Is(err, view.ErrBehind):

@@ -5,32 +5,93 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
-// updatesView tells whether a topic of a CreateTopics request is a view that is to be bound to its topic again.
+// updatesView tells whether a topic of a CreateTopics request is a view that is to be changed.
 func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
 	return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool { return c.Name == view.ConfigUpdate })
 }
 
-// updateView binds a view to its topic as that is now. Groups that lack an offset go on where the logs begin, so their starts are asked for.
-func (u *upstream) updateView(ctx context.Context, v *view.View) error {
-	if err := u.srv.dir.known.AskTopics(ctx, []string{v.Topic}, nil); err != nil {
+// viewChange is what a topic of a CreateTopics request comes to.
+type viewChange struct {
+	view.View            // as it is to be; without an id if it gets a new one
+	known     *view.View // the view that is updated; nil: one is created
+	renumber  bool
+	replicas  int16
+}
+
+// declaredUpdate reads the settings of an update; known is the view that has the name.
+func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewChange, *refusal) {
+	if known == nil {
+		return nil, refusef(kerr.UnknownTopicOrPartition, "there is no view %s", t.Topic)
+	}
+	c := &viewChange{View: *known, known: known}
+	for _, setting := range t.Configs {
+		var refused *refusal
+		switch setting.Name {
+		case view.ConfigUpdate:
+		case view.ConfigRenumber:
+			c.renumber, refused = boolSetting(setting)
+		case view.ConfigFailOnDataLoss:
+			c.FailOnDataLoss, refused = boolSetting(setting)
+		default:
+			refused = refusef(kerr.InvalidConfig, "%s takes only %s and %s: a view keeps its topic and its factor",
+				view.ConfigUpdate, view.ConfigRenumber, view.ConfigFailOnDataLoss)
+		}
+		if refused != nil {
+			return nil, refused
+		}
+	}
+	return c, nil
+}
+
+// follow fits an updated view to its topic as that is now. The view keeps its id and its numbers, unless the topic is another one or it is
+// to be renumbered.
+func (c *viewChange) follow(topicID [16]byte, partitions int32) *refusal {
+	same := !kafka.Recreated(c.known, topicID, partitions)
+	if same {
+		partitions = max(partitions, c.known.RealPartitions()) // the broker may lag
+	}
+	if same && (!c.renumber || partitions == c.known.Partitions) {
+		grown, err := c.Grow(partitions)
+		c.View = grown
+		return changeRefusal(err)
+	}
+	c.renumber = same
+	c.ID, c.TopicID, c.Partitions, c.Growths = [16]byte{}, topicID, partitions, nil
+	return nil
+}
+
+// apply makes the change.
+func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory) error {
+	if c.known == nil {
+		return views.Create(ctx, c.View)
+	}
+	if err := d.AskTopics(ctx, []string{c.Topic}, nil); err != nil {
 		return err
 	}
-	asks := make([]kafka.OffsetAsk, v.Partitions)
-	for i := range asks {
-		asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+	if c.ID == c.known.ID {
+		return views.Update(ctx, c.View, d.NewLogStarts(ctx, c.known, c.RealPartitions()))
 	}
-	starts := make([]int64, v.Partitions)
-	for i, a := range u.srv.dir.known.ListOffsets(ctx, asks) {
+	if !c.renumber {
+		return views.Update(ctx, c.View, nil)
+	}
+	// Groups that lack an offset go on where the logs begin.
+	asks := make([]kafka.OffsetAsk, c.Partitions)
+	for i := range asks {
+		asks[i] = kafka.OffsetAsk{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+	}
+	starts := make([]int64, c.Partitions)
+	for i, a := range d.ListOffsets(ctx, asks) {
 		if a.Err != nil {
-			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, v.Topic, a.Err)
+			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, c.Topic, a.Err)
 		}
 		starts[i] = a.Offset
 	}
-	return u.srv.cfg.Views.Update(ctx, *v, starts)
+	return views.Update(ctx, c.View, starts)
 }

@@ -61,6 +61,7 @@ are not listed below are taken too, and play no part.`,
 			list := findingsOf(daemon.Check(ctx, cfg, client, log), true)
 			wanted := slices.ContainsFunc([]string{"transaction-version", "check-transactional-id", "check-group"}, cmd.Flags().Changed)
 			list = append(list, findingsOf(daemon.CheckTransactions(ctx, cfg, transactionalID, group, log), wanted)...)
+			list = append(list, findingsOf(daemon.CheckViews(ctx, cfg), false)...)
 			return a.printFindings(output, list)
 		}),
 	}

@@ -352,6 +352,8 @@ func recordText(rec image.Record) string {
 		return fmt.Sprintf("TopicDrop topic=%q id=%x", r.Name, r.ID)
 	case *image.OffsetRest:
 		return fmt.Sprintf("OffsetRest group=%q topics=%d", r.Group, len(r.Topics))
+	case *image.ViewGrowth:
+		return fmt.Sprintf("ViewGrowth view=%q id=%x first=%d partitions=%d", r.Name, r.ID, r.First, r.Size)
 	case *image.ViewUpdate:
 		return fmt.Sprintf("ViewUpdate view=%q from=%x id=%x partitions=%d", r.Name, r.From, r.ID, r.Size)
 	case *image.GroupImage:

@@ -64,12 +64,15 @@ type inspectView struct {
 	TopicID    string `json:"topic_id"`
 	Partitions int32  `json:"partitions"` // of the topic
 	Factor     int32  `json:"factor"`
+
+	Layout         string `json:"layout"`
+	FailOnDataLoss bool   `json:"fail_on_data_loss"`
 }
 
 func inspectedViews(im *view.Image) []inspectView {
 	var out []inspectView
 	for _, v := range im.Views {
-		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.Partitions, v.Factor})
+		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.RealPartitions(), v.Factor, v.Layout(), v.FailOnDataLoss})
 	}
 	return out
 }
@@ -79,14 +82,20 @@ func viewsText(im *view.Image) string {
 	list := make([]string, len(im.Views))
 	for i, v := range im.Views {
 		list[i] = fmt.Sprintf("%q=%q*%d", v.Name, v.Topic, v.Factor)
+		if v.Growths != nil {
+			list[i] += "[" + v.Layout() + "]"
+		}
+		if v.FailOnDataLoss {
+			list[i] += "+fail-on-data-loss"
+		}
 	}
 	return fmt.Sprintf("Views sequence=%d views=%s", im.Sequence, strings.Join(list, ","))
 }
 
 func (a *app) printInspectedViews(list []inspectView) error {
-	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR"}}
+	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR", "LAYOUT", "FAIL-ON-DATA-LOSS"}}
 	for _, v := range list {
-		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor)
+		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor, v.Layout, v.FailOnDataLoss)
 	}
 	return a.printTable(&t)
 }

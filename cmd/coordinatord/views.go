@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
@@ -60,6 +61,7 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 	var c clientFlags
 	var of string
 	var factor int32
+	var failOnDataLoss bool
 	cmd := &cobra.Command{
 		Use:   "create VIEW --of TOPIC --factor N",
 		Short: "Show a topic under another name with N times as many partitions",
@@ -73,7 +75,7 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			return a.createView(ctx, &c, args[0], of, factor)
+			return a.createView(ctx, &c, args[0], of, factor, failOnDataLoss)
 		}),
 	}
 	cmd.Flags().StringVar(&of, "of", "", "the topic that the view shows")
@@ -81,21 +83,29 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 	for _, name := range []string{"of", "factor"} {
 		_ = cmd.Flags().SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
+	registerFailOnDataLoss(cmd, &failOnDataLoss)
 	c.kafkaFlags(cmd)
 	return cmd
 }
 
-func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, factor int32) error {
-	admin, err := c.admin()
+func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, factor int32, failOnDataLoss bool) error {
+	client, err := c.client()
 	if err != nil {
 		return err
 	}
-	defer admin.Close()
+	defer client.Close()
+	admin := kadm.NewClient(client)
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
-	times := strconv.Itoa(int(factor))
-	made, err := admin.CreateTopic(ctx, -1, -1, map[string]*string{view.ConfigOf: &of, view.ConfigFactor: &times}, name)
+	settings := map[string]*string{view.ConfigOf: &of, view.ConfigFactor: new(strconv.Itoa(int(factor)))}
+	if failOnDataLoss {
+		settings[view.ConfigFailOnDataLoss] = new("true")
+	}
+	made, err := admin.CreateTopic(ctx, -1, -1, settings, name)
 	if err != nil {
 		return fmt.Errorf("the view %s is not created: %w", printable(name), c.topicError(made.ErrMessage, err))
+	}
+	if kafka.AutoCreatesTopics(ctx, client) {
+		_, _ = fmt.Fprintln(a.stderr, "Warning:", kafka.AutoCreateWarning)
 	}
 	if c.output == formatJSON {
 		return a.printJSON(changedView{name, of, factor, made.NumPartitions})
@@ -135,7 +145,7 @@ func (a *app) viewsListCommand() *cobra.Command {
 			}
 			t := table{heading: []string{"VIEW", "TOPIC", "FACTOR", "PARTITIONS", "SERVES"}}
 			for _, v := range list.Views {
-				t.add(v.View, v.Topic, v.Factor, v.Partitions, cmp.Or(v.Problem, "yes"))
+				t.add(v.View, v.Topic, v.Factor, v.Partitions, cmp.Or(v.Problem, prefixed("yes, but ", strings.Join(v.Warnings, "; ")), "yes"))
 			}
 			return a.printTable(&t)
 		}),
@@ -169,8 +179,7 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 				return a.printJSON(views)
 			}
 			for _, v := range views {
-				if _, err := fmt.Fprintf(a.stdout, "view %s (%s): the topic %s with %s instead of %d, %s\n", printable(v.View), v.ID, printable(v.Topic),
-					counted(int(v.Partitions), "partition"), v.Partitions/v.Factor, cmp.Or(prefixed("stopped: ", v.Problem), "serves")); err != nil {
+				if _, err := fmt.Fprint(a.stdout, describeView(&v)); err != nil {
 					return err
 				}
 			}
@@ -179,6 +188,23 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 	}
 	c.httpFlags(cmd)
 	return cmd
+}
+
+// describeView returns a line for a view, and an indented one for each thing that is special about it.
+func describeView(v *httpapi.View) string {
+	lines := []string{fmt.Sprintf("view %s (%s): the topic %s with %s instead of %d, %s", printable(v.View), v.ID, printable(v.Topic),
+		counted(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 does not tell the first
+		cmp.Or(prefixed("stopped: ", v.Problem), "serves"))}
+	if v.Grown {
+		lines = append(lines, fmt.Sprintf("grown with its topic (layout %s): %s", printable(v.Layout), view.GrowthCost))
+	}
+	if v.FailOnDataLoss {
+		lines = append(lines, "fails on data loss: a reader below the log start gets OFFSET_OUT_OF_RANGE unless it is known to have missed nothing")
+	}
+	for _, warning := range v.Warnings {
+		lines = append(lines, prefixed("warning: ", warning))
+	}
+	return strings.Join(lines, "\n  ") + "\n"
 }
 
 // prefixed puts a prefix before a text, if there is one.
@@ -201,6 +227,9 @@ func (a *app) viewsDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete VIEW...",
 		Short: "Delete views; their topics stay",
+		Long: `Deletes views, also while they are read. Do not give the name to another view afterwards: with another
+factor, or after the topic has grown, its numbers have another meaning.
+` + ownOffsetsRisk + `.`,
 		Args:  someViews,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
@@ -236,6 +265,9 @@ func (a *app) deleteViews(ctx context.Context, c *clientFlags, names []string) e
 			t.add(d.View, d.Deleted, d.Error)
 		}
 		err = a.printTable(&t)
+	}
+	if slices.ContainsFunc(results, func(d viewDeletion) bool { return d.Deleted }) {
+		_, _ = fmt.Fprintf(a.stderr, "Warning: a new view under a deleted one's name may number its partitions differently. %s.\n", ownOffsetsRisk)
 	}
 	if err == nil && failed {
 		err = errReported

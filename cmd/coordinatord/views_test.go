@@ -19,15 +19,9 @@ import (
 func TestViewsCommands(t *testing.T) {
 	t.Parallel()
 	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:3,other:1"}, freePorts(t, 1).args()...)...)
-	views := func(args ...string) result {
-		to := []string{"--bootstrap", d.bootstrap}
-		if args[0] == "list" || args[0] == "describe" {
-			to = []string{"--http", d.http}
-		}
-		return runCommand(t, nil, append(append([]string{"views"}, args...), to...)...)
-	}
+	views := d.views
 	require.Equal(t, result{stdout: "orders.x8 shows orders with 24 partitions.\n"}, views("create", "orders.x8", "--of", "orders", "--factor", "8"))
-	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--output", "json")
+	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--fail-on-data-loss", "--output", "json")
 	require.JSONEq(t, `{"view":"orders.x2","topic":"orders","factor":2,"partitions":6}`, r.stdout, r.stderr)
 
 	produce(t, d.bootstrap, "orders", 0, 10)
@@ -40,12 +34,23 @@ func TestViewsCommands(t *testing.T) {
 	var described []httpapi.View
 	require.NoError(t, json.Unmarshal([]byte(views("describe", "orders.x2", "--output", "json").stdout), &described))
 	require.Equal(t, int32(6), described[0].Partitions)
+	require.True(t, described[0].FailOnDataLoss)
+	for _, step := range []struct {
+		flags []string
+		fails bool
+	}{{nil, true}, {[]string{"--fail-on-data-loss=false"}, false}, {[]string{"--fail-on-data-loss"}, true}} {
+		require.Equal(t, exitOK, views(append([]string{"update", "orders.x2"}, step.flags...)...).code)
+		r = views("describe", "orders.x2")
+		require.Contains(t, r.stdout, described[0].ID)
+		require.Equal(t, step.fails, strings.Contains(r.stdout, "fails on data loss"), step.flags)
+	}
 
 	r = views("delete", "orders", "ghost", "orders.x8")
 	require.Equal(t, exitFailed, r.code)
 	require.Regexp(t, `(?m)^orders +false +it is a topic and no view$`, r.stdout)
 	require.Regexp(t, `(?m)^ghost +false +there is none of this name$`, r.stdout)
 	require.Regexp(t, `(?m)^orders.x8 +true`, r.stdout)
+	require.Contains(t, r.stderr, ownOffsetsRisk)
 	require.NotContains(t, views("list").stdout, "orders.x8")
 	topics, err := adminClient(t, d.bootstrap).ListTopics(testContext(t))
 	require.NoError(t, err)
@@ -66,9 +71,12 @@ func TestViewsCommands(t *testing.T) {
 		require.Equal(t, tc.code, r.code, tc.args)
 		require.Contains(t, r.stderr, tc.says)
 	}
+	d.kill()
+	r = runCommand(t, nil, "inspect", "--data-dir", flagOf(d.cmd.Args, "--data-dir"))
+	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +true$`, r.stdout, r.stderr)
 }
 
-// TestViewsUpdate: a view whose topic has grown stops, and goes on after its update without a loss; of a topic that was created anew groups
+// TestViewsUpdate: a view whose topic has grown is renumbered without a loss; of a topic that was created anew groups
 // begin anew.
 func TestViewsUpdate(t *testing.T) {
 	t.Parallel()
@@ -106,17 +114,17 @@ func TestViewsUpdate(t *testing.T) {
 	_, err = admin.UpdatePartitions(testContext(t), 5, "orders")
 	require.NoError(t, err)
 	produce(t, d.bootstrap, "orders", 200, 400)
-	member := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"))
+	member := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"), kgo.DisableAutoCommit())
 	require.Eventually(t, func() bool {
 		_, body := d.get("/v1/groups/g")
 		return strings.Contains(body, `"state":"Stable"`)
 	}, patience, 10*time.Millisecond)
-	r := views("update", "orders.x3")
+	r := views("update", "orders.x3", "--renumber")
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stderr, "the view is being read: stop the members of group g first")
 	member.Close()
 	d.awaitEmpty("g")
-	require.Equal(t, result{stdout: "orders.x3 has 15 partitions.\n"}, views("update", "orders.x3"))
+	require.Equal(t, result{stdout: "orders.x3 has 15 partitions.\n"}, views("update", "orders.x3", "--renumber"))
 	consume(400)
 
 	// What was decided is the same when the log is read again.

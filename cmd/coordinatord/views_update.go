@@ -3,11 +3,25 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
+
+// failOnDataLossFlag names the flag of views create and views update.
+const failOnDataLossFlag = "fail-on-data-loss"
+
+func registerFailOnDataLoss(cmd *cobra.Command, value *bool) {
+	cmd.Flags().BoolVar(value, failOnDataLossFlag, false,
+		"answer OFFSET_OUT_OF_RANGE below the log start also where it is not known whether the reader has missed records")
+	_ = cmd.Flags().SetAnnotation(failOnDataLossFlag, commandLineOnly, []string{"yes"})
+}
+
+// ownOffsetsRisk says what happens when the numbers of a view change their meaning under its name.
+const ownOffsetsRisk = "Readers that keep their own offsets, such as Flink and Spark, would skip records without an error"
 
 // updatedView is what update prints as JSON.
 type updatedView struct {
@@ -17,32 +31,51 @@ type updatedView struct {
 
 func (a *app) viewsUpdateCommand() *cobra.Command {
 	var c clientFlags
+	var renumber, failOnDataLoss bool
 	cmd := &cobra.Command{
 		Use:   "update VIEW",
-		Short: "Bind a view to its topic again, which has grown or was created anew",
-		Long: `A view stops when its topic gets more partitions, or is deleted and created anew. Stop the
-consumers of the view, update it, and start them again. After growth the groups go on where
-they have missed nothing, and some records come again; of a topic that was created anew
-they begin as groups without offsets do.`,
+		Short: "Change a view's settings, bind it to a topic that was created anew, or renumber it",
+		Long: `A view follows its topic's growth by itself, and needs no update for that. Its settings can be
+changed while it is read.
+
+A view stops when its topic is deleted and created anew. Stop its consumers, update it, and start
+them again: they begin as groups without offsets do.
+
+--renumber gives a view whose topic has grown the numbers of a new view, with even shares. Stop its
+consumers first. Groups go on where they have missed nothing, and some records come again. But the
+numbers change their meaning, and only the offsets of groups go along.
+` + ownOffsetsRisk + `:
+give those a new view of another name instead.`,
 		Args: oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			return a.updateView(ctx, &c, args[0])
+			// A daemon of v0.2.0 would renumber unasked. It refuses the second setting.
+			settings := map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new(strconv.FormatBool(renumber))}
+			if cmd.Flags().Changed(failOnDataLossFlag) {
+				settings[view.ConfigFailOnDataLoss] = new(strconv.FormatBool(failOnDataLoss))
+			}
+			return a.updateView(ctx, &c, args[0], settings)
 		}),
 	}
+	cmd.Flags().BoolVar(&renumber, "renumber", false, "number the partitions anew after growth; readers that keep their own offsets then skip records")
+	_ = cmd.Flags().SetAnnotation("renumber", commandLineOnly, []string{"yes"})
+	registerFailOnDataLoss(cmd, &failOnDataLoss)
 	c.kafkaFlags(cmd)
 	return cmd
 }
 
-func (a *app) updateView(ctx context.Context, c *clientFlags, name string) error {
+func (a *app) updateView(ctx context.Context, c *clientFlags, name string, settings map[string]*string) error {
 	admin, err := c.admin()
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
-	updated, err := admin.CreateTopic(ctx, -1, -1, map[string]*string{view.ConfigUpdate: new("true")}, name)
+	updated, err := admin.CreateTopic(ctx, -1, -1, settings, name)
+	if strings.HasPrefix(updated.ErrMessage, view.ConfigUpdate+" stands alone") {
+		updated.ErrMessage = "the daemon runs v0.2.0, which would renumber it: upgrade the daemon first"
+	}
 	if err != nil {
 		return fmt.Errorf("the view %s is not updated: %w", printable(name), c.topicError(updated.ErrMessage, err))
 	}

@@ -60,10 +60,9 @@ func (st *State) applyViewGrowth(r *ViewGrowth) {
 	}
 }
 
-// lastRead tells whether a group has offsets of a topic, also in an open transaction, or members that subscribe to it. An offset with the
-// commit time that it returns expires with the group's last one.
+// lastRead tells whether a group has offsets of a topic, also in an open transaction, or members that subscribe to it. The time is that of
+// the last of these commits, if any: a later one would keep the offsets of a stopped group from expiring, and make the mirror take it for active.
 func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool) {
-	commitTime = im.StateTime
 	if at, ok := im.TopicIndex(name, id); ok {
 		reads = true
 		im.Topics[at].Each(func(_ int32, o Offset) { commitTime = max(commitTime, o.CommitTime) })
@@ -79,7 +78,7 @@ func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool
 		return commitTime, reads
 	}
 	subscribed := im.Subscribed()
-	return commitTime, !subscribed.Unknown && subscribed.Has(name)
+	return im.StateTime, !subscribed.Unknown && subscribed.Has(name)
 }
 
 // applyViewUpdate has each group go on in the new partitions of a view where it can have missed nothing; what it has committed of a topic that

@@ -85,3 +85,42 @@ func TestNothingIsCarriedOverToAnotherTopic(t *testing.T) {
 	require.Empty(t, m.groups["g"].Topics)
 	require.NoError(t, m.Check())
 }
+
+// TestReadersBeginNewPartitionsAtTheirStart: whether a group reads a view shows in its offsets, its transactions or its members.
+func TestReadersBeginNewPartitionsAtTheirStart(t *testing.T) {
+	m, id := New(nil), TopicID{1}
+	commit := func(group string, id TopicID, partition int32) {
+		m.Apply(&OffsetCommit{Group: group, Guard: Guard{Simple: true}, CommitTime: 7, ExpireTime: -1, Topics: []OffsetTopic{
+			{Name: "v", ID: id, Partitions: []OffsetPartition{{Partition: partition, Offset: 99}}},
+		}})
+	}
+	join := func(group string, metadata ...byte) {
+		m.Apply(&GroupMeta{Group: group, Sequence: 1, Phase: PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "a", StateTime: 7,
+			Members: []MemberImage{{MemberID: "a", Protocols: []Protocol{{Name: "range", Metadata: metadata}}}}})
+	}
+	commit("stopped", id, 0)
+	commit("ahead", id, 3)
+	commit("of a deleted view", TopicID{9}, 0)
+	join("subscribed", 0, 0, 0, 0, 0, 1, 0, 1, 'v', 255, 255, 255, 255)
+	join("of another topic", 0, 0, 0, 0, 0, 1, 0, 1, 't', 255, 255, 255, 255)
+	join("unreadable", 1)
+	m.Apply(&GroupImage{Meta: GroupMeta{Group: "staged"}, Staged: []Staged{{Txn: Txn{ProducerID: 1}, Time: 7, Partitions: []StagedPartition{{Topic: "v", ID: id}}}}})
+	m.Apply(&ViewGrowth{Name: "v", ID: id, First: 2, Size: 6, Starts: []int64{0, 5}})
+	require.NoError(t, m.Check())
+	got := map[string]map[int32]int64{}
+	for _, im := range m.order {
+		if at, ok := im.TopicIndex("v", id); ok {
+			got[im.Name] = map[int32]int64{}
+			im.Topics[at].Each(func(partition int32, o Offset) {
+				got[im.Name][partition] = o.Offset
+				require.EqualValues(t, 7, o.CommitTime)
+			})
+		}
+	}
+	require.Equal(t, map[string]map[int32]int64{
+		"stopped":    {0: 99, 2: 0, 3: 5, 4: 0, 5: 5},
+		"ahead":      {2: 0, 3: 99, 4: 0, 5: 5},
+		"subscribed": {2: 0, 3: 5, 4: 0, 5: 5},
+		"staged":     {2: 0, 3: 5, 4: 0, 5: 5},
+	}, got)
+}

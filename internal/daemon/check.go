@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -90,4 +91,21 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 	}
 	wg.Wait()
 	return findings
+}
+
+// CheckViews finds fault with a Kafka that creates topics by itself. It leaves a wrong configuration and an absent Kafka to [Check].
+func CheckViews(ctx context.Context, cfg Config) []gateway.Finding {
+	security, err := cfg.Security.open(zap.NewNop(), raftstore.Used(cfg.DataDir))
+	if err != nil {
+		return nil
+	}
+	directory, err := kafka.NewDirectory(kafka.DirectoryConfig{Seeds: cfg.KafkaBrokers, Ports: kafka.Ports(cfg.ports()), Security: kafka.Security(security)}, zap.NewNop())
+	if err != nil {
+		return nil
+	}
+	defer directory.Close()
+	if !kafka.AutoCreatesTopics(ctx, directory.Client()) {
+		return nil
+	}
+	return []gateway.Finding{{Text: kafka.AutoCreateWarning}}
 }

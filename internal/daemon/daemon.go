@@ -182,6 +182,7 @@ func (p *process) start(ctx context.Context) error {
 	}
 	p.workers.Go(func() { p.rester().Run(p.ctx) })
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
+	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)
 	p.workers.Go(p.keepBrokers)
 	p.workers.Go(p.watchKafka)

@@ -49,7 +49,7 @@ func (p *process) viewOffsets(views []view.View) []rest.Committed {
 
 // viewEnds returns where the logs behind a view end.
 func (p *process) viewEnds(ctx context.Context, v *view.View) []int64 {
-	asks := make([]kafka.OffsetAsk, v.Partitions)
+	asks := make([]kafka.OffsetAsk, v.RealPartitions())
 	for i := range asks {
 		asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtLatest}
 	}

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,6 +37,7 @@ func (p *process) newViews() *views.Registry {
 	if p.cfg.clustered() {
 		cfg.Pass = func(ctx context.Context, c views.Change) error { return p.admin.ChangeViews(ctx, c) }
 		cfg.Behind = func() []string { return p.without(featureViews) }
+		cfg.BehindGrowth = func() []string { return p.without(featureViewGrowth) }
 		cfg.Has = func(ctx context.Context, m raftstore.Member) (uint64, error) {
 			report, err := p.clientOf(m.ID).Node(ctx)
 			return report.Views, err
@@ -72,10 +72,13 @@ func (p *process) Views() ([]httpapi.View, bool) {
 	for i := range im.Views {
 		v := &im.Views[i]
 		out[i] = httpapi.View{
-			View: v.Name, ID: base64.RawURLEncoding.EncodeToString(v.ID[:]), Topic: v.Topic, Factor: v.Factor, Partitions: v.Size(), Serves: true,
+			View: v.Name, ID: view.IDText(v.ID), Topic: v.Topic, Factor: v.Factor, Partitions: v.Size(), Serves: true,
+			TopicPartitions: v.RealPartitions(), Layout: v.Layout(), Grown: v.Growths != nil, FailOnDataLoss: v.FailOnDataLoss,
 		}
 		if err := directory.ViewState(v); err != nil {
 			out[i].Serves, out[i].Problem = false, err.Error()
+		} else {
+			out[i].Warnings = p.viewWarnings(directory, v)
 		}
 	}
 	return out, true

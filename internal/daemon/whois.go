@@ -30,6 +30,9 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	k := httpapi.Key{Group: q.Group, Topic: q.Topic, Partition: q.Partition, PartitionBy: "given", Frontier: -1, Shared: d.Shared != nil}
 	if q.Partition < 0 {
 		k.Partition, k.PartitionBy = kafka.JavaPartition(q.Key, partitions), "murmur2"
+		if v := p.directory.Views().Named(q.Topic); v != nil {
+			k.Partition = v.Place(kafka.JavaPartition(q.Key, v.RealPartitions()), q.Key, 0)
+		}
 		if partitions > 1 {
 			p.findPartition(ctx, &k, q.Key, &d)
 		}

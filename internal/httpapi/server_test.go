@@ -31,7 +31,7 @@ func (s *fakeSource) Cluster() Cluster  { return Cluster{NodeID: 1, LeaderID: 2,
 func (s *fakeSource) Kafka() Kafka      { return Kafka{ClusterID: "c", Error: "refused"} }
 func (s *fakeSource) Reasons() []string { return s.reasons }
 func (s *fakeSource) Views() ([]View, bool) {
-	return []View{{View: "orders.x8", ID: "i", Topic: "orders", Factor: 8, Partitions: 24, Serves: true}}, s.err == nil
+	return []View{{View: "orders.x8", ID: "i", Topic: "orders", Factor: 8, Partitions: 24, Serves: true, TopicPartitions: 3, Layout: "3x8"}}, s.err == nil
 }
 
 func (s *fakeSource) Groups(context.Context) ([]GroupSummary, error) {
@@ -82,7 +82,7 @@ func TestAnswers(t *testing.T) {
 		"cluster":        {target: "/v1/cluster", status: 200, want: `{"node_id":1,"leader_id":2,"term":7,"nodes":[]}`},
 		"kafka":          {target: "/v1/kafka", status: 200, want: `{"cluster_id":"c","reachable":false,"brokers":[],"error":"refused"}`},
 		"groups":         {target: "/v1/groups", status: 200, want: `{"groups":[{"group":"g","state":"Stable","type":"classic","protocol_type":"consumer"}]}`},
-		"views":          {target: "/v1/views", status: 200, want: `{"views":[{"view":"orders.x8","id":"i","topic":"orders","factor":8,"partitions":24,"serves":true}]}`},
+		"views":          {target: "/v1/views", status: 200, want: `{"views":[{"view":"orders.x8","id":"i","topic":"orders","factor":8,"partitions":24,"serves":true,"topic_partitions":3,"layout":"3x8","grown":false,"fail_on_data_loss":false}]}`},
 		"no views yet":   {src: fakeSource{err: errors.New("starting")}, target: "/v1/views", status: 503, want: `{"error":"the views are not known yet: the daemon is starting"}`},
 		"groups refused": {src: fakeSource{err: fmt.Errorf("%w: no leader", ErrUnavailable)}, target: "/v1/groups", status: 503, want: `{"error":"not available now: no leader"}`},
 		"groups broken":  {src: fakeSource{err: errors.New("broken")}, target: "/v1/groups", status: 500, want: `{"error":"broken"}`},

@@ -42,9 +42,15 @@ type View struct {
 	ID         string `json:"id"` // as Kafka writes the ids of topics
 	Topic      string `json:"topic"`
 	Factor     int32  `json:"factor"`
-	Partitions int32  `json:"partitions"` // of the view: Factor times those of the topic
+	Partitions int32  `json:"partitions"` // of the view
 	Serves     bool   `json:"serves"`
 	Problem    string `json:"problem,omitempty"` // why it does not serve, and what mends it
+
+	TopicPartitions int32    `json:"topic_partitions"` // that it shows
+	Layout          string   `json:"layout"`           // such as "3x8,5x8": the topic's partitions and the factor at first, and at each growth
+	Grown           bool     `json:"grown"`
+	FailOnDataLoss  bool     `json:"fail_on_data_loss"`
+	Warnings        []string `json:"warnings,omitempty"` // of a view that serves
 }
 
 // Groups is the answer of GET /v1/groups, by name.

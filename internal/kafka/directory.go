@@ -89,14 +89,15 @@ type Directory struct {
 
 	redirects *Redirects
 
-	versions versionCache
-	views    atomic.Pointer[view.Image]
-	newViews atomic.Bool // their topics have not been asked for
-	topics   topicCache
-	offsets  offsetAsker
-	lister   topicLister
-	configs  groupConfigs
-	asked    map[int32]string // brokers that said what they support, and where; only run uses it
+	versions  versionCache
+	views     atomic.Pointer[view.Image]
+	newViews  atomic.Bool // their topics have not been asked for
+	topics    topicCache
+	offsets   offsetAsker
+	lister    topicLister
+	configs   groupConfigs
+	viewWatch viewWatch
+	asked     map[int32]string // brokers that said what they support, and where; only run uses it
 
 	mu          sync.Mutex
 	news        chan struct{}        // closed and replaced whenever a refresh has ended
@@ -131,6 +132,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)
 	d.offsets.init(d)
+	d.viewWatch.init()
 	d.lister.poller, d.configs.poller = newPoller(), newPoller()
 	return d, nil
 }
@@ -149,6 +151,7 @@ func (d *Directory) Start(ctx context.Context) {
 		defer pollers.Wait()
 		pollers.Go(func() { d.lister.run(d.shutdown, d.listTopics) })
 		pollers.Go(func() { d.configs.run(d.shutdown, d.readGroupConfigs) })
+		pollers.Go(func() { d.viewWatch.run(d.shutdown, d.checkViews) })
 		d.run(d.shutdown)
 	}()
 }

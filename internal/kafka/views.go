@@ -2,12 +2,10 @@ package kafka
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
@@ -17,6 +15,7 @@ func (d *Directory) SetViews(im *view.Image) {
 	d.views.Store(im)
 	d.newViews.Store(true)
 	d.RefreshSoon()
+	d.viewWatch.request(false)
 }
 
 // Views returns all views; never nil.
@@ -31,31 +30,39 @@ var noViews view.Image
 
 // Why a view is stopped. Clients are told that its partitions have no leader, and wait.
 var (
-	errViewNameTaken = errors.New("a topic of the view's name has appeared in Kafka: delete one of them")
+	errViewNameTaken = errors.New("a topic of the view's name has appeared in Kafka and has records: send its producers to the view's topic, and delete it directly at Kafka")
 	errViewNoTopic   = errors.New("its topic does not exist any more")
 	errViewRecreated = errors.New("its topic was deleted and created anew: update the view")
 )
 
 // ViewState returns nil if a view can be read, as far as is known of its topic; otherwise the error says in words why it is
-// stopped and what to do.
+// stopped and what to do. A view whose topic has grown serves the partitions that it has.
 func (d *Directory) ViewState(v *view.View) error {
-	if _, ok := d.topics.named(v.Name); ok {
-		return errViewNameTaken
-	}
 	t, ok := d.topics.named(v.Topic)
-	switch {
-	case !ok:
+	if !ok {
 		return errViewNoTopic
-	case t.id != v.TopicID:
-		return errViewRecreated
-	case t.partitions != v.Partitions:
-		return errViewGrown(int(t.partitions), v)
 	}
-	return nil
+	return d.viewState(v, t.id, t.partitions)
 }
 
-func errViewGrown(partitions int, v *view.View) error {
-	return fmt.Errorf("its topic has %d partitions by now and had %d: update the view", partitions, v.Partitions)
+func (d *Directory) viewState(v *view.View, topicID [16]byte, partitions int32) error {
+	if stray, ok := d.topics.named(v.Name); ok && (*d.viewWatch.written.Load())[stray.id] {
+		return errViewNameTaken
+	}
+	if Recreated(v, topicID, partitions) {
+		return errViewRecreated
+	}
+	if partitions <= v.RealPartitions() {
+		return nil
+	}
+	_, err := v.Grow(partitions)
+	return err
+}
+
+// Recreated tells whether the topic that has the name of a view's topic is another one. Fewer partitions say so only where there are no
+// topic ids; otherwise they are the word of a broker that lags.
+func Recreated(v *view.View, topicID [16]byte, partitions int32) bool {
+	return topicID != v.TopicID || topicID == [16]byte{} && partitions < v.RealPartitions()
 }
 
 // realTopics replaces the names and ids of views in a question about topics by those of the topics that they show.
@@ -106,27 +113,18 @@ func (d *Directory) realOffsets(asks []OffsetAsk) []OffsetAsk {
 	return asks
 }
 
-// ViewStopped tells whether a view cannot be read, by what Kafka has just said of its topic.
+// ViewStopped tells whether a view cannot be read, by what Kafka has just said of its topic. News of the topic has the views checked.
 func (d *Directory) ViewStopped(v *view.View, topic *kmsg.MetadataResponseTopic, version int16) bool {
-	err := error(nil)
-	switch _, taken := d.topics.named(v.Name); {
-	case taken:
-		err = errViewNameTaken
-	case version >= 10 && topic.TopicID != v.TopicID:
-		err = errViewRecreated
-	case len(topic.Partitions) != int(v.Partitions):
-		err = errViewGrown(len(topic.Partitions), v)
-	case version < 10:
-		err = d.ViewState(v)
+	known, _ := d.topics.named(v.Topic)
+	partitions := int32(len(topic.Partitions))
+	if partitions > known.partitions || version >= 10 && topic.TopicID != known.id {
+		d.viewWatch.request(false)
 	}
-	if err != nil && d.logDue(stoppedView{v.ID}) {
-		d.log.Error("a view is stopped: its consumers wait", zap.String("view", v.Name), zap.String("topic", v.Topic), zap.Error(err))
+	if version < 10 {
+		return d.ViewState(v) != nil
 	}
-	return err != nil
+	return d.viewState(v, topic.TopicID, partitions) != nil
 }
-
-// stoppedView is what Directory.logDue remembers of a view.
-type stoppedView struct{ id [16]byte }
 
 // EpochError compares a client's leader epoch (-1: none) with the real partition's and returns Kafka's error code, or 0. If the
 // client is ahead, the code is NOT_LEADER_OR_FOLLOWER: the daemon often lags, and librdkafka would hand UNKNOWN_LEADER_EPOCH to

@@ -77,13 +77,15 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 		if v == nil {
 			continue
 		}
-		asks, starts := make([]kafka.OffsetAsk, v.Partitions), make([]int64, v.Partitions)
-		for i := range asks {
-			asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
-		}
-		if id, _, ok := d.LookupName(v.Topic); !ok || id != v.TopicID {
+		id, partitions, ok := d.LookupName(v.Topic)
+		if !ok || id != v.TopicID {
 			j.want.dropTopic(v.Name)
 			continue
+		}
+		partitions = max(partitions, v.RealPartitions()) // the view or the broker may be behind
+		asks, starts := make([]kafka.OffsetAsk, partitions), make([]int64, partitions)
+		for i := range asks {
+			asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
 		}
 		for i, start := range d.ListOffsets(ctx, asks) {
 			if start.Err != nil {

@@ -27,6 +27,8 @@ var sick = map[string]string{
 	"CoordinatordSpuriousElections": `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordKeyStuck":          `coordinatord_shared_low_watermark_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordRangeNotGivenBack": `coordinatord_shared_drain_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
+	"CoordinatordViewStopped":       `coordinatord_views_stopped{job="coordinatord",instance="a"} 1x400`,
+	"CoordinatordViewWarning":       `coordinatord_views_warned{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLogLinesDropped":   `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":   `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,
 	"CoordinatordFollowerBehind": `coordinatord_raft_last_index{job="coordinatord",instance="a",shard="0"} 0+1000x400

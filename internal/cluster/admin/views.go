@@ -15,6 +15,7 @@ var viewsCodes = map[string]error{
 	"exists":  view.ErrExists,
 	"unknown": view.ErrUnknown,
 	"invalid": view.ErrInvalid,
+	"full":    view.ErrFull,
 	"read":    view.ErrRead,
 	"behind":  view.ErrBehind,
 }

@@ -36,7 +36,8 @@ type key struct {
 }
 
 func keyOf(v *view.View, partition int32, committed bool) key {
-	return key{topicID: v.TopicID, partition: partition, partitions: v.Partitions, factor: v.Factor, committed: committed}
+	rule := v.RuleOf(partition)
+	return key{topicID: v.TopicID, partition: partition, partitions: rule.Partitions, factor: rule.Factor, committed: committed}
 }
 
 // Feed is one real partition as views of a factor divide it. All methods are safe for concurrent use.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -31,6 +32,8 @@ type Config struct {
 	Unread func(v *view.View, propose func() error) error
 	// Behind names the members of the cluster that have not said that they know views; nil when all have.
 	Behind func() []string
+	// BehindGrowth does the same for views that have grown or have settings.
+	BehindGrowth func() []string
 	// Has asks another daemon for the sequence of the newest image that it has.
 	Has func(ctx context.Context, m raftstore.Member) (uint64, error)
 	// Fatal ends the process; see raftstore.Config.
@@ -82,22 +85,28 @@ func (r *Registry) Delete(ctx context.Context, name string) error {
 	return r.pass(ctx, c)
 }
 
-// Update binds a view to its topic again, which has grown or was created anew, and gives it another id: v is the view as it is to be, starts
-// are where the logs of the topic's partitions begin.
-func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) error {
-	before := r.Image().Named(v.Name)
-	if before == nil {
-		return fmt.Errorf("%w: %s", view.ErrUnknown, v.Name)
+func (r *Registry) pass(ctx context.Context, c Change) error {
+	if r.cfg.Pass == nil {
+		return r.Decide(ctx, c)
 	}
-	v.ID = newID()
-	return r.pass(ctx, Change{Update: &v, Starts: starts, ID: before.ID})
+	// A leader of v0.2.0 would overlook what it does not know of the change, and report success.
+	if v := cmp.Or(c.Create, c.Update); c.Amend != nil || v != nil && v.FailOnDataLoss {
+		if err := r.mayExtend(r.Image()); err != nil {
+			return err
+		}
+	}
+	return r.cfg.Pass(ctx, c)
 }
 
-func (r *Registry) pass(ctx context.Context, c Change) error {
-	if r.cfg.Pass != nil {
-		return r.cfg.Pass(ctx, c)
+// mayExtend reports why no image that is [view.Image.Extended] may follow im.
+func (r *Registry) mayExtend(im *view.Image) error {
+	if r.cfg.BehindGrowth == nil || im.Extended() {
+		return nil
 	}
-	return r.Decide(ctx, c)
+	if behind := r.cfg.BehindGrowth(); behind != nil {
+		return growthBehindError(behind)
+	}
+	return nil
 }
 
 // newID returns a random id as Kafka gives them to topics: a UUID whose text does not begin with a dash, which tools would take for
@@ -112,13 +121,14 @@ func newID() (id [16]byte) {
 	}
 }
 
-// Change is what the leader is asked for: one of Create, Update and Delete.
+// Change is what the leader is asked for: one of Create, Amend, Update and Delete.
 type Change struct {
 	Create *view.View `json:"create,omitempty"`
-	Update *view.View `json:"update,omitempty"`
+	Amend  *Amendment `json:"amend,omitempty"`
+	Update *view.View `json:"update,omitempty"` // with its new id
 	Starts []int64    `json:"starts,omitempty"` // of an update
 	Delete string     `json:"delete,omitempty"` // a name
-	ID     [16]byte   `json:"id"`               // of the view that is to be updated or deleted; zero: whichever has the name
+	ID     [16]byte   `json:"id"`               // of the view that is to be changed or deleted; zero: delete whichever has the name
 }
 
 // Decide makes a change, on the node that leads. One that comes again, since its outcome was not known, succeeds again.
@@ -129,28 +139,52 @@ func (r *Registry) Decide(ctx context.Context, c Change) error {
 			return r.cfg.Unread(&view.View{Name: c.Update.Name, ID: c.ID}, propose)
 		}
 	}
+	var grown *view.View
 	err := r.image.ChangeWithin(ctx, func(im *view.Image) (*view.Image, error) {
-		switch {
-		case c.Create != nil:
-			return r.create(im, c.Create)
-		case c.Update != nil:
-			return update(im, &c)
+		grown = nil
+		next, err := r.next(im, &c)
+		if err != nil || next == im {
+			return next, err
 		}
-		switch v := im.Named(c.Delete); {
-		case v != nil && (c.ID == v.ID || c.ID == [16]byte{}):
-			return im.Without(c.Delete), nil
-		case c.ID != [16]byte{}:
-			return im, nil // it has gone, whoever has removed it
+		if next.Grown != nil {
+			grown = next.Named(next.Grown.Name)
 		}
-		return nil, fmt.Errorf("%w: %s", view.ErrUnknown, c.Delete)
+		if next.Extended() {
+			err = r.mayExtend(im)
+		}
+		return next, err
 	}, within)
 	if errors.Is(err, raftstore.ErrNotLeader) {
 		return view.ErrNoLeader
 	}
-	if err == nil {
-		r.spread(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	if grown != nil {
+		r.cfg.Logger.Warn("a view has grown with its topic: "+view.GrowthCost, zap.String("view", grown.Name), zap.String("topic", grown.Topic),
+			zap.Int32("partitions", grown.Size()), zap.String("layout", grown.Layout()))
+	}
+	r.spread(ctx)
+	return nil
+}
+
+// next returns the image after a change, or im if there is nothing to do.
+func (r *Registry) next(im *view.Image, c *Change) (*view.Image, error) {
+	switch {
+	case c.Create != nil:
+		return r.create(im, c.Create)
+	case c.Amend != nil:
+		return amend(im, c.ID, c.Amend)
+	case c.Update != nil:
+		return update(im, c)
+	}
+	switch v := im.Named(c.Delete); {
+	case v != nil && (c.ID == v.ID || c.ID == [16]byte{}):
+		return im.Without(c.Delete), nil
+	case c.ID != [16]byte{}:
+		return im, nil // it has gone, whoever has removed it
+	}
+	return nil, fmt.Errorf("%w: %s", view.ErrUnknown, c.Delete)
 }
 
 func (r *Registry) create(im *view.Image, v *view.View) (*view.Image, error) {
@@ -166,30 +200,4 @@ func (r *Registry) create(im *view.Image, v *view.View) (*view.Image, error) {
 		}
 	}
 	return im.With(*v), nil
-}
-
-// update binds a view to the present state of its topic. Groups keep their offsets if the topic has grown, but not if it was
-// deleted and created anew.
-func update(im *view.Image, c *Change) (*view.Image, error) {
-	v, before := c.Update, im.Named(c.Update.Name)
-	switch {
-	case before == nil:
-		return nil, fmt.Errorf("%w: %s", view.ErrUnknown, v.Name)
-	case before.ID == v.ID, before.TopicID == v.TopicID && before.Partitions == v.Partitions:
-		return im, nil // it has been made, or there is nothing to do
-	case before.ID != c.ID:
-		return nil, fmt.Errorf("%w: %s has been changed by somebody else meanwhile", view.ErrInvalid, v.Name)
-	}
-	if err := v.Validate(); err != nil {
-		return nil, fmt.Errorf("%w: %w", view.ErrInvalid, err)
-	}
-	next := im.With(*v)
-	next.Update = &view.Update{Name: v.Name, ID: before.ID, Partitions: before.Partitions}
-	if before.TopicID == v.TopicID && before.Partitions < v.Partitions {
-		if len(c.Starts) != int(v.Partitions) {
-			return nil, fmt.Errorf("%w: it is not known where the %d partitions of %s begin", view.ErrInvalid, v.Partitions, v.Topic)
-		}
-		next.Update.Starts = c.Starts
-	}
-	return next, nil
 }

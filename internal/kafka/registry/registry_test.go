@@ -18,14 +18,14 @@ import (
 
 // cluster is a log that three registries apply; entries reach node 1, which leads, at once, and the others when they are delivered.
 type cluster struct {
-	nodes   []*Registry
-	applied []raftstore.Handler
-	held    [][]raftstore.Batch // by node
-	index   uint64
-	silent  map[uint64]bool // nodes that do not answer
-	behind  []string
-	seen    []uint64 // published by node 1
-	reader  error    // of whoever reads the view that is updated
+	nodes                []*Registry
+	applied              []raftstore.Handler
+	held                 [][]raftstore.Batch // by node
+	index                uint64
+	silent               map[uint64]bool // nodes that do not answer
+	behind, behindGrowth []string
+	seen                 []uint64 // published by node 1
+	reader               error    // of whoever reads the view that is updated
 }
 
 func (c *cluster) Propose(ref raftstore.Ref, cmd []byte) error {
@@ -84,7 +84,8 @@ func newCluster() *cluster {
 				}
 				return propose()
 			},
-			Behind: func() []string { return c.behind },
+			Behind:       func() []string { return c.behind },
+			BehindGrowth: func() []string { return c.behindGrowth },
 			Has: func(_ context.Context, m raftstore.Member) (uint64, error) {
 				if c.silent[m.ID] {
 					return 0, errors.New("no answer")
@@ -265,4 +266,69 @@ func TestIDs(t *testing.T) {
 		seen[id] = true
 	}
 	require.Len(t, seen, 1000)
+}
+
+// A view that grows, or gets a setting, keeps its id and its readers.
+func TestGrowthAndSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster()
+		c.silent[2], c.silent[3] = true, true
+		c.reader = view.ErrRead
+		r := c.nodes[0]
+		require.NoError(t, r.Create(t.Context(), orders("v")))
+		first := r.Image().Named("v")
+		for range 3 { // each daemon asks
+			require.NoError(t, r.Grow(t.Context(), first, []int64{0, 0, 0, 5, 6}))
+		}
+		require.NoError(t, r.Grow(t.Context(), first, make([]int64, 4)), "a daemon whose broker lags")
+		require.Equal(t, uint64(2), r.Image().Sequence)
+		require.Equal(t, &view.Grown{Name: "v", Starts: []int64{5, 6}}, r.Image().Grown)
+		require.NoError(t, r.Grow(t.Context(), first, []int64{0, 0, 0, 5, 6, 7}), "a daemon that has missed a growth")
+		require.Equal(t, []int64{7}, r.Image().Grown.Starts)
+		require.ErrorIs(t, r.Grow(t.Context(), first, make([]int64, view.MaxPartitions)), view.ErrFull)
+
+		set := *first
+		set.FailOnDataLoss = true
+		require.NoError(t, r.Update(t.Context(), set, make([]int64, 3)))
+		now := r.Image().Named("v")
+		require.Nil(t, r.Image().Grown)
+		require.True(t, now.FailOnDataLoss)
+		require.Equal(t, first.ID, now.ID)
+		require.Equal(t, "3x8,5x8,6x8", now.Layout())
+
+		c.reader = nil
+		renumbered := orders("v")
+		renumbered.Partitions = 5
+		require.ErrorContains(t, r.Update(t.Context(), renumbered, make([]int64, 5)), "changed by somebody else", "it has grown since")
+		renumbered.Partitions = 6
+		require.NoError(t, r.Update(t.Context(), renumbered, make([]int64, 6)))
+		require.Equal(t, now.Growths, r.Image().Update.Growths)
+		require.ErrorContains(t, r.Grow(t.Context(), first, make([]int64, 7)), "changed by somebody else")
+	})
+}
+
+// A daemon of v0.2.0 would stop at the record as a follower, and overlook the change as the leader.
+func TestGrowthAndSettingsWaitForAllDaemons(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster()
+		c.silent[2], c.silent[3] = true, true
+		c.behindGrowth = []string{"node 2 (release 0.2.0)"}
+		r := c.nodes[0]
+		require.NoError(t, r.Create(t.Context(), orders("v")))
+		v := r.Image().Named("v")
+		require.NoError(t, r.Update(t.Context(), *v, make([]int64, 3)), "there is nothing to do")
+		set, other := *v, orders("w")
+		set.FailOnDataLoss, other.FailOnDataLoss = true, true
+		r.cfg.Pass = func(context.Context, Change) error { return nil }
+		for _, err := range []error{
+			r.Grow(t.Context(), v, make([]int64, 4)),
+			r.Update(t.Context(), set, nil),
+			r.Create(t.Context(), other),
+			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Starts: make([]int64, 4)}, ID: v.ID}),
+		} {
+			require.ErrorIs(t, err, view.ErrBehind)
+			require.ErrorContains(t, err, "node 2 (release 0.2.0) must be upgraded first")
+		}
+		require.Equal(t, uint64(1), r.Image().Sequence)
+	})
 }

@@ -60,3 +60,12 @@ func (r *Registry) await(ctx context.Context, m raftstore.Member, sequence uint6
 func behindError(behind []string) error {
 	return fmt.Errorf("%w: %s must first run a release that does", view.ErrBehind, strings.Join(behind, " and "))
 }
+
+// growthBehindError names daemons that know views, but no growth or settings.
+type growthBehindError []string
+
+func (e growthBehindError) Error() string {
+	return "a view can grow or have settings only once every daemon knows how: " + strings.Join(e, " and ") + " must be upgraded first"
+}
+
+func (growthBehindError) Unwrap() error { return view.ErrBehind }

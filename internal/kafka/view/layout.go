@@ -16,6 +16,10 @@ type Growth struct {
 	First      int32 // the first virtual partition that it adds
 }
 
+// GrowthCost tells an operator how a view that has grown differs from a new one.
+const GrowthCost = "its partitions have uneven shares, and it is not co-partitioned with real topics any more, so that joins need new views; " +
+	"a Kafka Streams application with state stops until views move --streams takes it to a new view"
+
 // span is a run of real partitions with one rule: those that the topic had when the view was made, or those of one growth.
 type span struct {
 	Rule
@@ -91,7 +95,7 @@ func (v *View) Grow(partitions int32) (View, error) {
 	}
 	factor := min(v.Factor, (MaxPartitions-v.Size())/added)
 	if factor < 1 {
-		return next, fmt.Errorf("%w: its topic has grown from %d to %d partitions, and the view has %d of at most %d",
+		return next, fmt.Errorf("%w: its topic has grown from %d to %d partitions, and the view has %d of at most %d: move its readers to a view with a smaller factor",
 			ErrFull, v.RealPartitions(), partitions, v.Size(), MaxPartitions)
 	}
 	next.Growths = append(slices.Clip(v.Growths), Growth{partitions, factor, v.Size()})

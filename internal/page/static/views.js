@@ -21,7 +21,14 @@ function viewTable(page) {
     ["View", (view) => name(view.view), "wide"],
     ["Topic", (view) => name(view.topic)],
     ["Factor", (view) => `× ${view.factor}`, "num"],
-    ["Partitions", (view) => `${number(view.partitions / view.factor)} → ${number(view.partitions)}`, "num"],
-    ["State", (view) => (view.serves ? badge("good", "serving") : [badge("bad", "not serving"), h("p.muted", {}, view.problem)]), "wide"],
+    ["Partitions", (view) => `${number(view.topic_partitions)} → ${number(view.partitions)}`, "num"],
+    ["State", viewState, "wide"],
   ]);
+}
+
+/** @param {View} view */
+function viewState(view) {
+  if (!view.serves) return [badge("bad", "not serving"), h("p.muted", {}, view.problem)];
+  const notes = [...(view.warnings ?? []), ...(view.grown ? ["It has grown with its topic, and its shares are uneven."] : [])];
+  return [badge(view.warnings ? "warn" : "good", "serving"), ...notes.map((note) => h("p.muted", {}, note))];
 }

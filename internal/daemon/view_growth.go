@@ -1,0 +1,94 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/view"
+)
+
+// featureViewGrowth is the key under which a daemon says that it knows records of views that have grown or have settings.
+const featureViewGrowth = "feature.view-growth"
+
+// growthTimeout bounds one attempt to record a growth; it rides out an election.
+const growthTimeout = 15 * time.Second
+
+// growViews has each view follow its topic. Every daemon does, through the one that leads, so that nothing depends on which of them hears
+// of a growth first, or on a leader's staying. An attempt that fails is repeated after the next check.
+func (p *process) growViews() {
+	var failed map[[16]byte]string // by view: the error that was logged last
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-p.directory.ViewsChecked():
+		}
+		failures := map[[16]byte]string{}
+		for _, v := range p.views.Image().Views {
+			err := p.growView(&v)
+			if err == nil || p.ctx.Err() != nil {
+				continue
+			}
+			if failures[v.ID] = err.Error(); failed[v.ID] != err.Error() {
+				p.log.Named("views").Warn("a view does not show the new partitions of its topic yet; it serves the old ones, and growth is tried again",
+					zap.String("view", v.Name), zap.String("topic", v.Topic), zap.Error(err))
+			}
+		}
+		failed = failures
+	}
+}
+
+func (p *process) growView(v *view.View) error {
+	partitions := p.directory.TopicPartitions(v)
+	if _, err := v.Grow(partitions); partitions <= v.RealPartitions() || errors.Is(err, view.ErrFull) {
+		return nil // a full view is stopped, which the directory logs
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, growthTimeout)
+	defer cancel()
+	return p.views.Grow(ctx, v, p.directory.NewLogStarts(ctx, v, partitions))
+}
+
+// viewWarnings returns what needs an operator's attention in a view that serves.
+func (p *process) viewWarnings(d *kafka.Directory, v *view.View) (warnings []string) {
+	if partitions := d.TopicPartitions(v); partitions > v.RealPartitions() {
+		warning := fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions)
+		if p.cfg.clustered() {
+			if behind := p.without(featureViewGrowth); behind != nil {
+				warning += ": " + strings.Join(behind, " and ") + " must be upgraded first"
+			}
+		}
+		warnings = append(warnings, warning)
+	}
+	if d.HasStray(v) {
+		warnings = append(warnings, kafka.StrayWarning(v))
+	}
+	return warnings
+}
+
+// registerViewStates adds the gauges of views that need an operator.
+func (p *process) registerViewStates(reg prometheus.Registerer) {
+	gauge := func(name, help string, counts func(httpapi.View) bool) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() (n float64) {
+			all, _ := p.Views()
+			for _, v := range all {
+				if counts(v) {
+					n++
+				}
+			}
+			return n
+		})
+	}
+	reg.MustRegister(
+		gauge("coordinatord_views_stopped", "Views whose consumers wait for an operator.", func(v httpapi.View) bool { return !v.Serves }),
+		gauge("coordinatord_views_warned", "Views that serve, but have a stray topic or do not show all partitions of their topic yet.",
+			func(v httpapi.View) bool { return v.Warnings != nil }),
+	)
+}
