@@ -108,6 +108,7 @@ var pureImports = []string{
 var pureImportsOf = map[string][]string{
 	"internal/consumerproto": {"encoding/base64", "encoding/hex"},
 	"internal/kafka/rights":  {"github.com/twmb/franz-go/pkg/kmsg"},
+	"internal/kafka/view":    {"encoding/base64", "sort"},
 	"keyrange":               {"github.com/cespare/xxhash/v2"},
 }
 
