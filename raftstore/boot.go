@@ -123,7 +123,7 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 				}
 				base = pos.index
 			}
-			if err := f.checkLog(cfg, base, first, last, b.copied != nil, &pos); err != nil {
+			if err := f.checkLog(cfg, meta, base, first, last, b.copied != nil, &pos); err != nil {
 				return nil, errors.Join(err, faults)
 			}
 		case meta != nil:
@@ -135,11 +135,11 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 			}
 			b.pos, b.renew = head, true
 			b.pos.newestConfiguration(meta.ConfigurationIndex, meta.Configuration)
-			if err := f.checkLog(cfg, meta.Index, first, last, false, nil); err != nil {
+			if err := f.checkLog(cfg, meta, meta.Index, first, last, false, nil); err != nil {
 				return nil, errors.Join(err, faults)
 			}
 		default:
-			if err := f.checkLog(cfg, 0, first, last, false, nil); err != nil {
+			if err := f.checkLog(cfg, nil, 0, first, last, false, nil); err != nil {
 				return nil, errors.Join(err, faults)
 			}
 			if err := h.Load(0, func() ([]byte, []byte, bool, error) { return nil, nil, false, nil }); err != nil {
@@ -174,13 +174,26 @@ func (f *files) newestSnapshot() (*raft.SnapshotMeta, position, error) {
 	}
 }
 
-// checkLog refuses a log that does not go on from base, up to where the state is known to have been.
-func (f *files) checkLog(cfg *Config, base, first, last uint64, fromCopy bool, pos *position) error {
+// checkLog refuses a log that does not go on from base, up to where the state is known to have been. It removes a log that the
+// newest snapshot, which may be nil, has replaced.
+func (f *files) checkLog(cfg *Config, newest *raft.SnapshotMeta, base, first, last uint64, fromCopy bool, pos *position) error {
 	if last > 0 && first > base+1 {
 		return fmt.Errorf("%w: the log in %s begins at %d, and no sound copy of the state reaches further than %d", ErrDamaged, f.dir, first, base)
 	}
 	if last < base && (cfg.lone() || fromCopy) {
 		return fmt.Errorf("%w: the log in %s ends at %d, and the state was at %d already", ErrDamaged, f.dir, last, base)
+	}
+	replaced := last > 0 && last < base
+	if newest != nil && !fromCopy && !cfg.lone() {
+		var l raft.Log
+		replaced = replaced || f.log.GetLog(newest.Index, &l) == nil && l.Term != newest.Term
+	}
+	if replaced {
+		// The process ended between the installation of a snapshot and the removal of the log.
+		if cfg.keepLog {
+			return nil
+		}
+		return f.log.DeleteRange(first, last)
 	}
 	if pos != nil && pos.index >= first && pos.index <= last && first > 0 {
 		var l raft.Log
@@ -190,12 +203,6 @@ func (f *files) checkLog(cfg *Config, base, first, last uint64, fromCopy bool, p
 		if l.Term != pos.term {
 			return fmt.Errorf("%w: the log and the copy of the state in %s are not of one history (entry %d has term %d and term %d)",
 				ErrDamaged, f.dir, pos.index, l.Term, pos.term)
-		}
-	}
-	if last > 0 && last < base && !cfg.keepLog {
-		// The process ended between the installation of a snapshot and the removal of the log that it replaced.
-		if err := f.log.DeleteRange(first, last); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -32,6 +32,8 @@ type cluster struct {
 	t     *testing.T
 	nodes []*node
 
+	wrapLayer func(raft.StreamLayer) raft.StreamLayer // nil: the network has no faults
+
 	mu      sync.Mutex
 	changed sync.Cond           // standing has changed
 	empty   map[uint64]Standing // of the nodes that are being founded
@@ -126,6 +128,9 @@ func (c *cluster) start(nodes ...*node) {
 				c.t.Error(err)
 				return
 			}
+			if c.wrapLayer != nil {
+				n.cfg.StreamLayer = c.wrapLayer(n.cfg.StreamLayer)
+			}
 			m := newModel()
 			s, err := Open(n.cfg, m)
 			if err != nil {
@@ -218,6 +223,16 @@ func (c *cluster) converge() map[string][]byte {
 		require.Equal(c.t, want, n.m.state())
 	}
 	return want
+}
+
+// compact commits some commands and has the leader cut its log behind a snapshot, whose index it returns.
+func (c *cluster) compact(leader *node) uint64 {
+	c.t.Helper()
+	for i := range 5 {
+		c.do(fmt.Sprintf("compacted%d=1", i))
+	}
+	require.NoError(c.t, leader.s.TakeSnapshot(c.t.Context()))
+	return leader.s.Status().Snapshot
 }
 
 func TestClusterCommitsAndHandsOver(t *testing.T) {

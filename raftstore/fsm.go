@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 )
 
 // fsm is raft.FSM: it hands committed batches to the owner and makes snapshots of what the owner collects.
@@ -183,19 +184,29 @@ func (s *fsmSnapshot) wait() view {
 
 // Persist implements raft.FSMSnapshot.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if c, ok := sink.(*checkedSink); ok {
-		c.trust()
-	}
 	v := s.wait()
 	if v.err != nil {
 		return v.err
 	}
+	if err := persist(sink, v.tx, v.pos); err != nil {
+		return err
+	}
+	s.kept.Store(v.pos.index)
+	crashpoint("snapshot-persisted")
+	return nil
+}
+
+// persist writes the materialised copy, which is at pos, into a sink and closes that.
+func persist(sink raft.SnapshotSink, tx *bbolt.Tx, pos position) error {
+	if c, ok := sink.(*checkedSink); ok {
+		c.trust()
+	}
 	crashpoint("snapshot-begun")
-	w, err := newSnapshotWriter(sink, v.pos)
+	w, err := newSnapshotWriter(sink, pos)
 	if err != nil {
 		return err
 	}
-	for next := values(v.tx); ; {
+	for next := values(tx); ; {
 		key, value, ok, err := next()
 		if err != nil {
 			return err
@@ -211,12 +222,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := w.close(sink); err != nil {
 		return err
 	}
-	if err := sink.Close(); err != nil {
-		return err
-	}
-	s.kept.Store(v.pos.index)
-	crashpoint("snapshot-persisted")
-	return nil
+	return sink.Close()
 }
 
 // Release implements raft.FSMSnapshot.

@@ -22,27 +22,7 @@ func TestSnapshotInPlaceOfGivenUpEntries(t *testing.T) {
 			}
 		}
 	})
-	c.start(c.nodes...)
-	c.do("a=1")
-	c.converge()
-	old, _, _ := c.split()
-	c.kill(old)
-	log, err := openLog(shardDir(old.cfg.Dir, 0), LogStoreSegments, old.cfg.Logger)
-	require.NoError(t, err)
-	last, err := log.LastIndex()
-	require.NoError(t, err)
-	var l raft.Log
-	require.NoError(t, log.GetLog(last, &l))
-	for range 50 {
-		l.Index++
-		require.NoError(t, log.StoreLog(&l))
-	}
-	require.NoError(t, log.Close())
-
-	c.do("b=1")
-	leader := c.leader()
-	require.NoError(t, leader.s.raft.Snapshot().Error())
-	require.Greater(t, l.Index, leader.s.Status().LastIndex, "the snapshot ends among the entries of nobody")
+	old := c.diverge()
 	c.start(old)
 	require.Eventually(t, func() bool { return len(fatal) > 0 }, patience, 5*time.Millisecond)
 	require.ErrorIs(t, <-fatal, errLeftBehind)
@@ -51,4 +31,47 @@ func TestSnapshotInPlaceOfGivenUpEntries(t *testing.T) {
 	c.do("c=1")
 	c.converge()
 	require.Empty(t, fatal)
+}
+
+// TestKilledBeforeGivenUpEntriesAreRemoved: the same node dies after it has stored the snapshot, and before it has emptied its log.
+// It must not keep the entries that the snapshot has replaced, which it could pass on as a leader.
+func TestKilledBeforeGivenUpEntriesAreRemoved(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+	old := c.diverge()
+	child := startChild(t, childSpec{Config: old.cfg, Point: "snapshot-installed", Hit: 1, Follow: true})
+	child.read(unlimited)
+	require.ErrorContains(t, child.cmd.Wait(), "killed", child.stderr.String())
+	c.start(old)
+	c.do("c=1")
+	c.converge()
+	first, err := old.s.files.log.FirstIndex()
+	require.NoError(t, err)
+	require.Greater(t, first, old.s.Status().Snapshot)
+}
+
+// diverge starts the cluster and returns a stopped node with uncommitted entries, among which the leader's snapshot ends.
+func (c *cluster) diverge() *node {
+	c.start(c.nodes...)
+	c.do("a=1")
+	c.converge()
+	old, _, _ := c.split()
+	c.kill(old)
+	log, err := openLog(shardDir(old.cfg.Dir, 0), LogStoreSegments, old.cfg.Logger)
+	require.NoError(c.t, err)
+	last, err := log.LastIndex()
+	require.NoError(c.t, err)
+	var l raft.Log
+	require.NoError(c.t, log.GetLog(last, &l))
+	for range 50 {
+		l.Index++
+		require.NoError(c.t, log.StoreLog(&l))
+	}
+	require.NoError(c.t, log.Close())
+
+	c.do("b=1")
+	leader := c.leader()
+	require.NoError(c.t, leader.s.raft.Snapshot().Error())
+	require.Greater(c.t, l.Index, leader.s.Status().LastIndex, "the snapshot ends among the entries of nobody")
+	return old
 }

@@ -25,6 +25,7 @@ const retainedSnapshots = 2
 // which is as good as a snapshot and usually newer, so that Raft neither scans nor replays the entries before it.
 type snapshots struct {
 	*raft.FileSnapshotStore
+	unreadable func() // is called when a snapshot cannot be opened; nil until Raft starts
 
 	mu     sync.Mutex
 	hidden map[string]bool
@@ -93,6 +94,21 @@ func (s *snapshots) offerCopy(m *raft.SnapshotMeta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.copied = m
+}
+
+// Open implements raft.SnapshotStore. It compares the checksum with the file's bytes first.
+func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, rc, err := s.FileSnapshotStore.Open(id)
+	if err != nil && s.unreadable != nil {
+		s.unreadable()
+	}
+	return meta, rc, err
+}
+
+// sound tells whether a snapshot can be opened.
+func (s *snapshots) sound(id string) bool {
+	_, rc, err := s.Open(id)
+	return err == nil && rc.Close() == nil
 }
 
 // read opens a snapshot after its checksum was compared with the file's bytes.

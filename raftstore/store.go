@@ -119,6 +119,12 @@ func (s *Store) start() error {
 	if err := s.dir.markLog(); err != nil {
 		return err
 	}
+	if !s.cfg.lone() {
+		if err := files.ensureSendable(b, s.log); err != nil {
+			return err
+		}
+		files.snapshots.unreadable = s.askSnapshot // Raft would try to send the same one until the next is due
+	}
 	if s.proposer, err = newProposer(&s.cfg, s.handler); err != nil {
 		return err
 	}
@@ -170,6 +176,9 @@ func (s *Store) startRaft(b *booted) error {
 		return fmt.Errorf("raftstore: Raft cannot start in %s: %w", s.files.dir, err)
 	}
 	s.running.Store(s.raft)
+	if s.clusterTransport != nil {
+		s.clusterTransport.passing.Go(s.clusterTransport.pass)
+	}
 	s.elections.watch(s.raft)
 	s.proposer.raft, s.proposer.lost, s.proposer.refused = s.raft, s.resign, s.refused
 	s.confirmer.raft, s.confirmer.voters = s.raft, s.voters

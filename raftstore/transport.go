@@ -34,7 +34,7 @@ func (s *Store) newTransport() (raft.Transport, io.Closer) {
 	})
 	s.clusterTransport = &clusterTransport{
 		NetworkTransport: t, log: s.overlapped, others: map[uint64]progress{}, confirmed: s.confirmer.confirmed,
-		consumer: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{}),
+		consumer: make(chan raft.RPC), stop: make(chan struct{}),
 	}
 	s.clusterTransport.heartbeats = heartbeats{
 		raft: &s.running, header: raft.RPCHeader{
@@ -43,7 +43,6 @@ func (s *Store) newTransport() (raft.Transport, io.Closer) {
 		consumer: s.clusterTransport.consumer, contact: make(chan raft.RPC, 1), stop: s.clusterTransport.stop,
 	}
 	s.clusterTransport.voteless.Store(s.dir.id.Voteless && !plant.WipedVotes)
-	go s.clusterTransport.pass()
 	return s.clusterTransport, s.clusterTransport
 }
 
@@ -117,7 +116,7 @@ type clusterTransport struct {
 	withheld   atomic.Uint64 // requests for a vote that were refused because this node has none
 	consumer   chan raft.RPC // what Raft's main loop is given
 	stop       chan struct{}
-	done       chan struct{}
+	passing    sync.WaitGroup
 	once       sync.Once
 
 	transferTerm atomic.Uint64             // newest term in which this node stood for election because it was asked to lead
@@ -139,9 +138,8 @@ func (t *clusterTransport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(t.heartbeats.handle)
 }
 
-// pass forwards requests from the network to Raft. A voteless node refuses those about elections.
+// pass forwards requests from the network to Raft, once that runs. A voteless node refuses those about elections.
 func (t *clusterTransport) pass() {
-	defer close(t.done)
 	in := t.NetworkTransport.Consumer()
 	for {
 		var rpc raft.RPC
@@ -155,6 +153,13 @@ func (t *clusterTransport) pass() {
 			t.withheld.Add(1)
 			rpc.Respond(nil, errVoteless)
 			continue
+		}
+		switch req := rpc.Command.(type) {
+		case *raft.InstallSnapshotRequest:
+			t.installSnapshot(rpc, req)
+			continue
+		case *raft.AppendEntriesRequest:
+			t.skipCompacted(req)
 		}
 		select {
 		case t.consumer <- rpc:
@@ -178,7 +183,7 @@ func (t *clusterTransport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.once.Do(func() {
 		close(t.stop)
-		<-t.done
+		t.passing.Wait()
 	})
 	return err
 }
