@@ -14,6 +14,9 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 	if _, inFlight := m.upserting[s.Name]; inFlight || t != nil && t.Known && t.ID == s.ID && t.Partitions == s.Partitions {
 		return
 	}
+	if s.Partitions == 0 && (!t.Exists() || t.ID != s.ID) {
+		return // the name may have passed to another topic since Kafka was asked
+	}
 	name := strings.Clone(s.Name)
 	m.upserting[name] = nil
 	done := func(code image.Code) { m.upserted(name, code) }

@@ -64,9 +64,18 @@ func (h *ConsumerHeartbeat) Group() string { return h.ev.Group }
 // Joins reports whether the member joins by this request.
 func (h *ConsumerHeartbeat) Joins() bool { return h.ev.Epoch == event.EpochJoin }
 
-// Subscribes reports whether the request states a subscription. Other heartbeats need no [Question].
+// Subscribes reports whether the request states a subscription.
 func (h *ConsumerHeartbeat) Subscribes() bool {
 	return h.ev.Epoch >= 0 && (h.ev.Topics != nil || h.ev.Regex != nil)
+}
+
+// Matches returns the topics that the gateway has found for the member's regex, if the request has them. A heartbeat without matches
+// or a subscription needs no [Question].
+func (h *ConsumerHeartbeat) Matches() []string {
+	if h.ev.Match == nil {
+		return nil
+	}
+	return h.ev.Match.Topics
 }
 
 // Configure sets the group's configs; nil: it has none.
@@ -78,10 +87,8 @@ func (h *ConsumerHeartbeat) Question(q *Question, _ func(string) bool) {
 	for _, name := range h.ev.Topics {
 		q.Topics = append(q.Topics, TopicRef{Name: name})
 	}
-	if h.ev.Match != nil {
-		for _, name := range h.ev.Match.Topics {
-			q.Topics = append(q.Topics, TopicRef{Name: name})
-		}
+	for _, name := range h.Matches() {
+		q.Topics = append(q.Topics, TopicRef{Name: name})
 	}
 }
 

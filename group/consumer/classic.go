@@ -139,7 +139,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 		return true
 	}
 	return !plant.NoRejoinHint && !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
-		return g.owners[partition{p.Topic, p.Partition}] == nil && m.Subscribes(p.Topic)
+		return g.owner(p) == nil && !g.dead(p) && m.Subscribes(p.Topic)
 	})
 }
 

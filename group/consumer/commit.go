@@ -1,6 +1,9 @@
 package consumer
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
@@ -24,6 +27,7 @@ func (g *Group) Commit(c *event.Commit) {
 		g.Reply(c.Req, kind.CommitResult(code))
 		return
 	}
+	g.keepHeldIDs(c.MemberID, c.Topics)
 	g.CommitOffsets(g.Name, c, guard)
 }
 
@@ -38,7 +42,23 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 		g.Reply(c.Req, kind.CommitResult(code))
 		return
 	}
+	g.keepHeldIDs(c.MemberID, c.Topics)
 	g.StageOffsets(c, guard)
+}
+
+// keepHeldIDs gives the topics of a commit the ids under which the member holds them. A member that still holds a deleted topic
+// commits its position in that one by name, and the next owner would skip as many records of the recreated topic.
+func (g *Group) keepHeldIDs(memberID string, topics []image.OffsetTopic) {
+	m := g.Image.Consumer(memberID)
+	for i := range topics {
+		t := &topics[i]
+		for _, held := range [...]image.Grants{m.Assigned, m.Revoking} {
+			at, ok := slices.BinarySearchFunc(held, t.Name, func(p image.Grant, name string) int { return strings.Compare(p.Topic, name) })
+			if ok && held[at].ID != (image.TopicID{}) {
+				t.ID = held[at].ID
+			}
+		}
+	}
 }
 
 // Fetched adds nothing: the image has all there is to say of the offsets.

@@ -44,6 +44,6 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 func (g *Group) existing(list image.Grants) []event.TopicPartitions {
 	return slices.DeleteFunc(kind.ByTopicID(list), func(p event.TopicPartitions) bool {
 		t := g.Durable.Topic(p.Topic)
-		return t == nil || !t.Known || t.ID != g.Durable.PresentID(p.Topic, p.ID)
+		return !t.Exists() || t.ID != g.Durable.PresentID(p.Topic, p.ID)
 	})
 }

@@ -20,7 +20,7 @@ type Group struct {
 	sequence uint64 // of the image on which the working copy is based
 
 	// Indexes of the members, kept by count.
-	owners      map[partition]*member
+	owners      map[ownedPartition]*member
 	subscribers map[string]int // by topic
 	votes       map[string]int // by assignor
 	offered     kind.Offers    // by classic members
@@ -39,17 +39,27 @@ type Group struct {
 	retry          kind.Deadline // ends the doubt about that record if no request does
 }
 
-// partition has no topic id: a topic that was created anew waits until the old one of its name is given up.
+// partition is a partition as classic members name it.
 type partition struct {
 	topic  string
 	number int32
+}
+
+// ownedPartition has the topic id too: a recreated topic does not wait for the owners of the deleted one.
+type ownedPartition struct {
+	partition
+	id image.TopicID // zero: the image did not know the topic when a classic member brought it along
+}
+
+func keyOf(p image.Grant) ownedPartition {
+	return ownedPartition{partition{p.Topic, p.Partition}, p.ID}
 }
 
 // New returns a consumer group that has no members before [Group.Begin].
 func New(base *kind.Group) *Group {
 	return &Group{
 		Group: base, Roster: kind.NewRoster[member](), targetAt: -1,
-		owners: make(map[partition]*member), subscribers: make(map[string]int), votes: make(map[string]int), offered: make(kind.Offers),
+		owners: make(map[ownedPartition]*member), subscribers: make(map[string]int), votes: make(map[string]int), offered: make(kind.Offers),
 	}
 }
 
@@ -164,7 +174,7 @@ func (g *Group) Check() error {
 			return fmt.Errorf("I11: no deadline for %s", mb.ID)
 		}
 		for _, p := range slices.Concat(mb.now.Assigned, mb.now.Revoking) {
-			if held++; g.owners[partition{p.Topic, p.Partition}] != mb {
+			if held++; g.owners[keyOf(p)] != mb {
 				return fmt.Errorf("I18: %s is not the only owner of %s-%d", mb.ID, p.Topic, p.Partition)
 			}
 		}

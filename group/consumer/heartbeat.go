@@ -71,6 +71,7 @@ func (g *Group) beat(h *event.ConsumerHeartbeat, mb *member) {
 	g.Amend(&to, h)
 	g.config = h.Config
 	mb = g.update(&before, &to, func() kind.Owned { return kind.OwnedByID(h.Owned) })
+	mb.reported.Note(h.Owned)
 	result := &event.ConsumerHeartbeatResult{
 		MemberID: mb.ID, Epoch: mb.now.Epoch, Regex: mb.now.Regex, Interval: g.HeartbeatInterval(h, !mb.now.Reconciled(g.Epoch)),
 	}

@@ -16,6 +16,7 @@ type member struct {
 	unwritten bool  // the next record has the member
 	inFlight  bool  // the record in flight has the member
 	resend    bool  // the client may not know its assignment
+	reported  kind.Reported
 
 	limit kind.Deadline // the end of the rebalance timeout
 	duty  string        // what the member has to do by then
@@ -53,9 +54,9 @@ func (g *Group) count(mb *member, by int) {
 	for _, list := range []image.Grants{m.Assigned, m.Revoking} {
 		for _, p := range list {
 			if by > 0 {
-				g.owners[partition{p.Topic, p.Partition}] = mb
+				g.owners[keyOf(p)] = mb
 			} else {
-				delete(g.owners, partition{p.Topic, p.Partition})
+				delete(g.owners, keyOf(p))
 			}
 		}
 	}

@@ -17,8 +17,9 @@ func (g *Group) update(before, to *image.ConsumerMember, report func() kind.Owne
 	mb := g.put(to)
 	g.advance(reason)
 	g.retarget()
-	if reason != "" || !mb.now.Reconciled(g.TargetEpoch) {
-		next := reconcile(mb.now, g.TargetEpoch, report(), func(p image.Grant) bool { return g.freeFor(mb, p) })
+	// The assignment interval delays a new target, but not the loss of a deleted topic.
+	if reason != "" || !mb.now.Reconciled(g.TargetEpoch) || g.TargetEpoch != g.Epoch && slices.ContainsFunc(mb.now.Assigned, g.dead) {
+		next := g.reconcile(mb, report())
 		if !next.Classic() && len(mb.now.Revoking) > 0 && next.Revoking.Find(mb.now.Revoking[0].Topic, mb.now.Revoking[0].Partition) == nil {
 			g.Timers.Disarm(&mb.limit) // a further revocation gets a timeout of its own
 		}
@@ -28,23 +29,38 @@ func (g *Group) update(before, to *image.ConsumerMember, report func() kind.Owne
 	return mb
 }
 
-func (g *Group) freeFor(mb *member, p image.Grant) bool {
-	owner := g.owners[partition{p.Topic, p.Partition}]
-	return owner == nil || owner == mb
+// owner returns the member that holds a partition, or nil.
+func (g *Group) owner(p image.Grant) *member {
+	if mb := g.owners[keyOf(p)]; mb != nil {
+		return mb
+	}
+	p.ID = image.TopicID{}
+	return g.owners[keyOf(p)]
+}
+
+// dead tells whether a partition has the id of a deleted topic.
+func (g *Group) dead(p image.Grant) bool {
+	t := g.Durable.Topic(p.Topic)
+	return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 }
 
 // reconcile takes a member one step towards its target. It first gives up what it loses, in its old epoch; only then it enters the
 // target's epoch, and gets those partitions of the target that are free.
-func reconcile(m image.ConsumerMember, targetEpoch int32, owned kind.Owned, free func(image.Grant) bool) image.ConsumerMember {
-	revoking := slices.ContainsFunc(m.Revoking, owned.MayHave)
+func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
+	m, targetEpoch := mb.now, g.TargetEpoch
+	mayHave := func(p image.Grant) bool {
+		// A client cannot resolve the id of a deleted topic. If it has not reported that id yet, it has nothing to give up, and stays silent.
+		return owned.MayHave(p) && (owned != nil || !g.dead(p) || !mb.reported.Lacks(p.ID))
+	}
+	revoking := slices.ContainsFunc(m.Revoking, mayHave)
 	var kept, lost image.Grants
 	for _, p := range m.Assigned {
 		target := m.Target.Find(p.Topic, p.Partition)
 		if target != nil && p.ID == (image.TopicID{}) {
 			p.ID = target.ID
 		}
-		// A newer target waits for the revocation under way; a subscription does not.
-		if m.Subscribes(p.Topic) && (revoking || target != nil && target.ID == p.ID) {
+		// A newer target waits for the revocation under way; a subscription or a deletion does not.
+		if m.Subscribes(p.Topic) && !g.dead(p) && (revoking || target != nil && target.ID == p.ID) {
 			kept = append(kept, p)
 		} else {
 			lost = append(lost, p)
@@ -55,7 +71,7 @@ func reconcile(m image.ConsumerMember, targetEpoch int32, owned kind.Owned, free
 		slices.SortFunc(lost, image.CompareGrants)
 	}
 	// A member in epoch 0 has just taken the place of a static one, and consumes nothing yet.
-	if m.Epoch > 0 && slices.ContainsFunc(lost, owned.MayHave) {
+	if m.Epoch > 0 && slices.ContainsFunc(lost, mayHave) {
 		m.Assigned, m.Revoking = kept, lost
 		return m
 	}
@@ -66,7 +82,7 @@ func reconcile(m image.ConsumerMember, targetEpoch int32, owned kind.Owned, free
 	for _, p := range m.Target {
 		if old := kept.Find(p.Topic, p.Partition); old != nil {
 			m.Assigned = append(m.Assigned, *old)
-		} else if m.Subscribes(p.Topic) && free(p) {
+		} else if owner := g.owner(p); m.Subscribes(p.Topic) && !g.dead(p) && (owner == nil || owner == mb) {
 			p.Epoch = targetEpoch
 			m.Assigned = append(m.Assigned, p)
 		}

@@ -75,6 +75,7 @@ func TestTopicsThatGrowVanishAndComeBack(t *testing.T) {
 	a.Join("e=2 t[0 1 2 3]")
 	w.topic("t", 1, 5)
 	a.Beat("e=3 t[0 1 2 3 4]")
+	a.Beat("e=3", owns(0, 1, 2, 3, 4))
 	w.Step(event.TopicGone{Name: "t", ID: image.TopicID{15: 1}})
 	a.Beat("e=3 none")
 	a.Beat("e=4", owns())

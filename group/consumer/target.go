@@ -77,7 +77,7 @@ func (g *Group) assignorInput() (*assignment.Input, []*image.Topic) {
 	places := make(map[string]place)
 	for _, name := range g.topics() {
 		t := g.Durable.Topic(name)
-		if t == nil || !t.Known {
+		if !t.Exists() {
 			continue
 		}
 		places[name] = place{len(topics), len(in.Partitions)}

@@ -144,7 +144,8 @@ type DeleteGroups struct {
 	Groups []string
 }
 
-// TopicSeen tells the id and the partition count that Kafka gives for a topic that groups use.
+// TopicSeen tells the id and the partition count that Kafka gives for a topic that groups use. With no partitions it tells that Kafka
+// calls this id unknown: members lose the topic, and its offsets stay until [TopicGone].
 type TopicSeen struct {
 	Name       string
 	ID         image.TopicID

@@ -16,7 +16,7 @@ func (im *Group) IsConsumer() bool { return im != nil && im.Consumers != nil && 
 func (st *State) TopicsHash(names []string) uint64 {
 	sum, h := uint64(0), hasher{fnv.New64a()}
 	for _, name := range names {
-		if t := st.topics[name]; t != nil && t.Known {
+		if t := st.topics[name]; t.Exists() {
 			h.Reset()
 			if !plant.GrowthUnseen {
 				h.number(int64(t.Partitions))

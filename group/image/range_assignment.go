@@ -45,14 +45,13 @@ func AssignmentOf(im *Group, memberID string, maxSteps int, readCommitted bool) 
 	return a
 }
 
-// outdated tells whether a partition is of a topic whose name has passed on to another one.
+// outdated tells whether a partition is of a topic that was deleted or created anew.
 func (im *Group) outdated(p *PartitionImage) bool {
 	i, ok := im.TopicIndex(p.Topic, p.ID)
 	if !ok {
 		return true
 	}
-	t := im.Topics[i].Topic
-	return t.Known && t.ID != p.ID
+	return im.Topics[i].Topic.Disowns(p.ID)
 }
 
 // assigned lists what a member's workers hold of the partition. A plain member holds all of it or nothing.

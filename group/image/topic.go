@@ -11,13 +11,21 @@ type Topic struct {
 	place      int // index in State.names
 	Known      bool
 	ID         TopicID
-	Partitions int32
+	Partitions int32    // 0: Kafka calls the topic unknown, and its offsets wait for the confirmation
 	held       []heldID // the ids under which groups hold offsets
 }
 
 type heldID struct {
 	id     TopicID
 	groups int
+}
+
+// Exists tells whether Kafka has a topic of this name, as far as the image knows. The topic may be nil.
+func (t *Topic) Exists() bool { return t != nil && t.Known && t.Partitions > 0 }
+
+// Disowns tells whether the name is known to stand for this id no longer: the topic was deleted, or created anew. It may be nil.
+func (t *Topic) Disowns(id TopicID) bool {
+	return t != nil && t.Known && (t.ID != id || t.Partitions == 0)
 }
 
 // Topics calls f for every topic that the image knows, by name.

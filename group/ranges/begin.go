@@ -256,6 +256,7 @@ func plainConsumer(m *image.ConsumerMember) image.RangeMember {
 // existing leaves out the partitions of topics that were deleted since they were assigned.
 func (g *Group) existing(list image.Grants) image.Grants {
 	return slices.DeleteFunc(slices.Clone(list), func(p image.Grant) bool {
-		return p.ID != (image.TopicID{}) && p.ID != g.Durable.PresentID(p.Topic, image.TopicID{})
+		t := g.Durable.Topic(p.Topic)
+		return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 	})
 }

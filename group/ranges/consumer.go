@@ -27,6 +27,10 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.RefuseHeartbeat(h, refusal)
 		return true
 	}
+	if mb != nil && mb.profile != nil {
+		mb.reported.Note(h.Owned)
+		mb.acknowledgeForfeits()
+	}
 	g.heartbeats[h.Req] = h
 	if h.Epoch == event.EpochLeave {
 		g.Leave(&event.Leave{Req: h.Req, Group: h.Group, Members: []event.LeaveMember{{MemberID: h.MemberID}}})

@@ -29,7 +29,7 @@ func (g *Group) idleness(mb *member) string {
 			waits = partText(key) + " was not given back in time; it is tried again at " + moment(g.Wall+(until-g.Now).Milliseconds())
 		}
 	}
-	switch known := func(topic string) bool { return g.Durable.Topic(topic) != nil && g.Durable.Topic(topic).Known }; {
+	switch known := func(topic string) bool { return g.Durable.Topic(topic).Exists() }; {
 	case !slices.ContainsFunc(mb.topics, known):
 		return "none of its topics is known"
 	case !can:

@@ -37,7 +37,7 @@ func (g *Group) Begin(*kind.Legacy) {
 	g.active = true
 	g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
-	g.recallRecreated()
+	g.recallDeleted()
 	g.joins, g.waiting = g.waiting, nil
 }
 

@@ -43,7 +43,7 @@ func (g *Group) askLogs() {
 // has passed on to another one.
 func (g *Group) outdated(pi *image.PartitionImage) bool {
 	t := g.Durable.Topic(pi.Topic)
-	return t == nil || !t.Known || t.ID != pi.ID
+	return !t.Exists() || t.ID != pi.ID
 }
 
 // logListed takes an answer about a partition that has a frontier, and lets the next record follow from it.
@@ -157,6 +157,7 @@ func (g *Group) wantLogStart(key partKey) bool {
 // TopicLost has the subscribers of a deleted topic join again, so that they learn what they no longer hold.
 func (g *Group) TopicLost(topic string) {
 	for _, mb := range g.Members {
+		delete(mb.forfeited, topic)
 		if slices.Contains(mb.topics, topic) {
 			g.demandRejoin(mb)
 		}

@@ -40,8 +40,13 @@ type member struct {
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
 	had         []partKey // what an eager member gave up with its join and may get back with its sync
 
-	profile *image.Profile // of a member of the consumer protocol; nil for the others
-	resend  bool           // such a member may not know its assignment
+	profile  *image.Profile // of a member of the consumer protocol; nil for the others
+	resend   bool           // such a member may not know its assignment
+	reported kind.Reported
+
+	// forfeited has the deleted topics that a cooperative plain member may still read. It is granted nothing of their names: a client
+	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
+	forfeited map[string]image.TopicID
 
 	syncAt   time.Duration // when its last sync came
 	syncedAt time.Duration // when its last sync was answered

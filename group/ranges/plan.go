@@ -193,7 +193,7 @@ func (g *Group) planTopics() []string {
 		if n := len(names); n > 0 && names[n-1] == name {
 			return
 		}
-		if t := g.Durable.Topic(name); t != nil && t.Known && t.Partitions > 0 {
+		if t := g.Durable.Topic(name); t.Exists() {
 			names = append(names, t.Name)
 		}
 	}

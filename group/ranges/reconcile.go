@@ -1,8 +1,6 @@
 package ranges
 
 import (
-	"slices"
-
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -40,8 +38,8 @@ func (g *Group) reconcile() {
 				mb.owes = mb.owes || mb.plain
 			}
 		}
-		if g.recreated(pi) {
-			g.freeOld(pi)
+		if g.deleted(pi) {
+			g.freeDeleted(pi)
 		}
 	}
 	g.forgetHandovers()
@@ -57,39 +55,6 @@ func hasTarget(pieces []assignment.Piece) bool {
 		}
 	}
 	return false
-}
-
-// freeOld takes what is held of a topic that has been created anew: its log is gone. The frontier stays until Kafka has
-// confirmed that the topic is gone.
-func (g *Group) freeOld(pi *image.PartitionImage) {
-	for r, owner := range pi.Owners.All() {
-		if !owner.Free() {
-			g.takeAway(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
-		}
-	}
-}
-
-// recallRecreated has the subscribers of a recreated topic join again. The leader before may have freed their ranges without living to
-// tell them, and they would go on to read the new topic beside its owners.
-func (g *Group) recallRecreated() {
-	done := ""
-	for _, pi := range g.Image.Ranges.Partitions {
-		if pi.Topic == done || !g.recreated(pi) {
-			continue
-		}
-		done = pi.Topic
-		for _, mb := range g.Members {
-			if slices.Contains(mb.topics, pi.Topic) {
-				g.demandRejoin(mb)
-			}
-		}
-	}
-}
-
-// recreated tells whether the name of a partition's topic has passed on to another topic.
-func (g *Group) recreated(pi *image.PartitionImage) bool {
-	t := g.Durable.Topic(pi.Topic)
-	return t != nil && t.Known && t.ID != pi.ID
 }
 
 // takeAway lets the next record take a range from its holder, who is told then.

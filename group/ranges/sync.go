@@ -60,6 +60,7 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 // answerAssignment answers the parked sync of a member with what it holds by the image.
 func (g *Group) answerAssignment(mb *member) {
 	mb.joined, mb.rejoinDemanded, mb.had, mb.syncedAt = false, false, nil, g.Now
+	mb.acknowledgeForfeits()
 	g.Timers.Disarm(&mb.limit)
 	g.Renew(&mb.Member)
 	protocolType, protocol := consumerproto.Type, mb.protocol
@@ -242,6 +243,9 @@ func (c *composer) grantWhole(by map[keyrange.Worker]*syncState, i int, key part
 }
 
 func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyrange.Worker) {
+	if _, reads := st.mb.forfeited[key.topic]; reads {
+		return
+	}
 	c.r.Changes = append(c.r.Changes, changeOf(image.ChangeGrant, key, r, to, 0))
 	c.fl.counts.granted++
 	st.changed, st.leased = true, true

@@ -60,16 +60,16 @@ func (s *assignedGroups) subscribed() []string {
 	return slices.Compact(names)
 }
 
-// sharedByRanges reports whether a range group subscribes to a topic.
-func (s *assignedGroups) sharedByRanges(topic string) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, g := range s.groups {
-		if g.isRange && slices.Contains(g.topics, topic) {
-			return true
-		}
+// lacksAny reports whether no member of a group subscribes to one of the topics.
+func (s *assignedGroups) lacksAny(group string, topics []string) bool {
+	if len(topics) == 0 {
+		return false
 	}
-	return false
+	g, _ := s.get(group)
+	return slices.ContainsFunc(topics, func(name string) bool {
+		_, subscribed := slices.BinarySearch(g.topics, name)
+		return !subscribed
+	})
 }
 
 // applied follows what a record has done to a group of the machine.

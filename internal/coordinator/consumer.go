@@ -7,13 +7,13 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// prepareHeartbeat gives a ConsumerGroupHeartbeat its group's configs and its topics. Only a request that states a subscription
-// waits for Kafka; new matches of a regex are found by following the subscribed topics.
+// prepareHeartbeat gives a ConsumerGroupHeartbeat its group's configs and its topics. Only a request that states a subscription or
+// brings new matches of a regex waits for Kafka: the image may have an old id of a topic that was not followed.
 func (l *Loop) prepareHeartbeat(r *Request, h *protocol.ConsumerHeartbeat) {
 	if name := h.Group(); l.cfg.GroupConfig != nil && name != "" && (h.Joins() || l.core.assigned.has(name)) {
 		h.Configure(l.cfg.GroupConfig(name, h.Joins()))
 	}
-	if h.Subscribes() {
+	if h.Subscribes() || l.core.assigned.lacksAny(h.Group(), h.Matches()) {
 		l.resolve(r, h) // only a fetch can be without a safe answer
 	}
 }

@@ -42,15 +42,6 @@ func (l loopGroups) Subscribed() []string { return l.core.assigned.subscribed() 
 
 func (l loopGroups) SubscriptionsChanged() <-chan struct{} { return l.core.assigned.changed }
 
-func (l loopGroups) HasProgress(t Topic) bool {
-	has := true
-	_ = l.whileLeading(func(st *image.State) {
-		has = l.core.assigned.sharedByRanges(t.Name) || stagerOf(st, t.Name) != ""
-		st.HeldTopics(func(name string, _ image.TopicID) { has = has || name == t.Name })
-	})
-	return has
-}
-
 func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(now, t) }) }
 
 func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(now, t) }) }

@@ -32,7 +32,9 @@ func (w *world) watchTopics() {
 	for _, t := range w.topics {
 		seen := w.leader.Image().Topic(t.name)
 		switch known := seen != nil && seen.Known; {
-		case t.partitions == 0 && known:
+		case t.partitions == 0 && seen.Exists():
+			w.step(event.TopicSeen{Name: t.name, ID: seen.ID})
+		case t.partitions == 0 && known && w.chance(10): // the offsets wait for a confirmation
 			w.step(event.TopicGone{Name: t.name, ID: seen.ID})
 		case t.partitions > 0 && (!known || seen.ID != t.id || seen.Partitions != t.partitions):
 			w.step(event.TopicSeen{Name: t.name, ID: t.id, Partitions: t.partitions})

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
@@ -68,10 +69,18 @@ func (r *Resolver) askMissing(q *protocol.Question) bool {
 // changedTopics returns the request's topics that differ between Kafka and the image. The image needs them to serve while
 // Kafka is away, and to notice their deletion.
 func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
+	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.AskTimeout))
+	defer cancel()
 	for i := range q.Topics {
 		ref := &q.Topics[i]
 		t, ok := ref.Find(r.known)
-		if !ok || !ref.Uses(t) {
+		if !ok {
+			if stored, _ := ref.Find(r.cfg.Image); r.missing(stored) && r.undisputed(ctx, stored) {
+				changed = append(changed, withdrawn(stored))
+			}
+			continue
+		}
+		if !ref.Uses(t) {
 			continue
 		}
 		if stored, _ := r.cfg.Image.ByName(t.Name); stored == t {

@@ -241,7 +241,11 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.AskTimeout))
 	defer cancel()
 	for _, t := range held {
-		if _, ok := r.known.ByName(t.Name); ok || t.ID == (image.TopicID{}) || r.known.Deleted(t.ID) {
+		current, ok := r.known.ByName(t.Name)
+		if stored, has := r.cfg.Image.ByName(t.Name); ok && has && stored.ID != current.ID {
+			r.cfg.Groups.TopicSeen(current) // so that the old id is not assigned any more
+		}
+		if ok || t.ID == (image.TopicID{}) || r.known.Deleted(t.ID) {
 			continue
 		}
 		gone, err := r.cfg.Topics.Gone(ctx, t.ID)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -76,5 +77,27 @@ func (r *Resolver) suspect(t Topic) time.Duration {
 	if news {
 		r.cfg.Logger.Info("topic is unknown to Kafka; asking again before its offsets are dropped", zap.String("topic", t.Name))
 	}
+	if stored, _ := r.cfg.Image.ByID(t.ID); r.missing(stored) {
+		r.cfg.Groups.TopicSeen(withdrawn(stored))
+	}
 	return now.Sub(since)
+}
+
+// withdrawn is a deleted topic as the image keeps it until its offsets are dropped: without partitions, so that none is assigned.
+func withdrawn(t Topic) Topic { return Topic{Name: t.Name, ID: t.ID} }
+
+// missing reports whether a topic of the image, which may be the zero value, can be assigned although the cache lacks its name.
+func (r *Resolver) missing(stored Topic) bool {
+	if stored.ID == (image.TopicID{}) || stored.Partitions == 0 {
+		return false
+	}
+	_, cached := r.cfg.Topics.ByName(stored.Name)
+	return !cached
+}
+
+// undisputed reports whether no broker that answers knows a topic that one broker has called unknown. That is enough to take it from
+// its members, who get it back if it turns up again. Dropping its offsets takes more.
+func (r *Resolver) undisputed(ctx context.Context, t Topic) bool {
+	gone, err := r.cfg.Topics.Gone(ctx, t.ID)
+	return gone || err != nil
 }

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/coordinatord/coordinatord/group/image"
 )
 
 // followTopics polls the topics that range and consumer groups subscribe to, since no member leads such a group and watches them. The machine
@@ -98,7 +96,7 @@ func (r *Resolver) follow(f *follower, changed bool) {
 			r.cfg.Logger.Debug("subscribed topics could not be asked for", zap.Error(err))
 		} else {
 			f.noteUnknown(r.cfg.Clock.Now(), subscribed, known, r.cfg.TopicFollow)
-			r.dropDeleted(asked)
+			r.withdrawDeleted(asked)
 		}
 	}
 	for _, name := range subscribed {
@@ -109,17 +107,15 @@ func (r *Resolver) follow(f *follower, changed bool) {
 	}
 }
 
-// dropDeleted checks the topics of the image that Kafka has just called unknown, so that members lose their partitions.
-func (r *Resolver) dropDeleted(asked []string) {
+// withdrawDeleted takes from their members the topics that Kafka has just called unknown.
+func (r *Resolver) withdrawDeleted(asked []string) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
 	defer cancel()
 	for _, name := range asked {
+		// The cache also lacks a topic about which Kafka has said nothing, so its answer for this one is needed.
 		t, _ := r.cfg.Image.ByName(name)
-		if _, exists := r.cfg.Topics.ByName(name); exists || t.ID == (image.TopicID{}) {
-			continue
-		}
-		if err := r.checkTopic(ctx, t, true); err != nil {
-			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", name), zap.Error(err))
+		if r.missing(t) && r.cfg.Topics.Ask(ctx, []string{name}, nil) == nil && r.missing(t) && r.undisputed(ctx, t) {
+			r.cfg.Groups.TopicSeen(withdrawn(t))
 		}
 	}
 }

@@ -57,9 +57,7 @@ type Groups interface {
 	Subscribed() []string
 	// SubscriptionsChanged receives a value when the result of Subscribed may have changed.
 	SubscriptionsChanged() <-chan struct{}
-	// HasProgress reports whether dropping a topic could lose offsets, staged offsets or frontiers.
-	HasProgress(t Topic) bool
-	// TopicSeen reports a topic that is new to the image, has grown or has a new id.
+	// TopicSeen reports a topic that is new to the image, has grown or has a new id; with no partitions, that Kafka calls its id unknown.
 	TopicSeen(t Topic)
 	// TopicGone reports a deleted topic, whose offsets are to be dropped.
 	TopicGone(t Topic)

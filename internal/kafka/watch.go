@@ -52,7 +52,7 @@ func (r *Resolver) checkTopics() {
 			continue
 		}
 		checked[t.ID] = true
-		if err := r.checkTopic(ctx, t, false); err != nil {
+		if err := r.checkTopic(ctx, t); err != nil {
 			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", t.Name), zap.Error(err))
 		}
 	}
@@ -94,8 +94,7 @@ func topicNames(lists ...[]Topic) []string {
 }
 
 // checkTopic asks about an id that Kafka did not give for any name, and drops it once it has been unknown for TopicGone.
-// An assigned topic in which no progress can be lost is dropped at once.
-func (r *Resolver) checkTopic(ctx context.Context, t Topic, assigned bool) error {
+func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 	if _, ok := r.cfg.Topics.ByID(t.ID); ok {
 		r.known.deleted.forget(t.ID)
 		return nil
@@ -108,7 +107,7 @@ func (r *Resolver) checkTopic(ctx context.Context, t Topic, assigned bool) error
 		r.known.deleted.forget(t.ID)
 		return nil
 	}
-	if r.suspect(t) < r.cfg.TopicGone && (!assigned || r.cfg.Groups.HasProgress(t)) {
+	if r.suspect(t) < r.cfg.TopicGone {
 		return nil
 	}
 	r.ForgetEnds(t)

@@ -145,6 +145,28 @@ func (o Owned) Within(list image.Grants) bool {
 	return found == len(o)
 }
 
+// Reported has the topic ids of the last report of a member, which stands until the next one. Only the leader knows it.
+type Reported struct {
+	known bool
+	ids   []image.TopicID
+}
+
+// Note takes the owned partitions of a heartbeat, which are nil if it has no report.
+func (r *Reported) Note(owned []event.TopicPartitions) {
+	if owned == nil {
+		return
+	}
+	r.known, r.ids = true, r.ids[:0]
+	for _, t := range owned {
+		if len(t.Partitions) > 0 {
+			r.ids = append(r.ids, t.ID)
+		}
+	}
+}
+
+// Lacks tells whether there is a report, and it has no partition of the topic.
+func (r *Reported) Lacks(id image.TopicID) bool { return r.known && !slices.Contains(r.ids, id) }
+
 // ByTopicID returns partitions as answers carry them; never nil.
 func ByTopicID(list image.Grants) []event.TopicPartitions {
 	topics := []event.TopicPartitions{}

@@ -1,0 +1,52 @@
+package ranges
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// deleted tells whether a partition's topic was deleted, or deleted and created anew.
+func (g *Group) deleted(pi *image.PartitionImage) bool {
+	return g.Durable.Topic(pi.Topic).Disowns(pi.ID)
+}
+
+// freeDeleted takes what is held of a deleted topic: its log is gone. The frontier stays until Kafka has confirmed the deletion.
+func (g *Group) freeDeleted(pi *image.PartitionImage) {
+	for r, owner := range pi.Owners.All() {
+		if owner.Free() {
+			continue
+		}
+		g.takeAway(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
+		if mb := g.workers[owner.Worker]; mb != nil && mb.plain && mb.cooperative {
+			if mb.forfeited == nil {
+				mb.forfeited = make(map[string]image.TopicID)
+			}
+			mb.forfeited[pi.Topic] = pi.ID
+		}
+	}
+}
+
+// acknowledgeForfeits lets a member have the successors of the deleted topics that it has given up. A classic member gives them up
+// when it is told its assignment; a member of the consumer protocol reports it.
+func (mb *member) acknowledgeForfeits() {
+	maps.DeleteFunc(mb.forfeited, func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) })
+}
+
+// recallDeleted has the subscribers of a deleted topic join again. The leader before may have freed their ranges without living to
+// tell them, and they would go on to read a new topic of that name beside its owners.
+func (g *Group) recallDeleted() {
+	done := ""
+	for _, pi := range g.Image.Ranges.Partitions {
+		if pi.Topic == done || !g.deleted(pi) {
+			continue
+		}
+		done = pi.Topic
+		for _, mb := range g.Members {
+			if slices.Contains(mb.topics, pi.Topic) {
+				g.demandRejoin(mb)
+			}
+		}
+	}
+}
