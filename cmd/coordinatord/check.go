@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/certs"
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
@@ -49,11 +50,11 @@ are not listed below are taken too, and play no part.`,
 			}
 			var client *tls.Certificate
 			if certFile != "" || keyFile != "" {
-				pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+				pair, err := certs.NewPair(certFile, keyFile, true, nil)
 				if err != nil {
 					return usagef("--check-tls-cert, --check-tls-key: a certificate and its key are needed: %w", err)
 				}
-				client = &pair
+				client = pair.Certificate()
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()

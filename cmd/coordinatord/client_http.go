@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"unicode"
 
@@ -46,20 +44,16 @@ func (h *httpClient) tls() (*tls.Config, error) {
 		}
 		return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: from.Pool()}, nil
 	case h.cert != "":
-		text, err := os.ReadFile(h.cert)
+		own, err := certs.ReadLeaf(h.cert)
 		if err != nil {
 			return nil, usagef("--http-tls-cert: %w", err)
-		}
-		own, _ := pem.Decode(text)
-		if own == nil {
-			return nil, usagef("--http-tls-cert: %s holds no certificate in PEM", h.cert)
 		}
 		return &tls.Config{
 			MinVersion: tls.VersionTLS12,
 			// A health check asks for localhost, which the certificate need not be for: it is compared as a whole instead.
 			InsecureSkipVerify: true,
 			VerifyConnection: func(s tls.ConnectionState) error {
-				if !bytes.Equal(s.PeerCertificates[0].Raw, own.Bytes) {
+				if !own.Equal(s.PeerCertificates[0]) {
 					return fmt.Errorf("its certificate is not the one in %s", h.cert)
 				}
 				return nil

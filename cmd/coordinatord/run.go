@@ -125,6 +125,9 @@ key). A flag wins over the environment, the environment over the file.`,
 func (a *app) body(f func(cmd *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.started = true
+		if name := cmd.Name(); name != "serve" && name != "dev" {
+			a.warnUnusedBlocks(cmd.Flags())
+		}
 		return f(cmd, args)
 	}
 }

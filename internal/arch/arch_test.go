@@ -51,7 +51,7 @@ var allowed = map[string][]string{
 	"internal/authority":           {},
 	"internal/peer":                {},
 	"internal/cluster/nodes":       {"internal/codec"},
-	"internal/kafka":               {"group", "group/event", "group/image", "internal/kafka/feed", "internal/kafka/split", "internal/kafka/view", "protocol", "wire"},
+	"internal/kafka":               {"group", "group/event", "group/image", "internal/certs", "internal/kafka/feed", "internal/kafka/split", "internal/kafka/view", "protocol", "wire"},
 	"internal/kafka/txn":           {"group/image", "internal/kafka", "internal/kafka/feed", "internal/plant"},
 	"internal/kafka/txn/standin":   {"internal/kafka/txn"},
 	"internal/kafka/view":          {"internal/codec"},

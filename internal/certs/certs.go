@@ -33,7 +33,7 @@ func stateOf(path string) (state, error) {
 type file[T any] struct {
 	paths []string
 	read  func() (T, error)
-	// told is called once for each change that cannot be read, and then for the one that can.
+	// told is called once for each change that cannot be read, and then for the one that can. It also gets each [ErrUnused].
 	told func(err error)
 
 	mu     sync.Mutex
@@ -67,6 +67,16 @@ func (f *file[T]) first() (err error) {
 	return err
 }
 
+// warn reports the unused blocks of files that were read.
+func (f *file[T]) warn(unused []error) {
+	if f.told == nil {
+		return
+	}
+	for _, warning := range unused {
+		f.told(warning)
+	}
+}
+
 // look reads the files again if one has changed since the last attempt.
 func (f *file[T]) look() {
 	states, changed := make([]state, len(f.paths)), false
@@ -96,8 +106,9 @@ func (f *file[T]) look() {
 // Pair is a certificate with its key.
 type Pair struct{ file[*tls.Certificate] }
 
-// NewPair reads a certificate, with the chain that follows it, and its key. A key that others can write is refused, unless lax is set. told,
-// which may be nil, is called when a change of the files cannot be used, and with nil when a later one can.
+// NewPair reads a certificate, with its chain in any order, and its key. A key that others can write is refused, unless lax is set. told,
+// which may be nil, is called when a change of the files cannot be used, with nil when a later one can, and with an [ErrUnused] for each
+// block that plays no part.
 func NewPair(cert, key string, lax bool, told func(error)) (*Pair, error) {
 	p := &Pair{}
 	p.paths, p.told = []string{cert, key}, told
@@ -105,8 +116,9 @@ func NewPair(cert, key string, lax bool, told func(error)) (*Pair, error) {
 		if err := Guarded(key); err != nil && !lax {
 			return nil, err
 		}
-		c, err := tls.LoadX509KeyPair(cert, key)
-		return &c, err
+		c, unused, err := readPair(cert, key)
+		p.warn(unused)
+		return c, err
 	}
 	return p, p.first()
 }
@@ -148,15 +160,9 @@ func NewAuthorities(path string, told func(error)) (*Authorities, error) {
 	a := &Authorities{}
 	a.paths, a.told = []string{path}, told
 	a.read = func() (*x509.CertPool, error) {
-		pem, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s holds no certificate in PEM", path)
-		}
-		return pool, nil
+		pool, unused, err := readPool(path)
+		a.warn(unused)
+		return pool, err
 	}
 	return a, a.first()
 }

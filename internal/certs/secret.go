@@ -2,8 +2,6 @@ package certs
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"strings"
 )
@@ -35,20 +33,11 @@ var blankEnd = regexp.MustCompile(`[\r\n]\s*$`)
 
 // ReadSecret returns what a file holds, without a byte order mark, the last newline and blank lines after it. No error has a part of it.
 func ReadSecret(path string) (string, error) {
-	f, err := os.Open(path)
+	s, err := readFile(path, maxSecretBytes)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = f.Close() }()
-	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
-	if err != nil {
-		return "", err
-	}
-	if len(b) > maxSecretBytes {
-		return "", fmt.Errorf("%s is larger than %d bytes", path, maxSecretBytes)
-	}
-	s := strings.TrimPrefix(string(b), "\ufeff")
-	if strings.HasPrefix(s, "\xff\xfe") || strings.HasPrefix(s, "\xfe\xff") {
+	if s = strings.TrimPrefix(s, "\ufeff"); isUTF16(s) {
 		return "", fmt.Errorf("%s is in UTF-16: save it as UTF-8", path)
 	}
 	s = blankEnd.ReplaceAllString(s, "")

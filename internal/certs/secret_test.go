@@ -21,7 +21,7 @@ func TestSecretsAsEditorsSaveThem(t *testing.T) {
 		require.NoError(t, err, "%q", text)
 		require.Equal(t, want, got)
 	}
-	for text, want := range map[string]string{"\n\n": "is empty", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16"} {
+	for text, want := range map[string]string{"\n\n": "is empty", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16", "p\x00w\x00": "UTF-16"} {
 		_, err := read(text)
 		require.ErrorContains(t, err, want)
 	}

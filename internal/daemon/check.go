@@ -3,16 +3,15 @@ package daemon
 import (
 	"context"
 	"crypto/tls"
-	"encoding/pem"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/certs"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -53,13 +52,11 @@ func (t *ClientTLS) demandingCertificate() []byte {
 	if clientAuths[t.ClientAuth] != tls.RequireAndVerifyClientCert {
 		return nil
 	}
-	text, _ := os.ReadFile(t.Cert) // check may run on a machine without the file, and then asks for a client certificate
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			return block.Bytes
-		}
+	leaf, err := certs.ReadLeaf(t.Cert)
+	if err != nil {
+		return nil // check may run on a machine without the file, and then asks for a client certificate
 	}
-	return nil
+	return leaf.Raw
 }
 
 // peerPatience is how long each other daemon may take.

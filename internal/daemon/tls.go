@@ -3,6 +3,7 @@ package daemon
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -137,9 +138,12 @@ func openPair(log *zap.Logger, settings, cert, key string, lax bool) (*certs.Pai
 // renewal says in the log what became of a file that has changed.
 func renewal(log *zap.Logger, file string) func(error) {
 	return func(err error) {
-		if err != nil {
+		switch {
+		case errors.Is(err, certs.ErrUnused):
+			log.Warn("a block of a PEM file is not used", zap.Error(err))
+		case err != nil:
 			log.Warn("a file has changed and cannot be used: what was read before stays", zap.String("file", file), zap.Error(err))
-		} else {
+		default:
 			log.Info("the changed file is used now", zap.String("file", file))
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/coordinatord/coordinatord/internal/certs"
 )
 
 // Security says how the daemon's own client logs in to Kafka. Clients that are passed through log in by themselves.
@@ -129,11 +130,11 @@ func (s Security) oauthBearer() (sasl.Mechanism, error) {
 		return oauth.Auth{Token: s.Token}.AsMechanism(), nil
 	case s.TokenFile != "":
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			raw, err := os.ReadFile(s.TokenFile)
+			raw, err := certs.ReadSecret(s.TokenFile)
 			if err != nil {
 				return oauth.Auth{}, fmt.Errorf("read the OAUTHBEARER token: %w", err)
 			}
-			token := strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
+			token := strings.TrimSpace(raw)
 			if token == "" {
 				return oauth.Auth{}, fmt.Errorf("the OAUTHBEARER token file %s is empty", s.TokenFile)
 			}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/coordinatord/coordinatord/internal/certs"
+)
+
+// warnUnusedBlocks warns of the blocks that play no part in the PEM files of a command, as a daemon does in its log. Errors are
+// reported where a file is used.
+func (a *app) warnUnusedBlocks(flags *pflag.FlagSet) {
+	told := func(err error) {
+		if errors.Is(err, certs.ErrUnused) && !slices.Contains(a.warnings, err.Error()) {
+			a.warnf("%v", err)
+		}
+	}
+	flags.VisitAll(func(f *pflag.Flag) {
+		path := f.Value.String()
+		if path == "" {
+			return
+		}
+		if strings.HasSuffix(f.Name, "tls-ca") {
+			_, _ = certs.NewAuthorities(path, told)
+		} else if port, ok := strings.CutSuffix(f.Name, "tls-cert"); ok && flags.Lookup(port+"tls-key") != nil {
+			_, _ = certs.NewPair(path, flags.Lookup(port+"tls-key").Value.String(), true, told)
+		}
+	})
+}
