@@ -27,10 +27,11 @@ type fakeBroker struct {
 	// handle answers every request but ApiVersions and Metadata; nil or false: no answer.
 	handle func(nc net.Conn, f frame) bool
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{}
-	wg    sync.WaitGroup
-	dials int // connections accepted so far
+	mu     sync.Mutex
+	conns  map[net.Conn]struct{}
+	wg     sync.WaitGroup
+	topics []kmsg.MetadataResponseTopic // of each Metadata response
+	dials  int                          // connections accepted so far
 }
 
 func newFakeBroker(t testing.TB, handle func(net.Conn, frame) bool) *fakeBroker {
@@ -164,5 +165,8 @@ func (b *fakeBroker) metadata(nc net.Conn, f frame) {
 	broker := kmsg.NewMetadataResponseBroker()
 	broker.NodeID, broker.Host, broker.Port = 0, a.IP.String(), int32(a.Port)
 	resp.Brokers = append(resp.Brokers, broker)
+	b.mu.Lock()
+	resp.Topics = b.topics
+	b.mu.Unlock()
 	respond(nc, f, resp)
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -183,6 +184,11 @@ func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []strin
 		}
 	}
 	if open != nil {
+		if err := u.askRights(open); err != nil {
+			return nil, err
+		}
+	}
+	if open = slices.DeleteFunc(open, func(g *grant) bool { return !g.awaitsFetch() }); len(open) > 0 {
 		if err := u.askRights(open); err != nil {
 			return nil, err
 		}

@@ -27,6 +27,8 @@ type grant struct {
 	right
 	state atomic.Int64 // the verdict's time by the server's clock, times two, plus one if allowed; 0: no verdict
 	asked atomic.Int64 // when the open probe was sent; 0: none is open
+	// hidden marks READ on a topic that the client may not describe, which takes another kind of probe.
+	hidden atomic.Bool
 }
 
 // clock is the time since the server was made, in nanoseconds, and never 0.
@@ -39,7 +41,11 @@ func (g *grant) record(v rights.Verdict, at int64) {
 	case rights.Allowed:
 		g.state.Store(at<<1 | 1)
 	case rights.Denied:
+		g.hidden.Store(false) // most often all rights are missing, and will come together
 		g.state.Store(at << 1)
+	case rights.Hidden:
+		g.hidden.Store(true)
+		g.state.Store(0) // the right may have been revoked together with DESCRIBE
 	case rights.Unknown:
 	}
 	g.asked.Store(0)
@@ -70,6 +76,9 @@ func (g *grant) last(since int64) rights.Verdict {
 	}
 	return rights.Unknown
 }
+
+// awaitsFetch reports whether the last probe has only found that the topic is hidden.
+func (g *grant) awaitsFetch() bool { return g.hidden.Load() && g.state.Load() == 0 && g.asked.Load() == 0 }
 
 // needsRenewal reports whether the grant is due for a background probe.
 func (g *grant) needsRenewal(now int64, cache time.Duration) bool {
@@ -105,15 +114,32 @@ func (s *Server) behind(r right) string {
 
 // probes returns the questions to a broker about grants of one kind, with the grants that each is about.
 func (s *Server) probes(grants []*grant, broker int32) []asked {
-	names := make([]string, len(grants))
-	for i, g := range grants {
-		names[i] = s.behind(g.right)
-	}
 	var out []asked
-	for _, p := range rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) }) {
-		out = append(out, asked{probe: p, grants: grants[:len(p.Names)]})
-		grants = grants[len(p.Names):]
+	add := func(grants []*grant, probes func(names []string) []rights.Probe) {
+		if len(grants) == 0 {
+			return
+		}
+		names := make([]string, len(grants))
+		for i, g := range grants {
+			names[i] = s.behind(g.right)
+		}
+		for _, p := range probes(names) {
+			out = append(out, asked{probe: p, grants: grants[:len(p.Names)]})
+			grants = grants[len(p.Names):]
+		}
 	}
+	var visible, hidden []*grant
+	for _, g := range grants {
+		if g.hidden.Load() {
+			hidden = append(hidden, g)
+		} else {
+			visible = append(visible, g)
+		}
+	}
+	add(visible, func(names []string) []rights.Probe {
+		return rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) })
+	})
+	add(hidden, rights.HiddenProbes)
 	return out
 }
 

@@ -32,7 +32,7 @@ func (u *upstream) denied(parts []part) (map[string]int16, error) {
 		case rights.Allowed:
 		case rights.Denied:
 			codes[open[i]] = kerr.TopicAuthorizationFailed.Code
-		case rights.Unknown:
+		case rights.Unknown, rights.Hidden:
 			codes[open[i]] = codeNotLeader
 		}
 	}

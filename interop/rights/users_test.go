@@ -48,6 +48,12 @@ var users = []user{
 		{topic, "*", literal, kmsg.ACLOperationAll, false, ""},
 		{topic, payments, literal, kmsg.ACLOperationRead, true, ""},
 	}},
+	{name: "blindfolded", rules: []rule{
+		transacts,
+		{group, "*", literal, kmsg.ACLOperationAll, false, ""},
+		{topic, "*", literal, kmsg.ACLOperationAll, false, ""},
+		{topic, orders, literal, kmsg.ACLOperationDescribe, true, ""},
+	}},
 	{name: "grouponly", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationAll, false, ""}}},
 	{name: "topiconly", rules: []rule{{topic, "*", literal, kmsg.ACLOperationAll, false, ""}}},
 	{name: "overseer", rules: []rule{{kmsg.ACLResourceTypeCluster, "kafka-cluster", literal, kmsg.ACLOperationDescribe, false, ""}}},

@@ -14,6 +14,8 @@ const (
 	Allowed Verdict = iota
 	Denied
 	Unknown
+	// Hidden is only a [Probe]'s verdict, on READ of a topic that the client may not describe. [HiddenProbes] then tell.
+	Hidden
 )
 
 // Authorizer says what the client of a request may do.
@@ -122,7 +124,7 @@ func (d decider) codes(kind Kind, op Operation, names []string, denied int16) ([
 		case Allowed:
 		case Denied:
 			codes[i] = denied
-		case Unknown:
+		case Unknown, Hidden:
 			codes[i] = d.rule.Away
 		}
 	}

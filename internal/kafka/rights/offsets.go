@@ -29,7 +29,7 @@ func (d decider) refs(topics []topicRef, byID bool) (codes []int16, away int16, 
 			case Denied:
 				codes[i] = codeUnknownTopicID
 				continue
-			case Unknown:
+			case Unknown, Hidden:
 				return codes, d.rule.Away, nil
 			}
 		}

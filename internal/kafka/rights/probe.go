@@ -2,6 +2,7 @@ package rights
 
 import (
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -27,6 +28,7 @@ const (
 	heartbeatVersion = 4
 	endTxnVersion    = 3
 	metadataVersion  = 9
+	fetchVersion     = 11 // names topics, and is in every Kafka that has metadataVersion
 )
 
 // Probes returns the requests that ask for one right to each of the names. newest is the newest version of an API that the broker has.
@@ -68,6 +70,28 @@ func Probes(kind Kind, op Operation, names []string, newest func(key int16) int1
 	}
 	return probes
 }
+
+// HiddenProbes returns the requests that ask for READ on topics of which Metadata tells nothing: a DENY of DESCRIBE leaves READ in
+// force. They fetch a partition that no topic has, which Kafka looks for only after the right. They are kept for this case, since a
+// Fetch is subject to the client's quota.
+func HiddenProbes(names []string) (probes []Probe) {
+	for some := range slices.Chunk(names, probeNames) {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.MaxBytes = fetchVersion, 0
+		for _, name := range some {
+			none := kmsg.NewFetchRequestTopicPartition()
+			none.Partition = -1
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{none}})
+		}
+		probes = append(probes, Probe{fetchByName{req}, some, Read})
+	}
+	return probes
+}
+
+// fetchByName keeps a client that negotiates versions from one that needs topic ids.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return fetchVersion }
 
 func groupProbe(op Operation, name string) kmsg.Request {
 	switch op {
@@ -121,20 +145,49 @@ func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
 			verdicts[i] = verdictOf(codes[name])
 		}
 	case *kmsg.MetadataResponse:
-		denied := make(map[string]bool)
-		for i := range resp.Topics {
-			if t := &resp.Topics[i]; t.Topic != nil {
-				reported := t.AuthorizedOperations != math.MinInt32 // not of a name that no topic can have
-				denied[*t.Topic] = t.ErrorCode == codeTopicDenied || reported && t.AuthorizedOperations>>p.op&1 == 0
-			}
-		}
-		for i, name := range p.Names {
-			if denied[name] {
-				verdicts[i] = Denied
-			}
-		}
+		p.readMetadata(resp, verdicts)
+	case *kmsg.FetchResponse:
+		p.readFetch(resp, verdicts)
 	}
 	return verdicts
+}
+
+func (p *Probe) readMetadata(resp *kmsg.MetadataResponse, verdicts []Verdict) {
+	refused := make(map[string]Verdict)
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		reported := t.AuthorizedOperations != math.MinInt32 // not of a name that no topic can have
+		switch {
+		case t.Topic == nil:
+		case t.ErrorCode == codeTopicDenied && p.op == Read:
+			refused[*t.Topic] = Hidden
+		case t.ErrorCode == codeTopicDenied, reported && t.AuthorizedOperations>>p.op&1 == 0:
+			refused[*t.Topic] = Denied
+		}
+	}
+	for i, name := range p.Names {
+		verdicts[i] = refused[name]
+	}
+}
+
+// readFetch takes only the expected error for a yes. A throttled response has no topics, and must not prolong an earlier yes.
+func (p *Probe) readFetch(resp *kmsg.FetchResponse, verdicts []Verdict) {
+	codes := make(map[string]int16, len(resp.Topics))
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; len(t.Partitions) == 1 {
+			codes[t.Topic] = t.Partitions[0].ErrorCode
+		}
+	}
+	for i, name := range p.Names {
+		switch codes[name] {
+		case codeUnknownTopic:
+			verdicts[i] = Allowed
+		case codeTopicDenied:
+			verdicts[i] = Denied
+		default:
+			verdicts[i] = Hidden
+		}
+	}
 }
 
 func verdictOf(code int16) Verdict {
