@@ -88,6 +88,7 @@ var catalogue = []Fault{
 	{"log damaged and restored", needs{}, damageAndRestore},
 	{"clocks jump", needs{tags: []string{FaultsTag, clocksTag}}, jumpClocks},
 	{"directory lost", needs{}, loseDirectory},
+	NodeReplaced,
 }
 
 // Faults returns the faults of the catalogue whose names match a regular expression. No match is an error.

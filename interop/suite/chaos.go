@@ -33,8 +33,11 @@ var ChaosFlags = append([]string{
 	"--raft-write-behind=50ms", "--advertise-return-delay=1s",
 }, RangeFlags...)
 
-// ChaosKills is the default schedule: every tenth kill takes all daemons.
-var ChaosKills = append(slices.Repeat([]lab.Fault{lab.LeaderKilled}, 9), lab.AllKilled)
+// ChaosKills is the default schedule: of ten kills, two end with the leader's replacement and one takes all daemons.
+var ChaosKills = []lab.Fault{
+	lab.LeaderKilled, lab.LeaderKilled, lab.NodeReplaced, lab.LeaderKilled, lab.LeaderKilled,
+	lab.NodeReplaced, lab.LeaderKilled, lab.LeaderKilled, lab.LeaderKilled, lab.AllKilled,
+}
 
 // ChaosOptions describe a run.
 type ChaosOptions struct {
@@ -144,7 +147,10 @@ func (c *chaos) run(ctx context.Context, target Target) (err error) {
 		Group: "steady", Topic: steadyTopic, Partitions: steadyPartitions, Addrs: c.cluster.Addrs(),
 		Session: steadySession, Pace: steadyPace, Replace: steadyReplace,
 	})
-	err = cmp.Or(c.injectAll(ctx), c.steady.Stop())
+	if err = c.injectAll(ctx); err == nil {
+		err = c.passSnapshotAround(ctx)
+	}
+	err = cmp.Or(err, c.steady.Stop())
 	c.seen.Plain = c.steady.Tally()
 	if err != nil {
 		return err
@@ -169,6 +175,16 @@ func (c *chaos) injectAll(ctx context.Context) error {
 			time.Now().Format(time.TimeOnly), round+1, fault.Name, outcome.Leader.ID, outcome.Recovery.Round(time.Millisecond))
 	}
 	return nil
+}
+
+// passSnapshotAround replaces each node once more while the load goes on, so that the clients judge the state that was passed on.
+func (c *chaos) passSnapshotAround(ctx context.Context) error {
+	began := time.Now()
+	if err := c.cluster.PassSnapshotAround(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Out, "%s each node has brought an empty one up to date, in %v\n", time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Millisecond))
+	return within(ctx, func(ctx context.Context) error { _, err := c.Served(ctx); return err })
 }
 
 // Served waits until each plain group has committed and each range member has handled records. The time is that of the plain groups.

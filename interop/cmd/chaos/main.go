@@ -1,5 +1,5 @@
-// Command chaos kills daemons of a cluster with -9, most often the leader, while plain and range members commit. It
-// exits 1 when a promise is broken and 3 when groups took too long to commit again.
+// Command chaos kills daemons of a cluster with -9, most often the leader, while plain and range members commit, and
+// replaces some. It exits 1 when a promise is broken and 3 when groups took too long to commit again.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 
 func main() {
 	kills := flag.Int("kills", 100, "how many faults to inject")
-	faults := flag.String("faults", "", "the faults of internal/lab to inject in turn, a regular expression; default: the leader is killed, every tenth time all")
+	faults := flag.String("faults", "", "the faults of internal/lab to inject in turn, a regular expression; default: the leader is killed, and now and then replaced; every tenth time all are killed")
 	groups := flag.Int("groups", 60, "plain groups, beside a range group")
 	target := flag.Duration("target", 2*time.Second, "how long the slowest group may take to commit again after the leader was killed; 0: any time")
 	binary := flag.String("binary", "", "the daemon to run; built from the source by default")
