@@ -7,12 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	// noticed bounds the wait for a changed topic or regex; Kafka resolves a group's regexes at most once in 10 s.
-	noticed = time.Minute
-	// confirmed bounds the wait for the daemon to confirm a deletion (D2).
-	confirmed = 3 * time.Minute
-)
+// noticed bounds the wait for a changed topic (D20) or regex; Kafka resolves a group's regexes at most once in 10 s.
+const noticed = time.Minute
 
 // topicChangeSequences create, grow and delete a subscribed topic behind the daemon's back.
 func topicChangeSequences(add consumerAdder) {
@@ -37,8 +33,8 @@ func topicChangeSequences(add consumerAdder) {
 		s.look(g.CommitRequest(a.epoch, a.id, nil, topic, 0, 1)).Want(0)
 		start := time.Now()
 		s.dropTopic(topic)
-		a.await("extra[0 1]", confirmed)
-		s.DivergesAs("D20", "the partitions stayed for 25 s", "false", "true", fmt.Sprint(time.Since(start) > 25*time.Second))
+		a.await("extra[0 1]", noticed)
+		s.Observe("the partitions stayed until the offsets were dropped", fmt.Sprint(time.Since(start) > 25*time.Second), "false")
 		g.shows("Reconciling", 3, 3)
 		a.full().is("3 extra[0 1]")
 	})
