@@ -141,12 +141,13 @@ func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, 
 	return pair, append(chain.unused, keys.unused...), nil
 }
 
-// chainFrom puts the leaf first and each issuer after its certificate, as TLS 1.2 demands. The others follow.
+// chainFrom puts the leaf first and each issuer after its certificate, as TLS 1.2 demands. The others follow. A converted key
+// store has its CA twice, which is sent once.
 func chainFrom(certs []*x509.Certificate, leaf int) (chain [][]byte) {
 	rest := slices.Clone(certs)
 	for next := leaf; len(rest) > 0; {
 		last := rest[next]
-		chain, rest = append(chain, last.Raw), slices.Delete(rest, next, next+1)
+		chain, rest = append(chain, last.Raw), slices.DeleteFunc(rest, last.Equal)
 		next = max(0, slices.IndexFunc(rest, func(c *x509.Certificate) bool { return issued(c, last) }))
 	}
 	return chain
@@ -155,7 +156,7 @@ func chainFrom(certs []*x509.Certificate, leaf int) (chain [][]byte) {
 func parseKey(b *block) (crypto.Signer, error) {
 	switch {
 	case b.encrypted:
-		return nil, b.errorf("the private key is encrypted: decrypt it with `openssl pkey -in %s -out key.pem`, and chmod 600 the result", b.path)
+		return nil, b.errorf("the private key is encrypted: decrypt it with `openssl pkey -in %s -out decrypted.key`, and chmod 600 the result", b.path)
 	case b.kind == "OPENSSH PRIVATE KEY":
 		return nil, b.errorf("the private key is in OpenSSH's format: convert a copy with `ssh-keygen -p -N '' -m PKCS8 -f COPY`")
 	}

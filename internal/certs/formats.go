@@ -32,11 +32,11 @@ func otherFormat(path, raw string) string {
 	case pkcs12.MatchString(head):
 		return "is a PKCS#12 key store, not PEM: convert it with " + fromPKCS12(path)
 	case pkcs7.MatchString(head):
-		return fmt.Sprintf("is a PKCS#7 bundle, not PEM: convert it with `openssl pkcs7 -inform DER -in %s -print_certs -out cert.pem`", path)
+		return fmt.Sprintf("is a PKCS#7 bundle, not PEM: convert it with `openssl pkcs7 -inform DER -in %s -print_certs -out converted.pem`", path)
 	case derKey.MatchString(head):
-		return fmt.Sprintf("is a key in DER, not PEM: convert it with `openssl pkey -inform DER -in %s -out key.pem`", path)
+		return fmt.Sprintf("is a key in DER, not PEM: convert it with `openssl pkey -inform DER -in %s -out converted.key`", path)
 	case isDERCertificate(raw):
-		return fmt.Sprintf("is a certificate in DER, not PEM: convert it with `openssl x509 -inform DER -in %s -out cert.pem`", path)
+		return fmt.Sprintf("is a certificate in DER, not PEM: convert it with `openssl x509 -inform DER -in %s -out converted.pem`", path)
 	case strings.HasPrefix(text, "LS0tLS1CRUdJTi"): // -----BEGIN, as a Kubernetes manifest has it
 		return fmt.Sprintf("is PEM encoded in base64 once more: decode it with `base64 -d %s`", path)
 	case strings.HasPrefix(text, "MI") && !strayLine.MatchString(text):
@@ -46,7 +46,7 @@ func otherFormat(path, raw string) string {
 }
 
 func fromPKCS12(path string) string {
-	return fmt.Sprintf("`openssl pkcs12 -in %[1]s -nokeys -out cert.pem` and, for a key, `openssl pkcs12 -in %[1]s -nodes -nocerts -out key.pem`", path)
+	return fmt.Sprintf("`openssl pkcs12 -in %[1]s -nokeys -out converted.pem` and, for a key, `openssl pkcs12 -in %[1]s -nodes -nocerts -out converted.key`", path)
 }
 
 func isDERCertificate(raw string) bool {
@@ -68,7 +68,7 @@ func foreignBlock(b *block) error {
 	case "TRUSTED CERTIFICATE":
 		return b.errorf("a TRUSTED CERTIFICATE has OpenSSL's trust settings, which are not supported: convert each such block with `openssl x509`")
 	case "PKCS7", "PKCS #7 SIGNED DATA", "CMS":
-		return b.errorf("this is a PKCS#7 bundle: convert it with `openssl pkcs7 -in %s -print_certs -out cert.pem`", b.path)
+		return b.errorf("this is a PKCS#7 bundle: convert it with `openssl pkcs7 -in %s -print_certs -out converted.pem`", b.path)
 	case "X509 CRL":
 		return b.errorf("certificate revocation lists are not supported: remove the block")
 	case "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST":

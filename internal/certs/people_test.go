@@ -83,7 +83,7 @@ func TestPEMAsPeopleSaveIt(t *testing.T) {
 
 func TestTheCertificateOfTheKeyComesFirst(t *testing.T) {
 	s, other := newSample(t), newSample(t)
-	all := save(t, other.cert+s.ca+armour("EC PARAMETERS", []byte{6, 0})+s.key+s.cert)
+	all := save(t, other.cert+s.ca+armour("EC PARAMETERS", []byte{6, 0})+s.key+s.cert+s.ca)
 	p, err := NewPair(all, all, false, func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{der(s.cert), der(s.ca), der(other.cert)}, p.Certificate().Certificate)
