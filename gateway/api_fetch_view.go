@@ -13,8 +13,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// mixedWait is how long a broker may hold a fetch that names both topics and views. The daemon cannot wait for the broker and
-// the feeds at once, so it polls them in turns.
+// mixedWait is how long a broker may hold a fetch that names both topics and views. A request to the broker cannot be taken back
+// when a view gets records, so the daemon asks the two in turns.
 const mixedWait = 50 * time.Millisecond
 
 // viewFetch answers a Fetch that names a view. The records of views come from the feeds, those of other topics from the broker;
@@ -25,7 +25,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	f := fetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest), news: make(chan struct{}, 1)}
+	f := fetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest)}
 	if !f.sort(u.srv.dir.known.Views()) {
 		return wire.Verdict{Pass: true}, nil
 	}
@@ -37,22 +37,32 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	}
 	if f.req.Version < versionFetchBatches {
 		for i := range f.parts {
-			f.parts[i].fail(kerr.UnsupportedForMessageFormat.Code)
+			f.parts[i].Result = feed.Result{Code: kerr.UnsupportedForMessageFormat.Code, High: -1, LastStable: -1, LogStart: -1}
 		}
-		f.askRemaining = f.req.ResponseKind().(*kmsg.FetchResponse)
+		f.brokerResp = f.req.ResponseKind().(*kmsg.FetchResponse)
 		return wire.Verdict{Resp: f.mixed()}, nil
 	}
 	ctx, cancel := u.untilClosed()
 	defer cancel()
-	if err := f.run(ctx); err != nil {
-		f.release()
+	deadline := time.Now()
+	if f.req.MinBytes > 0 {
+		deadline = deadline.Add(time.Duration(max(f.req.MaxWaitMillis, 0)) * time.Millisecond)
+	}
+	if err := f.refuse(); err != nil {
 		return wire.Verdict{}, err
 	}
-	if f.askRemaining != nil {
-		defer f.release()
-		return wire.Verdict{Resp: f.mixed()}, nil
+	views := u.srv.feeds.Begin(feed.Request{
+		Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: int(f.req.MaxBytes), Committed: f.req.IsolationLevel == 1, Marker: u.marker,
+	})
+	if f.topics == nil {
+		views.Await(ctx, deadline)
+		return wire.Verdict{Parts: &wire.Parts{Pieces: f.encode(), Done: views.Release}}, nil
 	}
-	return wire.Verdict{Parts: &wire.Parts{Pieces: f.encode(), Done: f.release}}, nil
+	defer views.Release()
+	if err := f.awaitBoth(ctx, views, deadline); err != nil {
+		return wire.Verdict{}, err
+	}
+	return wire.Verdict{Resp: f.mixed()}, nil
 }
 
 // untilClosed returns a context that ends with the connection, or when the daemon stops.
@@ -69,24 +79,13 @@ func (u *upstream) untilClosed() (context.Context, context.CancelFunc) {
 
 // fetch is one Fetch request with views in it.
 type fetch struct {
-	upstream     *upstream
-	clientID     string
-	req          *kmsg.FetchRequest
-	parts        []part                   // of views
-	rest         []kmsg.FetchRequestTopic // ordinary topics
-	askRemaining *kmsg.FetchResponse      // the broker's answer for them
-	news         chan struct{}            // something was read that a part waits for
-}
-
-// part is one virtual partition of a fetch.
-type part struct {
-	topic     int // in the request
-	view      *view.View
-	asked     *kmsg.FetchRequestTopicPartition
-	feed      *feed.Feed // nil: there is an error
-	got       feed.Taken
-	known     bool // got is what is answered
-	partition int32
+	upstream   *upstream
+	clientID   string
+	req        *kmsg.FetchRequest
+	parts      []feed.Part              // of views
+	topicOf    []int                    // by part: its topic's index in the request
+	topics     []kmsg.FetchRequestTopic // ordinary ones
+	brokerResp *kmsg.FetchResponse      // for these
 }
 
 // sort divides the request's topics; false if there is no view among them.
@@ -100,11 +99,13 @@ func (f *fetch) sort(views *view.Image) bool {
 			v = views.Named(t.Topic)
 		}
 		if v == nil {
-			f.rest = append(f.rest, *t)
+			f.topics = append(f.topics, *t)
 			continue
 		}
 		for j := range t.Partitions {
-			f.parts = append(f.parts, part{topic: i, view: v, asked: &t.Partitions[j], partition: t.Partitions[j].Partition})
+			p := &t.Partitions[j]
+			f.parts = append(f.parts, feed.Part{View: v, Partition: p.Partition, Offset: p.FetchOffset, LeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: p.PartitionMaxBytes})
+			f.topicOf = append(f.topicOf, i)
 		}
 	}
 	return len(f.parts) > 0
@@ -115,110 +116,70 @@ const (
 	versionFetchID      = 13 // the first one that names topics by id
 )
 
-// run fetches until there is enough, or the client's time is over.
-func (f *fetch) run(ctx context.Context) error {
-	deadline := time.Now().Add(time.Duration(max(f.req.MaxWaitMillis, 0)) * time.Millisecond)
-	if err := f.open(); err != nil {
-		return err
-	}
-	timer := time.NewTimer(time.Until(deadline))
-	defer timer.Stop()
-	for {
-		size, failed := f.take()
-		enough := failed || size >= int(f.req.MinBytes) && size > 0
-		if f.rest != nil {
-			wait := time.Until(deadline)
-			if enough {
-				wait = 0
-			} else if len(f.parts) > 0 {
-				wait = min(wait, mixedWait)
-			}
-			n, err := f.askBroker(max(wait, 0), size)
-			if err != nil {
-				return err
-			}
-			enough = enough || n > 0
-		}
-		if enough || !time.Now().Before(deadline) {
-			return nil
-		}
-		if f.rest != nil {
-			continue // the broker has waited
-		}
-		select {
-		case <-f.news:
-		case <-timer.C:
-			return nil
-		case <-ctx.Done():
-			return nil // what there is, for a client that may still be there
-		}
-	}
-}
-
-// open finds the feeds, and refuses what cannot be read.
-func (f *fetch) open() error {
+// refuse marks the parts that cannot be read.
+func (f *fetch) refuse() error {
 	denied, err := f.upstream.denied(f.parts)
 	if err != nil {
 		return err
 	}
-	d := f.upstream.srv.dir
+	known := f.upstream.srv.dir.known
 	for i := range f.parts {
-		p := &f.parts[i]
-		code := int16(0)
-		switch {
-		case denied[p.view.Topic] != 0:
-			code = denied[p.view.Topic]
-		case !p.view.Has(p.partition):
-			code = codeUnknownTopic
-		case d.known.ViewState(p.view) != nil:
-			code = codeNotLeader // clients ask for Metadata again, which says that there is no leader
+		switch p := &f.parts[i]; {
+		case denied[p.View.Topic] != 0:
+			p.Refused = denied[p.View.Topic]
+		case !p.View.Has(p.Partition):
+			p.Refused = codeUnknownTopic
+		case known.ViewState(p.View) != nil:
+			p.Refused = codeNotLeader // clients ask for Metadata again, which says that there is no leader
 		default:
-			code = d.known.EpochError(p.view, p.partition, p.asked.CurrentLeaderEpoch)
+			p.Refused = known.EpochError(p.View, p.Partition, p.LeaderEpoch)
 		}
-		if code != 0 {
-			p.fail(code)
-			continue
-		}
-		p.feed = f.upstream.srv.feeds.Of(p.view, p.view.Real(p.partition), f.req.IsolationLevel == 1)
 	}
 	return nil
 }
 
-func (p *part) fail(code int16) {
-	p.known = true
-	p.got = feed.Taken{Code: code, High: -1, LastStable: -1, LogStart: -1}
+// awaitBoth asks the views and the broker in turns, until there is enough or the client's time is over.
+func (f *fetch) awaitBoth(ctx context.Context, views *feed.Fetch, deadline time.Time) error {
+	for turn, turnEnd := mixedWait, time.Now(); ; {
+		due, wait := views.Await(ctx, turnEnd), time.Duration(0) // it waits if the broker has answered before its time
+		if !due {
+			wait = max(min(turn, time.Until(deadline)), 0)
+		}
+		turnEnd = time.Now().Add(wait)
+		if err := f.askBroker(wait, views.Size()); err != nil {
+			return err
+		}
+		size, final := recordBytes(f.brokerResp)
+		if due || final || size+views.Size() >= int(f.req.MinBytes) && size > 0 || !time.Now().Before(deadline) || ctx.Err() != nil {
+			f.fit(views, size)
+			return nil
+		}
+		if size > 0 {
+			turn *= 2 // each turn brings these records again
+		}
+	}
 }
 
-// take takes what the feeds have for the parts that have nothing yet. It returns how many bytes there are in all, and whether a part
-// has an error, which is told at once.
-func (f *fetch) take() (size int, failed bool) {
-	for i := range f.parts {
-		size += f.parts[i].got.Size
-	}
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.known {
-			failed = failed || p.got.Code != 0
-			continue
-		}
-		limit := int(p.asked.PartitionMaxBytes)
-		if f.req.Version >= 3 {
-			if limit = min(limit, int(f.req.MaxBytes)-size); size == 0 {
-				limit = max(limit, 1) // the first batch of an answer is never too large
+// fit keeps the response within fetch.max.bytes where the broker has sent a first batch beyond its limit. The side that comes first in
+// the request stays, as at Kafka; clients rotate the order.
+func (f *fetch) fit(views *feed.Fetch, brokerSize int) {
+	switch {
+	case views.Size() == 0 || brokerSize+views.Size() <= int(f.req.MaxBytes):
+	case f.topicOf[0] > 0 || !views.HasRecords():
+		views.Shrink(int(f.req.MaxBytes) - brokerSize)
+	default:
+		for i := range f.brokerResp.Topics {
+			for j := range f.brokerResp.Topics[i].Partitions {
+				f.brokerResp.Topics[i].Partitions[j].RecordBatches = []byte{}
 			}
 		}
-		p.got = p.feed.Take(p.view.Sub(p.partition), p.asked.FetchOffset, limit, f.news)
-		p.known = p.got.Size > 0 || p.got.Code != 0
-		failed = failed || p.got.Code != 0
-		size += p.got.Size
 	}
-	return size, failed
 }
 
-// askBroker fetches the ordinary topics on the client's own connection and returns how many bytes came, at least one for an error.
-func (f *fetch) askBroker(wait time.Duration, size int) (int, error) {
+// askBroker fetches the ordinary topics on the client's own connection; the views have size bytes.
+func (f *fetch) askBroker(wait time.Duration, size int) error {
 	req := *f.req
-	req.Topics, req.SessionID, req.SessionEpoch, req.ForgottenTopics = f.rest, 0, -1, nil
+	req.Topics, req.SessionID, req.SessionEpoch, req.ForgottenTopics = f.topics, 0, -1, nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	req.MinBytes = max(1, req.MinBytes-int32(size))
 	if wait == 0 {
@@ -227,31 +188,28 @@ func (f *fetch) askBroker(wait time.Duration, size int) (int, error) {
 	req.MaxBytes = max(1, req.MaxBytes-int32(size))
 	body, err := f.upstream.exchangeBytes(f.clientID, &req)
 	if errors.Is(err, errLostLogin) {
-		return 0, err
+		return err
 	}
-	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if err == nil {
-		if body, err = f.upstream.srv.dir.Rewrite(keyFetch, req.Version, body); err != nil {
-			return 0, err
-		}
-		if err = decode(resp, req.Version, body); err != nil {
-			return 0, err
-		}
-	} else {
-		resp = notLeaderFetch(&req).(*kmsg.FetchResponse)
+	if err != nil {
+		f.brokerResp = notLeaderFetch(&req).(*kmsg.FetchResponse)
+		return nil //nolint:nilerr // An unreachable broker is a result here.
 	}
-	f.askRemaining = resp
-	n := 0
+	if body, err = f.upstream.srv.dir.Rewrite(keyFetch, req.Version, body); err != nil {
+		return err
+	}
+	f.brokerResp = req.ResponseKind().(*kmsg.FetchResponse)
+	return decode(f.brokerResp, req.Version, body)
+}
+
+// recordBytes returns the size of the records in a broker's response, and whether it has something else that the client must act on.
+func recordBytes(resp *kmsg.FetchResponse) (size int, final bool) {
+	final = resp.ErrorCode != 0 || resp.ThrottleMillis > 0
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
-			if n += len(p.RecordBatches); p.ErrorCode != 0 {
-				n++
-			}
+			size += len(p.RecordBatches)
+			final = final || p.ErrorCode != 0 || p.PreferredReadReplica >= 0 || p.DivergingEpoch.EndOffset >= 0
 		}
 	}
-	if resp.ErrorCode != 0 {
-		n++
-	}
-	return n, nil
+	return size, final
 }

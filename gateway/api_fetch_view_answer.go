@@ -9,40 +9,24 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 )
 
-// release lets the feeds have their records back.
-func (f *fetch) release() {
-	for i := range f.parts {
-		f.parts[i].got.Release()
-	}
-}
-
-// marker returns what follows a part's records: nothing, or the marker that takes a client to the end of what was read.
-func (f *fetch) marker(p *part) []byte {
-	if f.upstream.marker == feed.NoMarker || p.got.Code != 0 || p.got.Reached <= p.got.After {
-		return nil
-	}
-	return f.upstream.marker.Append(nil, p.got.Reached-1, p.got.Epoch)
-}
-
 // mixed adds the views to the broker's answer for ordinary topics.
 func (f *fetch) mixed() kmsg.Response {
-	resp := f.askRemaining
+	resp := f.brokerResp
 	resp.SessionID = 0
 	for i := range f.parts {
 		p := &f.parts[i]
-		if i == 0 || p.topic != f.parts[i-1].topic {
+		if i == 0 || f.topicOf[i] != f.topicOf[i-1] {
 			t := kmsg.NewFetchResponseTopic()
-			t.Topic, t.TopicID = f.req.Topics[p.topic].Topic, f.req.Topics[p.topic].TopicID
+			t.Topic, t.TopicID = f.req.Topics[f.topicOf[i]].Topic, f.req.Topics[f.topicOf[i]].TopicID
 			resp.Topics = append(resp.Topics, t)
 		}
 		out := kmsg.NewFetchResponseTopicPartition()
-		out.Partition, out.ErrorCode = p.partition, p.got.Code
-		out.HighWatermark, out.LastStableOffset, out.LogStartOffset = p.got.High, p.got.LastStable, p.got.LogStart
-		out.RecordBatches = make([]byte, 0, p.got.Size+markerRoom) // never null, which clients take for a broken answer
-		for _, batches := range p.got.Records {
+		out.Partition, out.ErrorCode = p.Partition, p.Code
+		out.HighWatermark, out.LastStableOffset, out.LogStartOffset = p.High, p.LastStable, p.LogStart
+		out.RecordBatches = make([]byte, 0, p.Size) // never null, which clients take for a broken answer
+		for _, batches := range p.Records {
 			out.RecordBatches = append(out.RecordBatches, batches...)
 		}
-		out.RecordBatches = append(out.RecordBatches, f.marker(p)...)
 		if f.req.IsolationLevel == 1 {
 			out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{} // they are left out
 		}
@@ -51,8 +35,6 @@ func (f *fetch) mixed() kmsg.Response {
 	}
 	return resp
 }
-
-const markerRoom = 64
 
 // encode returns the answer where all topics are views. The records, which are most of it, stay where they are.
 func (f *fetch) encode() [][]byte {
@@ -64,22 +46,22 @@ func (f *fetch) encode() [][]byte {
 	}
 	topics := 0
 	for i := range f.parts {
-		if i == 0 || f.parts[i].topic != f.parts[i-1].topic {
+		if i == 0 || f.topicOf[i] != f.topicOf[i-1] {
 			topics++
 		}
 	}
 	e.count(topics)
 	for i := range f.parts {
 		p := &f.parts[i]
-		if i == 0 || p.topic != f.parts[i-1].topic {
-			t := &f.req.Topics[p.topic]
+		if i == 0 || f.topicOf[i] != f.topicOf[i-1] {
+			t := &f.req.Topics[f.topicOf[i]]
 			if i > 0 {
 				e.tags()
 			}
 			e.topic(t)
 			e.count(len(t.Partitions))
 		}
-		e.partition(p, f.req.IsolationLevel == 1, f.marker(p))
+		e.partition(p, f.req.IsolationLevel == 1)
 	}
 	e.tags() // of the last topic
 	e.tags()
@@ -124,13 +106,13 @@ func (e *fetchEncoder) topic(t *kmsg.FetchRequestTopic) {
 	}
 }
 
-func (e *fetchEncoder) partition(p *part, committed bool, marker []byte) {
-	e.int32(p.partition)
-	e.int16(p.got.Code)
-	e.int64(p.got.High)
-	e.int64(p.got.LastStable)
+func (e *fetchEncoder) partition(p *feed.Part, committed bool) {
+	e.int32(p.Partition)
+	e.int16(p.Code)
+	e.int64(p.High)
+	e.int64(p.LastStable)
 	if e.version >= 5 {
-		e.int64(p.got.LogStart)
+		e.int64(p.LogStart)
 	}
 	switch { // aborted transactions: they are left out, so there is an empty list for who asks for one
 	case committed:
@@ -143,16 +125,14 @@ func (e *fetchEncoder) partition(p *part, committed bool, marker []byte) {
 	if e.version >= 11 {
 		e.int32(-1) // the preferred read replica
 	}
-	size := p.got.Size + len(marker)
 	if e.flexible {
-		e.b = kbin.AppendUvarint(e.b, uint32(size)+1)
+		e.b = kbin.AppendUvarint(e.b, uint32(p.Size)+1)
 	} else {
-		e.int32(int32(size))
+		e.int32(int32(p.Size))
 	}
-	if p.got.Size > 0 {
-		e.pieces = append(append(e.pieces, e.b), p.got.Records...)
+	if p.Size > 0 {
+		e.pieces = append(append(e.pieces, e.b), p.Records...)
 		e.b = nil
 	}
-	e.b = append(e.b, marker...)
 	e.tags()
 }

@@ -108,14 +108,15 @@ func TestSilentKeysReachTheEnd(t *testing.T) {
 		"kgo": 0,
 		// After ten answers without a record librdkafka tells its application that one is too large to fetch, but for control batches.
 		"librdkafka": 0x20,
+		"my-service": 0x30,
 	} {
 		vers := newAPIVersions(3)
 		vers.ClientSoftwareName = name
 		c.ask(1, vers)
 		req := newFetch(11, "orders.x8")
-		req.Topics[0].Partitions[0].Partition = silent
+		req.Topics[0].Partitions[0].Partition, req.MinBytes, req.MaxWaitMillis = silent, 1, 600_000
 		p := c.ask(2, req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		require.Len(t, p.RecordBatches, 61)
+		require.Equal(t, int(attributes>>4&1), recordsIn(t, p.RecordBatches), "a commit marker has a record")
 		require.Equal(t, byte(99), p.RecordBatches[7], "the marker stands at the last offset")
 		require.Equal(t, attributes, p.RecordBatches[22], name)
 	}

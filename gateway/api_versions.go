@@ -142,9 +142,19 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	return resp
 }
 
-// markers says which marker a client takes, by the name with which it introduces itself. Others get none: they may take a batch without
-// records for the end of the log, or read from its beginning again.
+// markerOf returns the marker that a client takes, by the name with which it introduces itself. Applications can rename most libraries.
+func markerOf(software string) feed.Marker {
+	if marker, ok := markers[software]; ok {
+		return marker
+	}
+	return feed.CommitBatch
+}
+
 var markers = map[string]feed.Marker{
+	"":        feed.NoMarker, // kafka-go takes an empty batch for the beginning of the log, and hands control records to its application
+	"rskafka": feed.NoMarker, // its consumer moves on by records only
+
+	"aiokafka":          feed.EmptyBatch,
 	"apache-kafka-java": feed.EmptyBatch,
 	"kafka-python":      feed.EmptyBatch,
 	"kgo":               feed.EmptyBatch,
@@ -177,7 +187,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil {
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
-	u.marker = markers[req.ClientSoftwareName]
+	u.marker = markerOf(req.ClientSoftwareName)
 	u.retriesDeletion = retriesDeletion(req.ClientSoftwareName)
 	u.spares.Store(needsSpares(req.ClientSoftwareName))
 	u.aliases.Store(needsAliases(req.ClientSoftwareName))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/kafka/summary"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -47,6 +48,8 @@ type Config struct {
 	TLS TLS
 	// ViewCacheBytes bounds the records that are kept for the readers of views. 256 MiB.
 	ViewCacheBytes int64
+	// ViewSummaries has the replicated summaries of the logs behind views. nil: the server knows only what it has read itself.
+	ViewSummaries interface{ Now() *summary.Image }
 	// Views makes and deletes views. nil: Kafka is asked to, and refuses.
 	Views Views
 	// Transactions holds EndTxn and InitProducerId until the verdicts on staged offsets are replicated. nil: both are passed on.
@@ -148,7 +151,11 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.source = kafka.NewViewSource(dir.known)
-	s.feeds = feed.New(feed.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log})
+	feeds := feed.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log}
+	if cfg.ViewSummaries != nil {
+		feeds.Replicated = cfg.ViewSummaries.Now
+	}
+	s.feeds = feed.New(feeds)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }

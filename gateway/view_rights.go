@@ -5,12 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/kafka/rights"
 )
 
 // denied returns the error for each topic behind the parts that the client may not read. The feeds read with the daemon's login, so the
 // client's own right counts, whatever is set for groups.
-func (u *upstream) denied(parts []part) (map[string]int16, error) {
+func (u *upstream) denied(parts []feed.Part) (map[string]int16, error) {
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}
@@ -18,7 +19,7 @@ func (u *upstream) denied(parts []part) (map[string]int16, error) {
 	now := u.srv.clock()
 	var open []string
 	for i := range parts {
-		if name := parts[i].view.Topic; !slices.Contains(open, name) && !u.has(rights.Topic, name, now) {
+		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.has(rights.Topic, name, now) {
 			open = append(open, name)
 		}
 	}

@@ -44,3 +44,22 @@ func TestCommittedOffsetsMoveOn(t *testing.T) {
 		return n
 	}())
 }
+
+func TestOffsetsAreCreatedAndLowered(t *testing.T) {
+	m := group.New(group.DefaultConfig())
+	id := image.TopicID{7}
+	m.Apply(&image.OffsetCommit{Group: "g", Guard: image.Guard{Simple: true}, CommitTime: 5, ExpireTime: -1, Topics: []image.OffsetTopic{{
+		Name: "v", ID: id, Partitions: []image.OffsetPartition{{Partition: 0, Offset: 10}},
+	}}})
+	set := func(partitions ...image.RestedPartition) image.Outcome {
+		return m.Apply(&image.OffsetRest{Group: "g", Set: true, Topics: []image.RestedTopic{{Name: "v", ID: id, Partitions: partitions}}})
+	}
+	require.True(t, set(image.RestedPartition{From: -1, To: 7}, image.RestedPartition{Partition: 1, From: 3, To: 7}).Stale, "a client was faster")
+	require.Zero(t, set(image.RestedPartition{From: 10, To: 8}, image.RestedPartition{Partition: 700, From: -1, To: 9, LeaderEpoch: 2}))
+	m.TakeDirty(func(_ image.Key, r image.Record) {
+		require.Equal(t, []image.StoredOffset{
+			{OffsetPartition: image.OffsetPartition{Offset: 8}, CommitTime: 5, ExpireTime: -1},
+			{OffsetPartition: image.OffsetPartition{Partition: 700, Offset: 9, LeaderEpoch: 2}, CommitTime: 5, ExpireTime: -1},
+		}, r.(*image.GroupImage).Topics[0].Partitions)
+	})
+}

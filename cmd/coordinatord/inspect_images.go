@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/kafka/summary"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
@@ -22,6 +23,8 @@ func (im *images) value(key, value []byte) (taken bool, err error) {
 		im.nodes, err = nodes.Decode(value)
 	case bytes.Equal(key, view.CopyKey):
 		im.views, err = view.Decode(value)
+	case bytes.Equal(key, summary.CopyKey):
+		_, err = summary.Decode(value)
 	default:
 		return false, nil
 	}
@@ -40,6 +43,12 @@ func (im *images) apply(cmd []byte) (text string, taken bool, err error) {
 			im.nodes = next
 		}
 		return nodesText(next), true, nil
+	case summary.IsRecord(cmd):
+		next, err := summary.Decode(cmd)
+		if err != nil {
+			return "", true, err
+		}
+		return fmt.Sprintf("Summaries sequence=%d logs=%d", next.Sequence, len(next.Summaries)), true, nil
 	case view.IsRecord(cmd):
 		next, err := view.Decode(cmd)
 		if err != nil {

@@ -60,6 +60,9 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *TxnEnd:
 		return appendTxnEnd(append(dst, codec.Format, codec.KindTxnEnd), r)
 	case *OffsetRest:
+		if r.Set {
+			return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetSet), r)
+		}
 		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
 	}
 	panic(fmt.Sprintf("no byte form for %T", rec))
@@ -131,8 +134,8 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readConsumerUpdate(&r)
 	case codec.KindConsumerImage:
 		rec = readConsumerImage(&r)
-	case codec.KindOffsetRest:
-		rec = readOffsetRest(&r)
+	case codec.KindOffsetRest, codec.KindOffsetSet:
+		rec = readOffsetRest(&r, kind == codec.KindOffsetSet)
 	default:
 		return nil, fmt.Errorf("%w: kind %d", ErrRecordFormat, kind)
 	}

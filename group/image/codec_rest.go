@@ -26,8 +26,8 @@ func appendOffsetRest(dst []byte, o *OffsetRest) []byte {
 	return dst
 }
 
-func readOffsetRest(r *reader) *OffsetRest {
-	o := &OffsetRest{Group: r.Name()}
+func readOffsetRest(r *reader, set bool) *OffsetRest {
+	o := &OffsetRest{Group: r.Name(), Set: set}
 	if n := r.Count(minTopicBytes); n > 0 {
 		o.Topics = make([]RestedTopic, n)
 	}

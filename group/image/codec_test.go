@@ -83,6 +83,9 @@ func samples() map[string]Record {
 				{Partition: 0, From: 10, To: 1000, LeaderEpoch: 4}, {Partition: 1, From: 0, To: math.MaxInt64, LeaderEpoch: -1}, {Partition: 7, From: 5, To: 6},
 			},
 		}, {Name: "empty"}}},
+		"offset_set": &OffsetRest{Group: "billing", Set: true, Topics: []RestedTopic{{
+			Name: "orders.x8", ID: id, Partitions: []RestedPartition{{Partition: 2, From: -1, To: 1000, LeaderEpoch: 4}, {Partition: 3, From: 900, To: 850, LeaderEpoch: 3}},
+		}}},
 		"group_image": &GroupImage{Meta: meta, Topics: []StoredTopic{{
 			Name: "orders", ID: id,
 			Partitions: []StoredOffset{

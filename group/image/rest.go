@@ -6,6 +6,8 @@ package image
 type OffsetRest struct {
 	Group  string
 	Topics []RestedTopic
+	// Set allows an offset to be lowered, and to be created where From is -1 and the group has other offsets of the topic.
+	Set bool
 }
 
 // RestedTopic is one topic of an [OffsetRest].
@@ -19,7 +21,7 @@ type RestedTopic struct {
 type RestedPartition struct {
 	Partition   int32
 	From, To    int64
-	LeaderEpoch int32 // of the leader that has told so; -1: unknown
+	LeaderEpoch int32 // of the batch before To; -1: unknown
 }
 
 func (*OffsetRest) record() {}
@@ -36,9 +38,20 @@ func (st *State) applyRest(r *OffsetRest) Outcome {
 		if !ok {
 			continue
 		}
+		offsets, commitTime := im.Topics[at], int64(0)
 		for _, p := range t.Partitions {
-			if o := im.Topics[at].at(p.Partition); o != nil && o.slot != absent && o.Offset == p.From && p.To > p.From {
-				o.Offset, o.Epoch = p.To, p.LeaderEpoch
+			switch o := offsets.at(p.Partition); {
+			case o != nil && o.slot != absent:
+				if o.Offset == p.From && (p.To > p.From || r.Set) {
+					o.Offset, o.Epoch, moved = p.To, p.LeaderEpoch, true
+				}
+			case r.Set && p.From == -1 && p.Partition >= 0:
+				if commitTime == 0 { // the new offset expires with the others
+					offsets.Each(func(_ int32, o Offset) { commitTime = max(commitTime, o.CommitTime) })
+				}
+				offsets.grow(int(p.Partition)+1, len(t.Partitions))
+				offsets.put(&OffsetPartition{Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.To}, commitTime, -1)
+				st.offsets++
 				moved = true
 			}
 		}

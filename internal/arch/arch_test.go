@@ -42,8 +42,8 @@ var allowed = map[string][]string{
 	"worker/internal/exactlyonce":  {"worker"},
 	"worker/internal/example":      {"worker"},
 	"worker/workertest":            {"keyrange", "worker", "worker/internal/board", "worker/internal/engine"},
-	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/view", "internal/topicregex", "wire"},
-	"internal/coordinator":         {"group", "group/event", "group/image", "internal/kafka", "internal/kafka/txn", "internal/plant", "protocol", "raftstore"},
+	"gateway":                      {"internal/kafka", "internal/kafka/feed", "internal/kafka/rights", "internal/kafka/summary", "internal/kafka/view", "internal/topicregex", "wire"},
+	"internal/coordinator":         {"group", "group/event", "group/image", "internal/consumerproto", "internal/kafka", "internal/kafka/txn", "internal/plant", "protocol", "raftstore"},
 	"internal/httpapi":             {"internal/page"},
 	"internal/page":                {},
 	"internal/setting":             {"group", "wire/krframe"},
@@ -51,23 +51,24 @@ var allowed = map[string][]string{
 	"internal/authority":           {},
 	"internal/peer":                {},
 	"internal/cluster/nodes":       {"internal/codec"},
-	"internal/kafka":               {"group", "group/event", "group/image", "internal/certs", "internal/kafka/feed", "internal/kafka/split", "internal/kafka/view", "protocol", "wire"},
+	"internal/kafka":               {"group", "group/event", "group/image", "internal/certs", "internal/kafka/feed", "internal/kafka/split", "internal/kafka/summary", "internal/kafka/view", "protocol", "wire"},
 	"internal/kafka/txn":           {"group/image", "internal/kafka", "internal/kafka/feed", "internal/plant"},
 	"internal/kafka/txn/standin":   {"internal/kafka/txn"},
 	"internal/kafka/view":          {"internal/codec"},
 	"internal/kafka/rights":        {},
 	"internal/kafka/principal":     {},
 	"internal/kafka/split":         {"internal/kafka/view"},
-	"internal/kafka/feed":          {"internal/kafka/split", "internal/kafka/view"},
-	"internal/kafka/rest":          {"internal/kafka/feed", "internal/kafka/view"},
+	"internal/kafka/summary":       {"internal/codec", "internal/kafka/view"},
+	"internal/kafka/feed":          {"internal/kafka/split", "internal/kafka/summary", "internal/kafka/view"},
+	"internal/kafka/rest":          {"internal/kafka/feed", "internal/kafka/summary", "internal/kafka/view"},
 	"internal/kafka/streams":       {"internal/kafka/view"},
 	"internal/kafka/registry":      {"internal/kafka/view", "internal/replicated", "raftstore"},
 	"internal/replicated":          {"raftstore"},
 	"internal/migrate":             {"group/image", "internal/coordinator", "internal/kafka", "internal/kafka/view"},
 	"internal/cluster":             {"internal/cluster/nodes", "internal/replicated", "raftstore"},
-	"internal/cluster/admin":       {"internal/cluster", "internal/cluster/nodes", "internal/kafka/feed", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/view", "internal/peer", "raftstore"},
+	"internal/cluster/admin":       {"internal/cluster", "internal/cluster/nodes", "internal/kafka/feed", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/summary", "internal/kafka/view", "internal/peer", "raftstore"},
 	"internal/relay":               {"internal/coordinator", "internal/peer", "protocol", "wire"},
-	"internal/daemon":              {"assignment", "gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/coordinator", "internal/httpapi", "internal/kafka", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/txn", "internal/kafka/txn/standin", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/relay", "internal/setting", "keyrange", "raftstore", "wire", "wire/krframe"},
+	"internal/daemon":              {"assignment", "gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/coordinator", "internal/httpapi", "internal/kafka", "internal/kafka/feed", "internal/kafka/principal", "internal/kafka/registry", "internal/kafka/rest", "internal/kafka/txn", "internal/kafka/txn/standin", "internal/kafka/summary", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/relay", "internal/replicated", "internal/setting", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/arch":                {},
 	"internal/plant":               {},
 	"internal/leak":                {},
@@ -87,7 +88,7 @@ var allowed = map[string][]string{
 	"internal/groupsim/cmd/sim":    {"internal/groupsim"},
 	"internal/sim":                 {"assignment", "group", "group/event", "group/image", "internal/kafka/txn", "internal/plant", "keyrange"},
 	"internal/sim/cmd/sim":         {"internal/sim"},
-	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":             {"gateway", "group", "group/event", "group/image", "internal/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/consumerproto", "internal/daemon", "internal/demo", "internal/httpapi", "internal/kafka", "internal/kafka/streams", "internal/kafka/summary", "internal/kafka/view", "internal/migrate", "internal/peer", "internal/setting", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.
@@ -96,7 +97,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
-	"internal/codec", "internal/consumerproto", "internal/kafka/rights", "internal/kafka/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/codec", "internal/consumerproto", "internal/kafka/rights", "internal/kafka/summary", "internal/kafka/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

@@ -30,6 +30,8 @@ const (
 	KindConsumerUpdate = 20
 	KindConsumerImage  = 21 // a GroupImage of a consumer group
 	KindViewsExtended  = 22 // the views, of which one has grown or has a setting; it may concern the offsets of groups too
+	KindSummaries      = 23 // of the logs behind views
+	KindOffsetSet      = 24 // an OffsetRest that also creates or lowers offsets, which older releases would not do
 )
 
 // ErrFormat tells that a record was written by a newer release.

@@ -37,6 +37,7 @@ type Core struct {
 	proving  []heldRead     // reads that the proof under way covers
 	inProof  bool           // a proof is under way
 	seen     map[string]seenTopic
+	advanced advances
 
 	out     Output
 	arena   []byte // the commands of out.Proposals
@@ -153,6 +154,9 @@ func (c *Core) Serve(now time.Time, r *Request) {
 		c.reply(r, r.Answer(nil), image.None, fateAnswered)
 		return
 	}
+	if commit, ok := ev.(*event.Commit); ok && len(c.advanced) > 0 {
+		c.keepAdvanced(commit)
+	}
 	c.effects(now, c.m.Step(now, ev))
 }
 
@@ -222,7 +226,7 @@ func (c *Core) Lead(now time.Time, term uint64) {
 
 // Resign ends leadership: everything that waits is answered.
 func (c *Core) Resign(now time.Time) {
-	c.leading = false
+	c.leading, c.advanced = false, nil
 	clear(c.seen)
 	c.losing = fateUnknown
 	c.effects(now, c.m.Resign())

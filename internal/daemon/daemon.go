@@ -90,6 +90,7 @@ type process struct {
 	serves     bool // start has succeeded
 	nodes      *cluster.Registry
 	views      *views.Registry
+	summaries  summaries
 	migration  migration
 	advertiser advertiser // which daemon for which broker
 	run        uint64     // tells this process from an earlier one of the node
@@ -126,6 +127,7 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 	}
 	p.nodes = p.newNodes()
 	p.views = p.newViews()
+	p.summaries.value = newSummaries(p.die)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -180,7 +182,8 @@ func (p *process) start(ctx context.Context) error {
 	if p.cfg.clustered() {
 		p.workers.Go(p.watchSilent)
 	}
-	p.workers.Go(func() { p.rester().Run(p.ctx) })
+	p.workers.Go(p.advanceOffsets)
+	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)

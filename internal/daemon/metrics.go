@@ -70,6 +70,7 @@ func registerViews(reg prometheus.Registerer, s *gateway.Server) {
 		counter("read_bytes_total", "Bytes of records read from Kafka for views.", func() uint64 { return s.ViewStats().Read }),
 		counter("served_bytes_total", "Bytes of records served to readers of views.", func() uint64 { return s.ViewStats().Served }),
 		counter("broken_reads_total", "Reads that met a record batch which cannot be divided among the partitions of a view.", func() uint64 { return s.ViewStats().Broken }),
+		counter("unverified_gaps_total", "Positions below the log start from which a reader of a view went on although the deleted offsets may have had records for it.", func() uint64 { return s.ViewStats().Unverified }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "coordinatord_view_cache_bytes", Help: "Memory of the records that readers of views share.",
 		}, func() float64 { return float64(s.ViewStats().Held) }),

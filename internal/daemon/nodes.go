@@ -58,6 +58,7 @@ func (p *process) self() nodes.Node {
 	settings = append(settings, p.cfg.Migration.settings()...)
 	settings = append(settings, nodes.Setting{Key: featureFailover, Value: "1"}, nodes.Setting{Key: featureShareGroups, Value: "1"}, featureConsumer)
 	settings = append(settings, nodes.Setting{Key: featureViewGrowth, Value: "1"})
+	settings = append(settings, nodes.Setting{Key: featureSummaries, Value: "1"})
 	sortSettings(settings)
 	return nodes.Node{
 		ID: p.cfg.NodeID, Run: p.run, Release: p.cfg.Release, Host: p.cfg.AdvertiseHost, Bootstrap: uint16(bootstrap),

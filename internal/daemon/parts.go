@@ -67,7 +67,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	}
 	p.openRelay(registry)
 	p.clusterStore(ctx, &cfg)
-	store, err := raftstore.Open(cfg, p.nodes.Handler(p.views.Handler(handler{loop, p.relay.Load(), p.lead})))
+	store, err := raftstore.Open(cfg, p.nodes.Handler(p.views.Handler(p.summaries.value.Handler(handler{loop, p.relay.Load(), p.lead}))))
 	if err != nil {
 		return raftstore.Sentence(err)
 	}
@@ -76,6 +76,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	loop.Attach(store)
 	p.nodes.Start(store)
 	p.views.Start(store)
+	p.summaries.value.Start(store)
 	if p.admin != nil {
 		p.admin.Open(store)
 		p.relay.Load().server.MembersChanged()
@@ -119,6 +120,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 			LeaderHints:     p.cfg.LeaderHints,
 		},
 		ViewCacheBytes: p.cfg.ViewCacheBytes,
+		ViewSummaries:  p.summaries.value,
 		Views:          p.views,
 		Transactions:   p.newGate(),
 		Metrics:        newGatewayMetrics(registry),

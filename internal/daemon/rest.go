@@ -13,67 +13,56 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// rester brings the lag of groups that read views to rest, while this daemon leads.
-func (p *process) rester() *rest.Rester {
-	return rest.New(rest.Config{
+// advanceOffsets brings the lag of groups that read views to rest, while this daemon leads.
+func (p *process) advanceOffsets() {
+	source := kafka.NewViewSource(p.directory)
+	defer source.Close()
+	rest.New(rest.Config{
 		Views:   p.directory.Views,
 		Offsets: p.viewOffsets,
-		Ends:    p.viewEnds,
+		Source:  source,
+		Refresh: func(ctx context.Context, topics []string) error { return p.directory.AskTopics(ctx, topics, nil) },
 		Cached:  p.look,
 		Search: func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (feed.Seen, int) {
 			if s := p.server.Load(); s != nil {
 				return s.ViewFeeds().Search(ctx, v, partition, offset, reads)
 			}
-			return feed.Seen{To: offset, Epoch: -1}, reads
+			return feed.Unseen(offset), reads
 		},
 		Ask:  p.askWhoReads,
 		Move: p.moveOffsets,
-	})
+	}).Run(p.ctx)
 }
 
 // viewOffsets returns what groups have committed for views; nil where this daemon may not change it.
-func (p *process) viewOffsets(views []view.View) []rest.Committed {
-	if !p.leads.Load() || p.cfg.clustered() && len(p.without(featureRest)) > 0 {
+func (p *process) viewOffsets(views []view.View) []rest.Stored {
+	if !p.leads.Load() || !p.allKnowSummaries() {
 		return nil
 	}
 	topics := make([]coordinator.Topic, len(views))
 	for i := range views {
-		topics[i] = coordinator.Topic{Name: views[i].Name, ID: views[i].ID}
+		topics[i] = coordinator.Topic{Name: views[i].Name, ID: views[i].ID, Partitions: views[i].Size()}
 	}
-	var all []rest.Committed
+	var all []rest.Stored
 	for _, o := range p.loop.Load().OffsetsOf(topics) {
-		all = append(all, rest.Committed{Group: o.Group, Place: rest.Place{View: o.Topic, ID: o.ID, Partition: o.Partition, Offset: o.Offset}})
+		at := rest.Place{View: o.Topic, ID: o.ID, Partition: o.Partition, Offset: o.Offset}
+		all = append(all, rest.Stored{Committed: rest.Committed{Group: o.Group, Place: at}, Epoch: o.Epoch, Origin: o.Origin})
 	}
 	return all
-}
-
-// viewEnds returns where the logs behind a view end.
-func (p *process) viewEnds(ctx context.Context, v *view.View) []int64 {
-	asks := make([]kafka.OffsetAsk, v.RealPartitions())
-	for i := range asks {
-		asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtLatest}
-	}
-	ends := make([]int64, len(asks))
-	for i, a := range p.directory.ListOffsets(ctx, asks) {
-		if ends[i] = a.Offset; a.Err != nil {
-			ends[i] = -1
-		}
-	}
-	return ends
 }
 
 func (p *process) look(v *view.View, partition int32, offset int64) feed.Seen {
 	if s := p.server.Load(); s != nil {
 		return s.ViewFeeds().Cached(v, partition, offset)
 	}
-	return feed.Seen{To: offset, Epoch: -1}
+	return feed.Unseen(offset)
 }
 
 // lookAll answers another daemon.
 func (p *process) lookAll(places []rest.Place) []feed.Seen {
 	all, views := make([]feed.Seen, len(places)), p.directory.Views()
 	for i, at := range places {
-		all[i] = feed.Seen{To: at.Offset, Epoch: -1}
+		all[i] = feed.Unseen(at.Offset)
 		if v := views.WithID(at.ID); v != nil && v.Has(at.Partition) {
 			all[i] = p.look(v, at.Partition, at.Offset)
 		}
@@ -119,7 +108,7 @@ func restRecords(moves []rest.Move) (records []*image.OffsetRest) {
 	for _, m := range moves {
 		r := byGroup[m.Group]
 		if r == nil {
-			r = &image.OffsetRest{Group: m.Group}
+			r = &image.OffsetRest{Group: m.Group, Set: true}
 			byGroup[m.Group], records = r, append(records, r)
 		}
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Name != m.View || r.Topics[n-1].ID != m.ID {

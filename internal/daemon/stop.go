@@ -29,6 +29,7 @@ func (p *process) stop() {
 		}
 		unpark.Stop()
 	}
+	p.flushSummaries(ctx)
 	p.flushMirror(ctx)
 	p.nodes.Close()
 	if store := p.store.Load(); store != nil {

@@ -23,6 +23,7 @@ type OffsetAsk struct {
 	ID        [16]byte // the topic that is meant; zero: whichever has the name
 	Partition int32
 	At        int64 // Unix milliseconds: the first record that is not older; or AtLatest, or AtEarliest
+	Committed bool  // read_committed: AtLatest is the last stable offset
 	Fenced    bool  // send the known leader epoch, so that a broker of another epoch refuses
 }
 
@@ -249,7 +250,7 @@ func (a *offsetAsker) run(broker int32, q *offsetQueue) {
 	}
 }
 
-// ask asks a broker in as many requests as needed: one may name a partition only once.
+// ask asks a broker in as many requests as needed: one may name a partition only once, and has one isolation level.
 func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 	type partition struct {
 		topic string
@@ -264,7 +265,7 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 		named := make(map[partition]bool, len(open))
 		for _, q := range open {
 			p := partition{q.Topic, q.Partition}
-			if named[p] || len(now) == offsetsPerAsk {
+			if named[p] || len(now) == offsetsPerAsk || len(now) > 0 && q.Committed != now[0].Committed {
 				later = append(later, q)
 				continue
 			}
@@ -294,6 +295,9 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
+	if asks[0].Committed {
+		req.IsolationLevel = 1
+	}
 	at := make(map[string]int)
 	asked := make(map[OffsetAsk]OffsetAsk, len(asks)) // by topic and partition
 	for _, q := range asks {

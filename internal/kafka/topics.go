@@ -3,6 +3,7 @@ package kafka
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -111,6 +112,31 @@ func (c *topicCache) set(t topic) {
 	}
 }
 
+// keepNewer returns a topic of a Metadata response with the cached partitions in the place of older ones. A broker that has lost its
+// controller goes on answering with old leaders and epochs (KIP-320), and without the partitions that were added since.
+func (c *topicCache) keepNewer(t *kmsg.MetadataResponseTopic) *kmsg.MetadataResponseTopic {
+	old, ok := c.byName[*t.Topic]
+	older := func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Partition >= 0 && int(p.Partition) < len(old.epochs) && p.LeaderEpoch >= 0 && p.LeaderEpoch < old.epochs[p.Partition]
+	}
+	// Without ids, a recreated topic cannot be told from an old answer. An earlier run may have known a Kafka that was restored since.
+	if !ok || old.id != t.TopicID || old.id == ([16]byte{}) || old.confirmed.IsZero() ||
+		len(t.Partitions) >= int(old.partitions) && !slices.ContainsFunc(t.Partitions, older) {
+		return t
+	}
+	cached, ok := old.decode()
+	if !ok {
+		return t
+	}
+	merged, has := *t, make(map[int32]bool, len(t.Partitions))
+	merged.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), older)
+	for i := range merged.Partitions {
+		has[merged.Partitions[i].Partition] = true
+	}
+	merged.Partitions = append(merged.Partitions, slices.DeleteFunc(cached.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return has[p.Partition] })...)
+	return &merged
+}
+
 // takeChanged reports whether the cache has changed since the last call.
 func (c *topicCache) takeChanged() bool {
 	c.mu.Lock()
@@ -188,8 +214,15 @@ func (c *topicCache) find(t *kmsg.MetadataRequestTopic) (topic, bool) {
 // CachedMetadata returns a topic as Kafka last described it; false if it is not cached. The result belongs to the caller.
 func (d *Directory) CachedMetadata(t *kmsg.MetadataRequestTopic) (described kmsg.MetadataResponseTopic, ok bool) {
 	known, ok := d.topics.find(t)
+	if !ok {
+		return described, false
+	}
+	return known.decode()
+}
+
+func (t *topic) decode() (described kmsg.MetadataResponseTopic, ok bool) {
 	one := kmsg.MetadataResponse{Version: snapshotMetadata}
-	if !ok || one.ReadFrom(known.raw) != nil || len(one.Topics) != 1 {
+	if one.ReadFrom(t.raw) != nil || len(one.Topics) != 1 {
 		return described, false
 	}
 	return one.Topics[0], true

@@ -203,7 +203,7 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
 		switch t.ErrorCode {
 		case 0, kerr.LeaderNotAvailable.Code:
 			if t.Topic != nil && len(t.Partitions) > 0 { // Without partitions it is being created.
-				known := topicOf(t)
+				known := topicOf(c.keepNewer(t))
 				known.confirmed = now
 				c.set(known)
 			}

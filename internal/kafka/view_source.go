@@ -89,23 +89,30 @@ func (s *ViewSource) Request(ctx context.Context, broker int32, req kmsg.Request
 }
 
 // Fetch implements feed.Source.
-func (s *ViewSource) Fetch(ctx context.Context, q feed.Question) feed.Answer {
+func (s *ViewSource) Fetch(ctx context.Context, q feed.Question) (a feed.Answer) {
 	c, err := s.take()
 	if err != nil {
 		return feed.Answer{Code: codeNotLeader}
 	}
 	defer s.give(c)
-	a := s.fetch(ctx, c, &q)
-	for end := time.Now().Add(leaderWait); a.Code != 0 && retriable(a.Code) && ctx.Err() == nil; {
-		// The leader may have moved.
-		if s.dir.AskTopics(ctx, []string{q.Topic}, nil) == nil {
-			a = s.fetch(ctx, c, &q)
+	s.atLeader(ctx, q.Topic, func() int16 {
+		a = s.fetch(ctx, c, &q)
+		return a.Code
+	})
+	return a
+}
+
+// atLeader repeats a request, which returns Kafka's code, while the leader of its partition may have moved.
+func (s *ViewSource) atLeader(ctx context.Context, topic string, request func() int16) {
+	code := request()
+	for end := time.Now().Add(leaderWait); code != 0 && retriable(code) && ctx.Err() == nil; {
+		if s.dir.AskTopics(ctx, []string{topic}, nil) == nil {
+			code = request()
 		}
-		if a.Code != codeNotLeader || !time.Now().Before(end) || !Sleep(ctx, leaderPause) {
+		if code != codeNotLeader || !time.Now().Before(end) || !Sleep(ctx, leaderPause) {
 			break
 		}
 	}
-	return a
 }
 
 // When the broker of a leader dies, Kafka takes seconds (broker.session.timeout.ms, 9 s) to name another one. Clients learn nothing from an error
@@ -116,6 +123,16 @@ const (
 )
 
 func retriable(code int16) bool { return code != kerr.OffsetOutOfRange.Code }
+
+// forClients returns the code that readers of a view get for a leader's code. Those about epochs concern the daemon's epoch, not a
+// client's, and OFFSET_NOT_AVAILABLE is no code of Fetch.
+func forClients(code int16) int16 {
+	switch code {
+	case kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code, kerr.OffsetNotAvailable.Code, kerr.LeaderNotAvailable.Code:
+		return codeNotLeader
+	}
+	return code
+}
 
 func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question) feed.Answer {
 	leader, epoch, ok := s.dir.leader(q.Topic, q.TopicID, q.Partition)
@@ -146,11 +163,8 @@ func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question)
 		return feed.Answer{Code: codeNotLeader}
 	}
 	from := &resp.Topics[0].Partitions[0]
-	if from.ErrorCode == kerr.FencedLeaderEpoch.Code || from.ErrorCode == kerr.UnknownLeaderEpoch.Code {
-		return feed.Answer{Code: codeNotLeader} // It is the daemon's epoch, not that of a client.
-	}
 	a := feed.Answer{
-		Code: from.ErrorCode, Epoch: epoch, High: from.HighWatermark, LastStable: from.LastStableOffset, LogStart: from.LogStartOffset,
+		Code: forClients(from.ErrorCode), Epoch: epoch, High: from.HighWatermark, LastStable: from.LastStableOffset, LogStart: from.LogStartOffset,
 		Records: from.RecordBatches,
 	}
 	for _, t := range from.AbortedTransactions {

@@ -19,17 +19,18 @@ const maxFrame = 1 << 20
 
 // Operations.
 const (
-	opStanding = "standing" // of the node that is asked
-	opMembers  = "members"  // of the cluster, from the leader
-	opAdd      = "add"      // a learner
-	opPromote  = "promote"
-	opRemove   = "remove"
-	opTransfer = "transfer"
-	opSnapshot = "snapshot" // of the node that is asked
-	opNode     = "node"     // what the node that is asked says of itself
-	opAnnounce = "announce" // a node says it to the leader
-	opLook     = "look"     // what the node that is asked has read of views
-	opViews    = "views"    // a change of the views; releases before them refuse it as a request that they do not know
+	opStanding  = "standing" // of the node that is asked
+	opMembers   = "members"  // of the cluster, from the leader
+	opAdd       = "add"      // a learner
+	opPromote   = "promote"
+	opRemove    = "remove"
+	opTransfer  = "transfer"
+	opSnapshot  = "snapshot"  // of the node that is asked
+	opNode      = "node"      // what the node that is asked says of itself
+	opAnnounce  = "announce"  // a node says it to the leader
+	opLook      = "look"      // what the node that is asked has read of views
+	opSummaries = "summaries" // news of the logs behind views, for the leader
+	opViews     = "views"     // a change of the views; releases before them refuse it as a request that they do not know
 
 	opAddresses = "addresses" // the ports of the node that is asked
 )
@@ -45,6 +46,8 @@ type request struct {
 	Views *registry.Change `json:"views,omitempty"`
 	// Places are offsets in partitions of views.
 	Places []rest.Place `json:"places,omitempty"`
+	// Summaries is a summary.Image in its byte form.
+	Summaries []byte `json:"summaries,omitempty"`
 	// WaitMs shortens the time for which the node looks for a leader, so that its answer arrives before the caller gives up.
 	WaitMs int64 `json:"wait_ms,omitempty"`
 	// Passed marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.

@@ -40,6 +40,8 @@ type Server struct {
 	Views func(ctx context.Context, c registry.Change) error
 	// Look returns what the node has read of views, in the order of the places.
 	Look func(places []rest.Place) []feed.Seen
+	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
+	Summaries feed.Replicate
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
 	Addresses func() []byte
 
@@ -130,6 +132,8 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 			return &response{Code: codeRefused, Error: "an announcement without a node"}
 		}
 		return s.toLeader(ctx, store, req)
+	case opSummaries:
+		return s.toLeader(ctx, store, req)
 	case opViews:
 		if req.Views == nil {
 			return viewsOutcome(errFrame)
@@ -191,6 +195,8 @@ func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request)
 		return outcome(s.Register(ctx, *req.Node))
 	case opViews:
 		return viewsOutcome(s.Views(ctx, *req.Views))
+	case opSummaries:
+		return outcome(s.mergeSummaries(ctx, req.Summaries))
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:

@@ -2,23 +2,28 @@ package feed
 
 import (
 	"sort"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/split"
 )
 
-// chunk is a stretch of a real partition's log, divided among the virtual ones.
+// chunk is a part of a real partition's log, divided among the virtual ones.
 type chunk struct {
 	first, next int64 // the offsets that it covers, from first up to, but not including, next
+	epoch       int32 // under which its last batch was written
 	aborted     int64 // the last offset of what was left out of aborted transactions; -1: nothing was
 	region      []byte
 	shares      []split.Share
+	read        time.Time
 	last        bool   // the last chunk of its read
-	used        uint64 // when it was last read, by Feeds.clock
-	pins        int    // who still reads what Take has given out
-	gone        bool   // dropped: the region is given back when nobody reads it any more
+	used        uint64 // when it was last served, by Feeds.clock
+	pins        int    // responses that hold records of it
+	gone        bool   // dropped: the region is given back with the last pin
 }
 
-// from returns the batches that have a record at or after offset, as many as fit into limit bytes, or the first one in any case.
+func (c *chunk) expired(now time.Time) bool { return now.Sub(c.read) >= MaxAge }
+
+// from returns the batches that have a record at or after offset, as many as fit into limit bytes, or with first at least one.
 // after is the offset behind them; whole says that nothing of the share is left.
 func from(s *split.Share, offset int64, limit int, first bool) (batches []byte, after int64, whole bool) {
 	i := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].Last >= offset })
@@ -36,13 +41,13 @@ func from(s *split.Share, offset int64, limit int, first bool) (batches []byte, 
 	return s.Bytes[start:end:end], after, i == len(s.Batches)
 }
 
-// rests remembers, for each sub-index, the stretches of the chunk's end that have no record of it, not even an aborted one.
-func (c *chunk) rests(known []stretches) {
-	for i := range c.shares {
-		from := max(c.first, c.aborted+1)
-		if n := len(c.shares[i].Batches); n > 0 {
-			from = c.shares[i].Batches[n-1].Last + 1
-		}
-		known[i].add(from, c.next)
+// emptyEnd returns the offsets behind the last record that a sub-index has in the chunk.
+func (c *chunk) emptyEnd(sub int) stretch {
+	s := stretch{from: c.first, to: c.end()}
+	if batches := c.shares[sub].Batches; len(batches) > 0 {
+		s.from = batches[len(batches)-1].Last + 1
 	}
+	return s
 }
+
+func (c *chunk) end() position { return position{c.next, c.epoch} }

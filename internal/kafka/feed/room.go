@@ -15,7 +15,7 @@ type room struct {
 }
 
 // grain is what sizes are rounded up to, so that a region that was given back fits again.
-const grain = 64 << 10
+const grain = 16 << 10
 
 func newRoom(limit int64) *room { return &room{limit: limit, free: make(map[int][][]byte)} }
 
@@ -95,8 +95,8 @@ func (r *room) held() int64 {
 	return r.used
 }
 
-// close gives everything that is free back to the system.
-func (r *room) close() {
+// release gives everything that is free back to the system.
+func (r *room) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.shrink() {

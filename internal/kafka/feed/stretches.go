@@ -2,45 +2,54 @@ package feed
 
 import "slices"
 
+// position is an offset, with the leader epoch of the batch before it (-1: not known). Clients notice a truncation by that epoch.
+type position struct {
+	offset int64
+	epoch  int32
+}
+
 // stretches remembers where a log holds no record of a virtual partition. A client whose keys are silent asks for the same offset
-// again and again; without this each time what lies behind would have to be read again.
+// again and again; without this the log behind it would have to be read again each time.
 type stretches struct {
-	list []stretch // disjoint, not adjacent, ascending
+	list []stretch // disjoint and not adjacent; the one that was used last comes last
 }
 
 // stretch is the offsets from and up to, but not including, to.
-type stretch struct{ from, to int64 }
+type stretch struct {
+	from int64
+	to   position
+}
 
-// maxStretches bounds what is remembered; the one that ends first is forgotten.
+// maxStretches bounds the list.
 const maxStretches = 16
 
 // add remembers one more stretch.
-func (s *stretches) add(from, to int64) {
-	if from >= to {
+func (s *stretches) add(add stretch) {
+	if add.from >= add.to.offset {
 		return
 	}
-	i, _ := slices.BinarySearchFunc(s.list, from, func(x stretch, from int64) int {
-		if x.to < from {
-			return -1
+	s.list = slices.DeleteFunc(s.list, func(x stretch) bool {
+		if x.to.offset < add.from || x.from > add.to.offset {
+			return false
 		}
-		return 1
+		if add.from = min(add.from, x.from); x.to.offset > add.to.offset {
+			add.to = x.to
+		}
+		return true
 	})
-	j := i
-	for ; j < len(s.list) && s.list[j].from <= to; j++ {
-		from, to = min(from, s.list[j].from), max(to, s.list[j].to)
-	}
-	s.list = slices.Replace(s.list, i, j, stretch{from, to})
-	if len(s.list) > maxStretches {
+	if len(s.list) == maxStretches {
 		s.list = slices.Delete(s.list, 0, 1)
 	}
+	s.list = append(s.list, add)
 }
 
-// skip returns the first offset at or after the given one where there may be a record.
-func (s *stretches) skip(offset int64) int64 {
-	for _, x := range slices.Backward(s.list) {
-		if x.from <= offset && offset < x.to {
+// skip returns the first position at or after the given one where there may be a record.
+func (s *stretches) skip(at position) position {
+	for i, x := range slices.Backward(s.list) {
+		if x.from <= at.offset && at.offset < x.to.offset {
+			s.list = append(slices.Delete(s.list, i, i+1), x)
 			return x.to
 		}
 	}
-	return offset
+	return at
 }

@@ -7,23 +7,34 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func (s *stretches) addSpan(from, to int64) { s.add(stretch{from, position{offset: to}}) }
+
+func (s *stretches) skipFrom(offset int64) int64 { return s.skip(position{offset: offset}).offset }
+
 func TestStretches(t *testing.T) {
 	var s stretches
-	s.add(10, 20)
-	s.add(30, 40)
-	s.add(20, 25)
-	require.Equal(t, []stretch{{10, 25}, {30, 40}}, s.list)
-	require.Equal(t, int64(25), s.skip(10))
-	require.Equal(t, int64(25), s.skip(24))
-	require.Equal(t, int64(25), s.skip(25))
-	require.Equal(t, int64(9), s.skip(9))
-	s.add(25, 30)
-	require.Equal(t, []stretch{{10, 40}}, s.list)
-	s.add(50, 50)
-	require.Len(t, s.list, 1)
+	s.addSpan(10, 20)
+	s.addSpan(30, 40)
+	s.addSpan(20, 25)
+	for from, to := range map[int64]int64{9: 9, 10: 25, 24: 25, 25: 25, 30: 40} {
+		require.Equal(t, to, s.skipFrom(from))
+	}
+	s.addSpan(25, 30)
+	s.addSpan(50, 50)
+	require.Equal(t, []stretch{{10, position{offset: 40}}}, s.list)
 }
 
-// TestStretchesSkipNoRecord compares with a plain set of offsets. What is forgotten is no fault; skipping a record is.
+// TestTheStretchOfASilentReaderStays, whatever other readers have found behind it.
+func TestTheStretchOfASilentReaderStays(t *testing.T) {
+	var s stretches
+	s.addSpan(0, 10)
+	for i := range int64(10 * maxStretches) {
+		s.addSpan(100+10*i, 105+10*i)
+		require.Equal(t, int64(10), s.skipFrom(0))
+	}
+}
+
+// TestStretchesSkipNoRecord compares with a plain set of offsets. Forgetting is no fault; skipping a record is.
 func TestStretchesSkipNoRecord(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 200 {
@@ -32,19 +43,13 @@ func TestStretchesSkipNoRecord(t *testing.T) {
 		for range 60 {
 			from := random.Int64N(380)
 			to := from + random.Int64N(20)
-			s.add(from, to)
+			s.addSpan(from, to)
 			for i := from; i < to; i++ {
 				empty[i] = true
 			}
 			require.LessOrEqual(t, len(s.list), maxStretches)
-			for i, x := range s.list {
-				require.Less(t, x.from, x.to)
-				require.True(t, i == 0 || s.list[i-1].to < x.from)
-			}
 			offset := random.Int64N(400)
-			for i := offset; i < s.skip(offset); i++ {
-				require.True(t, empty[i])
-			}
+			require.NotContains(t, empty[offset:s.skipFrom(offset)], false)
 		}
 	}
 }

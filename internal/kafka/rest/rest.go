@@ -6,9 +6,12 @@ package rest
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/kafka/summary"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
@@ -19,6 +22,8 @@ const (
 	mostPlaces = 5000
 	// mostReads bounds for how much of the logs one round asks Kafka, where no daemon has read them for a consumer.
 	mostReads = 16
+	// stepTimeout is how long a partition without a leader may hold up each step of a round.
+	stepTimeout = 2 * time.Second
 )
 
 // Place is an offset in a virtual partition.
@@ -27,7 +32,7 @@ type Place struct {
 	// ID is the view's. Another view of the name, or the same one after an update, has other records in its partitions.
 	ID        [16]byte `json:"id"`
 	Partition int32    `json:"partition"`
-	Offset    int64    `json:"offset"`
+	Offset    int64    `json:"offset"` // -1: the group has none
 }
 
 // Committed is an offset that a group has committed.
@@ -36,20 +41,28 @@ type Committed struct {
 	Place
 }
 
-// Move says that there is nothing for a group from a committed offset up to another one.
+// Stored is a committed offset with its history.
+type Stored struct {
+	Committed
+	Epoch  int32 // the leader epoch that is stored with it
+	Origin int64 // what a client has committed; it differs from Offset where that was advanced since
+}
+
+// Move replaces a committed offset.
 type Move struct {
 	Committed
 	To    int64
-	Epoch int32 // of the leader that has told so
+	Epoch int32 // of the batch before To; -1: not known
 }
 
 // Config says what a [Rester] works with. The context that functions get ends with that of Run.
 type Config struct {
 	Views func() *view.Image
 	// Offsets returns what groups have committed for views; nil on a node that does not lead.
-	Offsets func(views []view.View) []Committed
-	// Ends returns where the logs of a topic's partitions end, -1 where that is not known.
-	Ends func(ctx context.Context, v *view.View) []int64
+	Offsets func(views []view.View) []Stored
+	Source  feed.Source
+	// Refresh asks Kafka for the leaders of topics, for Source.
+	Refresh func(ctx context.Context, topics []string) error
 	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [feed.Feeds].
 	Cached func(v *view.View, partition int32, offset int64) feed.Seen
 	Search func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (feed.Seen, int)
@@ -61,9 +74,12 @@ type Config struct {
 
 // Rester moves offsets on.
 type Rester struct {
-	cfg    Config
-	before map[Committed]struct{} // committed, in the round before
-	busy   map[Place]struct{}     // places with an unread record: nothing moves until the next commit
+	cfg Config
+	// before has the offsets of the round before, with the leader epoch under which each was moved; -1: it was not.
+	before map[Committed]int32
+	known  map[Place]feed.Seen // how far the round before got from each place where it could not move on
+	epochs map[epochOf]feed.EpochEnd
+	turn   int
 }
 
 // New returns a Rester.
@@ -78,109 +94,138 @@ func (r *Rester) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			r.round(ctx)
+			r.Round(ctx)
 		}
 	}
 }
 
-// round looks at the offsets that nobody has changed since the round before.
-func (r *Rester) round(ctx context.Context) {
+// Round looks at the offsets that no client has changed since the round before. Run calls it.
+func (r *Rester) Round(ctx context.Context) {
 	im := r.cfg.Views()
-	var offsets []Committed
+	var offsets []Stored
 	if len(im.Views) > 0 {
 		offsets = r.cfg.Offsets(im.Views)
 	}
-	now, busy := make(map[Committed]struct{}, len(offsets)), make(map[Place]struct{})
-	groups := make(map[Place][]Committed)
-	var places []Place
-	ends := make(map[string][]int64)
-	for _, o := range offsets {
-		now[o] = struct{}{}
-		if _, still := r.before[o]; !still {
-			continue
+	before := r.before
+	r.before = make(map[Committed]int32, len(offsets))
+	offsets = slices.DeleteFunc(offsets, func(o Stored) bool {
+		epoch, still := before[o.Committed]
+		if !still {
+			epoch = -1
 		}
-		if _, ok := r.busy[o.Place]; ok {
-			busy[o.Place] = struct{}{}
-			continue
-		}
-		if of := groups[o.Place]; of != nil {
-			groups[o.Place] = append(of, o)
-			continue
-		}
-		if len(places) == mostPlaces || !r.isBehind(ctx, im, o.Place, ends) {
-			continue
-		}
-		groups[o.Place], places = []Committed{o}, append(places, o.Place)
+		r.before[o.Committed] = epoch
+		return !still
+	})
+	places := make([]Place, len(offsets))
+	for i := range offsets {
+		places[i] = offsets[i].Place
 	}
-	r.before, r.busy = now, busy
-	if len(places) == 0 {
-		return
-	}
-	var moves []Move
-	for i, seen := range r.see(ctx, im, places) {
-		if seen.More {
-			next := places[i]
-			next.Offset = seen.To
-			busy[next] = struct{}{}
-		}
-		if seen.To <= places[i].Offset {
-			continue
-		}
-		for _, o := range groups[places[i]] {
-			moves = append(moves, Move{o, seen.To, seen.Epoch})
-			o.Offset = seen.To
-			now[o] = struct{}{} // it is we who change it
-		}
+	logs := r.bounds(ctx, im, places)
+	moves, candidates := r.checkEpochs(ctx, im, logs, offsets)
+	moves = append(moves, r.advance(ctx, im, logs, candidates)...)
+	for _, m := range moves {
+		m.Offset = m.To
+		r.before[m.Committed] = logs[logOf(im, m.Place)].Epoch // no client has changed it
 	}
 	if len(moves) > 0 {
 		r.cfg.Move(moves)
 	}
 }
 
-// isBehind tells whether the log goes on behind a place.
-func (r *Rester) isBehind(ctx context.Context, im *view.Image, p Place, ends map[string][]int64) bool {
-	v := im.Named(p.View)
-	if v == nil || !v.Has(p.Partition) {
-		return false
-	}
-	of, asked := ends[v.Topic]
-	if !asked {
-		of = r.cfg.Ends(ctx, v)
-		ends[v.Topic] = of
-	}
-	at := int(v.Real(p.Partition))
-	return at < len(of) && p.Offset < of[at]
-}
-
-// see finds out how far there is nothing behind each place: from what the daemons have read for consumers, else from Kafka.
-func (r *Rester) see(ctx context.Context, im *view.Image, places []Place) []feed.Seen {
-	all := make([]feed.Seen, len(places))
-	var open []int
-	for i, p := range places {
-		if all[i] = r.cfg.Cached(im.Named(p.View), p.Partition, p.Offset); !known(all[i], p) {
-			open = append(open, i)
+// advance returns the moves over offsets without a record of the virtual partition.
+func (r *Rester) advance(ctx context.Context, im *view.Image, logs map[summary.Log]feed.Answer, offsets []candidate) (moves []Move) {
+	known, groups := make(map[Place]feed.Seen), make(map[Place][]candidate)
+	var places, from []Place
+	var epochs []int32
+	for _, o := range offsets {
+		b := logs[logOf(im, o.Place)]
+		if groups[o.Place] = append(groups[o.Place], o); len(groups[o.Place]) > 1 || max(o.Offset, 0) >= b.High {
+			continue
 		}
-	}
-	if len(open) > 0 {
-		asked := make([]Place, len(open))
-		for j, i := range open {
-			asked[j] = places[i]
+		start := o.Place
+		if start.Offset < 0 {
+			start.Offset = b.LogStart
 		}
-		for _, answers := range r.cfg.Ask(ctx, asked) {
-			for j, i := range open {
-				if j < len(answers) && (answers[j].To > all[i].To || answers[j].More && answers[j].To == all[i].To) {
-					all[i] = answers[j]
-				}
+		if seen, ok := r.known[o.Place]; ok && seen.Epoch == b.Epoch && seen.To >= start.Offset {
+			if known[o.Place], start.Offset = seen, seen.To; seen.More {
+				continue // nothing moves until the record is read
 			}
 		}
+		if len(places) < mostPlaces {
+			places, from, epochs = append(places, o.Place), append(from, start), append(epochs, b.Epoch)
+		}
 	}
+	r.known = known
+	all := r.see(ctx, im, from, epochs)
+	found := make(map[Place]feed.Seen)
+	for i, p := range places {
+		switch seen := all[i]; {
+		case seen.Epoch != epochs[i]:
+		case p.Offset < 0 && (seen.More || seen.To < logs[logOf(im, p)].High):
+			known[p] = seen // a first offset must be where both auto.offset.reset policies would begin
+		case seen.To > p.Offset:
+			found[p] = seen
+		case seen.More:
+			known[p] = seen
+		}
+	}
+	// The reading has taken time, and its leaders may be deposed by now.
+	logs = r.bounds(ctx, im, slices.Collect(maps.Keys(found)))
+	for _, p := range places {
+		seen, moved := found[p]
+		if b, ok := logs[logOf(im, p)]; !moved || !ok || b.Epoch != seen.Epoch || b.High < seen.To {
+			continue
+		}
+		for _, o := range groups[p] {
+			m := Move{o.Committed, seen.To, seen.BatchEpoch}
+			if o.keepsEpoch {
+				m.Epoch = o.Epoch
+			}
+			moves = append(moves, m)
+		}
+		if p.Offset = seen.To; seen.More {
+			known[p] = seen
+		}
+	}
+	return moves
+}
+
+// see finds out how far there is no record behind each place, in the log of the given leader epoch: from what the daemons have read for
+// consumers, else from Kafka.
+func (r *Rester) see(ctx context.Context, im *view.Image, places []Place, epochs []int32) []feed.Seen {
+	all := make([]feed.Seen, len(places))
+	take := func(i int, seen feed.Seen) {
+		if seen.Epoch == epochs[i] && seen.Better(all[i]) {
+			all[i] = seen
+		}
+	}
+	unknown := func(i int) bool { return !all[i].More && all[i].To <= places[i].Offset }
+	var open []int
+	var asked []Place
+	for i, p := range places {
+		all[i] = feed.Unseen(p.Offset)
+		if take(i, r.cfg.Cached(im.Named(p.View), p.Partition, p.Offset)); unknown(i) {
+			open, asked = append(open, i), append(asked, p)
+		}
+	}
+	if len(open) == 0 {
+		return all
+	}
+	for _, answers := range r.cfg.Ask(ctx, asked) {
+		for j := range min(len(open), len(answers)) {
+			take(open[j], answers[j])
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
 	reads := mostReads
-	for _, i := range open {
-		if p := places[i]; !known(all[i], p) && reads > 0 {
-			all[i], reads = r.cfg.Search(ctx, im.Named(p.View), p.Partition, p.Offset, reads)
+	r.turn++ // a place that takes all the reads or all the time must not come first in every round
+	for j := range open {
+		if i := open[(j+r.turn)%len(open)]; unknown(i) && reads > 0 && ctx.Err() == nil {
+			var seen feed.Seen
+			seen, reads = r.cfg.Search(ctx, im.Named(places[i].View), places[i].Partition, places[i].Offset, reads)
+			take(i, seen)
 		}
 	}
 	return all
 }
-
-func known(s feed.Seen, p Place) bool { return s.More || s.To > p.Offset }

@@ -12,6 +12,7 @@ import (
 const (
 	baseOffsetAt  = 0
 	lengthAt      = 8
+	epochAt       = 12
 	magicAt       = 16
 	crcAt         = 17
 	attributesAt  = 21 // the CRC covers all from here on
@@ -52,6 +53,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type batch []byte
 
 func (b batch) base() int64         { return int64(binary.BigEndian.Uint64(b[baseOffsetAt:])) }
+func (b batch) epoch() int32        { return int32(binary.BigEndian.Uint32(b[epochAt:])) }
 func (b batch) attributes() int16   { return int16(binary.BigEndian.Uint16(b[attributesAt:])) }
 func (b batch) lastDelta() int32    { return int32(binary.BigEndian.Uint32(b[lastDeltaAt:])) }
 func (b batch) last() int64         { return b.base() + int64(b.lastDelta()) }

@@ -76,7 +76,7 @@ func BenchmarkDecompress(b *testing.B) {
 
 // splitAll divides a record set, into memory that is used again as a cache does it, and returns how many bytes came out.
 func splitAll(b *testing.B, s *Splitter, set []byte) (n int) {
-	s.Begin(set, nil)
+	s.Begin(set, nil, 0)
 	for {
 		c, err := s.Next(func(size int) []byte {
 			if n += size; n > len(benchMemory) {

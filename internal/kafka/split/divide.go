@@ -14,6 +14,7 @@ func (s *Splitter) divide(b batch) error {
 	}
 	parts, runs := len(s.parts), len(s.runs)
 	records, with := []byte(b[headerSize:]), b.codec()
+	stored, again := len(records), false
 	if with != codecNone {
 		start := len(s.plain)
 		plain, err := s.codecs.decompress(s.plain, records, with)
@@ -21,16 +22,16 @@ func (s *Splitter) divide(b batch) error {
 			return fmt.Errorf("its records, compressed with %v: %w", with, err)
 		}
 		s.plain = plain
-		if len(plain)-start < wellCompressed*len(records) {
-			with = codecNone
-		}
 		records = plain[start:]
+		again = len(records) >= wellCompressed*stored
 	}
-	err := s.sort(b, records)
+	records, err := s.sort(b, records)
 	for i := range s.parts[parts:] {
-		s.part[s.parts[parts+i].sub] = 0
+		p := &s.parts[parts+i]
+		s.part[p.sub] = 0
+		again = again || p.size > max(stored, largePart)
 	}
-	if err == nil && with != codecNone {
+	if err == nil && again {
 		err = s.pack(records, parts, runs, with)
 	}
 	if err != nil {
@@ -42,39 +43,44 @@ func (s *Splitter) divide(b batch) error {
 	return nil
 }
 
-// sort makes the parts and the runs of a batch.
-func (s *Splitter) sort(b batch, records []byte) error {
+// sort makes the parts and the runs of a batch, and returns the records that they stand for.
+func (s *Splitter) sort(b batch, records []byte) (kept []byte, err error) {
 	base, most, own := b.base(), int64(b.lastDelta()), len(s.runs)
+	kept = records
 	for range b.count() {
 		r, err := next(records)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if r.delta < 0 || r.delta > most {
-			return errors.New("a record lies outside of its offsets")
+			return nil, errors.New("a record lies outside of its offsets")
 		}
 		offset := base + r.delta
+		if records = records[r.size:]; offset < s.start && len(s.runs) == own {
+			kept = records
+			continue
+		}
 		sub := view.Sub(r.key, offset, s.partitions, s.factor)
 		if s.part[sub] == 0 {
-			s.parts = append(s.parts, part{of: b, sub: sub})
+			s.parts = append(s.parts, part{of: b, sub: sub, first: offset, last: offset})
 			s.part[sub] = int32(len(s.parts))
 		}
 		i := s.part[sub] - 1
 		p := &s.parts[i]
 		p.count++
-		p.last = max(p.last, offset)
+		p.gap = max(p.gap, int32(offset-p.last-1))
+		p.first, p.last = min(p.first, offset), max(p.last, offset)
 		p.size += r.size
 		if n := len(s.runs); n > own && s.runs[n-1].part == i {
 			s.runs[n-1].size += int32(r.size)
 		} else {
 			s.runs = append(s.runs, run{part: i, size: int32(r.size)})
 		}
-		records = records[r.size:]
 	}
 	if len(records) > 0 {
-		return errors.New("there is more behind its last record")
+		return nil, errors.New("there is more behind its last record")
 	}
-	return nil
+	return kept, nil
 }
 
 // pack compresses each part of the last batch, unless that makes it larger. Its runs are not needed any more.
@@ -139,7 +145,7 @@ func (s *Splitter) write(place func(size int) []byte) []Share {
 			p.at = sizes[p.sub] + copy(memory[sizes[p.sub]:], p.of[:headerSize])
 			sizes[p.sub] = p.at + p.size
 			share.Bytes = share.Bytes[:len(share.Bytes)+headerSize+p.size]
-			share.Batches = append(share.Batches, Batch{End: int32(len(share.Bytes)), Base: p.of.base(), Last: p.last})
+			share.Batches = append(share.Batches, Batch{End: int32(len(share.Bytes)), Gap: p.gap, First: p.first, Last: p.last})
 			copy(memory[p.at:], p.packed)
 		}
 		s.scatter(memory, b.records, s.runs[runs:b.runs])

@@ -203,7 +203,7 @@ func randomBatch(random *rand.Rand, dst []byte, base int64, p packer) ([]byte, i
 
 // Split divides a whole record set and puts the chunks together.
 func (s *Splitter) Split(records []byte, aborted []Aborted) (Chunk, error) {
-	s.Begin(records, aborted)
+	s.Begin(records, aborted, 0)
 	all := Chunk{Aborted: -1, Shares: make([]Share, s.factor)}
 	for first := true; ; first = false {
 		c, err := s.Next(func(size int) []byte { return make([]byte, size) })

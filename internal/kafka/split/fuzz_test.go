@@ -54,7 +54,7 @@ func FuzzSplit(f *testing.F) {
 				}
 				require.Len(t, c.Shares[i].Batches, len(share.Batches))
 				for n, b := range c.Shares[i].Batches {
-					require.Equal(t, []int64{share.Batches[n].Base, share.Batches[n].Last}, []int64{b.Base, b.Last})
+					require.Equal(t, []int64{share.Batches[n].First, share.Batches[n].Last}, []int64{b.First, b.Last})
 				}
 			}
 		}

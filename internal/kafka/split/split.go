@@ -6,6 +6,9 @@ const (
 	// wellCompressed is how many times larger the records of a batch are than what came over the network, from which on the shares
 	// are compressed again. Below it, the copies cost less than the compression.
 	wellCompressed = 4
+	// largePart is the size in bytes above which a part must not be larger than the whole batch was in Kafka: a client whose limits
+	// fit the topic's batches could never receive it.
+	largePart = 256 << 10
 	// portion is how many bytes of records Next divides at a time, and the rest of the batch that goes over it: little enough to stay in
 	// the processor's cache between decompression and copy.
 	portion = 512 << 10
@@ -23,7 +26,11 @@ type Chunk struct {
 	Transactional bool
 	// Aborted is the last offset of what was left out of aborted transactions; -1: nothing was.
 	Aborted int64
-	Shares  []Share // by sub-index
+	// Epoch is the leader epoch under which the last batch was written.
+	Epoch int32
+	// Batches and Bytes count the batches that were consumed, as they lie in the record set.
+	Batches, Bytes int
+	Shares         []Share // by sub-index
 }
 
 // Share is what belongs to one sub-index.
@@ -34,9 +41,10 @@ type Share struct {
 
 // Batch is a batch of a share.
 type Batch struct {
-	End  int32 // where it ends in Bytes; it begins where the one before ends
-	Base int64 // its base offset, which is that of the batch in the log: maybe not the offset of a record of this share
-	Last int64 // the offset of the last record of this share in it
+	End int32 // where it ends in Bytes; it begins where the one before ends
+	Gap int32 // the largest number of offsets between two successive records of this share in it
+	// First and Last are the offsets of the first and the last record of this share in it.
+	First, Last int64
 }
 
 // Splitter divides record batches among the shares of a real partition. It reuses its memory, and is for one goroutine at a time.
@@ -47,6 +55,7 @@ type Splitter struct {
 
 	set     []byte // what Next has not divided yet
 	next    int64  // the least base offset that the next batch may have
+	start   int64  // the log start offset
 	aborted aborted
 
 	// Of the portion at hand:
@@ -70,6 +79,8 @@ type part struct {
 	of     batch // the source of the header
 	sub    int32
 	count  int32 // records
+	gap    int32 // see Batch
+	first  int64 // offset of the first record
 	last   int64 // offset of the last record
 	size   int   // bytes of records
 	at     int   // where the next run goes
@@ -96,9 +107,10 @@ func New(partitions, factor int32) *Splitter {
 
 // Begin hands in a record set, which [Splitter.Next] divides: batches of magic 2 one after another, as a Fetch answer has them. The last
 // one may be cut off and is then left out, as are control batches and the records of the aborted transactions. aborted is what Kafka
-// lists in the same answer for read_committed, in any order. The records must not change until the last Next.
-func (s *Splitter) Begin(records []byte, aborted []Aborted) {
-	s.set, s.next = records, 0
+// lists in the same answer for read_committed, in any order. Records below logStart are left out too: Kafka sends the batch
+// whole in which the log starts. The records must not change until the last Next.
+func (s *Splitter) Begin(records []byte, aborted []Aborted, logStart int64) {
+	s.set, s.next, s.start = records, 0, logStart
 	s.aborted.reset(aborted)
 }
 
@@ -132,7 +144,8 @@ func (s *Splitter) Next(place func(size int) []byte) (Chunk, error) {
 		if first {
 			c.First = b.base()
 		}
-		c.Next = b.last() + 1
+		c.Next, c.Epoch = b.last()+1, b.epoch()
+		c.Batches, c.Bytes = c.Batches+1, c.Bytes+len(b)
 		if skipped && !b.has(control) {
 			c.Aborted = b.last()
 		}

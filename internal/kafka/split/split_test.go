@@ -60,7 +60,11 @@ func checkSplit(t testing.TB, s *Splitter, set []byte) {
 		for i, b := range out[sub] {
 			require.NotEmpty(t, b.records)
 			at += 12 + int32(binary.BigEndian.Uint32(share.Bytes[at+8:]))
-			require.Equal(t, Batch{End: at, Base: b.FirstOffset, Last: b.FirstOffset + int64(b.parsed[len(b.parsed)-1].OffsetDelta)}, share.Batches[i])
+			want := Batch{End: at, First: b.FirstOffset + int64(b.parsed[0].OffsetDelta), Last: b.FirstOffset + int64(b.parsed[len(b.parsed)-1].OffsetDelta)}
+			for j := 1; j < len(b.parsed); j++ {
+				want.Gap = max(want.Gap, b.parsed[j].OffsetDelta-b.parsed[j-1].OffsetDelta-1)
+			}
+			require.Equal(t, want, share.Batches[i])
 		}
 	}
 	for _, b := range in {
@@ -236,7 +240,7 @@ func TestPortions(t *testing.T) {
 	}
 	s := New(1, 2)
 	s.portion = 300
-	s.Begin(set, nil)
+	s.Begin(set, nil, 0)
 	var ends []int64
 	for {
 		c, err := s.Next(func(size int) []byte { return make([]byte, size) })
@@ -247,4 +251,42 @@ func TestPortions(t *testing.T) {
 		ends = append(ends, c.Next)
 	}
 	require.Equal(t, []int64{3, 6, 9, 10}, ends)
+}
+
+// TestLargeShareIsNoLargerThanItsBatch: one key has all records, which were compressed about 2:1.
+func TestLargeShareIsNoLargerThanItsBatch(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 5))
+	var records []kmsg.Record
+	for i := range int32(600) {
+		r := randomRecord(random, i, 0, false)
+		r.Key, r.Value = []byte("k"), make([]byte, 2000)
+		for j := range 1000 {
+			r.Value[j] = byte(random.Uint32())
+		}
+		records = append(records, r)
+	}
+	set := encodeBatch(nil, kmsg.RecordBatch{LastOffsetDelta: 599}, packers[1], records...)
+	c, err := New(1, 1).Split(set, nil)
+	require.NoError(t, err)
+	require.Less(t, len(c.Shares[0].Bytes), len(set)*11/10)
+}
+
+func TestRecordsBelowTheLogStartAreLeftOut(t *testing.T) {
+	for _, p := range packers {
+		var records []kmsg.Record
+		for i := range int32(10) {
+			records = append(records, kmsg.Record{OffsetDelta: i, Value: make([]byte, 300)})
+		}
+		s := New(1, 2)
+		s.Begin(encodeBatch(nil, kmsg.RecordBatch{FirstOffset: 100, LastOffsetDelta: 9}, p, records...), nil, 107)
+		c, err := s.Next(func(size int) []byte { return make([]byte, size) })
+		require.NoError(t, err)
+		for sub, want := range [][]int32{{8}, {7, 9}} {
+			var deltas []int32
+			for _, r := range decode(t, c.Shares[sub].Bytes)[0].parsed {
+				deltas = append(deltas, r.OffsetDelta)
+			}
+			require.Equal(t, want, deltas, p.name)
+		}
+	}
 }

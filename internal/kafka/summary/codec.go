@@ -1,0 +1,133 @@
+package summary
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/coordinatord/coordinatord/internal/codec"
+)
+
+// CopyKey is the key under which the materialised copy has the image.
+var CopyKey = []byte{6}
+
+// IsRecord tells whether a record is an image of the summaries, in whatever format.
+func IsRecord(record []byte) bool { return len(record) > 1 && record[1] == codec.KindSummaries }
+
+// Append appends the byte form of an image to dst; the same bytes are its record and its value in the materialised copy.
+func Append(dst []byte, im *Image) []byte {
+	dst = binary.AppendUvarint(append(dst, codec.Format, codec.KindSummaries), im.Sequence)
+	dst = binary.AppendUvarint(dst, uint64(len(im.Summaries)))
+	for _, s := range im.Summaries {
+		dst = appendSummary(dst, s)
+	}
+	return dst
+}
+
+// Size returns how many bytes the summary takes in the byte form of an image.
+func (s *Summary) Size() int { return len(appendSummary(nil, s)) }
+
+func appendSummary(dst []byte, s *Summary) []byte {
+	level := byte(0)
+	if s.Committed {
+		level = 1
+	}
+	dst = append(append(codec.AppendString(dst, s.Topic), s.TopicID[:]...), level)
+	for _, n := range []int32{s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch} {
+		dst = codec.AppendVarint(dst, int64(n))
+	}
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.LogStart)), uint64(len(s.Read)))
+	at := int64(0)
+	for _, read := range s.Read {
+		dst, at = appendDistances(dst, read.From-at, read.To-read.From), read.To
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(s.Subs)))
+	for i := range s.Subs {
+		sub := &s.Subs[i]
+		dst, at = appendDistances(dst, sub.From, int64(len(sub.Runs))), 0
+		for _, r := range sub.Runs {
+			dst, at = appendDistances(dst, r.First-at, r.Last-r.First, r.Gap), r.Last+1
+		}
+	}
+	return dst
+}
+
+func appendDistances(dst []byte, distances ...int64) []byte {
+	for _, d := range distances {
+		dst = binary.AppendUvarint(dst, uint64(d))
+	}
+	return dst
+}
+
+// The least that the parts of an image take, in bytes.
+const (
+	summaryBytes = 1 + 16 + 8
+	spanBytes    = 2
+	subBytes     = 2
+	runBytes     = 3
+)
+
+// Decode is the inverse of [Append]. An error wraps [codec.ErrFormat], or is about damaged bytes.
+func Decode(b []byte) (*Image, error) {
+	r := codec.Reader{Src: b}
+	if f := r.Byte(); r.Err == nil && f != codec.Format {
+		return nil, fmt.Errorf("%w: format %d, known is %d", codec.ErrFormat, f, codec.Format)
+	}
+	if kind := r.Byte(); r.Err == nil && kind != codec.KindSummaries {
+		return nil, fmt.Errorf("a record of kind %d has no summaries", kind)
+	}
+	im := &Image{Sequence: r.Uvarint()}
+	for n := r.Count(summaryBytes); n > 0 && r.Err == nil; n-- {
+		s := readSummary(&r)
+		if last := len(im.Summaries) - 1; last >= 0 && compareKeys(&im.Summaries[last].Key, &s.Key) >= 0 {
+			r.Fail(codec.ErrRange)
+		}
+		im.Summaries = append(im.Summaries, s)
+	}
+	if r.Err == nil && len(r.Src) > 0 {
+		r.Err = codec.ErrTrailing
+	}
+	if r.Err != nil {
+		return nil, fmt.Errorf("a record of the summaries of %d bytes: %w", len(b), r.Err)
+	}
+	return im, nil
+}
+
+func readSummary(r *codec.Reader) *Summary {
+	s := new(Summary)
+	s.Topic, s.TopicID = r.Name(), r.ID()
+	level := r.Byte()
+	s.Committed, s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch = level == 1, r.Int32(), r.Int32(), r.Int32(), r.Int32()
+	s.LogStart = readOffset(r, 0)
+	at := int64(0)
+	for range r.Count(spanBytes) {
+		from := readOffset(r, at)
+		at = readOffset(r, from)
+		s.Read = append(s.Read, Span{from, at})
+	}
+	s.Subs = make([]Sub, r.Count(subBytes))
+	s.Rule.Factor = int32(len(s.Subs))
+	for i := range s.Subs {
+		sub := &s.Subs[i]
+		sub.From, at = readOffset(r, 0), 0
+		for range r.Count(runBytes) {
+			first := readOffset(r, at)
+			last := readOffset(r, first)
+			sub.Runs, at = append(sub.Runs, Run{first, last, readOffset(r, 0)}), last+1
+		}
+	}
+	if level > 1 || s.Partition < 0 || len(s.Subs) == 0 {
+		r.Fail(codec.ErrRange)
+	}
+	return s
+}
+
+// readOffset reads the distance from an offset to the next one. The result can be incremented.
+func readOffset(r *codec.Reader, from int64) int64 {
+	d := r.Uvarint()
+	if d >= uint64(math.MaxInt64-from) {
+		r.Fail(codec.ErrRange)
+		return 0
+	}
+	return from + int64(d)
+}

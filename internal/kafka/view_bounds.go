@@ -1,0 +1,111 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/kafka/summary"
+)
+
+// metadataWait bounds how long a request for bounds waits for Metadata: a silent broker must not hold up the partitions of the others.
+const metadataWait = 100 * time.Millisecond
+
+// LeaderEpoch implements feed.Source.
+func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
+	t, ok := s.dir.topics.named(log.Topic)
+	if !ok || t.id != log.TopicID || log.Partition < 0 || int(log.Partition) >= len(t.epochs) {
+		return -1
+	}
+	return t.epochs[log.Partition]
+}
+
+// Bounds implements feed.Source. Requests of one time to one broker share ListOffsets requests.
+func (s *ViewSource) Bounds(ctx context.Context, q feed.BoundsRequest) (a feed.Answer) {
+	// The leader alone is no witness: it may be deposed without knowing, and ListOffsets names no topic id.
+	if !s.dir.FreshName(q.Topic, feed.MaxStale/4) {
+		wait, cancel := context.WithTimeout(ctx, metadataWait)
+		_ = s.dir.AskTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
+		cancel()
+	}
+	s.atLeader(ctx, q.Topic, func() int16 {
+		a = s.bounds(ctx, &q)
+		return a.Code
+	})
+	return a
+}
+
+func (s *ViewSource) bounds(ctx context.Context, q *feed.BoundsRequest) feed.Answer {
+	a := feed.Answer{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
+	var asks []OffsetAsk
+	var into []*int64
+	add := func(bound *int64, at int64, committed bool) {
+		asks = append(asks, OffsetAsk{Topic: q.Topic, ID: q.TopicID, Partition: q.Partition, At: at, Committed: committed, Fenced: true})
+		into = append(into, bound)
+	}
+	add(&a.High, AtLatest, false)
+	if q.LastStable {
+		add(&a.LastStable, AtLatest, true)
+	}
+	if q.LogStart {
+		add(&a.LogStart, AtEarliest, false)
+	}
+	answers := make([]OffsetAnswer, len(asks))
+	s.dir.offsets.list(ctx, asks, answers, indexes(len(asks)))
+	for i, answer := range answers {
+		if answer.Err != nil {
+			return feed.Answer{Code: codeOf(answer.Err)}
+		}
+		*into[i] = answer.Offset
+	}
+	if s.LeaderEpoch(q.Log) != a.Epoch {
+		return feed.Answer{Code: codeNotLeader} // the requests may have named either epoch
+	}
+	// The offsets come from successive requests, in any order.
+	if q.LastStable {
+		a.LastStable = max(a.LastStable, a.LogStart)
+	}
+	a.High = max(a.High, a.LastStable, a.LogStart)
+	return a
+}
+
+// codeOf returns the code that readers of a view get for an error of the daemon's request.
+func codeOf(err error) int16 {
+	if known, ok := errors.AsType[*kerr.Error](err); ok && !elsewhere(err) {
+		return forClients(known.Code)
+	}
+	return codeNotLeader
+}
+
+// EpochEnd implements feed.Source.
+func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) (end feed.EpochEnd) {
+	s.atLeader(ctx, log.Topic, func() int16 {
+		end = s.epochEnd(ctx, log, batchEpoch)
+		return end.Code
+	})
+	return end
+}
+
+func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch int32) feed.EpochEnd {
+	leader, epoch, ok := s.dir.leader(log.Topic, log.TopicID, log.Partition)
+	if !ok {
+		return feed.EpochEnd{Code: codeNotLeader}
+	}
+	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = log.Partition, epoch, batchEpoch
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: log.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	resp, err := req.RequestWith(ctx, s.dir.client.Broker(int(leader)))
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return feed.EpochEnd{Code: codeNotLeader}
+	}
+	from := &resp.Topics[0].Partitions[0]
+	return feed.EpochEnd{Code: forClients(from.ErrorCode), Epoch: epoch, BatchEpoch: from.LeaderEpoch, End: from.EndOffset}
+}
