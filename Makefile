@@ -10,6 +10,8 @@ KILLS_WAL ?= 20
 TARGET ?= 2s
 SEED ?= 1
 STEPS ?= 1000000
+OPERATIONS ?= 100000
+DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 
@@ -180,7 +182,7 @@ sim-consumer: ## simulate the consumer protocol and conversions of groups (part 
 	$(GO) run ./internal/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
-sim-selftest: ## plant faults in range groups, transactions and consumer groups, one after another: the simulation has to find each
+sim-selftest: ## plant faults in range groups, transactions, consumer groups and views, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
@@ -188,6 +190,23 @@ sim-selftest: ## plant faults in range groups, transactions and consumer groups,
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/groupsim/cmd/sim -expect-violation -seed $(SEED); \
+	done
+	$(MAKE) twin-selftest
+
+.PHONY: twin
+twin: ## a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
+	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
+
+.PHONY: twin-model
+twin-model: ## the same over a model of Kafka's log: SEED (1), OPERATIONS (100000; one minute)
+	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/twin -seed $(SEED) -operations $(OPERATIONS)
+
+.PHONY: twin-selftest
+twin-selftest: ## plant faults in views, one after another: the twin test has to find each (part of make sim-selftest)
+	@set -euo pipefail; for plant in stale_epoch stale_end forgotten_stretch renumbered; do \
+		echo "== $$plant"; \
+		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/twin \
+			-seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE; \
 	done
 
 .PHONY: fuzz

@@ -79,6 +79,7 @@ var allowed = map[string][]string{
 	"internal/load":                {"keyrange", "wire/krframe"},
 	"internal/release":             {},
 	"internal/abuse":               {},
+	"internal/twin":                {},
 	"internal/linear":              {},
 	"internal/crash":               {},
 	"internal/bench":               {"group", "group/image", "internal/authority", "internal/httpapi", "internal/lab", "internal/load", "internal/realkafka", "keyrange", "worker"},

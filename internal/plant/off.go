@@ -39,6 +39,14 @@ const (
 	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; interop/differential must find it too
 )
 
+// Faults of views, which `make twin-selftest` must find.
+const (
+	ForgottenStretch = false // knows deleted offsets to be empty only while the daemon that read them remembers
+	Renumbered       = false // numbers all virtual partitions anew when their topic grows
+	StaleEnd         = false // tells a reader the end that Kafka gave before the request came
+	StaleEpoch       = false // keeps the cache when a response shows a new leader epoch
+)
+
 // Deviations from Kafka, which the self-test of interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND

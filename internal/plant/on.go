@@ -29,6 +29,11 @@ var (
 	NullReleases = named("null_releases")
 	StrictEpoch  = named("strict_epoch")
 
+	ForgottenStretch = named("forgotten_stretch")
+	Renumbered       = named("renumbered")
+	StaleEnd         = named("stale_end")
+	StaleEpoch       = named("stale_epoch")
+
 	FetchMissingGroup   = named("fetch_missing_group")
 	FollowerRejoin      = named("follower_rejoin")
 	HeartbeatCompleting = named("hb_completing")

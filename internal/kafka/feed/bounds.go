@@ -3,6 +3,8 @@ package feed
 import (
 	"context"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 const (
@@ -70,6 +72,9 @@ func (f *Feed) highWatermark() int64 {
 // note takes the bounds from a response; before is the high watermark that was known when the request was sent. Another leader may have
 // truncated the log and written it anew, and a log that has shrunk is another log whatever its epoch.
 func (f *Feed) note(a *Answer, sent time.Time, before int64) {
+	if plant.StaleEpoch && f.bounds != nil {
+		f.bounds.epoch = a.Epoch
+	}
 	if f.bounds != nil && (a.Epoch != f.bounds.epoch || a.High < before) {
 		f.reset()
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/kafka/summary"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // summaries holds what this daemon has read of logs, until the replicated image has it too. It outlives the feeds.
@@ -100,7 +101,11 @@ func (s *summaries) judge(k summary.Key, epoch, sub int32, span summary.Span) (v
 		}
 		all = append(all, current...)
 	}
-	return summary.Judge(all, k.Committed, sub, span), true
+	verdict = summary.Judge(all, k.Committed, sub, span)
+	if plant.ForgottenStretch && verdict == summary.Empty && s.logs[k] == nil {
+		verdict = summary.Unknown
+	}
+	return verdict, true
 }
 
 func bothLevels(k summary.Key) [2]summary.Key {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/kafka/summary"
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Part is one virtual partition of a [Fetch].
@@ -78,7 +79,7 @@ func (f *Feed) take(fetch *Fetch, p *Part, limit limits, now time.Time) bool {
 	if p.full || p.backlog {
 		f.lag(now)
 	}
-	fresh := !b.asked.Before(fetch.arrived)
+	fresh := !b.asked.Before(fetch.arrived) || plant.StaleEnd
 	if !p.ended {
 		p.behind, p.ended = p.Offset < b.end, fresh
 	}

@@ -6,6 +6,8 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Growth gives the partitions that a topic has gained their virtual partitions, behind all that the view had before. They are numbered
@@ -97,6 +99,10 @@ func (v *View) Grow(partitions int32) (View, error) {
 	if factor < 1 {
 		return next, fmt.Errorf("%w: its topic has grown from %d to %d partitions, and the view has %d of at most %d: move its readers to a view with a smaller factor",
 			ErrFull, v.RealPartitions(), partitions, v.Size(), MaxPartitions)
+	}
+	if plant.Renumbered {
+		next.Partitions = partitions
+		return next, nil
 	}
 	next.Growths = append(slices.Clip(v.Growths), Growth{partitions, factor, v.Size()})
 	return next, nil

@@ -1,0 +1,50 @@
+package twin
+
+import (
+	"fmt"
+	"time"
+)
+
+// checkLimits checks that only the first batch of a response exceeds a limit (KIP-74). End markers of other partitions may precede it.
+func checkLimits(x *exchange, verdicts []verdict) error {
+	size, batches, first := 0, 0, true
+	for i, p := range x.partitions {
+		own, v := len(x.responses[i].records), verdicts[i]
+		if own > int(p.maxBytes) && (!first || v.batches > 1) {
+			return fmt.Errorf("partition %d has %d bytes, of at most %d", p.partition, own, p.maxBytes)
+		}
+		size, batches, first = size+own, batches+v.batches, first && (v.batches == 0 || v.batches == 1 && v.marked)
+	}
+	if size > int(x.maxBytes) && batches > 1 {
+		return fmt.Errorf("the response has %d bytes in %d batches, of at most %d", size, batches, x.maxBytes)
+	}
+	return nil
+}
+
+// checkWait checks that a fetch waits as long as at the twin.
+func (r *run) checkWait(x *exchange, verdicts []verdict) error {
+	size, delivered := 0, false
+	var records, behind, gap bool // the twin has more records; the real log has more offsets; a marker ends a gap
+	limited := x.maxBytes < unlimited
+	for i, v := range verdicts {
+		p := x.partitions[i]
+		if x.responses[i].code != 0 {
+			return nil
+		}
+		size, limited = size+len(x.responses[i].records), limited || p.maxBytes < unlimited
+		records, behind = records || v.more, behind || v.next < r.logOf(p.partition).limit(x.committed)
+		gap, delivered = gap || v.marked && p.offset < x.ends[i], delivered || len(v.records) > 0
+	}
+	short, waited := size < int(x.minBytes), x.took >= x.wait-time.Millisecond
+	switch {
+	case r.disturbed.After(x.sent):
+	case short && !waited && (size == 0 || !behind):
+		return fmt.Errorf("%d bytes come after %v; the twin waits %v for %d", size, x.took, x.wait, x.minBytes)
+	case short && !waited:
+		r.tally.allow(allowShortResponse)
+	case !r.exact || !waited || x.wait < 5*time.Second:
+	case !short && (gap || delivered), records && (!limited || size == 0):
+		return fmt.Errorf("the fetch waits %v for %d bytes; the twin answers at once", x.took, size)
+	}
+	return nil
+}
