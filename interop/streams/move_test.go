@@ -23,7 +23,8 @@ func TestStateMovesToAView(t *testing.T) {
 				table, shownTable = names, view(t, names, 1, 8)
 				produceNames(t, names, customers)
 			}
-			before := newApplication(t, topic+"-before", topology, topic, "table="+table)
+			before := newApplication(t, topic+"-before", topology, topic, "table="+table,
+				"repartition.purge.interval.ms=3600000") // the move finds the keys of the store in the repartition topic
 			instance := before.start(1)
 			orders := Rounds(customers, 20)
 			half := len(orders) / 2
@@ -71,8 +72,21 @@ func (a *application) gone() {
 
 func move(t *testing.T, args ...string) {
 	t.Helper()
+	out, err := tryMove(t, args...)
+	require.NoError(t, err, out)
+}
+
+func requireRefusal(t *testing.T, says string, args ...string) {
+	t.Helper()
+	out, err := tryMove(t, args...)
+	require.Error(t, err, out)
+	require.Contains(t, out, says)
+}
+
+func tryMove(t *testing.T, args ...string) (string, error) {
+	t.Helper()
 	lab := open(t)
 	args = append([]string{"views", "move", "--bootstrap", lab.daemon.Bootstrap()}, args...)
 	out, err := exec.CommandContext(t.Context(), lab.bin, args...).CombinedOutput()
-	require.NoError(t, err, string(out))
+	return string(out), err
 }

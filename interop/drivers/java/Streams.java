@@ -13,6 +13,7 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.ThreadMetadata;
 import org.apache.kafka.streams.kstream.Consumed;
+import org.apache.kafka.streams.kstream.EmitStrategy;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.JoinWindows;
 import org.apache.kafka.streams.kstream.KGroupedStream;
@@ -20,13 +21,18 @@ import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.kstream.SessionWindows;
 import org.apache.kafka.streams.kstream.StreamJoined;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
+import org.apache.kafka.streams.processor.api.ContextualFixedKeyProcessor;
+import org.apache.kafka.streams.processor.api.FixedKeyRecord;
 import org.apache.kafka.streams.state.KeyValueIterator;
 import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.QueryableStoreTypes;
+import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.WindowStore;
 
 /**
  * Applications of Kafka Streams, for the tests of views: {@code java Streams TOPOLOGY NAME=VALUE...}, where the names are those of
@@ -51,14 +57,34 @@ public final class Streams {
     long millis = Long.parseLong(settings.getOrDefault("handler.ms", "0").toString());
 
     StreamsBuilder builder = new StreamsBuilder();
-    KStream<String, String> orders = builder.stream(topic, Consumed.with(STRING, STRING));
+    Consumed<String, String> consumed = Consumed.with(STRING, STRING);
+    if (settings.containsKey("event.first.ms")) { // "order N" has happened N steps after the first
+      long first = Long.parseLong(settings.getProperty("event.first.ms"));
+      long step = Long.parseLong(settings.getProperty("event.step.ms"));
+      consumed = consumed.withTimestampExtractor((record, time) -> first + step * Long.parseLong(record.value().toString().split(" ")[1]));
+    }
+    KStream<String, String> orders = builder.stream(topic, consumed);
     if (millis > 0) {
       orders = orders.peek((customer, order) -> sleep(millis));
     }
     String results = settings.get(StreamsConfig.APPLICATION_ID_CONFIG) + "-results";
     switch (args[0]) {
       case "count" -> count(orders, results);
-      case "repartition" -> count(orders.selectKey((customer, order) -> order.substring(order.length() - 1)), results);
+      case "repartition" -> count(byDigit(orders), results);
+      case "fixed-repartition" -> count(byDigit(orders).repartition(Repartitioned.with(STRING, STRING).withName("digits").withNumberOfPartitions(1)), results);
+      case "dedupe" -> {
+        builder.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("seen"), STRING, STRING));
+        orders.processValues(Dedupe::new, "seen").to(results, Produced.with(STRING, STRING));
+      }
+      case "short-windows" -> write(group(orders).windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofSeconds(10), Duration.ofDays(100)))
+          .count(Materialized.as("counts")), results);
+      case "final-results" -> group(byDigit(orders))
+          .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofSeconds(10), Duration.ofSeconds(30)))
+          .emitStrategy(EmitStrategy.onWindowClose())
+          .count(Materialized.<String, Long, WindowStore<Bytes, byte[]>>as("counts").withRetention(Duration.ofHours(1)))
+          .toStream((window, count) -> window.key() + "@" + window.window().start())
+          .to(results, Produced.with(STRING, Serdes.Long()));
+      case "join-count" -> count(orders.join(builder.table(table, Consumed.with(STRING, STRING)), (order, name) -> order), results);
       case "windows" -> write(group(orders).windowedBy(TimeWindows.ofSizeWithNoGrace(Duration.ofDays(10_000))).count(Materialized.as("counts")), results);
       case "sessions" -> write(group(orders).windowedBy(SessionWindows.ofInactivityGapWithNoGrace(Duration.ofDays(1))).count(Materialized.as("counts")), results);
       case "join" -> orders.join(builder.table(table, Consumed.with(STRING, STRING)), (order, name) -> order + " " + name)
@@ -69,13 +95,28 @@ public final class Streams {
       default -> throw new IllegalArgumentException(args[0]);
     }
 
-    KafkaStreams streams = new KafkaStreams(builder.build(), settings);
+    KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
     Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
     streams.start();
     BufferedReader questions = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String question; (question = questions.readLine()) != null;) {
       System.out.println("answer " + answer(streams, question.split(" ")));
     }
+  }
+
+  /** Passes each order of a customer once. */
+  private static final class Dedupe extends ContextualFixedKeyProcessor<String, String, String> {
+    @Override
+    public void process(FixedKeyRecord<String, String> order) {
+      KeyValueStore<String, String> seen = context().getStateStore("seen");
+      if (seen.putIfAbsent(order.key() + "/" + order.value(), "") == null) {
+        context().forward(order);
+      }
+    }
+  }
+
+  private static KStream<String, String> byDigit(KStream<String, String> orders) {
+    return orders.selectKey((customer, order) -> order.substring(order.length() - 1));
   }
 
   private static KGroupedStream<String, String> group(KStream<String, String> orders) {
