@@ -16,7 +16,7 @@ PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_a
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
-STREAMS_QUICK = TestInstancesShareAView|TestStateMovesToAView/^count$$
+STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
 
 .PHONY: help
 help: ## show this list
