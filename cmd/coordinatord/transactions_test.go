@@ -61,13 +61,19 @@ func (p *txnProducer) stage(group, topic string, offset int64) {
 
 func (p *txnProducer) end(commit bool) {
 	p.t.Helper()
+	require.NoError(p.t, p.endAt(p.client, commit))
+}
+
+func (p *txnProducer) endAt(to kmsg.Requestor, commit bool) error {
 	req := &kmsg.EndTxnRequest{TransactionalID: p.id, ProducerID: p.pid, ProducerEpoch: p.epoch, Commit: commit}
-	resp, err := req.RequestWith(testContext(p.t), p.client)
-	require.NoError(p.t, err)
-	require.Zero(p.t, resp.ErrorCode)
-	if resp.Version >= 5 {
+	resp, err := req.RequestWith(testContext(p.t), to)
+	if err != nil {
+		return err
+	}
+	if resp.ErrorCode == 0 && resp.Version >= 5 {
 		p.epoch = resp.ProducerEpoch
 	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // unstable stands for UNSTABLE_OFFSET_COMMIT where an offset is expected.
@@ -121,20 +127,22 @@ func TestTransactionsInDev(t *testing.T) {
 	p.stage("second", "in", 11)
 	awaitStable(t, d, "g", "in", unstable)
 	p.end(true)
-	awaitStable(t, d, "g", "in", 10)
-	awaitStable(t, d, "second", "in", 11)
+	requireOffset(t, p.client, "g", 10)
+	requireOffset(t, p.client, "second", 11)
 
 	p.stage("g", "in", 20)
 	p.end(false)
-	awaitStable(t, d, "g", "in", 10)
+	requireOffset(t, p.client, "g", 10)
 
 	p.stage("g", "in", 30)
 	newTxnProducer(t, d.bootstrap, "app-1")
 	awaitStable(t, d, "g", "in", 10)
 	require.ErrorIs(t, p.commit("g", "in", 30), kerr.InvalidProducerEpoch, "another client has taken the transactional id")
+	_, metrics := d.get("/metrics")
+	require.Contains(t, metrics, `coordinatord_transaction_verdicts_total{verdict="unknown"} 0`)
 }
 
-// The API appears with the last daemon that serves it, a follower relays the commit, and the next leader reads the marker.
+// The API appears with the last daemon that serves it, a follower relays the commit, and the next leader asks for the outcome.
 func TestR8TransactionsInACluster(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, 3)

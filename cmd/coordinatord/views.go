@@ -230,7 +230,7 @@ func (a *app) viewsDeleteCommand() *cobra.Command {
 		Long: `Deletes views, also while they are read. Do not give the name to another view afterwards: with another
 factor, or after the topic has grown, its numbers have another meaning.
 ` + ownOffsetsRisk + `.`,
-		Args:  someViews,
+		Args: someViews,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()

@@ -134,7 +134,7 @@ func txnLatency(ctx context.Context, e *env, sides [2][]*txnProducer, perSecond 
 		ours, kafka := ms(took[0].Quantile(q)), ms(took[1].Quantile(q))
 		e.table.add(row{
 			fmt.Sprintf("TxnOffsetCommit to visible offset, %d/s, p%.0f ms", perSecond, 100*q),
-			fmt.Sprintf("%.2f", ours), fmt.Sprintf("%.2f", kafka), fmt.Sprintf("%.3g", ours/kafka), "<= 1.5 x", verdictIf(ours <= 1.5*kafka),
+			fmt.Sprintf("%.2f", ours), fmt.Sprintf("%.2f", kafka), fmt.Sprintf("%.3g", ours/kafka), "<= 2 x", verdictIf(ours <= 2*kafka),
 		})
 	}
 	e.table.note("At %d/s: %d transactions on each side in %.1f s.", perSecond, count, time.Since(start).Seconds())

@@ -3,8 +3,11 @@ package daemon
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
@@ -16,6 +19,8 @@ import (
 // featureGate is the key by which a daemon announces that it holds EndTxn and InitProducerId, and answers the gates of other daemons
 // while it leads.
 const featureGate = "feature.transaction-gate"
+
+const gateWarnEvery = 30 * time.Second
 
 // allGated reports whether every daemon has announced its gate.
 func (p *process) allGated() bool {
@@ -38,12 +43,20 @@ func hasOlderRelease(im *nodes.Image, members []raftstore.Member) bool {
 // gate is a [txn.Gate] that passes everything while an older release could lead.
 type gate struct {
 	*txn.Gate
-	p *process
+	p   *process
+	log *zap.Logger
 }
 
 func (p *process) newGate() gateway.TransactionGate {
-	return gate{p: p, Gate: txn.NewGate(txn.GateConfig{
-		Kafka: p.txns, Alone: !p.cfg.clustered(), Timeout: p.cfg.RelayTimeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
+	log := p.log.Named("gateway").WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(core, gateWarnEvery, 1, 0)
+	}))
+	timeout := p.cfg.RelayTimeout
+	if timeout <= 0 { // only a cluster has to set it
+		timeout = DefaultConfig().RelayTimeout
+	}
+	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
+		Kafka: p.txns, Alone: !p.cfg.clustered(), Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
 		Offered: func() bool { return p.transactionVersion() > 0 },
 	})}
 }
@@ -62,7 +75,7 @@ func (g gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, 
 		forward()
 		return true
 	}
-	return g.Gate.EndTxn(ctx, id, commit, broker, forward)
+	return g.report(id, g.Gate.EndTxn(ctx, id, commit, broker, forward))
 }
 
 // InitProducerID implements gateway.TransactionGate.
@@ -71,7 +84,15 @@ func (g gate) InitProducerID(ctx context.Context, id string, broker int32, forwa
 		forward()
 		return true
 	}
-	return g.Gate.InitProducerID(ctx, id, broker, forward)
+	return g.report(id, g.Gate.InitProducerID(ctx, id, broker, forward))
+}
+
+func (g gate) report(id string, settled bool) bool {
+	if !settled {
+		g.log.Warn("the leader has not replicated the outcome of a transaction within --relay-timeout; its producer tries again",
+			zap.String("transactional_id", id))
+	}
+	return settled
 }
 
 // settle sends a gate's request to the leader, the way that group requests go.

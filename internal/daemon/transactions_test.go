@@ -29,3 +29,11 @@ func TestCommonTransactionVersion(t *testing.T) {
 		require.Equal(t, c.want, commonTransactionVersion(im, []raftstore.Member{{ID: second, Voter: true}, c.other}, c.last), name)
 	}
 }
+
+func TestGateIsOffOnlyBesideAnOlderRelease(t *testing.T) {
+	const older, current, unannounced = 1, 2, 3 // node ids
+	im := &nodes.Image{Nodes: []nodes.Node{{ID: older}, {ID: current, Settings: new(Config).transactionFeatures()}}}
+	for other, want := range map[uint64]bool{older: true, current: false, unannounced: false} {
+		require.Equal(t, want, hasOlderRelease(im, []raftstore.Member{{ID: current}, {ID: other}}), "node %d", other)
+	}
+}

@@ -97,3 +97,45 @@ func TestCoordinatorThatHasMovedIsLookedUpAgain(t *testing.T) {
 	_, err = b.Describe(t.Context(), "a", AnyBroker)
 	require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
 }
+
+func TestR15LatestStatusOfAllBrokersCounts(t *testing.T) {
+	const deposed, current, other = 0, 1, 2
+	cluster, b := startBrokers(t, 3)
+	var healed atomic.Bool
+	cluster.ControlKey(int16(kmsg.DescribeTransactions), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		s := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: "a", State: StateOngoing, StartTimestamp: 10}
+		switch node := cluster.CurrentNode(); {
+		case node == current:
+			s.State = StateCompleteCommit
+		case node == other || healed.Load():
+			s.ErrorCode = kerr.NotCoordinator.Code
+		}
+		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{s}}, nil, true
+	})
+	// On a busy machine a broker may miss a survey.
+	shows := func(broker int32, state string, sole bool) {
+		t.Helper()
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			b.remember("a", deposed, nil)
+			status, err := b.Describe(t.Context(), "a", broker)
+			require.NoError(c, err)
+			require.Equal(c, state, status.State)
+			require.Equal(c, sole, status.Sole)
+		}, time.Minute, time.Millisecond)
+	}
+	shows(AnyBroker, StateOngoing, false)
+	shows(deposed, StateOngoing, false)
+	shows(current, StateCompleteCommit, false)
+	shows(AllBrokers, StateCompleteCommit, false)
+	require.Equal(t, int32(current), b.coordinators["a"])
+	healed.Store(true)
+	shows(AllBrokers, StateCompleteCommit, true)
+}
+
+func TestSurveyDoesNotWaitForASilentBroker(t *testing.T) {
+	cluster, b := startBrokers(t, 2)
+	b.queues[1-cluster.CoordinatorFor("a")] = nil // as if a request hung there
+	_, err := b.Describe(t.Context(), "a", AllBrokers)
+	require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+}

@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"strings"
+	"crypto/sha256"
 	"time"
 )
 
@@ -11,24 +11,28 @@ const (
 	maxRecent = 100_000
 )
 
+// digest stands for a transactional id, which may have 32 kB.
+type digest = [sha256.Size]byte
+
 // recent remembers a value for each transactional id: for recentFor at least, unless maxRecent other ids are put meanwhile.
 // The zero value is empty. It needs a lock.
 type recent[V any] struct {
-	young, old map[string]V
+	young, old map[digest]V
 	since      time.Time
 }
 
 func (r *recent[V]) get(id string) (V, bool) {
-	v, ok := r.young[id]
+	key := sha256.Sum256([]byte(id))
+	v, ok := r.young[key]
 	if !ok {
-		v, ok = r.old[id]
+		v, ok = r.old[key]
 	}
 	return v, ok
 }
 
 func (r *recent[V]) put(id string, v V, now time.Time) {
 	if r.young == nil || len(r.young) >= maxRecent || now.Sub(r.since) >= recentFor {
-		r.young, r.old, r.since = map[string]V{}, r.young, now
+		r.young, r.old, r.since = map[digest]V{}, r.young, now
 	}
-	r.young[strings.Clone(id)] = v
+	r.young[sha256.Sum256([]byte(id))] = v
 }

@@ -44,13 +44,13 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Cod
 	txn := image.Txn{
 		TransactionalID: strings.Clone(id), ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, EpochGrows: req.Version >= versionAddsGroup,
 	}
-	t.noteAttempt(id)
 	for {
 		refusal, err := t.verify(ctx, &txn, req)
 		switch {
 		case refusal != nil:
 			return image.Txn{}, image.Code(refusal.Code)
 		case err == nil:
+			t.noteVerified(id)
 			return txn, image.None
 		case Denied(err) || !kafka.Sleep(ctx, retryPause):
 			t.failed("a transactional offset commit was refused; the client tries again", err)
@@ -59,8 +59,8 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Cod
 	}
 }
 
-// noteAttempt makes a transactional id known to [Tracker.History].
-func (t *Tracker) noteAttempt(id string) {
+// noteVerified makes a transactional id known to [Tracker.History], even if the group refuses the commit.
+func (t *Tracker) noteVerified(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.starts.get(id); !known {
