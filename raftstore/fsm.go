@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -169,6 +170,10 @@ func loadSnapshot(h Handler, r *snapshotReader) ([]Change, error) {
 	return changes, nil
 }
 
+// errOvertaken keeps Raft from taking an older snapshot for its last one. It would no longer know the term of the installed one, and as
+// a leader would send that for ever.
+var errOvertaken = errors.New("raftstore: a newer snapshot was installed while this one was written")
+
 // fsmSnapshot is raft.FSMSnapshot: it streams a view of the materialised copy.
 type fsmSnapshot struct {
 	view chan view
@@ -190,6 +195,9 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	if err := persist(sink, v.tx, v.pos); err != nil {
 		return err
+	}
+	if s.kept.Load() > v.pos.index {
+		return errOvertaken
 	}
 	s.kept.Store(v.pos.index)
 	crashpoint("snapshot-persisted")

@@ -133,3 +133,15 @@ func TestRepeatedAppendEntries(t *testing.T) {
 	}
 	require.Len(t, follower.m.loads, 2, "at the start, and one snapshot")
 }
+
+// TestOwnSnapshotIsOvertaken: a follower is still writing a snapshot of its own when it installs a newer one.
+func TestOwnSnapshotIsOvertaken(t *testing.T) {
+	s, m := open(t, testConfig(t, t.TempDir()))
+	index := m.mustDo(t, s, "a=1")
+	own, err := s.fsm.Snapshot()
+	require.NoError(t, err)
+	defer own.Release()
+	s.fsm.kept.Store(index + 10) // as Restore does
+	require.Error(t, own.Persist(new(raft.DiscardSnapshotSink)))
+	require.Equal(t, index+10, s.Status().Snapshot)
+}
