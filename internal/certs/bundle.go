@@ -68,11 +68,15 @@ func readCertificates(path string) (*bundle, error) {
 	return nil, fmt.Errorf("%s holds no certificate in PEM", path)
 }
 
-// ReadLeaf returns the end-entity certificate of a file whose key is not at hand: the first one that has issued no other one there.
+// ReadLeaf returns the end-entity certificate of a file whose key is not at hand: the first one that is no CA, or else the first
+// one that has issued no other one there.
 func ReadLeaf(path string) (*x509.Certificate, error) {
 	b, err := readCertificates(path)
 	if err != nil {
 		return nil, err
+	}
+	if at := slices.IndexFunc(b.certs, func(c *x509.Certificate) bool { return !c.IsCA && c.Version >= 3 }); at >= 0 {
+		return b.certs[at], nil
 	}
 	at := slices.IndexFunc(b.certs, func(c *x509.Certificate) bool {
 		return !slices.ContainsFunc(b.certs, func(other *x509.Certificate) bool { return !other.Equal(c) && issued(c, other) })

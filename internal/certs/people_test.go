@@ -214,7 +214,7 @@ func FuzzBundle(f *testing.F) {
 
 func TestLeafWithoutItsKey(t *testing.T) {
 	s := newSample(t)
-	for _, text := range []string{s.cert, s.cert + s.ca, bom + s.key + s.ca + s.cert} {
+	for _, text := range []string{s.cert, s.cert + s.ca, bom + s.key + s.ca + s.cert, newSample(t).ca + s.cert} {
 		leaf, err := ReadLeaf(save(t, text))
 		require.NoError(t, err)
 		require.Equal(t, der(s.cert), leaf.Raw)
