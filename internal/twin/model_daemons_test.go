@@ -83,6 +83,12 @@ func (d *modelDaemons) start(daemon int) {
 		}
 	})
 	if daemon == 0 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for k, o := range d.offsets { // only the leader's memory tells advanced offsets from those of clients
+			o.Origin = o.Offset
+			d.offsets[k] = o
+		}
 		n.running.Go(func() { d.rester(n).Run(n.ctx) })
 	}
 }
