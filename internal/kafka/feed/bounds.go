@@ -56,7 +56,7 @@ func (f *Feed) requestBounds(now time.Time) *task {
 			t.fail(a.Code)
 		default:
 			f.probe = nil
-			f.note(&a, t.sent, before)
+			f.note(&a, t.sent, time.Now(), before)
 		}
 	})
 	return f.probe
@@ -69,9 +69,10 @@ func (f *Feed) highWatermark() int64 {
 	return f.bounds.high
 }
 
-// note takes the bounds from a response; before is the high watermark that was known when the request was sent. Another leader may have
-// truncated the log and written it anew, and a log that has shrunk is another log whatever its epoch.
-func (f *Feed) note(a *Answer, sent time.Time, before int64) {
+// note takes the bounds from a response, which vouches for the epoch and the log start at the time confirmed; before is the high watermark
+// that was known when the request was sent. Another leader may have truncated the log and written it anew, and a log that has shrunk is
+// another log whatever its epoch.
+func (f *Feed) note(a *Answer, sent, confirmed time.Time, before int64) {
 	if plant.StaleEpoch && f.bounds != nil {
 		f.bounds.epoch = a.Epoch
 	}
@@ -93,7 +94,7 @@ func (f *Feed) note(a *Answer, sent time.Time, before int64) {
 		b.asked = sent
 	}
 	if a.LogStart >= 0 {
-		b.verified = time.Now()
+		b.verified = later(b.verified, confirmed)
 	}
 	if a.LogStart > b.logStart {
 		b.logStart = a.LogStart

@@ -166,7 +166,11 @@ func (f *Feed) complete(t *task, l *loaded, before int64) {
 	if current {
 		delete(f.reads, l.offset)
 		if l.bounds != nil {
-			f.note(l.bounds, t.sent, before)
+			confirmed := time.Now()
+			if l.chunks == nil {
+				confirmed = t.sent // it has waited for seconds, at a leader that may have been deposed meanwhile without knowing
+			}
+			f.note(l.bounds, t.sent, confirmed, before)
 		}
 		if l.code != 0 {
 			t.fail(l.code)
