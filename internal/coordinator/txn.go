@@ -36,13 +36,12 @@ func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 		l.cfg.Metrics.answered(r.Key, code)
 		r.To.Reply(r.Answer(&event.CommitResult{Code: code}))
 	}
+	var verified txn.Verified
 	stage := func(now time.Time) {
-		if l.core.leading && l.txns.Outdated(c.Txn) {
+		var open bool
+		if c.Txn, open = l.txns.Admit(verified, l.core.index); l.core.leading && !open {
 			refuse(image.CoordinatorNotAvailable) // the retry is verified again
 			return
-		}
-		if !c.Txn.HasFloor() {
-			c.Txn.Floor = image.NoFloor(l.core.index)
 		}
 		l.core.Serve(now, r)
 	}
@@ -51,7 +50,7 @@ func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 	}
 	if l.leading.Load() {
 		var code image.Code
-		if c.Txn, code = l.txns.Verify(c.Msg); code != image.None {
+		if verified, code = l.txns.Verify(c.Msg); code != image.None {
 			refuse(code)
 			return
 		}

@@ -122,6 +122,8 @@ func TestR15LatestStatusOfAllBrokersCounts(t *testing.T) {
 			require.NoError(c, err)
 			require.Equal(c, state, status.State)
 			require.Equal(c, sole, status.Sole)
+			require.Equal(c, state == StateCompleteCommit, status.Complete)
+			require.Equal(c, state == StateCompleteCommit, status.Broker == current)
 		}, time.Minute, time.Millisecond)
 	}
 	shows(AnyBroker, StateOngoing, false)
@@ -136,6 +138,7 @@ func TestR15LatestStatusOfAllBrokersCounts(t *testing.T) {
 func TestSurveyDoesNotWaitForASilentBroker(t *testing.T) {
 	cluster, b := startBrokers(t, 2)
 	b.queues[1-cluster.CoordinatorFor("a")] = nil // as if a request hung there
-	_, err := b.Describe(t.Context(), "a", AllBrokers)
+	status, err := b.Describe(t.Context(), "a", AllBrokers)
 	require.ErrorIs(t, err, kerr.TransactionalIDNotFound)
+	require.False(t, status.Complete)
 }

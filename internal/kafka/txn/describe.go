@@ -60,23 +60,25 @@ func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
 			answers <- answer{broker, status, err}
 		}()
 	}
-	best, answered, declined := answer{err: kafka.ErrUnknownBroker}, false, 0
+	best, claimed, declined := answer{err: kafka.ErrUnknownBroker}, 0, 0
 	for range brokers {
 		a := <-answers
 		final := a.err == nil || errors.Is(a.err, kerr.TransactionalIDNotFound) || errors.Is(a.err, kerr.TransactionalIDAuthorizationFailed)
-		if !answered || a.err == nil && (best.err != nil || a.status.After(&best.status)) {
+		if claimed == 0 || a.err == nil && (best.err != nil || a.status.After(&best.status)) {
 			best = a
 		}
 		if errors.Is(a.err, kerr.NotCoordinator) {
 			declined++
 		}
-		if final && !answered {
-			answered = true
+		if !final {
+			continue
+		}
+		if claimed++; claimed == 1 {
 			time.AfterFunc(surveyPatience, cancel)
 		}
 	}
 	b.remember(id, best.broker, best.err)
-	best.status.Sole = declined == len(brokers)-1
+	best.status.Complete, best.status.Sole = claimed+declined == len(brokers), declined == len(brokers)-1
 	return best.status, best.err
 }
 
@@ -87,7 +89,9 @@ func (b *Brokers) describeAt(ctx context.Context, id string, broker int32) (Stat
 	}
 	select {
 	case <-batch.done:
-		return batch.status(id)
+		status, err := batch.status(id)
+		status.Broker = broker
+		return status, err
 	case <-ctx.Done():
 		return Status{}, ctx.Err()
 	}

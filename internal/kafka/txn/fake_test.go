@@ -85,7 +85,7 @@ func (k *fakeKafka) finish(e ending) {
 
 // depose leaves the present state at a broker that goes on answering as the coordinator.
 func (k *fakeKafka) depose() {
-	k.change(func() { k.deposed, k.misled = new(k.status), true })
+	k.change(func() { k.deposed, k.misled = new(k.status), true; k.deposed.Broker = 1 })
 }
 
 // initProducer is InitProducerId, repeated until Kafka accepts it.
@@ -141,7 +141,8 @@ func (k *fakeKafka) Describe(_ context.Context, id string, broker int32) (txn.St
 	if k.misled {
 		status = *k.deposed
 	}
-	status.Sole = broker == txn.AllBrokers && k.deposed == nil
+	status.Complete = broker == txn.AllBrokers && !k.unreachable
+	status.Sole = status.Complete && k.deposed == nil
 	k.afterCheck = nil
 	k.mu.Unlock()
 	if after != nil {

@@ -114,6 +114,27 @@ func TestR15DeposedCoordinatorIsPassedOver(t *testing.T) {
 	}
 }
 
+// A new leader hears only deposed coordinators: first one from before the last commit, then one from after it.
+func TestR15WrongNameCommitsNothing(t *testing.T) {
+	run(t, func(r *rig, k *fakeKafka) {
+		r.stage(10)
+		k.depose()
+		r.end(ending{commit: true})
+		second := k.status
+		second.Broker = 2
+		r.leader.loop.Resign(2)
+		r.elect(1)
+		k.change(func() { k.unreachable = true })
+		r.stage(20)
+		k.change(func() { k.deposed = &second })
+		pass(time.Minute)
+		r.shows(unstable)
+		k.change(func() { k.unreachable = false })
+		r.end(ending{})
+		r.showsAtOnce(10)
+	})
+}
+
 // A late copy of the last commit reaches a deposed coordinator, which repeats its answer.
 func TestR13AnswerToEndTxnIsNoVerdict(t *testing.T) {
 	run(t, func(r *rig, k *fakeKafka) {

@@ -11,7 +11,7 @@ import (
 // ErrResigned says that the node has ceased to lead.
 var ErrResigned = errors.New("the node no longer leads")
 
-var errStale = errors.New("no broker reports the current state of the transaction; its coordinator may have lost the controller")
+var errStale = errors.New("the current state of the transaction is not certain: a broker does not answer, or its coordinator has lost the controller")
 
 // Settle returns once the verdicts on all ended transactions of a transactional id are applied. The transactions are those of the
 // last [Tracker.Decide]. With ended, Kafka has answered the producer's EndTxn, so none may be open. broker is the coordinator that

@@ -16,7 +16,10 @@ type Status struct {
 	ProducerEpoch int16
 	Start         int64   // Unix milliseconds; -1 in the state Empty
 	Partitions    []int32 // of OffsetsTopic; complete only in the state Ongoing
-	Sole          bool    // all brokers were asked, and every other one has said that it is not the coordinator
+
+	Broker   int32 // that has answered
+	Complete bool  // all brokers have answered, so the real coordinator is among them
+	Sole     bool  // and all others have said that they are not the coordinator
 }
 
 // The states of a transaction, by Kafka's names.

@@ -52,6 +52,7 @@ type Tracker struct {
 
 	ungated   time.Time        // when a daemon last lacked a gate
 	sightings recent[sighting] // of this term
+	admitted  recent[Verified] // the last commit that was proposed
 	starts    recent[int64]    // see History.Start; kept on followers too
 }
 
@@ -68,12 +69,16 @@ type tracked struct {
 	askAt      time.Time // when the watch asks next
 	asking     bool
 	heard      int64 // markers below this offset prompt no question
+	verifier   int32 // the broker that has shown the transaction as open; noBroker: not known
 	outcome    Outcome
 	staleSince time.Time
 	end        int64 // the marker lies below, if there is one; noEnd: not known
 }
 
-const noEnd = math.MaxInt64
+const (
+	noEnd    = math.MaxInt64
+	noBroker = -1
+)
 
 // byMarker reports whether a marker may decide the transaction.
 func (s *tracked) byMarker(txn image.Txn) bool { return txn.HasFloor() && !s.floorLost }
@@ -221,7 +226,10 @@ func (t *Tracker) track(staged []image.Txn, now time.Time) {
 	for _, txn := range staged {
 		s, r := t.staged[txn], t.readers[txn.Partition]
 		if s == nil {
-			s = &tracked{gone: make(chan struct{}), askAt: now.Add(watchAfter), heard: txn.Floor, end: noEnd}
+			s = &tracked{gone: make(chan struct{}), askAt: now.Add(watchAfter), heard: txn.Floor, end: noEnd, verifier: noBroker}
+			if last, _ := t.admitted.get(txn.TransactionalID); last.txn == txn {
+				s.verifier = last.broker
+			}
 			if !txn.HasFloor() && r != nil {
 				s.heard = r.next
 			}

@@ -27,34 +27,40 @@ const (
 	versionAddsGroup = 5
 )
 
+// Verified is a transaction that Kafka has shown as open.
+type Verified struct {
+	txn    image.Txn
+	broker int32
+}
+
 // Verify confirms that the request's transaction is open and includes the group. Otherwise it returns the code for the client:
-// COORDINATOR_NOT_AVAILABLE if Kafka gives no answer within three seconds. The caller replaces a negative floor by [image.NoFloor].
-func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (image.Txn, image.Code) {
+// COORDINATOR_NOT_AVAILABLE if Kafka gives no answer within three seconds.
+func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (Verified, image.Code) {
 	id, level := req.TransactionalID, t.cfg.Version()
 	switch {
 	case level == 0, level == 1 && req.Version >= versionAddsGroup: // a follower has offered more than the leader may store
-		return image.Txn{}, image.CoordinatorNotAvailable
+		return Verified{}, image.CoordinatorNotAvailable
 	case req.Group == "":
-		return image.Txn{}, image.InvalidGroupID
+		return Verified{}, image.InvalidGroupID
 	case !validID(id):
-		return image.Txn{}, image.InvalidRequest
+		return Verified{}, image.InvalidRequest
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, verifyTimeout)
 	defer cancel()
-	txn := image.Txn{
+	v := Verified{broker: noBroker, txn: image.Txn{
 		TransactionalID: strings.Clone(id), ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, EpochGrows: req.Version >= versionAddsGroup,
-	}
+	}}
 	for {
-		refusal, err := t.verify(ctx, &txn, req)
+		refusal, err := t.verify(ctx, &v, req)
 		switch {
 		case refusal != nil:
-			return image.Txn{}, image.Code(refusal.Code)
+			return Verified{}, image.Code(refusal.Code)
 		case err == nil:
 			t.noteVerified(id)
-			return txn, image.None
+			return v, image.None
 		case Denied(err) || !kafka.Sleep(ctx, retryPause):
 			t.failed("a transactional offset commit was refused; the client tries again", err)
-			return image.Txn{}, image.CoordinatorNotAvailable
+			return Verified{}, image.CoordinatorNotAvailable
 		}
 	}
 }
@@ -71,9 +77,28 @@ func (t *Tracker) noteVerified(id string) {
 // validID is false for a transactional id with which Kafka would fail the questions of other clients.
 func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 && utf8.ValidString(id) }
 
-// Outdated reports whether a verified transaction has ended since, or may have. Its offsets must not be staged then: they would
-// overtake later commits. Outdated does not wait for Kafka.
-func (t *Tracker) Outdated(txn image.Txn) bool {
+// Admit returns the name under which offsets are staged now; index is the last applied one of the log. It returns false if the
+// transaction has ended since it was verified, or may have: its offsets would overtake later commits. Admit does not wait for Kafka.
+func (t *Tracker) Admit(v Verified, index uint64) (image.Txn, bool) {
+	if t.outdated(v.txn) {
+		return image.Txn{}, false
+	}
+	if !v.txn.HasFloor() {
+		v.txn.Floor = image.NoFloor(index)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if last, _ := t.admitted.get(v.txn.TransactionalID); last.txn == v.txn && last.broker != v.broker {
+		v.broker = noBroker
+	}
+	if s := t.staged[v.txn]; s != nil && s.verifier != v.broker {
+		s.verifier = noBroker
+	}
+	t.admitted.put(v.txn.TransactionalID, v, t.cfg.Clock.Now())
+	return v.txn, true
+}
+
+func (t *Tracker) outdated(txn image.Txn) bool {
 	if t.seenEnded(txn) {
 		return true
 	}
@@ -110,8 +135,9 @@ func (t *Tracker) needsFloor(id string) bool {
 	return !t.gated()
 }
 
-// verify completes txn.
-func (t *Tracker) verify(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffsetCommitRequest) (refusal *kerr.Error, err error) {
+// verify completes v.
+func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCommitRequest) (refusal *kerr.Error, err error) {
+	txn := &v.txn
 	partitions, err := t.cfg.Kafka.Partitions(ctx)
 	if err != nil {
 		return nil, err
@@ -129,11 +155,11 @@ func (t *Tracker) verify(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffse
 	// in which the markers of the last transaction are written.
 	last, seen := t.lastSighting(txn.TransactionalID)
 	if seen {
-		refusal, err = t.check(ctx, txn, req, AnyBroker)
+		refusal, err = t.check(ctx, v, req, AnyBroker)
 	}
 	usual := refusal != nil && refusal.Code == kerr.ConcurrentTransactions.Code && t.cfg.Clock.Now().Sub(last.first) < tickEvery
 	if !seen || refusal != nil && !usual || errors.Is(err, errStale) {
-		refusal, err = t.check(ctx, txn, req, AllBrokers)
+		refusal, err = t.check(ctx, v, req, AllBrokers)
 	}
 	if refusal != nil || err != nil || !txn.HasFloor() {
 		return refusal, err
@@ -142,7 +168,8 @@ func (t *Tracker) verify(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffse
 }
 
 // check has the group added to a transaction of version 2, and finds the start of the transaction.
-func (t *Tracker) check(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffsetCommitRequest, broker int32) (refusal *kerr.Error, err error) {
+func (t *Tracker) check(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCommitRequest, broker int32) (refusal *kerr.Error, err error) {
+	txn := &v.txn
 	if txn.EpochGrows {
 		if broker == AllBrokers {
 			_, _ = t.describe(ctx, txn.TransactionalID, AllBrokers) // finds the coordinator; AddGroup reports what fails
@@ -153,14 +180,15 @@ func (t *Tracker) check(ctx context.Context, txn *image.Txn, req *kmsg.TxnOffset
 		}
 		broker = AnyBroker
 	}
-	if refusal, err = t.checkOpen(ctx, txn, req.Version, broker); refusal == nil && err == nil && t.seenEnded(*txn) {
+	if refusal, err = t.checkOpen(ctx, v, req.Version, broker); refusal == nil && err == nil && t.seenEnded(*txn) {
 		return nil, errStale
 	}
 	return refusal, err
 }
 
 // checkOpen makes the checks of Kafka's own coordinator, in its order.
-func (t *Tracker) checkOpen(ctx context.Context, txn *image.Txn, version int16, broker int32) (refusal *kerr.Error, err error) {
+func (t *Tracker) checkOpen(ctx context.Context, v *Verified, version int16, broker int32) (refusal *kerr.Error, err error) {
+	txn := &v.txn
 	status, err := t.describe(ctx, txn.TransactionalID, broker)
 	switch {
 	case errors.Is(err, kerr.TransactionalIDNotFound):
@@ -174,7 +202,7 @@ func (t *Tracker) checkOpen(ctx context.Context, txn *image.Txn, version int16, 
 	case status.ending():
 		return kerr.ConcurrentTransactions, nil
 	case status.State == StateOngoing && slices.Contains(status.Partitions, txn.Partition):
-		txn.Start = status.Start
+		txn.Start, v.broker = status.Start, status.Broker
 		return nil, nil
 	case version >= versionAbortable:
 		return kerr.TransactionAbortable, nil

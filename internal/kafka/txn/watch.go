@@ -87,7 +87,7 @@ func (t *Tracker) trackedOf(id string) map[image.Txn]*tracked {
 }
 
 // ask puts DescribeTransactions, and notes what the answer shows of transactions that were staged before the call. It returns how
-// many of them are open and how many the answer is too old for.
+// many of them are open and how many the answer may be too old for.
 func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id string, broker int32) (left unsettled, err error) {
 	status, err := t.describe(ctx, id, broker)
 	if err != nil && !errors.Is(err, kerr.TransactionalIDNotFound) {
@@ -101,8 +101,16 @@ func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id str
 		if found {
 			outcome = status.Outcome(txn)
 		}
+		// With version 1 a deposed coordinator may have named the offsets after the transaction before. It never sees that one commit,
+		// and the real coordinator knows the later one. Another deposed coordinator does neither.
+		unconfirmed := outcome == Committed && !txn.EpochGrows && !status.Complete && status.Broker != s.verifier
+		if unconfirmed {
+			outcome = Open
+		}
 		switch s.learn(outcome, now); {
 		case t.staged[txn] != s:
+		case s.outcome == Open && unconfirmed:
+			left.stale++
 		case s.outcome == Open:
 			left.open++
 		case s.outcome == Stale:
