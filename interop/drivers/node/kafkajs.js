@@ -1,4 +1,4 @@
-// Interop driver of kafkajs.
+// Interop driver of kafkajs. The variant "defaults" resets to the log end, as the client does by default.
 'use strict'
 
 const fs = require('fs')
@@ -72,7 +72,7 @@ process.on('SIGINT', stop)
 
 const run = async () => {
   await consumer.connect()
-  await consumer.subscribe({ topics: [a.topic], fromBeginning: true })
+  await consumer.subscribe({ topics: [a.topic], fromBeginning: a.variant !== 'defaults' })
   await consumer.run({
     autoCommit: false,
     partitionsConsumedConcurrently: 1,

@@ -1,4 +1,4 @@
-"""Interop driver of aiokafka."""
+"""Interop driver of aiokafka. The variant "defaults" resets to the log end and commits its positions again and again, as the client's defaults do."""
 
 import asyncio
 import ssl
@@ -24,7 +24,7 @@ async def run(a):
         bootstrap_servers=a.bootstrap.split(","),
         group_id=a.group,
         client_id=a.member,
-        auto_offset_reset="earliest",
+        auto_offset_reset="latest" if a.variant == "defaults" else "earliest",
         isolation_level=a.isolation,
         enable_auto_commit=False,
         session_timeout_ms=member.session_ms(a),
@@ -50,6 +50,8 @@ async def run(a):
             for r in records:
                 member.record(r.topic, r.partition, r.offset, r.key)
             offsets[tp.partition] = records[-1].offset + 1
+        if a.variant == "defaults":
+            offsets = await positions(consumer)
         if offsets:
             await commit(consumer, a.topic, offsets)
     await consumer.stop()
@@ -63,6 +65,15 @@ async def started(consumer, stop):
         except errors.KafkaConnectionError as e:
             member.problem("connect", repr(e))
             await asyncio.sleep(0.2)
+
+
+async def positions(consumer: aiokafka.AIOKafkaConsumer) -> dict[int, int]:
+    """What auto-commit would send, which tells nobody when it is acknowledged."""
+    try:
+        return {tp.partition: await consumer.position(tp) for tp in consumer.assignment()}
+    except errors.KafkaError as e:
+        member.problem("position", repr(e))
+        return {}
 
 
 async def commit(consumer, topic, offsets):

@@ -1,4 +1,7 @@
-"""Interop driver of confluent-kafka (librdkafka). The variant "cooperative" uses its cooperative assignor, "consumer" the consumer protocol."""
+"""Interop driver of confluent-kafka (librdkafka). The variant "cooperative" uses its cooperative assignor, "consumer" the consumer protocol.
+
+The variant "renamed" has a software name of its own, takes --isolation, and prints its position whenever it reaches the end of a partition.
+"""
 
 import confluent_kafka as ck
 
@@ -29,6 +32,8 @@ def main():
         config["group.instance.id"] = a.instance
     if a.variant == "cooperative":
         config["partition.assignment.strategy"] = "cooperative-sticky"
+    if a.variant == "renamed":
+        config.update({"client.software.name": "my-service", "isolation.level": a.isolation, "enable.partition.eof": True})
     consumer = ck.Consumer(config)
     gone = lambda c, ps: member.revoked([p.partition for p in ps])  # noqa: E731
     consumer.subscribe([a.topic], on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),
@@ -36,6 +41,9 @@ def main():
     while not stop:
         got = False
         for m in consumer.consume(member.MAX_POLL, timeout=0.2):
+            if m.error() and m.error().code() == ck.KafkaError._PARTITION_EOF:
+                member.emit(event="position", partition=m.partition(), offset=m.offset())
+                continue
             if m.error():
                 member.problem("consume", m.error())
                 continue

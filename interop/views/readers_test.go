@@ -1,0 +1,209 @@
+package views
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/realkafka"
+
+	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/suite"
+)
+
+// output collects what a process prints.
+type output struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.text = append(o.text, p...)
+	return len(p), nil
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return string(o.text)
+}
+
+// A reader is a client that prints the lines of package member, and "position" lines with a partition and an offset.
+type reader struct {
+	rig            *rig
+	name           string // also that of its group, if it has one
+	process        *realkafka.Process
+	stdout, stderr output
+}
+
+func (r *rig) start(name string, cmd *exec.Cmd) *reader {
+	r.t.Helper()
+	rd := &reader{rig: r, name: name}
+	cmd.Stdout, cmd.Stderr = &rd.stdout, &rd.stderr
+	var err error
+	rd.process, err = realkafka.StartProcess(cmd)
+	require.NoError(r.t, err)
+	r.t.Cleanup(func() {
+		if rd.process.Kill(); r.t.Failed() {
+			text := rd.stderr.String()
+			r.t.Logf("the end of the standard error of %s:\n%s", name, text[max(0, len(text)-2000):])
+		}
+	})
+	return rd
+}
+
+// installed has the drivers of package suite by name. Each is installed when a test first needs it.
+var installed = func() map[string]func() (*suite.Client, error) {
+	drivers := make(map[string]func() (*suite.Client, error))
+	for _, c := range suite.Clients() {
+		drivers[c.Name] = sync.OnceValues(func() (*suite.Client, error) { return c, suite.Install(context.Background(), []*suite.Client{c}) })
+	}
+	return drivers
+}()
+
+// join starts a driver as the only member of a new group.
+func (r *rig) join(client, variant string, args ...string) *reader {
+	r.t.Helper()
+	driver, err := installed[client]()
+	require.NoError(r.t, err)
+	group := groupOf(client, args)
+	c := *driver
+	c.Variant = variant
+	cmd := c.Command(r.daemons.Bootstrap(), r.view, group, group, "")
+	cmd.Args = slices.Insert(cmd.Args, insertAt(cmd), args...)
+	return r.start(group, cmd)
+}
+
+func groupOf(client string, args []string) string {
+	return strings.ReplaceAll(strings.Join(append([]string{client}, args...), "_"), "=", "_")
+}
+
+// insertAt returns where a driver takes further options: kcat wants them before its topic.
+func insertAt(cmd *exec.Cmd) int {
+	if cmd.Args[0] == "kcat" {
+		return len(cmd.Args) - 1
+	}
+	return len(cmd.Args)
+}
+
+// joinWithDefaults starts a member that begins at offset 0, and goes to the log end after an offset out of range if its client does so by default.
+func (r *rig) joinWithDefaults(admin *kadm.Client, client string, args ...string) *reader {
+	r.t.Helper()
+	var offsets kadm.Offsets
+	for p := range int32(r.size) {
+		offsets.AddOffset(r.view, p, 0, -1)
+	}
+	r.await("the group has offsets", func(c *assert.CollectT) {
+		require.NoError(c, admin.CommitAllOffsets(r.t.Context(), groupOf(client, args), offsets))
+	})
+	return r.join(client, "defaults", args...)
+}
+
+// java starts a Java consumer without a group, at an offset for each partition. An offset out of range ends it.
+func (r *rig) java(offsets []int64, settings ...string) *reader {
+	r.t.Helper()
+	program, err := suite.Java(r.t.Context(), "interop/views/testdata/Assigned.java")
+	require.NoError(r.t, err)
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(offsets), "[]"), " ", ",")
+	return r.start("java", exec.Command(program[0], slices.Concat(program[1:], []string{r.view, list, "bootstrap.servers=" + r.daemons.Bootstrap()}, settings)...))
+}
+
+// kcat starts kcat as a consumer without a group.
+func (r *rig) kcat(args ...string) *reader {
+	r.t.Helper()
+	return r.start("kcat", exec.Command("kcat", append([]string{
+		"-C", "-u", "-b", r.daemons.Bootstrap(), "-t", r.view, "-f", `{"event":"record","partition":%p,"offset":%o,"key":"%k"}\n`,
+	}, args...)...))
+}
+
+// lines returns the whole lines of an event that the reader has printed.
+func (rd *reader) lines(event string) (lines []member.Line) {
+	for text := range bytes.Lines([]byte(rd.stdout.String())) {
+		var l member.Line
+		if json.Unmarshal(text, &l) == nil && l.Event == event {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}
+
+// keys returns the keys of the records that the reader has printed, in that order.
+func (rd *reader) keys() (keys []string) {
+	for _, l := range rd.lines("record") {
+		if l.Key == nil {
+			l.Key = new("(null)")
+		}
+		keys = append(keys, *l.Key)
+	}
+	return keys
+}
+
+func keysOf(records []*kgo.Record) (keys []string) {
+	for _, record := range records {
+		keys = append(keys, string(record.Key))
+	}
+	return keys
+}
+
+// without returns the keys that are not among others.
+func without(keys, others []string) []string {
+	set := make(map[string]bool, len(others))
+	for _, key := range others {
+		set[key] = true
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return set[key] })
+}
+
+// awaitRecords waits until each reader has had all the records.
+func (r *rig) awaitRecords(records []*kgo.Record, readers ...*reader) {
+	r.t.Helper()
+	r.await("the records are read", func(c *assert.CollectT) {
+		for _, rd := range readers {
+			assert.Zero(c, len(without(keysOf(records), rd.keys())), "records of %d that %s lacks", len(records), rd.name) //nolint:testifylint // Empty would print them all.
+		}
+	})
+}
+
+// awaitPosition waits until a reader has printed a position, and returns that line.
+func (rd *reader) awaitPosition(partition int32, offset int64) (line member.Line) {
+	rd.rig.t.Helper()
+	rd.rig.await(fmt.Sprintf("%s is at offset %d of partition %d", rd.name, offset, partition), func(c *assert.CollectT) {
+		lines := rd.lines("position")
+		i := slices.IndexFunc(lines, func(l member.Line) bool { return l.Partition == partition && l.Offset == offset })
+		require.NotEqual(c, -1, i)
+		line = lines[i]
+	})
+	return line
+}
+
+// wait waits until the reader has ended by itself, and returns how.
+func (rd *reader) wait() error {
+	rd.rig.t.Helper()
+	ctx, cancel := context.WithTimeout(rd.rig.t.Context(), patience)
+	defer cancel()
+	select {
+	case <-rd.process.Done():
+	case <-ctx.Done():
+		require.FailNow(rd.rig.t, rd.name+" does not end", "it has read %d records", len(rd.keys()))
+	}
+	return rd.process.Err()
+}
+
+// all waits until the reader has ended with status 0, and returns its keys.
+func (rd *reader) all() []string {
+	rd.rig.t.Helper()
+	require.NoError(rd.rig.t, rd.wait())
+	return rd.keys()
+}
