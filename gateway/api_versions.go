@@ -154,7 +154,6 @@ var markers = map[string]feed.Marker{
 	"":        feed.NoMarker, // kafka-go takes an empty batch for the beginning of the log, and hands control records to its application
 	"rskafka": feed.NoMarker, // its consumer moves on by records only
 
-	"aiokafka":          feed.EmptyBatch,
 	"apache-kafka-java": feed.EmptyBatch,
 	"kafka-python":      feed.EmptyBatch,
 	"kgo":               feed.EmptyBatch,
