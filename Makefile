@@ -17,6 +17,8 @@ PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_a
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
+# Under a minute: deleted records, retention across a restart, and the marker of a renamed client.
+VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds
 
 .PHONY: help
 help: ## show this list
@@ -69,6 +71,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
+	$(MAKE) interop-views
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
@@ -104,6 +107,10 @@ interop-share: ## share groups and their tools through three daemons beside thre
 .PHONY: interop-streams
 interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+
+.PHONY: interop-views
+interop-views: ## clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch (INTEROP=quick: three tests)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(VIEWS_QUICK)') ./views
 
 .PHONY: release
 release: ## reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
