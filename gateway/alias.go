@@ -43,8 +43,11 @@ func (u *upstream) addAliases(resp kmsg.Response) {
 	if u.aliases.Load() {
 		nameAliases(table, resp)
 	}
-	if metadata, ok := resp.(*kmsg.MetadataResponse); ok && u.spares.Load() {
-		addSpares(table, metadata)
+	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
+		if u.spares.Load() {
+			addSpares(table, metadata)
+		}
+		addDetours(table, metadata)
 	}
 }
 
@@ -81,12 +84,15 @@ func nameAliases(table *kafka.Table, resp kmsg.Response) {
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 	table := u.srv.dir.known.Table()
-	if changes := u.aliases.Load() && table.AnyAlias() || u.spares.Load() && table.Spares() != nil; !changes {
+	if changes := u.aliases.Load() && table.AnyAlias() || u.spares.Load() && table.Spares() != nil || table.Isolated(); !changes {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)
 	if err := decode(resp, s.Version, body); err != nil {
 		return nil, err
+	}
+	if found, ok := resp.(*kmsg.FindCoordinatorResponse); ok && s.Note != nil {
+		detourProducer(table, s.Note.(string), found)
 	}
 	u.addAliases(resp)
 	return resp.AppendTo(nil), nil

@@ -20,6 +20,7 @@ func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) 
 		return err == nil && verdict.Resp.(*kmsg.EndTxnResponse).ErrorCode == codeNone
 	})
 	if !settled {
+		u.noteUnsettled(req.TransactionalID)
 		verdict.Resp = &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err

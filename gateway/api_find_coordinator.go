@@ -16,8 +16,9 @@ const (
 )
 
 // FindCoordinator answers a lookup of group coordinators; whether a group exists does not matter. The answer names a live
-// broker's id with the address that Metadata names for it. A lookup of transaction coordinators is not local: it passes,
-// and its answer is rewritten. Share coordinators, which only brokers need, and unknown kinds are refused.
+// broker's id with the address that Metadata names for it, or another daemon if this one has long had no leader. A lookup of
+// transaction coordinators is not local: it passes, and its answer is rewritten. Share coordinators, which only brokers need, and
+// unknown kinds are refused.
 func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kmsg.FindCoordinatorResponse, local bool) {
 	kind := req.CoordinatorType
 	if req.Version == 0 {
@@ -35,6 +36,9 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	lookup := func(key string) coordinator {
 		if kind != coordinatorGroup {
 			return noCoordinator(codeInvalidRequest)
+		}
+		if table.Isolated() && !d.known.Redirects().Has(key, time.Now()) {
+			return detour(table, key)
 		}
 		return coordinatorOf(table, key)
 	}
@@ -169,12 +173,16 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
-		return wire.Verdict{Pass: true}, nil
+		return wire.Verdict{Pass: true, Note: u.unsettledKey(req)}, nil
 	}
 	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
 		return wire.Verdict{}, err
 	}
-	u.unstick(resp, time.Now())
+	if u.srv.dir.known.Table().Isolated() {
+		u.noteStranded(resp)
+	} else {
+		u.unstick(resp, time.Now())
+	}
 	answer, err := u.permitLookup(h.ClientID, req, resp)
 	return wire.Verdict{Resp: answer}, err
 }

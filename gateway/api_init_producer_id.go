@@ -18,6 +18,7 @@ func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict,
 	}
 	var verdict wire.Verdict
 	if !u.srv.cfg.Transactions.InitProducerID(u.srv.ctx, *req.TransactionalID, u.broker, func() { verdict, err = u.forwardGated(h, req) }) {
+		u.noteUnsettled(*req.TransactionalID)
 		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err

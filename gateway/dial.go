@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -14,6 +15,8 @@ const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = time.Second
 )
+
+var errCutOff = errors.New("this daemon is cut off from it")
 
 // dials opens connections to brokers. An address that has just failed is not tried again for a moment: with thousands of
 // clients behind a port, a broker that is down must not cost each of them a time-out for each request.
@@ -32,6 +35,9 @@ type failure struct {
 }
 
 func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if d.dir.known.Unreachable(addr) {
+		return nil, fmt.Errorf("broker at %s: %w", addr, errCutOff)
+	}
 	d.mu.Lock()
 	f, bad := d.failed[addr]
 	d.mu.Unlock()

@@ -68,6 +68,8 @@ type upstream struct {
 	spares  atomic.Bool // see needsSpares
 	search  search
 
+	stranded atomic.Bool // see noteStranded
+
 	retriesDeletion bool // see the function of that name
 
 	awaited atomic.Bool // a goroutine waits in settle

@@ -156,13 +156,17 @@ func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 		if !contains(members, n.ID) {
 			return nil, fmt.Errorf("node %d is not taken up: %w", n.ID, errNoMember)
 		}
-		if known, ok := im.Node(n.ID); ok && known.Run == n.Run && known.Draining {
+		known, _ := im.Node(n.ID)
+		running := known.ID == n.ID && known.Run == n.Run
+		if running && known.Draining {
 			return im, nil // said before it began to stop, and heard late
 		}
 		if !n.Draining {
 			if err := r.compare(ctx, im, members, &n); err != nil {
 				return nil, err
 			}
+		}
+		if !n.Draining && !running {
 			r.mu.Lock()
 			delete(r.since, n.ID) // it was started anew, however short it was away
 			r.mu.Unlock()

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -18,12 +19,15 @@ type advertiser struct {
 	directory *kafka.Directory // nil: this daemon is alone
 	check     func()           // brings ended up to date
 	probes    probes
+	self      uint64
 
 	mu         sync.Mutex
 	image      *nodes.Image
-	ended      []uint64        // nodes whose port refuses connections, until the image says so
-	leaderless time.Time       // since when no leader is known; zero: there is one
-	silent     map[uint64]bool // nodes that did not answer since: this daemon stands in for them
+	ended      []uint64         // nodes whose port refuses connections, until the image says so
+	leaderless time.Time        // since when no leader is known; zero: there is one
+	silent     map[uint64]bool  // nodes that did not answer since: this daemon stands in for them
+	isolation  *kafka.Isolation // nil: there is a leader, or there was one lately
+	lost       []int32          // brokers that this daemon is cut off from
 }
 
 // follow takes the newest committed image.
@@ -46,8 +50,8 @@ func (a *advertiser) lead(known bool) {
 	switch {
 	case known:
 		a.leaderless = time.Time{}
-		if a.silent != nil {
-			a.silent = nil
+		if a.silent != nil || a.isolation != nil {
+			a.silent, a.isolation = nil, nil
 			a.publish()
 		}
 	case a.leaderless.IsZero():
@@ -60,6 +64,25 @@ func (a *advertiser) abandoned() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !a.leaderless.IsZero() && time.Since(a.leaderless) >= leaderPatience
+}
+
+// isolate begins the isolation once there has been no leader for patience, and tells whether the daemon is isolated.
+func (a *advertiser) isolate(patience time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.isolation == nil && !a.leaderless.IsZero() && time.Since(a.leaderless) >= patience {
+		a.isolation = kafka.NewIsolation(time.Now())
+		a.publish()
+	}
+	return a.isolation != nil
+}
+
+// lose is told the brokers that this daemon is cut off from.
+func (a *advertiser) lose(brokers []int32) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lost = brokers
+	a.publish()
 }
 
 // standIn advertises this daemon in place of the silent nodes, unless there is a leader by now.
@@ -91,10 +114,24 @@ func (a *advertiser) publish() {
 			next.Serving = nil // an alias might lead to a silent daemon
 		}
 	}
+	// An isolated daemon cannot stand in for a broker that it does not reach either. It advertises the placement that a leader
+	// elsewhere has made without it.
+	var lost []int32
+	without := im
+	if a.isolation != nil {
+		next.Isolation, next.Serving = a.isolation, nil
+		next.Others = func(id int32) iter.Seq2[string, int32] { return im.Others(a.self, id) }
+		lost, without = a.lost, im.Anticipate([]uint64{a.self}, a.directory.Table().IDs())
+	}
 	next.Reachable = im.Reachable
 	next.Address = func(id int32) (host string, port int32, ok bool) {
 		n, ok := im.Advertiser(id)
-		if !ok || silent[n.ID] {
+		if slices.Contains(lost, id) {
+			n, ok = without.Advertiser(id)
+		} else if silent[n.ID] {
+			ok = false
+		}
+		if !ok {
 			return "", 0, false
 		}
 		at, ok := n.Port(id)

@@ -93,7 +93,8 @@ type process struct {
 	summaries  summaries
 	migration  migration
 	advertiser advertiser // which daemon for which broker
-	run        uint64     // tells this process from an earlier one of the node
+	reach      reach
+	run        uint64 // tells this process from an earlier one of the node
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
@@ -125,6 +126,7 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 		inFile: make(map[string][]byte),
 		led:    make(chan struct{}), failed: make(chan error, 1), keep: make(chan struct{}, 1), draining: make(chan struct{}),
 	}
+	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
 	p.nodes = p.newNodes()
 	p.views = p.newViews()
 	p.summaries.value = newSummaries(p.die)
@@ -164,6 +166,7 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	registerKafka(registry, p.directory)
+	p.registerCuts(registry)
 	p.enter(waitingForKafka)
 	clusterID, answered, err := p.findKafka(ctx)
 	if err != nil {

@@ -59,6 +59,7 @@ func (p *process) self() nodes.Node {
 	settings = append(settings, nodes.Setting{Key: featureFailover, Value: "1"}, nodes.Setting{Key: featureShareGroups, Value: "1"}, featureConsumer)
 	settings = append(settings, nodes.Setting{Key: featureViewGrowth, Value: "1"})
 	settings = append(settings, nodes.Setting{Key: featureSummaries, Value: "1"})
+	settings = append(settings, p.reach.settings()...)
 	sortSettings(settings)
 	return nodes.Node{
 		ID: p.cfg.NodeID, Run: p.run, Release: p.cfg.Release, Host: p.cfg.AdvertiseHost, Bootstrap: uint16(bootstrap),
@@ -95,6 +96,7 @@ func (p *process) announce(ctx context.Context) error {
 		p.log.Warn("the cluster could not be told of this daemon yet", zap.Error(err))
 	}
 	p.workers.Go(p.keepAnnounced)
+	p.watchCuts()
 	return nil
 }
 
@@ -106,12 +108,13 @@ const (
 
 // keepAnnounced announces this daemon again whenever the image lacks its announcement.
 func (p *process) keepAnnounced() {
-	self := p.self()
 	for {
+		self := p.self()
 		im, changed := p.nodes.Image()
 		if im.HasAnnouncement(&self) {
 			select {
 			case <-changed:
+			case <-p.reach.announce:
 			case <-p.draining:
 				return
 			case <-p.ctx.Done():

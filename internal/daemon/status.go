@@ -69,6 +69,9 @@ func (p *process) Reasons() []string {
 	if err := p.directory.Unusable(); err != nil {
 		reasons = append(reasons, "clients can neither produce nor consume: "+err.Error())
 	}
+	if reason := p.cutOffFromKafka(); reason != "" {
+		reasons = append(reasons, reason)
+	}
 	if reason := p.leaderless(); reason != "" {
 		reasons = append(reasons, reason)
 	}

@@ -57,7 +57,7 @@ func (p *process) newGate() gateway.TransactionGate {
 	}
 	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
 		Kafka: p.txns, Alone: !p.cfg.clustered(), Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
-		Offered: func() bool { return p.transactionVersion() > 0 },
+		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }
 

@@ -108,5 +108,5 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 // report is this daemon's answer about itself.
 func (p *process) report() nodes.Report {
 	im, _ := p.nodes.Image()
-	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence}
+	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence, Answered: p.reach.answered()}
 }

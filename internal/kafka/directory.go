@@ -88,6 +88,7 @@ type Directory struct {
 	kick   chan struct{} // capacity 1: a refresh is wanted soon
 
 	redirects *Redirects
+	cutOff    atomic.Pointer[[]int32] // see SetUnreachable
 
 	versions  versionCache
 	views     atomic.Pointer[view.Image]
@@ -280,6 +281,9 @@ func (d *Directory) Bootstrap(ctx context.Context) (addr string, err error) {
 	var oldestAt time.Time
 	try := func(addr string) bool {
 		at, failed := d.failed[addr]
+		if d.Unreachable(addr) {
+			at, failed = now, true
+		}
 		if !failed || now.Sub(at) >= failedFor {
 			delete(d.failed, addr)
 			return true

@@ -81,6 +81,10 @@ type Advertised struct {
 	Serving func(id int32) iter.Seq2[string, int32]
 	// Check is called before clients are told addresses. It may block briefly, and may advertise other addresses. May be nil.
 	Check func()
+	// Isolation is set while this daemon must not name itself as the coordinator of a group.
+	Isolation *Isolation
+	// Others yields the host and port that each other daemon has for a broker id. Required with Isolation.
+	Others func(id int32) iter.Seq2[string, int32]
 }
 
 // advertising returns a copy of the table that advertises the addresses of a.

@@ -33,5 +33,5 @@
 //   - A request takes effect in the term for which it was sent, or not at all.
 //   - A request whose leader is lost is sent again if it had no effect, or if a client could not see it twice. Others get
 //     Kafka's retriable code.
-//   - A request that finds no leader waits for one, up to a bound.
+//   - A request that finds no leader waits for one, up to a bound. On an isolated node it is refused at once.
 package relay

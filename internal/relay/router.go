@@ -36,6 +36,7 @@ type Router struct {
 	cfg      RouterConfig
 	current  atomic.Pointer[route] // where requests go now; nil: they wait
 	yielding atomic.Bool           // nothing waits any more
+	isolated atomic.Bool           // nothing waits for a leader
 
 	mu      sync.Mutex
 	term    uint64               // the newest in which somebody was seen to lead
@@ -181,6 +182,30 @@ func (r *Router) refusedBy(to *route) {
 // about to stop, and their clients are to go elsewhere.
 func (r *Router) Yield() {
 	r.yielding.Store(true)
+	r.refuseWaiting()
+}
+
+// Isolate sets whether requests are refused at once while there is no leader: this node has had none for so long that its clients are
+// to try other daemons.
+func (r *Router) Isolate(isolated bool) {
+	r.isolated.Store(isolated)
+	if r.refuses() {
+		r.refuseWaiting()
+	}
+}
+
+// refuses tells whether a request would wait for a leader, and must not.
+func (r *Router) refuses() bool {
+	if !r.isolated.Load() {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.leader == nil
+}
+
+// refuseWaiting refuses the requests that wait for a leader or for other members.
+func (r *Router) refuseWaiting() {
 	r.mu.Lock()
 	streams := make([]*stream, 0, len(r.streams))
 	for s := range r.streams {

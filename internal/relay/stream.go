@@ -35,6 +35,11 @@ func (s *stream) Serve(r *wire.Request) {
 		q.refuse()
 		return
 	}
+	if s.router.refuses() {
+		s.router.cfg.Metrics.refused()
+		q.refuse()
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
@@ -248,7 +253,7 @@ func (s *stream) close() {
 	}
 }
 
-// yield refuses what could wait for long: this node is about to stop.
+// yield refuses what could wait for long.
 func (s *stream) yield() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,13 +21,14 @@ func (im *Image) Anticipate(ended []uint64, brokers []int32) *Image {
 	return im.Plan(members, brokers)
 }
 
-// Stale tells whether clients may remember an address of a broker id that leads to a gone or removed node.
+// Stale tells whether clients may remember an address of a broker id that leads to a node that is gone, removed or cut off from
+// the broker.
 func (im *Image) Stale(broker int32) bool {
 	p, _ := im.place(broker)
 	current, _ := im.Node(p.Node)
 	return slices.ContainsFunc(p.Trail, func(id uint64) bool {
 		n, ok := im.Node(id)
-		return !ok || n.Gone && !n.SameAddresses(&current)
+		return !ok || (n.Gone || !n.Reaches(broker)) && !n.SameAddresses(&current)
 	})
 }
 
@@ -36,7 +37,23 @@ func (im *Image) Serving(broker int32) iter.Seq2[string, int32] {
 	return func(yield func(string, int32) bool) {
 		for i := range im.Nodes {
 			n := &im.Nodes[i]
-			if port, ok := n.Port(broker); ok && n.serves() && !yield(n.Host, int32(port)) {
+			if port, ok := n.Port(broker); ok && n.servesBroker(broker) && !yield(n.Host, int32(port)) {
+				return
+			}
+		}
+	}
+}
+
+// Others yields the host and port that the nodes with other addresses than self have for a broker id: those that serve it, or all if
+// none does. It is for a node whose image may be outdated.
+func (im *Image) Others(self uint64, broker int32) iter.Seq2[string, int32] {
+	own, _ := im.Node(self)
+	others := slices.DeleteFunc(slices.Clone(im.Nodes), func(n Node) bool { _, ok := n.Port(broker); return !ok || n.SameAddresses(&own) })
+	all := !slices.ContainsFunc(others, func(n Node) bool { return n.servesBroker(broker) })
+	return func(yield func(string, int32) bool) {
+		for i := range others {
+			n := &others[i]
+			if port, _ := n.Port(broker); (all || n.servesBroker(broker)) && !yield(n.Host, int32(port)) {
 				return
 			}
 		}

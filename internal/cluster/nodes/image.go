@@ -31,6 +31,8 @@ type Report struct {
 	Node
 	Sequence uint64 `json:"sequence"` // of the newest image that it has: clients are told what that says
 	Views    uint64 `json:"views"`    // likewise of the newest image of the views
+	// Answered has, by broker id, the latest period in which the broker has answered each probe promptly. Older releases have none.
+	Answered map[int32]Period `json:"answered,omitempty"`
 }
 
 // Setting is a setting that must be the same on all daemons: the one that leads applies its own.
@@ -45,7 +47,7 @@ const SharedPorts = "broker-ports.shared"
 
 // sharesPorts tells whether ids behind the range begin again at the first port.
 func (n *Node) sharesPorts() bool {
-	_, ok := slices.BinarySearchFunc(n.Settings, SharedPorts, func(s Setting, key string) int { return cmp.Compare(s.Key, key) })
+	_, ok := n.findSetting(SharedPorts)
 	return ok
 }
 
@@ -106,6 +108,9 @@ func (n *Node) eligible() bool { return n.serves() && !n.Returning }
 
 // serves tells whether clients that come to the node are served.
 func (n *Node) serves() bool { return !n.Draining && !n.Gone }
+
+// servesBroker tells whether clients that come to the node's port of a broker are served.
+func (n *Node) servesBroker(broker int32) bool { return n.serves() && n.Reaches(broker) }
 
 // Place says which node's address clients are told for a broker id.
 type Place struct {
@@ -188,7 +193,7 @@ func (im *Image) Advertiser(broker int32) (Node, bool) {
 		n := im.Nodes[(start+i)%len(im.Nodes)]
 		switch {
 		case !im.hasPort(&n, broker):
-		case n.eligible():
+		case n.eligible() && n.Reaches(broker):
 			return n, true
 		case !found:
 			others, found = n, true
@@ -215,7 +220,7 @@ func (im *Image) Reachable(broker int32) bool {
 		return false
 	}
 	for _, id := range append([]uint64{p.Node}, p.Trail...) {
-		if n, ok := im.Node(id); !ok || !n.serves() {
+		if n, ok := im.Node(id); !ok || !n.servesBroker(broker) {
 			return false
 		}
 	}
@@ -252,7 +257,7 @@ func (im *Image) Same(o *Image) bool {
 func Differences(here, there *Node) string {
 	var out []string
 	for _, a := range here.Settings {
-		i, ok := slices.BinarySearchFunc(there.Settings, a.Key, func(s Setting, key string) int { return cmp.Compare(s.Key, key) })
+		i, ok := there.findSetting(a.Key)
 		if ok && there.Settings[i].Value != a.Value {
 			out = append(out, fmt.Sprintf("%s is %s on node %d and %s on node %d", a.Key, a.Value, here.ID, there.Settings[i].Value, there.ID))
 		}

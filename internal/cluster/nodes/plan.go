@@ -23,7 +23,7 @@ type Member struct {
 }
 
 // Plan returns the next image. It drops former members, marks silent nodes as gone, and spreads the broker ids evenly over the nodes
-// that serve. Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
+// that serve and reach them. Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
 // broker's restart moves nothing. The first placement waits until each member has announced itself, settled or gone;
 // [Image.Advertiser] works without a placement.
 func (im *Image) Plan(members []Member, brokers []int32) *Image {
@@ -61,10 +61,10 @@ func (im *Image) Plan(members []Member, brokers []int32) *Image {
 	return next
 }
 
-// homeless tells whether a broker id is placed on a node that does not serve any more.
+// homeless tells whether a broker id is placed on a node that does not serve it any more.
 func (im *Image) homeless(p Place) bool {
 	n, ok := im.Node(p.Node)
-	return !ok || !n.serves()
+	return !ok || !n.servesBroker(p.Broker)
 }
 
 // Forget returns the image with the given nodes removed from the trail of a broker id.
@@ -97,9 +97,9 @@ func (im *Image) rebalance(before *Image, brokers []int32) {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	im.Placement = spread(all, takers, before.placeOrDefault)
+	im.Placement = im.spreadReachable(all, takers, before.placeOrDefault)
 	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, Place.same) {
-		im.Placement = spread(brokers, takers, before.placeOrDefault)
+		im.Placement = im.spreadReachable(brokers, takers, before.placeOrDefault)
 	}
 }
 

@@ -19,7 +19,7 @@ type History struct {
 	Start  int64 // of the last transaction that has staged offsets; 0: not known
 }
 
-// GateConfig says what a [Gate] works with. All fields are required.
+// GateConfig says what a [Gate] works with. Fields are required unless they say otherwise.
 type GateConfig struct {
 	Kafka Kafka
 	// Alone says that the daemon is no member of a cluster, so that its history is complete.
@@ -33,6 +33,8 @@ type GateConfig struct {
 	Settle func(ctx context.Context, req kmsg.Request, broker int32) bool
 	// Timeout is how long a producer with staged offsets waits for the leader.
 	Timeout time.Duration
+	// Isolated reports whether the daemon has had no leader for so long that nobody is to wait for one. May be nil.
+	Isolated func() bool
 }
 
 const (
@@ -176,7 +178,7 @@ func (g *Gate) settle(ctx context.Context, n need, req kmsg.Request, broker int3
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for !g.cfg.Settle(ctx, req, broker) {
-		if !kafka.Sleep(ctx, settlePause) {
+		if g.cfg.Isolated != nil && g.cfg.Isolated() || !kafka.Sleep(ctx, settlePause) {
 			return n == needTry
 		}
 	}

@@ -1,0 +1,109 @@
+package gateway
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+// CloseBroker closes the client connections that depend on a broker, and returns their number. It is for a broker that this daemon
+// cannot reach: requests on those connections would wait until the clients' own timeouts.
+func (s *Server) CloseBroker(id int32) (closed int) {
+	addr, _ := s.dir.known.Table().Upstream(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, u := range s.conns {
+		u.mu.Lock()
+		depends := !u.closed && (u.broker == id || u.nc != nil && u.peer == addr)
+		u.mu.Unlock()
+		if depends {
+			go c.Close() // TLS may wait to say goodbye
+			closed++
+		}
+	}
+	return closed
+}
+
+// DismissMembers ends each connection that has asked for something that needs a leader, once nothing is asked on it. It is for
+// an isolated daemon: a load balancer gives the client's next connection to a daemon that is ready.
+func (s *Server) DismissMembers() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, u := range s.conns {
+		if c.Served() || u.stranded.Load() {
+			c.Leave()
+		}
+	}
+}
+
+// detour is the answer of an isolated daemon to the lookup of a group. Every port serves every group, so the lowest broker id does for
+// all, and Metadata has to list few aliases.
+func detour(t *kafka.Table, group string) coordinator {
+	if ids := t.IDs(); len(ids) > 0 {
+		if b, ok := t.Detour(ids[0], group, time.Now()); ok {
+			return coordinator{id: b.ID, host: b.Host, port: b.Port}
+		}
+	}
+	return noCoordinator(codeCoordinatorNotAvailable)
+}
+
+// noteStranded marks the connection if an isolated daemon could name no other one.
+func (u *upstream) noteStranded(resp *kmsg.FindCoordinatorResponse) {
+	none := func(c kmsg.FindCoordinatorResponseCoordinator) bool {
+		return c.ErrorCode == codeCoordinatorNotAvailable
+	}
+	if resp.ErrorCode == codeCoordinatorNotAvailable || slices.ContainsFunc(resp.Coordinators, none) {
+		u.stranded.Store(true)
+	}
+}
+
+// noteUnsettled is told a transactional id whose request was refused for want of a leader. If the daemon is isolated, the id's next
+// lookup names another one. Other producers stay: they need no leader, and the other daemons may be dead.
+func (u *upstream) noteUnsettled(id string) {
+	if table := u.srv.dir.known.Table(); table.Isolated() {
+		table.DetourProducer(id)
+		u.stranded.Store(true)
+	}
+}
+
+// unsettledKey returns the transactional id of a lookup that must name another daemon, or nil.
+func (u *upstream) unsettledKey(req *kmsg.FindCoordinatorRequest) any {
+	for _, key := range append([]string{req.CoordinatorKey}, req.CoordinatorKeys...) {
+		if u.srv.dir.known.Table().ProducerDetoured(key) {
+			return key
+		}
+	}
+	return nil
+}
+
+// detourProducer names the port that another daemon has for the transaction coordinator of key.
+func detourProducer(table *kafka.Table, key string, resp *kmsg.FindCoordinatorResponse) {
+	rename := func(id *int32, host *string, port *int32) {
+		if b, ok := table.Detour(*id, key, time.Now()); ok { // no daemon has a port for the id of an error
+			*id, *host, *port = b.ID, b.Host, b.Port
+		}
+	}
+	if resp.Version < findBatched {
+		rename(&resp.NodeID, &resp.Host, &resp.Port)
+	}
+	for i := range resp.Coordinators {
+		if c := &resp.Coordinators[i]; c.Key == key {
+			rename(&c.NodeID, &c.Host, &c.Port)
+		}
+	}
+}
+
+// addDetours lists the aliases that lookups have named. No address gets a second id; see [kafka.Table.Alias].
+func addDetours(table *kafka.Table, resp *kmsg.MetadataResponse) {
+	for _, d := range table.Detours() {
+		listed := func(b kmsg.MetadataResponseBroker) bool {
+			return b.NodeID == d.ID || b.Host == d.Host && b.Port == d.Port
+		}
+		if !slices.ContainsFunc(resp.Brokers, listed) {
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: d.ID, Host: d.Host, Port: d.Port})
+		}
+	}
+}
