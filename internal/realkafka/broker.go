@@ -24,9 +24,12 @@ type Broker struct {
 	Addr string
 	// Encrypted is the address of the listener with TLS, if there is a keystore.
 	Encrypted string
+	// Controller is the address of the controller in the broker's process.
+	Controller string
 
-	inner       string // The listener between brokers, never authenticated.
-	of          int    // How many brokers the cluster has.
+	enter       []string // See Host.Command.
+	inner       string   // The listener between brokers, never authenticated.
+	of          int      // How many brokers the cluster has.
 	libs, dir   string
 	heap, level string
 	measured    bool
@@ -160,6 +163,9 @@ func (b *Broker) launch() error {
 		"-Djava.awt.headless=true", "-Dkafka.log.level="+b.level,
 		"-Dlog4j2.configurationFile="+b.file("log4j2.properties"), "-Dlog4j.shutdownHookEnabled=false",
 		"-cp", b.libs+"/*", "kafka.Kafka", b.file("server.properties"))...)
+	if len(b.enter) > 0 {
+		cmd = exec.Command(b.enter[0], slices.Concat(b.enter[1:], cmd.Args)...)
+	}
 	cmd.Dir = b.dir
 	out := io.Writer(console)
 	if b.log != io.Discard {

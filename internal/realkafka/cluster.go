@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,6 +57,14 @@ type Options struct {
 	Keystore string
 	// Listeners are further plaintext listeners of a single broker.
 	Listeners []Listener
+	// Hosts has one entry for each broker, if they are not to run on loopback.
+	Hosts []Host
+}
+
+// Host is a network namespace for a broker, which the calling process can reach.
+type Host struct {
+	IP      string   // where the broker listens
+	Command []string // runs its arguments there, in the same process
 }
 
 // Listener is a listener whose clients are given the address of a proxy before the broker.
@@ -101,6 +110,12 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.FirstID < 0 {
 		return nil, fmt.Errorf("realkafka: FirstID %d is negative", o.FirstID)
 	}
+	if o.Hosts == nil {
+		o.Hosts = slices.Repeat([]Host{{IP: "127.0.0.1"}}, o.Brokers)
+	}
+	if len(o.Hosts) != o.Brokers {
+		return nil, fmt.Errorf("realkafka: %d hosts for %d brokers", len(o.Hosts), o.Brokers)
+	}
 	c := &Cluster{dir: o.Dir}
 	if o.Dir == "" {
 		if c.dir, err = os.MkdirTemp("", "realkafka-"); err != nil {
@@ -123,7 +138,7 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 		return err
 	}
 	port := func(i, kind int) string {
-		return net127(c.ports.Numbers[kind*o.Brokers+i])
+		return net.JoinHostPort(o.Hosts[i].IP, strconv.Itoa(c.ports.Numbers[kind*o.Brokers+i]))
 	}
 	var voters []string
 	for i := range o.Brokers {
@@ -131,8 +146,9 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 	}
 	for i := range o.Brokers {
 		b := &Broker{
-			ID: o.FirstID + i, Addr: port(i, 0), Encrypted: port(i, 3), inner: port(i, 1), of: o.Brokers,
-			libs: libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i)),
+			ID: o.FirstID + i, Addr: port(i, 0), Encrypted: port(i, 3), Controller: port(i, 2), inner: port(i, 1), of: o.Brokers,
+			enter: o.Hosts[i].Command,
+			libs:  libs, dir: filepath.Join(c.dir, strconv.Itoa(o.FirstID+i)),
 			heap: o.Heap, level: o.LogLevel, measured: o.Measured, log: discardIfNil(o.Log),
 		}
 		if b.heap == "" {
@@ -298,5 +314,3 @@ func (c *Cluster) each(f func(*Broker) error) error {
 	wg.Wait()
 	return errors.Join(errs...)
 }
-
-func net127(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

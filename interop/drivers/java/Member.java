@@ -39,6 +39,11 @@ public final class Member {
     }
     c.put(ConsumerConfig.MAX_POLL_RECORDS_CONFIG, Lines.MAX_POLL);
     Lines.login(c);
+    for (String setting : System.getenv().getOrDefault("INTEROP_SETTINGS", "").split(",")) {
+      if (!setting.isEmpty()) {
+        c.put(setting.split("=", 2)[0], setting.split("=", 2)[1]);
+      }
+    }
     if (!a.instance.isEmpty()) {
       c.put(ConsumerConfig.GROUP_INSTANCE_ID_CONFIG, a.instance);
     }

@@ -3,6 +3,8 @@
 The variant "renamed" has a software name of its own, takes --isolation, and prints its position whenever it reaches the end of a partition.
 """
 
+import os
+
 import confluent_kafka as ck
 
 import member
@@ -34,6 +36,7 @@ def main():
         config["partition.assignment.strategy"] = "cooperative-sticky"
     if a.variant == "renamed":
         config.update({"client.software.name": "my-service", "isolation.level": a.isolation, "enable.partition.eof": True})
+    config.update(setting.split("=", 1) for setting in os.environ.get("INTEROP_SETTINGS", "").split(",") if setting)
     consumer = ck.Consumer(config)
     gone = lambda c, ps: member.revoked([p.partition for p in ps])  # noqa: E731
     consumer.subscribe([a.topic], on_assign=lambda c, ps: member.assigned([p.partition for p in ps]),

@@ -12,6 +12,7 @@ import confluent_kafka as ck
 
 # After a re-bootstrap, send_offsets_to_transaction can hang despite its timeout: https://github.com/confluentinc/librdkafka/issues/5511
 TIMEOUT_S = 10
+MAX_BATCH = 1000  # On a busy machine the input may never run dry.
 
 
 def start_over(reason: str) -> None:
@@ -49,12 +50,12 @@ def transform(bootstrap: str, source: str, output: str, group: str, name: str) -
         consumer.subscribe([source], on_revoke=lambda _consumer, _partitions: batch.clear())
         while True:
             with watchdog():
-                message = consumer.poll(0 if batch else 1)
-                if message is not None and message.error():
-                    print(message.error(), file=sys.stderr)
-                elif message is not None:
-                    batch.append(message)
-                elif batch:
+                while len(batch) < MAX_BATCH and (message := consumer.poll(0 if batch else 1)) is not None:
+                    if message.error():
+                        print(message.error(), file=sys.stderr)
+                    else:
+                        batch.append(message)
+                if batch:
                     producer.begin_transaction()
                     for m in batch:
                         producer.produce(output, key=m.key(), value=b"#" + m.value())
