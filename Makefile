@@ -162,6 +162,12 @@ faults: ## every fault of internal/lab (FAULTS=regexp: some) under steady and un
 chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
 	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET) $(if $(FAULTS),-faults "$(FAULTS)")
 
+.PHONY: cuts
+cuts: TARGET = 15s
+cuts: ## as root: CUTS (30) network cuts between three daemons, real brokers and clients, in namespaces of its own (ROWS=regexp: some rows, each once; TARGET=15s; 0: before the heal)
+	cd interop && $(GO) test ./cuts
+	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
+
 .PHONY: rolling
 rolling: ## upgrade three daemons one after another from the release before, under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling
@@ -256,3 +262,4 @@ ci: ## what CI runs
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
 	$(MAKE) test
+	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach Kafka. Known groups go on, records do not flow through it."
 
+      - alert: CoordinatordCutOffFromBroker
+        expr: coordinatord_kafka_brokers_cut_off > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a broker that another daemon reaches. Its log names the broker."
+
+      - alert: CoordinatordIsolated
+        expr: coordinatord_isolated == 1 and on (job) max by (job) (coordinatord_leading) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is cut off from the leader. Look at the network between the daemons."
+
       - alert: CoordinatordSlowCommits
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(coordinatord_log_commit_seconds_bucket[5m]))) > 0.25
         for: 5m

@@ -24,6 +24,7 @@ var sick = map[string]string{
 	"CoordinatordDown":              `up{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordVoteless":          `coordinatord_raft_voteless{job="coordinatord",instance="a",shard="0"} 1x400`,
 	"CoordinatordKafkaAway":         `coordinatord_kafka_reachable{job="coordinatord",instance="a"} 0x400`,
+	"CoordinatordCutOffFromBroker":  `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordSpuriousElections": `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordKeyStuck":          `coordinatord_shared_low_watermark_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordRangeNotGivenBack": `coordinatord_shared_drain_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
@@ -31,6 +32,8 @@ var sick = map[string]string{
 	"CoordinatordViewWarning":       `coordinatord_views_warned{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLogLinesDropped":   `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":   `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,
+	"CoordinatordIsolated": `coordinatord_isolated{job="coordinatord",instance="a"} 1x400
+  coordinatord_leading{job="coordinatord",instance="b"} 1x400`,
 	"CoordinatordFollowerBehind": `coordinatord_raft_last_index{job="coordinatord",instance="a",shard="0"} 0+1000x400
   coordinatord_raft_last_index{job="coordinatord",instance="b",shard="0"} 0+1x400
   coordinatord_raft_applied_index{job="coordinatord",instance="a",shard="0"} 0+1000x400
