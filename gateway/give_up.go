@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net"
 	"slices"
 	"time"
 
@@ -20,11 +21,25 @@ func (s *Server) CloseBroker(id int32) (closed int) {
 		depends := !u.closed && (u.broker == id || u.nc != nil && u.peer == addr)
 		u.mu.Unlock()
 		if depends {
-			go c.Close() // TLS may wait to say goodbye
+			u.reset()
+			go c.Close() // it also ends a wait for the broker, and TLS may take its time
 			closed++
 		}
 	}
 	return closed
+}
+
+// reset ends the client's connection as the death of a machine would. franz-go takes an orderly close before the first answer for a
+// missing login, and fails the records that it has buffered.
+func (u *upstream) reset() {
+	u.resetAtClose()
+	_ = u.socket.Close() // before TLS can say goodbye
+}
+
+func (u *upstream) resetAtClose() {
+	if tcp, ok := u.socket.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // the connection ends in any case
+	}
 }
 
 // DismissMembers ends each connection that has asked for something that needs a leader, once nothing is asked on it. It is for

@@ -78,7 +78,9 @@ func (g *grant) last(since int64) rights.Verdict {
 }
 
 // awaitsFetch reports whether the last probe has only found that the topic is hidden.
-func (g *grant) awaitsFetch() bool { return g.hidden.Load() && g.state.Load() == 0 && g.asked.Load() == 0 }
+func (g *grant) awaitsFetch() bool {
+	return g.hidden.Load() && g.state.Load() == 0 && g.asked.Load() == 0
+}
 
 // needsRenewal reports whether the grant is due for a background probe.
 func (g *grant) needsRenewal(now int64, cache time.Duration) bool {

@@ -46,6 +46,7 @@ type upstream struct {
 	checked time.Time // when nc was last known to be open
 	unacked bool      // requests without an answer have been sent since the last answered one
 	named   time.Time // see unstick
+	cutOff  bool      // the last dial was for a broker that this daemon is cut off from
 
 	pending atomic.Int32 // answers that the broker owes
 	client  *wire.Writer // the client's side of Receive
@@ -68,6 +69,7 @@ type upstream struct {
 	spares  atomic.Bool // see needsSpares
 	search  search
 
+	socket   net.Conn    // the client's, below TLS
 	stranded atomic.Bool // see noteStranded
 
 	retriesDeletion bool // see the function of that name
@@ -162,7 +164,11 @@ func (u *upstream) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
 		return wire.Verdict{}, err
 	}
 	if refuse := apiOf(h.Key).refuse; refuse != nil {
-		return refuse(u, msg)
+		v, err := refuse(u, msg)
+		if err != nil && u.cutOff {
+			u.reset()
+		}
+		return v, err
 	}
 	return wire.Verdict{}, fmt.Errorf("api key %d: %w", h.Key, errNothingKnown)
 }

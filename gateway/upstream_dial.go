@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"syscall"
 	"time"
@@ -19,7 +20,11 @@ func (u *upstream) Connect(h wire.Header, answered bool) error {
 		}
 	}
 	if u.nc == nil {
-		if err := u.dial(h); err != nil {
+		err := u.dial(h)
+		if u.cutOff = errors.Is(err, errCutOff); u.cutOff {
+			u.resetAtClose()
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,13 +121,13 @@ func TestDaemonCutOffFromKafkaGivesUpItsClients(t *testing.T) {
 	requireReplaced(t, c, victim, 0)
 	require.NoError(t, conn.SetDeadline(time.Now().Add(cutPatience)))
 	_, err = conn.Read(make([]byte, 1))
-	require.ErrorIs(t, err, io.EOF, "a request that waits for the broker ends with its connection")
+	require.ErrorIs(t, err, syscall.ECONNRESET, "a request that waits for the broker ends with its connection; franz-go would not retry after EOF")
 	again, err := net.Dial("tcp", addressOf(&brokers[i]))
 	require.NoError(t, err)
 	defer again.Close()
 	require.NoError(t, again.SetDeadline(time.Now().Add(cutPatience)))
 	_, err = again.Read(make([]byte, 1))
-	require.ErrorIs(t, err, io.EOF, "Java comes back at once, and would stay")
+	require.ErrorIs(t, err, syscall.ECONNRESET, "Java comes back at once, and would stay")
 	eventually(t, "it is not ready", func(ct *assert.CollectT) { require.Contains(ct, readiness(t.Context(), victim), "reaches no broker") })
 	for _, b := range metadata(t, clientOf(t, victim.Bootstrap)) {
 		require.NotEqual(t, victim.ID, owner(c, b.Port).ID, "it still tells clients where to go")
