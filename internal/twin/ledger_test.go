@@ -147,6 +147,8 @@ type history struct {
 	// unchecked is where the oldest leader epoch begins that the daemons may not have checked for truncation before the time checked.
 	unchecked   int64
 	checked     time.Time
+	deleted     int64      // the highest log start so far
+	truncated   time.Time  // the last unclean election
 	truncations []position // each unclean election: the epoch that it began, and where it cut the log
 }
 
@@ -170,7 +172,7 @@ func (h *history) truncate(now time.Time) {
 		}
 	}
 	h.truncations = append(h.truncations, position{h.follower.end, h.epoch + 1})
-	h.ledger, h.follower = h.follower, nil
+	h.ledger, h.follower, h.truncated = h.follower, nil, now
 }
 
 // surviving returns up to where the log of an epoch, read up to an offset, is the present log.

@@ -1,12 +1,23 @@
 package twin
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// commit is an offset that a reader has committed.
+type commit struct {
+	position
+	basis int32 // as in cursor
+	at    time.Time
+}
 
 // commit commits the reader's positions.
 func (r *run) commit(rd *reader) {
 	offsets := map[int32]position{}
 	for _, c := range r.ready(rd) {
-		c.commit = &cursor{position: c.position, basis: c.basis}
+		c.commit = &commit{c.position, c.basis, time.Now()}
 		if !rd.epochs {
 			c.commit.epoch = -1
 		}
@@ -26,35 +37,53 @@ func (r *run) audit(rd *reader) {
 	stored := r.daemons.committed(rd.client, rd.name)
 	r.note("%s: the group has %v", rd.name, stored)
 	for _, c := range rd.cursors {
-		h, commit := r.logOf(c.partition), c.commit
 		got, ok := stored[c.partition]
-		if commit == nil && !ok || commit != nil && got == commit.position && ok {
-			continue
+		switch h := r.logOf(c.partition); {
+		case !ok && c.commit != nil:
+			r.differs("%v committed %v for partition %d, and the group has no offset", rd, c.commit.position, c.partition)
+		case !ok:
+		case c.commit == nil: // the daemon has given the group its first offset
+			r.checkAdvance(rd, c.partition, &commit{position: position{min(h.deleted, got.offset), -1}, basis: h.epoch}, got)
+		case got != c.commit.position:
+			r.checkAdvance(rd, c.partition, c.commit, got)
 		}
-		if commit == nil { // the daemon has given the group its first offset
-			commit = &cursor{position: position{min(h.start, got.offset), -1}, basis: h.epoch}
-		}
-		from, to := h.surviving(commit.offset, commit.basis), got.offset
-		if !ok || got.offset < from {
-			r.differs("%v committed %v for partition %d, and the group has %v", rd, commit.position, c.partition, got)
-		}
-		r.tally.seen[eventAdvanced]++
-		if commit.epoch < 0 {
-			from = commit.offset // as at a topic, nothing tells that it was truncated
-		}
-		if got.epoch >= 0 {
-			to = h.surviving(to, got.epoch)
-		}
-		if cut := max(from, h.surviving(h.start, commit.basis)); h.firstVisible(c.partition, from, cut, rd.committed) == nil &&
-			h.firstVisible(c.partition, cut, min(to, h.start), rd.committed) != nil {
-			r.tally.allow(allowDoubtTruncated)
-			from = h.start
-		}
-		if e := h.firstVisible(c.partition, from, to, rd.committed); e != nil {
-			r.differs("%v committed %v for partition %d; the daemon advanced it to %v, past the record at %d", rd, commit.position, c.partition, got, e.offset)
-		}
-		if h.firstVisible(c.partition, max(to, commit.offset), got.offset, rd.committed) != nil {
-			r.tally.allow(allowAdvancedTruncated)
-		}
+	}
+}
+
+// checkAdvance checks the offset by which the daemon has replaced a commit.
+func (r *run) checkAdvance(rd *reader, partition int32, c *commit, got position) {
+	r.tally.seen[eventAdvanced]++
+	h := r.logOf(partition)
+	unread := func(from, to int64) *entry { return h.firstVisible(partition, from, to, rd.committed) }
+	fail := func(format string, args ...any) {
+		r.differs("%v committed %v for partition %d, and the group has %v: %s", rd, c.position, partition, got, fmt.Sprintf(format, args...))
+	}
+	// A consumer that checks leader epochs would read on at from by its own commit, and reads on at to.
+	from, to := h.surviving(c.offset, c.basis), got.offset
+	if got.offset < from {
+		fail("records are repeated")
+	}
+	if c.epoch < 0 {
+		from = c.offset
+	}
+	if got.epoch >= 0 {
+		to = h.surviving(to, got.epoch)
+	}
+	if cut := max(from, h.surviving(h.start, c.basis)); unread(from, cut) == nil && unread(cut, min(to, h.start)) != nil {
+		r.tally.allow(allowDoubtTruncated)
+		from = h.start
+	}
+	if e := unread(from, to); e != nil {
+		fail("that passes the record at %d", e.offset)
+	}
+	// Other consumers rely on the daemon to take the advance back.
+	switch e := unread(max(to, c.offset, h.start), got.offset); {
+	case e == nil:
+	case time.Since(h.truncated) < r.idle+r.recovery:
+		r.tally.allow(allowAdvancedTruncated)
+	case r.restarted.After(c.at):
+		r.tally.allow(allowAdvanceForgotten)
+	default:
+		fail("%v after a truncation, that still passes the record at %d", time.Since(h.truncated), e.offset)
 	}
 }

@@ -56,9 +56,8 @@ var ordinary = slices.Concat(
 )
 
 type generator struct {
-	rng     *rand.Rand
-	ops     []op
-	lagging bool // the follower is stopped
+	rng *rand.Rand
+	ops []op
 }
 
 // generate returns so many disruptions, with about between other operations for each.
@@ -114,7 +113,6 @@ func (g *generator) maybeWaiting(kinds ...kind) {
 func (g *generator) mix(count int) {
 	for range count {
 		switch k := ordinary[g.rng.IntN(len(ordinary))]; {
-		case k == opDelete && g.lagging: // the stopped follower would bring the records back
 		case k == opDelete, k == opEndTxn, k == opProduce && g.rng.IntN(4) == 0:
 			g.maybeWaiting(k)
 		default:
@@ -127,10 +125,8 @@ func (g *generator) mix(count int) {
 func (g *generator) disrupt(k kind, length int) {
 	if k == opUnclean {
 		g.add(0, opLag)
-		g.lagging = true
 		g.add(0, opProduce, opProduce, opProduce)
 		g.mix(length / 2)
-		g.lagging = false
 	}
 	// Most virtual partitions fall silent, everything is read, and retention passes the readers after the disruption.
 	silence := g.rng.IntN(2) == 0

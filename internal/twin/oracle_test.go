@@ -43,7 +43,7 @@ func (r *run) begin(rd *reader, req *request, changing bool) *exchange {
 	x, deleted := &exchange{request: req, reader: rd}, changing
 	for _, p := range req.partitions {
 		h := r.logOf(p.partition)
-		x.ends, deleted = append(x.ends, h.limit(req.committed)), deleted || p.offset < h.start
+		x.ends, deleted = append(x.ends, h.limit(req.committed)), deleted || p.offset < h.deleted
 	}
 	if deleted {
 		x.unverified = r.daemons.unverified(req.daemon)

@@ -38,7 +38,7 @@ type cursor struct {
 	basis  int32 // the epoch of the log in which the position was obtained
 	passed int64 // a reader of the twin would have skipped invisible records up to here
 	atEnd  bool  // the last response said so
-	commit *cursor
+	commit *commit
 }
 
 func newReaders(strict bool) []*reader {
@@ -119,6 +119,7 @@ func (r *run) verify(rd *reader, c *cursor) {
 	case end < 0 && want <= h.start: // Kafka has forgotten the epoch with its records
 		c.move(position{want, -1}, h.epoch)
 		return
+	case got < want && got == h.surviving(c.offset, c.epoch): // an earlier truncation, of deleted offsets that have come back
 	case max(got, h.start) != max(want, h.start):
 		r.differs("%v: partition %d at %v goes on at %d after an election, and the logs diverge at %d", rd, c.partition, c.position, got, want)
 	case got < c.offset:

@@ -33,7 +33,7 @@ type gap struct {
 
 // noteGaps notes the positions for which the daemon's count may have risen during a fetch.
 func (r *run) noteGaps(x *exchange) {
-	deleted := slices.DeleteFunc(slices.Clone(x.partitions), func(p requestPartition) bool { return p.offset >= r.logOf(p.partition).start })
+	deleted := slices.DeleteFunc(slices.Clone(x.partitions), func(p requestPartition) bool { return p.offset >= r.logOf(p.partition).deleted })
 	if len(deleted) > 0 && r.daemons.unverified(x.daemon) > x.unverified {
 		for _, p := range deleted {
 			r.gaps[gap{x.daemon, x.committed, p.partition, p.offset}] = true

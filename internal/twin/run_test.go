@@ -27,6 +27,7 @@ type run struct {
 	gaps      map[gap]bool
 	lastID    uint64
 	disturbed time.Time // the end of the last election, growth or restart
+	restarted time.Time // the end of the last restart
 	trace     []string
 }
 
@@ -56,6 +57,9 @@ func (r *run) play(ops []op) {
 func (r *run) apply(o op) {
 	r.tally.operations[o.kind]++
 	time.Sleep(time.Microsecond) // in virtual time, this orders the operation after all that is due
+	if !r.exact && slices.Contains(disruptions, o.kind) {
+		r.t.Logf("%s operation %d: %s", time.Now().Format(time.TimeOnly), r.tally.total(), o.kind)
+	}
 	rng := rand.New(rand.NewPCG(o.seed, 2))
 	rd, partition := r.readers[o.reader], rng.Int32N(int32(len(r.logs)))
 	switch o.kind {
@@ -102,6 +106,7 @@ func (r *run) apply(o op) {
 		r.forgetUnreplicated(rd.daemon, o.kind)
 		r.daemons.restart(rd.daemon, o.kind)
 		r.disturbed = time.Now()
+		r.restarted = r.disturbed
 		r.note("%s (%d)", o.kind, rd.daemon)
 	}
 }
@@ -208,7 +213,8 @@ func (r *run) endTxn(partition int32, producer int64, commit bool) {
 
 func (r *run) deleteRecords(partition int32, offset int64) {
 	h := r.logs[partition]
-	if offset == h.start {
+	// A stopped follower brings deleted records back. Real replicas then differ in their log starts, which the ledger does not model.
+	if offset == h.start || h.follower != nil && !r.exact {
 		return
 	}
 	r.kafka.deleteRecords(topicName, partition, offset)
@@ -218,7 +224,7 @@ func (r *run) deleteRecords(partition int32, offset int64) {
 			r.kafka.deleteRecords(twinName, virtual, to)
 		}
 	}
-	h.start = offset
+	h.start, h.deleted = offset, max(h.deleted, offset)
 	r.forgetUnchecked(partition)
 	r.note("real partition %d: delete up to %d", partition, offset)
 }

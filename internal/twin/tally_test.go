@@ -31,7 +31,8 @@ const (
 	// A view has the offsets of its real partitions. These follow from that.
 	allowSharedStable      allowance = "a transaction that is open in another virtual partition holds back read_committed"
 	allowBlindTruncation   allowance = "a position without a leader epoch lies beyond a truncation; the reader goes on at that number"
-	allowAdvancedTruncated allowance = "an advanced committed offset lies beyond a later truncation; its leader epoch tells so"
+	allowAdvancedTruncated allowance = "an advanced committed offset lies beyond a truncation of the last seconds; its leader epoch tells so"
+	allowAdvanceForgotten  allowance = "the same for longer, because the daemon that advanced it has restarted"
 
 	// Kafka may answer these in the same way, depending on timing.
 	allowConcurrent       allowance = "the log changed during the fetch, which shows it as it was before"
@@ -43,7 +44,8 @@ const (
 
 var allowances = []allowance{
 	allowLateEpoch, allowLateStart, allowLateCompaction, allowDoubtGoesOn, allowDoubtFails, allowDoubtTruncated, allowSharedStable,
-	allowBlindTruncation, allowAdvancedTruncated, allowConcurrent, allowInvisibleDeleted, allowRetry, allowNothingYet, allowShortResponse,
+	allowBlindTruncation, allowAdvancedTruncated, allowAdvanceForgotten,
+	allowConcurrent, allowInvisibleDeleted, allowRetry, allowNothingYet, allowShortResponse,
 }
 
 // event is a case in which the view and its twin agree.
