@@ -26,7 +26,7 @@ help: ## show this list
 
 # Packages of one goroutine, tests included (internal/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/groupsim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/board
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/groupsim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0

@@ -19,7 +19,7 @@ type Client struct {
 	limit batchLimit      // nil without ExactlyOnce
 	flush chan chan error // asks the session to commit
 	done  chan struct{}   // closed when Run returns
-	crash chan struct{}   // closed by tests: Run returns without giving back, committing or leaving
+	crash chan struct{}   // closed by tests: Run returns without releasing, committing or leaving
 
 	mu      sync.Mutex
 	started bool
@@ -28,20 +28,20 @@ type Client struct {
 	member  membership
 }
 
-// membership is what the status shows of the session.
+// membership is the part of the session's state that Status reports.
 type membership struct {
 	plain      bool
 	id         string
 	generation int32
 	epoch      uint64
-	lastBeat   time.Time // when the last heartbeat was sent that was acknowledged
+	lastBeat   time.Time // send time of the last acknowledged heartbeat
 	problem    error     // why the process is not in the group; nil: it is
 	failing    error     // why transactions keep failing; nil: they do not
 }
 
 // New returns a client. It connects when it runs.
 func New(cfg Config) (*Client, error) {
-	cfg, err := cfg.normal()
+	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
@@ -55,10 +55,10 @@ func New(cfg Config) (*Client, error) {
 	}, nil
 }
 
-// Run joins the group and handles records until ctx ends; then it waits for the handlers that run (up to
-// Config.ShutdownTimeout), commits, gives back what it holds and leaves. It returns nil after that, or a [*ShutdownError].
-// Before ctx ends it returns only what waiting does not mend: a [*RefusedError], [ErrFenced] or [ErrNoKeyRanges]; with
-// ExactlyOnce also a [*TransactionError] or [ErrNoTransactions]. Brokers that are away are waited for.
+// Run joins the group and handles records until ctx ends. It then waits for running handlers (up to Config.ShutdownTimeout), commits,
+// releases its ranges and leaves the group, and returns nil or a [*ShutdownError]. Before ctx ends it returns only non-retriable
+// errors: a [*RefusedError], [ErrFenced] or [ErrNoKeyRanges]; with ExactlyOnce also a [*TransactionError] or [ErrNoTransactions].
+// Unreachable brokers are retried indefinitely.
 func (c *Client) Run(ctx context.Context) error {
 	c.mu.Lock()
 	if c.started {
@@ -80,29 +80,29 @@ func (c *Client) Run(ctx context.Context) error {
 		return err
 	}
 	defer base.Close()
-	known, err := c.askFeature(ctx, base)
+	known, err := c.supportsKeyRanges(ctx, base)
 	if err != nil {
-		return nil // ctx has ended before anything began
+		return nil // ctx ended during startup
 	}
 	if !known {
 		if c.cfg.Fallback == Fail {
 			return ErrNoKeyRanges
 		}
-		c.cfg.Logger.Warn("the brokers do not know key ranges: whole partitions are consumed", "group", c.cfg.Group)
+		c.cfg.Logger.Warn("the brokers do not support key ranges; consuming whole partitions", "group", c.cfg.Group)
 		return c.runPlain(ctx, base)
 	}
-	if c.cfg.ExactlyOnce && refusesTransactions(ctx, base) {
+	if c.cfg.ExactlyOnce && lacksTransactions(ctx, base) {
 		return ErrNoTransactions
 	}
 	return c.runRanges(ctx, base)
 }
 
-// newClient returns a Kafka client with the application's options under ours.
+// newClient returns a Kafka client with the application's options, overridden by ours.
 func (c *Client) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 9) // The next one has ids of topics instead of names.
+	versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 9) // Version 10 has topic ids instead of names.
 	all := append([]kgo.Opt{}, c.cfg.Options...)
-	m := new(moved)
+	m := new(metadataRefresher)
 	all = append(all, kgo.SeedBrokers(c.cfg.Brokers...), kgo.MaxVersions(versions), kgo.WithHooks(m))
 	cl, err := kgo.NewClient(append(all, opts...)...)
 	if err == nil {
@@ -111,10 +111,10 @@ func (c *Client) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return cl, err
 }
 
-// askFeature tells whether the brokers know key ranges. It asks until somebody answers; the error is that of ctx.
-func (c *Client) askFeature(ctx context.Context, cl *kgo.Client) (bool, error) {
+// supportsKeyRanges reports whether the brokers support key ranges. It retries until a broker responds; the only error is ctx's.
+func (c *Client) supportsKeyRanges(ctx context.Context, cl *kgo.Client) (bool, error) {
 	for attempt := 1; ; attempt++ {
-		resp, err := askVersions(ctx, cl)
+		resp, err := requestAPIVersions(ctx, cl)
 		if err == nil {
 			for _, f := range resp.SupportedFeatures {
 				if f.Name == krframe.Feature {
@@ -127,20 +127,20 @@ func (c *Client) askFeature(ctx context.Context, cl *kgo.Client) (bool, error) {
 			return false, ctx.Err()
 		}
 		c.setProblem(err)
-		c.cfg.Logger.Warn("no broker answers; asking again", "brokers", c.cfg.Brokers, "error", err)
+		c.cfg.Logger.Warn("cannot reach any broker; retrying", "brokers", c.cfg.Brokers, "error", err)
 		if !pause(ctx, attempt) {
 			return false, ctx.Err()
 		}
 	}
 }
 
-func askVersions(ctx context.Context, cl *kgo.Client) (*kmsg.ApiVersionsResponse, error) {
+func requestAPIVersions(ctx context.Context, cl *kgo.Client) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "coordinatord-worker", "1"
 	return req.RequestWith(ctx, cl)
 }
 
-// pause waits before the next attempt, and tells whether ctx still lives.
+// pause backs off before the next attempt. It returns false if ctx has ended.
 func pause(ctx context.Context, attempt int) bool {
 	d := min(100*time.Millisecond<<min(attempt-1, 10), 2*time.Second)
 	t := time.NewTimer(d)
@@ -154,11 +154,11 @@ func pause(ctx context.Context, attempt int) bool {
 }
 
 func (c *Client) newEngine(base *kgo.Client, serial bool) *engine.Engine {
-	var bury func(context.Context, *kgo.Record, Info, error) error
+	var deadLetter func(context.Context, *kgo.Record, Info, error) error
 	if c.cfg.DeadLetterTopic != "" {
-		bury = (&deadLetters{cl: base, topic: c.cfg.DeadLetterTopic, exact: c.cfg.ExactlyOnce}).write
+		deadLetter = (&deadLetters{cl: base, topic: c.cfg.DeadLetterTopic, exact: c.cfg.ExactlyOnce}).write
 	}
-	e := engine.New(c.cfg.engine(serial, c.limit, bury))
+	e := engine.New(c.cfg.engine(serial, c.limit, deadLetter))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.engine = e
@@ -168,8 +168,8 @@ func (c *Client) newEngine(base *kgo.Client, serial bool) *engine.Engine {
 	return e
 }
 
-// Pause lets no record start until [Client.Resume]. What runs goes on, and the process stays in the group with all that
-// it holds.
+// Pause stops new records from starting until [Client.Resume]. Running handlers continue, and the process stays in the group and keeps
+// its ranges.
 func (c *Client) Pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,9 +189,8 @@ func (c *Client) Resume() {
 	}
 }
 
-// Flush commits what is processed, without waiting for the next CommitInterval, and returns when the coordinator has taken
-// it or ctx has ended. Records that still run are not waited for. The error is what the commit was refused with,
-// [ErrNotRunning], or that of ctx.
+// Flush commits the processed records without waiting for the next CommitInterval, and returns when the coordinator has accepted the
+// commit or ctx has ended. It does not wait for running handlers. The error is the commit's, [ErrNotRunning], or ctx's.
 func (c *Client) Flush(ctx context.Context) error {
 	answer := make(chan error, 1)
 	c.mu.Lock()

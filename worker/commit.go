@@ -14,33 +14,32 @@ import (
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// commitTries is how often a commit is sent that nobody answers.
-const commitTries = 3
+// maxCommitAttempts is the number of times a commit is sent if no response arrives.
+const maxCommitAttempts = 3
 
-// commit sends what has progressed, and with release what can be given back. It returns errRejoin if the member is to join
-// again, errUnknown if it is not a member any more, ErrFenced, or why some of it was not taken; the next commit tries that
-// again.
+// commit sends the progress since the last commit and, with release, releases drained ranges. It returns errRejoin if the member must
+// rejoin, errUnknownMember if it is no longer a member, ErrFenced, or the error of a rejected part, which the next commit retries.
 func (s *session) commit(ctx context.Context, release bool) error {
 	if !s.heart.joined() {
 		return ErrNotJoined
 	}
-	o := board.CommitOptions{
+	o := scheduler.CommitOptions{
 		MaxSteps: s.maxSteps, Stuck: s.c.cfg.CommitInterval, Release: release, Loads: true,
 		LoadsEvery: min(s.c.cfg.CommitInterval*3/4, time.Second), // less than the interval, as ticks come a little early too
 	}
 	if s.c.cfg.ExactlyOnce {
-		return s.commitExactly(ctx, o)
+		return s.commitTransactionally(ctx, o)
 	}
 	commits := s.e.Commits(o)
 	sortCommits(commits)
 	return s.sendAll(ctx, commits)
 }
 
-func sortCommits(commits []board.Commit) {
-	slices.SortFunc(commits, func(a, b board.Commit) int {
+func sortCommits(commits []scheduler.Commit) {
+	slices.SortFunc(commits, func(a, b scheduler.Commit) int {
 		if c := strings.Compare(a.Part.Topic, b.Part.Topic); c != 0 {
 			return c
 		}
@@ -48,17 +47,17 @@ func sortCommits(commits []board.Commit) {
 	})
 }
 
-func (s *session) sendAll(ctx context.Context, all []board.Commit) error {
+func (s *session) sendAll(ctx context.Context, all []scheduler.Commit) error {
 	var worst error
 	for commits := range byRequest(all) {
-		worst = worse(worst, s.send(ctx, commits))
+		worst = moreSevere(worst, s.send(ctx, commits))
 	}
 	return worst
 }
 
 // byRequest divides commits among as few requests as can hold them.
-func byRequest(commits []board.Commit) iter.Seq[[]board.Commit] {
-	return func(yield func([]board.Commit) bool) {
+func byRequest(commits []scheduler.Commit) iter.Seq[[]scheduler.Commit] {
+	return func(yield func([]scheduler.Commit) bool) {
 		for rest := commits; len(rest) > 0; {
 			n := inOneRequest(rest)
 			if !yield(rest[:n]) {
@@ -69,8 +68,8 @@ func byRequest(commits []board.Commit) iter.Seq[[]board.Commit] {
 	}
 }
 
-// inOneRequest returns how many of the commits, at least one, a request may have.
-func inOneRequest(commits []board.Commit) int {
+// inOneRequest returns how many of the commits, at least one, fit in one request.
+func inOneRequest(commits []scheduler.Commit) int {
 	ranges := 0
 	for i := range commits {
 		if ranges += len(commits[i].Ranges); i > 0 && ranges > krframe.MaxCommitRanges {
@@ -80,11 +79,11 @@ func inOneRequest(commits []board.Commit) int {
 	return len(commits)
 }
 
-// ask sends commits in one request, up to commitTries times.
-func (s *session) ask(ctx context.Context, commits []board.Commit) (*kmsg.OffsetCommitResponse, error) {
+// commitWithRetries sends commits in one request, up to maxCommitAttempts times.
+func (s *session) commitWithRetries(ctx context.Context, commits []scheduler.Commit) (*kmsg.OffsetCommitResponse, error) {
 	var resp *kmsg.OffsetCommitResponse
 	err := errors.New("not sent")
-	for i := 1; err != nil && i <= commitTries; i++ {
+	for i := 1; err != nil && i <= maxCommitAttempts; i++ {
 		if i > 1 && !pause(ctx, i) {
 			break
 		}
@@ -95,25 +94,25 @@ func (s *session) ask(ctx context.Context, commits []board.Commit) (*kmsg.Offset
 	return resp, err
 }
 
-// send sends commits in one request and tells the board what became of them.
-func (s *session) send(ctx context.Context, commits []board.Commit) error {
-	resp, err := s.ask(ctx, commits)
+// send sends commits in one request and reports the outcome to the scheduler.
+func (s *session) send(ctx context.Context, commits []scheduler.Commit) error {
+	resp, err := s.commitWithRetries(ctx, commits)
 	if err != nil {
 		again := false
 		for i := range commits {
 			s.e.Unknown(&commits[i])
 			again = again || slices.ContainsFunc(commits[i].Ranges, func(r keyrange.CommitRange) bool { return r.Release })
 		}
-		s.log.Warn("a commit was not answered", "error", err)
-		if again { // Only the next assignment says whether it was taken.
+		s.log.Warn("no response to an offset commit", "error", err)
+		if again { // Only the next assignment shows whether the release was accepted.
 			return errRejoin
 		}
 		return nil
 	}
-	return s.settle(commits, resp)
+	return s.completeCommits(commits, resp)
 }
 
-func (s *session) request(commits []board.Commit) *kmsg.OffsetCommitRequest {
+func (s *session) request(commits []scheduler.Commit) *kmsg.OffsetCommitRequest {
 	memberID, generation, _ := s.heart.identity()
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation, req.MemberID, req.InstanceID = s.c.cfg.Group, generation, memberID, s.instanceID()
@@ -135,13 +134,13 @@ func (s *session) request(commits []board.Commit) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-// settle tells the board what became of the commits.
-func (s *session) settle(commits []board.Commit, resp *kmsg.OffsetCommitResponse) error {
-	codes := map[board.Part]*kmsg.OffsetCommitResponseTopicPartition{}
+// completeCommits reports the outcome of each commit to the scheduler.
+func (s *session) completeCommits(commits []scheduler.Commit, resp *kmsg.OffsetCommitResponse) error {
+	codes := map[scheduler.Part]*kmsg.OffsetCommitResponseTopicPartition{}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
-			codes[board.Part{Topic: t.Topic, Partition: t.Partitions[j].Partition}] = &t.Partitions[j]
+			codes[scheduler.Part{Topic: t.Topic, Partition: t.Partitions[j].Partition}] = &t.Partitions[j]
 		}
 	}
 	var worst error
@@ -153,19 +152,19 @@ func (s *session) settle(commits []board.Commit, resp *kmsg.OffsetCommitResponse
 			worst = errRejoin
 			continue
 		}
-		answers, err := answersOf(c, p)
+		answers, err := outcomesOf(c, p)
 		s.e.Acked(c, answers)
 		if err != nil {
-			s.log.Log(context.Background(), levelOf(err), "a commit was refused", "topic", c.Part.Topic, "partition", c.Part.Partition, "error", err)
-			worst = worse(worst, err)
+			s.log.Log(context.Background(), levelOf(err), "the coordinator rejected an offset commit", "topic", c.Part.Topic, "partition", c.Part.Partition, "error", err)
+			worst = moreSevere(worst, err)
 		}
 	}
 	return worst
 }
 
-// answersOf returns what became of each range of the commit, and what follows for the member.
-func answersOf(c *board.Commit, p *kmsg.OffsetCommitResponseTopicPartition) ([]board.Answer, error) {
-	answers := make([]board.Answer, len(c.Ranges))
+// outcomesOf returns the outcome for each range of the commit, and the error that the member must act on.
+func outcomesOf(c *scheduler.Commit, p *kmsg.OffsetCommitResponseTopicPartition) ([]scheduler.Answer, error) {
+	answers := make([]scheduler.Answer, len(c.Ranges))
 	var frame []byte
 	p.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == krframe.Tag {
@@ -178,7 +177,7 @@ func answersOf(c *board.Commit, p *kmsg.OffsetCommitResponseTopicPartition) ([]b
 		if code == nil {
 			return answers, nil
 		}
-		answer, err := judge(code, false)
+		answer, err := classifyCommitError(code, false)
 		for i := range answers {
 			answers[i] = answer
 		}
@@ -188,41 +187,41 @@ func answersOf(c *board.Commit, p *kmsg.OffsetCommitResponseTopicPartition) ([]b
 	for _, r := range result.Refused {
 		if int(r.Index) < len(answers) {
 			var err error
-			answers[r.Index], err = judge(kerr.ErrorForCode(r.Code), true)
-			worst = worse(worst, err)
+			answers[r.Index], err = classifyCommitError(kerr.ErrorForCode(r.Code), true)
+			worst = moreSevere(worst, err)
 		}
 	}
 	return answers, worst
 }
 
-// judge says what an error code means for a range, and for the member.
-func judge(code error, ofRange bool) (board.Answer, error) {
+// classifyCommitError maps an error code to the outcome for a range and the error that the member must act on.
+func classifyCommitError(code error, ofRange bool) (scheduler.Answer, error) {
 	switch {
 	case code == nil:
-		return board.AnswerTaken, nil
+		return scheduler.AnswerTaken, nil
 	case errors.Is(code, kerr.UnknownMemberID):
-		return board.AnswerRetry, errUnknown
+		return scheduler.AnswerRetry, errUnknownMember
 	case errors.Is(code, kerr.FencedInstanceID):
-		return board.AnswerRetry, ErrFenced
+		return scheduler.AnswerRetry, ErrFenced
 	case errors.Is(code, kerr.IllegalGeneration) && ofRange:
-		return board.AnswerLost, errRejoin
+		return scheduler.AnswerLost, errRejoin
 	case errors.Is(code, kerr.RebalanceInProgress), errors.Is(code, kerr.IllegalGeneration):
-		return board.AnswerStale, errRejoin
+		return scheduler.AnswerStale, errRejoin
 	case errors.Is(code, kerr.InvalidRequest): // The group may have become a classic one.
-		return board.AnswerRetry, errRejoin
+		return scheduler.AnswerRetry, errRejoin
 	}
-	return board.AnswerRetry, code
+	return scheduler.AnswerRetry, code
 }
 
-// worse returns that of two errors which asks for more.
-func worse(a, b error) error {
+// moreSevere returns the more severe of two errors.
+func moreSevere(a, b error) error {
 	rank := func(err error) int {
 		switch {
 		case err == nil:
 			return 0
 		case isFinal(err):
 			return 4
-		case errors.Is(err, errUnknown):
+		case errors.Is(err, errUnknownMember):
 			return 3
 		case errors.Is(err, errRejoin):
 			return 2
@@ -235,7 +234,7 @@ func worse(a, b error) error {
 	return a
 }
 
-// levelOf returns how loud a refusal is: leases move all the time, other codes are worth a look.
+// levelOf returns the log level of a rejected commit: leases move routinely, other errors deserve attention.
 func levelOf(err error) slog.Level {
 	if errors.Is(err, errRejoin) {
 		return slog.LevelInfo

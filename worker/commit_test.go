@@ -7,14 +7,14 @@ import (
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 func TestCommitsAreSplitWhereOneRequestMayNotHaveThemAll(t *testing.T) {
-	of := func(ranges ...int) []board.Commit {
-		var out []board.Commit
+	of := func(ranges ...int) []scheduler.Commit {
+		var out []scheduler.Commit
 		for _, n := range ranges {
-			out = append(out, board.Commit{Ranges: make([]keyrange.CommitRange, n)})
+			out = append(out, scheduler.Commit{Ranges: make([]keyrange.CommitRange, n)})
 		}
 		return out
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/realkafka"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 // beside starts a daemon beside a real Kafka.
@@ -112,7 +112,7 @@ func readable(t *testing.T, kafka string) int {
 	f := &fetcher{cl: cl, fs: &fetchers{committed: true}}
 	records := 0
 	for at := int64(0); ; {
-		to, more, err := f.recordAfter(t.Context(), board.Part{Topic: "t"}, at)
+		to, more, err := f.recordAfter(t.Context(), scheduler.Part{Topic: "t"}, at)
 		if err != nil { // The broker has just started.
 			return -1
 		}

@@ -14,22 +14,22 @@ import (
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// Handler handles one record. It runs for one record of a key at a time. Its context ends when the range of the key is
-// lost: whatever it does from then on counts for nothing, and somebody else may be doing it already.
+// Handler handles one record. It runs for one record of a key at a time. Its context is cancelled when the key's range is lost: the
+// record is then not committed, and the new owner may already be handling it.
 type Handler func(ctx context.Context, r *kgo.Record) error
 
 // Worker is a unit of processing that gets a share of the keys.
 type Worker struct {
-	ID     string // unique in the group: 1 to 255 bytes of UTF-8. Of two members that claim one id the newer has it.
-	Weight uint32 // capacity relative to other workers; 0 stands for 100; at most 1,000,000
+	ID     string // unique in the group: 1 to 255 bytes of UTF-8. If two members claim one id, the newer member gets it.
+	Weight uint32 // capacity relative to other workers; 0 means 100; at most 1,000,000
 }
 
-// Workers returns n workers of equal weight. Their ids are prefix, a dash and a number from 0 on; the prefix is to be
-// unique among the processes of the group. An empty one stands for one that is made up.
+// Workers returns n workers of equal weight, with the ids prefix-0, prefix-1 and so on. The prefix must be unique among the processes
+// of the group. An empty prefix is replaced by a random one.
 func Workers(prefix string, n int) []Worker {
 	if prefix == "" {
 		prefix = randomID()
@@ -41,65 +41,66 @@ func Workers(prefix string, n int) []Worker {
 	return out
 }
 
-// Reset says where a partition begins of which the group has no offset. The coordinator asks once and for all members.
+// Reset is the offset reset policy (auto.offset.reset): it says where to start a partition for which the group has no committed
+// offset. The coordinator resolves the offset once, for all members.
 type Reset struct {
 	kind keyrange.Reset
 	age  time.Duration
 }
 
-// Earliest begins with the oldest record. It is the zero value.
+// Earliest starts at the log start offset. It is the zero value.
 func Earliest() Reset { return Reset{kind: keyrange.ResetEarliest} }
 
-// Latest begins with records that come from now on.
+// Latest starts at the log end offset.
 func Latest() Reset { return Reset{kind: keyrange.ResetLatest} }
 
-// NoReset leaves such partitions alone until somebody commits an offset of the group.
+// NoReset does not consume such a partition until an offset is committed for it.
 func NoReset() Reset { return Reset{kind: keyrange.ResetNone} }
 
-// Since begins with the first record that is younger than the age, which is counted in milliseconds.
+// Since starts at the first record that is younger than age, which is truncated to milliseconds.
 func Since(age time.Duration) Reset { return Reset{keyrange.ResetDuration, age} }
 
-// Fallback says what to do where nobody knows key ranges: brokers without coordinatord in front of them.
+// Fallback says what to do if the brokers do not support key ranges, that is, without coordinatord in front of them.
 type Fallback uint8
 
 // The fallbacks.
 const (
 	Fail         Fallback = iota // Run returns ErrNoKeyRanges
-	ConsumePlain                 // the process consumes whole partitions, each in its order, as any Kafka consumer
+	ConsumePlain                 // the process consumes whole partitions, each in offset order, like any Kafka consumer
 )
 
-// Config says what to consume and how. Brokers, Group, Topics and Handler are needed.
+// Config configures a [Client]. Brokers, Group, Topics and Handler are required.
 type Config struct {
-	Brokers []string // where to begin: coordinatord's address, as BOOTSTRAP= shows it
+	Brokers []string // bootstrap servers: coordinatord's address, as BOOTSTRAP= shows it
 	Group   string
 	Topics  []string
 	Handler Handler
-	// Workers are what this process adds to the group; nil stands for one with a random id. Concurrency is how many records
-	// each runs at once, of different keys; 0 stands for 1.
+	// Workers are the workers that this process adds to the group; nil means one with a random id. Concurrency is the number of
+	// records, of different keys, that each worker handles at once; 0 means 1.
 	Workers     []Worker
 	Concurrency int
-	// InstanceID makes the process a static member: it may restart within SessionTimeout without its ranges moving, as it
-	// neither gives them back nor leaves when it stops.
+	// InstanceID (group.instance.id) makes the process a static member: it neither releases its ranges nor leaves the group when it
+	// stops, so it can restart within SessionTimeout without its ranges moving.
 	InstanceID string
 	Reset      Reset
 	Fallback   Fallback
 
-	SessionTimeout    time.Duration // how long the group waits for a process that is silent; 0: 45 s
+	SessionTimeout    time.Duration // how long the coordinator waits for a heartbeat; 0: 45 s
 	RebalanceTimeout  time.Duration // how long the process may take to join; 0: 60 s
-	HeartbeatInterval time.Duration // how soon it hears of a change; 0: 3 s, or a third of the session if that is less
+	HeartbeatInterval time.Duration // bounds how soon a rebalance is noticed; 0: 3 s, or SessionTimeout/3 if that is less
 	CommitInterval    time.Duration // 0: 1 s
-	// ShutdownTimeout is how long Run waits for handlers after its context has ended; then it ends their contexts. 0: 30 s.
+	// ShutdownTimeout is how long Run waits for handlers after its context has ended; then it cancels their contexts. 0: 30 s.
 	ShutdownTimeout time.Duration
-	// MaxRecords and MaxBytes bound what waits in the process, all workers together (keys, values and headers); 0: 10,000
-	// and 64 MiB. One fetch of each partition comes on top. MaxRecordsPerKey bounds what waits for one key; 0: 64.
+	// MaxRecords and MaxBytes bound the records queued in the process, over all workers (bytes of keys, values and headers); 0: 10,000
+	// and 64 MiB. One fetch per partition comes on top. MaxRecordsPerKey bounds the queue of one key; 0: 64.
 	MaxRecords       int
 	MaxBytes         int64
 	MaxRecordsPerKey int
-	// Backoff returns how long to wait after the attempt failed, which counts from 1. Nil: from 100 ms up to 30 s, doubled each
-	// time, with a fifth of chance.
+	// Backoff returns the delay after a failed attempt; attempts count from 1. Nil: 100 ms, doubling up to 30 s, less up to 20 %
+	// jitter.
 	Backoff func(attempt int) time.Duration
-	// DeadLetterTopic takes records of which the handler returned a [Permanent] error. Those of one key stay in order. "":
-	// such records are logged and skipped.
+	// DeadLetterTopic receives the records whose handler returned a [Permanent] error, in order for each key. If it is empty, such
+	// records are logged and skipped.
 	DeadLetterTopic string
 
 	// ExactlyOnce lets handlers call [Produce]. Their output, dead letters and the progress over their records are committed in one Kafka
@@ -110,10 +111,10 @@ type Config struct {
 	// that handlers take does not count. At most RebalanceTimeout; 0: 10 s, or RebalanceTimeout if that is less.
 	TransactionTimeout time.Duration
 
-	// OnAssigned, OnDraining and OnLost are called one at a time. OnDraining says that the ranges are to be given back: what runs
-	// is being finished. The ranges go only after it has returned, so it may wait for what the application itself still
-	// has of them; its context ends when they are lost meanwhile. OnLost says that they are gone: nothing of them
-	// can be committed any more.
+	// OnAssigned, OnDraining and OnLost are called one at a time. OnDraining reports ranges that are being revoked: their running
+	// handlers are finishing. The ranges are released only after it returns, so it may wait for the application's own pending work on
+	// them; its context is cancelled if they are lost meanwhile. OnLost reports ranges that are already gone: no progress on them can
+	// be committed any more.
 	OnAssigned func(ranges []Range)
 	OnDraining func(ctx context.Context, ranges []Range)
 	OnLost     func(ranges []Range)
@@ -121,13 +122,13 @@ type Config struct {
 	Trace func(Run)
 
 	Logger *slog.Logger // nil: slog.Default
-	// Options are added to each Kafka client: TLS, SASL, client id, hooks. Those that choose a group, topics, partitions, offsets
-	// or the isolation (which is the group's) are not for here.
+	// Options are added to each Kafka client: TLS, SASL, client id, hooks. Do not pass options that set a group, topics, partitions,
+	// offsets or the isolation level (which is a setting of the group).
 	Options []kgo.Opt
 }
 
-// normal returns c with its defaults in place, or what is wrong with it.
-func (c Config) normal() (Config, error) {
+// withDefaults returns c with defaults applied, or a validation error.
+func (c Config) withDefaults() (Config, error) {
 	def(&c.Concurrency, 1)
 	def(&c.SessionTimeout, 45*time.Second)
 	def(&c.RebalanceTimeout, time.Minute)
@@ -141,7 +142,7 @@ func (c Config) normal() (Config, error) {
 		def(&c.TransactionTimeout, min(10*time.Second, c.RebalanceTimeout))
 	}
 	if c.Backoff == nil {
-		c.Backoff = usualBackoff
+		c.Backoff = defaultBackoff
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -171,7 +172,7 @@ func (c *Config) check() error {
 	case c.Concurrency < 0 || c.MaxRecords < 0 || c.MaxBytes < 0 || c.MaxRecordsPerKey < 0:
 		return errors.New("worker: Concurrency, MaxRecords, MaxBytes and MaxRecordsPerKey must not be negative")
 	case c.SessionTimeout < 0 || c.RebalanceTimeout < 0 || c.HeartbeatInterval < 0 || c.CommitInterval < 0 || c.ShutdownTimeout < 0:
-		return errors.New("worker: no time may be negative")
+		return errors.New("worker: timeouts and intervals must not be negative")
 	case c.HeartbeatInterval > c.SessionTimeout/2:
 		return fmt.Errorf("worker: HeartbeatInterval %v is more than half of SessionTimeout %v", c.HeartbeatInterval, c.SessionTimeout)
 	case c.Reset.kind == keyrange.ResetDuration && c.Reset.age < time.Millisecond:
@@ -183,7 +184,7 @@ func (c *Config) check() error {
 		case w.ID == "" || len(w.ID) > krframe.MaxWorkerID || !utf8.ValidString(w.ID):
 			return fmt.Errorf("worker: the worker-id %q must be 1 to %d bytes of UTF-8", w.ID, krframe.MaxWorkerID)
 		case seen[w.ID]:
-			return fmt.Errorf("worker: the worker-id %q is there twice", w.ID)
+			return fmt.Errorf("worker: the worker-id %q is listed twice", w.ID)
 		case w.Weight > krframe.MaxWeight:
 			return fmt.Errorf("worker: the weight %d of %q is more than %d", w.Weight, w.ID, krframe.MaxWeight)
 		}
@@ -193,25 +194,25 @@ func (c *Config) check() error {
 }
 
 // limits divides the bounds of the process among its workers.
-func (c *Config) limits(serial bool) board.Limits {
+func (c *Config) limits(serial bool) scheduler.Limits {
 	n := len(c.Workers)
-	return board.Limits{
+	return scheduler.Limits{
 		Records: max(c.MaxRecords/n, 2*c.Concurrency), Bytes: max(c.MaxBytes/int64(n), 1),
 		Slot: c.MaxRecordsPerKey, Parked: maxParked, Serial: serial,
 	}
 }
 
-// engine returns how records are handled. bury takes those that no retry mends; nil: they are skipped.
-func (c *Config) engine(serial bool, limit batchLimit, bury func(context.Context, *kgo.Record, Info, error) error) engine.Config {
+// engine returns the engine's configuration. deadLetter receives permanently failed records; if it is nil they are skipped.
+func (c *Config) engine(serial bool, limit batchLimit, deadLetter func(context.Context, *kgo.Record, Info, error) error) engine.Config {
 	cfg := engine.Config{
 		Handler: c.Handler, Limits: c.limits(serial), Backoff: c.Backoff, Log: c.Logger, Serial: serial,
 	}
 	if c.ExactlyOnce {
 		cfg.Accept = limit.accept
 	}
-	if bury != nil {
+	if deadLetter != nil {
 		cfg.DeadLetter = func(ctx context.Context, r *kgo.Record, i engine.Info, err error) error {
-			return bury(ctx, r, Info(i), err)
+			return deadLetter(ctx, r, Info(i), err)
 		}
 	}
 	if f := c.Trace; f != nil {
@@ -234,17 +235,17 @@ func (c *Config) engine(serial bool, limit batchLimit, bury func(context.Context
 	return cfg
 }
 
-// maxParked bounds how many keys of one partition are left behind at a time. Each costs a few dozen bytes.
+// maxParked bounds the number of parked keys (skipped now, refetched later) per partition. Each costs a few dozen bytes.
 const maxParked = 1024
 
-func def[T comparable](v *T, usual T) {
+func def[T comparable](v *T, fallback T) {
 	var zero T
 	if *v == zero {
-		*v = usual
+		*v = fallback
 	}
 }
 
-func usualBackoff(attempt int) time.Duration {
+func defaultBackoff(attempt int) time.Duration {
 	d := 30 * time.Second
 	if attempt < 10 {
 		d = min(d, 100*time.Millisecond<<(attempt-1))

@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
 
-// Headers that a record gets beside its own in the dead-letter topic.
+// Headers that are added to a record in the dead-letter topic.
 const (
 	HeaderError     = "coordinatord.error"
 	HeaderTopic     = "coordinatord.topic"
@@ -19,11 +19,11 @@ const (
 	HeaderAttempts  = "coordinatord.attempts"
 )
 
-// maxErrorText bounds what of an error goes into a header, in bytes.
+// maxErrorText bounds the error text in a header, in bytes.
 const maxErrorText = 4096
 
-// deadLetters writes records to the dead-letter topic. As one key is written by one handler at a time, which waits for the
-// broker, its records stay in order there.
+// deadLetters writes records to the dead-letter topic. A key's records stay in order there, because one handler at a time writes them
+// and waits for the broker's acknowledgement.
 type deadLetters struct {
 	cl    *kgo.Client
 	topic string
@@ -31,7 +31,7 @@ type deadLetters struct {
 }
 
 func (d *deadLetters) write(ctx context.Context, r *kgo.Record, i Info, cause error) error {
-	text := shortened(cause.Error(), maxErrorText)
+	text := truncate(cause.Error(), maxErrorText)
 	headers := append([]kgo.RecordHeader{}, r.Headers...)
 	for _, h := range [][2]string{
 		{HeaderError, text},
@@ -49,13 +49,13 @@ func (d *deadLetters) write(ctx context.Context, r *kgo.Record, i Info, cause er
 	return d.cl.ProduceSync(ctx, letter).FirstErr()
 }
 
-// shortened returns what fits into so many bytes, without a part of a character at the end.
-func shortened(text string, most int) string {
-	if len(text) <= most {
+// truncate truncates text to at most the given number of bytes, at a character boundary.
+func truncate(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	for most > 0 && !utf8.RuneStart(text[most]) {
-		most--
+	for maxBytes > 0 && !utf8.RuneStart(text[maxBytes]) {
+		maxBytes--
 	}
-	return text[:most]
+	return text[:maxBytes]
 }

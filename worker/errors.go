@@ -7,14 +7,13 @@ import (
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
 
-// ErrNoKeyRanges says that the brokers do not know key ranges: Config.Brokers do not lead to coordinatord.
+// ErrNoKeyRanges means that the brokers do not support key ranges: Config.Brokers do not lead to coordinatord.
 var ErrNoKeyRanges = errors.New("worker: the brokers do not offer keyrange.version: is coordinatord in front of them?")
 
 // ErrNoTransactions says that Config.ExactlyOnce is set and the daemon does not offer TxnOffsetCommit.
 var ErrNoTransactions = errors.New("worker: ExactlyOnce needs transactions, which coordinatord does not offer: see its log and --transaction-version")
 
-// ErrFenced says that another process has taken the place of this one: it has the same InstanceID, or a worker-id of this one.
-// The newer of two has it.
+// ErrFenced means that a newer process with the same InstanceID, or with one of the same worker-ids, has replaced this one.
 var ErrFenced = errors.New("worker: another process has the same InstanceID, or one of the same worker-ids")
 
 // ErrNotJoined says that the process is not in the group at present.
@@ -26,7 +25,7 @@ var ErrNotRunning = errors.New("worker: Run is not running")
 // ErrRunOnce says that Run was called before. A Client runs once.
 var ErrRunOnce = errors.New("worker: Run was called before")
 
-// RefusedError says that the group does not let the process in, and will not if it asks again.
+// RefusedError means that the coordinator rejected the member's JoinGroup or SyncGroup with a non-retriable error.
 type RefusedError struct {
 	Group string
 	Err   error // a kerr.Error
@@ -40,8 +39,8 @@ func (e *RefusedError) Error() string {
 // Unwrap returns the reason.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// TransactionError says that Kafka refuses a transaction for a reason that no retry mends, such as a missing right or a record that
-// its topic does not take. Neither the output nor the progress of that transaction counts.
+// TransactionError means that Kafka rejected a transaction with a non-retriable error, such as a missing ACL or a record that its
+// topic does not accept. Neither the output nor the progress of that transaction is committed.
 type TransactionError struct {
 	TransactionalID string
 	Err             error // wraps a kerr.Error
@@ -60,8 +59,8 @@ func isFinal(err error) bool {
 	return errors.Is(err, ErrFenced) || errors.As(err, new(*RefusedError)) || errors.As(err, new(*TransactionError))
 }
 
-// ShutdownError says that handlers had not returned when ShutdownTimeout was over. What they were handling is not
-// committed; whoever gets it handles it again.
+// ShutdownError means that handlers were still running when ShutdownTimeout expired. Their records are not committed; the next owner
+// of the range handles them again.
 type ShutdownError struct{ Running int }
 
 // Error says how many.
@@ -73,8 +72,8 @@ func (e *ShutdownError) Error() string {
 // stack at that place (Stack), and unwraps to the value if that is an error.
 type PanicError = engine.PanicError
 
-// Permanent marks an error of a handler that no retry mends: its record goes to the dead-letter topic, or is skipped if
-// there is none. Permanent(nil) is nil.
+// Permanent marks a handler's error as non-retriable: the record goes to the dead-letter topic, or is skipped if there is none.
+// Permanent(nil) is nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil

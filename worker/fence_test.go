@@ -40,7 +40,7 @@ func TestAFenceIsFinal(t *testing.T) {
 	require.NoError(t, err)
 	e := engine.New(engine.Config{Workers: []engine.WorkerConfig{{ID: "a", Concurrency: 1}}, Log: slog.Default()})
 	defer e.Close(t.Context())
-	h := newHeart(c, nil, e, slog.Default())
+	h := newHeartbeater(c, nil, e, slog.Default())
 	defer h.stop()
 	h.synced(time.Now().Add(-53 * time.Second)) // answered now, sent when nearly all of the session was left
 	require.True(t, h.joined())
@@ -49,5 +49,5 @@ func TestAFenceIsFinal(t *testing.T) {
 	require.Eventually(t, func() bool { return !h.joined() }, time.Minute, time.Millisecond)
 	h.ack(time.Now())
 	require.False(t, h.joined())
-	require.ErrorIs(t, <-h.news, errRejoin)
+	require.ErrorIs(t, <-h.events, errRejoin)
 }

@@ -14,16 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// fetchWait is how long a broker may hold a fetch that finds nothing. A partition that is added, or goes on after a pause,
-// waits for the fetch that is under way.
+// fetchWait is the fetch.max.wait.ms of the fetchers. A partition that is added or resumed waits for the fetch in flight.
 const fetchWait = 250 * time.Millisecond
 
-// fetchers read for all workers of the process: one client walks ahead, and another one, which is made when it is needed
-// first, reads again for ranges that the first has passed.
+// fetchers fetch for all workers of the process. The main client reads ahead. The catch-up client, created on first use, refetches for
+// ranges that the main one has passed.
 type fetchers struct {
 	c   *Client
 	e   *engine.Engine
@@ -32,7 +31,7 @@ type fetchers struct {
 	mu        sync.Mutex
 	committed bool
 	main      *fetcher
-	again     *fetcher
+	catchUp   *fetcher
 	closed    bool
 }
 
@@ -40,8 +39,8 @@ func newFetchers(c *Client, e *engine.Engine, log *slog.Logger) *fetchers {
 	return &fetchers{c: c, e: e, log: log}
 }
 
-// isolate makes sure that the fetchers run, and read at the group's isolation.
-func (fs *fetchers) isolate(readCommitted bool) error {
+// ensureRunning ensures that the fetchers run, at the group's isolation level.
+func (fs *fetchers) ensureRunning(readCommitted bool) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if fs.closed || (fs.main != nil && fs.committed == readCommitted) {
@@ -53,13 +52,13 @@ func (fs *fetchers) isolate(readCommitted bool) error {
 	if fs.main, err = fs.start(false); err != nil {
 		return err
 	}
-	fs.again, err = fs.start(true)
+	fs.catchUp, err = fs.start(true)
 	return err
 }
 
-func (fs *fetchers) start(again bool) (*fetcher, error) {
-	f := &fetcher{fs: fs, e: fs.e, log: fs.log, again: again, at: map[board.Part]*place{}, ended: make(chan struct{}), signal: fs.e.Fetch}
-	if again {
+func (fs *fetchers) start(catchUp bool) (*fetcher, error) {
+	f := &fetcher{fs: fs, e: fs.e, log: fs.log, catchUp: catchUp, at: map[scheduler.Part]*fetchState{}, ended: make(chan struct{}), signal: fs.e.Fetch}
+	if catchUp {
 		f.signal = fs.e.Refetch
 	} else if err := f.connect(); err != nil {
 		return nil, err
@@ -78,60 +77,60 @@ func (fs *fetchers) close() {
 }
 
 func (fs *fetchers) stop() {
-	for _, f := range []*fetcher{fs.main, fs.again} {
+	for _, f := range []*fetcher{fs.main, fs.catchUp} {
 		if f != nil {
 			f.cancel()
 			<-f.ended
 		}
 	}
-	fs.main, fs.again = nil, nil
+	fs.main, fs.catchUp = nil, nil
 }
 
 // options are those of a client that reads partitions from given offsets.
-func (fs *fetchers) options(again bool) []kgo.Opt {
+func (fs *fetchers) options(catchUp bool) []kgo.Opt {
 	level := kgo.ReadUncommitted()
 	if fs.committed {
 		level = kgo.ReadCommitted()
 	}
-	most := int32(min(max(fs.c.cfg.MaxBytes/4, 1<<20), 50<<20))
+	maxBytes := int32(min(max(fs.c.cfg.MaxBytes/4, 1<<20), 50<<20))
 	one := int32(1 << 20)
-	if again {
-		one >>= 2 // It is put elsewhere more often.
+	if catchUp {
+		one >>= 2 // The catch-up client seeks more often.
 	}
 	return []kgo.Opt{
 		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(most), kgo.FetchMaxPartitionBytes(one),
+		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(one),
 	}
 }
 
-// fetcher is one client that reads, and the goroutine around it.
+// fetcher is one consuming client and its goroutine.
 type fetcher struct {
-	fs     *fetchers
-	e      *engine.Engine
-	log    *slog.Logger
-	again  bool
-	cl     *kgo.Client // nil until there is something to read
-	signal chan struct{}
-	at     map[board.Part]*place
-	cancel context.CancelFunc
-	ended  chan struct{}
+	fs      *fetchers
+	e       *engine.Engine
+	log     *slog.Logger
+	catchUp bool
+	cl      *kgo.Client // nil until there is something to read
+	signal  chan struct{}
+	at      map[scheduler.Part]*fetchState
+	cancel  context.CancelFunc
+	ended   chan struct{}
 
-	empty  *emptied
-	tailAt time.Time // before it no log is looked at: a broker did not answer
+	empty  *emptyBatchTracker
+	tailAt time.Time // no probe for empty batches before this time: the last one failed
 }
 
-// place is a partition that the client reads.
-type place struct {
-	gen     uint64
-	waiting []*kgo.Record // fetched, and without room so far
-	paused  bool
-	held    time.Time // since when it waits for the other scan to come up
-	fed     time.Time // when records last came
+// fetchState is the fetch state of one partition.
+type fetchState struct {
+	gen         uint64
+	waiting     []*kgo.Record // fetched, but not yet accepted by the scheduler
+	paused      bool
+	held        time.Time // when it began to wait for the catch-up scan
+	lastRecords time.Time // when records last arrived
 }
 
 func (f *fetcher) connect() error {
-	f.empty = new(emptied)
-	cl, err := f.fs.c.newClient(append(f.fs.options(f.again), kgo.WithHooks(f.empty))...)
+	f.empty = new(emptyBatchTracker)
+	cl, err := f.fs.c.newClient(append(f.fs.options(f.catchUp), kgo.WithHooks(f.empty))...)
 	if err == nil {
 		f.cl = cl
 	}
@@ -146,18 +145,18 @@ func (f *fetcher) run(ctx context.Context) {
 		}
 	}()
 	for ctx.Err() == nil {
-		scans := f.e.Scans(f.again)
+		scans := f.e.Scans(f.catchUp)
 		if f.cl == nil {
 			if len(scans) == 0 {
 				f.await(ctx)
 				continue
 			}
 			if err := f.connect(); err != nil {
-				f.log.Error("cannot make a second client to read again", "error", err)
+				f.log.Error("cannot create the catch-up consumer", "error", err)
 				return
 			}
 		}
-		if f.settle(scans) { // What waited has moved on: scans may be elsewhere now.
+		if f.syncPartitions(scans) { // Waiting records were accepted, so the scans may have moved.
 			continue
 		}
 		f.passEmpty(ctx, scans)
@@ -173,13 +172,13 @@ func (f *fetcher) await(ctx context.Context) {
 	}
 }
 
-// settle puts the client where the scans are, and gives them what waits. It tells whether any scan has come to an end or
-// been unblocked.
-func (f *fetcher) settle(scans []engine.Scan) bool {
+// syncPartitions assigns, seeks and pauses the client's partitions to match the scans, and offers them the waiting records. It reports whether
+// any scan accepted records.
+func (f *fetcher) syncPartitions(scans []engine.Scan) bool {
 	add := map[string]map[int32]kgo.Offset{}
 	remove := map[string][]int32{}
 	pause, resume := map[string][]int32{}, map[string][]int32{}
-	on := make(map[board.Part]bool, len(scans))
+	on := make(map[scheduler.Part]bool, len(scans))
 	moved := false
 	for _, s := range scans {
 		on[s.Part] = true
@@ -195,10 +194,10 @@ func (f *fetcher) settle(scans []engine.Scan) bool {
 				add[s.Part.Topic] = map[int32]kgo.Offset{}
 			}
 			add[s.Part.Topic][s.Part.Partition] = kgo.NewOffset().At(s.Pos)
-			f.at[s.Part] = &place{gen: s.Gen, fed: time.Now()}
+			f.at[s.Part] = &fetchState{gen: s.Gen, lastRecords: time.Now()}
 			continue
 		}
-		if len(p.waiting) > 0 && !f.holdFor(s, p) {
+		if len(p.waiting) > 0 && !f.awaitsCatchUp(s, p) {
 			moved = f.offer(s.Part, p, p.waiting) || moved
 		}
 		if waits := len(p.waiting) > 0; waits != p.paused {
@@ -234,13 +233,13 @@ func (f *fetcher) settle(scans []engine.Scan) bool {
 	return moved
 }
 
-// closeBy is how many offsets the other scan may be behind for the main one to wait for it, so that the two meet.
-const closeBy = 2000
+// maxMergeLag is the largest lag of the catch-up scan, in offsets, at which the main scan waits for it so that the two merge.
+const maxMergeLag = 2000
 
-// holdFor tells whether the main scan is to wait: the other one is nearly there. It does not wait for long, as what is missing
-// may be gone from the log.
-func (f *fetcher) holdFor(s engine.Scan, p *place) bool {
-	if f.again || s.Lag == 0 || s.Lag > closeBy {
+// awaitsCatchUp reports whether the main scan should wait because the catch-up scan is close behind. The wait is short, as the records in
+// between may be gone from the log.
+func (f *fetcher) awaitsCatchUp(s engine.Scan, p *fetchState) bool {
+	if f.catchUp || s.Lag == 0 || s.Lag > maxMergeLag {
 		p.held = time.Time{}
 		return false
 	}
@@ -250,9 +249,9 @@ func (f *fetcher) holdFor(s engine.Scan, p *place) bool {
 	return time.Since(p.held) < time.Second
 }
 
-// offer gives records to the scan of the partition, and tells whether it took any.
-func (f *fetcher) offer(k board.Part, p *place, recs []*kgo.Record) bool {
-	n, ok := f.e.Offer(k, f.again, p.gen, recs)
+// offer passes records to the partition's scan, and reports whether it accepted any.
+func (f *fetcher) offer(k scheduler.Part, p *fetchState, recs []*kgo.Record) bool {
+	n, ok := f.e.Offer(k, f.catchUp, p.gen, recs)
 	if !ok {
 		p.waiting = nil
 		return false
@@ -264,11 +263,11 @@ func (f *fetcher) offer(k board.Part, p *place, recs []*kgo.Record) bool {
 	return n > 0
 }
 
-// poll waits for records, or for the signal; not for long if something is in the way of a scan, as it may be passed then.
+// poll waits for records or the signal. It waits only briefly if a scan is blocked, as the blocking slot may be parked by then.
 func (f *fetcher) poll(ctx context.Context, blocked bool) {
 	wait := time.Second
 	if blocked {
-		wait = board.Patience
+		wait = scheduler.BlockTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	watched := make(chan struct{})
@@ -281,13 +280,13 @@ func (f *fetcher) poll(ctx context.Context, blocked bool) {
 	cancel()
 	<-watched
 	fetches.EachPartition(func(tp kgo.FetchTopicPartition) {
-		k := board.Part{Topic: tp.Topic, Partition: tp.Partition}
+		k := scheduler.Part{Topic: tp.Topic, Partition: tp.Partition}
 		p := f.at[k]
 		if p == nil {
 			return
 		}
 		if len(tp.Records) > 0 {
-			p.fed = time.Now()
+			p.lastRecords = time.Now()
 			if len(p.waiting) > 0 {
 				p.waiting = append(p.waiting, tp.Records...)
 			} else {
@@ -300,27 +299,27 @@ func (f *fetcher) poll(ctx context.Context, blocked bool) {
 	})
 }
 
-// failed deals with a partition that cannot be read.
-func (f *fetcher) failed(ctx context.Context, k board.Part, p *place, err error) {
+// failed handles a fetch error of one partition.
+func (f *fetcher) failed(ctx context.Context, k scheduler.Part, p *fetchState, err error) {
 	if loss := (*kgo.ErrDataLoss)(nil); errors.As(err, &loss) {
-		f.log.Error("records of the log were lost; going back to where it ends", "topic", k.Topic, "partition", k.Partition, "from", loss.ConsumedTo, "to", loss.ResetTo)
+		f.log.Error("the log was truncated; rewinding to the truncation point", "topic", k.Topic, "partition", k.Partition, "from", loss.ConsumedTo, "to", loss.ResetTo)
 		f.e.Truncated(k, keyrange.Position{Offset: loss.ResetTo, LeaderEpoch: loss.ResetToEpoch})
 		return
 	}
 	if !errors.Is(err, kerr.OffsetOutOfRange) {
-		f.log.Warn("a partition cannot be read", "topic", k.Topic, "partition", k.Partition, "error", err)
+		f.log.Warn("cannot fetch a partition", "topic", k.Topic, "partition", k.Partition, "error", err)
 		return
 	}
 	start, end, err := f.bounds(ctx, k)
 	if err != nil {
-		f.log.Warn("cannot ask where a log begins and ends", "topic", k.Topic, "partition", k.Partition, "error", err)
+		f.log.Warn("cannot list the log start and end offsets", "topic", k.Topic, "partition", k.Partition, "error", err)
 	}
-	f.e.OutOfRange(k, f.again, p.gen, start, end)
-	delete(f.at, k) // It is put in place again.
+	f.e.OutOfRange(k, f.catchUp, p.gen, start, end)
+	delete(f.at, k) // The next round assigns it again.
 	f.cl.RemoveConsumePartitions(map[string][]int32{k.Topic: {k.Partition}})
 }
 
-func (f *fetcher) bounds(ctx context.Context, k board.Part) (start, end int64, err error) {
+func (f *fetcher) bounds(ctx context.Context, k scheduler.Part) (start, end int64, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	adm := kadm.NewClient(f.cl)
@@ -335,7 +334,7 @@ func (f *fetcher) bounds(ctx context.Context, k board.Part) (start, end int64, e
 	a, okA := starts.Lookup(k.Topic, k.Partition)
 	b, okB := ends.Lookup(k.Topic, k.Partition)
 	if !okA || !okB {
-		return -1, -1, fmt.Errorf("partition %d is not listed", k.Partition)
+		return -1, -1, fmt.Errorf("partition %d is missing from the ListOffsets response", k.Partition)
 	}
 	return a.Offset, b.Offset, errors.Join(a.Err, b.Err)
 }

@@ -14,44 +14,43 @@ import (
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
 
-// heart sends heartbeats, and fences the process when they are not answered: then somebody else may soon have what it
-// holds.
-type heart struct {
+// heartbeater sends heartbeats. It fences the process when they go unanswered, because the coordinator may soon reassign its ranges.
+type heartbeater struct {
 	c   *Client
 	cl  *kgo.Client
 	e   *engine.Engine
 	log *slog.Logger
-	// news says that the member is to join again (errRejoin), is not known (errUnknown), or has been replaced (ErrFenced).
-	news chan error
+	// events reports that the member must rejoin (errRejoin), is unknown (errUnknownMember), or has been replaced (ErrFenced).
+	events chan error
 
 	mu         sync.Mutex
 	memberID   string
 	generation int32
-	round      int // counts assignments: an answer to what was sent before the last one is old
+	round      int // counts joins and syncs: a response to a request of an earlier round is stale
 	in         bool
 	fence      *time.Timer
 	lastAck    time.Time
 }
 
-func newHeart(c *Client, cl *kgo.Client, e *engine.Engine, log *slog.Logger) *heart {
-	return &heart{c: c, cl: cl, e: e, log: log, news: make(chan error, 1)}
+func newHeartbeater(c *Client, cl *kgo.Client, e *engine.Engine, log *slog.Logger) *heartbeater {
+	return &heartbeater{c: c, cl: cl, e: e, log: log, events: make(chan error, 1)}
 }
 
-func (h *heart) identity() (memberID string, generation int32, round int) {
+func (h *heartbeater) identity() (memberID string, generation int32, round int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.memberID, h.generation, h.round
 }
 
 // joined tells whether the process is a member that has synced.
-func (h *heart) joined() bool {
+func (h *heartbeater) joined() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.in
 }
 
-// joinedAs is called when JoinGroup was answered.
-func (h *heart) joinedAs(memberID string, generation int32) {
+// joinedAs records a successful JoinGroup response.
+func (h *heartbeater) joinedAs(memberID string, generation int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.memberID, h.generation = memberID, generation
@@ -61,18 +60,18 @@ func (h *heart) joinedAs(memberID string, generation int32) {
 	h.c.mu.Unlock()
 }
 
-// synced is called when SyncGroup, sent at the time, was answered.
-func (h *heart) synced(sent time.Time) {
+// synced records a successful response to a SyncGroup request with the given send time.
+func (h *heartbeater) synced(sent time.Time) {
 	h.mu.Lock()
 	h.round++
 	h.in = true
-	h.hush() // What is there is older than this assignment.
+	h.discardEvent() // A pending event predates this assignment.
 	h.mu.Unlock()
 	h.ack(sent)
 }
 
-// ack notes that what was sent at the time has been answered: the session is alive from then on.
-func (h *heart) ack(sent time.Time) {
+// ack records a response to a request with the given send time. The session is renewed from that time.
+func (h *heartbeater) ack(sent time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.in || sent.Before(h.lastAck) {
@@ -90,22 +89,22 @@ func (h *heart) ack(sent time.Time) {
 	h.c.mu.Unlock()
 }
 
-// fenceSelf drops everything: the coordinator may have given it to somebody else.
-func (h *heart) fenceSelf() {
+// fenceSelf drops all ranges, as the coordinator may have reassigned them.
+func (h *heartbeater) fenceSelf() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.in || time.Since(h.lastAck) < h.c.cfg.SessionTimeout*9/10 {
 		return
 	}
 	h.in = false
-	h.log.Error("no heartbeat was answered for nine tenths of the session; all ranges are dropped", "session", h.c.cfg.SessionTimeout)
+	h.log.Error("no heartbeat response for 90% of the session timeout; dropping all ranges", "session", h.c.cfg.SessionTimeout)
 	h.c.setProblem(ErrNotJoined)
 	h.e.LoseAll()
-	h.tell(errRejoin)
+	h.publish(errRejoin)
 }
 
 // leave ends the membership: the next join is that of a new member.
-func (h *heart) leave() {
+func (h *heartbeater) leave() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.memberID, h.generation, h.in = "", 0, false
@@ -115,7 +114,7 @@ func (h *heart) leave() {
 	}
 }
 
-func (h *heart) stop() {
+func (h *heartbeater) stop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.in = false
@@ -124,22 +123,22 @@ func (h *heart) stop() {
 	}
 }
 
-// tell leaves news; of two the later counts.
-func (h *heart) tell(err error) {
-	h.hush()
-	h.news <- err
+// publish publishes a membership event, replacing any unread one.
+func (h *heartbeater) publish(err error) {
+	h.discardEvent()
+	h.events <- err
 }
 
-// hush takes news away that nobody has heard.
-func (h *heart) hush() {
+// discardEvent discards an unread membership event.
+func (h *heartbeater) discardEvent() {
 	select {
-	case err := <-h.news:
-		h.log.Debug("older news of the membership is dropped", "news", err)
+	case err := <-h.events:
+		h.log.Debug("discarding a stale membership event", "event", err)
 	default:
 	}
 }
 
-func (h *heart) run(ctx context.Context) {
+func (h *heartbeater) run(ctx context.Context) {
 	next := time.NewTimer(h.c.cfg.HeartbeatInterval)
 	defer next.Stop()
 	for {
@@ -149,15 +148,15 @@ func (h *heart) run(ctx context.Context) {
 		case <-next.C:
 		}
 		begin, wait := time.Now(), h.c.cfg.HeartbeatInterval
-		if !h.beat(ctx) {
-			wait /= 4 // The session goes on.
+		if !h.heartbeat(ctx) {
+			wait /= 4 // Retry sooner, as the session timeout is running.
 		}
 		next.Reset(max(0, wait-time.Since(begin)))
 	}
 }
 
-// beat sends a heartbeat, and tells whether it was answered.
-func (h *heart) beat(ctx context.Context) bool {
+// heartbeat sends a heartbeat, and tells whether it was answered.
+func (h *heartbeater) heartbeat(ctx context.Context) bool {
 	memberID, generation, round := h.identity()
 	if memberID == "" || round < 2 {
 		return true
@@ -173,7 +172,7 @@ func (h *heart) beat(ctx context.Context) bool {
 	resp, err := req.RequestWith(ctx, h.cl)
 	if err != nil {
 		if ctx.Err() == nil {
-			h.log.Debug("a heartbeat was not answered", "error", err)
+			h.log.Debug("no response to a heartbeat", "error", err)
 		}
 		return false
 	}
@@ -186,14 +185,14 @@ func (h *heart) beat(ctx context.Context) bool {
 	switch {
 	case code == nil || h.memberID != memberID:
 	case errors.Is(code, kerr.UnknownMemberID):
-		h.tell(errUnknown)
+		h.publish(errUnknownMember)
 	case errors.Is(code, kerr.FencedInstanceID):
-		h.tell(ErrFenced)
-	case h.round != round: // An assignment has come meanwhile.
+		h.publish(ErrFenced)
+	case h.round != round: // A newer assignment has arrived.
 	case errors.Is(code, kerr.RebalanceInProgress), errors.Is(code, kerr.IllegalGeneration):
-		h.tell(errRejoin)
+		h.publish(errRejoin)
 	default:
-		h.log.Debug("a heartbeat was refused", "error", code)
+		h.log.Debug("the coordinator rejected a heartbeat", "error", code)
 		return false
 	}
 	return true

@@ -21,7 +21,7 @@ func TestAHeartbeatThatAJoinOvertookIsIgnored(t *testing.T) {
 	require.NoError(t, err)
 	defer cl.Close()
 	for _, overtaken := range []bool{true, false} {
-		h := newHeart(&Client{cfg: Config{Group: "g", SessionTimeout: 3 * time.Minute}}, cl, nil, slog.New(slog.DiscardHandler))
+		h := newHeartbeater(&Client{cfg: Config{Group: "g", SessionTimeout: 3 * time.Minute}}, cl, nil, slog.New(slog.DiscardHandler))
 		h.joinedAs("m", 1)
 		h.joinedAs("m", 2)
 		cluster.ControlKey(kmsg.Heartbeat.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -32,7 +32,7 @@ func TestAHeartbeatThatAJoinOvertookIsIgnored(t *testing.T) {
 			resp.ErrorCode = kerr.IllegalGeneration.Code
 			return resp, nil, true
 		})
-		require.True(t, h.beat(t.Context()))
-		require.Equal(t, overtaken, len(h.news) == 0)
+		require.True(t, h.heartbeat(t.Context()))
+		require.Equal(t, overtaken, len(h.events) == 0)
 	}
 }

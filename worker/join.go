@@ -11,17 +11,17 @@ import (
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 const protocolType = "consumer"
 
-// join makes the process a member, or renews its membership, and applies what it is given.
+// join sends JoinGroup and SyncGroup, and applies the assignment.
 func (s *session) join(ctx context.Context) error {
 	metadata := s.subscription()
 	memberID, _, _ := s.heart.identity()
 	for {
-		resp, err := s.askJoin(ctx, memberID, metadata)
+		resp, err := s.requestJoin(ctx, memberID, metadata)
 		if err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ func (s *session) join(ctx context.Context) error {
 			continue
 		}
 		if code != nil {
-			return s.refusal(code)
+			return s.classifyJoinError(code)
 		}
 		if resp.Protocol == nil || *resp.Protocol != krframe.ProtocolName {
 			return fmt.Errorf("the coordinator chose the protocol %q, which was not offered", deref(resp.Protocol))
@@ -41,7 +41,7 @@ func (s *session) join(ctx context.Context) error {
 	}
 }
 
-func (s *session) askJoin(ctx context.Context, memberID string, metadata []byte) (*kmsg.JoinGroupResponse, error) {
+func (s *session) requestJoin(ctx context.Context, memberID string, metadata []byte) (*kmsg.JoinGroupResponse, error) {
 	cfg := &s.c.cfg
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group = cfg.Group
@@ -72,21 +72,21 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 		return err
 	}
 	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
-		return s.refusal(code)
+		return s.classifyJoinError(code)
 	}
 	var wrapped kmsg.ConsumerMemberAssignment
 	if err := wrapped.ReadFrom(resp.MemberAssignment); err != nil {
-		return fmt.Errorf("the assignment cannot be read: %w", err)
+		return fmt.Errorf("cannot decode the assignment: %w", err)
 	}
 	a, err := krframe.ParseAssignment(wrapped.UserData)
 	if err != nil {
-		return fmt.Errorf("the assignment has no frame that can be read: %w", err)
+		return fmt.Errorf("cannot decode the key-range frame of the assignment: %w", err)
 	}
 	grants, err := s.grants(a)
 	if err != nil {
 		return err
 	}
-	if err := s.fetching.isolate(a.ReadCommitted || s.c.cfg.ExactlyOnce); err != nil {
+	if err := s.fetching.ensureRunning(a.ReadCommitted || s.c.cfg.ExactlyOnce); err != nil {
 		return err
 	}
 	s.epoch, s.maxSteps = a.Epoch, max(1, int(a.MaxSteps))
@@ -98,11 +98,11 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 	return s.openProducer(ctx)
 }
 
-// refusal turns an error code of JoinGroup and SyncGroup into what is to be done.
-func (s *session) refusal(code error) error {
+// classifyJoinError maps an error code of JoinGroup or SyncGroup to the error that the session acts on.
+func (s *session) classifyJoinError(code error) error {
 	switch {
 	case errors.Is(code, kerr.UnknownMemberID):
-		return errUnknown
+		return errUnknownMember
 	case errors.Is(code, kerr.FencedInstanceID):
 		return ErrFenced
 	case errors.Is(code, kerr.RebalanceInProgress), errors.Is(code, kerr.IllegalGeneration):
@@ -113,7 +113,7 @@ func (s *session) refusal(code error) error {
 	return &RefusedError{Group: s.c.cfg.Group, Err: code}
 }
 
-// subscription is what the member says of itself: the topics, its workers, and each lease that it still holds.
+// subscription returns the member's JoinGroup metadata: its topics, its workers, and each lease that it still holds.
 func (s *session) subscription() []byte {
 	cfg := &s.c.cfg
 	f := &krframe.Subscription{Applied: s.epoch, Reset: cfg.Reset.kind, ResetMillis: cfg.Reset.age.Milliseconds()}
@@ -121,7 +121,7 @@ func (s *session) subscription() []byte {
 		f.Workers = append(f.Workers, keyrange.DeclaredWorker{ID: w.ID, Weight: w.Weight})
 	}
 	held, _, _, _ := s.e.Held()
-	var last board.Held
+	var last scheduler.Held
 	for _, h := range held {
 		if n := len(f.Held); n == 0 || f.Held[n-1].Topic != h.Part.Topic {
 			f.Held = append(f.Held, krframe.HeldTopic{Topic: h.Part.Topic})
@@ -132,7 +132,7 @@ func (s *session) subscription() []byte {
 		}
 		p := &t.Partitions[len(t.Partitions)-1]
 		if n := len(p.Ranges); n > 0 && p.Ranges[n-1].Lease == h.Lease && p.Ranges[n-1].Range.Hi+1 == h.Range.Lo && last.Worker == h.Worker {
-			p.Ranges[n-1].Range.Hi = h.Range.Hi // It was cut while a part of it was given back.
+			p.Ranges[n-1].Range.Hi = h.Range.Hi // The range was split for a partial release.
 			continue
 		}
 		last = h
@@ -144,18 +144,18 @@ func (s *session) subscription() []byte {
 	return m.AppendTo(nil)
 }
 
-// grants turns an assignment into what the board understands.
-func (s *session) grants(a *krframe.Assignment) (map[board.Part][]board.Grant, error) {
-	out := map[board.Part][]board.Grant{}
+// grants converts an assignment to the scheduler's grants.
+func (s *session) grants(a *krframe.Assignment) (map[scheduler.Part][]scheduler.Grant, error) {
+	out := map[scheduler.Part][]scheduler.Grant{}
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
-			k := board.Part{Topic: t.Topic, Partition: p.Partition}
+			k := scheduler.Part{Topic: t.Topic, Partition: p.Partition}
 			for _, r := range p.Ranges {
 				w := s.workers[a.Workers[r.Worker]]
 				if w == nil {
-					return nil, fmt.Errorf("the assignment names the worker %q, which is not of this process", a.Workers[r.Worker])
+					return nil, fmt.Errorf("the assignment names the worker %q, which this process did not declare", a.Workers[r.Worker])
 				}
-				g := board.Grant{Range: r.Range, Worker: w, Lease: r.Lease, Draining: r.Draining, Until: r.Until, Steps: r.Steps}
+				g := scheduler.Grant{Range: r.Range, Worker: w, Lease: r.Lease, Draining: r.Draining, Until: r.Until, Steps: r.Steps}
 				if !r.Draining {
 					g.Until = -1
 				}
@@ -184,7 +184,7 @@ func (s *session) leave(ctx context.Context) {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		s.log.Warn("leaving the group failed; its session has to expire", "error", err)
+		s.log.Warn("cannot leave the group; the member stays until its session expires", "error", err)
 	}
 }
 

@@ -20,9 +20,9 @@ func init() {
 		if err != nil {
 			return nil, err
 		}
-		var bury func(context.Context, *kgo.Record, Info, error) error
+		var write func(context.Context, *kgo.Record, Info, error) error
 		if deadLetter != nil {
-			bury = func(ctx context.Context, r *kgo.Record, i Info, err error) error {
+			write = func(ctx context.Context, r *kgo.Record, i Info, err error) error {
 				if cfg.ExactlyOnce {
 					if err := (&deadLetters{topic: cfg.DeadLetterTopic, exact: true}).write(ctx, r, i, err); err != nil {
 						return err
@@ -31,6 +31,6 @@ func init() {
 				return deadLetter(ctx, r, engine.Info(i), err)
 			}
 		}
-		return engine.New(c.cfg.engine(false, c.limit, bury)), nil
+		return engine.New(c.cfg.engine(false, c.limit, write)), nil
 	}
 }

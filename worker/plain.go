@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// plain consumes whole partitions as a member of an ordinary consumer group, where nobody knows key ranges. Each partition
-// goes to one of the workers and is handled in its own order.
+// plain consumes whole partitions as a member of an ordinary consumer group, when the brokers do not support key ranges. Each
+// partition goes to one of the workers and is handled in offset order.
 type plain struct {
 	c   *Client
 	e   *engine.Engine
@@ -26,7 +26,7 @@ type plain struct {
 	cl  *kgo.Client
 
 	mu    sync.Mutex
-	held  map[board.Part]*plainPart
+	held  map[scheduler.Part]*plainPart
 	lease keyrange.Lease
 }
 
@@ -39,7 +39,7 @@ type plainPart struct {
 
 func (c *Client) runPlain(ctx context.Context, base *kgo.Client) error {
 	p := &plain{
-		c: c, e: c.newEngine(base, true), log: c.cfg.Logger.With("group", c.cfg.Group), held: map[board.Part]*plainPart{},
+		c: c, e: c.newEngine(base, true), log: c.cfg.Logger.With("group", c.cfg.Group), held: map[scheduler.Part]*plainPart{},
 	}
 	c.mu.Lock()
 	c.member.plain = true
@@ -75,11 +75,11 @@ func (p *plain) options() []kgo.Opt {
 	case keyrange.ResetDuration:
 		begin = kgo.NewOffset().AfterMilli(time.Now().Add(-cfg.Reset.age).UnixMilli())
 	}
-	most := int32(min(max(cfg.MaxBytes/4, 1<<20), 50<<20))
+	maxBytes := int32(min(max(cfg.MaxBytes/4, 1<<20), 50<<20))
 	opts := []kgo.Opt{
 		kgo.ConsumerGroup(cfg.Group), kgo.ConsumeTopics(cfg.Topics...), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(begin),
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(cfg.RebalanceTimeout), kgo.HeartbeatInterval(cfg.HeartbeatInterval),
-		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(most), kgo.FetchMaxPartitionBytes(min(1<<20, most)),
+		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(min(1<<20, maxBytes)),
 		kgo.OnPartitionsAssigned(p.assigned), kgo.OnPartitionsRevoked(p.revoked), kgo.OnPartitionsLost(p.lost), kgo.WithHooks(p),
 	}
 	if cfg.InstanceID != "" {
@@ -88,10 +88,10 @@ func (p *plain) options() []kgo.Opt {
 	return opts
 }
 
-// OnGroupManageError notes that the group cannot be reached; the client goes on by itself.
+// OnGroupManageError records a group error; the client rejoins by itself.
 func (p *plain) OnGroupManageError(err error) {
 	p.c.setProblem(errors.Join(ErrNotJoined, err))
-	p.log.Warn("the membership of the group has failed; joining again", "error", err)
+	p.log.Warn("the group session failed; rejoining", "error", err)
 }
 
 func (p *plain) assigned(_ context.Context, _ *kgo.Client, parts map[string][]int32) {
@@ -100,14 +100,14 @@ func (p *plain) assigned(_ context.Context, _ *kgo.Client, parts map[string][]in
 	p.lease++
 	for t, ns := range parts {
 		for _, n := range ns {
-			p.held[board.Part{Topic: t, Partition: n}] = &plainPart{lease: p.lease}
+			p.held[scheduler.Part{Topic: t, Partition: n}] = &plainPart{lease: p.lease}
 		}
 	}
 	p.apply()
 	p.c.setProblem(nil)
 }
 
-// revoked finishes what runs of the partitions and commits it: only then does the client go on with the rebalance.
+// revoked waits for the partitions' running handlers and commits. The client continues the rebalance only afterwards.
 func (p *plain) revoked(ctx context.Context, _ *kgo.Client, parts map[string][]int32) {
 	if len(parts) == 0 {
 		return
@@ -117,7 +117,7 @@ func (p *plain) revoked(ctx context.Context, _ *kgo.Client, parts map[string][]i
 	p.mu.Lock()
 	for t, ns := range parts {
 		for _, n := range ns {
-			if h := p.held[board.Part{Topic: t, Partition: n}]; h != nil {
+			if h := p.held[scheduler.Part{Topic: t, Partition: n}]; h != nil {
 				h.drains = true
 			}
 		}
@@ -126,18 +126,20 @@ func (p *plain) revoked(ctx context.Context, _ *kgo.Client, parts map[string][]i
 	p.mu.Unlock()
 	p.drained(ctx, parts)
 	if err := p.commit(ctx); err != nil {
-		p.log.Warn("a commit before partitions go was not taken; what it held is handled again", "error", err)
+		p.log.Warn("cannot commit revoked partitions; their uncommitted records will be handled again", "error", err)
 	}
 	p.lost(ctx, nil, parts)
 }
 
-// drained waits until nothing runs of the partitions.
+// drained waits until no record of the partitions is queued or running.
 func (p *plain) drained(ctx context.Context, parts map[string][]int32) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		held, _, _, _ := p.e.Held()
-		if !slices.ContainsFunc(held, func(h board.Held) bool { return h.Queued > 0 && slices.Contains(parts[h.Part.Topic], h.Part.Partition) }) {
+		if !slices.ContainsFunc(held, func(h scheduler.Held) bool {
+			return h.Queued > 0 && slices.Contains(parts[h.Part.Topic], h.Part.Partition)
+		}) {
 			return
 		}
 		select {
@@ -153,18 +155,18 @@ func (p *plain) lost(_ context.Context, _ *kgo.Client, parts map[string][]int32)
 	defer p.mu.Unlock()
 	for t, ns := range parts {
 		for _, n := range ns {
-			delete(p.held, board.Part{Topic: t, Partition: n})
+			delete(p.held, scheduler.Part{Topic: t, Partition: n})
 		}
 	}
 	p.apply()
 }
 
-// apply tells the engine what is held. The lock is held.
+// apply passes the owned partitions to the engine. The caller holds p.mu.
 func (p *plain) apply() {
 	workers := p.e.Workers()
-	grants := map[board.Part][]board.Grant{}
+	grants := map[scheduler.Part][]scheduler.Grant{}
 	for k, h := range p.held {
-		grants[k] = []board.Grant{{
+		grants[k] = []scheduler.Grant{{
 			Range: keyrange.Whole(), Worker: workers[int(k.Partition)%len(workers)], Lease: h.lease, Draining: h.drains, Until: -1,
 			Steps: []keyrange.Step{{Position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}},
 		}}
@@ -193,7 +195,7 @@ func (p *plain) fetch(ctx context.Context) {
 	}
 }
 
-// feed gives waiting records to their lanes.
+// feed offers waiting records to the scheduler.
 func (p *plain) feed() {
 	for _, s := range p.e.Scans(false) {
 		p.mu.Lock()
@@ -221,12 +223,12 @@ func (p *plain) offer(s engine.Scan, h *plainPart, recs []*kgo.Record) {
 }
 
 func (p *plain) take(tp kgo.FetchTopicPartition) {
-	k := board.Part{Topic: tp.Topic, Partition: tp.Partition}
+	k := scheduler.Part{Topic: tp.Topic, Partition: tp.Partition}
 	if loss := (*kgo.ErrDataLoss)(nil); errors.As(tp.Err, &loss) {
 		p.e.Truncated(k, keyrange.Position{Offset: loss.ResetTo, LeaderEpoch: loss.ResetToEpoch})
 	}
 	if tp.Err != nil && !errors.Is(tp.Err, context.Canceled) {
-		p.log.Warn("a partition cannot be read", "topic", tp.Topic, "partition", tp.Partition, "error", tp.Err)
+		p.log.Warn("cannot fetch a partition", "topic", tp.Topic, "partition", tp.Partition, "error", tp.Err)
 	}
 	p.mu.Lock()
 	h := p.held[k]
@@ -259,7 +261,7 @@ func (p *plain) serve(ctx context.Context) {
 		}
 		err := p.commit(context.WithoutCancel(ctx))
 		if err != nil {
-			p.log.Warn("a commit was not taken; it is tried again", "error", err)
+			p.log.Warn("cannot commit offsets; retrying", "error", err)
 		}
 		if answer != nil {
 			answer <- err
@@ -270,7 +272,7 @@ func (p *plain) serve(ctx context.Context) {
 func (p *plain) commit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(p.c.cfg.SessionTimeout/3, time.Second))
 	defer cancel()
-	commits := p.e.Commits(board.CommitOptions{MaxSteps: 1})
+	commits := p.e.Commits(scheduler.CommitOptions{MaxSteps: 1})
 	if len(commits) == 0 {
 		return nil
 	}
@@ -286,12 +288,12 @@ func (p *plain) commit(ctx context.Context) error {
 	p.cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		failed = committed(resp, err)
 	})
-	answer := board.AnswerTaken
+	answer := scheduler.AnswerTaken
 	if failed != nil {
-		answer = board.AnswerRetry
+		answer = scheduler.AnswerRetry
 	}
 	for i := range commits {
-		answers := make([]board.Answer, len(commits[i].Ranges))
+		answers := make([]scheduler.Answer, len(commits[i].Ranges))
 		for j := range answers {
 			answers[j] = answer
 		}
@@ -315,7 +317,7 @@ func (p *plain) shutDown() error {
 	defer cancelGrace()
 	left := p.e.Close(grace)
 	if err := p.commit(context.Background()); err != nil {
-		p.log.Warn("the last commit was not taken; what it held is handled again", "error", err)
+		p.log.Warn("the final commit failed; uncommitted records will be handled again", "error", err)
 	}
 	p.e.LoseAll()
 	p.cl.Close()
@@ -325,7 +327,7 @@ func (p *plain) shutDown() error {
 	return nil
 }
 
-// committed returns why a commit was not taken.
+// committed returns the first error of an OffsetCommit, or nil.
 func committed(resp *kmsg.OffsetCommitResponse, err error) error {
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 // returns nil.
 func Produce(ctx context.Context, records ...*kgo.Record) error { return engine.Produce(ctx, records) }
 
-// Upper bounds of what encoding adds to a batch of one record, and to each header, in bytes.
+// Upper bounds of the encoding overhead of a one-record batch, and of each header, in bytes.
 const (
 	batchOverhead  = 100
 	headerOverhead = 10
@@ -32,8 +32,8 @@ const (
 // batchLimit returns how many bytes a record batch of a topic may have.
 type batchLimit func(topic string) int32
 
-// accept returns a copy of a record, or why the producer would refuse it. A refusal here holds back one key; in the transaction it
-// would abort the output of all.
+// accept returns a copy of a record, or the reason why the producer would reject it. A rejection here delays one key; inside the
+// transaction it would abort the output of all keys.
 func (limit batchLimit) accept(r *kgo.Record) (*kgo.Record, error) {
 	if r == nil || r.Topic == "" {
 		return nil, errors.New("worker: a record to produce needs a Topic")
@@ -42,8 +42,8 @@ func (limit batchLimit) accept(r *kgo.Record) (*kgo.Record, error) {
 	for _, h := range r.Headers {
 		size += headerOverhead + len(h.Key) + len(h.Value)
 	}
-	if most := int(limit(r.Topic)); size > most {
-		return nil, fmt.Errorf("worker: a record for %q needs %d bytes, and kgo.ProducerBatchMaxBytes allows %d", r.Topic, size, most)
+	if maxBytes := int(limit(r.Topic)); size > maxBytes {
+		return nil, fmt.Errorf("worker: a record for %q needs %d bytes, and kgo.ProducerBatchMaxBytes allows %d", r.Topic, size, maxBytes)
 	}
 	out := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 	for _, h := range r.Headers {
@@ -58,7 +58,7 @@ func (c *Config) transactionalID() string {
 	return c.Group + "/" + cmp.Or(c.InstanceID, c.Workers[0].ID)
 }
 
-// checkExactlyOnce refuses settings that cannot be exact. The limit is nil without ExactlyOnce.
+// checkExactlyOnce rejects settings that are incompatible with ExactlyOnce. The limit is nil without ExactlyOnce.
 func (c *Config) checkExactlyOnce() (batchLimit, error) {
 	switch {
 	case !c.ExactlyOnce && c.TransactionTimeout != 0:

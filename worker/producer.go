@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// producer is one epoch of the process's transactional id. It is replaced after any failure, so Kafka fences all that is still on
-// its way from a failed transaction.
+// producer is one epoch of the process's transactional id. It is replaced after any failure, so Kafka fences the in-flight requests of
+// a failed transaction.
 type producer struct {
 	cl    *kgo.Client
 	close func()
@@ -28,7 +28,7 @@ type producer struct {
 
 var _ kgo.HookBrokerWrite = (*producer)(nil)
 
-// OnBrokerWrite counts EndTxn requests, which the client repeats without telling.
+// OnBrokerWrite counts EndTxn requests, which the client retries silently.
 func (p *producer) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if key == kmsg.EndTxn.Int16() {
 		p.ends.Add(1)
@@ -37,8 +37,8 @@ func (p *producer) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ ti
 
 // newProducer also aborts the open transaction of an earlier producer with the same transactional id.
 func (c *Client) newProducer(ctx context.Context) (*producer, error) {
-	// Transaction protocol 1, which works at every --transaction-version. In protocol 2 EndTxn changes the epoch, and the client would
-	// not learn of that when a transaction without output is ended past it.
+	// Transaction protocol 1, which works at every --transaction-version. In protocol 2 EndTxn bumps the epoch, and the client would
+	// miss the bump when a transaction without output is ended by a raw request.
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
@@ -63,9 +63,9 @@ func (c *Client) newProducer(ctx context.Context) (*producer, error) {
 
 // transact commits records and offsets together. After an error the outcome is unknown.
 func (p *producer) transact(ctx context.Context, group string, records []*kgo.Record, offsets []*kmsg.TxnOffsetCommitRequest) error {
-	defer context.AfterFunc(ctx, p.close)() // Nothing else ends an idempotent write to a broker that is away.
+	defer context.AfterFunc(ctx, p.close)() // Only closing the client aborts an idempotent write to an unreachable broker.
 	p.ends.Store(0)
-	// First, because this waits for the markers of the last transaction with shorter pauses than the client's.
+	// AddOffsetsToTxn goes first, because it waits for the previous transaction's markers with a shorter backoff than the client's.
 	if err := retrying(ctx, func() error { return p.addGroup(ctx, group) }); err != nil {
 		return fmt.Errorf("AddOffsetsToTxn: %w", err)
 	}
@@ -164,12 +164,12 @@ func (p *producer) abort(ctx context.Context, through *kgo.Client, timeout time.
 	return err
 }
 
-// retrying repeats a request while its error code asks for that, until ctx ends.
+// retrying repeats a request while its error is retriable, until ctx ends.
 func retrying(ctx context.Context, request func() error) error {
 	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 250*time.Millisecond) {
 		err := request()
 		if err != nil && ctx.Err() != nil {
-			return ctx.Err() // and not that the client was closed because of it
+			return ctx.Err() // rather than the "client closed" error that it caused
 		}
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return err

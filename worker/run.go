@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 )
 
-// Range is a key range, and who holds it.
+// Range is a key range and the worker that holds it.
 type Range struct {
 	Topic     string
 	Partition int32
@@ -26,18 +26,18 @@ func ranges(rs []engine.Range) []Range {
 	return out
 }
 
-// Info says under which circumstances a handler runs.
+// Info describes the record that a handler is called for, and the attempt.
 type Info struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 	Slot      uint32 // of the record's key
 	Worker    string
-	Lease     uint64 // the fencing token: a later holder of the slot has a higher one. 0: a plain member
+	Lease     uint64 // the fencing token: a later owner of the slot has a higher one. 0: a plain member
 	Attempt   int    // 1: the first
 }
 
-// InfoFrom returns what there is to know of the record whose handler has this context. ok is false of any other context.
+// InfoFrom returns the Info of a handler's context. ok is false for any other context.
 func InfoFrom(ctx context.Context) (info Info, ok bool) {
 	i, ok := engine.InfoFrom(ctx)
 	return Info(i), ok
@@ -49,12 +49,12 @@ type Run struct {
 	Context context.Context // the handler's
 	Record  *kgo.Record
 	Start   time.Time
-	End     time.Time // zero when it begins
-	Err     error     // when it ends: what the handler returned, or a [*PanicError]
+	End     time.Time // zero in the call before the handler
+	Err     error     // in the call after the handler: its result, or a [*PanicError]
 }
 
-// Defer is for a handler that has its record processed elsewhere: it may return nil at once, and the record counts as
-// running until the function that Defer returns is called, with nil or with why it failed; only the first call counts, and
-// any goroutine may make it. If the handler itself returns an error that is the first call. A deferred record counts
-// against Concurrency. Defer returns nil if ctx is not that of a handler.
+// Defer lets a handler complete its record asynchronously. The handler may return nil at once; the record counts as running until the
+// returned function is called, with nil or an error. Only the first call counts, and any goroutine may make it. An error returned by
+// the handler itself counts as that first call. A deferred record counts against Concurrency. Defer returns nil if ctx is not a
+// handler's context.
 func Defer(ctx context.Context) func(error) { return engine.Defer(ctx) }

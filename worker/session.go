@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 // session is the membership of this process in the group. One goroutine joins, syncs and commits, so none of these
@@ -22,8 +22,8 @@ type session struct {
 	e   *engine.Engine
 	log *slog.Logger
 
-	heart    *heart
-	workers  map[string]*board.Worker
+	heart    *heartbeater
+	workers  map[string]*scheduler.Worker
 	fetching *fetchers
 
 	epoch    uint64 // of the last assignment that was applied
@@ -31,25 +31,25 @@ type session struct {
 	txn      transactions
 }
 
-// errRejoin says that the member is to join again at once; errUnknown that the coordinator does not know it any more.
+// errRejoin means that the member must rejoin at once; errUnknownMember that the coordinator no longer knows it.
 var (
-	errRejoin  = errors.New("worker: the member is to join again")
-	errUnknown = errors.New("worker: the coordinator does not know the member")
+	errRejoin        = errors.New("worker: the member must rejoin")
+	errUnknownMember = errors.New("worker: the coordinator does not know the member")
 )
 
 func (c *Client) runRanges(ctx context.Context, base *kgo.Client) error {
 	e := c.newEngine(base, false)
 	s := &session{
-		c: c, cl: base, e: e, log: c.cfg.Logger.With("group", c.cfg.Group), workers: map[string]*board.Worker{}, maxSteps: 1,
+		c: c, cl: base, e: e, log: c.cfg.Logger.With("group", c.cfg.Group), workers: map[string]*scheduler.Worker{}, maxSteps: 1,
 	}
 	for _, w := range e.Workers() {
 		s.workers[w.ID] = w
 	}
 	defer s.txn.closeProducer()
-	// What is needed for a clean end lives longer than ctx.
+	// Heartbeats outlive ctx, as a clean shutdown needs them.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	s.heart = newHeart(c, base, e, s.log)
+	s.heart = newHeartbeater(c, base, e, s.log)
 	s.fetching = newFetchers(c, e, s.log)
 	beating := make(chan struct{})
 	go func() {
@@ -80,7 +80,7 @@ func (c *Client) runRanges(ctx context.Context, base *kgo.Client) error {
 	return err
 }
 
-// errCrash ends a run without a trace. Only tests do so.
+// errCrash ends a run without committing or leaving. Only tests cause it.
 var errCrash = errors.New("worker: crashed")
 
 func closedContext() context.Context {
@@ -89,7 +89,7 @@ func closedContext() context.Context {
 	return ctx
 }
 
-// run joins again and again until ctx ends, or somebody refuses the member for good.
+// run joins and rejoins until ctx ends or an error is fatal.
 func (s *session) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,7 +102,7 @@ func (s *session) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	requests, end := lingering(ctx, crashed)
+	requests, end := withGrace(ctx, crashed)
 	defer end()
 	err := s.joinAndServe(ctx, requests)
 	select {
@@ -113,9 +113,9 @@ func (s *session) run(ctx context.Context) error {
 	}
 }
 
-// lingering returns a context that ends a while after ctx, so that a request under way is answered, or at once with crashed
-// or by its function.
-func lingering(ctx context.Context, crashed <-chan struct{}) (context.Context, context.CancelFunc) {
+// withGrace returns a context that ends endGrace after ctx, so that an in-flight request gets its response. It ends at once on a crash
+// or when it is cancelled.
+func withGrace(ctx context.Context, crashed <-chan struct{}) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer cancel()
@@ -135,7 +135,7 @@ func lingering(ctx context.Context, crashed <-chan struct{}) (context.Context, c
 	return out, cancel
 }
 
-// joinAndServe ends with ctx. Requests are made with the context of requests.
+// joinAndServe runs until ctx ends. Its requests use the longer-lived context requests.
 func (s *session) joinAndServe(ctx, requests context.Context) error {
 	failures := 0
 	for ctx.Err() == nil {
@@ -151,9 +151,9 @@ func (s *session) joinAndServe(ctx, requests context.Context) error {
 		case errors.Is(err, errRejoin) && joined:
 		case errors.Is(err, errRejoin):
 			pause(ctx, 1)
-		case errors.Is(err, errUnknown):
-			s.log.Warn("the coordinator does not know the member any more; joining anew")
-			s.forget()
+		case errors.Is(err, errUnknownMember):
+			s.log.Warn("the coordinator no longer knows the member; joining as a new member")
+			s.resetMembership()
 			if !joined {
 				pause(ctx, 1)
 			}
@@ -162,65 +162,65 @@ func (s *session) joinAndServe(ctx, requests context.Context) error {
 		default:
 			failures++
 			s.c.setProblem(fmt.Errorf("%w: %w", ErrNotJoined, err))
-			s.log.Warn("cannot join the group; trying again", "error", err)
+			s.log.Warn("cannot join the group; retrying", "error", err)
 			pause(ctx, failures)
 		}
 	}
 	return nil
 }
 
-// forget begins as a new member: all that was held is lost.
-func (s *session) forget() {
+// resetMembership drops the member id and all ranges, so that the next join is that of a new member.
+func (s *session) resetMembership() {
 	s.c.setProblem(ErrNotJoined)
 	s.heart.leave()
 	s.e.LoseAll()
 	s.epoch = 0
 }
 
-// serve commits until the member is to join again.
+// serve commits until the member must rejoin.
 func (s *session) serve(ctx, requests context.Context) error {
 	tick := time.NewTicker(s.c.cfg.CommitInterval)
 	defer tick.Stop()
-	give := time.NewTimer(time.Hour)
-	defer give.Stop()
+	releaseTimer := time.NewTimer(time.Hour)
+	defer releaseTimer.Stop()
 	for {
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
-		case err = <-s.heart.news:
+		case err = <-s.heart.events:
 			if errors.Is(err, errRejoin) && s.heart.joined() {
-				// What is done is committed first: it is then part of the starts that come back.
-				err = worse(err, s.commit(requests, true))
+				// Commit first, so that the start offsets of the next assignment include this progress.
+				err = moreSevere(err, s.commit(requests, true))
 			}
 		case <-tick.C:
 			err = s.commit(requests, true)
 		case <-s.e.Settled:
-			err = s.giveBack(requests, give)
-		case <-give.C:
-			err = s.giveBack(requests, give)
+			err = s.releaseIfDue(requests, releaseTimer)
+		case <-releaseTimer.C:
+			err = s.releaseIfDue(requests, releaseTimer)
 		case answer := <-s.c.flush:
 			err = s.commit(requests, true)
-			answer <- flushed(err)
+			answer <- flushError(err)
 		}
-		if errors.Is(err, errRejoin) || errors.Is(err, errUnknown) || isFinal(err) {
+		if errors.Is(err, errRejoin) || errors.Is(err, errUnknownMember) || isFinal(err) {
 			return err
 		}
 	}
 }
 
-func flushed(err error) error {
+func flushError(err error) error {
 	switch {
 	case errors.Is(err, errRejoin):
 		return kerr.RebalanceInProgress
-	case errors.Is(err, errUnknown):
+	case errors.Is(err, errUnknownMember):
 		return ErrNotJoined
 	}
 	return err
 }
 
-// giveBack commits if something can be given back or a batch is full, and otherwise has itself called when something may be.
-func (s *session) giveBack(ctx context.Context, again *time.Timer) error {
+// releaseIfDue commits if a range can be released or a batch is full. Otherwise it sets the timer for the next possible release.
+func (s *session) releaseIfDue(ctx context.Context, again *time.Timer) error {
 	can, after := s.e.CommitDue()
 	if can {
 		return s.commit(ctx, true)
@@ -231,7 +231,7 @@ func (s *session) giveBack(ctx context.Context, again *time.Timer) error {
 	return nil
 }
 
-// shutDown ends the membership in good order, and returns how many handlers have not returned.
+// shutDown drains, commits and leaves the group. It returns the number of handlers still running.
 func (s *session) shutDown() int {
 	s.fetching.close()
 	ctx, cancel := context.WithTimeout(context.Background(), s.c.cfg.ShutdownTimeout)
@@ -243,7 +243,7 @@ func (s *session) shutDown() int {
 		s.e.DrainAll()
 	}
 	s.finish(ctx, static)
-	// What has not ended by now does not count.
+	// Records whose handlers are still running are not committed.
 	grace, cancelGrace := context.WithTimeout(context.Background(), endGrace)
 	defer cancelGrace()
 	left := s.e.Close(grace)
@@ -251,7 +251,7 @@ func (s *session) shutDown() int {
 	defer cancelLast()
 	if s.heart.joined() {
 		if err := s.commit(last, !static); err != nil {
-			s.log.Warn("the last commit was not taken; what it held is handled again", "error", err)
+			s.log.Warn("the final commit failed; uncommitted records will be handled again", "error", err)
 		}
 		if !static {
 			s.leave(last)
@@ -263,7 +263,7 @@ func (s *session) shutDown() int {
 // endGrace is how long handlers have after their contexts have ended, and how long the last commit and leaving may take.
 const endGrace = 5 * time.Second
 
-// finish waits until nothing is held, or for a static member until nothing runs, or ctx ends.
+// finish waits until all ranges are released (for a static member: until no handler runs), or ctx ends.
 func (s *session) finish(ctx context.Context, static bool) {
 	poll := time.NewTicker(100 * time.Millisecond)
 	defer poll.Stop()
@@ -274,24 +274,24 @@ func (s *session) finish(ctx context.Context, static bool) {
 		}
 		if can, _ := s.e.CommitDue(); can && !static {
 			switch err := s.commit(ctx, true); {
-			case errors.Is(err, errUnknown), errors.Is(err, ErrFenced):
-				s.forget()
+			case errors.Is(err, errUnknownMember), errors.Is(err, ErrFenced):
+				s.resetMembership()
 				return
 			case err != nil:
-				s.log.Debug("a commit was refused while shutting down", "error", err)
+				s.log.Debug("cannot commit during shutdown", "error", err)
 			}
 		}
 		select {
 		case <-ctx.Done():
 		case <-s.e.Settled:
-		case <-poll.C: // The grace of a drain, or a refused commit, is not signalled.
-		case err := <-s.heart.news:
-			if errors.Is(err, errUnknown) || errors.Is(err, ErrFenced) {
-				s.forget()
+		case <-poll.C: // Neither the end of a drain's grace period nor a rejected commit is signalled.
+		case err := <-s.heart.events:
+			if errors.Is(err, errUnknownMember) || errors.Is(err, ErrFenced) {
+				s.resetMembership()
 				return
 			}
 		case answer := <-s.c.flush:
-			answer <- flushed(s.commit(ctx, !static))
+			answer <- flushError(s.commit(ctx, !static))
 		}
 	}
 }

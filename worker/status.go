@@ -5,37 +5,37 @@ import (
 	"time"
 )
 
-// Status is what the process is doing.
+// Status is a snapshot of the client's membership, ranges and queues.
 type Status struct {
 	Joined     bool
-	Plain      bool // it consumes whole partitions, as the brokers do not know key ranges
+	Plain      bool // it consumes whole partitions, as the brokers do not support key ranges
 	Paused     bool
 	MemberID   string
 	Generation int32
-	Epoch      uint64 // of the last assignment, on the scale of leases
-	// LastHeartbeat is when the last heartbeat was sent that was answered.
+	Epoch      uint64 // of the last assignment; comparable with leases
+	// LastHeartbeat is the send time of the last acknowledged heartbeat.
 	LastHeartbeat time.Time
 	Problem       error // why it is not in the group; nil: it is
 	Ranges        []RangeStatus
-	Records       int   // that wait or run
+	Records       int   // queued or running
 	Bytes         int64 // of their keys, values and headers
 }
 
 // RangeStatus is a range that the process holds.
 type RangeStatus struct {
 	Range
-	Draining bool  // it is being given back
-	Suspect  bool  // a commit was refused: nothing of it starts before the next assignment
-	Behind   bool  // some of it is being read again
-	Low      int64 // everything of it below this offset is processed
-	Queued   int   // records that wait or run
-	// Oldest is for how long the record with the longest handling is being handled, all attempts together, and OldestSlot its
-	// slot; 0: none is.
+	Draining bool  // it is being revoked
+	Suspect  bool  // a commit was rejected: none of its records starts before the next assignment
+	Behind   bool  // part of it is being refetched
+	Low      int64 // all its records below this offset are processed
+	Queued   int   // records that are queued or running
+	// Oldest is the time since the first attempt of the range's oldest unfinished record, and OldestSlot that record's slot. Oldest is
+	// 0 if no record is being handled or retried.
 	Oldest     time.Duration
 	OldestSlot uint32
 }
 
-// Status returns what the process is doing.
+// Status returns a snapshot of the client's state.
 func (c *Client) Status() Status {
 	c.mu.Lock()
 	e, m := c.engine, c.member

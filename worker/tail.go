@@ -9,48 +9,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// Compaction leaves batches without records. The client library passes them and says nothing, so where they are the last that
-// can be read, a scan would stand before them, and the low watermark with it, until somebody writes the next record. Beyond
-// them may be a transaction that is open for long. So where such a batch was read and nothing follows, the fetcher reads once
-// more by itself, and moves the scan to where the records go on, or the readable log ends.
+// Compaction leaves empty batches, which the client library skips silently. If they are the last readable batches, a scan and the low
+// watermark would stay before them until the next record is produced, and a long open transaction may follow them. So when an empty
+// batch was read and no record follows, the fetcher sends a Fetch request of its own and moves the scan to the next record, or to the
+// end of the readable log.
 
 const (
-	tailPause   = 500 * time.Millisecond // without a record, until a log is looked at
-	tailRetry   = 5 * time.Second        // after a broker did not answer
+	tailPause   = 500 * time.Millisecond // without a record, before the log is probed
+	tailRetry   = 5 * time.Second        // after a failed probe
 	tailTimeout = time.Second
-	tailBytes   = 1 << 20 // of one answer
+	tailBytes   = 1 << 20 // per response
 )
 
-// emptied are the partitions in which a batch without records was read.
-type emptied struct {
+// emptyBatchTracker is the set of partitions in which an empty batch was read.
+type emptyBatchTracker struct {
 	mu    sync.Mutex
-	parts map[board.Part]struct{}
+	parts map[scheduler.Part]struct{}
 }
 
-var _ kgo.HookFetchBatchRead = (*emptied)(nil)
+var _ kgo.HookFetchBatchRead = (*emptyBatchTracker)(nil)
 
 // OnFetchBatchRead is called for each batch that the client reads.
-func (e *emptied) OnFetchBatchRead(_ kgo.BrokerMetadata, topic string, partition int32, m kgo.FetchBatchMetrics) {
+func (e *emptyBatchTracker) OnFetchBatchRead(_ kgo.BrokerMetadata, topic string, partition int32, m kgo.FetchBatchMetrics) {
 	if m.NumRecords == 0 {
-		e.add(board.Part{Topic: topic, Partition: partition})
+		e.add(scheduler.Part{Topic: topic, Partition: partition})
 	}
 }
 
-func (e *emptied) add(k board.Part) {
+func (e *emptyBatchTracker) add(k scheduler.Part) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.parts == nil {
-		e.parts = make(map[board.Part]struct{})
+		e.parts = make(map[scheduler.Part]struct{})
 	}
 	e.parts[k] = struct{}{}
 }
 
 // take forgets a partition, and tells whether it was there.
-func (e *emptied) take(k board.Part) bool {
+func (e *emptyBatchTracker) take(k scheduler.Part) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	_, ok := e.parts[k]
@@ -66,27 +66,27 @@ func (f *fetcher) passEmpty(ctx context.Context, scans []engine.Scan) {
 	}
 	for _, s := range scans {
 		p := f.at[s.Part]
-		if p == nil || p.gen != s.Gen || s.Blocked || len(p.waiting) > 0 || now.Sub(p.fed) < tailPause || !f.empty.take(s.Part) {
+		if p == nil || p.gen != s.Gen || s.Blocked || len(p.waiting) > 0 || now.Sub(p.lastRecords) < tailPause || !f.empty.take(s.Part) {
 			continue
 		}
 		to, more, err := f.recordAfter(ctx, s.Part, s.Pos)
 		if err != nil {
-			f.log.Debug("cannot look where the records of a log go on", "topic", s.Part.Topic, "partition", s.Part.Partition, "error", err)
+			f.log.Debug("cannot find the next record after empty batches", "topic", s.Part.Topic, "partition", s.Part.Partition, "error", err)
 			f.empty.add(s.Part)
 			f.tailAt = now.Add(tailRetry)
 			return
 		}
 		if more { // The scan gets these records, and may come to a tail after them.
 			f.empty.add(s.Part)
-			p.fed = now
+			p.lastRecords = now
 		}
-		f.e.Pass(s.Part, f.again, s.Gen, to)
+		f.e.Pass(s.Part, f.catchUp, s.Gen, to)
 	}
 }
 
 // recordAfter returns the offset of the first record from an offset on, or, if there is none that can be read, where the
 // readable log ends: under read_committed that is before the first open transaction.
-func (f *fetcher) recordAfter(ctx context.Context, k board.Part, from int64) (to int64, more bool, err error) {
+func (f *fetcher) recordAfter(ctx context.Context, k scheduler.Part, from int64) (to int64, more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
 	leader, topic, err := f.leader(ctx, k)
@@ -126,13 +126,13 @@ func (f *fetcher) recordAfter(ctx context.Context, k board.Part, from int64) (to
 	}
 }
 
-// leader returns who leads a partition, and the partition as a Fetch names it: an older leader refuses.
-func (f *fetcher) leader(ctx context.Context, k board.Part) (int, kmsg.FetchRequestTopic, error) {
-	ask, topic, part := kmsg.NewPtrMetadataRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+// leader returns a partition's leader, and the partition's entry for a Fetch request. Its leader epoch fences a stale leader.
+func (f *fetcher) leader(ctx context.Context, k scheduler.Part) (int, kmsg.FetchRequestTopic, error) {
+	metadataReq, topic, part := kmsg.NewPtrMetadataRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = new(k.Topic)
-	ask.Topics = append(ask.Topics, t)
-	resp, err := ask.RequestWith(ctx, f.cl)
+	metadataReq.Topics = append(metadataReq.Topics, t)
+	resp, err := metadataReq.RequestWith(ctx, f.cl)
 	if err != nil {
 		return 0, topic, err
 	}

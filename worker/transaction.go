@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 const (
-	offerTries     = 6               // ApiVersions requests, over 3 s: a daemon that has just started may not offer transactions yet
-	unhealthyAfter = 3               // failed transactions in a row
-	coarseFor      = time.Minute     // how long a range is committed as one step after the coordinator had no room for more
-	abortTimeout   = 2 * time.Second // after it the next producer aborts the transaction, or its timeout
+	maxVersionAttempts = 6               // ApiVersions requests, over 3 s: a daemon that has just started may not offer transactions yet
+	unhealthyAfter     = 3               // failed transactions in a row
+	coarseFor          = time.Minute     // how long a range is committed as one step after the coordinator hit its step limit
+	abortTimeout       = 2 * time.Second // after that, the next producer or the transaction timeout aborts the transaction
 )
 
 // transactions is the state of a session with ExactlyOnce.
@@ -36,15 +36,15 @@ func (t *transactions) closeProducer() {
 	}
 }
 
-// refusesTransactions tells whether the daemon keeps answering that it has no TxnOffsetCommit with tagged fields.
-func refusesTransactions(ctx context.Context, cl *kgo.Client) bool {
+// lacksTransactions tells whether the daemon keeps answering that it has no TxnOffsetCommit with tagged fields.
+func lacksTransactions(ctx context.Context, cl *kgo.Client) bool {
 	for attempt := 1; ; attempt++ {
-		resp, err := askVersions(ctx, cl)
+		resp, err := requestAPIVersions(ctx, cl)
 		if err == nil {
 			offered := slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 				return k.ApiKey == kmsg.TxnOffsetCommit.Int16() && k.MaxVersion >= 3
 			})
-			if offered || attempt >= offerTries {
+			if offered || attempt >= maxVersionAttempts {
 				return !offered
 			}
 		}
@@ -66,9 +66,9 @@ func (s *session) openProducer(ctx context.Context) (err error) {
 	return s.markFinal(err)
 }
 
-// commitExactly commits progress and output in a transaction, confirms the positions, and only then releases ranges.
-func (s *session) commitExactly(ctx context.Context, o board.CommitOptions) error {
-	// Half of the share: steps of earlier commits and of earlier owners count too, and the coordinator must never merge any.
+// commitTransactionally commits progress and output in a transaction, confirms the positions, and only then releases ranges.
+func (s *session) commitTransactionally(ctx context.Context, o scheduler.CommitOptions) error {
+	// Use half of the step limit: steps of earlier commits and owners count too, and the coordinator must never merge any.
 	if o.MaxSteps /= 2; time.Now().Before(s.txn.coarseUntil) {
 		o.MaxSteps = 1
 	}
@@ -78,17 +78,17 @@ func (s *session) commitExactly(ctx context.Context, o board.CommitOptions) erro
 		return s.sendAll(ctx, batch.Commits)
 	}
 	if err := s.transact(ctx, batch); err != nil {
-		return s.startOver(ctx, err)
+		return s.abortAndRejoin(ctx, err)
 	}
 	if err := s.confirm(ctx, batch.Commits); err != nil {
-		return s.startOver(ctx, fmt.Errorf("confirming a committed transaction: %w", err))
+		return s.abortAndRejoin(ctx, fmt.Errorf("confirming a committed transaction: %w", err))
 	}
 	s.txn.failures = 0
 	s.c.setFailing(nil)
 	return s.sendAll(ctx, edited(batch.Commits, func(r *keyrange.CommitRange) bool { return r.Release }))
 }
 
-func (s *session) transact(ctx context.Context, batch board.Batch) error {
+func (s *session) transact(ctx context.Context, batch scheduler.Batch) error {
 	if err := s.openProducer(ctx); err != nil {
 		return err
 	}
@@ -111,32 +111,32 @@ func (s *session) transact(ctx context.Context, batch board.Batch) error {
 
 // confirm repeats the positions of a committed transaction in an ordinary commit. The coordinator learns the outcome from Kafka
 // only later, and until then an assignment could tell this member to begin below output that is written.
-func (s *session) confirm(ctx context.Context, all []board.Commit) error {
+func (s *session) confirm(ctx context.Context, all []scheduler.Commit) error {
 	for commits := range byRequest(edited(all, func(r *keyrange.CommitRange) bool {
 		r.Release = false
 		return true
 	})) {
-		resp, err := s.ask(ctx, commits)
+		resp, err := s.commitWithRetries(ctx, commits)
 		if err != nil {
 			return err
 		}
-		if err := s.settle(commits, resp); err != nil {
+		if err := s.completeCommits(commits, resp); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// startOver drops all ranges after a failure. The member need not find out how the transaction ended: it joins with nothing held, and
-// the coordinator grants the ranges again once Kafka has decided, at the positions that count.
-func (s *session) startOver(ctx context.Context, cause error) error {
-	s.log.Warn("a transaction failed; all ranges begin again at what is committed", "transactional_id", s.c.cfg.transactionalID(), "error", cause)
+// abortAndRejoin drops all ranges after a failure. The member need not find out how the transaction ended: it rejoins with no ranges, and
+// once Kafka has decided, the coordinator grants them again at the committed positions.
+func (s *session) abortAndRejoin(ctx context.Context, cause error) error {
+	s.log.Warn("a transaction failed; restarting all ranges from their committed offsets", "transactional_id", s.c.cfg.transactionalID(), "error", cause)
 	s.e.LoseAll()
 	if p := s.txn.producer; p != nil {
 		brief, cancel := context.WithTimeout(ctx, abortTimeout)
 		defer cancel()
 		if err := p.abort(brief, s.cl, s.c.cfg.TransactionTimeout); err != nil {
-			s.log.Debug("the transaction cannot be aborted now", "error", err)
+			s.log.Debug("cannot abort the transaction", "error", err)
 		}
 		s.txn.closeProducer()
 	}
@@ -153,7 +153,7 @@ func (s *session) startOver(ctx context.Context, cause error) error {
 	return errRejoin
 }
 
-// markFinal turns an error that would come back with every retry into a [*TransactionError].
+// markFinal wraps a non-retriable error in a [*TransactionError].
 func (s *session) markFinal(err error) error {
 	for _, final := range []error{
 		kerr.TransactionalIDAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.InvalidTransactionTimeout,
@@ -166,9 +166,9 @@ func (s *session) markFinal(err error) error {
 	return err
 }
 
-// edited returns a copy of the commits with the ranges that edit keeps, as it leaves them.
-func edited(commits []board.Commit, edit func(*keyrange.CommitRange) (keep bool)) []board.Commit {
-	var out []board.Commit
+// edited returns a copy of the commits with the ranges that edit keeps, including its changes to them.
+func edited(commits []scheduler.Commit, edit func(*keyrange.CommitRange) (keep bool)) []scheduler.Commit {
+	var out []scheduler.Commit
 	for _, c := range commits {
 		var kept []keyrange.CommitRange
 		for _, r := range c.Ranges {

@@ -1,6 +1,6 @@
-// Package workertest drives the handler of an application without a broker: records that a test sends are handled as
-// package worker handles them, in order for each key, with retries, dead letters, draining and lost ranges. The time that a
-// retry waits is Config.Backoff, as always; a test may set it to nothing.
+// Package workertest runs an application's handler without a broker. The records that a test sends are handled as in package worker:
+// in order for each key, with retries, dead letters, draining and lost ranges. Retries wait for Config.Backoff, which a test may make
+// return 0.
 package workertest
 
 import (
@@ -14,12 +14,12 @@ import (
 
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/worker"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// Kit is a process of a group of which the test is the rest. Each partition that it sees is divided equally among the
-// workers of the configuration.
+// Kit is one group member, for which the test acts as broker and coordinator. Each partition is divided equally among the configured
+// workers.
 type Kit struct {
 	t testing.TB
 	e *engine.Engine
@@ -27,35 +27,35 @@ type Kit struct {
 	committing sync.Mutex // keeps the output of concurrent commits in order
 
 	mu      sync.Mutex
-	log     map[board.Part][]*kgo.Record
-	grants  map[board.Part][]board.Grant
-	done    map[board.Part]*keyrange.Frontier // what was committed
+	log     map[scheduler.Part][]*kgo.Record
+	grants  map[scheduler.Part][]scheduler.Grant
+	done    map[scheduler.Part]*keyrange.Frontier // committed positions
 	lease   keyrange.Lease
 	letters []DeadLetter
-	output  []*kgo.Record // what was committed
+	output  []*kgo.Record // committed output
 	sent    chan struct{}
 }
 
-// DeadLetter is a record of which the handler returned a permanent error.
+// DeadLetter is a record whose handler returned a permanent error.
 type DeadLetter struct {
 	Record *kgo.Record
 	Info   worker.Info
 	Err    error
 }
 
-// New starts a kit; it ends with the test. Of the configuration Brokers, Group and Topics are not needed. A
-// DeadLetterTopic, of any name, has dead letters kept for [Kit.DeadLetters]; without one such records are skipped.
+// New starts a kit, which stops when the test ends. Brokers, Group and Topics are not required. With any DeadLetterTopic, dead letters
+// are kept for [Kit.DeadLetters]; without one such records are skipped.
 func New(t testing.TB, cfg worker.Config) *Kit {
 	t.Helper()
 	k := &Kit{
-		t: t, log: map[board.Part][]*kgo.Record{}, grants: map[board.Part][]board.Grant{},
-		done: map[board.Part]*keyrange.Frontier{}, sent: make(chan struct{}, 1),
+		t: t, log: map[scheduler.Part][]*kgo.Record{}, grants: map[scheduler.Part][]scheduler.Grant{},
+		done: map[scheduler.Part]*keyrange.Frontier{}, sent: make(chan struct{}, 1),
 	}
-	bury := k.bury
+	deadLetter := k.deadLetter
 	if cfg.DeadLetterTopic == "" {
-		bury = nil
+		deadLetter = nil
 	}
-	e, err := engine.FromConfig(cfg, bury)
+	e, err := engine.FromConfig(cfg, deadLetter)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func New(t testing.TB, cfg worker.Config) *Kit {
 	return k
 }
 
-func (k *Kit) bury(_ context.Context, r *kgo.Record, i engine.Info, err error) error {
+func (k *Kit) deadLetter(_ context.Context, r *kgo.Record, i engine.Info, err error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.letters = append(k.letters, DeadLetter{r, worker.Info(i), err})
@@ -101,7 +101,7 @@ func (k *Kit) Send(topic string, partition int32, key, value []byte) int64 {
 func (k *Kit) SendRecord(r *kgo.Record) int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	p := board.Part{Topic: r.Topic, Partition: r.Partition}
+	p := scheduler.Part{Topic: r.Topic, Partition: r.Partition}
 	r.Offset = int64(len(k.log[p]))
 	if r.Timestamp.IsZero() {
 		r.Timestamp = time.Now()
@@ -118,7 +118,7 @@ func (k *Kit) SendRecord(r *kgo.Record) int64 {
 }
 
 // divide grants a partition to all workers. The lock is held.
-func (k *Kit) divide(p board.Part) {
+func (k *Kit) divide(p scheduler.Part) {
 	k.lease++
 	workers := k.e.Workers()
 	n := uint64(len(workers))
@@ -128,9 +128,9 @@ func (k *Kit) divide(p board.Part) {
 	k.grants[p] = nil
 	for i, w := range workers {
 		r := keyrange.Range{Lo: uint32(uint64(i) << 32 / n), Hi: uint32(uint64(i+1)<<32/n - 1)}
-		k.grants[p] = append(k.grants[p], board.Grant{Range: r, Worker: w, Lease: k.lease, Until: -1})
+		k.grants[p] = append(k.grants[p], scheduler.Grant{Range: r, Worker: w, Lease: k.lease, Until: -1})
 	}
-	for part, grants := range k.grants { // Partitions that were lost come back with this one, from what is committed by now.
+	for part, grants := range k.grants { // Lost partitions are granted again too, at their committed positions.
 		for i := range grants {
 			grants[i].Steps = steps(k.done[part], grants[i].Range)
 		}
@@ -146,17 +146,17 @@ func steps(f *keyrange.Frontier, r keyrange.Range) []keyrange.Step {
 	return out
 }
 
-// feed lets the scans read what was sent.
+// feed offers the sent records to the scans.
 func (k *Kit) feed(ctx context.Context) {
 	for ctx.Err() == nil {
 		moved, blocked := false, false
-		for _, again := range []bool{false, true} {
-			for _, s := range k.e.Scans(again) {
+		for _, catchUp := range []bool{false, true} {
+			for _, s := range k.e.Scans(catchUp) {
 				k.mu.Lock()
 				log := k.log[s.Part]
 				k.mu.Unlock()
 				if s.Pos < int64(len(log)) {
-					n, _ := k.e.Offer(s.Part, again, s.Gen, log[s.Pos:])
+					n, _ := k.e.Offer(s.Part, catchUp, s.Gen, log[s.Pos:])
 					moved, blocked = moved || n > 0, true
 				}
 			}
@@ -168,11 +168,11 @@ func (k *Kit) feed(ctx context.Context) {
 	}
 }
 
-// await waits until there may be something to feed.
+// await waits until a scan may be able to continue.
 func (k *Kit) await(ctx context.Context, blocked bool) {
 	if blocked {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, board.Patience)
+		ctx, cancel = context.WithTimeout(ctx, scheduler.BlockTimeout)
 		defer cancel()
 	}
 	select {
@@ -187,7 +187,7 @@ func (k *Kit) await(ctx context.Context, blocked bool) {
 	}
 }
 
-// Wait waits until all that was sent is processed and committed, or fails the test.
+// Wait waits until all sent records are processed and committed, or fails the test.
 func (k *Kit) Wait(timeout time.Duration) {
 	k.t.Helper()
 	if !k.wait(timeout, func() bool {
@@ -202,7 +202,7 @@ func (k *Kit) Wait(timeout time.Duration) {
 	}
 }
 
-// wait commits again and again until ok is true, and tells whether it has become so.
+// wait commits repeatedly until ok is true. It returns false on timeout.
 func (k *Kit) wait(timeout time.Duration, ok func() bool) bool {
 	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
@@ -224,11 +224,11 @@ func (k *Kit) wait(timeout time.Duration, ok func() bool) bool {
 	}
 }
 
-// commit takes what is processed, and what is given back.
+// commit accepts all progress and all releases.
 func (k *Kit) commit() {
 	k.committing.Lock()
 	defer k.committing.Unlock()
-	batch := k.e.Batch(board.CommitOptions{MaxSteps: 64, Stuck: 0, Release: true})
+	batch := k.e.Batch(scheduler.CommitOptions{MaxSteps: 64, Stuck: 0, Release: true})
 	k.mu.Lock()
 	k.output = append(k.output, batch.Output...)
 	k.mu.Unlock()
@@ -239,12 +239,12 @@ func (k *Kit) commit() {
 			f.Raise(r.Range, r.Position)
 		}
 		k.mu.Unlock()
-		k.e.Acked(&c, make([]board.Answer, len(c.Ranges)))
+		k.e.Acked(&c, make([]scheduler.Answer, len(c.Ranges)))
 	}
 }
 
-// Produced commits what is processed, and returns what a read_committed consumer of the topic would have seen so far: the records of
-// [worker.Produce], and with ExactlyOnce the dead letters. They are not partitioned, and have no offsets.
+// Produced commits the processed records, and returns those that a read_committed consumer of the topic would have seen so far: the
+// records of [worker.Produce], and with ExactlyOnce the dead letters. They are not partitioned, and have no offsets.
 func (k *Kit) Produced(topic string) []*kgo.Record {
 	k.commit()
 	k.mu.Lock()
@@ -252,13 +252,13 @@ func (k *Kit) Produced(topic string) []*kgo.Record {
 	return slices.DeleteFunc(slices.Clone(k.output), func(r *kgo.Record) bool { return r.Topic != topic })
 }
 
-// Committed returns the offset below which all records of the partition are processed and committed: what a plain consumer
-// would see.
+// Committed returns the offset below which all records of the partition are processed and committed: the committed offset that a plain
+// consumer would see.
 func (k *Kit) Committed(topic string, partition int32) int64 {
 	k.commit()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if f := k.done[board.Part{Topic: topic, Partition: partition}]; f != nil {
+	if f := k.done[scheduler.Part{Topic: topic, Partition: partition}]; f != nil {
 		return f.LowWatermark().Offset
 	}
 	return 0
@@ -269,14 +269,14 @@ func (k *Kit) CommittedKey(topic string, partition int32, key []byte) int64 {
 	k.commit()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if f := k.done[board.Part{Topic: topic, Partition: partition}]; f != nil {
+	if f := k.done[scheduler.Part{Topic: topic, Partition: partition}]; f != nil {
 		return f.At(keyrange.Slot(key, 0)).Offset
 	}
 	return 0
 }
 
-// Drain asks for everything back, as the coordinator does before it gives it to somebody else, and waits until all was
-// given back; it fails the test if that takes longer than the timeout. [Kit.Regain] gives it out again.
+// Drain revokes all ranges, as the coordinator does before it reassigns them, and waits until they are released; it fails the test if
+// that takes longer than the timeout. [Kit.Regain] assigns them again.
 func (k *Kit) Drain(timeout time.Duration) {
 	k.t.Helper()
 	k.mu.Lock()
@@ -291,12 +291,12 @@ func (k *Kit) Drain(timeout time.Duration) {
 		held, _, _, _ := k.e.Held()
 		return len(held) == 0
 	}) {
-		k.t.Fatalf("after %v not everything is given back", timeout)
+		k.t.Fatalf("after %v not all ranges are released", timeout)
 	}
 }
 
-// Lose takes everything away at once, as when the process was cut off for too long: contexts of handlers end, and what was not
-// committed will be handled again. Its output is dropped, as when a transaction is aborted. [Kit.Regain] gives it out again.
+// Lose drops all ranges at once, as after a session timeout: handlers' contexts are cancelled, and uncommitted records will be handled
+// again. Their output is dropped, as when a transaction is aborted. [Kit.Regain] assigns the ranges again.
 func (k *Kit) Lose() {
 	k.committing.Lock()
 	defer k.committing.Unlock()
@@ -305,7 +305,7 @@ func (k *Kit) Lose() {
 	k.e.LoseAll()
 }
 
-// Regain gives everything out again, from where it was committed, under new leases.
+// Regain assigns all ranges again, at their committed positions and under new leases.
 func (k *Kit) Regain() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

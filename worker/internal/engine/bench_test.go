@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 // BenchmarkRecords measures what the library itself costs for a record.
@@ -26,12 +26,12 @@ func benchmark(b *testing.B, concurrency, keys int) {
 	b.Helper()
 	e := New(Config{
 		Handler: func(context.Context, *kgo.Record) error { return nil }, Workers: []WorkerConfig{{"w", concurrency}},
-		Limits: board.Limits{Records: 10_000, Bytes: 64 << 20, Slot: 1000, Parked: 1024}, Log: slog.Default(),
+		Limits: scheduler.Limits{Records: 10_000, Bytes: 64 << 20, Slot: 1000, Parked: 1024}, Log: slog.Default(),
 		Backoff: func(int) time.Duration { return 0 },
 	})
 	defer e.Close(context.Background())
-	k := board.Part{Topic: "t"}
-	e.Apply(map[board.Part][]board.Grant{k: {{Range: keyrange.Whole(), Worker: e.Workers()[0], Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
+	k := scheduler.Part{Topic: "t"}
+	e.Apply(map[scheduler.Part][]scheduler.Grant{k: {{Range: keyrange.Whole(), Worker: e.Workers()[0], Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
 	recs := make([]*kgo.Record, b.N)
 	for i := range recs {
 		recs[i] = &kgo.Record{Topic: "t", Offset: int64(i), Key: fmt.Append(nil, i%keys)}
@@ -44,7 +44,7 @@ func benchmark(b *testing.B, concurrency, keys int) {
 		if recs = recs[n:]; n == 0 {
 			select {
 			case <-e.Fetch:
-			case <-time.After(board.Patience):
+			case <-time.After(scheduler.BlockTimeout):
 			}
 		}
 	}

@@ -1,5 +1,5 @@
-// Package engine runs the handlers of a range member: it starts what the board lets start, retries what fails, ends the
-// contexts of what is lost, and calls the application back. It knows neither brokers nor the coordinator, so the test kit
+// Package engine runs the handlers of a range member: it starts the records that the scheduler selects, retries failed ones, cancels
+// the handlers of lost ranges, and calls the application's callbacks. It knows neither brokers nor the coordinator, so the test kit
 // drives handlers with it as the real member does.
 package engine
 
@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 // WorkerConfig is a worker and how many records it runs at once.
@@ -20,15 +20,15 @@ type WorkerConfig struct {
 	Concurrency int
 }
 
-// Config says how records are handled. Handler, Workers, Limits, Backoff and Log are needed.
+// Config configures an Engine. Handler, Workers, Limits, Backoff and Log are required.
 type Config struct {
 	Handler func(context.Context, *kgo.Record) error
 	Workers []WorkerConfig
-	Limits  board.Limits
+	Limits  scheduler.Limits
 	// Backoff returns how long to wait before attempt+1.
 	Backoff func(attempt int) time.Duration
-	// DeadLetter writes a record elsewhere whose handler returned a permanent error. It is tried until it succeeds. Nil: the
-	// record is skipped.
+	// DeadLetter receives a record whose handler returned a permanent error. It is retried until it succeeds. Nil: the record is
+	// skipped.
 	DeadLetter func(context.Context, *kgo.Record, Info, error) error
 	Log        *slog.Logger
 	// Trace is called when a handler begins and when it ends.
@@ -50,17 +50,17 @@ type Engine struct {
 	ctx    context.Context // of all handlers
 	cancel context.CancelFunc
 
-	// Fetch and Refetch are signalled when a main scan, or one that reads again, may go on or is to be elsewhere; Settled
-	// when something may be given back, or a batch is full.
+	// Fetch and Refetch are signalled when a main or a catch-up scan may continue or must be repositioned; Settled when a range may be
+	// releasable or a batch is full.
 	Fetch, Refetch, Settled chan struct{}
 
 	mu       sync.Mutex
-	b        *board.Board
+	sched    *scheduler.Scheduler
 	paused   bool
 	closed   bool
-	until    time.Time // nothing starts after; zero: no bound
+	until    time.Time // no record starts after this time; zero: no bound
 	waits    bool
-	timers   map[*board.Task]*time.Timer
+	timers   map[*scheduler.Task]*time.Timer
 	drains   []*drainCall
 	calls    []func()
 	calling  bool
@@ -71,11 +71,11 @@ type Engine struct {
 func New(cfg Config) *Engine {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Engine{
-		cfg: cfg, begun: time.Now(), ctx: ctx, cancel: cancel, b: board.New(cfg.Limits), timers: map[*board.Task]*time.Timer{},
+		cfg: cfg, begun: time.Now(), ctx: ctx, cancel: cancel, sched: scheduler.New(cfg.Limits), timers: map[*scheduler.Task]*time.Timer{},
 		Fetch: make(chan struct{}, 1), Refetch: make(chan struct{}, 1), Settled: make(chan struct{}, 1),
 	}
 	for _, w := range cfg.Workers {
-		e.b.AddWorker(w.ID, w.Concurrency)
+		e.sched.AddWorker(w.ID, w.Concurrency)
 	}
 	return e
 }
@@ -90,7 +90,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Pause lets no record start until [Engine.Resume]. Ranges are kept, and what runs goes on.
+// Pause stops new records from starting until [Engine.Resume]. Ranges are kept, and running handlers continue.
 func (e *Engine) Pause() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -102,19 +102,19 @@ func (e *Engine) Resume() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.paused = false
-	e.pump()
+	e.startReady()
 }
 
-// AliveUntil lets records start up to the time, and not after: the member may not be known any more.
+// AliveUntil lets records start only until t, after which the member's session may have expired.
 func (e *Engine) AliveUntil(t time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.until = t
-	e.pump()
+	e.startReady()
 }
 
-// alive tells whether the member is still sure of its leases. Beside the monotonic clock the one of the wall counts, as the
-// former stands still while a machine is suspended.
+// alive reports whether the member's leases are certainly still valid. It checks the wall clock too, because the monotonic clock stops
+// while a machine is suspended.
 func (e *Engine) alive() bool {
 	if e.until.IsZero() {
 		return true
@@ -127,11 +127,10 @@ func (e *Engine) alive() bool {
 func (e *Engine) Running() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.b.Running()
+	return e.sched.Running()
 }
 
-// Close starts nothing any more, ends the contexts of all handlers and waits for them until ctx ends; it returns how many
-// are left.
+// Close stops starting records, cancels all handlers and waits for them until ctx ends. It returns the number still running.
 func (e *Engine) Close(ctx context.Context) int {
 	e.mu.Lock()
 	e.closed = true

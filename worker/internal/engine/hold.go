@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 // Range is a key range as the application sees it.
@@ -22,29 +22,29 @@ type Range struct {
 
 // drainCall is an OnDraining that has not returned.
 type drainCall struct {
-	of     []board.Holding
+	of     []scheduler.Holding
 	cancel context.CancelFunc
 }
 
-// Apply makes an assignment true.
-func (e *Engine) Apply(grants map[board.Part][]board.Grant) {
+// Apply installs an assignment.
+func (e *Engine) Apply(grants map[scheduler.Part][]scheduler.Grant) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.changed(e.b.Apply(e.now(), grants))
+	e.changed(e.sched.Apply(e.now(), grants))
 }
 
-// LoseAll takes everything away.
+// LoseAll drops all ranges.
 func (e *Engine) LoseAll() { e.Apply(nil) }
 
-// DrainAll begins to give everything back.
+// DrainAll begins to revoke all ranges.
 func (e *Engine) DrainAll() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.changed(board.Changes{Draining: e.b.DrainAll(e.now())})
+	e.changed(scheduler.Changes{Draining: e.sched.DrainAll(e.now())})
 }
 
-// changed tells everybody of what has changed. The lock is held.
-func (e *Engine) changed(c board.Changes) {
+// changed cancels handlers, queues callbacks and wakes the fetchers and the session. The caller holds e.mu.
+func (e *Engine) changed(c scheduler.Changes) {
 	for _, t := range c.Tasks {
 		if t.Cancel != nil {
 			t.Cancel()
@@ -52,7 +52,7 @@ func (e *Engine) changed(c board.Changes) {
 	}
 	for _, l := range c.Lost {
 		for _, d := range e.drains {
-			if slices.ContainsFunc(d.of, func(h board.Holding) bool {
+			if slices.ContainsFunc(d.of, func(h scheduler.Holding) bool {
 				return h.Part == l.Part && !h.Range.Overlap(l.Range).Empty()
 			}) {
 				d.cancel()
@@ -60,23 +60,23 @@ func (e *Engine) changed(c board.Changes) {
 		}
 	}
 	if len(c.Lost) > 0 && e.cfg.OnLost != nil {
-		e.later(func() { e.cfg.OnLost(ranges(c.Lost)) })
+		e.queueCallback(func() { e.cfg.OnLost(ranges(c.Lost)) })
 	}
 	if len(c.Draining) > 0 && e.cfg.OnDraining != nil {
 		ctx, cancel := context.WithCancel(e.ctx)
 		d := &drainCall{of: c.Draining, cancel: cancel}
 		e.drains = append(e.drains, d)
 		for _, h := range c.Draining {
-			e.b.Hold(h)
+			e.sched.Hold(h)
 		}
-		e.later(func() { e.callDraining(ctx, d) })
+		e.queueCallback(func() { e.callDraining(ctx, d) })
 	}
 	if len(c.Assigned) > 0 && e.cfg.OnAssigned != nil {
-		e.later(func() { e.cfg.OnAssigned(ranges(c.Assigned)) })
+		e.queueCallback(func() { e.cfg.OnAssigned(ranges(c.Assigned)) })
 	}
 	signal(e.Settled)
 	signal(e.Fetch)
-	e.pump()
+	e.startReady()
 }
 
 func (e *Engine) callDraining(ctx context.Context, d *drainCall) {
@@ -86,13 +86,13 @@ func (e *Engine) callDraining(ctx context.Context, d *drainCall) {
 	defer e.mu.Unlock()
 	e.drains = slices.DeleteFunc(e.drains, func(o *drainCall) bool { return o == d })
 	for _, h := range d.of {
-		e.b.Unhold(h)
+		e.sched.Unhold(h)
 	}
 	signal(e.Settled)
 }
 
-// later calls f after what was put off before, outside the lock. The lock is held.
-func (e *Engine) later(f func()) {
+// queueCallback queues f to run after the earlier callbacks, outside the lock. The caller holds e.mu.
+func (e *Engine) queueCallback(f func()) {
 	e.calls = append(e.calls, f)
 	if e.calling {
 		return
@@ -114,7 +114,7 @@ func (e *Engine) later(f func()) {
 	})
 }
 
-func ranges(hs []board.Holding) []Range {
+func ranges(hs []scheduler.Holding) []Range {
 	out := make([]Range, len(hs))
 	for i, h := range hs {
 		out[i] = Range{h.Part.Topic, h.Part.Partition, h.Range.Lo, h.Range.Hi, h.Worker.ID, uint64(h.Lease)}
@@ -122,21 +122,21 @@ func ranges(hs []board.Holding) []Range {
 	return out
 }
 
-// Workers returns the board's workers, in the order of the configuration.
-func (e *Engine) Workers() []*board.Worker { return e.b.Workers() }
+// Workers returns the scheduler's workers, in the order of the configuration.
+func (e *Engine) Workers() []*scheduler.Worker { return e.sched.Workers() }
 
-// Commits returns what is to be committed.
-func (e *Engine) Commits(o board.CommitOptions) []board.Commit {
+// Commits returns the pending commits.
+func (e *Engine) Commits(o scheduler.CommitOptions) []scheduler.Commit {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.b.Commits(e.now(), o)
+	return e.sched.Commits(e.now(), o)
 }
 
-// Acked ends a commit.
-func (e *Engine) Acked(c *board.Commit, answers []board.Answer) {
+// Acked completes a commit.
+func (e *Engine) Acked(c *scheduler.Commit, answers []scheduler.Answer) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if ch := e.b.Acked(c, answers); len(ch.Lost) > 0 {
+	if ch := e.sched.Acked(c, answers); len(ch.Lost) > 0 {
 		e.changed(ch)
 	}
 	if slices.ContainsFunc(c.Ranges, releases) {
@@ -147,125 +147,125 @@ func (e *Engine) Acked(c *board.Commit, answers []board.Answer) {
 
 func releases(r keyrange.CommitRange) bool { return r.Release }
 
-// Unknown ends a commit of which nobody knows whether it was taken.
-func (e *Engine) Unknown(c *board.Commit) {
+// Unknown completes a commit whose outcome is unknown.
+func (e *Engine) Unknown(c *scheduler.Commit) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.b.Unknown(c)
+	e.sched.Unknown(c)
 }
 
-// CommitDue tells whether a batch is full or something can be given back now, or after which time something might.
+// CommitDue reports whether a batch is full or a range can be released now, and otherwise after what time one might.
 func (e *Engine) CommitDue() (bool, time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.b.BatchFull() {
+	if e.sched.BatchFull() {
 		return true, 0
 	}
-	return e.b.CanGive(e.now())
+	return e.sched.CanRelease(e.now())
 }
 
-// Held returns what is held, and how many records wait or run, with their bytes.
-func (e *Engine) Held() (held []board.Held, records int, bytes int64, now time.Duration) {
+// Held returns the held ranges, and the number and bytes of the queued or running records.
+func (e *Engine) Held() (held []scheduler.Held, records int, bytes int64, now time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	records, bytes = e.b.Queued()
-	return e.b.Held(), records, bytes, e.now()
+	records, bytes = e.sched.Queued()
+	return e.sched.Held(), records, bytes, e.now()
 }
 
-// Scan is where a partition is to be fetched from.
+// Scan is the fetch position of a partition.
 type Scan struct {
-	Part    board.Part
+	Part    scheduler.Part
 	Pos     int64
 	Gen     uint64
 	Blocked bool
-	Lag     int64 // of the main scan: how far the other one is behind it; 0: there is none
+	Lag     int64 // how many offsets the catch-up scan is behind the main scan; 0: there is none
 }
 
-// Scans decides where all scans are to be, and returns those of one kind.
-func (e *Engine) Scans(again bool) []Scan {
+// Scans positions all scans, and returns the main or the catch-up ones.
+func (e *Engine) Scans(catchUp bool) []Scan {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var out []Scan
 	e.waits = false
-	for k, p := range e.b.Parts() {
-		gen := p.Again.Gen
-		e.b.Steer(p, e.now())
-		if p.Again.Gen != gen {
+	for k, p := range e.sched.Parts() {
+		gen := p.CatchUp.Gen
+		e.sched.Steer(p, e.now())
+		if p.CatchUp.Gen != gen {
 			signal(e.Refetch)
 		}
 		e.waits = e.waits || p.Waits
-		if s := p.Scan(again); s.On {
+		if s := p.Scan(catchUp); s.On {
 			out = append(out, Scan{Part: k, Pos: s.Pos, Gen: s.Gen, Blocked: s.Blocked, Lag: p.Lag()})
 		}
 	}
 	return out
 }
 
-// Offer gives records to a scan, and returns how many it has passed; ok is false if the scan is not there any more.
-func (e *Engine) Offer(k board.Part, again bool, gen uint64, recs []*kgo.Record) (n int, ok bool) {
+// Offer passes records to a scan, and returns how many it has passed; ok is false if the scan has ended or moved.
+func (e *Engine) Offer(k scheduler.Part, catchUp bool, gen uint64, recs []*kgo.Record) (n int, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	p := e.b.Find(k)
+	p := e.sched.Find(k)
 	if p == nil {
 		return 0, false
 	}
-	s := p.Scan(again)
+	s := p.Scan(catchUp)
 	if !s.On || s.Gen != gen {
 		return 0, false
 	}
-	n = e.b.Offer(p, s, recs, e.now())
-	e.pump()
+	n = e.sched.Offer(p, s, recs, e.now())
+	e.startReady()
 	e.waits = e.waits || s.Blocked
 	return n, true
 }
 
 // Pass moves a scan to an offset before which the log has no more records for it.
-func (e *Engine) Pass(k board.Part, again bool, gen uint64, to int64) {
+func (e *Engine) Pass(k scheduler.Part, catchUp bool, gen uint64, to int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	p := e.b.Find(k)
+	p := e.sched.Find(k)
 	if p == nil {
 		return
 	}
-	if s := p.Scan(again); s.On && s.Gen == gen && !s.Blocked {
-		e.b.Pass(p, s, to)
-		e.pump()
+	if s := p.Scan(catchUp); s.On && s.Gen == gen && !s.Blocked {
+		e.sched.Pass(p, s, to)
+		e.startReady()
 		signal(e.Settled)
 	}
 }
 
-// Truncated lowers a partition to where its log now ends.
-func (e *Engine) Truncated(k board.Part, to keyrange.Position) {
+// Truncated rewinds a partition to the truncation point.
+func (e *Engine) Truncated(k scheduler.Part, to keyrange.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if p := e.b.Find(k); p != nil {
-		e.changed(board.Changes{Tasks: e.b.Truncated(p, to)})
+	if p := e.sched.Find(k); p != nil {
+		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, to)})
 	}
 }
 
-// OutOfRange says that a scan cannot go on where it is, and where the log begins and ends (-1: not known). Below its beginning
-// the records are gone: the scan passes them. Beyond its end records were lost: everything goes back to the end.
-func (e *Engine) OutOfRange(k board.Part, again bool, gen uint64, start, end int64) {
+// OutOfRange handles OFFSET_OUT_OF_RANGE for a scan, given the log start and end offsets (-1: unknown). Below the start the records
+// were deleted, and the scan skips them. Beyond the end the log was truncated, and the partition rewinds to the end.
+func (e *Engine) OutOfRange(k scheduler.Part, catchUp bool, gen uint64, start, end int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	p := e.b.Find(k)
+	p := e.sched.Find(k)
 	if p == nil {
 		return
 	}
-	s := p.Scan(again)
+	s := p.Scan(catchUp)
 	if !s.On || s.Gen != gen {
 		return
 	}
 	log := e.cfg.Log.With("topic", k.Topic, "partition", k.Partition, "offset", s.Pos)
 	switch {
 	case start > s.Pos:
-		log.Error("records are gone from the log before they were read", "start", start)
-		e.b.Pass(p, s, start)
+		log.Error("records were deleted before they were consumed; skipping to the log start offset", "start", start)
+		e.sched.Pass(p, s, start)
 	case end >= 0 && end < s.Pos:
-		log.Error("the log ends below what was read from it; going back to its end", "end", end)
-		e.changed(board.Changes{Tasks: e.b.Truncated(p, keyrange.Position{Offset: end, LeaderEpoch: keyrange.NoLeaderEpoch})})
+		log.Error("the log was truncated below the fetch offset; rewinding to the log end offset", "end", end)
+		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, keyrange.Position{Offset: end, LeaderEpoch: keyrange.NoLeaderEpoch})})
 	}
-	e.b.Replace(s)
+	e.sched.Reseek(s)
 	signal(e.Fetch)
 	signal(e.Refetch)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
 var (
@@ -25,7 +25,7 @@ func Produce(ctx context.Context, records []*kgo.Record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.settled:
+	case c.completed:
 		return errAttemptEnded
 	case c.e.cfg.Accept == nil:
 		c.refused = errNoTransaction
@@ -49,7 +49,7 @@ func ProduceDeadLetter(ctx context.Context, letter *kgo.Record) error {
 	return err
 }
 
-// outcome returns the error of a settled attempt, and drops the output if there is one.
+// outcome returns the error of a completed attempt, and drops the output of a failed one.
 func (c *call) outcome(err error) error {
 	if err == nil {
 		err = c.refused
@@ -60,13 +60,13 @@ func (c *call) outcome(err error) error {
 	return err
 }
 
-// Batch returns the content of the next transaction; see [board.Board.Batch].
-func (e *Engine) Batch(o board.CommitOptions) board.Batch {
+// Batch returns the content of the next transaction; see [scheduler.Scheduler.Batch].
+func (e *Engine) Batch(o scheduler.CommitOptions) scheduler.Batch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	batch := e.b.Batch(e.now(), o)
+	batch := e.sched.Batch(e.now(), o)
 	signal(e.Fetch) // A throttled range may be read again.
-	e.pump()
+	e.startReady()
 	return batch
 }
 
@@ -74,5 +74,5 @@ func (e *Engine) Batch(o board.CommitOptions) board.Batch {
 func (e *Engine) BatchFull() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.b.BatchFull()
+	return e.sched.BatchFull()
 }

@@ -11,17 +11,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/worker/internal/board"
+	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
 
-// Info says under which circumstances a handler runs.
+// Info describes the record that a handler is called for, and the attempt.
 type Info struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 	Slot      uint32
 	Worker    string
-	Lease     uint64 // the fencing token: a later holder of the slot has a higher one. 0: a plain member
+	Lease     uint64 // the fencing token: a later owner of the slot has a higher one. 0: a plain member
 	Attempt   int    // 1: the first
 }
 
@@ -35,16 +35,16 @@ type Run struct {
 	Err     error     // when it ends
 }
 
-// PermanentError marks an error that no retry mends.
+// PermanentError marks a non-retriable error.
 type PermanentError struct{ Err error }
 
-// Error returns the text of the error within.
+// Error returns the text of the wrapped error.
 func (e *PermanentError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the error within.
+// Unwrap returns the wrapped error.
 func (e *PermanentError) Unwrap() error { return e.Err }
 
-// PanicError is what a panic of a handler is turned into.
+// PanicError is the error of a handler that panicked.
 type PanicError struct {
 	Value any
 	Stack []byte
@@ -61,25 +61,25 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// call is one run of a handler while it lasts.
+// call is a handler invocation in progress.
 type call struct {
 	e     *Engine
-	t     *board.Task
+	t     *scheduler.Task
 	ctx   context.Context
 	end   context.CancelFunc
 	start time.Time
 
-	mu       sync.Mutex
-	deferred bool
-	settled  bool
-	// Once the run is settled, these belong to the goroutine that finishes it.
+	mu        sync.Mutex
+	deferred  bool
+	completed bool
+	// Once the call is completed, these belong to the goroutine that finishes it.
 	output  []*kgo.Record
 	refused error // why Produce failed
 }
 
 type callKey struct{}
 
-// InfoFrom returns what the context of a handler says.
+// InfoFrom returns the Info of a handler's context.
 func InfoFrom(ctx context.Context) (Info, bool) {
 	c, ok := ctx.Value(callKey{}).(*call)
 	if !ok {
@@ -88,8 +88,8 @@ func InfoFrom(ctx context.Context) (Info, bool) {
 	return c.info(), true
 }
 
-// Defer takes from a handler the duty to say when its record is processed: only the function that it returns does. It
-// returns nil if ctx is not that of a handler.
+// Defer makes the returned function, instead of the handler's return, complete the record. It returns nil if ctx is not a handler's
+// context.
 func Defer(ctx context.Context) func(error) {
 	c, ok := ctx.Value(callKey{}).(*call)
 	if !ok {
@@ -99,7 +99,7 @@ func Defer(ctx context.Context) func(error) {
 	c.deferred = true
 	c.mu.Unlock()
 	return func(err error) {
-		if c.settle() {
+		if c.complete() {
 			go c.finish(err)
 		}
 	}
@@ -116,29 +116,29 @@ func (c *call) info() Info {
 	return i
 }
 
-// settle tells whether the caller is the first to say how the run ended.
-func (c *call) settle() bool {
+// complete marks the call as completed, and reports whether the caller is the first to do so.
+func (c *call) complete() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := c.settled
-	c.settled = true
+	was := c.completed
+	c.completed = true
 	return !was
 }
 
-// pump starts what may start. The lock is held.
-func (e *Engine) pump() {
+// startReady starts every record that may start. The caller holds e.mu.
+func (e *Engine) startReady() {
 	if e.paused || e.closed || !e.alive() {
 		return
 	}
-	for _, w := range e.b.Workers() {
-		for t := e.b.Next(w, e.now()); t != nil; t = e.b.Next(w, e.now()) {
+	for _, w := range e.sched.Workers() {
+		for t := e.sched.Next(w, e.now()); t != nil; t = e.sched.Next(w, e.now()) {
 			c := e.newCall(t)
 			go c.run()
 		}
 	}
 }
 
-func (e *Engine) newCall(t *board.Task) *call {
+func (e *Engine) newCall(t *scheduler.Task) *call {
 	c := &call{e: e, t: t}
 	ctx, end := context.WithCancel(e.ctx)
 	c.ctx, c.end = context.WithValue(ctx, callKey{}, c), end
@@ -161,7 +161,7 @@ func (c *call) run() {
 		if deferred && err == nil {
 			return
 		}
-		if !c.settle() {
+		if !c.complete() {
 			return
 		}
 		c = c.finishAndNext(err)
@@ -192,7 +192,7 @@ func (c *call) finishAndNext(err error) *call {
 		e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: t.Record, Start: c.start, End: time.Now(), Err: err})
 	}
 	if p := (*PermanentError)(nil); errors.As(err, &p) {
-		if c.bury(p.Err) {
+		if c.deadLetter(p.Err) {
 			err = nil
 		}
 	}
@@ -202,37 +202,37 @@ func (c *call) finishAndNext(err error) *call {
 	draining := t.Draining()
 	if err == nil {
 		t.Output = c.output
-		e.b.Done(t, e.now())
+		e.sched.Done(t, e.now())
 	} else {
-		again := e.b.Failed(t, e.now())
+		again := e.sched.Failed(t, e.now())
 		e.report(c, err, again)
 		if again && !e.closed {
 			e.retry(t)
 		}
 	}
 	c.end()
-	if draining || e.closed || t.Lost() || e.b.BatchFull() {
+	if draining || e.closed || t.Lost() || e.sched.BatchFull() {
 		signal(e.Settled)
 	}
-	if e.waits && e.b.Needs(t.Worker) {
+	if e.waits && e.sched.HasCapacity(t.Worker) {
 		signal(e.Fetch)
 		signal(e.Refetch)
 	}
 	if e.paused || e.closed || !e.alive() {
 		return nil
 	}
-	if next := e.b.Next(t.Worker, e.now()); next != nil {
+	if next := e.sched.Next(t.Worker, e.now()); next != nil {
 		return e.newCall(next)
 	}
 	return nil
 }
 
-// bury writes the record to the dead-letter topic, if there is one, and tells whether the record counts as processed.
-func (c *call) bury(cause error) bool {
+// deadLetter writes the record to the dead-letter topic, if there is one, and tells whether the record counts as processed.
+func (c *call) deadLetter(cause error) bool {
 	e := c.e
 	at := c.attrs(cause)
 	if e.cfg.DeadLetter == nil {
-		e.cfg.Log.LogAttrs(c.ctx, slog.LevelError, "a record is skipped, as its handler says that no retry helps", at...)
+		e.cfg.Log.LogAttrs(c.ctx, slog.LevelError, "skipping a record whose handler returned a permanent error", at...)
 		return true
 	}
 	for attempt := 1; ; attempt++ {
@@ -244,7 +244,7 @@ func (c *call) bury(cause error) bool {
 		if c.ctx.Err() != nil {
 			return false
 		}
-		e.cfg.Log.LogAttrs(c.ctx, slog.LevelError, "the dead-letter topic does not take a record; it is tried again",
+		e.cfg.Log.LogAttrs(c.ctx, slog.LevelError, "cannot write to the dead-letter topic; retrying",
 			append(at, slog.String("refusal", err.Error()))...)
 		timer := time.NewTimer(e.cfg.Backoff(attempt))
 		select {
@@ -256,28 +256,28 @@ func (c *call) bury(cause error) bool {
 	}
 }
 
-// retry starts the record of a task again after a while. The lock is held.
-func (e *Engine) retry(t *board.Task) {
+// retry restarts the record of a task after its backoff. The caller holds e.mu.
+func (e *Engine) retry(t *scheduler.Task) {
 	e.timers[t] = time.AfterFunc(e.cfg.Backoff(t.Attempt), func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		delete(e.timers, t)
 		if !e.closed {
-			e.b.Wake(t)
-			e.pump()
+			e.sched.Wake(t)
+			e.startReady()
 		}
 	})
 }
 
 func (e *Engine) report(c *call, err error, again bool) {
-	level, what := slog.LevelWarn, "a handler failed; its record is tried again"
+	level, msg := slog.LevelWarn, "a handler failed; retrying its record"
 	switch {
 	case c.ctx.Err() != nil:
-		level, what = slog.LevelDebug, "a handler failed whose range was lost"
+		level, msg = slog.LevelDebug, "a handler failed after its range was lost"
 	case !again:
-		what = "a handler failed; whoever gets the range tries again"
+		msg = "a handler failed; the next owner of the range will retry"
 	}
-	e.cfg.Log.LogAttrs(c.ctx, level, what, c.attrs(err)...)
+	e.cfg.Log.LogAttrs(c.ctx, level, msg, c.attrs(err)...)
 }
 
 func (c *call) attrs(err error) []slog.Attr {

@@ -15,10 +15,10 @@ import (
 func main() {
 	client, err := worker.New(worker.Config{
 		Brokers: []string{"localhost:9192"}, Group: "orders", Topics: []string{"orders"},
-		Workers: worker.Workers("", 4), // what this process adds to the group
+		Workers: worker.Workers("", 4), // the workers that this process adds to the group
 		Handler: func(_ context.Context, r *kgo.Record) error {
 			log.Printf("%s-%d@%d %s=%s", r.Topic, r.Partition, r.Offset, r.Key, r.Value)
-			return nil // Done. An error: again, a little later; only this key waits meanwhile.
+			return nil // Done. After an error the record is retried; only its key waits.
 		},
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"testing"
@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// held is a board with one worker, of one record at a time, that holds all slots and runs the record of a key since 0.
-func held(t *testing.T, key string) (*Board, *Worker, *Partition, *Task) {
+// held is a scheduler with one worker, of one record at a time, that holds all slots and runs the record of a key since 0.
+func held(t *testing.T, key string) (*Scheduler, *Worker, *Partition, *Task) {
 	t.Helper()
 	b := New(Limits{Records: 100, Bytes: 1 << 20, Slot: 10, Parked: 10})
 	w := b.AddWorker("a", 1)
@@ -27,7 +27,7 @@ func held(t *testing.T, key string) (*Board, *Worker, *Partition, *Task) {
 }
 
 // drainNow tells a worker to give everything back.
-func drainNow(b *Board, w *Worker, now time.Duration) {
+func drainNow(b *Scheduler, w *Worker, now time.Duration) {
 	grant := Grant{Range: keyrange.Whole(), Worker: w, Lease: 1, Draining: true, Until: -1}
 	b.Apply(now, map[Part][]Grant{part0: {grant}})
 }
@@ -46,7 +46,7 @@ func TestNeighboursOfAStuckRecordGoAtOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, w, _, _ := held(t, "hangs")
 			drainNow(b, w, c.at)
-			can, after := b.CanGive(c.at)
+			can, after := b.CanRelease(c.at)
 			require.Equal(t, c.atOnce, can)
 			now := c.at
 			if !can {

@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"cmp"
@@ -10,65 +10,65 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Commit is what is to be committed of one partition.
+// Commit is the part of an offset commit that concerns one partition.
 type Commit struct {
 	Part   Part
 	Ranges []keyrange.CommitRange // ascending, not overlapping
 	Loads  []keyrange.SlotLoad
 }
 
-// CommitOptions say what a commit is to contain.
+// CommitOptions select the content of a commit.
 type CommitOptions struct {
 	MaxSteps int           // steps of one partition
 	Stuck    time.Duration // a record that runs for longer than this has a step of its own
-	Release  bool          // give back what can be given back
-	Loads    bool          // say which slots take much of their workers' time
-	// LoadsEvery is how often they are reported of a partition, and how long they are counted; 0: a second.
+	Release  bool          // release drained ranges
+	Loads    bool          // report the slots that take much of their workers' time
+	// LoadsEvery is the interval of a partition's load reports, and the window that they cover; 0: a second.
 	LoadsEvery time.Duration
 
 	exact bool // the commit is that of a [Batch]
 }
 
-// Commits returns what has progressed since the coordinator last confirmed, and what can be given back. It counts as under
-// way until [Board.Acked].
-func (b *Board) Commits(now time.Duration, o CommitOptions) []Commit {
+// Commits returns the progress since the coordinator's last acknowledgement, and the ranges that can be released. The commits are in
+// flight until [Scheduler.Acked].
+func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 	if o.LoadsEvery == 0 {
 		o.LoadsEvery = time.Second
 	}
 	if o.Loads {
-		b.foldRunning(now)
+		sc.foldRunning(now)
 	}
 	var out []Commit
-	for _, p := range b.parts {
+	for _, p := range sc.parts {
 		c := Commit{Part: p.Part}
 		if o.Release {
 			for _, sp := range slices.Clone(p.spans) {
-				for _, r := range p.toGive(sp, now) {
+				for _, r := range p.releasable(sp, now) {
 					for _, part := range p.cut(r) {
-						part.giving = true
+						part.releasing = true
 					}
 				}
 			}
 		}
 		for _, st := range p.report(now, o) {
 			low, _ := p.acked.Low(st.r)
-			if !st.sp.giving && low.Offset >= st.pos.Offset && !p.reset {
+			if !st.sp.releasing && low.Offset >= st.pos.Offset && !p.reset {
 				continue
 			}
 			c.Ranges = append(c.Ranges, keyrange.CommitRange{
-				Range: st.r, Lease: st.sp.lease, Release: st.sp.giving && o.Release, Reset: p.reset, Position: st.pos,
+				Range: st.r, Lease: st.sp.lease, Release: st.sp.releasing && o.Release, Reset: p.reset, Position: st.pos,
 			})
 			p.claimed.Raise(st.r, st.pos)
-			if p.reset { // The coordinator goes down to this position, whether its answer arrives or not.
+			if p.reset { // The coordinator lowers its position even if the response is lost.
 				p.acked.Lower(st.r, st.pos)
 			}
 		}
 		if o.Loads {
-			b.addLoads(p, &c, now, o.LoadsEvery)
+			sc.addLoads(p, &c, now, o.LoadsEvery)
 		}
 		if len(c.Ranges) > krframe.MaxRanges { // The rest goes with the next commit.
 			for _, sp := range p.cut(keyrange.Range{Lo: c.Ranges[krframe.MaxRanges].Range.Lo, Hi: math.MaxUint32}) {
-				sp.giving = false
+				sp.releasing = false
 			}
 			c.Ranges = c.Ranges[:krframe.MaxRanges]
 		}
@@ -77,7 +77,7 @@ func (b *Board) Commits(now time.Duration, o CommitOptions) []Commit {
 		}
 	}
 	if o.Loads {
-		b.forgetLoads(now, o.LoadsEvery)
+		sc.resetLoads(now, o.LoadsEvery)
 	}
 	return out
 }
@@ -89,32 +89,32 @@ type step struct {
 	pos keyrange.Position
 }
 
-// report returns how far each slot is processed, in as many steps as there may be. Each slot stands at the lowest record
-// of its span that is not processed, except those whose record takes long, as long as there are steps for them.
+// report returns the processed position of each slot, in at most MaxSteps steps. A slot's position is the lowest unprocessed record of
+// its span, except that slow slots get steps of their own while the limit allows.
 func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 	f := p.taken.Clone()
 	lows := make(map[*span]keyrange.Position, len(p.spans))
-	var stuck []*lane
-	for _, l := range p.lanes {
-		overtaken := o.exact && l.head().rec.Offset < l.sp.highest // It would hold back the output of other keys.
-		if overtaken || l.attempt > 0 && now-l.since >= o.Stuck {
-			stuck = append(stuck, l)
+	var stuck []*slotQueue
+	for _, q := range p.queues {
+		overtaken := o.exact && q.head().rec.Offset < q.sp.highest // It would hold back the output of other keys.
+		if overtaken || q.attempt > 0 && now-q.since >= o.Stuck {
+			stuck = append(stuck, q)
 			continue
 		}
-		lower(lows, l)
+		lower(lows, q)
 	}
-	if room := max(0, (o.MaxSteps-len(p.spans))/2); len(stuck) > room {
-		slices.SortFunc(stuck, func(a, b *lane) int { return a.position().Compare(b.position()) })
-		for _, l := range stuck[room:] {
-			lower(lows, l)
+	if spareSteps := max(0, (o.MaxSteps-len(p.spans))/2); len(stuck) > spareSteps {
+		slices.SortFunc(stuck, func(a, b *slotQueue) int { return a.position().Compare(b.position()) })
+		for _, q := range stuck[spareSteps:] {
+			lower(lows, q)
 		}
-		stuck = stuck[:room]
+		stuck = stuck[:spareSteps]
 	}
 	for sp, low := range lows {
 		f.Lower(sp.r, low)
 	}
-	for _, l := range stuck {
-		f.Lower(keyrange.Range{Lo: l.slot, Hi: l.slot}, l.position())
+	for _, q := range stuck {
+		f.Lower(keyrange.Range{Lo: q.slot, Hi: q.slot}, q.position())
 	}
 	var out []step
 	for _, sp := range p.spans {
@@ -129,9 +129,9 @@ func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 	return out
 }
 
-func lower(lows map[*span]keyrange.Position, l *lane) {
-	if low, ok := lows[l.sp]; !ok || l.position().Less(low) {
-		lows[l.sp] = l.position()
+func lower(lows map[*span]keyrange.Position, q *slotQueue) {
+	if low, ok := lows[q.sp]; !ok || q.position().Less(low) {
+		lows[q.sp] = q.position()
 	}
 }
 
@@ -167,37 +167,37 @@ func mergeTo(steps []step, limit int) []step {
 	return steps
 }
 
-// Answer is what became of one range of a commit.
+// Answer is the outcome of one range of a commit.
 type Answer uint8
 
-// The answers.
+// The outcomes.
 const (
-	AnswerTaken Answer = iota // it was taken
-	AnswerRetry               // it was not, and may be next time
-	AnswerStale               // the lease is not what it was: nothing starts before the next assignment
-	AnswerLost                // the lease is another member's, or nobody's
+	AnswerTaken Answer = iota // accepted
+	AnswerRetry               // rejected; a retry may succeed
+	AnswerStale               // the lease has changed: no record starts before the next assignment
+	AnswerLost                // the range belongs to another member, or is unassigned
 )
 
-// Acked ends a commit. answers has one for each range.
-func (b *Board) Acked(c *Commit, answers []Answer) Changes {
+// Acked completes a commit. answers has one outcome per range.
+func (sc *Scheduler) Acked(c *Commit, answers []Answer) Changes {
 	var out Changes
-	p := b.parts[c.Part]
+	p := sc.parts[c.Part]
 	if p == nil {
 		return out
 	}
 	taken := true
 	for i, r := range c.Ranges {
-		b.acked(p, r, answers[i], &out)
+		sc.acked(p, r, answers[i], &out)
 		taken = taken && answers[i] == AnswerTaken
 	}
 	if taken {
 		p.reset = false
 	}
-	p.rejoin()
+	p.mergeSpans()
 	return out
 }
 
-func (b *Board) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *Changes) {
+func (sc *Scheduler) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *Changes) {
 	spans := p.spans
 	if r.Release || answer == AnswerLost {
 		spans = p.cut(r.Range)
@@ -208,31 +208,31 @@ func (b *Board) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *
 			continue
 		}
 		if r.Release {
-			sp.giving = false
+			sp.releasing = false
 		}
 		switch {
 		case answer == AnswerTaken:
 			p.acked.Raise(both, r.Position)
 			if r.Release {
-				b.remove(p, sp)
+				sc.remove(p, sp)
 			}
 		case answer == AnswerStale:
 			sp.suspect = true
-		case answer == AnswerLost && r.Release: // It was taken when it was sent before.
-			b.remove(p, sp)
+		case answer == AnswerLost && r.Release: // An earlier attempt of this release was accepted.
+			sc.remove(p, sp)
 		case answer == AnswerLost:
-			out.Tasks = b.lose(p, sp.r, out.Tasks)
+			out.Tasks = sc.lose(p, sp.r, out.Tasks)
 			out.Lost = append(out.Lost, Holding{p.Part, sp.r, sp.w, sp.lease})
-			b.remove(p, sp)
+			sc.remove(p, sp)
 		}
 	}
 }
 
-// rejoin puts neighbours together that were cut and are alike again.
-func (p *Partition) rejoin() {
+// mergeSpans merges adjacent spans that were split and have the same state again.
+func (p *Partition) mergeSpans() {
 	out := p.spans[:0]
 	for _, sp := range p.spans {
-		if n := len(out); n > 0 && out[n-1].alike(sp) {
+		if n := len(out); n > 0 && out[n-1].mergeable(sp) {
 			o := out[n-1]
 			o.r.Hi, o.highest, o.open = sp.r.Hi, max(o.highest, sp.highest), o.open+sp.open
 			o.since, o.limit = min(o.since, sp.since), max(o.limit, sp.limit)
@@ -242,36 +242,35 @@ func (p *Partition) rejoin() {
 	}
 	clear(p.spans[len(out):])
 	p.spans = out
-	for _, l := range p.lanes {
-		l.sp = p.spanAt(l.slot)
+	for _, q := range p.queues {
+		q.sp = p.spanAt(q.slot)
 	}
 }
 
-// alike tells whether nothing but the slots tells the spans apart, and next follows sp.
-func (sp *span) alike(next *span) bool {
+// mergeable reports whether next directly follows sp and differs only in its slots.
+func (sp *span) mergeable(next *span) bool {
 	return sp.r.Hi+1 == next.r.Lo && sp.w == next.w && sp.lease == next.lease && sp.draining == next.draining && sp.align == next.align &&
-		sp.until == next.until && sp.suspect == next.suspect && sp.giving == next.giving && sp.held == next.held
+		sp.until == next.until && sp.suspect == next.suspect && sp.releasing == next.releasing && sp.held == next.held
 }
 
-// Unknown ends a commit of which nobody knows whether it was taken. What was given back counts as gone only once the
-// next assignment says so.
-func (b *Board) Unknown(c *Commit) {
-	if p := b.parts[c.Part]; p != nil {
+// Unknown completes a commit whose outcome is unknown. Its released ranges count as gone only once the next assignment confirms that.
+func (sc *Scheduler) Unknown(c *Commit) {
+	if p := sc.parts[c.Part]; p != nil {
 		p.reset = p.reset || slices.ContainsFunc(c.Ranges, func(r keyrange.CommitRange) bool { return r.Reset })
 	}
 }
 
-// Truncated lowers everything to where the log now ends: its records from there on were lost, and others come in their place. It
-// returns the handlers of those that are gone.
-func (b *Board) Truncated(p *Partition, to keyrange.Position) []*Task {
+// Truncated rewinds the partition to the truncation point: the records from there on were lost, and others will take their offsets. It
+// returns the running handlers of the lost records.
+func (sc *Scheduler) Truncated(p *Partition, to keyrange.Position) []*Task {
 	var gone []*Task
 	p.discard(keyrange.Whole(), to.Offset)
-	for slot, l := range p.lanes {
-		first, _ := slices.BinarySearchFunc(l.queue, to.Offset, func(e entry, o int64) int { return cmp.Compare(e.rec.Offset, o) })
+	for slot, q := range p.queues {
+		first, _ := slices.BinarySearchFunc(q.entries, to.Offset, func(e entry, o int64) int { return cmp.Compare(e.rec.Offset, o) })
 		if first == 0 {
-			gone = b.lose(p, keyrange.Range{Lo: slot, Hi: slot}, gone)
+			gone = sc.lose(p, keyrange.Range{Lo: slot, Hi: slot}, gone)
 		} else {
-			b.leave(l, first)
+			sc.dropFrom(q, first)
 		}
 	}
 	for _, sp := range p.spans {
@@ -283,6 +282,6 @@ func (b *Board) Truncated(p *Partition, to keyrange.Position) []*Task {
 			sp.limit = max(sp.highest+1, sp.until)
 		}
 	}
-	p.Main, p.Again = Scan{}, Scan{}
+	p.Main, p.CatchUp = Scan{}, Scan{}
 	return gone
 }

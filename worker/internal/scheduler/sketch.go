@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"slices"
@@ -11,14 +11,14 @@ import (
 const (
 	// sketchSize is how many slots a worker counts at a time.
 	sketchSize = krframe.MaxSlotLoads
-	// smallLoad is what is not worth a report, in thousandths of the worker's time.
+	// smallLoad is the lowest load that is reported, in thousandths of the worker's time.
 	smallLoad = 50
-	// hotLoad is what is reported even if nothing else is to be committed.
+	// hotLoad is the lowest load that is reported even if there is no progress to commit.
 	hotLoad = 300
 )
 
-// sketch finds the slots that take most of a worker's time, in constant space (space saving, by time instead of count).
-// The time of a slot that comes in place of another one is too high by at most over.
+// sketch finds the slots that take most of a worker's time, in constant space (the Space-Saving algorithm, weighted by time). The time
+// of a slot that replaced another is overestimated by at most over.
 type sketch struct {
 	since time.Duration // when counting began
 	slots []slotTime
@@ -51,26 +51,26 @@ func (s *sketch) add(k slotKey, d time.Duration) {
 	*t = slotTime{key: k, time: t.time + d, over: t.time}
 }
 
-// foldRunning counts the time of what runs up to now, so that a record that never ends is seen.
-func (b *Board) foldRunning(now time.Duration) {
-	for _, p := range b.parts {
-		for _, l := range p.lanes {
-			if l.task != nil {
-				w := l.sp.w
-				w.sketch.add(slotKey{p.Part, l.slot}, now-max(l.task.Begun, l.task.counted, w.sketch.since))
-				l.task.counted = now
+// foldRunning adds the time of running handlers up to now, so that a handler that never returns is counted.
+func (sc *Scheduler) foldRunning(now time.Duration) {
+	for _, p := range sc.parts {
+		for _, q := range p.queues {
+			if q.task != nil {
+				w := q.sp.w
+				w.sketch.add(slotKey{p.Part, q.slot}, now-max(q.task.Begun, q.task.counted, w.sketch.since))
+				q.task.counted = now
 			}
 		}
 	}
 }
 
 // addLoads adds to a commit which slots of the partition take much of their workers' time.
-func (b *Board) addLoads(p *Partition, c *Commit, now, every time.Duration) {
+func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, every time.Duration) {
 	if now-p.loads < every {
 		return
 	}
 	hot := false
-	for _, w := range b.workers {
+	for _, w := range sc.workers {
 		span := now - w.sketch.since
 		if span < every {
 			continue
@@ -91,9 +91,9 @@ func (b *Board) addLoads(p *Partition, c *Commit, now, every time.Duration) {
 	if len(c.Loads) > krframe.MaxSlotLoads {
 		c.Loads = c.Loads[:krframe.MaxSlotLoads]
 	}
-	if hot && len(c.Ranges) == 0 { // A commit that changes nothing carries them.
+	if hot && len(c.Ranges) == 0 { // Send a no-op commit to carry the loads.
 		l := c.Loads[0]
-		if sp := p.spanAt(l.Slot); sp != nil && !sp.giving {
+		if sp := p.spanAt(l.Slot); sp != nil && !sp.releasing {
 			r := keyrange.Range{Lo: l.Slot, Hi: l.Slot}
 			at, _ := p.acked.Low(r)
 			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: sp.lease, Position: at})
@@ -104,9 +104,9 @@ func (b *Board) addLoads(p *Partition, c *Commit, now, every time.Duration) {
 	}
 }
 
-// forgetLoads begins to count anew.
-func (b *Board) forgetLoads(now, every time.Duration) {
-	for _, w := range b.workers {
+// resetLoads starts a new measuring window.
+func (sc *Scheduler) resetLoads(now, every time.Duration) {
+	for _, w := range sc.workers {
 		if now-w.sketch.since >= every {
 			w.sketch.since, w.sketch.slots = now, w.sketch.slots[:0]
 		}

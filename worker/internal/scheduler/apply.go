@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"container/heap"
@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Grant is a range that this member holds, as an assignment says.
+// Grant is a range that an assignment gives to this member.
 type Grant struct {
 	Range    keyrange.Range
 	Worker   *Worker
@@ -18,7 +18,7 @@ type Grant struct {
 	Steps    []keyrange.Step
 }
 
-// Holding is a range, and who held it under which lease.
+// Holding is a range with its worker and lease.
 type Holding struct {
 	Part   Part
 	Range  keyrange.Range
@@ -26,50 +26,50 @@ type Holding struct {
 	Lease  keyrange.Lease
 }
 
-// Changes is what an event has done to what is held.
+// Changes lists the effects of an event on the held ranges.
 type Changes struct {
 	Assigned []Holding
 	Draining []Holding // for the first time
-	Lost     []Holding // taken away before they were given back
-	Tasks    []*Task   // handlers of what was lost
+	Lost     []Holding // revoked before they were released
+	Tasks    []*Task   // running handlers of lost ranges
 }
 
-// Apply makes the assignment true. A range whose lease is new but which this member has held all the time goes on from
-// where it is. That is so if no start is beyond what this member has committed itself: otherwise somebody else had it in
-// between, and everything begins again at the starts.
-func (b *Board) Apply(now time.Duration, grants map[Part][]Grant) Changes {
+// Apply installs an assignment. A range with a new lease continues from its current position if this member has held it throughout,
+// which is the case if no start offset is beyond this member's own commits. Otherwise another member owned it in between, and it
+// restarts at the start offsets.
+func (sc *Scheduler) Apply(now time.Duration, grants map[Part][]Grant) Changes {
 	var c Changes
-	for k, p := range b.parts {
+	for k, p := range sc.parts {
 		if len(grants[k]) == 0 {
-			b.applyPart(now, p, nil, &c)
-			b.forget(p)
+			sc.applyPart(now, p, nil, &c)
+			sc.forget(p)
 		}
 	}
 	for k, gs := range grants {
 		if len(gs) > 0 {
-			b.applyPart(now, b.part(k), gs, &c)
+			sc.applyPart(now, sc.part(k), gs, &c)
 		}
 	}
 	return c
 }
 
-func (b *Board) applyPart(now time.Duration, p *Partition, grants []Grant, c *Changes) {
+func (sc *Scheduler) applyPart(now time.Duration, p *Partition, grants []Grant, c *Changes) {
 	old := p.spans
 	p.spans = nil
 	for i := range grants {
 		g := &grants[i]
 		sp := &span{r: g.Range, w: g.Worker, lease: g.Lease, highest: -1}
-		fresh := b.inherit(p, old, sp, g, c)
+		fresh := sc.inherit(p, old, sp, g, c)
 		p.spans = append(p.spans, sp)
 		for _, r := range fresh {
 			c.Assigned = append(c.Assigned, Holding{p.Part, r, g.Worker, g.Lease})
 		}
 	}
-	b.loseAllBut(p, old, c)
-	// What is left of lanes belongs to the new spans.
-	for _, l := range p.lanes {
-		l.sp = p.spanAt(l.slot)
-		l.sp.open++
+	sc.loseAllBut(p, old, c)
+	// Attach the remaining queues to the new spans.
+	for _, q := range p.queues {
+		q.sp = p.spanAt(q.slot)
+		q.sp.open++
 	}
 	for i := range grants {
 		g := &grants[i]
@@ -80,23 +80,23 @@ func (b *Board) applyPart(now time.Duration, p *Partition, grants []Grant, c *Ch
 		was := drainBefore(old, sp)
 		if was == nil {
 			c.Draining = append(c.Draining, Holding{p.Part, sp.r, sp.w, sp.lease})
-			b.drain(sp, now, g.Until)
+			sc.drain(sp, now, g.Until)
 			continue
 		}
 		sp.draining, sp.since, sp.until, sp.limit, sp.align, sp.held = true, was.since, was.until, was.limit, was.align, was.held
 		if g.Until != sp.until && (g.Until >= 0 || sp.align) {
-			b.drain(sp, was.since, g.Until)
+			sc.drain(sp, was.since, g.Until)
 		}
 	}
-	for _, l := range p.lanes {
-		if l.state == laneHeld {
-			b.makeReady(l)
+	for _, q := range p.queues {
+		if q.state == queueHeld {
+			sc.makeReady(q)
 		}
 	}
 }
 
-// inherit takes over into sp what was held before, and returns the parts of it that begin anew.
-func (b *Board) inherit(p *Partition, old []*span, sp *span, g *Grant, c *Changes) []keyrange.Range {
+// inherit carries the state of the old spans over to sp, and returns the parts of sp that start afresh.
+func (sc *Scheduler) inherit(p *Partition, old []*span, sp *span, g *Grant, c *Changes) []keyrange.Range {
 	var fresh []keyrange.Range
 	for i, st := range g.Steps {
 		piece := keyrange.Range{Lo: st.Lo, Hi: sp.r.Hi}
@@ -110,41 +110,41 @@ func (b *Board) inherit(p *Partition, old []*span, sp *span, g *Grant, c *Change
 				continue
 			}
 			if uint64(both.Lo) > lo {
-				fresh = b.begin(p, fresh, keyrange.Range{Lo: uint32(lo), Hi: both.Lo - 1}, st.Position)
+				fresh = sc.begin(p, fresh, keyrange.Range{Lo: uint32(lo), Hi: both.Lo - 1}, st.Position)
 			}
 			lo = uint64(both.Hi) + 1
-			if o.goesOn(p, sp, both, st.Position) {
+			if o.continues(p, sp, both, st.Position) {
 				sp.highest = max(sp.highest, o.highest)
 				p.acked.Raise(both, st.Position)
 				continue
 			}
-			c.Tasks = b.lose(p, both, c.Tasks)
-			if !o.giving {
+			c.Tasks = sc.lose(p, both, c.Tasks)
+			if !o.releasing {
 				c.Lost = append(c.Lost, Holding{p.Part, both, o.w, o.lease})
 			}
-			fresh = b.begin(p, fresh, both, st.Position)
+			fresh = sc.begin(p, fresh, both, st.Position)
 		}
 		if lo <= uint64(piece.Hi) {
-			fresh = b.begin(p, fresh, keyrange.Range{Lo: uint32(lo), Hi: piece.Hi}, st.Position)
+			fresh = sc.begin(p, fresh, keyrange.Range{Lo: uint32(lo), Hi: piece.Hi}, st.Position)
 		}
 	}
 	return fresh
 }
 
-// goesOn tells whether what o holds of r simply goes on in sp, which starts at the position.
-func (o *span) goesOn(p *Partition, sp *span, r keyrange.Range, start keyrange.Position) bool {
+// continues reports whether o's part of r continues uninterrupted in sp, which has the given start position.
+func (o *span) continues(p *Partition, sp *span, r keyrange.Range, start keyrange.Position) bool {
 	if o.w != sp.w || o.lease == sp.lease {
 		return o.w == sp.w
 	}
-	if o.giving {
+	if o.releasing {
 		return false
 	}
 	low, _ := p.claimed.Low(r)
 	return start.Offset <= low.Offset
 }
 
-// begin puts a range at its start.
-func (b *Board) begin(p *Partition, fresh []keyrange.Range, r keyrange.Range, at keyrange.Position) []keyrange.Range {
+// begin resets a range to its start position and adds it to fresh.
+func (sc *Scheduler) begin(p *Partition, fresh []keyrange.Range, r keyrange.Range, at keyrange.Position) []keyrange.Range {
 	p.discard(r, 0)
 	p.taken.Reset(r, at)
 	p.claimed.Reset(r, at)
@@ -156,7 +156,7 @@ func (b *Board) begin(p *Partition, fresh []keyrange.Range, r keyrange.Range, at
 	return append(fresh, r)
 }
 
-// drainBefore returns a span of the same lease that was draining and of which sp is a part or more, or nil.
+// drainBefore returns a draining span of the same lease and worker that overlaps sp, or nil.
 func drainBefore(old []*span, sp *span) *span {
 	for _, o := range old {
 		if o.draining && o.lease == sp.lease && o.w == sp.w && !o.r.Overlap(sp.r).Empty() {
@@ -166,46 +166,46 @@ func drainBefore(old []*span, sp *span) *span {
 	return nil
 }
 
-// loseAllBut takes away what the old spans held and the new ones do not.
-func (b *Board) loseAllBut(p *Partition, old []*span, c *Changes) {
+// loseAllBut drops the slots that the old spans cover and the new ones do not.
+func (sc *Scheduler) loseAllBut(p *Partition, old []*span, c *Changes) {
 	for _, o := range old {
 		rest := []keyrange.Range{o.r}
 		for _, sp := range p.spans {
 			rest = subtract(rest, sp.r)
 		}
 		for _, r := range rest {
-			c.Tasks = b.lose(p, r, c.Tasks)
-			b.clear(p, r)
-			if !o.giving {
+			c.Tasks = sc.lose(p, r, c.Tasks)
+			sc.clear(p, r)
+			if !o.releasing {
 				c.Lost = append(c.Lost, Holding{p.Part, r, o.w, o.lease})
 			}
 		}
 	}
 }
 
-// lose drops the lanes of the range. Handlers that run there go on as zombies; they are returned.
-func (b *Board) lose(p *Partition, r keyrange.Range, tasks []*Task) []*Task {
-	for slot, l := range p.lanes {
+// lose drops the queues of the range. Its running handlers continue as zombies; they are appended to tasks.
+func (sc *Scheduler) lose(p *Partition, r keyrange.Range, tasks []*Task) []*Task {
+	for slot, q := range p.queues {
 		if !r.Has(slot) {
 			continue
 		}
-		switch l.state {
-		case laneReady:
-			heap.Remove(&l.sp.w.ready, l.index)
-		case laneRunning:
-			b.zombies[slotKey{p.Part, slot}]++
-			tasks = append(tasks, l.task)
-			l.task.lane = nil
-		case laneHeld, laneWaiting:
+		switch q.state {
+		case queueReady:
+			heap.Remove(&q.sp.w.ready, q.index)
+		case queueRunning:
+			sc.zombies[slotKey{p.Part, slot}]++
+			tasks = append(tasks, q.task)
+			q.task.slotQueue = nil
+		case queueHeld, queueBackoff:
 		}
-		b.drop(l, 0, len(l.queue))
-		b.closeLane(l)
+		sc.drop(q, 0, len(q.entries))
+		sc.closeQueue(q)
 	}
 	return tasks
 }
 
 // clear forgets the progress of a range that is not held any more.
-func (b *Board) clear(p *Partition, r keyrange.Range) {
+func (sc *Scheduler) clear(p *Partition, r keyrange.Range) {
 	none := keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}
 	p.discard(r, 0)
 	p.taken.Reset(r, none)
@@ -213,20 +213,20 @@ func (b *Board) clear(p *Partition, r keyrange.Range) {
 	p.acked.Reset(r, none)
 }
 
-func (b *Board) forget(p *Partition) {
+func (sc *Scheduler) forget(p *Partition) {
 	if len(p.spans) == 0 {
-		delete(b.parts, p.Part)
+		delete(sc.parts, p.Part)
 	}
 }
 
-// LoseAll takes everything away: the member is fenced, or has fenced itself.
-func (b *Board) LoseAll(now time.Duration) Changes { return b.Apply(now, nil) }
+// LoseAll drops all ranges: the member is fenced, or has fenced itself.
+func (sc *Scheduler) LoseAll(now time.Duration) Changes { return sc.Apply(now, nil) }
 
-// remove ends a span without lanes.
-func (b *Board) remove(p *Partition, sp *span) {
+// remove ends a span without queues.
+func (sc *Scheduler) remove(p *Partition, sp *span) {
 	p.spans = slices.DeleteFunc(p.spans, func(o *span) bool { return o == sp })
-	b.clear(p, sp.r)
-	b.forget(p)
+	sc.clear(p, sp.r)
+	sc.forget(p)
 }
 
 // cut divides spans so that r is covered by whole spans, and returns those.
@@ -244,8 +244,8 @@ func (p *Partition) cut(r keyrange.Range) []*span {
 		for _, part := range append(subtract([]keyrange.Range{sp.r}, both), both) {
 			n := *sp
 			n.r, n.open = part, 0
-			for _, l := range p.lanes {
-				if l.sp == sp && part.Has(l.slot) {
+			for _, q := range p.queues {
+				if q.sp == sp && part.Has(q.slot) {
 					n.open++
 				}
 			}
@@ -257,13 +257,13 @@ func (p *Partition) cut(r keyrange.Range) []*span {
 	}
 	slices.SortFunc(all, func(a, b *span) int { return int(int64(a.r.Lo) - int64(b.r.Lo)) })
 	p.spans = all
-	for _, l := range p.lanes {
-		l.sp = p.spanAt(l.slot)
+	for _, q := range p.queues {
+		q.sp = p.spanAt(q.slot)
 	}
 	return in
 }
 
-// subtract returns what the ranges hold and r does not, in order.
+// subtract returns the ranges without the slots of r, in order.
 func subtract(rs []keyrange.Range, r keyrange.Range) []keyrange.Range {
 	var out []keyrange.Range
 	for _, x := range rs {

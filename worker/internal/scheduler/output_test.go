@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"fmt"
@@ -89,7 +89,7 @@ func (w *world) grantFree() {
 }
 
 // transact plays a transaction, during which handlers go on. An unanswered one commits without the member's knowledge.
-func (w *world) transact(fate string, meanwhile func()) {
+func (w *world) transact(outcome string, meanwhile func()) {
 	batch := w.b.Batch(w.now, CommitOptions{MaxSteps: w.steps, Stuck: time.Second, Release: true})
 	meanwhile()
 	if len(batch.Commits) == 0 {
@@ -98,9 +98,9 @@ func (w *world) transact(fate string, meanwhile func()) {
 	}
 	c := &batch.Commits[0]
 	if slices.ContainsFunc(c.Ranges, func(r keyrange.CommitRange) bool { return !w.holds(r) }) {
-		fate = "aborted"
+		outcome = "aborted"
 	}
-	if fate != "aborted" {
+	if outcome != "aborted" {
 		for _, r := range c.Ranges {
 			w.take(r)
 		}
@@ -109,7 +109,7 @@ func (w *world) transact(fate string, meanwhile func()) {
 			w.emit(r)
 		}
 	}
-	if fate == "taken" {
+	if outcome == "taken" {
 		w.b.Acked(c, make([]Answer, len(c.Ranges)))
 		return
 	}
@@ -138,15 +138,15 @@ func (w *world) checkOutput() {
 	require.Equal(w.t, want, w.output)
 }
 
-// copier is a board of one range whose handlers produce their own records. The handler of offset 0 hangs.
+// copier is a scheduler of one range whose handlers produce their own records. The handler of offset 0 hangs.
 type copier struct {
-	*Board
+	*Scheduler
 	log  []*kgo.Record
 	hung *Task
 }
 
 func newCopier(records int) *copier {
-	c := &copier{Board: New(Limits{Records: 10, Bytes: 1 << 20, Slot: 5, Parked: 5})}
+	c := &copier{Scheduler: New(Limits{Records: 10, Bytes: 1 << 20, Slot: 5, Parked: 5})}
 	c.Apply(0, map[Part][]Grant{part0: {{Range: keyrange.Whole(), Worker: c.AddWorker("a", 2), Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
 	for i := range records {
 		c.log = append(c.log, &kgo.Record{Offset: int64(i), Key: fmt.Append(nil, i)})
@@ -154,7 +154,7 @@ func newCopier(records int) *copier {
 	return c
 }
 
-// work handles all that the board admits.
+// work handles all that the scheduler admits.
 func (c *copier) work() {
 	for p := c.Find(part0); ; {
 		if c.Steer(p, 0); p.Main.On {

@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"fmt"
@@ -13,11 +13,11 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// world is a board and all that is around it: a log, a coordinator that is a dumb model slot by slot, and another process
+// world is a scheduler and all that is around it: a log, a coordinator that is a dumb model slot by slot, and another process
 // that takes what the coordinator gives it. Its steps are random; after each, everything that can be judged is judged.
 type world struct {
 	t     *rapid.T
-	b     *Board
+	b     *Scheduler
 	ws    []*Worker
 	part  Part
 	now   time.Duration
@@ -45,7 +45,7 @@ type world struct {
 type sent struct {
 	c       Commit
 	answers []Answer
-	fate    string
+	outcome string
 }
 
 // cell is a piece of the slots as the coordinator sees it.
@@ -200,7 +200,7 @@ func (w *world) finish(i int, ok bool) {
 }
 
 // fetch lets a scan read up to n records.
-func (w *world) fetch(again bool, n int, late bool) bool {
+func (w *world) fetch(catchUp bool, n int, late bool) bool {
 	p := w.b.Find(w.part)
 	if p == nil {
 		return false
@@ -208,7 +208,7 @@ func (w *world) fetch(again bool, n int, late bool) bool {
 	if !late { // Otherwise the records come from before the last change.
 		w.b.Steer(p, w.now)
 	}
-	s := p.Scan(again)
+	s := p.Scan(catchUp)
 	if !s.On {
 		return false
 	}
@@ -225,17 +225,17 @@ func (w *world) fetch(again bool, n int, late bool) bool {
 }
 
 // commit sends what is to be committed, and has the coordinator judge and answer it.
-func (w *world) commit(fate string) {
+func (w *world) commit(outcome string) {
 	if w.output != nil {
-		w.transact(fate, func() {})
+		w.transact(outcome, func() {})
 		return
 	}
-	w.send(fate)
+	w.send(outcome)
 	w.answer()
 }
 
 // send sends what is to be committed. The coordinator judges it at once; its answer is on the way.
-func (w *world) send(fate string) {
+func (w *world) send(outcome string) {
 	w.answer()
 	for _, c := range w.b.Commits(w.now, CommitOptions{MaxSteps: w.steps, Stuck: time.Second, Release: true}) {
 		answers := make([]Answer, len(c.Ranges))
@@ -243,13 +243,13 @@ func (w *world) send(fate string) {
 			if i > 0 {
 				require.Less(w.t, c.Ranges[i-1].Range.Hi, r.Range.Lo, "ranges of a commit ascend")
 			}
-			if fate == "lost" || fate == "retry" {
+			if outcome == "lost" || outcome == "retry" {
 				answers[i] = AnswerRetry
 				continue
 			}
 			answers[i] = w.take(r)
 		}
-		w.sent = append(w.sent, sent{c, answers, fate})
+		w.sent = append(w.sent, sent{c, answers, outcome})
 	}
 	w.check()
 }
@@ -258,7 +258,7 @@ func (w *world) send(fate string) {
 func (w *world) answer() {
 	sync := false
 	for _, s := range w.sent {
-		if s.fate == "lost" || s.fate == "unanswered" {
+		if s.outcome == "lost" || s.outcome == "unanswered" {
 			w.b.Unknown(&s.c)
 			sync = true
 		} else {
@@ -277,13 +277,13 @@ func (w *world) check() {
 	queued := map[*Worker]int{}
 	for _, p := range w.b.parts {
 		open := map[*span]int{}
-		for slot, l := range p.lanes {
-			require.NotEmpty(w.t, l.queue)
-			require.Same(w.t, p.spanAt(slot), l.sp, "the lane's range")
+		for slot, l := range p.queues {
+			require.NotEmpty(w.t, l.entries)
+			require.Same(w.t, p.spanAt(slot), l.sp, "the queue's range")
 			open[l.sp]++
-			queued[l.sp.w] += len(l.queue)
-			require.LessOrEqual(w.t, len(l.queue), w.b.limits.Slot)
-			require.True(w.t, slices.IsSortedFunc(l.queue, func(a, b entry) int { return int(a.rec.Offset - b.rec.Offset) }))
+			queued[l.sp.w] += len(l.entries)
+			require.LessOrEqual(w.t, len(l.entries), w.b.limits.Slot)
+			require.True(w.t, slices.IsSortedFunc(l.entries, func(a, b entry) int { return int(a.rec.Offset - b.rec.Offset) }))
 			require.Greater(w.t, p.taken.At(slot).Offset, int64(-1))
 		}
 		last := int64(-1)
@@ -383,15 +383,15 @@ func (w *world) dump() string {
 		}
 	}
 	for _, p := range w.b.parts {
-		fmt.Fprintf(&s, "main %+v again %+v\n", p.Main, p.Again)
+		fmt.Fprintf(&s, "main %+v again %+v\n", p.Main, p.CatchUp)
 		for _, sp := range p.spans {
 			fmt.Fprintf(&s, "span %+v\n", *sp)
 			for r, t := range p.taken.In(sp.r) {
 				fmt.Fprintf(&s, "  %v taken %v\n", r, t)
 			}
 		}
-		for _, l := range p.lanes {
-			fmt.Fprintf(&s, "lane %08x state %d n %d head %d\n", l.slot, l.state, len(l.queue), l.head().rec.Offset)
+		for _, l := range p.queues {
+			fmt.Fprintf(&s, "queue %08x state %d n %d head %d\n", l.slot, l.state, len(l.entries), l.head().rec.Offset)
 		}
 	}
 	return s.String()

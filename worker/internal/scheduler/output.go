@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"slices"
@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// output is what the handler of one record has produced. It is buffered until a commit passes that record, so a commit may still
-// say less than was done: the rest of the output waits for the next one, or is dropped with its range.
+// output holds the records that the handler of one record produced. It is buffered until a commit passes that record, so a commit may
+// lag behind processing: the remaining output waits for the next commit, or is dropped with its range.
 type output struct {
 	slot    uint32
 	offset  int64
@@ -32,7 +32,7 @@ func (v volume) plus(records []*kgo.Record) volume {
 	return v
 }
 
-// fills tells whether v reaches the limits of so many workers.
+// fills reports whether v reaches the combined limits of the given number of workers.
 func (v volume) fills(l *Limits, workers int) bool {
 	return v.records/workers >= l.Records || v.bytes/int64(workers) >= l.Bytes
 }
@@ -46,25 +46,25 @@ type Batch struct {
 }
 
 // buffer keeps the output of a task that is done.
-func (b *Board) buffer(p *Partition, t *Task) {
+func (sc *Scheduler) buffer(p *Partition, t *Task) {
 	if len(t.Output) > 0 {
 		p.outputs = append(p.outputs, output{t.Slot, t.Record.Offset, t.Output})
-		b.fresh = b.fresh.plus(t.Output)
+		sc.fresh = sc.fresh.plus(t.Output)
 	}
 }
 
-// BatchFull tells whether so much was produced since the last [Board.Batch] that no record starts before the next one.
-func (b *Board) BatchFull() bool {
-	return b.fresh.records > 0 && b.fresh.fills(&b.limits, len(b.workers))
+// BatchFull reports whether the output since the last [Scheduler.Batch] has reached the limits. No record starts until the next batch.
+func (sc *Scheduler) BatchFull() bool {
+	return sc.fresh.records > 0 && sc.fresh.fills(&sc.limits, len(sc.workers))
 }
 
-// Batch is [Board.Commits] for a member whose handlers produce. The output leaves the board. So unless the transaction commits and the
-// coordinator confirms every position, the caller has to call [Board.LoseAll] before the next batch or assignment.
-func (b *Board) Batch(now time.Duration, o CommitOptions) Batch {
+// Batch is [Scheduler.Commits] for a member whose handlers produce. The output leaves the scheduler. So unless the transaction commits and the
+// coordinator confirms every position, the caller has to call [Scheduler.LoseAll] before the next batch or assignment.
+func (sc *Scheduler) Batch(now time.Duration, o CommitOptions) Batch {
 	o.exact = true
-	batch := Batch{Commits: b.Commits(now, o)}
+	batch := Batch{Commits: sc.Commits(now, o)}
 	for _, c := range batch.Commits {
-		p := b.parts[c.Part]
+		p := sc.parts[c.Part]
 		waiting := p.outputs[:0]
 		for _, out := range p.outputs {
 			if c.passes(out.slot, out.offset) {
@@ -77,8 +77,8 @@ func (b *Board) Batch(now time.Duration, o CommitOptions) Batch {
 		p.outputs = waiting
 		batch.Advances = batch.Advances || len(batch.Output) > 0 || slices.ContainsFunc(c.Ranges, p.advances)
 	}
-	b.fresh = volume{}
-	b.throttle()
+	sc.fresh = volume{}
+	sc.throttle()
 	return batch
 }
 
@@ -94,18 +94,18 @@ func (p *Partition) advances(r keyrange.CommitRange) bool {
 
 // throttle bounds the output that commits cannot pass, because more keys are slow than there are steps. The ranges concerned are read
 // only up to the median of their buffered output: that stops its growth, and still admits the records for which it waits.
-func (b *Board) throttle() {
+func (sc *Scheduler) throttle() {
 	volumes, offsets := map[*Worker]volume{}, map[*span][]int64{}
-	for _, p := range b.parts {
+	for _, p := range sc.parts {
 		for _, out := range p.outputs {
 			sp := p.spanAt(out.slot)
 			volumes[sp.w], offsets[sp] = volumes[sp.w].plus(out.records), append(offsets[sp], out.offset)
 		}
 	}
-	for _, p := range b.parts {
+	for _, p := range sc.parts {
 		for _, sp := range p.spans {
 			sp.ceiling = 0
-			if at := offsets[sp]; len(at) > 0 && volumes[sp.w].fills(&b.limits, 1) {
+			if at := offsets[sp]; len(at) > 0 && volumes[sp.w].fills(&sc.limits, 1) {
 				slices.Sort(at)
 				low, _ := p.acked.Low(sp.r) // Retention may have moved it past the output.
 				sp.ceiling = max(at[len(at)/2], low.Offset) + 1
@@ -119,7 +119,7 @@ func (p *Partition) discard(r keyrange.Range, from int64) {
 	p.outputs = slices.DeleteFunc(p.outputs, func(out output) bool { return r.Has(out.slot) && out.offset >= from })
 }
 
-// notBelowAcked raises steps to what is committed. A commit with RESET would otherwise lower slots whose output is written.
+// notBelowAcked raises steps to the acknowledged positions. A commit with RESET would otherwise lower slots whose output is written.
 func (p *Partition) notBelowAcked(steps []step) []step {
 	var out []step
 	for _, st := range steps {

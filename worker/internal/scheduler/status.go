@@ -1,4 +1,4 @@
-package board
+package scheduler
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Held is a range that is held.
+// Held is the status of a held range.
 type Held struct {
 	Part     Part
 	Range    keyrange.Range
@@ -16,31 +16,31 @@ type Held struct {
 	Worker   string
 	Draining bool
 	Suspect  bool
-	Low      int64         // everything of it below this offset is processed
-	Queued   int           // records that wait or run
-	Oldest   time.Duration // when the record was first started that runs or is retried for longest; -1: none
+	Low      int64         // all its records below this offset are processed
+	Queued   int           // records that are queued or running
+	Oldest   time.Duration // start of the first attempt of the oldest unfinished record; -1: none
 	Slot     uint32        // of that record
-	Behind   bool          // some of it is read again, as the scan of its partition has passed it
+	Behind   bool          // part of it is refetched, as the main scan has passed it
 }
 
 // Held returns all ranges that are held, by topic, partition and slot.
-func (b *Board) Held() []Held {
+func (sc *Scheduler) Held() []Held {
 	var out []Held
-	for _, p := range b.parts {
+	for _, p := range sc.parts {
 		for _, sp := range p.spans {
 			low, _ := p.taken.Low(sp.r)
 			h := Held{
 				Part: p.Part, Range: sp.r, Lease: sp.lease, Worker: sp.w.ID, Draining: sp.draining, Suspect: sp.suspect,
 				Low: low.Offset, Oldest: -1, Behind: !sp.draining && p.Main.On && low.Offset < p.Main.Pos,
 			}
-			for _, l := range p.lanes {
-				if l.sp != sp {
+			for _, q := range p.queues {
+				if q.sp != sp {
 					continue
 				}
-				h.Low = min(h.Low, l.head().rec.Offset)
-				h.Queued += len(l.queue)
-				if l.attempt > 0 && (h.Oldest < 0 || l.since < h.Oldest) {
-					h.Oldest, h.Slot = l.since, l.slot
+				h.Low = min(h.Low, q.head().rec.Offset)
+				h.Queued += len(q.entries)
+				if q.attempt > 0 && (h.Oldest < 0 || q.since < h.Oldest) {
+					h.Oldest, h.Slot = q.since, q.slot
 				}
 			}
 			out = append(out, h)
@@ -61,19 +61,19 @@ func (b *Board) Held() []Held {
 	return out
 }
 
-// Queued returns how many records wait or run, and the bytes of their keys, values and headers.
-func (b *Board) Queued() (records int, bytes int64) {
-	for _, w := range b.workers {
+// Queued returns the number of queued or running records, and the bytes of their keys, values and headers.
+func (sc *Scheduler) Queued() (records int, bytes int64) {
+	for _, w := range sc.workers {
 		records += w.queued
 		bytes += w.bytes
 	}
 	return records, bytes
 }
 
-// Running returns the number of handlers that have not returned, those of lost records among them.
-func (b *Board) Running() int {
+// Running returns the number of handlers that have not returned, including zombies.
+func (sc *Scheduler) Running() int {
 	n := 0
-	for _, w := range b.workers {
+	for _, w := range sc.workers {
 		n += w.running
 	}
 	return n

@@ -1,0 +1,231 @@
+package scheduler
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Scan is a sequential read of a partition's log.
+type Scan struct {
+	On      bool
+	Pos     int64         // the next offset to look at
+	Gen     uint64        // changes when the scan starts or is repositioned
+	Blocked bool          // there is no queue space for the record at Pos
+	since   time.Duration // when it first blocked at Pos
+	moved   time.Duration // when it last advanced
+	epoch   int32         // the leader epoch of the record before Pos
+}
+
+// BlockTimeout is how long a full queue may block a scan before the scan skips its records. Skipped records must be refetched.
+const BlockTimeout = 50 * time.Millisecond
+
+// put repositions the scan. Gen is unique within the scheduler.
+func (sc *Scheduler) put(s *Scan, pos int64, now time.Duration) {
+	sc.gen++
+	*s = Scan{On: true, Pos: pos, Gen: sc.gen, epoch: keyrange.NoLeaderEpoch, moved: now}
+}
+
+type verdict uint8
+
+const (
+	pass       verdict = iota // enqueued, or not for this scan
+	parkSlot                  // skip the slot
+	parkWorker                // skip all of the worker's ranges in the partition
+	block
+	trimQueues // the worker's queues are full of records behind slow ones, and it has none to run
+)
+
+// Offer enqueues the records that follow the scan's position in the log, and returns how many the scan has passed. If that is fewer
+// than all, there is no queue space for the next one and the scan is blocked. Offsets between the position and a record (control
+// records, compacted records) are passed with that record.
+func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.Duration) int {
+	blocked := s.Blocked
+	s.Blocked = false
+	from := s.Pos
+	for i, r := range recs {
+		if r.Offset < from {
+			continue
+		}
+		slot := sc.slotOf(r)
+		sp := p.spanAt(slot)
+		v := sc.take(p, s, sp, from, slot, r, now)
+		if v == trimQueues {
+			p.advance(from, r.Offset, s.epoch) // The trimmed records end up behind the scan.
+			from = r.Offset
+			sc.trim(sp.w, now)
+			v = sc.take(p, s, sp, from, slot, r, now)
+		}
+		if v == trimQueues {
+			v = block
+		}
+		if waited := blocked && r.Offset == s.Pos && now-s.since >= BlockTimeout; v == block && waited && sc.othersStarved(p, sp.w, from) {
+			v = parkWorker
+		}
+		switch v {
+		case pass, trimQueues:
+		case block:
+			p.advance(from, r.Offset, s.epoch)
+			if !blocked || r.Offset != s.Pos {
+				s.since = now
+			}
+			s.Pos, s.Blocked = r.Offset, true
+			return i
+		case parkSlot:
+			p.park([]keyrange.Range{{Lo: slot, Hi: slot}}, from, r, s.epoch)
+			p.queues[slot].parked = true
+			from = r.Offset + 1
+		case parkWorker:
+			var of []keyrange.Range
+			for _, o := range p.spans {
+				if o.w == sp.w {
+					of = append(of, o.r)
+				}
+			}
+			p.park(of, from, r, s.epoch)
+			from = r.Offset + 1
+		}
+		s.epoch = r.LeaderEpoch
+	}
+	if n := len(recs); n > 0 && recs[n-1].Offset >= from {
+		p.advance(from, recs[n-1].Offset+1, s.epoch)
+		from = recs[n-1].Offset + 1
+	}
+	s.Pos, s.moved = max(s.Pos, from), now
+	return len(recs)
+}
+
+// take enqueues the record if this scan serves its slot and there is queue space.
+func (sc *Scheduler) take(p *Partition, s *Scan, sp *span, from int64, slot uint32, r *kgo.Record, now time.Duration) verdict {
+	if sp == nil || r.Attrs.IsControl() || r.Offset >= sp.end() {
+		return pass
+	}
+	if t := p.taken.At(slot).Offset; t < from || t > r.Offset {
+		return pass
+	}
+	w, q := sp.w, p.queues[slot]
+	if q != nil && len(q.entries) >= sc.limits.Slot && !sc.limits.Serial {
+		if w.Starved() && q.stuck(now) && p.mayPark(&sc.limits) && p.inScan(from, func(o *span, r keyrange.Range) bool {
+			return o.w == w && r != keyrange.Range{Lo: slot, Hi: slot}
+		}) {
+			return parkSlot
+		}
+		return block
+	}
+	if w.full(&sc.limits) {
+		if w.Starved() && !sc.limits.Serial {
+			return trimQueues
+		}
+		return block
+	}
+	sc.push(p, sp, slot, entry{rec: r, size: size(r), epoch: s.epoch})
+	return pass
+}
+
+// stuck tells whether the head of the queue was started a while ago and is not done.
+func (q *slotQueue) stuck(now time.Duration) bool {
+	return q.attempt > 0 && now-q.since >= BlockTimeout
+}
+
+// othersStarved reports whether other workers are starved and could continue if the scan skipped w.
+func (sc *Scheduler) othersStarved(p *Partition, w *Worker, from int64) bool {
+	return !sc.limits.Serial && p.mayPark(&sc.limits) && p.inScan(from, func(o *span, _ keyrange.Range) bool { return o.w != w && o.w.Starved() })
+}
+
+// end returns the offset from which no record of the span is enqueued.
+func (sp *span) end() int64 {
+	end := cmp.Or(sp.ceiling, math.MaxInt64)
+	switch {
+	case !sp.draining:
+		return end
+	case sp.align:
+		return min(end, sp.limit)
+	}
+	return 0 // Slots that are behind are released at their current position.
+}
+
+// mayPark reports whether one more range may be parked.
+func (p *Partition) mayPark(l *Limits) bool { return p.taken.Len() < 2*l.Parked }
+
+// inScan reports whether a scan at the offset from serves, now or later, a range that satisfies ok.
+func (p *Partition) inScan(from int64, ok func(*span, keyrange.Range) bool) bool {
+	for _, sp := range p.spans {
+		for r, t := range p.taken.In(sp.r) {
+			if t.Offset >= from && t.Offset < sp.end() && ok(sp, r) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// trim frees queue space for a starved worker: records behind a slow or failed one are dropped and refetched later.
+func (sc *Scheduler) trim(w *Worker, now time.Duration) {
+	for _, p := range sc.parts {
+		for _, slot := range slices.Sorted(maps.Keys(p.queues)) { // In order, so that a run can be repeated.
+			q := p.queues[slot]
+			if q.sp.w == w && len(q.entries) > 1 && q.stuck(now) && p.mayPark(&sc.limits) {
+				sc.dropFrom(q, 1)
+				q.parked = true
+			}
+		}
+	}
+}
+
+// advance raises the taken offset of each slot that the scan serves to the offset to.
+func (p *Partition) advance(from, to int64, epoch int32) {
+	if to <= from {
+		return
+	}
+	type move struct {
+		r  keyrange.Range
+		to int64
+	}
+	var moves []move
+	for _, sp := range p.spans {
+		end := min(to, sp.end())
+		for r, t := range p.taken.In(sp.r) {
+			if t.Offset >= from && t.Offset < end {
+				moves = append(moves, move{r, end})
+			}
+		}
+	}
+	for _, m := range moves {
+		p.taken.Raise(m.r, keyrange.Position{Offset: m.to, LeaderEpoch: epoch})
+	}
+}
+
+// park moves the scan past the record r, except for the given ranges, which stay at r.
+func (p *Partition) park(of []keyrange.Range, from int64, r *kgo.Record, epoch int32) {
+	p.advance(from, r.Offset, epoch)
+	var stay []keyrange.Range
+	for _, o := range of {
+		for piece, t := range p.taken.In(o) {
+			if t.Offset == r.Offset {
+				stay = append(stay, piece)
+			}
+		}
+	}
+	p.advance(r.Offset, r.Offset+1, r.LeaderEpoch)
+	for _, piece := range stay {
+		p.taken.Reset(piece, keyrange.Position{Offset: r.Offset, LeaderEpoch: epoch})
+	}
+}
+
+// Pass moves the scan forward to an offset before which the log has no more records.
+func (sc *Scheduler) Pass(p *Partition, s *Scan, to int64) {
+	p.advance(s.Pos, to, s.epoch)
+	s.Pos = max(s.Pos, to)
+}
+
+// Reseek makes the fetcher seek to the scan's position again.
+func (sc *Scheduler) Reseek(s *Scan) {
+	sc.gen++
+	s.Gen = sc.gen
+}
