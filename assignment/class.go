@@ -6,22 +6,22 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// class is the topics that just the same workers subscribe to: their partitions are divided as one line.
+// class is a set of topics with identical subscribers. Their partitions are divided as one line.
 type class struct {
 	workers    []int32 // indexes of Input.Workers, ascending; not empty
 	partitions []int32 // indexes of Input.Partitions, ascending; not empty
 }
 
-// field is an input as the assignors see it: nothing in it refers to what is not there.
-type field struct {
+// problem is a validated, indexed Input: it refers to no unknown worker or topic.
+type problem struct {
 	in      *Input
-	number  map[keyrange.Worker]int32 // the index of each worker; of several with one number only the first takes part
+	number  map[keyrange.Worker]int32 // the index of each worker; of duplicates only the first counts
 	classes []class
 	out     [][]Piece
 }
 
-func newField(in *Input) *field {
-	f := &field{in: in, number: make(map[keyrange.Worker]int32, len(in.Workers)), out: make([][]Piece, len(in.Partitions))}
+func newProblem(in *Input) *problem {
+	f := &problem{in: in, number: make(map[keyrange.Worker]int32, len(in.Workers)), out: make([][]Piece, len(in.Partitions))}
 	for i := range in.Workers {
 		w := in.Workers[i].Worker
 		if _, twice := f.number[w]; !twice && w != 0 {
@@ -33,9 +33,9 @@ func newField(in *Input) *field {
 }
 
 // classify finds the classes, in the order of their first partitions.
-func (f *field) classify() {
+func (f *problem) classify() {
 	of := f.subscribers()
-	// Topics of the same subscribers get the same class. Lists are compared in full only if their sums are equal.
+	// Topics with the same subscribers get the same class. Lists are compared in full only if their hashes are equal.
 	const none = -1
 	classOf := make([]int32, len(f.in.Topics))
 	for i := range classOf {
@@ -70,7 +70,7 @@ func (f *field) classify() {
 }
 
 // subscribers returns the workers of each topic, ascending.
-func (f *field) subscribers() [][]int32 {
+func (f *problem) subscribers() [][]int32 {
 	of := make([][]int32, len(f.in.Topics))
 	count := make([]int32, len(of))
 	last := make([]int32, len(of)) // a worker may name a topic twice
@@ -104,10 +104,10 @@ func (c *class) subscribes(w int32) bool {
 }
 
 // weight returns a worker's capacity, at least 1.
-func (f *field) weight(w int32) uint64 { return max(1, uint64(f.in.Workers[w].Weight)) }
+func (f *problem) weight(w int32) uint64 { return max(1, uint64(f.in.Workers[w].Weight)) }
 
-// holder returns who holds all of a partition of the class now, if it may.
-func (f *field) holder(c *class, partition int32) (int32, bool) {
+// holder returns the worker that now holds a whole partition, if it subscribes to the class.
+func (f *problem) holder(c *class, partition int32) (int32, bool) {
 	now := f.in.Partitions[partition].Now
 	if len(now) != 1 || now[0].Range != keyrange.Whole() {
 		return 0, false
@@ -117,12 +117,12 @@ func (f *field) holder(c *class, partition int32) (int32, bool) {
 }
 
 // wholeHolder is holder for plain members.
-func (f *field) wholeHolder(c *class, partition int32) (int32, bool) {
+func (f *problem) wholeHolder(c *class, partition int32) (int32, bool) {
 	w, held := f.holder(c, partition)
 	return w, held && f.in.Workers[w].Whole
 }
 
-// whole lets one worker have all of a partition.
-func (f *field) whole(partition, w int32) {
+// whole assigns a whole partition to one worker.
+func (f *problem) whole(partition, w int32) {
 	f.out[partition] = []Piece{{Range: keyrange.Whole(), Worker: f.in.Workers[w].Worker}}
 }

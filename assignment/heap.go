@@ -1,6 +1,6 @@
 package assignment
 
-// heap orders the workers of a line by how full they are, or how empty.
+// heap orders the workers of a line by level, fullest or emptiest first.
 type heap struct {
 	hold  []holder
 	full  bool    // the fullest on top
@@ -27,7 +27,7 @@ func (h *heap) top() (int32, bool) {
 	return h.order[0], true
 }
 
-// others tells whether any but the first is above a level.
+// others reports whether any holder but the first is above a level.
 func (h *heap) others(level uint64) bool {
 	for i := 1; i < min(3, len(h.order)); i++ {
 		if h.hold[h.order[i]].level > level {
@@ -37,7 +37,7 @@ func (h *heap) others(level uint64) bool {
 	return false
 }
 
-// fix moves a holder, if it is in the heap, to where it belongs now.
+// fix restores the heap order after a holder's level has changed. The holder need not be in the heap.
 func (h *heap) fix(w int32) {
 	if h == nil || h.pos[w] < 0 {
 		return

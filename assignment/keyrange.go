@@ -6,37 +6,36 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// KeyRange is the assignor of range groups: a sticky, weighted, contiguous cut. The partitions of the topics to which
-// the same workers subscribe are laid end to end, and each worker has its share of the line, which is proportional to
-// its weight. Plain members (Worker.Whole) come first and get whole partitions; the rest is divided among the others.
+// KeyRange is the assignor of range groups: sticky, weighted and contiguous. The partitions of topics with identical subscribers are
+// laid end to end, and each worker gets a share of that line in proportion to its weight. Plain members (Worker.Whole) are served
+// first, with whole partitions; the rest is divided among the range workers.
 //
-// What it promises, of a topic to which range workers subscribe, and of its own output O for an input:
+// Its guarantees, for a topic to which range workers subscribe, with output O, P partitions and W workers:
 //
 //   - Each slot has a worker. No partition has more than MaxOwners owners, and in any case 128, or more than 256 pieces.
 //   - It is a fixed point: with O as Now the output is O. If no slot is free and each worker has between 5/8 and 5/4 of
 //     its share, nothing moves.
-//   - If nobody holds anything and all subscribe alike there are at most P + W - 1 pairs of a partition and a worker, and
-//     MaxOwners permitting each worker has its share but for a few hundredths.
-//   - A join moves little more than the share of the joiner, and a leave than what the leaver had: at most 1.1 times of
-//     it. No worker then has more than 5/4 of its share. In the long run there are at most 1.85 times the P + W - 1 pairs of
-//     a cut from scratch, and 1.5 times in the mean; no worker has more than a few pieces of a partition. This takes room:
-//     places, which are MaxOwners times P, for twice as many pairs as P + W, and not more than 32 workers to a partition, lest
-//     its 256 pieces be used up. Where there is less room the bounds are wider, but each worker gets something as long as
+//   - If all slots are free and all subscriptions are equal there are at most P + W - 1 pairs of a partition and a worker, and
+//     MaxOwners permitting, each worker is within a few percent of its share.
+//   - A join moves little more than the share of the joiner, and a leave little more than the leaver's: at most 1.1 times
+//     that share. No worker then has more than 5/4 of its share. In the long run there are at most 1.85 times the P + W - 1 pairs of
+//     a cut from scratch, and 1.5 times in the mean; no worker has more than a few pieces of a partition. This needs enough
+//     places (MaxOwners times P) for 2 × (P + W) pairs, and at most 32 workers per partition, so that
+//     its 256 pieces are not used up. With fewer places the bounds are wider, but each worker gets something as long as
 //     there is a place for it.
-//   - In a burst of joins, with the target made anew after each, a slot changes hands at most twice if ranges are taken from
-//     live workers at two moments. For when the last has joined the target stays, as it is a fixed point.
+//   - In a burst of joins, with the target recomputed after each, a slot changes hands at most twice if ranges are taken from
+//     live workers at two moments. After the last join the target does not change, as it is a fixed point.
 //
-// For few pieces and pairs it gives up some evenness: a worker may have up to 9/8 of its share where that saves a piece, and
-// a joiner takes from few, what lies side by side. What is moved anyway pays for tidying up: a sixteenth of it goes into
-// small pieces, which are given to their neighbours.
+// It trades some balance for fewer pieces and pairs: a worker may have up to 9/8 of its share where that saves a piece, and a joiner
+// takes adjacent ranges from few workers. Each rebalance also defragments: up to a sixteenth of the load that it moves anyway is spent
+// on merging small pieces into their neighbours.
 //
-// Plain members get as many partitions as their fair share has whole ones, and at least one if there is one: without Take
-// a partition of each topic stays with its range workers. They keep what they hold, and else get what the fewest hold. A
-// class of plain members alone is divided as by [Uniform], but for Partition.Shared.
+// A plain member gets its fair share rounded down to whole partitions, and at least one if one is available: without Take, one
+// partition of each topic stays with its range workers. Plain members keep their partitions, and otherwise get those with the fewest
+// owners. A class of only plain members is divided as by [Uniform], except for Partition.Shared.
 //
-// Input that says what cannot be does no harm: of workers with one number the first counts, a weight of 0 is 1, MaxOwners
-// is at least 1, Loads that are not 64 do not count, and of Now what is left out is free and what is said twice belongs to
-// the first.
+// Invalid input is tolerated: of workers with the same number the first counts, a weight of 0 is 1, MaxOwners is at least 1, Loads of
+// a length other than 64 are ignored, and slots that Now omits are free while slots that it lists twice belong to the first owner.
 func KeyRange(in *Input) Output {
 	out, short := decide(in)
 	// With more workers than places, admission depends on the present holdings, and an admitted worker may find nothing to take. The
@@ -61,7 +60,7 @@ func KeyRange(in *Input) Output {
 
 // decide makes one decision, and tells whether there were more workers than places.
 func decide(in *Input) (Output, bool) {
-	f := newField(in)
+	f := newProblem(in)
 	ms := meters(in.Partitions)
 	taken := f.plain()
 	most := min(max(1, in.MaxOwners), maxOwners)
@@ -83,7 +82,7 @@ func decide(in *Input) (Output, bool) {
 	return Output{Partitions: f.out}, short
 }
 
-// admit tells which claimants may share. If there are too many, present holders come first, then the earliest joiners.
+// admit selects the workers that get a place. If there are too many, current owners come first, then the earliest joiners.
 func (s *sharing) admit(claims []claim, most int) []bool {
 	in := make([]bool, len(claims))
 	for _, holds := range []bool{true, false} {
@@ -97,9 +96,9 @@ func (s *sharing) admit(claims []claim, most int) []bool {
 	return in
 }
 
-// divide lets the workers with a claim share the partitions, and writes down the outcome. It tells whether there were more
-// of them than places.
-func (f *field) divide(s *sharing, claims []claim, most int) bool {
+// divide splits the partitions among the workers with a claim, and records the result. It reports whether there were more such workers
+// than places.
+func (f *problem) divide(s *sharing, claims []claim, most int) bool {
 	var workers []int32
 	var shares []uint64
 	local := make([]int32, len(f.in.Workers))
@@ -143,7 +142,7 @@ func (f *field) divide(s *sharing, claims []claim, most int) bool {
 		part.join()
 	}
 	if len(workers) > 0 {
-		newLine(s.parts, shares, most).settle()
+		newLine(s.parts, shares, most).rebalance()
 	}
 	for i, number := range s.numbers {
 		out := make([]Piece, len(s.parts[i].spans))

@@ -6,16 +6,15 @@ import (
 )
 
 const (
-	// maxPieces is the most pieces of a partition: what a range group keeps of one by default.
+	// maxPieces is the maximum number of pieces per partition: a range group's default limit.
 	maxPieces = 256
-	// maxOwners is the most owners of a partition whatever Input.MaxOwners says: with more there would be no pieces left to
-	// even out what they have.
+	// maxOwners caps Input.MaxOwners: with more owners there would be no pieces left to balance their loads.
 	maxOwners = maxPieces / 2
 
-	// even is the level of a worker that has just its share. Levels are compared with parts of it.
+	// even is the level of a worker that has exactly its share. The thresholds are fractions of it.
 	even = 1 << 20
 
-	nobody = int32(0)
+	unassigned = int32(0)
 
 	stays = 2 // a bit of line.seen during a change
 )
@@ -27,7 +26,7 @@ type span struct {
 	load     uint64
 }
 
-// holding is what a holder has of one partition.
+// holding is a holder's load in one partition.
 type holding struct {
 	partition int32
 	load      uint64
@@ -37,54 +36,54 @@ type holding struct {
 type holder struct {
 	share uint64 // at least 1
 	load  uint64
-	level uint64 // load by share; even: just its share
+	level uint64 // load / share, scaled so that even means exactly its share
 	has   []holding
-	tidy  bool // has is in order: see largest first
+	tidy  bool // has is sorted, largest first
 }
 
-// stretch is a partition of a line.
-type stretch struct {
+// linePartition is a partition of a line.
+type linePartition struct {
 	meter
 	spans  []span
-	owners int // holders but nobody
+	owners int // number of holders, not counting unassigned
 }
 
-// line is the partitions of a class, end to end, and the workers who share them. Holder 0 is nobody: it has what is free.
+// line is the partitions of a class, end to end, and the workers that share them. Holder 0 (unassigned) has the free slots.
 type line struct {
-	parts []stretch
+	parts []linePartition
 	hold  []holder
-	most  int // owners of a partition
-	spare int // places that are not taken, but for one for each worker that has nothing
+	most  int // maximum owners per partition
+	spare int // free places, less one reserved for each worker that has nothing
 
-	moved uint64 // load, but for what serve has given
+	moved uint64 // load moved so far, except by serve
 
 	full, empty *heap // nil, or kept in order
 	seats       []seat
 
 	// Scratch.
-	want []uint64 // by holder: what a window takes from it; all zero between calls
-	seen []uint64 // by holder: what it has of one partition, and 1
-	now  []uint64 // by holder: what it has after a change
+	want []uint64 // by holder: the load that a window takes from it; all zero between calls
+	seen []uint64 // by holder: its load in one partition, plus 1
+	now  []uint64 // by holder: its load after a change
 	own  []int32
 	give []int32
 	next []span
 }
 
-func newLine(parts []stretch, shares []uint64, most int) *line {
+func newLine(parts []linePartition, shares []uint64, most int) *line {
 	l := &line{parts: parts, hold: make([]holder, len(shares)+1), most: most}
 	scratch := make([]uint64, 3*len(l.hold))
 	l.want, l.seen, l.now = scratch[:len(l.hold)], scratch[len(l.hold):2*len(l.hold)], scratch[2*len(l.hold):]
 	for i, share := range shares {
 		l.hold[i+1].share = max(1, share)
 	}
-	l.hold[nobody].share = 1
+	l.hold[unassigned].share = 1
 	for p := range l.parts {
 		own := l.tally(int32(p))
 		for _, w := range own {
 			load := l.seen[w] - 1
 			l.hold[w].has = append(l.hold[w].has, holding{int32(p), load})
 			l.hold[w].load += load
-			if w != nobody {
+			if w != unassigned {
 				l.parts[p].owners++
 			}
 		}
@@ -93,7 +92,7 @@ func newLine(parts []stretch, shares []uint64, most int) *line {
 	l.spare = len(parts) * most
 	for i := range l.hold {
 		l.hold[i].weigh()
-		if i != int(nobody) {
+		if i != int(unassigned) {
 			l.spare -= max(1, len(l.hold[i].has))
 		}
 	}
@@ -121,7 +120,7 @@ func (l *line) clearTally(own []int32) {
 	}
 }
 
-// held returns what a holder has of a partition, and whether it has anything.
+// held returns a holder's load in a partition, and whether it holds any slot there.
 func (l *line) held(p, w int32) (uint64, bool) {
 	var load uint64
 	some := false
@@ -133,7 +132,7 @@ func (l *line) held(p, w int32) (uint64, bool) {
 	return load, some
 }
 
-// put replaces the spans of a partition by next, in which neighbours may have one holder.
+// put replaces the spans of a partition by next, and merges adjacent spans of one holder.
 func (l *line) put(p int32, next []span) {
 	part := &l.parts[p]
 	own := l.tally(p)
@@ -163,7 +162,7 @@ func (l *line) put(p int32, next []span) {
 	}
 }
 
-// note writes down what a holder has of a partition now.
+// note records a holder's new load in a partition.
 func (l *line) note(p, w int32, load uint64, had, has bool) {
 	h := &l.hold[w]
 	h.load += load
@@ -173,7 +172,7 @@ func (l *line) note(p, w int32, load uint64, had, has bool) {
 	if !had {
 		h.has = append(h.has, holding{p, load})
 		h.order(len(h.has) - 1)
-		if w != nobody {
+		if w != unassigned {
 			l.parts[p].owners++
 			if len(h.has) > 1 {
 				l.spare--
@@ -181,7 +180,7 @@ func (l *line) note(p, w int32, load uint64, had, has bool) {
 		}
 		return
 	}
-	i := 0 // what is free goes from the front, what is taken from the back
+	i := 0 // free holdings are removed from the front, others from the back
 	if h.has[0].partition != p {
 		i = len(h.has) - 1
 	}
@@ -198,7 +197,7 @@ func (l *line) note(p, w int32, load uint64, had, has bool) {
 	} else {
 		h.has = slices.Delete(h.has, i, i+1)
 	}
-	if w != nobody {
+	if w != unassigned {
 		l.parts[p].owners--
 		if len(h.has) > 0 {
 			l.spare++
@@ -206,13 +205,13 @@ func (l *line) note(p, w int32, load uint64, had, has bool) {
 	}
 }
 
-// enters tells whether a worker that has nothing of a partition may have: there has to be a place, and one for each worker
+// mayEnter reports whether a worker may become a new owner of a partition: that needs a free place, and must leave one for each worker
 // that has nothing at all.
-func (l *line) enters(p, w int32) bool {
+func (l *line) mayEnter(p, w int32) bool {
 	return l.parts[p].owners < l.most && (l.spare > 0 || len(l.hold[w].has) == 0)
 }
 
-// holdings returns what a holder has, the smallest last. It changes with the next put.
+// holdings returns a holder's holdings, smallest last. The next put changes the slice.
 func (l *line) holdings(w int32) []holding {
 	h := &l.hold[w]
 	if !h.tidy {
@@ -226,7 +225,7 @@ func larger(a, b holding) int {
 	return cmp.Or(cmp.Compare(b.load, a.load), cmp.Compare(a.partition, b.partition))
 }
 
-// order moves what has changed to where it belongs, if the others are in order.
+// order moves the changed holding i into place, if the holdings are sorted.
 func (h *holder) order(i int) {
 	if !h.tidy {
 		return
@@ -239,8 +238,8 @@ func (h *holder) order(i int) {
 	}
 }
 
-// room returns what a holder lacks up to a level, 0 if it stands there.
-func (l *line) room(w int32, level uint64) uint64 {
+// headroom returns the load that a holder can take before it reaches a level.
+func (l *line) headroom(w int32, level uint64) uint64 {
 	h := &l.hold[w]
 	if up := mulDiv(h.share, level, even); up > h.load {
 		return up - h.load

@@ -10,8 +10,8 @@ const (
 	bins     = 64 // of Partition.Loads
 	binSlots = slots / bins
 
-	// allLoad is what the loads of an input are scaled to in sum. It leaves room for sums and is fine enough for single
-	// slots of ten thousand partitions.
+	// allLoad is the sum to which an input's loads are scaled. It leaves headroom for additions and still resolves single slots of ten
+	// thousand partitions.
 	allLoad = 1 << 55
 
 	idle = 256
@@ -25,7 +25,7 @@ type meter struct {
 	below []uint64 // the load below the edges of the bins, bins+1 of them; nil: spread evenly
 }
 
-// upTo returns the load of all slots below one, at most slots.
+// upTo returns the load of all slots below slot, which may be at most slots.
 func (m *meter) upTo(slot uint64) uint64 {
 	if m.below == nil {
 		return mulDiv(m.total, slot, slots)
@@ -49,10 +49,10 @@ func (m *meter) at(load uint64) uint64 {
 	return uint64(i-1)*binSlots + mulDivUp(load-m.below[i-1], binSlots, m.below[i]-m.below[i-1])
 }
 
-// of returns the load of the slots from one slot to the one before another.
+// of returns the load of the slots [from, to).
 func (m *meter) of(from, to uint64) uint64 { return m.upTo(to) - m.upTo(from) }
 
-// limit scales a meter down so that its total is at most about this.
+// limit scales a meter down so that its total is at most about total.
 func (m *meter) limit(total uint64) {
 	if m.total <= total {
 		return
@@ -68,8 +68,8 @@ func (m *meter) limit(total uint64) {
 	}
 }
 
-// meters returns a meter for each partition. To the load that is told comes a little of the mean, 1/idle, spread evenly:
-// what is silent now costs something too, and is not all put on one worker.
+// meters returns a meter for each partition. It adds 1/idle of the mean load, spread evenly, to the reported loads, so that currently
+// idle slots have a cost too and do not all go to one worker.
 func meters(parts []Partition) []meter {
 	var high, low uint64
 	add := func(load uint64) {
@@ -118,7 +118,7 @@ func meters(parts []Partition) []meter {
 	return ms
 }
 
-// mulDiv returns a·b/c, rounded down, or the highest number if that is less. c is not 0.
+// mulDiv returns a·b/c, rounded down and saturating at huge. c must not be 0.
 func mulDiv(a, b, c uint64) uint64 {
 	high, low := bits.Mul64(a, b)
 	if high >= c {

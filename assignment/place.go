@@ -8,7 +8,7 @@ func (l *line) place() {
 		return
 	}
 	l.empty = newHeap(l.hold, false)
-	for _, h := range slices.Clone(l.holdings(nobody)) {
+	for _, h := range slices.Clone(l.holdings(unassigned)) {
 		for _, r := range rounds {
 			l.placeRuns(h.partition, r)
 		}
@@ -16,31 +16,31 @@ func (l *line) place() {
 	l.empty = nil
 }
 
-// round says who may take what is free, and up to which level.
+// round is one pass of place: which workers may take free slots, and up to which level.
 type round struct {
 	up    uint64
 	other other
 }
 
-// other is who may take what the neighbours of a free run leave.
+// other selects the workers that may take the part of a free run that its neighbours leave.
 type other uint8
 
 const (
-	noOther  other = iota
-	sharer         // one owner of the partition
-	sharers        // several owners
-	stranger       // any one worker
-	several        // any workers
+	noOther   other = iota
+	sharer          // one owner of the partition
+	sharers         // several owners
+	anyWorker       // any one worker
+	several         // any workers
 )
 
 var rounds = [...]round{
-	{ample, noOther},
-	{ample, sharer},
-	{ample, sharers},
-	{ample, stranger},
+	{maxAccept, noOther},
+	{maxAccept, sharer},
+	{maxAccept, sharers},
+	{maxAccept, anyWorker},
 	{high, noOther},
 	{high, sharer},
-	{high, stranger},
+	{high, anyWorker},
 	{high, several},
 	{huge, noOther},
 }
@@ -48,8 +48,8 @@ var rounds = [...]round{
 // placeRuns gives away the free runs of a partition for which there are takers in a round.
 func (l *line) placeRuns(p int32, r round) {
 	for i := 0; i < len(l.parts[p].spans); i++ {
-		if l.parts[p].spans[i].holder == nobody && l.placeRun(p, i, r) {
-			i = -1 // what lies where has changed
+		if l.parts[p].spans[i].holder == unassigned && l.placeRun(p, i, r) {
+			i = -1 // the span indexes have changed
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (l *line) placeRuns(p int32, r round) {
 func (l *line) placeRun(p int32, i int, r round) bool {
 	part := &l.parts[p]
 	run := part.spans[i]
-	below, above := nobody, nobody
+	below, above := unassigned, unassigned
 	if i > 0 {
 		below = part.spans[i-1].holder
 	}
@@ -66,7 +66,7 @@ func (l *line) placeRun(p int32, i int, r round) bool {
 		above = part.spans[i+1].holder
 	}
 	first, last := l.split(&run, below, above, r.up)
-	to, rest := nobody, run.load-first-last
+	to, rest := unassigned, run.load-first-last
 	if rest > 0 {
 		if r.other == noOther || len(part.spans) == maxPieces {
 			return false
@@ -92,14 +92,13 @@ func (l *line) placeRun(p int32, i int, r round) bool {
 	return l.take(&window{partition: p, from: end, to: run.to}, above) || moved
 }
 
-// split returns how much of a free run each of its neighbours takes up to a level, so that they stand at one level if they
-// take it all.
+// split returns how much of a free run each of its neighbours takes, up to a level. If they take all of it they end at the same level.
 func (l *line) split(run *span, below, above int32, up uint64) (first, last uint64) {
-	if below != nobody {
-		first = min(run.load, l.room(below, up))
+	if below != unassigned {
+		first = min(run.load, l.headroom(below, up))
 	}
-	if above != nobody && above != below {
-		last = min(run.load, l.room(above, up))
+	if above != unassigned && above != below {
+		last = min(run.load, l.headroom(above, up))
 	}
 	if first+last <= run.load {
 		return first, last
@@ -110,24 +109,24 @@ func (l *line) split(run *span, below, above int32, up uint64) (first, last uint
 	return first, run.load - first
 }
 
-// taker chooses a worker for the rest of a free run, and returns how much fits. Most room wins, then the lowest level.
+// taker chooses a worker for the rest of a free run, and returns how much fits. Most headroom wins, then the lowest level.
 func (l *line) taker(p, below, above int32, rest uint64, r round) (to int32, most uint64) {
 	for _, w := range l.owners(p) {
-		room := min(l.room(w, r.up), rest)
-		if w != below && w != above && (room > most || room > 0 && room == most && l.hold[w].level < l.hold[to].level) {
-			to, most = w, room
+		headroom := min(l.headroom(w, r.up), rest)
+		if w != below && w != above && (headroom > most || headroom > 0 && headroom == most && l.hold[w].level < l.hold[to].level) {
+			to, most = w, headroom
 		}
 	}
 	if r.other <= sharers || most == rest {
 		return to, most
 	}
 	if w, some := l.newcomer(p); some {
-		room := min(l.room(w, r.up), rest)
-		if room == 0 && l.parts[p].owners == 0 {
-			room = rest // somebody has to have it
+		headroom := min(l.headroom(w, r.up), rest)
+		if headroom == 0 && l.parts[p].owners == 0 {
+			headroom = rest // every slot needs an owner
 		}
-		if room > most {
-			to, most = w, room
+		if headroom > most {
+			to, most = w, headroom
 		}
 	}
 	return to, most
@@ -137,10 +136,10 @@ func (l *line) taker(p, below, above int32, rest uint64, r round) (to int32, mos
 func (l *line) owners(p int32) []int32 {
 	own := l.tally(p)
 	l.clearTally(own)
-	return slices.DeleteFunc(slices.Clone(own), func(w int32) bool { return w == nobody })
+	return slices.DeleteFunc(slices.Clone(own), func(w int32) bool { return w == unassigned })
 }
 
-// newcomer returns the emptiest worker that has nothing of a partition, if it may have.
+// newcomer returns the emptiest worker that holds nothing of a partition, and whether it may become an owner.
 func (l *line) newcomer(p int32) (int32, bool) {
 	if l.parts[p].owners == l.most {
 		return 0, false
@@ -157,7 +156,7 @@ func (l *line) newcomer(p int32) (int32, bool) {
 			return 0, false
 		}
 		if _, present := l.held(p, w); !present {
-			return w, l.enters(p, w)
+			return w, l.mayEnter(p, w)
 		}
 		skipped = append(skipped, l.empty.drop())
 	}

@@ -1,16 +1,16 @@
 package assignment
 
-// plain gives partitions as a whole to plain members, and tells which those are. Each plain member gets as many as its
-// fair share has whole partitions, and at least one if there is one that it may have.
-func (f *field) plain() []bool {
-	p := plainField{
-		field: f,
-		taken: make([]bool, len(f.in.Partitions)),
-		spare: make([]int, len(f.in.Topics)),
-		fair:  make([]int, len(f.in.Workers)),
-		got:   make([]int, len(f.in.Workers)),
+// plain assigns whole partitions to plain members, and returns which partitions it assigned. Each plain member gets its fair share
+// rounded down, and at least one partition if one is available to it.
+func (f *problem) plain() []bool {
+	p := plainProblem{
+		problem: f,
+		taken:   make([]bool, len(f.in.Partitions)),
+		spare:   make([]int, len(f.in.Topics)),
+		fair:    make([]int, len(f.in.Workers)),
+		got:     make([]int, len(f.in.Workers)),
 	}
-	var mixed []mixture
+	var mixed []mixedClass
 	var alone []batch
 	for i := range f.classes {
 		c := &f.classes[i]
@@ -37,24 +37,24 @@ func (f *field) plain() []bool {
 	return p.taken
 }
 
-// plainField is what it takes to serve plain members.
-type plainField struct {
-	*field
+// plainProblem is the state for assigning partitions to plain members.
+type plainProblem struct {
+	*problem
 	taken []bool // by partition
 	spare []int  // by topic: partitions that plain members may still take from range members
 	fair  []int  // by worker: whole partitions of its fair share, of all classes
 	got   []int  // by worker: partitions
 }
 
-// mixture is a class of plain members and others.
-type mixture struct {
+// mixedClass is a class with both plain members and range workers.
+type mixedClass struct {
 	*class
 	plain []int32 // ascending
 	may   []int   // by plain: how many partitions it may have
 	got   []int   // by plain
 }
 
-func (f *field) plainOf(c *class) []int32 {
+func (f *problem) plainOf(c *class) []int32 {
 	var plain []int32
 	for _, w := range c.workers {
 		if f.in.Workers[w].Whole {
@@ -65,7 +65,7 @@ func (f *field) plainOf(c *class) []int32 {
 }
 
 // open prepares a class of plain members only.
-func (p *plainField) open(c *class) batch {
+func (p *plainProblem) open(c *class) batch {
 	b := batch{workers: c.workers}
 	for _, i := range c.partitions {
 		w, held := p.wholeHolder(c, i)
@@ -83,8 +83,8 @@ func (p *plainField) open(c *class) batch {
 }
 
 // mix prepares a class of plain and other members.
-func (p *plainField) mix(c *class, plain []int32) mixture {
-	m := mixture{class: c, plain: plain, may: make([]int, len(plain)), got: make([]int, len(plain))}
+func (p *plainProblem) mix(c *class, plain []int32) mixedClass {
+	m := mixedClass{class: c, plain: plain, may: make([]int, len(plain)), got: make([]int, len(plain))}
 	for _, i := range c.partitions {
 		p.spare[p.in.Partitions[i].Topic]++
 	}
@@ -108,26 +108,26 @@ func (p *plainField) mix(c *class, plain []int32) mixture {
 	return m
 }
 
-// more tells whether a plain member may have one more partition of a mixture.
-func (p *plainField) more(m *mixture, i int) bool {
+// more tells whether a plain member may have one more partition of a mixed class.
+func (p *plainProblem) more(m *mixedClass, i int) bool {
 	w := m.plain[i]
 	return m.got[i] < m.may[i] || p.fair[w] == 0 && p.got[w] == 0
 }
 
-func (p *plainField) take(m *mixture, i int, partition int32) {
+func (p *plainProblem) take(m *mixedClass, i int, partition int32) {
 	p.give(partition, m.plain[i])
 	p.spare[p.in.Partitions[partition].Topic]--
 	p.got[m.plain[i]]++
 	m.got[i]++
 }
 
-func (p *plainField) give(partition, w int32) {
+func (p *plainProblem) give(partition, w int32) {
 	p.whole(partition, w)
 	p.taken[partition] = true
 }
 
-// keep leaves to plain members what they hold and may have.
-func (p *plainField) keep(m *mixture) {
+// keep lets plain members keep the partitions that they hold, within their quota.
+func (p *plainProblem) keep(m *mixedClass) {
 	at := make(map[int32]int, len(m.plain))
 	for i, w := range m.plain {
 		at[w] = i
@@ -140,8 +140,8 @@ func (p *plainField) keep(m *mixture) {
 	}
 }
 
-// pick gives the plain members of a mixture what they lack, one partition at a time in the order of joining.
-func (p *plainField) pick(m *mixture) {
+// pick fills the quotas of a mixed class's plain members, one partition at a time in the order of joining.
+func (p *plainProblem) pick(m *mixedClass) {
 	var c *candidates
 	for again := true; again; {
 		again = false
@@ -163,14 +163,14 @@ func (p *plainField) pick(m *mixture) {
 	}
 }
 
-// candidates are the partitions of a mixture that may be given to plain members.
+// candidates are the partitions of a mixed class that may be given to plain members.
 type candidates struct {
 	free   []int32
 	owners []int    // of each: how many workers hold something of it
 	holds  []uint64 // by worker: the slots that it holds of the class
 }
 
-func (p *plainField) candidates(m *mixture) *candidates {
+func (p *plainProblem) candidates(m *mixedClass) *candidates {
 	c := &candidates{holds: make([]uint64, len(p.in.Workers))}
 	seen := make(map[int32]bool)
 	for _, i := range m.partitions {
@@ -190,7 +190,7 @@ func (p *plainField) candidates(m *mixture) *candidates {
 }
 
 // holders calls yield with each known worker that holds slots of a partition, and how many, piece by piece.
-func (p *plainField) holders(partition int32) func(yield func(w int32, slots uint64) bool) {
+func (p *plainProblem) holders(partition int32) func(yield func(w int32, slots uint64) bool) {
 	return func(yield func(int32, uint64) bool) {
 		for _, piece := range p.in.Partitions[partition].Now {
 			if w, known := p.number[piece.Worker]; known && !yield(w, piece.Range.Size()) {
@@ -200,9 +200,9 @@ func (p *plainField) holders(partition int32) func(yield func(w int32, slots uin
 	}
 }
 
-// best returns the partition that the fewest hold something of: it takes the fewest ranges to be given back; of several
-// the one of the worker that holds the most.
-func (c *candidates) best(p *plainField) (int32, bool) {
+// best returns the partition with the fewest owners, as it needs the fewest revocations. Ties go to the partition of the worker that
+// holds the most slots.
+func (c *candidates) best(p *plainProblem) (int32, bool) {
 	best, most := -1, uint64(0)
 	for j, i := range c.free {
 		if p.taken[i] || p.spare[p.in.Partitions[i].Topic] <= 0 {
@@ -223,7 +223,7 @@ func (c *candidates) best(p *plainField) (int32, bool) {
 }
 
 // gone notes that a partition is taken from its holders.
-func (c *candidates) gone(p *plainField, partition int32) {
+func (c *candidates) gone(p *plainProblem, partition int32) {
 	for w, size := range p.holders(partition) {
 		c.holds[w] -= min(size, c.holds[w])
 	}

@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// Range divides whole partitions as the assignor of that name in Kafka does: per topic, each of its subscribers in the
-// order of their names gets a run of partitions, and the first ones get one more if there is a remainder. Topics of the
-// same subscribers so lie side by side. It looks neither at loads, weights and Now, nor at Whole, Shared, Take and
-// MaxOwners.
+// Range assigns whole partitions like Kafka's range assignor: per topic, each subscriber in name order gets a run of partitions, and
+// the first ones get one more if there is a remainder. Topics with the same subscribers are thus co-located. It ignores loads,
+// weights, Now, Whole, Shared, Take and MaxOwners.
 func Range(in *Input) Output {
-	f := newField(in)
+	f := newProblem(in)
 	for i := range f.classes {
 		c := &f.classes[i]
 		workers := slices.Clone(c.workers)

@@ -10,7 +10,7 @@ func (l *line) relieve() bool {
 		if l.empty == nil {
 			l.empty = newHeap(l.hold, false)
 		}
-		for l.hold[w].level > eased && l.relieveOne(w) {
+		for l.hold[w].level > shedTarget && l.relieveOne(w) {
 			moved = true
 		}
 	}
@@ -21,7 +21,7 @@ func (l *line) relieve() bool {
 // relieveOne moves a part of a worker's smallest holdings to the partition's emptiest owner, or else to the emptiest worker.
 func (l *line) relieveOne(from int32) bool {
 	has := l.holdings(from)
-	for i := 1; i <= len(has) && i <= patience; i++ {
+	for i := 1; i <= len(has) && i <= maxAttempts; i++ {
 		p := has[len(has)-i].partition
 		to := from
 		for _, w := range l.owners(p) {
@@ -31,12 +31,12 @@ func (l *line) relieveOne(from int32) bool {
 		}
 		var best window
 		if to != from {
-			l.findWindow(p, from, wish{to: to, up: ample, down: ample, any: true}, &best)
+			l.findWindow(p, from, demand{to: to, up: maxAccept, down: maxAccept, any: true}, &best)
 		}
 		if best.score == 0 {
 			if w, some := l.newcomer(p); some {
 				to = w
-				l.findWindow(p, from, wish{to: to, up: even, down: ample, any: true}, &best)
+				l.findWindow(p, from, demand{to: to, up: even, down: maxAccept, any: true}, &best)
 			}
 		}
 		if best.score > 0 && l.take(&best, to) {

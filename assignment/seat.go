@@ -17,14 +17,14 @@ func (l *line) takeSeat(to int32) bool {
 	if l.seats == nil {
 		l.seats = l.findSeats()
 	}
-	for i, tries := 0, 0; i < len(l.seats) && tries < patience; tries++ {
+	for i, tries := 0, 0; i < len(l.seats) && tries < maxAttempts; tries++ {
 		s := l.seats[i]
 		load, has := l.held(s.partition, s.holder)
 		if !has || l.parts[s.partition].owners < l.most || len(l.hold[s.holder].has) < 2 {
 			l.seats = slices.Delete(l.seats, i, i+1)
 			continue
 		}
-		if _, present := l.held(s.partition, to); !present && l.nearer(s.holder, to, load) {
+		if _, present := l.held(s.partition, to); !present && l.narrowsGap(s.holder, to, load) {
 			l.replace(s.partition, s.holder, to)
 			return true
 		}
@@ -33,8 +33,8 @@ func (l *line) takeSeat(to int32) bool {
 	return false
 }
 
-// nearer tells whether two holders stand nearer to each other after one has given so much to the other.
-func (l *line) nearer(from, to int32, load uint64) bool {
+// narrowsGap reports whether moving load from one holder to the other narrows the gap between their levels.
+func (l *line) narrowsGap(from, to int32, load uint64) bool {
 	a, b := &l.hold[from], &l.hold[to]
 	gave, got := mulDiv(a.load-load, even, a.share), mulDiv(b.load+load, even, b.share)
 	return a.level > b.level && got < gave+(a.level-b.level)
@@ -63,7 +63,7 @@ func (l *line) findSeats() []seat {
 		}
 		own := l.tally(p)
 		for _, w := range own {
-			if w != nobody && len(l.hold[w].has) > 1 {
+			if w != unassigned && len(l.hold[w].has) > 1 {
 				seats = append(seats, seat{p, w, l.hold[w].level, l.seen[w] - 1})
 			}
 		}

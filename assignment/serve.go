@@ -2,24 +2,24 @@ package assignment
 
 import "slices"
 
-// serve gives each hungry worker a free piece of the line, in the order of joining. If everything is free, this is the plain cut of
-// the line: at most partitions + workers - 1 pairs.
+// serve gives each underloaded worker a free piece of the line, in the order of joining. If everything is free, this is the plain cut
+// of the line: at most partitions + workers - 1 pairs.
 func (l *line) serve() {
 	free := make([]int32, 0, l.free())
-	for _, h := range l.hold[nobody].has {
+	for _, h := range l.hold[unassigned].has {
 		free = append(free, h.partition)
 	}
 	slices.Sort(free)
 	// A piece may miss its size by spare if that saves cutting a partition. The next worker makes up the difference.
 	spare := uint64(huge)
 	for w := int32(1); w < l.workers(); w++ {
-		if l.hungry(w) {
+		if l.underloaded(w) {
 			spare = min(spare, l.hold[w].share/64)
 		}
 	}
-	var owed, over uint64 // what the worker before left, or had too much
+	var owed, over uint64 // the previous worker's shortfall and excess
 	for w := int32(1); w < l.workers() && len(free) > 0; w++ {
-		if !l.hungry(w) {
+		if !l.underloaded(w) {
 			continue
 		}
 		share := l.hold[w].share
@@ -30,7 +30,7 @@ func (l *line) serve() {
 		}
 		for i, misses := 0, 0; i < len(free) && misses < 8; {
 			done := l.takeFree(free[i], w, target, spare)
-			if _, left := l.held(free[i], nobody); !left && i == 0 {
+			if _, left := l.held(free[i], unassigned); !left && i == 0 {
 				free = free[1:]
 			} else {
 				i, misses = i+1, misses+1
@@ -44,7 +44,7 @@ func (l *line) serve() {
 	}
 }
 
-// takeFree gives a worker what is free of a partition until it has its target, and tells whether it has.
+// takeFree gives a worker free slots of a partition, and reports whether it has reached its target.
 func (l *line) takeFree(p, w int32, target, spare uint64) bool {
 	h := &l.hold[w]
 	if h.load >= target {
@@ -52,18 +52,18 @@ func (l *line) takeFree(p, w int32, target, spare uint64) bool {
 	}
 	need := target - h.load
 	part := &l.parts[p]
-	load, free := l.held(p, nobody)
+	load, free := l.held(p, unassigned)
 	_, present := l.held(p, w)
-	if !free || !present && !l.enters(p, w) {
+	if !free || !present && !l.mayEnter(p, w) {
 		return false
 	}
 	switch {
 	case load <= need+spare:
 	case need <= spare && h.load > 0:
 		return true // it would read one more partition for next to nothing
-	case !present && part.owners == l.most-1 && load-need > l.rooms(l.owners(p), ample):
-		// This worker takes the last place, and the other owners have no room for the rest.
-		if h.load > 0 && mulDiv(h.load+load, even, h.share) > ample {
+	case !present && part.owners == l.most-1 && load-need > l.totalHeadroom(l.owners(p), maxAccept):
+		// This worker takes the last place, and the other owners have no headroom for the rest.
+		if h.load > 0 && mulDiv(h.load+load, even, h.share) > maxAccept {
 			return false
 		}
 	default:
@@ -79,7 +79,7 @@ func (l *line) takeRuns(p, w int32, load, spare uint64) {
 	for load > 0 {
 		at, after := -1, false
 		for i, s := range part.spans {
-			if s.holder != nobody {
+			if s.holder != unassigned {
 				continue
 			}
 			below := i > 0 && part.spans[i-1].holder == w
@@ -110,11 +110,11 @@ func (l *line) takeRuns(p, w int32, load, spare uint64) {
 	}
 }
 
-// rooms returns what some workers lack together up to a level.
-func (l *line) rooms(own []int32, level uint64) uint64 {
-	var rooms uint64
+// totalHeadroom returns the workers' combined headroom up to a level.
+func (l *line) totalHeadroom(own []int32, level uint64) uint64 {
+	var totalHeadroom uint64
 	for _, w := range own {
-		rooms += min(l.room(w, level), huge-rooms)
+		totalHeadroom += min(l.headroom(w, level), huge-totalHeadroom)
 	}
-	return rooms
+	return totalHeadroom
 }

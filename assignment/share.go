@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// claim is what a worker is to get of a class, in units of load.
+// claim is a worker's target load in one class.
 type claim struct {
 	worker int32
 	load   uint64
 }
 
-// shares divides the loads of the classes fairly: proportional to weight among those who subscribe alike, and otherwise so
-// that whoever subscribes to more leaves more of it to others. of[i] are the workers of class i, load[i] is its load.
-func (f *field) shares(of [][]int32, load []uint64) [][]claim {
+// shares divides the loads of the classes fairly: in proportion to weight among workers with equal subscriptions, and otherwise so
+// that a worker in more classes takes less of each. of[i] are the workers of class i, load[i] is its load.
+func (f *problem) shares(of [][]int32, load []uint64) [][]claim {
 	claims := make([][]claim, len(of))
 	total := make([]uint64, len(f.in.Workers))
 	used := 0
@@ -24,8 +24,8 @@ func (f *field) shares(of [][]int32, load []uint64) [][]claim {
 		}
 		used += min(1, len(workers))
 	}
-	// Those with the fewest workers come first as they have the least choice. Each round brings classes that overlap nearer
-	// to the fairest; a few are enough.
+	// Classes with the fewest workers come first, as they have the least choice. Each round brings overlapping classes closer to the
+	// fairest division; a few rounds are enough.
 	order := make([]int, len(of))
 	for i := range order {
 		order[i] = i
@@ -37,15 +37,15 @@ func (f *field) shares(of [][]int32, load []uint64) [][]claim {
 	}
 	for range rounds {
 		for _, i := range order {
-			f.pour(claims[i], load[i], total)
+			f.waterFill(claims[i], load[i], total)
 		}
 	}
 	return claims
 }
 
-// pour divides a load among workers so that they stand at one level, in load by weight, unless they stand above it already.
-// total is what each has of all classes.
-func (f *field) pour(to []claim, load uint64, total []uint64) {
+// waterFill divides a load by water-filling: the workers end at one level (load / weight), except those already above it. total is each
+// worker's load over all classes.
+func (f *problem) waterFill(to []claim, load uint64, total []uint64) {
 	var level, weights uint64 // a level of level/weights
 	for i := range to {
 		total[to[i].worker] -= to[i].load

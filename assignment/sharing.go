@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// sharing is a class without what plain members have of it.
+// sharing is a class without the partitions of plain members.
 type sharing struct {
 	numbers []int32 // of the partitions, indexes of Input.Partitions
-	parts   []stretch
-	workers []int32 // who may hold ranges of them, ascending
-	holds   []bool  // by worker: it does now
+	parts   []linePartition
+	workers []int32 // the workers that may hold ranges of them, ascending
+	holds   []bool  // by worker: it holds a range now
 }
 
-// open prepares the partitions of a class that are not taken, with who holds what of them now.
-func (f *field) open(c *class, taken []bool, ms []meter, most int) sharing {
+// open prepares the partitions of a class that are not taken, with their current owners.
+func (f *problem) open(c *class, taken []bool, ms []meter, most int) sharing {
 	var s sharing
 	local := make([]int32, len(f.in.Workers)) // 1: may hold ranges here, 2: does
 	for _, w := range c.workers {
@@ -30,7 +30,7 @@ func (f *field) open(c *class, taken []bool, ms []meter, most int) sharing {
 		}
 	}
 	arena := make([]span, 0, pieces)
-	s.parts = make([]stretch, len(s.numbers))
+	s.parts = make([]linePartition, len(s.numbers))
 	for j, i := range s.numbers {
 		part := &s.parts[j]
 		part.meter = ms[i]
@@ -54,9 +54,9 @@ func (f *field) open(c *class, taken []bool, ms []meter, most int) sharing {
 	return s
 }
 
-// spans appends what is held of a partition; holders are indexes of workers plus 1. What is not covered is free, and what
-// is covered twice belongs to the first.
-func (f *field) spans(to []span, now []Piece, local []int32) []span {
+// spans appends the current spans of a partition; holders are worker indexes plus 1. Slots that are not covered are free, and slots
+// that are covered twice belong to the first owner.
+func (f *problem) spans(to []span, now []Piece, local []int32) []span {
 	begin := len(to)
 	at := uint64(0)
 	add := func(end uint64, holder int32) {
@@ -73,29 +73,28 @@ func (f *field) spans(to []span, now []Piece, local []int32) []span {
 			continue
 		}
 		if from > at {
-			add(from, nobody)
+			add(from, unassigned)
 		}
-		holder := nobody
+		holder := unassigned
 		if w, known := f.number[piece.Worker]; known && local[w] > 0 {
 			holder = w + 1
 		}
 		add(end, holder)
 	}
 	if at < slots {
-		add(slots, nobody)
+		add(slots, unassigned)
 	}
 	return to
 }
 
-func (p *stretch) weigh() {
+func (p *linePartition) weigh() {
 	for i := range p.spans {
 		p.spans[i].load = p.of(p.spans[i].from, p.spans[i].to)
 	}
 }
 
-// trim brings a partition within its bounds: its smallest owners lose what they have of it, and its smallest pieces go to
-// their neighbours.
-func (p *stretch) trim(most int) {
+// trim brings a partition within its limits: its smallest pieces go to their neighbours, and its smallest owners lose their slots.
+func (p *linePartition) trim(most int) {
 	if len(p.spans) > maxPieces {
 		order := make([]int, len(p.spans))
 		for i := range order {
@@ -129,7 +128,7 @@ func (p *stretch) trim(most int) {
 	for _, s := range p.spans {
 		i := slices.IndexFunc(owners, func(o owner) bool { return o.holder == s.holder })
 		switch {
-		case s.holder == nobody:
+		case s.holder == unassigned:
 		case i < 0:
 			owners = append(owners, owner{s.holder, s.load})
 		default:
@@ -142,14 +141,14 @@ func (p *stretch) trim(most int) {
 	slices.SortStableFunc(owners, func(a, b owner) int { return cmp.Compare(b.load, a.load) })
 	for i := range p.spans {
 		if slices.ContainsFunc(owners[most:], func(o owner) bool { return o.holder == p.spans[i].holder }) {
-			p.spans[i].holder = nobody
+			p.spans[i].holder = unassigned
 		}
 	}
 	p.join()
 }
 
-// join makes one of neighbours with one holder.
-func (p *stretch) join() {
+// join merges adjacent spans of one holder.
+func (p *linePartition) join() {
 	joined := p.spans[:1]
 	for _, s := range p.spans[1:] {
 		if last := &joined[len(joined)-1]; last.holder == s.holder {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// tidy gives small pieces to their neighbours, the smallest first, within a budget, and tells whether it has: so there are
-// fewer pieces, and fewer pairs of a partition and a worker.
+// tidy merges small pieces into their neighbours, smallest first and within a budget of load, and reports whether it moved any. This
+// reduces the number of pieces and of partition-worker pairs.
 func (l *line) tidy(budget uint64) bool {
 	type piece struct {
 		partition int32
@@ -25,18 +25,18 @@ func (l *line) tidy(budget uint64) bool {
 	for _, s := range small {
 		spans := l.parts[s.partition].spans
 		i := slices.Index(spans, s.span)
-		if i < 0 || s.load > budget || l.hold[s.holder].level < fed+mulDiv(s.load, even, l.hold[s.holder].share) {
+		if i < 0 || s.load > budget || l.hold[s.holder].level < minFill+mulDiv(s.load, even, l.hold[s.holder].share) {
 			continue
 		}
-		to := nobody
+		to := unassigned
 		for _, beside := range []int{i - 1, i + 1} {
 			if 0 <= beside && beside < len(spans) {
-				if w := spans[beside].holder; l.room(w, ample) >= s.load && (to == nobody || l.hold[w].level < l.hold[to].level) {
+				if w := spans[beside].holder; l.headroom(w, maxAccept) >= s.load && (to == unassigned || l.hold[w].level < l.hold[to].level) {
 					to = w
 				}
 			}
 		}
-		if to != nobody && l.take(&window{partition: s.partition, from: s.from, to: s.to}, to) {
+		if to != unassigned && l.take(&window{partition: s.partition, from: s.from, to: s.to}, to) {
 			budget -= s.load
 			moved = true
 		}

@@ -2,11 +2,11 @@ package assignment
 
 const unheld = int32(-1)
 
-// Uniform divides whole partitions among all workers, in proportion to their weights and as evenly as whole partitions
-// and different subscriptions allow. A partition stays with whom holds all of it unless that would be uneven. It looks
-// neither at loads nor at Whole, Shared, Take and MaxOwners: each partition has one owner.
+// Uniform assigns whole partitions to all workers, in proportion to their weights and as evenly as whole partitions and different
+// subscriptions allow. A partition stays with its sole owner unless that would be uneven. It ignores loads, Whole, Shared, Take and
+// MaxOwners: each partition has one owner.
 func Uniform(in *Input) Output {
-	f := newField(in)
+	f := newProblem(in)
 	batches := make([]batch, len(f.classes))
 	for i := range f.classes {
 		c := &f.classes[i]
@@ -28,15 +28,15 @@ func Uniform(in *Input) Output {
 	return Output{Partitions: f.out}
 }
 
-// batch is partitions that are given away whole, to some of the same workers.
+// batch is a set of partitions that are assigned whole, among the same workers.
 type batch struct {
 	partitions []int32
 	workers    []int32 // ascending, not empty
 	holders    []int32 // by partition: a worker, or unheld
 }
 
-// spread finds a holder for each partition of the batches. got counts what each worker has, of these and of others.
-func (f *field) spread(batches []batch, got []int) {
+// spread finds a holder for each partition of the batches. got counts each worker's partitions, in these batches and elsewhere.
+func (f *problem) spread(batches []batch, got []int) {
 	for _, b := range batches {
 		for _, w := range b.holders {
 			if w != unheld {
@@ -45,14 +45,14 @@ func (f *field) spread(batches []batch, got []int) {
 		}
 	}
 	for i := range batches {
-		f.hand(&batches[i], got)
+		f.assignUnowned(&batches[i], got)
 	}
-	// A batch may free those who then can take from another one. Each move brings two workers nearer to each other, so this
-	// ends by itself; the bound is for the time it takes.
+	// Balancing one batch may free workers to take from another. Each move narrows the gap between two workers, so the loop
+	// terminates; the bound only limits its time.
 	for range 16 {
 		moved := false
 		for i := range batches {
-			moved = f.exchange(&batches[i], got) || moved
+			moved = f.balance(&batches[i], got) || moved
 		}
 		if !moved {
 			return
@@ -60,8 +60,8 @@ func (f *field) spread(batches []batch, got []int) {
 	}
 }
 
-// ranks returns the workers of a batch as holders, to be ordered by their partitions, and plus more, by weight.
-func (f *field) ranks(b *batch, got []int, plus int) []holder {
+// ranks returns the workers of a batch as holders whose level is (partitions + plus) / weight.
+func (f *problem) ranks(b *batch, got []int, plus int) []holder {
 	hold := make([]holder, len(b.workers)+1)
 	for i, w := range b.workers {
 		hold[i+1] = holder{share: f.weight(w), load: uint64(got[w] + plus)}
@@ -70,8 +70,8 @@ func (f *field) ranks(b *batch, got []int, plus int) []holder {
 	return hold
 }
 
-// hand gives away what nobody holds, each partition to whom has the least by weight.
-func (f *field) hand(b *batch, got []int) {
+// assignUnowned assigns each unowned partition to the worker with the fewest partitions per weight.
+func (f *problem) assignUnowned(b *batch, got []int) {
 	var empty *heap
 	for i := range b.holders {
 		if b.holders[i] != unheld {
@@ -88,9 +88,9 @@ func (f *field) hand(b *batch, got []int) {
 	}
 }
 
-// exchange moves partitions from whom has the most by weight to whom has the least, as long as the one stays above what
-// the other had.
-func (f *field) exchange(b *batch, got []int) bool {
+// balance moves partitions from the worker with the most per weight to the one with the fewest, as long as the receiver stays below
+// the donor's previous level.
+func (f *problem) balance(b *batch, got []int) bool {
 	of := make([][]int, len(b.workers)) // partitions in b
 	at := make(map[int32]int, len(b.workers))
 	for i, w := range b.workers {
@@ -110,7 +110,7 @@ func (f *field) exchange(b *batch, got []int) bool {
 		v, w := b.workers[from-1], b.workers[to-1]
 		has := of[from-1]
 		if len(has) == 0 {
-			full.drop() // all that it has is of other batches
+			full.drop() // all its partitions are in other batches
 			continue
 		}
 		if uint64(got[w]+1)*f.weight(v) >= uint64(got[v])*f.weight(w) {

@@ -6,31 +6,31 @@ type window struct {
 	partition int32
 	from, to  uint64 // slots [from, to)
 	gain      uint64 // their load
-	score     uint64 // what makes it better than another; 0: it is not worth it
+	score     uint64 // higher is better; 0: not worth taking
 
-	ends   int // pieces that end by it: taken whole, or joined up with one of the taker's
-	leaves int // owners who have nothing of the partition any more
+	ends   int // pieces that disappear: taken whole, or merged with one of the taker's
+	leaves int // owners that lose their last slot of the partition
 }
 
-// wish is who may take, and how much of it.
-type wish struct {
+// demand says which worker takes load, and how much.
+type demand struct {
 	to   int32
 	up   uint64 // the level up to which it takes
 	down uint64 // the level down to which others give
-	any  bool   // whatever it costs
+	any  bool   // accept a window however much it fragments
 }
 
 // hops is how many pieces a window may reach into on each side of where it begins.
 const hops = 4
 
 // findWindow replaces best by a better window of the partition, if there is one. The window takes from the worker from, or from any
-// worker if from is nobody.
-func (l *line) findWindow(p, from int32, want wish, best *window) {
+// worker if from is unassigned.
+func (l *line) findWindow(p, from int32, want demand, best *window) {
 	spans := l.parts[p].spans
 	own := l.tally(p)
 	for i := range spans {
 		h := spans[i].holder
-		if h == want.to || h == nobody || from != nobody && h != from || l.above(h, want.down) == 0 {
+		if h == want.to || h == unassigned || from != unassigned && h != from || l.above(h, want.down) == 0 {
 			continue
 		}
 		for _, step := range []int{-1, 1} {
@@ -43,7 +43,7 @@ func (l *line) findWindow(p, from int32, want wish, best *window) {
 }
 
 // windowAt returns the window that begins at one end of a piece, goes on through it, and then the other way.
-func (l *line) windowAt(p int32, at, step int, want wish) window {
+func (l *line) windowAt(p int32, at, step int, want demand) window {
 	s := &l.parts[p].spans[at]
 	w := window{partition: p, from: s.from, to: s.from}
 	if step < 0 {
@@ -55,14 +55,14 @@ func (l *line) windowAt(p int32, at, step int, want wish) window {
 	for _, h := range l.give {
 		l.want[h] = 0
 	}
-	w.score = l.worth(&w, want)
+	w.score = l.score(&w, want)
 	return w
 }
 
 // reach extends a window into a piece and those beyond it.
-func (l *line) reach(w *window, i, step int, want wish) {
+func (l *line) reach(w *window, i, step int, want demand) {
 	part := &l.parts[w.partition]
-	need := l.room(want.to, want.up)
+	need := l.headroom(want.to, want.up)
 	for n := 0; n < hops && 0 <= i && i < len(part.spans) && w.gain < need; n, i = n+1, i+step {
 		s := &part.spans[i]
 		if s.holder == want.to {
@@ -99,15 +99,15 @@ func (l *line) above(w int32, level uint64) uint64 {
 	return l.hold[w].load - min(keep, l.hold[w].load)
 }
 
-// worth returns the score of a window. One more pair of a partition and a worker has to bring a quarter of a share, and one
-// more piece an eighth; or together a sixth to a worker that lacks much.
-func (l *line) worth(w *window, want wish) uint64 {
+// score returns the score of a window. A new partition-worker pair must gain a quarter of a share, and a new piece an eighth; for an
+// underloaded worker a sixth is enough for both.
+func (l *line) score(w *window, want demand) uint64 {
 	share := l.hold[want.to].share
 	pairs, pieces := 1-w.leaves, 1-w.ends
 	if l.seen[want.to] > 0 {
 		pairs--
 	}
-	if w.from == w.to || pairs > 0 && !l.enters(w.partition, want.to) || len(l.parts[w.partition].spans)+pieces > maxPieces {
+	if w.from == w.to || pairs > 0 && !l.mayEnter(w.partition, want.to) || len(l.parts[w.partition].spans)+pieces > maxPieces {
 		return 0
 	}
 	least := uint64(0)
@@ -117,7 +117,7 @@ func (l *line) worth(w *window, want wish) uint64 {
 	if pieces > 0 {
 		least += share / 8
 	}
-	if l.hungry(want.to) {
+	if l.underloaded(want.to) {
 		least = min(least, share/6)
 	}
 	if want.any {
@@ -129,8 +129,8 @@ func (l *line) worth(w *window, want wish) uint64 {
 	return w.gain + uint64(max(0, 4-pairs))*share/4 + uint64(max(0, 8-pieces))*share/8
 }
 
-// cut returns the slot that has so much of a span below it.
-func (p *stretch) cut(s *span, load uint64) uint64 {
+// cut returns the slot below which the span has the given load.
+func (p *linePartition) cut(s *span, load uint64) uint64 {
 	return min(max(p.at(p.upTo(s.from)+load), s.from), s.to)
 }
 

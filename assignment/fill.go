@@ -2,46 +2,47 @@ package assignment
 
 import "slices"
 
-// patience is how many of the fullest workers a joiner asks in vain, and of how many partitions of each, before it gives up.
+// maxAttempts bounds the failed attempts to take load from a worker or partition;
+// maxPartitionsTried bounds the partitions tried per worker.
 const (
-	patience = 16
-	breadth  = 8
+	maxAttempts        = 16
+	maxPartitionsTried = 8
 )
 
-// feed moves load from the fullest workers to hungry ones, and tells whether anything has moved.
-func (l *line) feed() bool {
+// fillUnderloaded moves load from the fullest workers to underloaded ones, and reports whether any has moved.
+func (l *line) fillUnderloaded() bool {
 	moved := false
 	for w := int32(1); w < l.workers(); w++ {
-		if !l.hungry(w) {
+		if !l.underloaded(w) {
 			continue
 		}
 		if l.full == nil {
 			l.full = newHeap(l.hold, true)
 		}
-		moved = l.feedOne(w) || moved
+		moved = l.fillOne(w) || moved
 	}
 	l.full, l.seats = nil, nil
 	return moved
 }
 
-// feedOne fills a hungry worker in three steps: from the surplus of the fullest workers; from all owners of a partition, down to a
-// common level; and by replacing an owner of a partition that is at its limit of owners.
-func (l *line) feedOne(w int32) bool {
+// fillOne fills an underloaded worker in three steps: from the surplus of the fullest workers; from all owners of a partition, down to
+// a common level; and by replacing an owner of a partition that is at its limit of owners.
+func (l *line) fillOne(w int32) bool {
 	h := &l.hold[w]
 	moved := false
-	for _, down := range []uint64{ample, even, floor} {
-		if down == floor && h.level >= fed {
+	for _, down := range []uint64{maxAccept, even, floor} {
+		if down == floor && h.level >= minFill {
 			break
 		}
 		var skipped []int32
-		for h.level < filled && len(skipped) < patience {
+		for h.level < fillTarget && len(skipped) < maxAttempts {
 			from, some := l.full.top()
-			if !some || l.hold[from].level <= max(down, h.level) || down == ample && l.hold[from].level <= high {
+			if !some || l.hold[from].level <= max(down, h.level) || down == maxAccept && l.hold[from].level <= high {
 				break
 			}
 			least := down
-			if down == ample && !l.full.others(high) {
-				least = even // nobody else is to be relieved
+			if down == maxAccept && !l.full.others(high) {
+				least = even // no other worker is overloaded
 			}
 			if from != w && l.takeFrom(from, w, least) {
 				moved = true
@@ -53,7 +54,7 @@ func (l *line) feedOne(w int32) bool {
 			l.full.push(s)
 		}
 	}
-	for l.hungry(w) && l.takeSeat(w) {
+	for l.underloaded(w) && l.takeSeat(w) {
 		moved = true
 	}
 	if h.load == 0 {
@@ -65,15 +66,15 @@ func (l *line) feedOne(w int32) bool {
 // takeFrom moves load from a worker and its neighbours to another worker, preferably in a partition that the taker reads already.
 func (l *line) takeFrom(from, to int32, down uint64) bool {
 	var best window
-	want := wish{to: to, up: even, down: down, any: down == ample || !l.shares(to)}
-	if l.hold[from].level <= high && len(l.hold[to].has) <= breadth {
+	want := demand{to: to, up: even, down: down, any: down == maxAccept || !l.shares(to)}
+	if l.hold[from].level <= high && len(l.hold[to].has) <= maxPartitionsTried {
 		for _, h := range l.hold[to].has {
-			l.findWindow(h.partition, nobody, want, &best)
+			l.findWindow(h.partition, unassigned, want, &best)
 		}
 	}
 	if best.score == 0 {
 		has := l.holdings(from)
-		for k := 1; k <= len(has) && k <= breadth; k++ {
+		for k := 1; k <= len(has) && k <= maxPartitionsTried; k++ {
 			l.findWindow(has[len(has)-k].partition, from, want, &best)
 		}
 	}
@@ -94,6 +95,6 @@ func (l *line) squeeze(w int32) bool {
 		}
 	}
 	var found window
-	l.findWindow(best, nobody, wish{to: w, up: even, down: even / 2}, &found)
+	l.findWindow(best, unassigned, demand{to: w, up: even, down: even / 2}, &found)
 	return found.score > 0 && l.take(&found, w)
 }

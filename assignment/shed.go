@@ -2,15 +2,15 @@ package assignment
 
 import "slices"
 
-// yield frees what the richest have beyond their shares, the end of it, if others have nothing: many have come at once, and it
-// is divided best as if it had never been held.
-func (l *line) yield() {
+// shedExcess frees the tail end of the load that the fullest workers hold beyond their shares, if other workers have nothing. Many workers
+// have then joined at once, and that load is best divided as if it had never been assigned.
+func (l *line) shedExcess() {
 	if !slices.ContainsFunc(l.hold[1:], func(h holder) bool { return h.load == 0 }) {
 		return
 	}
 	for w := int32(1); w < l.workers(); w++ {
 		h := &l.hold[w]
-		if h.level < rich {
+		if h.level < shedAbove {
 			continue
 		}
 		parts := make([]int32, len(h.has))
@@ -25,7 +25,7 @@ func (l *line) yield() {
 					continue
 				}
 				if s.load > keep {
-					l.take(&window{partition: p, from: l.parts[p].cut(&s, keep), to: s.to}, nobody)
+					l.take(&window{partition: p, from: l.parts[p].cut(&s, keep), to: s.to}, unassigned)
 				}
 				keep -= min(keep, s.load)
 			}
