@@ -1,10 +1,9 @@
 package keyrange
 
-// Cap merges neighbouring steps until there are at most limit of them (at least 1), and returns how many it had to give up.
-// A merge takes the lower position of the two, so it costs duplicates after a crash and never a record. Of all pairs that one
-// is merged which costs the fewest duplicates, where keys are taken to be spread evenly: the smallest product of the offset
-// difference and the number of slots that are lowered; of equal ones that of the lowest slots. Memory that was needed for more
-// steps than there are now is given back.
+// Cap merges adjacent steps until there are at most limit of them (at least 1), and returns how many it removed. A merge takes the
+// lower of the two positions, so it can cause duplicates after a crash but never loses a record. It merges the pair that causes the
+// fewest duplicates, assuming evenly spread keys: the smallest product of the offset difference and the number of lowered slots, and
+// on a tie the lowest slots. It also frees excess capacity.
 func (f *Frontier) Cap(limit int) int {
 	if len(f.steps) <= limit && cap(f.steps) <= spareSteps { // the usual case, kept small enough to be inlined
 		return 0
@@ -31,14 +30,13 @@ func (f *Frontier) merge(limit int) int {
 	return before - f.Len()
 }
 
-// capByOne is how many steps too many are merged one by one, each time with a look at all; beyond it that would take the
-// square of their number.
+// capByOne is the largest excess of steps that is merged by a linear search per merge. Beyond it that would be quadratic.
 const capByOne = 4
 
-// spareSteps is the room for steps that any frontier may keep.
+// spareSteps is the spare capacity, in steps, that any frontier may keep.
 const spareSteps = 16
 
-// fit moves steps that lie in far more memory than they need.
+// fit reallocates steps whose capacity far exceeds their length.
 func fit(steps []mark) []mark {
 	if cap(steps) <= len(steps)+len(steps)/4+spareSteps {
 		return steps
@@ -57,12 +55,12 @@ func (f *Frontier) cheapest() int {
 	return found
 }
 
-// mergeCost returns what merging steps[i-1] and steps[i] costs: offsets times slots.
+// mergeCost returns the cost of merging steps[i-1] and steps[i]: offsets times slots.
 func (f *Frontier) mergeCost(i int) product {
 	return costOf(f.steps[i-1], f.steps[i], reach(f.steps, i).Hi)
 }
 
-// costOf returns what merging two neighbours costs; hi is the last slot of the upper one.
+// costOf returns the cost of merging two adjacent steps; hi is the last slot of the upper one.
 func costOf(below, above mark, hi uint32) product {
 	if above.before(below.position()) {
 		return multiply(uint64(below.offset-above.offset), uint64(above.lo)-uint64(below.lo))
@@ -96,12 +94,12 @@ func (f *Frontier) capMany(limit int) {
 	f.steps = kept
 }
 
-// capper merges steps that lie in a list.
+// capper merges steps in a doubly linked list.
 type capper struct {
 	steps      []mark
-	prev, next []int // of a step by its index; next is gone of one that is merged into the one before it
+	prev, next []int // by step index; next is gone for a step that was merged into its predecessor
 	left       int
-	pairs      []pair // a heap; among them are some that are no more
+	pairs      []pair // a heap, which may contain stale pairs
 }
 
 const gone = -1
@@ -120,7 +118,7 @@ func (c *capper) pair(at int) pair {
 	return pair{costOf(c.steps[c.prev[at]], c.steps[at], hi), at}
 }
 
-// merge makes one step of the one at an index and the one before it, and of neighbours that are equal to it then.
+// merge merges the step at an index with its predecessor, and then with neighbours that have become equal.
 func (c *capper) merge(at int) {
 	below := c.prev[at]
 	if c.steps[at].before(c.steps[below].position()) {

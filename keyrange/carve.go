@@ -16,8 +16,8 @@ func (o *Ownership) Split(slot uint32, lease Lease) error {
 	return nil
 }
 
-// Carve gives a new lease to r, which must lie within one range of one worker, and stays with it. What is left on either
-// side keeps its lease, so that one hot slot can be released, or all but it.
+// Carve gives a new lease to r, which must lie within one range of one worker and stays with that worker. The slots on either side
+// keep their lease, so that one hot slot can be released, or all slots but it.
 func (o *Ownership) Carve(r Range, lease Lease) error {
 	in, owner := o.At(r.Lo)
 	if !r.Empty() && !in.Covers(r) {
@@ -29,14 +29,14 @@ func (o *Ownership) Carve(r Range, lease Lease) error {
 	return nil
 }
 
-// Merge puts all of r, which one worker must hold under whichever leases, under one new lease. It is also how a range that
-// returns to its owner while it is draining gets the lease that tells it from before. As the worker knows only the old
-// leases until it is told, the caller merges when the worker syncs.
+// Merge puts all of r, which one worker must hold under any leases, under one new lease. It also gives a new lease to a draining range
+// that returns to its owner. The worker knows only the old leases until its next assignment, so the caller merges when the worker
+// syncs.
 func (o *Ownership) Merge(r Range, lease Lease) error {
 	_, owner := o.At(r.Lo)
 	for in, other := range o.In(r) {
 		if other.Worker != owner.Worker {
-			return fmt.Errorf("merge of %v for %v: %v is of %v: %w", r, owner, in, other, ErrNotHeld)
+			return fmt.Errorf("merge of %v for %v: %v is held by %v: %w", r, owner, in, other, ErrNotHeld)
 		}
 	}
 	if err := o.renew(r, owner, lease); err != nil {
@@ -45,8 +45,8 @@ func (o *Ownership) Merge(r Range, lease Lease) error {
 	return nil
 }
 
-// renew puts r, which is all the owner's worker's, under the new lease. A lease that is already somewhere in r would not
-// tell after from before.
+// renew puts r, all of which the owner's worker holds, under the new lease. A lease that already occurs in r is refused, as it would
+// not fence the old grant.
 func (o *Ownership) renew(r Range, owner Owner, lease Lease) error {
 	if r.Empty() {
 		return ErrEmptyRange
@@ -59,7 +59,7 @@ func (o *Ownership) renew(r Range, owner Owner, lease Lease) error {
 		return fmt.Errorf("%v: %w", to, ErrNoOwner)
 	}
 	if lease < o.next {
-		return fmt.Errorf("%v, %d or later is due: %w", to, o.next, ErrOldLease)
+		return fmt.Errorf("%v, expected lease %d or later: %w", to, o.next, ErrOldLease)
 	}
 	for in, old := range o.In(r) {
 		if old.Lease == lease {

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// ErrEncoding is what each error of decoding wraps.
+// ErrEncoding is wrapped by every decoding error.
 var ErrEncoding = errors.New("keyrange: bad encoding")
 
 // DecodeFrontier reads a frontier of at most limit steps from the beginning of b, and returns it and the bytes after it. It
@@ -79,7 +79,7 @@ func DecodeOwnership(b []byte, limit int) (Ownership, []byte, error) {
 	return Ownership{steps: steps, next: next}, r.rest, nil
 }
 
-// reader reads varints until something is wrong; from then on it keeps the first error and returns zeros.
+// reader reads varints. After the first error it keeps that error and returns zeros.
 type reader struct {
 	rest []byte
 	err  error

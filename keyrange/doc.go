@@ -15,7 +15,7 @@
 // And of the operations:
 //
 //  6. Raise lowers no slot, Lower and Cap raise none. Lowering a frontier is always safe: it costs duplicates. Raising one
-//     needs a commit of whoever holds the lease, which Holds tells. Whoever is in doubt lowers.
+//     needs a commit by the lease holder, which Holds checks. When in doubt, lower.
 //  7. No operation changes a slot outside the range that it is given.
 //  8. Split, Carve and Merge change no slot's worker, and neither Ownership nor Frontier changes with the other.
 //  9. A call that returns an error has changed nothing.

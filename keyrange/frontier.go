@@ -9,7 +9,7 @@ import (
 // zero value is ready to use and stands at offset 0. It takes 16 bytes for each step. It must not be copied by assignment;
 // Clone copies it.
 type Frontier struct {
-	steps []mark // empty means birth
+	steps []mark // empty means the initial frontier
 }
 
 // mark is one step of a frontier, in 16 bytes.
@@ -19,8 +19,8 @@ type mark struct {
 	lo          uint32
 }
 
-// birth is the frontier of the zero value.
-var birth = [1]mark{{leaderEpoch: NoLeaderEpoch}}
+// initial is the frontier of the zero value.
+var initial = [1]mark{{leaderEpoch: NoLeaderEpoch}}
 
 func (m mark) start() uint32           { return m.lo }
 func (m mark) from(slot uint32) mark   { return mark{m.offset, m.leaderEpoch, slot} }
@@ -44,7 +44,7 @@ func NewFrontier(p Position) Frontier {
 
 func (f *Frontier) marks() []mark {
 	if len(f.steps) == 0 {
-		return birth[:]
+		return initial[:]
 	}
 	return f.steps
 }
@@ -52,14 +52,14 @@ func (f *Frontier) marks() []mark {
 // own returns steps that may be written to.
 func (f *Frontier) own() []mark {
 	if len(f.steps) == 0 {
-		f.steps = append(f.steps, birth[0])
+		f.steps = append(f.steps, initial[0])
 	}
 	return f.steps
 }
 
-// Raise lifts each slot of r to at least p, and tells whether any has moved: a commit of the holder of r's lease, or a plain
-// commit of the whole. A slot that is further stays where it is, so repeating a raise changes nothing. It allocates only if
-// there are more steps than there ever were; the caller bounds them with Cap.
+// Raise lifts each slot of r to at least p, and reports whether any has moved. It applies a commit by the holder of r's lease, or a
+// plain commit of the whole partition. A slot that is further ahead stays, so Raise is idempotent. It allocates only if there are more
+// steps than ever before; the caller bounds them with Cap.
 func (f *Frontier) Raise(r Range, p Position) bool {
 	p = p.inLog()
 	if m := f.sole(r, p); m != nil {
@@ -70,8 +70,8 @@ func (f *Frontier) Raise(r Range, p Position) bool {
 	return moved
 }
 
-// Lower takes each slot of r down to at most p, and tells whether any has moved. It is always safe: what was done from p on
-// is done again. A negative offset means the beginning of the log.
+// Lower takes each slot of r down to at most p, and reports whether any has moved. It is always safe: the records from p on are
+// processed again. A negative offset means the beginning of the log.
 func (f *Frontier) Lower(r Range, p Position) bool {
 	p = p.inLog()
 	var moved bool
@@ -79,8 +79,8 @@ func (f *Frontier) Lower(r Range, p Position) bool {
 	return moved
 }
 
-// LowerTo takes each slot down to at most its place in o, and tells whether any has moved: of two accounts of one partition
-// the lower is true.
+// LowerTo lowers each slot to at most its position in o, and reports whether any has moved. Of two frontiers of one partition, the
+// slot-wise minimum is safe.
 func (f *Frontier) LowerTo(o *Frontier) bool {
 	moved := false
 	for r, p := range o.All() {
@@ -107,7 +107,7 @@ func (f *Frontier) At(slot uint32) Position {
 	return marks[find(marks, slot)].position()
 }
 
-// LowWatermark returns the least position of all: what a plain client sees as committed.
+// LowWatermark returns the lowest position of all slots: the committed offset that a plain client sees.
 func (f *Frontier) LowWatermark() Position {
 	marks := f.marks()
 	low := marks[0].position()
@@ -122,8 +122,8 @@ func (f *Frontier) LowWatermark() Position {
 // Low returns the least position in r, and false if r is empty.
 func (f *Frontier) Low(r Range) (Position, bool) { return f.extreme(r, -1) }
 
-// High returns the greatest position in r, and false if r is empty. Less the least it is the spread of r: how much a plain
-// member that starts at the low watermark repeats at most.
+// High returns the greatest position in r, and false if r is empty. High minus Low is the spread of r: the most records that a plain
+// member repeats if it starts at the low watermark.
 func (f *Frontier) High(r Range) (Position, bool) { return f.extreme(r, 1) }
 
 func (f *Frontier) extreme(r Range, sign int) (Position, bool) {
@@ -141,9 +141,8 @@ func (f *Frontier) extreme(r Range, sign int) (Position, bool) {
 	return found, true
 }
 
-// LowOf returns the least position of what the worker holds in o, and false if it holds nothing. This is the one offset of
-// a worker that people see. It is a view and not what is kept: a single offset of each worker cannot survive that a range
-// changes hands.
+// LowOf returns the lowest position of the worker's ranges in o, and false if it holds none. This is the per-worker offset that users
+// see. It is derived and not stored, as one offset per worker cannot survive a range changing owners.
 func (f *Frontier) LowOf(o *Ownership, w Worker) (Position, bool) {
 	var found Position
 	held := false

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// What may be wrong with a change of ownership. They come wrapped, with the range and what is there.
+// Errors of ownership changes. They are returned wrapped, with the range and its current owner.
 var (
 	ErrEmptyRange = errors.New("the range holds no slot")
 	ErrNotFree    = errors.New("the range is not free")
-	ErrNotHeld    = errors.New("the range is not held so")
+	ErrNotHeld    = errors.New("the range is not held by this owner")
 	ErrOldLease   = errors.New("the lease is older than one given before")
 	ErrNoOwner    = errors.New("a worker and a lease of at least 1 are needed")
 )
@@ -26,13 +26,13 @@ type Lease uint64
 // MaxLease is the highest lease.
 const MaxLease Lease = 1<<63 - 1
 
-// Owner is who holds a slot, and by which grant. The zero value means that the slot is free.
+// Owner is the worker that holds a slot, and its lease. The zero value means that the slot is free.
 type Owner struct {
 	Worker Worker
 	Lease  Lease
 }
 
-// Free tells whether o is nobody.
+// Free reports whether o is the zero Owner, that of a free slot.
 func (o Owner) Free() bool { return o == Owner{} }
 
 func (o Owner) valid() bool { return o.Worker != 0 && o.Lease != 0 && o.Lease <= MaxLease }
@@ -45,9 +45,9 @@ func (o Owner) String() string {
 	return fmt.Sprintf("worker %d with lease %d", o.Worker, o.Lease)
 }
 
-// Ownership is who holds each slot of a partition. The zero value is ready to use: all is free. Each operation takes any
-// range, so a part of what a worker holds may be released or granted, and nothing has to be split before. It must not be
-// copied by assignment; Clone copies it.
+// Ownership maps each slot of a partition to its owner. The zero value is ready to use: all slots are free. Each operation takes any
+// range, so part of a worker's range can be released or granted without splitting it first. It must not be copied by assignment; Clone
+// copies it.
 type Ownership struct {
 	steps []arc // empty means that all is free
 	next  Lease // the lowest lease that a grant may carry; 0 is as good as 1
@@ -75,7 +75,7 @@ func (o *Ownership) arcs() []arc {
 	return o.steps
 }
 
-// give makes all of r the new owner's.
+// give assigns all of r to the new owner.
 func (o *Ownership) give(r Range, to Owner) {
 	if len(o.steps) == 0 {
 		o.steps = append(o.steps, unowned[0])
@@ -84,8 +84,8 @@ func (o *Ownership) give(r Range, to Owner) {
 	o.next = max(o.next, to.Lease)
 }
 
-// Grant gives r, all of which must be free, to a worker under a lease that is not older than any before. One lease may cover
-// several grants, of one worker or more, as long as nothing of it has been given back.
+// Grant gives r, all of which must be free, to a worker under a lease that is not older than any before. One lease may cover several
+// grants, to one or more workers, as long as no part of it has been released.
 func (o *Ownership) Grant(r Range, to Owner) error {
 	if r.Empty() {
 		return fmt.Errorf("grant of %v: %w", r, ErrEmptyRange)
@@ -94,19 +94,19 @@ func (o *Ownership) Grant(r Range, to Owner) error {
 		return fmt.Errorf("grant of %v to %v: %w", r, to, ErrNoOwner)
 	}
 	if to.Lease < o.next {
-		return fmt.Errorf("grant of %v to %v, %d or later is due: %w", r, to, o.next, ErrOldLease)
+		return fmt.Errorf("grant of %v to %v, expected lease %d or later: %w", r, to, o.next, ErrOldLease)
 	}
 	for in, holder := range o.In(r) {
 		if !holder.Free() {
-			return fmt.Errorf("grant of %v to %v: %v is of %v: %w", r, to, in, holder, ErrNotFree)
+			return fmt.Errorf("grant of %v to %v: %v is held by %v: %w", r, to, in, holder, ErrNotFree)
 		}
 	}
 	o.give(r, to)
 	return nil
 }
 
-// Release frees r, all of which the owner must hold under just this lease. The rest of the lease stays: a hung slot is kept
-// while its neighbours go.
+// Release frees r, all of which the owner must hold under exactly this lease. The rest of the lease stays, so a worker can keep a
+// stuck slot while it releases the neighbours.
 func (o *Ownership) Release(r Range, owner Owner) error {
 	if r.Empty() {
 		return fmt.Errorf("release of %v: %w", r, ErrEmptyRange)
@@ -119,8 +119,8 @@ func (o *Ownership) Release(r Range, owner Owner) error {
 	return nil
 }
 
-// Evict frees all that the worker holds, under whichever leases, and returns how many slots that are. It is for a worker
-// that has left, died, or is fenced by another of its worker-id.
+// Evict frees all ranges of the worker, under any lease, and returns the number of slots freed. It is for a worker that has left,
+// died, or been fenced by another with its worker-id.
 func (o *Ownership) Evict(w Worker) uint64 {
 	var slots uint64
 	for i := 0; w != 0 && i < len(o.steps); i++ {
@@ -136,8 +136,8 @@ func (o *Ownership) Evict(w Worker) uint64 {
 	return slots
 }
 
-// Holds tells whether the owner holds each slot of r under just this lease: what allows it to raise the frontier there. It
-// is false of an empty range and of nobody.
+// Holds reports whether the owner holds each slot of r under exactly this lease, which entitles it to raise the frontier there. It is
+// false for an empty range and for the zero Owner.
 func (o *Ownership) Holds(r Range, owner Owner) bool {
 	if r.Empty() || owner.Free() {
 		return false
@@ -147,7 +147,7 @@ func (o *Ownership) Holds(r Range, owner Owner) bool {
 	return arcs[i].owner() == owner && r.Hi <= reach(arcs, i).Hi
 }
 
-// At returns who holds the slot, and all the slots around it that are held by the same grant (or are free with it).
+// At returns the owner of the slot, and the surrounding range that has the same owner and lease (or is also free).
 func (o *Ownership) At(slot uint32) (Range, Owner) {
 	// Each committed range comes here, and find and reach would make an indirect call for each step that they look at.
 	arcs, hi := o.arcs(), uint32(lastSlot)
@@ -189,7 +189,7 @@ func (o *Ownership) each(r Range, yield func(Range, Owner) bool) {
 	pieces(o.arcs(), r, func(r Range, a arc) bool { return yield(r, a.owner()) })
 }
 
-// HeldBy returns what the worker holds and under which leases, in the order of the slots. Nobody holds nothing.
+// HeldBy returns the worker's ranges and their leases, in slot order. Worker 0 holds none.
 func (o *Ownership) HeldBy(w Worker) iter.Seq2[Range, Lease] {
 	return func(yield func(Range, Lease) bool) {
 		for r, owner := range o.All() {

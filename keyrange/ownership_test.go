@@ -246,7 +246,7 @@ func TestAHungSlotStays(t *testing.T) {
 	require.True(t, o.Holds(Range{100, 100}, first))
 	require.NoError(t, o.Release(Range{100, 100}, first))
 	require.EqualError(t, o.Grant(Range{100, 100}, first),
-		"grant of [00000064,00000064] to worker 1 with lease 10, 11 or later is due: "+ErrOldLease.Error())
+		"grant of [00000064,00000064] to worker 1 with lease 10, expected lease 11 or later: "+ErrOldLease.Error())
 	require.NoError(t, o.Grant(Range{100, 100}, second))
 	require.Equal(t, 1, o.Len())
 }

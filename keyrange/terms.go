@@ -1,8 +1,8 @@
 package keyrange
 
-// What members and the coordinator say to one another about ranges. Frames, records and the worker library all use these types.
+// The terms in which members and the coordinator talk about ranges. Frames, records and the worker library all use these types.
 
-// Step is a position from slot Lo on to the next step, or to the end of what the steps describe.
+// Step is a position that holds from slot Lo up to the next step, or to the end of the described range.
 type Step struct {
 	Lo       uint32
 	Position Position
@@ -12,25 +12,25 @@ type Step struct {
 type CommitRange struct {
 	Range    Range
 	Lease    Lease
-	Release  bool // the range is given back
-	Reset    bool // the position may be lower than what is committed
+	Release  bool // the member gives up the range
+	Reset    bool // the position may be lower than the committed one
 	Position Position
 }
 
-// SlotLoad tells of a slot that takes much of its worker's time.
+// SlotLoad reports a slot that takes much of its worker's time.
 type SlotLoad struct {
 	Slot     uint32
 	PerMille uint16 // of the worker's time since its last report, 0 to 1000
 }
 
-// Reset says where a partition begins of which the group has no offset.
+// Reset is the offset reset policy: where to start a partition for which the group has no committed offset.
 type Reset uint8
 
 // The reset policies.
 const (
 	ResetEarliest Reset = 0
 	ResetLatest   Reset = 1
-	ResetNone     Reset = 2 // such partitions are not assigned until somebody commits an offset
+	ResetNone     Reset = 2 // such partitions are not assigned until an offset is committed for them
 	ResetDuration Reset = 3 // at the first record that is younger than the age that the member gives
 )
 
