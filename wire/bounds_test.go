@@ -114,7 +114,7 @@ func TestHeldBytesAreBounded(t *testing.T) {
 	big.Group = string(bytes.Repeat([]byte{'g'}, 5000))
 	r.write(request(3, big))
 	r.eof()
-	require.ErrorContains(t, r.ended(), "at most 4096 are held")
+	require.ErrorContains(t, r.ended(), "in-memory limit of 4096")
 }
 
 // TestPipelinedBytesAreBounded: a client that sends many large commits at once does not put all of them before the others'.
@@ -199,5 +199,5 @@ func TestWaitForRoomEnds(t *testing.T) {
 	a.take()
 	b.write(request(1, commit))
 	b.eof()
-	require.ErrorContains(t, b.ended(), "no room")
+	require.ErrorContains(t, b.ended(), "memory budget")
 }

@@ -11,22 +11,23 @@ import (
 type Config struct {
 	// MaxRequestBytes is the largest frame of a client: socket.request.max.bytes, 100 MiB.
 	MaxRequestBytes int32
-	// MaxHeldBytes bounds the requests of one connection that are held in memory at the same time: those that Local has not
-	// answered yet and those whose body must be looked into. One larger request than this is refused. 16 MiB.
+	// MaxHeldBytes bounds the requests of one connection that are held in memory at the same time: those that Local has not answered
+	// yet and those whose body must be inspected. A single larger request is refused. 16 MiB.
 	MaxHeldBytes int32
 	// MaxLargeBytes bounds the requests of all connections together that are decoded and larger than 64 KiB. A decoded
 	// request may take twenty times the memory of its bytes, where it consists of many small elements. 32 MiB.
 	MaxLargeBytes int64
-	// MaxUnfinishedBytes bounds what has come of the requests of all connections together that are larger than 64 KiB, are
-	// held in memory and are not yet handed on. 128 MiB.
+	// MaxUnfinishedBytes bounds, over all connections, the bytes received so far of requests that are larger than 64 KiB, are held in
+	// memory and are not yet dispatched. 128 MiB.
 	MaxUnfinishedBytes int64
-	// MaxInFlight is the number of requests of one connection that are answered in their order; more wait in the socket. 256.
+	// MaxInFlight is the number of requests of one connection that may await their responses; more wait in the socket. 256.
 	MaxInFlight int
 	// IdleTimeout closes a connection on which nothing happens: connections.max.idle.ms, 10 minutes.
 	IdleTimeout time.Duration
-	// ProgressTimeout is the time in which 64 KiB of a frame (or its rest) must arrive, and 256 KiB of answers be taken. 30 s.
+	// ProgressTimeout is the time in which 64 KiB of a frame (or its rest) must arrive, and the client must read 256 KiB of responses.
+	// 30 s.
 	ProgressTimeout time.Duration
-	// DrainTimeout is how long answers to what was asked may still take after the client has said its last. 5 s.
+	// DrainTimeout is how long outstanding responses may take after the client has stopped sending. 5 s.
 	DrainTimeout time.Duration
 	// LeaderHints lets Fetch pass in versions whose responses carry addresses (KIP-951).
 	LeaderHints bool
@@ -41,12 +42,12 @@ type Config struct {
 	unfinished *semaphore.Weighted // of MaxUnfinishedBytes
 }
 
-// Metrics counts what happens on connections. Its methods are called on hot paths: they allocate nothing and do not block.
+// Metrics counts requests and bytes. Its methods are called on hot paths: they must not allocate or block.
 type Metrics interface {
 	// Request is called for each request, before it is answered. Key and version are the client's claim: they are inside
 	// Kafka's tables only if [KnownKey] says so.
 	Request(key, version int16)
-	// Bytes is called now and then with what has been read from and written to a client since the last call.
+	// Bytes is called periodically with the bytes read from and written to a client since the last call.
 	Bytes(in, out int)
 }
 

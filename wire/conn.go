@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Conn is the loop of one client connection: a goroutine that reads requests and hands each to the broker or to Local, and
-// one that writes the answers in request order.
+// Conn is the loop of one client connection: a goroutine that reads requests and hands each to the broker or to Local, and one that
+// writes the responses in request order.
 type Conn struct {
 	cfg        *Config
 	nc         net.Conn
@@ -22,31 +22,31 @@ type Conn struct {
 	host       string
 	rd         *Reader
 	wr         *Writer
-	unfinished int64  // bytes taken of what all connections may have of large requests; the reader's
-	between    bool   // the reader is between two requests; its own
+	unfinished int64  // bytes acquired of MaxUnfinishedBytes; owned by the reader
+	between    bool   // the reader is between two requests; owned by the reader
 	client     string // the client id that the requests carry; kept so that equal ones need no allocation
 
 	mu        sync.Mutex
-	change    sync.Cond // for the reader: an entry has left, or closed
-	ready     sync.Cond // for the writer: the first entry can go, or closed
+	change    sync.Cond // wakes the reader: an entry was removed, or the connection closed
+	ready     sync.Cond // wakes the writer: the first response is ready, or the connection closed
 	queue     fifo
 	own       int   // entries of Local in the queue
-	served    bool  // there was one
-	exclusive bool  // one of them lets no other own request pass until its answer has left
+	served    bool  // Local has had at least one request
+	exclusive bool  // one of them blocks other local requests until its response is written
 	held      int64 // bytes of requests that the queue keeps in memory
-	resting   bool  // the reader waits for the next request; only it writes this
-	leaving   bool  // the connection is to end when nothing is asked on it
-	ended     bool  // the reader has ended: the writer ends with the queue
+	idle      bool  // the reader waits for the next request; only it writes this
+	leaving   bool  // close the connection as soon as it is idle
+	ended     bool  // the reader has ended: the writer ends once the queue is empty
 	closed    bool
 	cause     error  // why it was closed
-	stop      func() // ends takeLarge's wait
+	stop      func() // ends acquireLarge's wait
 
-	current  entry     // the writer's: the one whose answer is being written
-	produced time.Time // the writer's: when it last passed on the answer to a Produce
-	counted  [2]uint64 // bytes in and out that the metrics know of
+	current  entry     // owned by the writer: the entry whose response is being written
+	produced time.Time // owned by the writer: when it last forwarded a Produce response
+	counted  [2]uint64 // bytes in and out already reported to the metrics
 }
 
-// errClosing says that the connection was closed while something waited for it; the cause is told elsewhere.
+// errClosing ends a wait because the connection was closed; Conn.cause has the reason.
 var errClosing = errors.New("the connection is closed")
 
 // NewConn returns the loop of nc, which Run drives. broker is the id of the broker whose port nc came in on, -1 for the
@@ -73,7 +73,7 @@ func (c *Conn) Run() error {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		err := c.writeAnswers()
+		err := c.writeResponses()
 		c.linger()
 		c.close(err)
 	}()
@@ -81,15 +81,15 @@ func (c *Conn) Run() error {
 	if l, ok := c.local.(Leaver); ok && !errors.Is(err, errInterrupted) {
 		l.Left()
 	}
-	// The end may come right behind requests: there was no wait before which they would have left.
+	// EOF may directly follow the last requests, in which case no wait has flushed them to the broker.
 	unsent := c.up.Flush()
-	if errors.Is(err, io.EOF) || errors.Is(err, errInterrupted) || errors.Is(err, errLeft) {
+	if errors.Is(err, io.EOF) || errors.Is(err, errInterrupted) || errors.Is(err, errIdle) {
 		err = unsent
 	}
 	c.mu.Lock()
 	c.ended = true
 	if c.closed {
-		err = c.cause // what the reader met is only that
+		err = c.cause // the reader's error is only a consequence
 	} else if c.queue.n > 0 && !c.rd.interrupted.Load() { // after Drain the client still waits, and the caller sets the limit
 		t := time.AfterFunc(c.cfg.DrainTimeout, func() { c.close(errDrain) })
 		defer t.Stop()
@@ -97,10 +97,10 @@ func (c *Conn) Run() error {
 	c.ready.Signal()
 	c.mu.Unlock()
 	<-written
-	c.mu.Lock() // answers may still come, from any goroutine
+	c.mu.Lock() // responses may still arrive, from any goroutine
 	for ; c.queue.n > 0; c.queue.pop() {
 		e := c.queue.first()
-		c.giveLarge(e.large, e.held)
+		c.releaseLarge(e.large, e.held)
 		e.done()
 	}
 	c.mu.Unlock()
@@ -116,23 +116,24 @@ func (c *Conn) Run() error {
 	return err
 }
 
-var errDrain = errors.New("the last answers did not leave in time")
+var errDrain = errors.New("timed out writing the last responses")
 
-// Drain stops reading; the connection ends when what was asked has been answered, or at Close. It may be called from any goroutine.
+// Drain stops reading; the connection ends when all requests read so far are answered, or at Close. It may be called from any
+// goroutine.
 func (c *Conn) Drain() { c.rd.Interrupt() }
 
 // Broker returns the id of the broker whose port the client came to, -1 for the bootstrap port.
 func (c *Conn) Broker() int32 { return c.broker }
 
-// Served tells whether something was asked on the connection that Local answers.
+// Served reports whether the connection has carried a request for Local.
 func (c *Conn) Served() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.served
 }
 
-// Leave ends the connection as soon as nothing is asked on it: no answer is owed, and no request has begun. Until then it goes
-// on as before. It may be called from any goroutine.
+// Leave closes the connection as soon as it is idle: no response is outstanding, and no request has begun. Until then it serves
+// requests as before. It may be called from any goroutine.
 func (c *Conn) Leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,7 +143,7 @@ func (c *Conn) Leave() {
 
 // leave has the reader check whether the connection is idle: an unread request may have arrived. The caller holds mu.
 func (c *Conn) leave() {
-	if c.leaving && c.resting && c.queue.n == 0 {
+	if c.leaving && c.idle && c.queue.n == 0 {
 		c.rd.Wake()
 	}
 }
@@ -163,35 +164,35 @@ func (c *Conn) close(cause error) {
 	c.change.Broadcast()
 	c.ready.Broadcast()
 	c.mu.Unlock()
-	_ = c.nc.Close() // there is nobody to tell; the peer sees it
+	_ = c.nc.Close() // nothing to do about an error; the peer sees the close
 	c.up.Close()
 }
 
-// beforeWait runs when the client has sent nothing more: what it sent goes to the broker now.
+// beforeWait runs before the reader blocks, and flushes the buffered requests to the broker.
 func (c *Conn) beforeWait() error {
 	c.count()
 	if c.between && c.rd.Buffered() == 0 {
 		c.mu.Lock()
-		c.resting = true
+		c.idle = true
 		leave := c.leaving && c.queue.n == 0
 		c.mu.Unlock()
 		if leave {
-			return errLeft
+			return errIdle
 		}
 	}
 	return c.up.Flush()
 }
 
-// errLeft ends a connection as Leave wants it.
-var errLeft = errors.New("nothing is asked any more")
+// errIdle ends an idle connection after Leave.
+var errIdle = errors.New("the connection is idle")
 
 // awake is called when the reader's wait for the next request has ended, by a request or by leave.
 func (c *Conn) awake() error {
-	if !c.resting {
+	if !c.idle {
 		return nil
 	}
 	c.mu.Lock()
-	c.resting = false
+	c.idle = false
 	c.mu.Unlock()
 	return c.rd.Calm()
 }
@@ -203,7 +204,7 @@ func (c *Conn) count() {
 	c.counted[0] = in
 }
 
-// LogEnd writes the line that a connection deserves which did not end well. A peer that is simply gone is no news.
+// LogEnd logs a connection that ended with an error. An ordinary disconnect is logged at debug level only.
 func (c *Conn) LogEnd(err error) {
 	if err == nil {
 		return

@@ -19,7 +19,7 @@ func TestNilAnswerClosesTheConnectionInItsTurn(t *testing.T) {
 	answer(h1)
 	r.expect(1)
 	r.eof()
-	require.ErrorIs(t, r.ended(), errNoAnswer)
+	require.ErrorIs(t, r.ended(), errNoResponse)
 }
 
 func TestAnswerAfterTheConnectionHasEnded(t *testing.T) {

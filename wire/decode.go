@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	errNoAnswer = errors.New("the request has no answer")
-	errCut      = errors.New("it ends too early, or a length in it is wrong")
+	errNoResponse = errors.New("the request has no response")
+	errTruncated  = errors.New("it is truncated, or a length in it is wrong")
 )
 
 // unsafeReader is the form of decoding in which strings alias the bytes they were read from.
@@ -24,7 +24,7 @@ func Decode(key, version int16, body []byte) (kmsg.Request, error) {
 	return decode(key, version, body, false)
 }
 
-// DecodeFine is [Decode], but returns the usual commit of a range member as a [*FineCommit].
+// DecodeFine is [Decode], but returns a range member's commit in its compact form, a [*FineCommit], where it can.
 func DecodeFine(key, version int16, body []byte) (kmsg.Request, error) {
 	return decode(key, version, body, true)
 }
@@ -65,7 +65,7 @@ func decodeError(key, version int16, body []byte, err error) error {
 		return nil
 	}
 	if errors.Is(err, kbin.ErrNotEnoughData) {
-		err = errCut
+		err = errTruncated
 	}
 	return fmt.Errorf("%s request, version %d, of %d bytes: %w", kmsg.NameForKey(key), version, len(body), err)
 }

@@ -10,7 +10,7 @@ import (
 // Encoded is a response whose body is encoded already, in the version of the request that it answers.
 type Encoded struct {
 	Request kmsg.Request
-	Body    []byte // nobody changes it
+	Body    []byte // must not be modified
 }
 
 // Key implements kmsg.Response.
@@ -37,8 +37,8 @@ func (e *Encoded) ReadFrom([]byte) error { return errors.New("an encoded respons
 // RequestKind implements kmsg.Response.
 func (e *Encoded) RequestKind() kmsg.Request { return e.Request }
 
-// plain returns a response as one whose fields can be read and changed.
-func plain(resp kmsg.Response) (kmsg.Response, error) {
+// decoded decodes an [Encoded] response, so that its fields can be read and changed. It returns any other as it is.
+func decoded(resp kmsg.Response) (kmsg.Response, error) {
 	e, ok := resp.(*Encoded)
 	if !ok {
 		return resp, nil

@@ -7,27 +7,27 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// takeLarge waits for room to decode a large request among those of all connections.
-func (c *Conn) takeLarge(h Header) error { return c.takeRoom(c.cfg.large, h, int64(h.Size)) }
+// acquireLarge acquires the budget, shared by all connections, for decoding a large request.
+func (c *Conn) acquireLarge(h Header) error { return c.acquireBudget(c.cfg.large, h, int64(h.Size)) }
 
-// takeUnfinished waits for room for n more bytes of a large request; giveUnfinished gives back all that was taken.
-func (c *Conn) takeUnfinished(h Header, n int) error {
-	err := c.takeRoom(c.cfg.unfinished, h, int64(n))
+// acquireUnfinished acquires the budget for n more bytes of a large request; releaseUnfinished releases all that was acquired.
+func (c *Conn) acquireUnfinished(h Header, n int) error {
+	err := c.acquireBudget(c.cfg.unfinished, h, int64(n))
 	if err == nil {
 		c.unfinished += int64(n)
 	}
 	return err
 }
 
-func (c *Conn) giveUnfinished() {
+func (c *Conn) releaseUnfinished() {
 	if c.unfinished > 0 {
 		c.cfg.unfinished.Release(c.unfinished)
 		c.unfinished = 0
 	}
 }
 
-func (c *Conn) takeRoom(room *semaphore.Weighted, h Header, n int64) error {
-	if room.TryAcquire(n) {
+func (c *Conn) acquireBudget(budget *semaphore.Weighted, h Header, n int64) error {
+	if budget.TryAcquire(n) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.ProgressTimeout)
@@ -39,20 +39,20 @@ func (c *Conn) takeRoom(room *semaphore.Weighted, h Header, n int64) error {
 	if closed {
 		return errClosing
 	}
-	if err := room.Acquire(ctx, n); err != nil {
-		return fmt.Errorf("api key %d: no room for a request of %d bytes among the large ones of all clients: %w", h.Key, h.Size, err)
+	if err := budget.Acquire(ctx, n); err != nil {
+		return fmt.Errorf("api key %d: a request of %d bytes does not fit in the memory budget for large requests: %w", h.Key, h.Size, err)
 	}
 	return nil
 }
 
-func (c *Conn) giveLarge(large bool, n int32) {
+func (c *Conn) releaseLarge(large bool, n int32) {
 	if large {
 		c.cfg.large.Release(int64(n))
 	}
 }
 
-// enqueue takes the next slot of the order, waiting until there is one. That is Kafka's mute: a request of ours other than
-// a commit or a heartbeat waits until all answers of ours have left, and holds back those that follow.
+// enqueue takes the next slot of the response queue, and waits until there is one. It corresponds to Kafka's muting of a channel: a
+// local request other than a commit or a heartbeat waits until all local responses are written, and blocks later ones.
 func (c *Conn) enqueue(e entry) error {
 	own := e.local()
 	c.mu.Lock()
@@ -85,8 +85,7 @@ func (c *Conn) enqueue(e entry) error {
 	return nil
 }
 
-// pipelineBytes bounds the commits of one connection that are under way at the same time, and so the work that a client can
-// put before that of all others.
+// pipelineBytes bounds the in-flight commits of one connection, and so the work that one client can queue ahead of all others.
 const pipelineBytes = 64 << 10
 
 func (c *Conn) mustWait(e entry, own bool) bool {

@@ -1,20 +1,20 @@
 package wire
 
-// entry is one slot of the order in which the answers of a connection leave: one of req, body, parts and neither (the broker's
-// turn) says where the answer comes from.
+// entry is one slot of a connection's response queue. The response comes from req, body or parts, whichever is set, or else from the
+// broker.
 type entry struct {
 	Slot
 	req   *Request
 	body  []byte
 	parts *Parts
-	held  int32 // bytes of the request that stay in memory until the answer has left
-	large bool  // held is taken from what all connections share
+	held  int32 // bytes that stay in memory until the response is written
+	large bool  // held counts against MaxLargeBytes
 }
 
-// local says whether Local answers the entry's request; the other answers with a req are there from the beginning.
+// local reports whether Local answers the entry's request. Other entries with a req have their response from the start.
 func (e *entry) local() bool { return e.req != nil && e.req.Msg != nil }
 
-// done lets go of an answer in pieces.
+// done releases the memory of a response in parts.
 func (e *entry) done() {
 	if e.parts != nil && e.parts.Done != nil {
 		e.parts.Done()
@@ -42,7 +42,7 @@ func (f *fifo) push(e entry) {
 
 func (f *fifo) first() *entry { return &f.ring[f.head] }
 
-// pop drops the first entry and what it refers to. An emptied ring that a burst has made large is let go.
+// pop drops the first entry and its references. It frees an empty ring that a burst has made large.
 func (f *fifo) pop() {
 	f.ring[f.head] = entry{}
 	f.head = (f.head + 1) % len(f.ring)
@@ -51,5 +51,5 @@ func (f *fifo) pop() {
 	}
 }
 
-// awaited tells whether the answer has yet to come through reply. The caller holds the connection's lock.
+// awaited reports whether the response has yet to arrive through reply. The caller holds the connection's lock.
 func (e *entry) awaited() bool { return e.req != nil && !e.req.slot.done }

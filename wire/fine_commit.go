@@ -36,8 +36,8 @@ func (c *FineCommit) General() kmsg.Request {
 // AppendTo implements kmsg.Request, with the partitions.
 func (c *FineCommit) AppendTo(dst []byte) []byte { return append(dst, c.body...) }
 
-// skimCommit reads what follows the number of topics in b. It returns nil for a request that is no [FineCommit], and has allocated
-// nothing if the first topic shows that.
+// skimCommit reads the rest of a request after the number of topics. It returns nil if the request is not a [FineCommit], and
+// allocates nothing if the first topic shows that.
 func skimCommit(head *kmsg.OffsetCommitRequest, topics int, b kbin.Reader, body []byte) *FineCommit {
 	var c *FineCommit
 	for range topics {

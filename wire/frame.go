@@ -16,19 +16,19 @@ const (
 
 // FrameError says why a peer's bytes cannot be a frame. It is one line, for the log.
 type FrameError struct {
-	Size   int32  // what the length prefix said
-	Reason string // what is wrong and, where the bytes give it away, what the peer really speaks
+	Size   int32  // the value of the length prefix
+	Reason string // the problem and, if recognisable, the protocol that the peer really speaks
 }
 
 func (e *FrameError) Error() string { return fmt.Sprintf("frame of %d bytes: %s", e.Size, e.Reason) }
 
-// CheckRequestSize judges the length prefix of a request. A wrong one is named for what it usually is: most reports of
-// "invalid frame size" are TLS or HTTP on a plaintext port.
+// CheckRequestSize validates the length prefix of a request. The error names the likely cause: most reports of "invalid frame size"
+// are TLS or HTTP on a plaintext port.
 func CheckRequestSize(size, limit int32) error {
 	if size >= minFrameSize && size <= limit {
 		return nil
 	}
-	if speaks := foreign(size); speaks != "" {
+	if speaks := otherProtocol(size); speaks != "" {
 		return &FrameError{Size: size, Reason: speaks}
 	}
 	switch {
@@ -40,10 +40,10 @@ func CheckRequestSize(size, limit int32) error {
 	return &FrameError{Size: size, Reason: fmt.Sprintf("larger than the limit of %d bytes", limit)}
 }
 
-// CheckResponseSize judges the length prefix of a broker's response. A Fetch response may be of any size, so there is no
-// upper limit here; whoever buffers one sets it.
+// CheckResponseSize validates the length prefix of a broker's response. A Fetch response may be of any size, so there is no upper
+// limit here; a caller that buffers the response sets one.
 func CheckResponseSize(size int32) error {
-	if speaks := foreign(size); speaks != "" && size > DefaultMaxRequestBytes {
+	if speaks := otherProtocol(size); speaks != "" && size > DefaultMaxRequestBytes {
 		return &FrameError{Size: size, Reason: speaks}
 	}
 	switch {
@@ -55,8 +55,8 @@ func CheckResponseSize(size int32) error {
 	return nil
 }
 
-// foreign recognises the first four bytes of other protocols.
-func foreign(size int32) string {
+// otherProtocol recognises the first four bytes of other protocols.
+func otherProtocol(size int32) string {
 	var b [sizeLen]byte
 	binary.BigEndian.PutUint32(b[:], uint32(size))
 	switch {

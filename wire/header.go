@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errShort asks for more bytes of the frame than are buffered.
+// errShort means that the header extends beyond the given bytes.
 var errShort = errors.New("the request ends inside its header")
 
 // Header is the part of a request that every request has.
@@ -15,7 +15,7 @@ type Header struct {
 	Key, Version int16
 	Corr         int32 // correlation id, repeated in the response
 	Size         int32 // of the frame, without the length prefix itself
-	// ClientID is what the client calls itself. Only Upstream.Look is told.
+	// ClientID is the client.id. It is set only for Upstream.Look.
 	ClientID string
 }
 
@@ -46,8 +46,8 @@ func SplitRequest(h Header, frame []byte) (clientID, body []byte, err error) {
 	return clientID, c.b, nil
 }
 
-// acks reads the acks of a Produce request from the beginning of its frame: the one field that decides whether an answer
-// comes. It returns errShort when b does not reach that far.
+// acks reads the acks field from the beginning of a Produce request's frame; it decides whether the broker responds. It returns
+// errShort when b does not reach that far.
 func acks(version int16, b []byte) (int16, error) {
 	c := cursor{b: b[fixedHeader:]}
 	c.nullableString() // client id
@@ -70,7 +70,7 @@ func ResponseHeaderTags(key, version int16) bool {
 	return key != int16(kmsg.ApiVersions) && flexibleRequest(key, version)
 }
 
-// appendResponseHeader appends the header that belongs to an answer to h.
+// appendResponseHeader appends the response header for an API key and version.
 func appendResponseHeader(dst []byte, key, version int16, corr int32) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(corr))
 	if ResponseHeaderTags(key, version) {

@@ -9,9 +9,9 @@ import (
 // lingerQuiet is how long a client must have been silent before its socket is closed.
 const lingerQuiet = time.Second
 
-// linger gives a producer the time to read its last answers when the daemon ends the connection. Closing a socket on which requests
-// still arrive resets it. The client then drops the answers that it has not read, and sends their records again. So only the
-// sending half is closed, and further requests are discarded until the client closes or falls silent, or DrainTimeout is over.
+// linger gives a producer time to read its last responses when the daemon ends the connection. Closing a socket on which requests
+// still arrive resets it. The client then drops its unread responses and sends their records again. So only the sending half is
+// closed, and further requests are discarded until the client closes or falls silent, or DrainTimeout expires.
 func (c *Conn) linger() {
 	c.mu.Lock()
 	stopped := c.ended && (c.leaving || c.rd.interrupted.Load())

@@ -81,10 +81,10 @@ var layouts = map[int16][]field{
 	int16(kmsg.ConsumerGroupDescribe): {arr(0, str(0)), fix(1, 0)},
 }
 
-// checkNulls refuses a request in which something is null that must not be. kmsg has read body as msg without an error.
+// checkNulls rejects a request with a null in a non-nullable field. kmsg has already decoded body into msg without an error.
 func checkNulls(msg kmsg.Request, body []byte) error {
 	if commit, ok := msg.(*kmsg.OffsetCommitRequest); ok && !emptyLists(commit) {
-		return nil // what is not empty is not null, and this one is hot
+		return nil // fast path for commits: a non-empty array is not null
 	}
 	layout, ok := layouts[msg.Key()]
 	if !ok {
@@ -107,7 +107,7 @@ func emptyLists(r *kmsg.OffsetCommitRequest) bool {
 	return len(r.Topics) == 0
 }
 
-// walker reads the lengths of a request that has been decoded already, so that they are true.
+// walker walks a request that has been decoded already, so its lengths are valid.
 type walker struct {
 	cursor
 	version  int16

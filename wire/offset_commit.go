@@ -15,7 +15,8 @@ type OffsetCommit struct {
 	frames []span // by partition, topics one after another; those after the last one that has a frame are left out
 }
 
-// span is a part of a request's body; the zero span is none. It is a third of a slice, and nothing for the collector to scan.
+// span is a part of a request's body; the zero span is none. It has a third of a slice's size and no pointer for the collector to
+// scan.
 type span struct{ from, to int32 }
 
 // Commit returns the request without its frames.
@@ -36,16 +37,15 @@ const oneFrame = "\x01\x90\x4e"
 // commitFlexible is the first version of OffsetCommit that has tagged fields.
 const commitFlexible = 8
 
-// Sizes of the smallest topic and partition, tagged fields included. A count that takes more bytes than there are is not
-// believed.
+// Sizes of the smallest topic and partition, tagged fields included. A count that needs more bytes than remain is rejected.
 const (
 	minCommitTopic     = 1 + 1 + 1
 	minCommitPartition = 4 + 8 + 4 + 1 + 1
 )
 
-// decodeCommit reads an OffsetCommit of a flexible version to just what kmsg and checkNulls make of it, but for tagged
-// fields: of these it keeps the frames only. Where there is none, the result is a plain kmsg request. It aliases body.
-// With fine it returns a [FineCommit] where it can.
+// decodeCommit decodes an OffsetCommit of a flexible version exactly as kmsg and checkNulls do, except that of the tagged fields it
+// keeps only the frames. Without a frame the result is a plain kmsg request. It aliases body. With fine it returns a [FineCommit]
+// where it can.
 func decodeCommit(version int16, body []byte, fine bool) (kmsg.Request, error) {
 	b := kbin.Reader{Src: body}
 	head := kmsg.NewOffsetCommitRequest()
@@ -85,7 +85,7 @@ func decodeCommit(version int16, body []byte, fine bool) (kmsg.Request, error) {
 	return c, nil
 }
 
-// readCommitTopic reads what names a topic.
+// readCommitTopic reads a topic's name or id.
 func readCommitTopic(b *kbin.Reader, version int16, t *kmsg.OffsetCommitRequestTopic) {
 	if version >= 10 {
 		t.TopicID = b.Uuid()
@@ -101,7 +101,7 @@ func (c *OffsetCommit) readPartitions(b *kbin.Reader, t *kmsg.OffsetCommitReques
 		return err
 	}
 	t.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, n)
-	var texts []string // in one piece: if one partition has metadata, be it empty, most have
+	var texts []string // one allocation: if one partition has metadata, even empty, most have
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		p.Partition, p.Offset, p.LeaderEpoch = b.Int32(), b.Int64(), b.Int32()

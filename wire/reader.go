@@ -30,8 +30,8 @@ type Reader struct {
 	attempt func(fd uintptr) bool // bound once, so that a read allocates nothing
 	err     error                 // of the last attempt
 
-	brief       bool // a read that finds nothing buffered takes little
-	inside      bool // the next bytes are of a frame that has begun
+	brief       bool // limit the first read of a frame to brief bytes
+	inside      bool // the reader is in the middle of a frame
 	interrupted atomic.Bool
 	woken       atomic.Bool
 
@@ -59,24 +59,24 @@ func NewReader(conn net.Conn, onBlock func() error) *Reader {
 // [os.ErrDeadlineExceeded].
 func (r *Reader) SetTimeout(d time.Duration) { r.timeout, r.progress, r.due = d, false, time.Time{} }
 
-// SetProgress bounds the time in which 64 KiB must arrive, from the first wait on: a peer that sends a byte now and then
-// does not get by. Time in which nobody waits for the peer does not count against it.
+// SetProgress bounds the time in which 64 KiB must arrive, from the first wait on, so a peer that trickles bytes times out. Time in
+// which the reader is not waiting does not count.
 func (r *Reader) SetProgress(d time.Duration) { r.timeout, r.progress, r.due = d, true, time.Time{} }
 
 // errInterrupted ends a read that Interrupt has stopped.
 var errInterrupted = errors.New("the reader was stopped")
 
-// Interrupt stops the wait that goes on and every later one. It may be called from any goroutine.
+// Interrupt stops the current wait and every later one. It may be called from any goroutine.
 func (r *Reader) Interrupt() {
 	r.interrupted.Store(true)
 	_ = r.conn.SetReadDeadline(time.Unix(1, 0)) // fails only on a closed socket, on which no read waits either
 }
 
-// errWoken ends a wait that Wake has disturbed.
-var errWoken = errors.New("the wait was disturbed")
+// errWoken ends a wait that Wake has interrupted.
+var errWoken = errors.New("the wait was interrupted")
 
-// Wake ends the wait that goes on; the reader can go on after Calm. It is called from another goroutine, and only while the
-// reader waits.
+// Wake ends the current wait; the reader can continue after Calm. It is called from another goroutine, and only while the reader
+// waits.
 func (r *Reader) Wake() {
 	r.woken.Store(true)
 	_ = r.conn.SetReadDeadline(time.Unix(1, 0)) // as in Interrupt
@@ -91,7 +91,7 @@ func (r *Reader) Calm() error {
 	if err := r.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	if r.interrupted.Load() { // whose deadline this may have undone
+	if r.interrupted.Load() { // clearing the deadline may have undone Interrupt's
 		return errInterrupted
 	}
 	return nil
@@ -108,11 +108,11 @@ func (r *Reader) Buffered() int {
 // Total is the number of bytes read from the socket so far.
 func (r *Reader) Total() uint64 { return r.total }
 
-// Peek returns what is buffered, at least n bytes (n ≤ 64 KiB). It is valid until the next call of Peek or Next. At the end
-// of the stream it returns [io.EOF] if nothing is buffered and [io.ErrUnexpectedEOF] otherwise.
+// Peek returns the buffered bytes, at least n (n ≤ 64 KiB). They are valid until the next call of Peek or Next. At the end of the
+// stream it returns [io.EOF] if nothing is buffered and [io.ErrUnexpectedEOF] otherwise.
 func (r *Reader) Peek(n int) ([]byte, error) {
 	if n > bufSize {
-		return nil, errors.New("more than a buffer was asked for")
+		return nil, errors.New("cannot peek more than the buffer size")
 	}
 	for r.Buffered() < n {
 		if err := r.fill(n); err != nil {
@@ -140,9 +140,9 @@ func (r *Reader) Next(n int) ([]byte, error) {
 	return b, nil
 }
 
-// ReadFull appends n bytes to dst. It grows dst as bytes arrive and never by what a length prefix promises.
+// ReadFull appends n bytes to dst. It grows dst as bytes arrive, never ahead of them on the word of a length prefix.
 func (r *Reader) ReadFull(dst []byte, n int) ([]byte, error) {
-	if r.Buffered() < n { // else one append makes the room, and does not clear it first
+	if r.Buffered() < n { // otherwise a single append allocates, without clearing the memory first
 		dst = slices.Grow(dst, min(n, max(r.Buffered(), stashMax)))
 	}
 	r.inside = true
@@ -202,13 +202,13 @@ func (r *Reader) fill(n int) error {
 	}
 }
 
-// arm sees to it that the wait which is about to begin ends when it is due, or earlier and is then taken up again. An idle
-// timeout of minutes is armed once per that time and not once per read.
+// arm sets a read deadline no later than the coming wait is due; a wait that ends early is resumed. So an idle timeout of minutes is
+// armed once per period, not once per read.
 func (r *Reader) arm() error {
 	if err := r.setDeadline(); err != nil {
 		return err
 	}
-	if r.interrupted.Load() { // looked at after the deadline was set, which may have undone Interrupt's own
+	if r.interrupted.Load() { // checked after setting the deadline, which may have undone Interrupt's
 		return errInterrupted
 	}
 	if r.woken.Load() {
@@ -244,8 +244,8 @@ func (r *Reader) block() error {
 	return r.onBlock()
 }
 
-// room is where a read may put bytes.
-func (r *Reader) room() []byte {
+// freeSpace returns the free part of the buffer for the next read.
+func (r *Reader) freeSpace() []byte {
 	if r.brief && r.r == r.w {
 		return r.buf[r.w:min(r.w+brief, len(r.buf))]
 	}
@@ -300,7 +300,7 @@ func (r *Reader) fillPlain() error {
 			n, err = r.conn.Read(r.stash[len(r.stash):stashMax])
 			r.stash = r.stash[:len(r.stash)+n]
 		} else {
-			n, err = r.conn.Read(r.room())
+			n, err = r.conn.Read(r.freeSpace())
 			r.w += n
 		}
 		r.total += uint64(n)

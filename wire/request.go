@@ -20,7 +20,7 @@ func (c *Conn) readRequests() error {
 		}
 		c.cfg.Metrics.Request(h.Key, h.Version)
 		err = c.take(h)
-		c.giveUnfinished()
+		c.releaseUnfinished()
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (c *Conn) next() (Header, error) {
 			if c.waiting() {
 				continue // a join may be parked for longer than a connection may be idle
 			}
-			return Header{}, fmt.Errorf("nothing was heard for %v: %w", c.cfg.IdleTimeout, io.EOF)
+			return Header{}, fmt.Errorf("no request for %v: %w", c.cfg.IdleTimeout, io.EOF)
 		}
 		return Header{}, err
 	}
@@ -56,7 +56,7 @@ func (c *Conn) next() (Header, error) {
 	if err != nil {
 		return Header{}, unfinished(err)
 	}
-	// The length is judged as soon as it is there: four bytes of something else may be all that comes.
+	// The length is checked as soon as it arrives: a client of another protocol may send only four bytes.
 	size := int32(binary.BigEndian.Uint32(b))
 	if err := CheckRequestSize(size, c.cfg.MaxRequestBytes); err != nil {
 		return Header{}, err
@@ -80,12 +80,12 @@ func (c *Conn) waiting() bool {
 	return c.queue.n > 0 && !c.closed
 }
 
-// take decides on one request and sees it through, to its end in the byte stream.
+// take routes one request and consumes all of its bytes.
 func (c *Conn) take(h Header) error {
 	if h.Key == keySASLHandshake && h.Version == 0 {
 		return c.refuseRawSASL(h)
 	}
-	if err := c.permitted(h); err != nil {
+	if err := c.checkVersion(h); err != nil {
 		return err
 	}
 	route, err := c.up.Route(h)
@@ -96,28 +96,27 @@ func (c *Conn) take(h Header) error {
 	case Serve:
 		return c.serve(h)
 	case Look:
-		return c.look(h)
+		return c.inspect(h)
 	case Forward:
 	}
 	return c.forward(h)
 }
 
-// refuseRawSASL says no to the handshake after which tokens follow without frames (KIP-43), which could not be told from
-// requests.
+// refuseRawSASL rejects SaslHandshake v0, after which tokens follow without framing (KIP-43) and could not be told from requests.
 func (c *Conn) refuseRawSASL(h Header) error {
 	if _, err := c.frame(h); err != nil {
 		return err
 	}
 	resp := &kmsg.SASLHandshakeResponse{ErrorCode: codeUnsupportedVersion}
-	if err := c.answer(h, Verdict{Resp: resp}); err != nil {
+	if err := c.respond(h, Verdict{Resp: resp}); err != nil {
 		return err
 	}
 	return errors.New("SaslHandshake version 0, after which raw SASL tokens follow, is not supported; the client must use version 1")
 }
 
-// permitted refuses what Kafka answers by closing the connection. ApiVersions is passed in every version: it has an
-// answer of its own to those that nobody knows (KIP-511).
-func (c *Conn) permitted(h Header) error {
+// checkVersion rejects the API keys and versions for which Kafka closes the connection. ApiVersions passes in every version, as it has
+// its own response to unknown versions (KIP-511).
+func (c *Conn) checkVersion(h Header) error {
 	if h.Key == keyAPIVersions {
 		return nil
 	}
@@ -146,16 +145,16 @@ func (c *Conn) serve(h Header) error {
 	if err != nil {
 		return fmt.Errorf("api key %d: %w", h.Key, err)
 	}
-	// A parked join keeps its place for minutes and may wait for other large joins to come, so it takes no room.
+	// A parked JoinGroup stays for minutes and may wait for other large ones, so it does not count against the budget.
 	large := len(body) > bufSize && h.Key != keyJoinGroup && h.Key != keySyncGroup
 	if large {
-		if err := c.takeLarge(h); err != nil {
+		if err := c.acquireLarge(h); err != nil {
 			return err
 		}
 	}
 	msg, err := decode(h.Key, h.Version, body, c.cfg.FineCommits)
 	if err != nil {
-		c.giveLarge(large, h.Size)
+		c.releaseLarge(large, h.Size)
 		return err
 	}
 	if string(clientID) != c.client {
@@ -166,16 +165,16 @@ func (c *Conn) serve(h Header) error {
 	s.Request.slot = &s.slot
 	permission, err := c.up.Permit(&s.Request)
 	if err != nil || permission.Resp != nil {
-		c.giveLarge(large, h.Size)
+		c.releaseLarge(large, h.Size)
 		if err != nil {
 			return err
 		}
-		return c.answer(h, Verdict{Resp: permission.Resp})
+		return c.respond(h, Verdict{Resp: permission.Resp})
 	}
 	s.slot.unfinished = permission.Finish != nil
 	e := entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr}, req: &s.Request, held: h.Size, large: large}
 	if err := c.enqueue(e); err != nil {
-		c.giveLarge(large, h.Size)
+		c.releaseLarge(large, h.Size)
 		return err
 	}
 	if c.up.Unsent() > 0 {
@@ -197,8 +196,8 @@ type served struct {
 	slot slot
 }
 
-// look reads a whole request and lets the upstream decide on it.
-func (c *Conn) look(h Header) error {
+// inspect reads a whole request and lets the upstream decide on it.
+func (c *Conn) inspect(h Header) error {
 	frame, err := c.frame(h)
 	if err != nil {
 		return err
@@ -216,7 +215,7 @@ func (c *Conn) look(h Header) error {
 		return err
 	}
 	if !v.Pass {
-		return c.answer(h, v)
+		return c.respond(h, v)
 	}
 	if err := c.up.Connect(h, true); err != nil {
 		return c.refuse(h, body, err)
@@ -232,8 +231,8 @@ func (c *Conn) look(h Header) error {
 	return c.up.Send(frame)
 }
 
-// answer queues an answer that does not come from Local.
-func (c *Conn) answer(h Header, v Verdict) error {
+// respond queues a response that does not come from Local.
+func (c *Conn) respond(h Header, v Verdict) error {
 	e := entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr}, body: v.Body, held: int32(len(v.Body))}
 	if v.Resp != nil {
 		e.req = &Request{slot: &slot{conn: c, resp: v.Resp, done: v.After <= 0}}
@@ -255,7 +254,7 @@ func (c *Conn) answer(h Header, v Verdict) error {
 	return nil
 }
 
-// refuse answers a request that could not be passed.
+// refuse answers a request that could not be forwarded.
 func (c *Conn) refuse(h Header, body []byte, cause error) error {
 	if !c.up.Refusable(h) {
 		return cause
@@ -264,7 +263,7 @@ func (c *Conn) refuse(h Header, body []byte, cause error) error {
 	if err != nil {
 		return fmt.Errorf("%w (%w)", cause, err)
 	}
-	return c.answer(h, v)
+	return c.respond(h, v)
 }
 
 // forward streams a request to the broker.
@@ -310,7 +309,7 @@ func (c *Conn) forward(h Header) error {
 	return nil
 }
 
-// abandon gives up a request that Drain has interrupted half way, which the broker will never answer. Earlier answers still leave.
+// abandon gives up a request that Drain interrupted half way, which the broker will never answer. Earlier responses are still written.
 func (c *Conn) abandon(queued bool) {
 	c.mu.Lock()
 	c.ended = true
@@ -324,7 +323,7 @@ func (c *Conn) abandon(queued bool) {
 	}
 }
 
-// cut ends the connection at once if the only open request was passed on in part: its answer will never come.
+// cut ends the connection at once if the only open request was forwarded in part: its response will never come.
 func (c *Conn) cut(err error) error {
 	c.mu.Lock()
 	only := c.queue.n <= 1
@@ -362,7 +361,7 @@ func (c *Conn) peekAcks(h Header) (int16, error) {
 // frame consumes the request that is next and returns it whole, without its length prefix, in memory of its own.
 func (c *Conn) frame(h Header) ([]byte, error) {
 	if h.Size > c.cfg.MaxHeldBytes {
-		return nil, fmt.Errorf("api key %d: a request of %d bytes, and at most %d are held in memory", h.Key, h.Size, c.cfg.MaxHeldBytes)
+		return nil, fmt.Errorf("api key %d: a request of %d bytes exceeds the in-memory limit of %d", h.Key, h.Size, c.cfg.MaxHeldBytes)
 	}
 	if _, err := c.rd.Peek(sizeLen + fixedHeader); err != nil {
 		return nil, unfinished(err)
@@ -372,7 +371,7 @@ func (c *Conn) frame(h Header) ([]byte, error) {
 	for left := int(h.Size); left > 0; {
 		n := min(left, bufSize)
 		if h.Size > bufSize {
-			if err := c.takeUnfinished(h, n); err != nil {
+			if err := c.acquireUnfinished(h, n); err != nil {
 				return nil, err
 			}
 		}

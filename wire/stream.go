@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// spliceMin is the size from which the rest of a frame goes from socket to socket inside the kernel. Measured by the
-	// processor time of everybody who takes part (BenchmarkFetch in package gateway, two cores, loopback): below it the
-	// additional system calls cost more than the copies they save; a frame of 1 MiB takes two thirds.
+	// spliceMin is the size from which the rest of a frame is spliced from socket to socket inside the kernel. Measured by the
+	// processor time of all processes involved (BenchmarkFetch in package gateway, two cores, loopback): below it the additional
+	// system calls cost more than the copies they save; a frame of 1 MiB takes two thirds of the time.
 	spliceMin = 128 << 10
-	// brief is how much the first read of a frame takes where the last one was spliced: what is read is not spliced.
+	// brief is the size of the first read of a frame after a spliced one: bytes that are read cannot be spliced.
 	brief = 4 << 10
 )
 
@@ -23,7 +23,7 @@ type errSource struct{ err error }
 func (e *errSource) Error() string { return e.err.Error() }
 func (e *errSource) Unwrap() error { return e.err }
 
-// Stream passes n bytes of one frame from r on. They may stay collected as after Write.
+// Stream copies n bytes of one frame from r. They may stay buffered, as after Write.
 func (w *Writer) Stream(r *Reader, n int) error {
 	splices := canSplice && n >= spliceMin && r.tcp != nil && w.tcp != nil
 	r.brief, r.inside = splices, true

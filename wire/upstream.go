@@ -6,42 +6,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Route says how a request is taken.
+// Route says how a request is handled.
 type Route uint8
 
 const (
-	// Forward streams the request to the broker without looking into it.
+	// Forward streams the request to the broker without inspecting it.
 	Forward Route = iota
 	// Serve hands the request to Local.
 	Serve
-	// Look reads the whole request and asks Upstream.Look what to do with it.
+	// Look means "inspect": the whole request is read, and Upstream.Look decides how to handle it.
 	Look
 )
 
-// Slot is the place of a request in the order of its connection, as Upstream.Receive gets it back.
+// Slot identifies a request in its connection's response queue; Upstream.Receive gets it back.
 type Slot struct {
 	Key, Version int16
 	Corr         int32
-	Note         any // what Look left
+	Note         any // Verdict.Note of an inspected request
 }
 
-// Verdict is what becomes of a request that was looked at: at most one of Resp, Body, Parts and Pass is set. None of them: no
-// answer is due.
+// Verdict is the decision on an inspected request: at most one of Resp, Body, Parts and Pass is set. If none is, the request gets no
+// response.
 type Verdict struct {
-	Resp  kmsg.Response // the answer
-	Body  []byte        // the answer already encoded, what comes after its header; nobody changes it
-	Parts *Parts        // the answer already encoded, in pieces
-	Pass  bool          // the request goes on to the broker
-	Note  any           // goes into the Slot of a request that is passed
+	Resp  kmsg.Response // the response
+	Body  []byte        // the encoded response, without its header; must not be modified
+	Parts *Parts        // the encoded response, in pieces
+	Pass  bool          // forward the request to the broker
+	Note  any           // stored in the Slot of a forwarded request
 
-	// After holds Resp back for a time, as a broker does with a fetch that finds nothing.
+	// After delays Resp, as a broker does with a fetch that finds no records.
 	After time.Duration
 }
 
-// Parts is an answer whose pieces, what comes after its header, are sent without being copied together.
+// Parts is an encoded response, without its header, whose pieces are written without being copied together.
 type Parts struct {
-	Pieces [][]byte // nobody changes them until Done is called
-	Done   func()   // is called once, when nobody reads the pieces any more: they were sent, or the connection has ended
+	Pieces [][]byte // must not be modified until Done is called
+	Done   func()   // called once, when the pieces were written or the connection has ended
 }
 
 func (p *Parts) size() (n int) {
@@ -51,11 +51,11 @@ func (p *Parts) size() (n int) {
 	return n
 }
 
-// Permission is what a client may have of Local. The zero value is all that it asked for.
+// Permission is the result of authorizing a request for Local. The zero value permits the whole request.
 type Permission struct {
-	// Resp is the answer where nothing is left to ask Local.
+	// Resp is the response if no part of the request remains for Local.
 	Resp kmsg.Response
-	// Finish turns Local's answer into the client's. It is called like Permit, and may wait too; nothing more is read from the
+	// Finish turns Local's response into the client's. It is called like Permit, and may block too; nothing more is read from the
 	// client until it has returned.
 	Finish func(resp kmsg.Response) (kmsg.Response, error)
 }
@@ -63,20 +63,20 @@ type Permission struct {
 // Upstream is the broker behind one connection. Route, Look, Connect, Refusable, Refuse, Send, SendFrom and Flush are called by
 // the goroutine that reads from the client, Receive and Review by the one that writes to it, Close by either.
 //
-// Every error closes the client's connection, after the answers to what was asked before, except one of Connect for a
-// request that is Refusable.
+// Every error closes the client's connection, after the responses to earlier requests, except an error of Connect for a request that
+// is Refusable.
 type Upstream interface {
 	// Route decides on a request by its header.
 	Route(h Header) (Route, error)
-	// Look decides on a request by its body, which it may keep, or change in place. It may wait: nothing more is read from the client
-	// meanwhile, as Kafka reads nothing from a connection whose request it works on.
+	// Look inspects a request's body, which it may keep or change in place, and decides on the request. It may block: nothing more is
+	// read from the client meanwhile, as Kafka reads nothing from a connection whose request it works on.
 	Look(h Header, body []byte) (Verdict, error)
-	// Connect sees to it that there is a connection to the broker; the bytes of the request follow through Send. answered
-	// is false if the broker will not respond (acks=0).
+	// Connect ensures that there is a connection to the broker; the bytes of the request follow through Send. answered is false if the
+	// broker will not respond (acks=0).
 	Connect(h Header, answered bool) error
-	// Refusable says whether Refuse may have an answer to a request that could not be passed.
+	// Refusable reports whether Refuse may have a response to a request that could not be forwarded.
 	Refusable(h Header) bool
-	// Refuse answers a request that could not be passed, as far as Kafka has a retriable error for it.
+	// Refuse answers a request that could not be forwarded, if Kafka has a retriable error for it.
 	Refuse(h Header, body []byte) (Verdict, error)
 	// Send takes bytes of requests in order; it does not keep p.
 	Send(p []byte) error
@@ -84,17 +84,17 @@ type Upstream interface {
 	SendFrom(r *Reader, n int) error
 	// Unsent is the number of bytes that Send has taken and that wait for Flush.
 	Unsent() int
-	// Flush sends what Send has collected.
+	// Flush sends the bytes that Send has buffered.
 	Flush() error
 	// Receive writes the broker's next response, which must be the one to s, to w.
 	Receive(s Slot, w *Writer) error
-	// Review sees an answer of Local before it is sent and may change it.
+	// Review sees a response of Local before it is sent, and may change it.
 	Review(resp kmsg.Response)
 	// Close ends a Receive or Send that waits and closes the connection to the broker, if there is one.
 	Close()
 }
 
-// AuthorizingUpstream is an [Upstream] that also decides what a client may ask of Local. The goroutine that reads from the client calls Permit.
+// AuthorizingUpstream is an [Upstream] that also authorizes requests for Local. The goroutine that reads from the client calls Permit.
 type AuthorizingUpstream interface {
 	Upstream
 	// Permit authorizes a request for Local, and may cut Msg and Body down to the permitted part. Like Look, it may wait.

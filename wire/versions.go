@@ -2,16 +2,16 @@ package wire
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Class is what becomes of a request of one key.
+// Class says how the requests of an API key are handled.
 type Class uint8
 
 const (
 	// Passed requests go to the broker as they are.
 	Passed Class = iota
-	// Own requests are ours to answer, inside the range of versions that [OwnVersions] gives.
+	// Own requests are answered by the daemon, within the versions that [OwnVersions] gives.
 	Own
-	// Hidden keys are missing from ApiVersions and refused even if sent: what we do not serve yet, and what brokers and
-	// controllers say to each other.
+	// Hidden keys are missing from ApiVersions and refused even if sent: APIs that the daemon does not serve yet, and the internal
+	// APIs of brokers and controllers.
 	Hidden
 )
 
@@ -105,7 +105,7 @@ func known(key int16) bool { return key >= 0 && key <= maxKey && keys[key].known
 
 func flexibleRequest(key, version int16) bool { return known(key) && version >= keys[key].flexible }
 
-// ClassOf says what becomes of requests of a key. Keys that nobody knows are [Hidden].
+// ClassOf returns the class of an API key. Unknown keys are [Hidden].
 func ClassOf(key int16) Class {
 	if !known(key) {
 		return Hidden
@@ -144,8 +144,8 @@ func PassedVersions(key int16, leaderHints bool) Range {
 	return Range{Key: key, Min: 0, Max: passedMax(key, leaderHints)}
 }
 
-// pipelined says whether a request of ours is taken without waiting for the answers to earlier ones. A ConsumerGroupHeartbeat by which a
-// member gives partitions up is not: the commits before it have to be stored first.
+// pipelined reports whether a local request is dispatched without waiting for the responses to earlier ones. A ConsumerGroupHeartbeat
+// by which a member gives up partitions is not: the commits before it must be stored first.
 func (e *entry) pipelined() bool {
 	if h, ok := e.req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		return h.MemberEpoch > 0 && h.Topics == nil && h.SubscribedTopicNames == nil && h.SubscribedTopicRegex == nil

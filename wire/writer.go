@@ -8,23 +8,23 @@ import (
 const (
 	// direct is the size from which bytes are written without being copied together with others first.
 	direct = 8 << 10
-	// writePiece bounds what one deadline covers, so that a slow but living peer gets a large answer in the end.
+	// writePiece bounds the bytes that one write deadline covers, so that a slow but live peer still gets a large response.
 	writePiece = 256 << 10
 )
 
-// Writer collects small pieces in a pooled buffer, which it holds only while there are bytes in it, and writes large ones
-// at once. It is for one goroutine. After an error every call returns that error.
+// Writer buffers small writes in a pooled buffer, which it holds only while there are bytes in it, and writes large ones at once. It
+// is for one goroutine. After an error every call returns that error.
 type Writer struct {
 	conn  net.Conn
 	tcp   *net.TCPConn  // conn, if it is one
-	buf   []byte        // collected; nil while empty
+	buf   []byte        // buffered bytes; nil while empty
 	limit time.Duration // the longest time that a piece of at most 256 KiB may take; 0: none
 	armed time.Time     // the deadline that the socket has
 	total uint64
 	err   error
 	pair  [2][]byte   // backs vec
 	all   [][]byte    // backs vec where there are more
-	vec   net.Buffers // for one writev of what is collected and what is not
+	vec   net.Buffers // for one writev of buffered and unbuffered bytes
 }
 
 // NewWriter returns a writer to conn whose peer must take a piece of at most 256 KiB within limit.
@@ -92,7 +92,7 @@ func (w *Writer) WriteAll(pieces [][]byte) error {
 	return w.err
 }
 
-// gather writes what is collected and the pieces with one writev.
+// gather writes the buffer and the pieces with one writev.
 func (w *Writer) gather(pieces [][]byte) {
 	if w.err = w.arm(); w.err != nil {
 		return
@@ -112,7 +112,7 @@ func (w *Writer) gather(pieces [][]byte) {
 	w.release()
 }
 
-// Append lets encode append to the collected bytes, whatever their number.
+// Append lets encode append any number of bytes to the buffer.
 func (w *Writer) Append(encode func(dst []byte) []byte) error {
 	if w.err != nil {
 		return w.err
@@ -129,7 +129,7 @@ func (w *Writer) Append(encode func(dst []byte) []byte) error {
 	return nil
 }
 
-// Flush writes what is collected.
+// Flush writes the buffered bytes.
 func (w *Writer) Flush() error {
 	if w.err != nil || len(w.buf) == 0 {
 		return w.err
@@ -139,7 +139,7 @@ func (w *Writer) Flush() error {
 	return err
 }
 
-// Release gives the buffer back and drops what is in it.
+// Release returns the buffer to the pool and drops its content.
 func (w *Writer) Release() { w.release() }
 
 func (w *Writer) release() {

@@ -14,8 +14,8 @@ const (
 // assignedSize is the size of the smallest assigned range: lo, hi, worker, lease, flags, one step.
 const assignedSize = 4 + 4 + 2 + 8 + 1 + 2 + stepSize
 
-// AppendAssignment appends the frame of f to dst. Topics and partitions are written in ascending order, whatever their order
-// in f. It panics if f exceeds the bounds of this package; what else ParseAssignment would refuse is written as it is.
+// AppendAssignment appends the frame of f to dst. Topics and partitions are written in ascending order, whatever their order in f. It
+// panics if f exceeds the bounds of this package, and does not otherwise validate f.
 func AppendAssignment(dst []byte, f *Assignment) []byte {
 	b := appendHeader(dst, KindAssignment)
 	b = binary.BigEndian.AppendUint64(b, f.Epoch)
@@ -52,8 +52,8 @@ func appendAssigned(b []byte, g *AssignedRange) []byte {
 	return appendSteps(b, g.Steps)
 }
 
-// ParseAssignment reads a frame that is all of b. What it returns shares no memory with b; a range without an offset up to
-// which to go on has Until -1. The error wraps [ErrFrame] and, if the frame is of another hash, [ErrHashID].
+// ParseAssignment parses b as exactly one frame. The result shares no memory with b; a range without an offset to drain up to has
+// Until -1. The error wraps [ErrFrame] and, if the frame names another hash, [ErrHashID].
 func ParseAssignment(b []byte) (*Assignment, error) {
 	r := open(b, KindAssignment)
 	f := &Assignment{Epoch: r.epoch("the epoch")}

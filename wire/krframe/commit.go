@@ -26,8 +26,8 @@ const (
 	loadSize   = 4 + 2
 )
 
-// AppendCommit appends the frame of f to dst, in the coarse form if f.Coarse is not nil. It panics if f exceeds the bounds of
-// this package; what else ParseCommit would refuse is written as it is.
+// AppendCommit appends the frame of f to dst, in the coarse form if f.Coarse is not nil. It panics if f exceeds the bounds of this
+// package, and does not otherwise validate f.
 func AppendCommit(dst []byte, f *Commit) []byte {
 	b := appendHeader(dst, KindCommit)
 	if f.Coarse != nil {
@@ -62,9 +62,8 @@ func AppendCommit(dst []byte, f *Commit) []byte {
 	return b
 }
 
-// ParseCommit reads a frame that is all of b. What it returns shares no memory with b. Offsets may be any number: whether
-// they may be committed is not the frame's business. The error wraps [ErrFrame] and, if the frame is of another hash,
-// [ErrHashID].
+// ParseCommit parses b as exactly one frame. The result shares no memory with b. Offsets are not validated; the coordinator does that.
+// The error wraps [ErrFrame] and, if the frame names another hash, [ErrHashID].
 func ParseCommit(b []byte) (*Commit, error) {
 	f := new(Commit)
 	if err := ParseCommitInto(f, b); err != nil {
@@ -73,8 +72,8 @@ func ParseCommit(b []byte) (*Commit, error) {
 	return f, nil
 }
 
-// ParseCommitInto is ParseCommit for those who read many: it replaces what is in f, whose memory of ranges it uses again.
-// After an error f means nothing.
+// ParseCommitInto is ParseCommit for hot paths: it overwrites f and reuses the memory of f.Ranges. After an error the content of f is
+// undefined.
 func ParseCommitInto(f *Commit, b []byte) error {
 	if f.Coarse, f.Loads = nil, nil; parseFine(f, b) {
 		return nil
@@ -83,7 +82,7 @@ func ParseCommitInto(f *Commit, b []byte) error {
 	return parseSlowly(&r, f)
 }
 
-// parseSlowly reads a commit of either form field by field, and so finds out what is wrong with it.
+// parseSlowly reads a commit of either form field by field, and so can report the exact error.
 func parseSlowly(r *reader, f *Commit) error {
 	at := r.at
 	switch form := r.u8("the form"); form {
@@ -116,7 +115,7 @@ func (r *reader) committed(prev *int64) keyrange.CommitRange {
 	return g
 }
 
-// loads reads all that is left.
+// loads reads the slot loads, which fill the rest of the field.
 func (r *reader) loads() []keyrange.SlotLoad {
 	at := r.at
 	n := int(r.u8("the number of loads"))

@@ -8,8 +8,7 @@
 //
 //	magic 0x4B52 | version 1 byte | kind 1 byte | hash id 1 byte | fields of the kind | tagged fields
 //
-// Nothing follows the last tagged field. The package only reads and writes bytes: what a frame means is the business of
-// packages group and worker.
+// Nothing follows the last tagged field. The package only encodes and decodes; packages group and worker give frames their meaning.
 package krframe
 
 // Magic begins each frame: "KR".
@@ -41,18 +40,18 @@ const (
 	UsualWeight  = 100
 	MaxSlotLoads = 32
 
-	// MaxCommitRanges is the most ranges in one OffsetCommit request, over all its partitions. Those in which it is exceeded
-	// are refused.
+	// MaxCommitRanges is the most ranges in one OffsetCommit request, over all its partitions. The partitions that exceed it are
+	// refused.
 	MaxCommitRanges = 16_384
 )
 
-// Kind says what a frame is.
+// Kind is the type of a frame.
 type Kind uint8
 
 // The kinds of frames.
 const (
-	KindSubscription    Kind = 1 // JoinGroup request: what a member has
-	KindAssignment      Kind = 2 // SyncGroup response: what a member gets
+	KindSubscription    Kind = 1 // JoinGroup request: a member's workers and leases
+	KindAssignment      Kind = 2 // SyncGroup response: a member's ranges
 	KindCommit          Kind = 3 // OffsetCommit request, of one partition
 	KindCommitResult    Kind = 4 // OffsetCommit response, of one partition
 	KindProgressRequest Kind = 5 // OffsetFetch request: asks for frames of kind 6

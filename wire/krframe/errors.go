@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrFrame is what each error of reading a frame wraps. The text says what is wrong, and at which byte of the frame.
+// ErrFrame is wrapped by every parsing error. The text names the problem and its byte offset in the frame.
 var ErrFrame = errors.New("not a well-formed key-range frame")
 
 // ErrHashID says that a frame names another hash than this package's: two workers that cut the slots by different hashes

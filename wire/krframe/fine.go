@@ -17,7 +17,7 @@ const (
 	afterRanges  = 2     // bytes of the number of tagged fields
 )
 
-// isFine tells whether all of frame but its ranges is as in a [Fine].
+// isFine reports whether frame has the layout of a [Fine]. It does not validate the ranges.
 func isFine(frame []byte) bool {
 	size := len(frame) - beforeRanges - afterRanges
 	if size < 0 {
@@ -46,7 +46,7 @@ func (f Fine) Read(i int, g *keyrange.CommitRange) bool {
 	return ascends && lo <= hi && lease != 0 && lease <= keyrange.MaxLease && flags <= flagRelease|flagReset && epoch >= keyrange.NoLeaderEpoch
 }
 
-// parseFine reads a [Fine]. It says false if there is anything else about b.
+// parseFine reads a [Fine]. It returns false for any other or invalid frame.
 func parseFine(f *Commit, b []byte) bool {
 	if !isFine(b) {
 		return false
@@ -82,7 +82,7 @@ const (
 	partitionHead = partitionFields + 1 + 3
 )
 
-// SkimPartitions finds the count partitions with which b begins, and returns what follows them. It allocates nothing, and the result
+// SkimPartitions finds the count partitions at the start of b, and returns the bytes after them. It allocates nothing, and the result
 // aliases b. False means that they are not [FinePartitions], or that there are none.
 func SkimPartitions(b []byte, count int) (p FinePartitions, rest []byte, ok bool) {
 	rest = b

@@ -8,19 +8,19 @@ type HeldRange struct {
 	Lease keyrange.Lease
 }
 
-// HeldPartition is what a member holds of a partition.
+// HeldPartition lists a member's ranges in one partition.
 type HeldPartition struct {
 	Partition int32
 	Ranges    []HeldRange // ascending, not overlapping
 }
 
-// HeldTopic is what a member holds of a topic.
+// HeldTopic lists a member's ranges in one topic.
 type HeldTopic struct {
 	Topic      string
 	Partitions []HeldPartition
 }
 
-// Subscription is what a range member says when it joins.
+// Subscription is the user data of a range member's JoinGroup request.
 //
 //	applied u64 | reset u8 | reset_millis i64
 //	workers u16 × (id string, weight u32)
@@ -32,7 +32,7 @@ type Subscription struct {
 	Reset       keyrange.Reset
 	ResetMillis int64 // 0 unless Reset is ResetDuration
 	Workers     []keyrange.DeclaredWorker
-	Held        []HeldTopic // each lease that is still held, those that are draining among them
+	Held        []HeldTopic // each lease that is still held, including draining ones
 }
 
 // AssignedRange is a range that a member holds from now on.
@@ -40,26 +40,26 @@ type AssignedRange struct {
 	Range    keyrange.Range
 	Worker   uint16 // index of Assignment.Workers
 	Lease    keyrange.Lease
-	Draining bool  // start no more records of it, finish, commit with RELEASE
-	Until    int64 // with Draining: go on up to this offset before the release; -1: stop at once
-	// Steps are where to begin: for a lease that is new to the member its start offsets, otherwise what is committed. The
-	// first begins at Range.Lo.
+	Draining bool  // the range is revoked: start no more records, finish, commit with RELEASE
+	Until    int64 // with Draining: process up to this offset before the release; -1: stop at once
+	// Steps are the start offsets for a lease that is new to the member, and otherwise the committed positions. The first begins at
+	// Range.Lo.
 	Steps []keyrange.Step
 }
 
-// AssignedPartition is what a member holds of a partition.
+// AssignedPartition lists a member's ranges in one partition.
 type AssignedPartition struct {
 	Partition int32
 	Ranges    []AssignedRange // ascending, not overlapping
 }
 
-// AssignedTopic is what a member holds of a topic.
+// AssignedTopic lists a member's ranges in one topic.
 type AssignedTopic struct {
 	Topic      string
 	Partitions []AssignedPartition
 }
 
-// Assignment is all that a member holds, as of the epoch.
+// Assignment lists all ranges of a member, as of the epoch.
 //
 //	epoch u64 | isolation u8 | max_steps u16
 //	workers u16 × id string
@@ -67,7 +67,7 @@ type AssignedTopic struct {
 //	range: lo u32, hi u32, worker u16, lease u64, flags u8 (1 DRAINING, 2 UNTIL), [until i64 with UNTIL],
 //	       steps u16 × (lo u32, offset i64, leader_epoch i32)
 type Assignment struct {
-	Epoch         uint64 // on the scale of leases: no lease in it is newer
+	Epoch         uint64 // comparable with leases: no lease in the assignment is newer
 	ReadCommitted bool   // isolation 1: the group reads committed records only
 	MaxSteps      uint16 // the member's share of the steps of each partition that it commits, at least 1
 	Workers       []string
@@ -85,20 +85,20 @@ type Commit struct {
 	Loads  []keyrange.SlotLoad // at most MaxSlotLoads
 }
 
-// CoarseCommit says that a worker has processed all that it holds up to an offset, under the leases that it has applied.
+// CoarseCommit says that a worker has processed all its ranges up to an offset, under the leases that it has applied.
 type CoarseCommit struct {
 	Worker   string
 	Applied  uint64 // the epoch of the last Assignment that the member has applied
 	Position keyrange.Position
 }
 
-// RefusedRange is a range of a commit that was not taken.
+// RefusedRange is a range of a commit that the coordinator rejected.
 type RefusedRange struct {
 	Index uint16 // of Commit.Ranges; 0 in the coarse form
 	Code  int16  // a Kafka error code
 }
 
-// CommitResult names the ranges of a commit that were refused; the others were taken.
+// CommitResult names the rejected ranges of a commit; the others were accepted.
 //
 //	refused u16 × (index u16, code i16)
 type CommitResult struct {
@@ -108,7 +108,7 @@ type CommitResult struct {
 // ProgressRequest asks for Progress frames. It has no fields.
 type ProgressRequest struct{}
 
-// OwnedRange is who holds a range.
+// OwnedRange is a range and its owner.
 type OwnedRange struct {
 	Range    keyrange.Range
 	Worker   uint16 // index of Progress.Workers
@@ -116,14 +116,14 @@ type OwnedRange struct {
 	Draining bool
 }
 
-// WorkerProgress is a worker and the offset up to which all that it holds of the partition is processed.
+// WorkerProgress is a worker and the offset up to which all its ranges in the partition are processed.
 type WorkerProgress struct {
 	ID       string
 	MemberID string
 	Offset   int64
 }
 
-// Progress is how far a partition is processed, and by whom. What no range covers is free.
+// Progress is the frontier and the ownership of a partition. Slots that no range covers are free.
 //
 //	steps u16 × (lo u32, offset i64, leader_epoch i32)
 //	workers u16 × (id string, member_id string, offset i64)

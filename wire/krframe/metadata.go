@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// text is base64url without padding. Strict refuses bits that mean nothing, so that a frame has one text only.
+// text is base64url without padding. Strict rejects non-zero trailing bits, so that a frame has only one text form.
 var text = base64.RawURLEncoding.Strict()
 
-// AppendMetadata appends the text form of f to dst: what a client that cannot set tagged fields puts into the metadata
-// string of a commit. It panics as [AppendCommit] does.
+// AppendMetadata appends the text form of f to dst. A client that cannot set tagged fields sends it as the metadata string of a
+// commit. It panics as [AppendCommit] does.
 func AppendMetadata(dst []byte, f *Commit) []byte {
 	return text.AppendEncode(append(dst, MetadataPrefix...), AppendCommit(nil, f))
 }

@@ -19,8 +19,7 @@ func AppendProgressRequest(dst []byte, _ *ProgressRequest) []byte {
 	return appendNoTags(appendHeader(dst, KindProgressRequest))
 }
 
-// ParseProgressRequest reads a frame that is all of b. The error wraps [ErrFrame] and, if the frame is of another hash,
-// [ErrHashID].
+// ParseProgressRequest parses b as exactly one frame. The error wraps [ErrFrame] and, if the frame names another hash, [ErrHashID].
 func ParseProgressRequest(b []byte) (*ProgressRequest, error) {
 	r := open(b, KindProgressRequest)
 	if err := r.close(nil); err != nil {
@@ -29,8 +28,7 @@ func ParseProgressRequest(b []byte) (*ProgressRequest, error) {
 	return &ProgressRequest{}, nil
 }
 
-// AppendProgress appends the frame of f to dst. It panics if f exceeds the bounds of this package; what else ParseProgress
-// would refuse is written as it is.
+// AppendProgress appends the frame of f to dst. It panics if f exceeds the bounds of this package, and does not otherwise validate f.
 func AppendProgress(dst []byte, f *Progress) []byte {
 	b := appendHeader(dst, KindProgress)
 	b = appendSteps(b, f.Steps)
@@ -52,8 +50,8 @@ func AppendProgress(dst []byte, f *Progress) []byte {
 	return appendNoTags(b)
 }
 
-// ParseProgress reads a frame that is all of b. What it returns shares no memory with b. A worker-id may be empty: that is
-// the one worker of a plain member. The error wraps [ErrFrame] and, if the frame is of another hash, [ErrHashID].
+// ParseProgress parses b as exactly one frame. The result shares no memory with b. An empty worker-id is the one worker of a plain
+// member. The error wraps [ErrFrame] and, if the frame names another hash, [ErrHashID].
 func ParseProgress(b []byte) (*Progress, error) {
 	r := open(b, KindProgress)
 	f := &Progress{Steps: r.steps(keyrange.Whole())}

@@ -67,7 +67,7 @@ func (r *reader) u64(what string) uint64 {
 	return 0
 }
 
-// length reads the number or the length of what follows. It puts no text together unless there is an error.
+// length reads a count or a length. It builds no string unless there is an error.
 func (r *reader) length(of, what string) int {
 	if r.err == nil && r.left() < 2 {
 		r.fail(r.at, "the frame ends within the %s of %s", of, what)
@@ -75,8 +75,8 @@ func (r *reader) length(of, what string) int {
 	return int(r.u16(what))
 }
 
-// count reads how many there are of something that takes at least size bytes each. What it returns fits into the bytes that
-// are left, so that it may be allocated.
+// count reads the number of elements that take at least size bytes each. That many fit in the remaining bytes, so the result is safe
+// to allocate.
 func (r *reader) count(most, size int, what string) int {
 	at := r.at
 	n := r.length("number", what)
@@ -134,7 +134,7 @@ func (r *reader) lease() keyrange.Lease {
 	return l
 }
 
-// epoch reads a value of the scale of leases, or 0.
+// epoch reads an assignment epoch: 0, or a value within the bounds of a lease.
 func (r *reader) epoch(what string) uint64 {
 	at := r.at
 	e := r.u64(what)
@@ -194,7 +194,7 @@ func (r *reader) steps(g keyrange.Range) []keyrange.Step {
 	return steps
 }
 
-// header reads what each frame begins with.
+// header reads the frame header.
 func (r *reader) header() Kind {
 	if m := r.u16("the magic number"); r.err == nil && m != Magic {
 		r.fail(0, "the magic number is %#04x, not %#04x", m, Magic)
@@ -224,7 +224,8 @@ func open(b []byte, kind Kind) reader {
 // tagSize is the size of an empty tagged field: tag, length.
 const tagSize = 2 + 4
 
-// close reads the tagged fields and the end. Only a commit has a field that is known: loads is where that goes, or nil.
+// close reads the tagged fields and checks the end of the frame. Only a commit has a known field, which is stored in loads unless that
+// is nil.
 func (r *reader) close(loads *[]keyrange.SlotLoad) error {
 	n := r.count(1<<16-1, tagSize, "tagged fields")
 	for prev := -1; n > 0 && r.err == nil; n-- {
@@ -253,8 +254,7 @@ func (r *reader) close(loads *[]keyrange.SlotLoad) error {
 	return r.err
 }
 
-// KindOf returns what the frame is, by its header alone. The error wraps [ErrFrame] and, if only the hash is another one,
-// [ErrHashID].
+// KindOf returns the kind of a frame, from its header alone. The error wraps [ErrFrame] and, if only the hash differs, [ErrHashID].
 func KindOf(b []byte) (Kind, error) {
 	r := reader{b: b}
 	k := r.header()

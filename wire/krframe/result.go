@@ -4,8 +4,8 @@ import "encoding/binary"
 
 const refusedSize = 2 + 2
 
-// AppendCommitResult appends the frame of f to dst. It panics if f exceeds the bounds of this package; what else
-// ParseCommitResult would refuse is written as it is.
+// AppendCommitResult appends the frame of f to dst. It panics if f exceeds the bounds of this package, and does not otherwise validate
+// f.
 func AppendCommitResult(dst []byte, f *CommitResult) []byte {
 	b := appendHeader(dst, KindCommitResult)
 	b = appendCount(b, len(f.Refused), MaxRanges, "refused ranges")
@@ -16,8 +16,8 @@ func AppendCommitResult(dst []byte, f *CommitResult) []byte {
 	return appendNoTags(b)
 }
 
-// ParseCommitResult reads a frame that is all of b. What it returns shares no memory with b. The error wraps [ErrFrame] and,
-// if the frame is of another hash, [ErrHashID].
+// ParseCommitResult parses b as exactly one frame. The result shares no memory with b. The error wraps [ErrFrame] and, if the frame
+// names another hash, [ErrHashID].
 func ParseCommitResult(b []byte) (*CommitResult, error) {
 	r := open(b, KindCommitResult)
 	n := r.count(MaxRanges, refusedSize, "refused ranges")

@@ -22,8 +22,8 @@ const (
 	heldSize      = 4 + 4 + 8
 )
 
-// AppendSubscription appends the frame of f to dst. Topics and partitions are written in ascending order, whatever their
-// order in f. It panics if f exceeds the bounds of this package; what else ParseSubscription would refuse is written as it is.
+// AppendSubscription appends the frame of f to dst. Topics and partitions are written in ascending order, whatever their order in f.
+// It panics if f exceeds the bounds of this package, and does not otherwise validate f.
 func AppendSubscription(dst []byte, f *Subscription) []byte {
 	b := appendHeader(dst, KindSubscription)
 	b = binary.BigEndian.AppendUint64(b, f.Applied)
@@ -49,8 +49,8 @@ func AppendSubscription(dst []byte, f *Subscription) []byte {
 	return appendNoTags(b)
 }
 
-// ParseSubscription reads a frame that is all of b. What it returns shares no memory with b. The error wraps [ErrFrame] and,
-// if the frame is of another hash, [ErrHashID].
+// ParseSubscription parses b as exactly one frame. The result shares no memory with b. The error wraps [ErrFrame] and, if the frame
+// names another hash, [ErrHashID].
 func ParseSubscription(b []byte) (*Subscription, error) {
 	r := open(b, KindSubscription)
 	f := &Subscription{Applied: r.epoch("the applied epoch")}
@@ -121,7 +121,7 @@ func (r *reader) workerID(ids map[string]struct{}) string {
 	return id
 }
 
-// topic reads the name of a topic above prev, which it moves on.
+// topic reads a topic name, which must sort after prev, and updates prev.
 func (r *reader) topic(prev *string) string {
 	at := r.at
 	t := r.string(1, maxTopic, "a topic")
@@ -132,7 +132,7 @@ func (r *reader) topic(prev *string) string {
 	return t
 }
 
-// partition reads the number of a partition above prev, which it moves on.
+// partition reads a partition number, which must be above prev, and updates prev.
 func (r *reader) partition(prev *int64) int32 {
 	at := r.at
 	p := int32(r.u32("a partition"))

@@ -13,7 +13,7 @@ func appendHeader(b []byte, kind Kind) []byte {
 	return append(b, Version, byte(kind), keyrange.HashID)
 }
 
-// appendCount panics if there are more than may be: whoever builds the frame has to keep to the bounds.
+// appendCount panics if n exceeds the limit: the caller must keep to the bounds.
 func appendCount(b []byte, n, most int, what string) []byte {
 	if n > most {
 		panic(fmt.Sprintf("krframe: %d %s, at most %d may be", n, what, most))

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// writeAnswers sends the answers in the order of the queue until the reader has ended and the queue is empty, or an error.
-func (c *Conn) writeAnswers() error {
+// writeResponses writes responses in queue order, until the reader has ended and the queue is empty, or until an error.
+func (c *Conn) writeResponses() error {
 	for {
 		more, err := c.first()
 		if err != nil {
@@ -32,15 +32,15 @@ func (c *Conn) writeAnswers() error {
 			}
 		}
 		if err != nil {
-			_ = c.flush() // what came before still leaves, if it can
+			_ = c.flush() // earlier responses are still sent if possible
 			return err
 		}
-		c.left(e)
+		c.dequeue(e)
 	}
 }
 
-// first waits for the answer whose turn it is and copies its entry, which stays in the queue, to current; false when there
-// will be none. What has been written is flushed before any wait.
+// first waits for the next response in order and copies its entry, which stays in the queue, to current. It returns false if no more
+// will come. Buffered output is flushed before any wait.
 func (c *Conn) first() (bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,8 +69,8 @@ func (c *Conn) first() (bool, error) {
 	}
 }
 
-// left takes the first entry out of the queue: its answer is on its way.
-func (c *Conn) left(e *entry) {
+// dequeue removes the first entry from the queue, once its response is written.
+func (c *Conn) dequeue(e *entry) {
 	c.mu.Lock()
 	c.queue.pop()
 	c.held -= int64(e.held)
@@ -82,7 +82,7 @@ func (c *Conn) left(e *entry) {
 	c.change.Signal()
 	c.leave()
 	c.mu.Unlock()
-	c.giveLarge(e.large, e.held)
+	c.releaseLarge(e.large, e.held)
 	e.done()
 	*e = entry{}
 }
@@ -109,10 +109,10 @@ func (c *Conn) flush() error {
 	return c.wr.Flush()
 }
 
-// encode writes an answer of Local or of the upstream's knowledge.
+// encode writes a response that Local or the Upstream has built.
 func (c *Conn) encode(s Slot, resp kmsg.Response) error {
 	if resp == nil {
-		return errNoAnswer
+		return errNoResponse
 	}
 	c.up.Review(resp)
 	return c.wr.Append(func(dst []byte) []byte {
@@ -140,15 +140,15 @@ func (w *Writer) WriteResponse(s Slot, body []byte) error {
 	return w.Append(func(dst []byte) []byte { return appendFrame(dst, s, body) })
 }
 
-// reply takes the answer to one request, from any goroutine.
+// reply accepts the response to one request, from any goroutine.
 func (c *Conn) reply(s *slot, resp kmsg.Response) {
 	c.mu.Lock()
-	if s.done || s.came {
+	if s.done || s.arrived {
 		c.mu.Unlock()
 		panic("wire: a request was answered twice")
 	}
 	if s.unfinished {
-		s.came, s.resp = true, resp
+		s.arrived, s.resp = true, resp
 		c.change.Signal()
 		c.mu.Unlock()
 		return
@@ -162,10 +162,10 @@ func (c *Conn) reply(s *slot, resp kmsg.Response) {
 	c.mu.Unlock()
 }
 
-// finish waits for Local's answer to an unfinished request and sends what becomes of it.
+// finish waits for Local's response to a request with a Permission.Finish, applies that function and sends the result.
 func (c *Conn) finish(s *slot, finish func(kmsg.Response) (kmsg.Response, error)) error {
 	c.mu.Lock()
-	for !s.came && !c.closed {
+	for !s.arrived && !c.closed {
 		c.change.Wait()
 	}
 	resp, closed := s.resp, c.closed
@@ -175,16 +175,16 @@ func (c *Conn) finish(s *slot, finish func(kmsg.Response) (kmsg.Response, error)
 	}
 	if resp != nil {
 		var err error
-		if resp, err = plain(resp); err == nil {
+		if resp, err = decoded(resp); err == nil {
 			resp, err = finish(resp)
 		}
 		if err != nil {
-			c.close(err) // its place in the order stays empty
+			c.close(err) // its slot in the queue is never filled
 			return err
 		}
 	}
 	c.mu.Lock()
-	s.unfinished, s.came = false, false
+	s.unfinished, s.arrived = false, false
 	c.mu.Unlock()
 	c.reply(s, resp)
 	return nil
