@@ -16,17 +16,17 @@ import (
 type RefusedError struct {
 	Status   Status
 	Node     uint64 // the other side's node id
-	Sentence string // says why, for the operator
+	Sentence string // the reason, for the operator
 }
 
-// Error is the sentence.
+// Error returns the reason.
 func (e *RefusedError) Error() string { return e.Sentence }
 
-// Temporary tells whether another try may succeed without anybody changing anything.
+// Temporary reports whether a retry may succeed without a change of configuration.
 func (e *RefusedError) Temporary() bool { return e.Status == StatusNotReady }
 
-// Dial connects to another node's port: at addr (host:port) node id is expected, 0 takes whoever is there. The handshake
-// has succeeded when it returns. A refusal, by either side, is a [*RefusedError].
+// Dial connects to the peer port at addr (host:port) and completes the handshake. id is the expected node id; 0 accepts any node. A
+// refusal, by either side, is a [*RefusedError].
 func (p *Port) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*Conn, error) {
 	d := Dialer{NodeID: p.cfg.NodeID, ClusterID: p.cfg.ClusterID()}
 	if p.cfg.TLS != nil {
@@ -35,7 +35,7 @@ func (p *Port) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*Co
 	return d.Dial(ctx, kind, addr, id)
 }
 
-// Dialer connects to ports without having one: an operator's command has node id 0.
+// Dialer connects to peer ports without listening on one. An operator's command has node id 0.
 type Dialer struct {
 	NodeID    uint64
 	ClusterID string
@@ -51,7 +51,7 @@ func (d *Dialer) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*
 	if err != nil {
 		return nil, err
 	}
-	c, err := d.greet(ctx, raw, kind, addr, id)
+	c, err := d.handshake(ctx, raw, kind, addr, id)
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
@@ -59,14 +59,14 @@ func (d *Dialer) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*
 	return c, nil
 }
 
-func (d *Dialer) greet(ctx context.Context, raw net.Conn, kind Kind, addr string, id uint64) (*Conn, error) {
+func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr string, id uint64) (*Conn, error) {
 	end := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer end()
 	conn := raw
 	if d.TLS != nil {
 		t := tls.Client(raw, d.clientTLS(addr))
 		if err := t.HandshakeContext(ctx); err != nil {
-			return nil, fmt.Errorf("no TLS with %s: %w", addr, withoutTLS(err))
+			return nil, fmt.Errorf("the TLS handshake with %s failed: %w", addr, explainTLSError(err))
 		}
 		conn = t
 	}
@@ -76,11 +76,11 @@ func (d *Dialer) greet(ctx context.Context, raw net.Conn, kind Kind, addr string
 	}
 	w, err := readWelcome(conn)
 	if err != nil {
-		return nil, fmt.Errorf("what listens at %s does not answer as a daemon's --raft-listen does: %w", addr, silence(err))
+		return nil, fmt.Errorf("the server at %s does not answer as a daemon's --raft-listen does: %w", addr, explainDisconnect(err))
 	}
 	switch {
 	case w.status != StatusOK:
-		return nil, &RefusedError{Status: w.status, Node: w.node, Sentence: fmt.Sprintf("%s refuses: %s", addr, w.sentence)}
+		return nil, &RefusedError{Status: w.status, Node: w.node, Sentence: fmt.Sprintf("%s refuses: %s", addr, w.reason)}
 	case w.version < lowestVersion || w.version > highestVersion:
 		return nil, &RefusedError{StatusVersion, w.node, fmt.Sprintf("%s chose version %d of the daemons' protocol, which was not offered", addr, w.version)}
 	case id != 0 && w.node != id:
@@ -95,8 +95,8 @@ func (d *Dialer) greet(ctx context.Context, raw net.Conn, kind Kind, addr string
 	return &Conn{Conn: conn, peer: w.node, cluster: w.cluster}, nil
 }
 
-// silence says in words what an end in the middle of a handshake means.
-func silence(err error) error {
+// explainDisconnect turns a timeout or disconnect during the handshake into a readable error.
+func explainDisconnect(err error) error {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("it was silent for %v", handshakeTimeout)
@@ -106,12 +106,12 @@ func silence(err error) error {
 	return err
 }
 
-// withoutTLS says in words that the other side does not speak TLS.
-func withoutTLS(err error) error {
+// explainTLSError turns the error of a peer that does not speak TLS into a readable one.
+func explainTLSError(err error) error {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return errors.New("the other side speaks without TLS")
 	}
-	return silence(err)
+	return explainDisconnect(err)
 }
 
 func hostOf(a net.Addr) string {

@@ -14,7 +14,7 @@ type Kind uint8
 const (
 	Raft  Kind = 1 // hashicorp/raft's own messages
 	Relay Kind = 2 // requests of clients, passed to the leader
-	Admin Kind = 3 // the operator's commands and what nodes ask one another
+	Admin Kind = 3 // the operator's commands and queries between nodes
 	Ping  Kind = 4 // single bytes that are echoed; see Probe
 
 	Redirect Kind = 5 // hashes of groups that Kafka coordinates, 8 bytes each, unanswered
@@ -45,8 +45,8 @@ const (
 
 // Bounds of what the handshake carries.
 const (
-	maxName     = 255 // bytes of a cluster name
-	maxSentence = 512 // bytes of a refusal
+	maxName   = 255 // bytes of a cluster name
+	maxReason = 512 // bytes of a refusal
 
 	helloHead   = 4 + 1 + 1 + 1 + 1 + 2 + 8 + 8 + 1
 	welcomeHead = 4 + 1 + 1 + 8 + 1 + 2
@@ -66,7 +66,7 @@ const (
 	StatusTwins    Status = 4 // both have one node id
 	StatusKind     Status = 5 // a kind, or a shard, that this node does not know
 	StatusNotReady Status = 6 // the node is starting or stopping: worth another try
-	StatusName     Status = 7 // the certificate names nobody who may speak here
+	StatusName     Status = 7 // the certificate names no permitted peer
 )
 
 // hello is the dialling side's part of the handshake.
@@ -89,8 +89,8 @@ func (h *hello) bytes() []byte {
 	return append(b, cluster...)
 }
 
-// errStranger is the error of a connection whose first bytes are not those of a daemon.
-var errStranger = errors.New("peer: what it says is not what a daemon says")
+// errNotDaemon is the error of a connection whose first bytes are not a daemon's handshake.
+var errNotDaemon = errors.New("peer: not a daemon's handshake")
 
 // readHello reads a hello; the first four bytes decide whether more is waited for.
 func readHello(r io.Reader) (*hello, error) {
@@ -99,7 +99,7 @@ func readHello(r io.Reader) (*hello, error) {
 		return nil, err
 	}
 	if string(buf[:len(magic)]) != magic {
-		return nil, fmt.Errorf("%w (%s)", errStranger, guess(buf[:len(magic)]))
+		return nil, fmt.Errorf("%w (%s)", errNotDaemon, guessProtocol(buf[:len(magic)]))
 	}
 	if _, err := io.ReadFull(r, buf[len(magic):helloHead]); err != nil {
 		return nil, err
@@ -117,8 +117,8 @@ func readHello(r io.Reader) (*hello, error) {
 	return h, nil
 }
 
-// guess says what strangers usually are.
-func guess(b []byte) string {
+// guessProtocol names the protocol that the first bytes probably belong to.
+func guessProtocol(b []byte) string {
 	switch {
 	case string(b) == "GET " || string(b) == "POST" || string(b) == "HEAD":
 		return "it looks like an HTTP client"
@@ -130,47 +130,47 @@ func guess(b []byte) string {
 	return fmt.Sprintf("it begins with %x", b)
 }
 
-// welcome is the accepting side's answer.
+// welcome is the accepting side's response to a hello.
 type welcome struct {
-	version  uint8
-	status   Status
-	node     uint64
-	cluster  string
-	sentence string
+	version uint8
+	status  Status
+	node    uint64
+	cluster string
+	reason  string
 }
 
 func (w *welcome) bytes() []byte {
-	cluster, sentence := w.cluster[:min(len(w.cluster), maxName)], w.sentence[:min(len(w.sentence), maxSentence)]
+	cluster, reason := w.cluster[:min(len(w.cluster), maxName)], w.reason[:min(len(w.reason), maxReason)]
 	b := []byte(magic)
 	b = append(b, w.version, byte(w.status))
 	b = binary.BigEndian.AppendUint64(b, w.node)
 	b = append(b, byte(len(cluster)))
-	b = binary.BigEndian.AppendUint16(b, uint16(len(sentence)))
+	b = binary.BigEndian.AppendUint16(b, uint16(len(reason)))
 	b = append(b, cluster...)
-	return append(b, sentence...)
+	return append(b, reason...)
 }
 
 func readWelcome(r io.Reader) (*welcome, error) {
-	var buf [welcomeHead + maxName + maxSentence]byte
+	var buf [welcomeHead + maxName + maxReason]byte
 	if _, err := io.ReadFull(r, buf[:len(magic)]); err != nil {
 		return nil, err
 	}
 	if string(buf[:len(magic)]) != magic {
-		return nil, fmt.Errorf("%w (%s)", errStranger, guess(buf[:len(magic)]))
+		return nil, fmt.Errorf("%w (%s)", errNotDaemon, guessProtocol(buf[:len(magic)]))
 	}
 	if _, err := io.ReadFull(r, buf[len(magic):welcomeHead]); err != nil {
 		return nil, err
 	}
 	b := buf[len(magic):]
 	w := &welcome{version: b[0], status: Status(b[1]), node: binary.BigEndian.Uint64(b[2:])}
-	cluster, sentence := int(b[10]), int(binary.BigEndian.Uint16(b[11:]))
-	if sentence > maxSentence {
-		return nil, fmt.Errorf("%w (a sentence of %d bytes)", errStranger, sentence)
+	cluster, reason := int(b[10]), int(binary.BigEndian.Uint16(b[11:]))
+	if reason > maxReason {
+		return nil, fmt.Errorf("%w (a reason of %d bytes)", errNotDaemon, reason)
 	}
-	rest := buf[welcomeHead : welcomeHead+cluster+sentence]
+	rest := buf[welcomeHead : welcomeHead+cluster+reason]
 	if _, err := io.ReadFull(r, rest); err != nil {
 		return nil, err
 	}
-	w.cluster, w.sentence = string(rest[:cluster]), string(rest[cluster:])
+	w.cluster, w.reason = string(rest[:cluster]), string(rest[cluster:])
 	return w, nil
 }

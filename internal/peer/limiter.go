@@ -12,7 +12,7 @@ const (
 	maxQuiet = 256
 )
 
-// limiter keeps strangers from filling the log.
+// limiter keeps refused connections from flooding the log.
 type limiter struct {
 	mu   sync.Mutex
 	last map[string]time.Time

@@ -276,7 +276,7 @@ func TestStreamLayer(t *testing.T) {
 	_, err = c.Read(buf)
 	require.Error(t, err, "the layer closes what it accepted")
 	_, err = a.StreamLayer().Dial("x@y", time.Second)
-	require.ErrorContains(t, err, "no address of a node")
+	require.ErrorContains(t, err, "not a node address")
 }
 
 // TestTLS: with it nobody without a certificate of the authority is listened to.
@@ -315,14 +315,14 @@ func TestTLS(t *testing.T) {
 
 	plain := port(t, 3, nil)
 	_, err = a.Dial(t.Context(), Admin, plain.Addr().String(), 3)
-	require.ErrorContains(t, err, "no TLS with")
+	require.ErrorContains(t, err, "the TLS handshake with")
 	plain.awaitLog(t, "wants TLS")
 }
 
 // FuzzHandshake: no input makes a reader allocate by what it claims, or panic.
 func FuzzHandshake(f *testing.F) {
 	f.Add((&hello{low: 1, high: 1, kind: Raft, from: 1, to: 2, cluster: "kafka"}).bytes())
-	f.Add((&welcome{version: 1, node: 2, cluster: "kafka", sentence: "no"}).bytes())
+	f.Add((&welcome{version: 1, node: 2, cluster: "kafka", reason: "no"}).bytes())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := readHello(strings.NewReader(string(b))); err == nil {
 			require.Equal(t, string(b[:len(h.bytes())][:7]), string(h.bytes()[:7]))

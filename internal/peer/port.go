@@ -14,16 +14,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// Config says who a port is.
+// Config configures a Port.
 type Config struct {
 	NodeID    uint64        // at least 1
 	Listen    string        // --raft-listen, host:port
-	Advertise string        // what the others dial, host:port; empty: the bound address
+	Advertise string        // the address that other nodes dial, host:port; empty: the bound address
 	ClusterID func() string // Kafka's cluster.id as far as it is known; nil or "": not known yet
-	// TLS returns the configuration for both roles, with the own certificate and the authority in RootCAs and ClientCAs; it is asked for
-	// each connection. nil: none.
+	// TLS returns the configuration for both roles, with this node's certificate, and the CA in RootCAs and ClientCAs. It is called
+	// for each connection. nil: no TLS.
 	TLS    func() *tls.Config
-	Names  *Names      // whose certificates open the port, where there is TLS; nil: all of the authority
+	Names  *Names      // the accepted certificate names, with TLS; nil: any certificate of the CA
 	Logger *zap.Logger // nil: none
 }
 
@@ -34,7 +34,7 @@ const (
 	acceptPause      = 100 * time.Millisecond
 )
 
-// keepAlive notices a peer that has gone without a word within about ten seconds.
+// keepAlive detects a dead peer within about ten seconds.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
 // Conn is a connection whose handshake has succeeded.
@@ -64,7 +64,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Port is the listener of one node, and its way to the others.
+// Port is one node's peer listener, and its dialer to the other nodes.
 type Port struct {
 	cfg      Config
 	listener net.Listener
@@ -109,8 +109,8 @@ func Listen(ctx context.Context, cfg Config) (*Port, error) {
 // Addr returns the bound address.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
-// Handle sets what is done with accepted connections of a kind: f is called on a goroutine of its own for each, owns the
-// connection and closes it. Port.Close closes those that are open, and waits until every f has returned.
+// Handle sets the handler for accepted connections of a kind: f is called on its own goroutine for each, owns the connection and
+// closes it. Port.Close closes those that are open, and waits until every f has returned.
 func (p *Port) Handle(kind Kind, f func(*Conn)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +176,7 @@ func (p *Port) accept() {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			p.cfg.Logger.Warn("a connection of another daemon could not be accepted", zap.Error(err))
+			p.cfg.Logger.Warn("cannot accept a connection on the port for daemons", zap.Error(err))
 			select { // out of file descriptors, most likely
 			case <-p.ctx.Done():
 				return
@@ -190,7 +190,7 @@ func (p *Port) accept() {
 
 // serve runs the handshake of an accepted connection and hands it to its kind's handler.
 func (p *Port) serve(raw net.Conn) {
-	c, handle, err := p.greet(raw)
+	c, handle, err := p.handshake(raw)
 	<-p.opening
 	if err != nil {
 		_ = raw.Close()
@@ -203,8 +203,8 @@ func (p *Port) serve(raw net.Conn) {
 	handle(c)
 }
 
-// greet answers the hello.
-func (p *Port) greet(raw net.Conn) (*Conn, func(*Conn), error) {
+// handshake answers the hello.
+func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 	end := context.AfterFunc(p.ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer end()
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
@@ -213,30 +213,30 @@ func (p *Port) greet(raw net.Conn) (*Conn, func(*Conn), error) {
 	if p.cfg.TLS != nil {
 		t := tls.Server(raw, p.serverTLS())
 		if err := t.HandshakeContext(p.ctx); err != nil {
-			return nil, nil, withoutTLS(err)
+			return nil, nil, explainTLSError(err)
 		}
 		conn, shown = t, t.ConnectionState().PeerCertificates[0]
 	}
 	h, err := readHello(conn)
 	if err != nil {
-		return nil, nil, silence(err)
+		return nil, nil, explainDisconnect(err)
 	}
 	c := &Conn{Conn: conn, port: p, peer: h.from, cluster: h.cluster}
 	w := welcome{version: highestVersion, node: p.cfg.NodeID}
-	if w.status, w.sentence = p.know(c, h.kind, shown); w.status == StatusOK {
+	if w.status, w.reason = p.checkCertificate(c, h.kind, shown); w.status == StatusOK {
 		w.cluster = p.cfg.ClusterID()
-		w.status, w.sentence = p.checkHello(h, w.cluster)
+		w.status, w.reason = p.checkHello(h, w.cluster)
 	}
 	var handle func(*Conn)
 	if w.status == StatusOK {
-		handle, w.status, w.sentence = p.admit(c, h.kind)
+		handle, w.status, w.reason = p.admit(c, h.kind)
 	}
 	if _, err := conn.Write(w.bytes()); err != nil {
 		_ = c.Close()
 		return nil, nil, fmt.Errorf("the handshake was not finished: %w", err)
 	}
 	if w.status != StatusOK {
-		return nil, nil, &RefusedError{Status: w.status, Node: h.from, Sentence: w.sentence}
+		return nil, nil, &RefusedError{Status: w.status, Node: h.from, Sentence: w.reason}
 	}
 	if !end() {
 		_ = c.Close()

@@ -27,7 +27,7 @@ func newStreamLayer(p *Port) *streamLayer {
 
 // offer hands an accepted connection to Raft, and waits until it is closed: the port counts its handlers.
 func (s *streamLayer) offer(c *Conn) {
-	n := &notedConn{Conn: c, gone: make(chan struct{})}
+	n := &notifyingConn{Conn: c, gone: make(chan struct{})}
 	select {
 	case s.accepted <- n:
 		select {
@@ -40,15 +40,15 @@ func (s *streamLayer) offer(c *Conn) {
 	}
 }
 
-// notedConn tells when it is closed.
-type notedConn struct {
+// notifyingConn signals when it is closed.
+type notifyingConn struct {
 	*Conn
 	gone chan struct{}
 	once sync.Once
 }
 
 // Close implements net.Conn.
-func (c *notedConn) Close() error {
+func (c *notifyingConn) Close() error {
 	c.once.Do(func() { close(c.gone) })
 	return c.Conn.Close()
 }
@@ -93,7 +93,7 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	c, err := DialFirst(ctx, addrs, func(ctx context.Context, addr string) (*Conn, error) {
 		c, err := s.port.Dial(ctx, Raft, addr, id)
 		if refused, ok := errors.AsType[*RefusedError](err); ok && !refused.Temporary() && s.port.refusals.allow(addr, err.Error()) {
-			s.port.cfg.Logger.Error("another node cannot be talked to: " + err.Error())
+			s.port.cfg.Logger.Error("cannot connect to another node: " + err.Error())
 		}
 		return c, err
 	})
@@ -103,12 +103,12 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	return c, nil
 }
 
-// parseTarget takes id@host:port,... apart; an address without an id takes whoever is there.
+// parseTarget parses id@host:port,...; an address without an id accepts any node.
 func parseTarget(target string) (id uint64, addrs []string, err error) {
 	rest := target
 	if number, after, ok := strings.Cut(target, "@"); ok {
 		if id, err = strconv.ParseUint(number, 10, 64); err != nil {
-			return 0, nil, fmt.Errorf("peer: %q is no address of a node", target)
+			return 0, nil, fmt.Errorf("peer: %q is not a node address", target)
 		}
 		rest = after
 	}

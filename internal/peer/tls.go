@@ -5,7 +5,7 @@ import (
 	"net"
 )
 
-// serverTLS is the accepting side's configuration: without a certificate of the authority nobody is listened to.
+// serverTLS is the accepting side's configuration: it requires a client certificate of the CA.
 func (p *Port) serverTLS() *tls.Config {
 	c := p.cfg.TLS().Clone()
 	c.ClientAuth = tls.RequireAndVerifyClientCert
