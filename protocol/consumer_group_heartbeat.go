@@ -18,8 +18,8 @@ import (
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request.
 type ConsumerHeartbeat struct {
-	ev    event.ConsumerHeartbeat
-	noted bool // the gateway wants to know the member's regex
+	ev         event.ConsumerHeartbeat
+	wantsRegex bool // the gateway asks for the member's regex in the response
 
 	memberID string
 	resp     kmsg.ConsumerGroupHeartbeatResponse
@@ -52,7 +52,7 @@ func newConsumerHeartbeat(msg *kmsg.ConsumerGroupHeartbeatRequest, client image.
 		}
 	}
 	var note topicregex.Note
-	if note, h.noted = topicregex.Get(&msg.UnknownTags); note.Regex != "" {
+	if note, h.wantsRegex = topicregex.Get(&msg.UnknownTags); note.Regex != "" {
 		ev.Match = &event.RegexMatch{Regex: note.Regex, Topics: note.Topics}
 	}
 	return h
@@ -92,7 +92,7 @@ func (h *ConsumerHeartbeat) Question(q *Question, _ func(string) bool) {
 	}
 }
 
-// Accept implements [Questioner]. A member may subscribe to what does not exist yet.
+// Accept implements [Questioner]. A member may subscribe to a topic that does not exist yet.
 func (h *ConsumerHeartbeat) Accept(Answer) {}
 
 // Event implements [Request].
@@ -117,7 +117,7 @@ func (h *ConsumerHeartbeat) Answer(res event.Result) kmsg.Response {
 		}
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: topics}
 	}
-	if h.noted {
+	if h.wantsRegex {
 		topicregex.Note{Regex: r.Regex}.Put(&resp.UnknownTags)
 	}
 	return resp

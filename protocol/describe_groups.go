@@ -92,7 +92,7 @@ func (d *describeGroups) group(g *event.DescribedGroup) kmsg.DescribeGroupsRespo
 			MemberAssignment: m.Assignment,
 		}
 		if m.Shared != nil {
-			// What cannot be encoded was not given to the member either.
+			// An assignment that cannot be encoded was not sent to the member either.
 			out.Members[i].MemberAssignment, _ = assignmentBytes(m.Shared)
 		}
 	}

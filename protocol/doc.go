@@ -1,3 +1,3 @@
-// Package protocol translates: a kmsg request into an event of package group, a result into a kmsg response of the
-// request's version, and a record into bytes and back. There is one file for each API key.
+// Package protocol translates a kmsg request into an event of package group, and a result into a kmsg response of the request's
+// version. There is one file for each API key.
 package protocol

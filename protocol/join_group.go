@@ -54,9 +54,9 @@ func newJoinGroup(msg *kmsg.JoinGroupRequest, client image.Client, freshID strin
 	return &joinGroup{version: msg.Version, ev: ev}
 }
 
-// wanted returns the topics that the coordinator itself will assign: those of a range member, and of each member of a
-// range group or consumer group. Elsewhere a subscription is between the members, and topics are of no interest.
-func (j *joinGroup) wanted() []string {
+// assignedTopics returns the topics that the coordinator itself will assign: those of a range member, and of each member of a range group or
+// consumer group. In a classic group the leader assigns, and the coordinator ignores subscriptions.
+func (j *joinGroup) assignedTopics() []string {
 	if j.ev.Subscription == nil || j.ev.Range == nil && !j.inRangeGroup {
 		return nil
 	}
@@ -67,12 +67,12 @@ func (j *joinGroup) wanted() []string {
 func (j *joinGroup) Question(q *Question, isRange func(group string) bool) {
 	j.inRangeGroup = isRange(j.ev.Group)
 	q.Purpose = ToStore
-	for _, name := range j.wanted() {
+	for _, name := range j.assignedTopics() {
 		q.Topics = append(q.Topics, TopicRef{Name: name})
 	}
 }
 
-// Accept implements [Questioner]. A member may subscribe to what does not exist yet.
+// Accept implements [Questioner]. A member may subscribe to a topic that does not exist yet.
 func (j *joinGroup) Accept(Answer) {}
 
 func (j *joinGroup) Event(id event.ReqID) event.Event {

@@ -20,8 +20,8 @@ import (
 type ListGroups struct {
 	version int16
 	ev      event.List
-	// Keep says which groups belong into the answer; nil keeps all. An admin client asks every broker for its groups, so
-	// each port has to name only its own.
+	// Keep filters the groups of the response; nil keeps all. An admin client asks every broker for its groups, so each port must list
+	// only its own.
 	Keep func(group string) bool
 }
 

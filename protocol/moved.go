@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka/view"
 )
 
-// The byte forms of records have moved to the packages of what they encode.
+// The encodings of records have moved to the packages of the encoded types.
 
 // Deprecated: Use [image.Decoder].
 type Decoder = image.Decoder

@@ -6,10 +6,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// NotHere is the code with which a node that does not coordinate groups answers a request of a key, so that every client
-// tries again: NOT_COORDINATOR, which all of them take as a reason to look for the coordinator anew (some do so for no other
-// code). ListGroups is asked of every broker, for which there is no such search: admin clients repeat it only while a
-// coordinator loads.
+// NotHere returns the error code with which a node that is not the coordinator answers an API key, so that every client retries:
+// NOT_COORDINATOR, which makes all clients rediscover the coordinator (some do so for no other code). ListGroups goes to every broker
+// without a coordinator lookup, and admin clients retry it only on COORDINATOR_LOAD_IN_PROGRESS.
 func NotHere(key int16) image.Code {
 	if key == int16(kmsg.ListGroups) {
 		return image.CoordinatorLoadInProgress
@@ -17,7 +16,7 @@ func NotHere(key int16) image.Code {
 	return image.NotCoordinator
 }
 
-// RefuseNotHere is the whole answer of such a node. An error means that there is none: the connection has to be closed.
+// RefuseNotHere returns such a node's complete response. After an error there is none, and the connection must be closed.
 func RefuseNotHere(msg kmsg.Request) (kmsg.Response, error) {
 	r, err := New(msg, image.Client{}, func() string { return "" })
 	if err != nil {

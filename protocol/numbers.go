@@ -6,15 +6,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Bounds of what one request may name, where each thing named takes far more bytes in the answer and on the way to it than
-// in the request. Kafka has no such bounds.
+// Limits on the entities that one request may name, where each costs far more memory in the response and in building it than in the
+// request. Kafka has no such limits.
 const (
 	maxGroups     = 100_000   // in DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch
 	maxPartitions = 1_000_000 // in ConsumerGroupHeartbeat and in OffsetFetch, over all groups; a topic counts as one more
 )
 
-// checkNumbers refuses a request that names more than has to be answered.
-func checkNumbers(msg kmsg.Request) error {
+// checkLimits rejects a request that exceeds these limits.
+func checkLimits(msg kmsg.Request) error {
 	groups, partitions := 0, 0
 	switch m := msg.(type) {
 	case *kmsg.DescribeGroupsRequest:

@@ -35,8 +35,8 @@ type offsetCommit struct {
 	ev   event.Commit
 	resp kmsg.OffsetCommitResponse
 
-	// places says where the event's partitions stand in the response, and sources where they came from (the topic, and the
-	// partition in the topic and over all of them), when that is not simply one after another.
+	// places locates the event's partitions in the response, and sources in the request (index of the topic, of the partition in the
+	// topic, and of the partition over all topics). Both are nil if the order is the same.
 	places  []*kmsg.OffsetCommitResponseTopicPartition
 	sources [][3]int
 
@@ -78,7 +78,7 @@ func newFramedCommit(f FramedCommit) *offsetCommit {
 	return c
 }
 
-// durationOf turns milliseconds into a duration without overflowing: what does not fit is as good as for ever.
+// durationOf converts milliseconds to a duration, saturating instead of overflowing.
 func durationOf(ms int64) time.Duration {
 	const most = int64(1<<63-1) / int64(time.Millisecond)
 	return time.Duration(min(ms, most)) * time.Millisecond
@@ -106,7 +106,7 @@ func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
 	}
 }
 
-// topicRef names a topic without its partitions. False stands for the id that no topic has, so that Kafka need not be asked.
+// topicRef names a topic without its partitions. It returns false for the zero topic id, which needs no lookup in Kafka.
 func (c *offsetCommit) topicRef(t *kmsg.OffsetCommitRequestTopic) (TopicRef, bool) {
 	if c.msg.Version >= offsetCommitTopicIDs {
 		return partitionsOf(t.Topic, t.TopicID), t.TopicID != noTopicID
@@ -221,7 +221,7 @@ func (c *offsetCommit) highestOffsets() []int64 {
 		for j := range t.Partitions {
 			at := t.Partitions[j].Offset
 			if c.ev.Ranges != nil {
-				at = reach(at, &c.ev.Ranges[len(offsets)])
+				at = highestOffset(at, &c.ev.Ranges[len(offsets)])
 			}
 			offsets = append(offsets, at)
 		}
@@ -229,7 +229,7 @@ func (c *offsetCommit) highestOffsets() []int64 {
 	return offsets
 }
 
-// addTopic takes a topic all of whose partitions exist.
+// addTopic adds a topic all of whose partitions exist.
 func (c *offsetCommit) addTopic(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
 	if len(t.Partitions) == 0 {
 		return
@@ -245,10 +245,10 @@ func (c *offsetCommit) addTopic(t *kmsg.OffsetCommitRequestTopic, topic Topic) {
 
 // layOut adds a topic to the response, without errors.
 func (c *offsetCommit) layOut(t *kmsg.OffsetCommitRequestTopic) {
-	answers := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-	c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
+	results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+	c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: results})
 	for i := range t.Partitions {
-		answers[i].Partition = t.Partitions[i].Partition
+		results[i].Partition = t.Partitions[i].Partition
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 type offsetDelete struct {
 	msg    *kmsg.OffsetDeleteRequest
 	ev     event.DeleteOffsets
-	failed image.Code // set when Kafka had to be asked and could not be
+	failed image.Code // set when a required metadata lookup in Kafka failed
 	resp   kmsg.OffsetDeleteResponse
 	order  []struct{ topic, partition int } // where the event's partitions stand in the response
 }

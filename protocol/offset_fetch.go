@@ -35,10 +35,10 @@ type offsetFetch struct {
 	version int16
 	ev      event.Fetch
 	msg     *kmsg.OffsetFetchRequest
-	failed  image.Code      // v10: Kafka had to be asked for an id and could not be
+	failed  image.Code      // v10: a required lookup of a topic id in Kafka failed
 	unknown [][]fetchedByID // v10, by group: topics whose id does not exist
-	known   Lookup          // what Kafka has told of topics; nil: nothing
-	refused map[int]string  // groups that ask for progress with a frame that cannot be read, and why
+	known   Lookup          // topic metadata from Kafka; nil: none
+	refused map[int]string  // by group index: why its progress request frame is invalid
 }
 
 type fetchedByID struct {
@@ -141,7 +141,7 @@ func (f *offsetFetch) Accept(a Answer) {
 	}
 }
 
-// resolveNames gives the group the ids that Kafka has for the names: a topic that was created anew does not inherit.
+// resolveNames adds Kafka's topic ids for the names, so that a recreated topic inherits no offsets.
 func (f *offsetFetch) resolveNames(known Lookup) {
 	for i := range f.ev.Groups {
 		g := &f.ev.Groups[i]
@@ -203,7 +203,7 @@ func Present(topics []event.FetchedTopic, known Lookup) []event.FetchedTopic {
 	})
 }
 
-// hideDeleted says of topics that were asked for and that are deleted that nothing is committed.
+// hideDeleted reports no committed offset for requested topics that are deleted.
 func hideDeleted(topics []event.FetchedTopic, known Lookup) {
 	for i := range topics {
 		if _, ok := known.ByName(topics[i].Topic); ok || !isDeleted(known, topics[i].ID) {
@@ -277,7 +277,7 @@ func (f *offsetFetch) group(i int, g *event.FetchedGroup) kmsg.OffsetFetchRespon
 		case !f.ev.Groups[i].All && n < len(f.ev.Groups[i].IDs):
 			topic.TopicID = f.ev.Groups[i].IDs[n]
 		case t.ID == noTopicID:
-			continue // an answer in ids has no way to name it
+			continue // a response with topic ids cannot name it
 		default:
 			topic.TopicID = t.ID
 		}
@@ -305,8 +305,8 @@ func (f *offsetFetch) group(i int, g *event.FetchedGroup) kmsg.OffsetFetchRespon
 	return out
 }
 
-// Fail implements [Request]. COORDINATOR_NOT_AVAILABLE becomes NOT_COORDINATOR: older consumers do not know the former in
-// this answer, and both make a client look for the coordinator again.
+// Fail implements [Request]. COORDINATOR_NOT_AVAILABLE becomes NOT_COORDINATOR: older consumers do not expect the former in this
+// response, and both make a client rediscover the coordinator.
 func (f *offsetFetch) Fail(code image.Code) kmsg.Response {
 	if code == image.CoordinatorNotAvailable {
 		code = image.NotCoordinator

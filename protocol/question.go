@@ -6,18 +6,19 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Questioner is a [Request] that names topics. Its event can be had only after its one question has been answered.
+// Questioner is a [Request] that needs topic metadata from Kafka. Its Question is the metadata lookup and its Answer the result; its
+// event is available only after that lookup.
 type Questioner interface {
 	Request
 	// Question fills q, which is empty. isRange reports whether a group is a range group, whose requests are read differently.
 	// For a JoinGroup it has to be true of consumer groups too.
 	Question(q *Question, isRange func(group string) bool)
-	// Accept takes the answer and sorts the request's partitions: those that exist make up the event, the others are refused.
-	// It is called once, after Question and before Event.
+	// Accept takes the lookup's result and sorts the request's partitions: those that exist make up the event, the others are
+	// rejected. It is called once, after Question and before Event.
 	Accept(a Answer)
 }
 
-// Question is what a request needs to know of Kafka. Its strings may point into the request.
+// Question is the topic metadata lookup that a request needs. Its strings may point into the request.
 type Question struct {
 	Purpose     Purpose
 	Topics      []TopicRef
@@ -25,7 +26,7 @@ type Question struct {
 	Refused     []Refusal // parts of the request that cannot be read, for the log
 }
 
-// Purpose is what a request does with its topics. It decides how recent the answer has to be.
+// Purpose is the use that a request makes of its topics. It decides how fresh the metadata must be.
 type Purpose uint8
 
 // The purposes of a [Question].
@@ -44,20 +45,20 @@ type TopicRef struct {
 	needAny, needAll int64
 }
 
-// Refusal is a part of a request that is refused before it reaches the machine.
+// Refusal is a part of a request that is rejected before it reaches the state machine.
 type Refusal struct{ Group, Reason string }
 
-// Answer answers a [Question].
+// Answer is the result of the metadata lookup that a [Question] describes.
 type Answer struct {
 	Topics Lookup
-	// Absent is the code for a partition that Topics lacks, when Kafka could not be asked. None stands for Kafka's definite
-	// answer: UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id.
+	// Absent is the error code for a partition that Topics lacks because the lookup in Kafka failed. None means that Kafka has
+	// confirmed the absence: UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id.
 	Absent image.Code
-	// Ends looks up log ends for a commit of a range group, and may wait for Kafka. offsets has the highest committed offset
-	// of each partition of topics, in order; each is replaced by the log end or by image.EndUnknown. nil: no end is known.
+	// Ends looks up log end offsets for a commit of a range group, and may wait for Kafka. offsets has the highest committed offset of
+	// each partition of topics, in order; each is replaced by the log end offset or by image.EndUnknown. nil: none is known.
 	Ends func(group string, topics []image.OffsetTopic, offsets []int64)
-	// CachedEnds spares a compact topic the call of Ends. Each partition has its highest committed offset as its End, which is replaced
-	// by a remembered log end at or above it. False means that some partition has none; Ends is then called, with the ends that were
+	// CachedEnds avoids the call of Ends for a compact commit. Each partition has its highest committed offset as its End, which is replaced
+	// by a cached log end offset at or above it. False means that some partition has none; Ends is then called, with the ends that were
 	// found in the place of their offsets. May be nil.
 	CachedEnds func(topic *image.RangeTopic) bool
 }

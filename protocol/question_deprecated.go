@@ -9,13 +9,11 @@ import "github.com/coordinatord/coordinatord/group/image"
 // Deprecated: use [Questioner].
 type TopicRequest interface {
 	Request
-	// Missing returns what known cannot vouch for: names and ids that it lacks, and names with a partition beyond the
-	// known count, for a topic may have grown. Both are nil in the ordinary case.
+	// Missing returns the names and ids that known lacks, and the names with a partition beyond the known count, as a topic may have
+	// grown. Both are nil in the ordinary case.
 	Missing(known Lookup) (names []string, ids []image.TopicID)
-	// Resolve sorts the request's partitions into those that exist, which make up the event, and those that do not. It is
-	// called once, before Event. absent is what a partition gets that known lacks: None stands for Kafka's own definite
-	// answer (UNKNOWN_TOPIC_OR_PARTITION for a name, UNKNOWN_TOPIC_ID for an id); another code is used as it is, for when
-	// Kafka could not be asked.
+	// Resolve sorts the request's partitions into those that exist, which make up the event, and those that do not. It is called once,
+	// before Event. absent is the error code for a partition that known lacks, as in Answer.Absent.
 	Resolve(known Lookup, absent image.Code)
 }
 
@@ -29,7 +27,7 @@ type SharedRequest interface {
 	Shared()
 }
 
-// EndsRequest is a commit that may need to know where logs end (event.Commit.Ends). Its methods are called after Resolve.
+// EndsRequest is a commit that may need log end offsets (event.Commit.Ends). Its methods are called after Resolve.
 //
 // Deprecated: use [Questioner].
 type EndsRequest interface {
@@ -38,13 +36,13 @@ type EndsRequest interface {
 	Partitions() int
 	// Reaches calls f for each partition of the event, with the highest offset that is committed there; for none where no
 	// end is needed.
-	Reaches(f func(topic string, id image.TopicID, partition int32, reach int64))
+	Reaches(f func(topic string, id image.TopicID, partition int32, highestOffset int64))
 	// SetEnds takes the ends in the order of Reaches.
 	SetEnds(ends []int64)
 }
 
-// NamingRequest is a [TopicRequest] that goes by what is known of topics, which may have changed since it was learnt: a
-// name passes on when its topic is deleted and created anew.
+// NamingRequest is a [TopicRequest] that depends on cached topic metadata, which may be stale: a name passes to a new topic when the
+// old one is deleted and recreated.
 //
 // Deprecated: use [Questioner].
 type NamingRequest interface {
@@ -97,7 +95,7 @@ func (c *offsetCommit) SetEnds(ends []int64) { c.ev.Ends = ends }
 
 func (c *offsetCommit) Partitions() int { return c.partitionCount() }
 
-func (c *offsetCommit) Reaches(f func(topic string, id image.TopicID, partition int32, reach int64)) {
+func (c *offsetCommit) Reaches(f func(topic string, id image.TopicID, partition int32, highestOffset int64)) {
 	if !c.inRangeGroup {
 		return
 	}

@@ -15,10 +15,10 @@ const assignmentVersion = 0
 
 var errAssignmentTooLarge = errors.New("the assignment exceeds the bounds of a frame")
 
-// assignmentBytes encodes what a member of a range group holds as a ConsumerProtocolAssignment, so that any client fetches
-// the right partitions. One without partitions is encoded like any other: some clients take zero bytes for a rebalance that
-// has yet to end. A range member gets the frame as its user data. A plain member is not told of a partition that it is to
-// give back: leaving it out is how a cooperative client is told.
+// assignmentBytes encodes the ranges of a range group's member as a ConsumerProtocolAssignment, so that any client fetches the right
+// partitions. An empty assignment is encoded like any other: some clients take zero bytes for a rebalance in progress. A range member
+// gets the frame as its user data. For a plain member a revoked partition is left out, which is how a cooperative client learns of the
+// revocation.
 func assignmentBytes(a *image.RangeAssignment) ([]byte, error) {
 	out := kmsg.NewConsumerMemberAssignment()
 	out.Version = assignmentVersion
@@ -27,7 +27,7 @@ func assignmentBytes(a *image.RangeAssignment) ([]byte, error) {
 		t.Topic = a.Topics[i].Topic
 		for j := range a.Topics[i].Partitions {
 			p := &a.Topics[i].Partitions[j]
-			if !a.Range && leaves(p) {
+			if !a.Range && isRevoked(p) {
 				continue
 			}
 			t.Partitions = append(t.Partitions, p.Partition)
@@ -46,7 +46,7 @@ func assignmentBytes(a *image.RangeAssignment) ([]byte, error) {
 	return out.AppendTo(nil), nil
 }
 
-func leaves(p *image.AssignedPartition) bool {
+func isRevoked(p *image.AssignedPartition) bool {
 	for i := range p.Ranges {
 		if p.Ranges[i].Draining {
 			return true

@@ -27,7 +27,7 @@ func frameTag(tags *kmsg.Tags) (frame []byte, ok bool) {
 	return frame, ok
 }
 
-// mayHaveFrame says whether a partition of a commit is worth a look at its frame.
+// mayHaveFrame reports whether a partition of a commit has a tagged field, or metadata that may hold a frame.
 func mayHaveFrame(p *kmsg.OffsetCommitRequestTopicPartition) bool {
 	return p.UnknownTags.Len() > 0 || p.Metadata != nil && strings.HasPrefix(*p.Metadata, krframe.MetadataPrefix)
 }
@@ -75,8 +75,8 @@ func (r *rangeReader) end() {
 	rangeReaders.Put(r)
 }
 
-// read reads the frame of one partition: that of the tagged field, if there is one, else, in a range group, that of the
-// metadata. In another group such a string is as good as any: it is the client's own.
+// read reads the frame of one partition: from the tagged field if there is one, or else, in a range group, from the metadata. In other
+// groups the metadata is always the client's own.
 func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 	r.ranges = append(r.ranges, event.PartitionRanges{})
 	out := &r.ranges[len(r.ranges)-1]
@@ -116,8 +116,8 @@ func (r *rangeReader) read(frame []byte, ok bool, metadata *string) {
 	}
 }
 
-// reach is the highest offset that a partition of a commit names.
-func reach(offset int64, r *event.PartitionRanges) int64 {
+// highestOffset returns the highest offset that a partition of a commit names.
+func highestOffset(offset int64, r *event.PartitionRanges) int64 {
 	switch r.Form {
 	case image.CommitPlain:
 		return offset
@@ -134,7 +134,7 @@ func reach(offset int64, r *event.PartitionRanges) int64 {
 
 var errTooManyRanges = fmt.Errorf("there are more than %d ranges in one request", krframe.MaxCommitRanges)
 
-// resultFrame is what a partition's answer tells of refused ranges.
+// resultFrame encodes the rejected ranges for a partition of the response.
 func resultFrame(refused []image.RefusedRange) []byte {
 	f := krframe.CommitResult{Refused: make([]krframe.RefusedRange, 0, len(refused))}
 	for _, r := range refused {

@@ -16,7 +16,7 @@ type FineCommit interface {
 	General() kmsg.Request
 }
 
-// compactCommit is the short way of a [FineCommit]. Whatever is unusual about it is left to offsetCommit, after expand.
+// compactCommit is the fast path of a [FineCommit]. Unusual requests fall back to offsetCommit, after expand.
 type compactCommit struct {
 	offsetCommit
 	fine       FineCommit
@@ -66,7 +66,7 @@ func (c *compactCommit) Accept(a Answer) {
 		cached = a.CachedEnds(&c.ev.Compact[i])
 	}
 	if !cached {
-		c.askEnds(a)
+		c.lookUpEnds(a)
 	}
 }
 
@@ -81,18 +81,18 @@ func (c *compactCommit) readCompact(known Lookup) bool {
 		if total += partitions.Ranges; !ok || !within(partitions.Highest, topic.Partitions) || total > krframe.MaxCommitRanges {
 			return false
 		}
-		ranges, answers := make([]image.CompactRange, partitions.Ranges), make([]kmsg.OffsetCommitResponseTopicPartition, partitions.Count)
-		if !readPartitions(partitions, ranges, answers) {
+		ranges, results := make([]image.CompactRange, partitions.Ranges), make([]kmsg.OffsetCommitResponseTopicPartition, partitions.Count)
+		if !readPartitions(partitions, ranges, results) {
 			return false
 		}
 		c.ev.Compact = append(c.ev.Compact, image.RangeTopic{Name: topic.Name, ID: topic.ID, Compact: ranges})
-		c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
+		c.resp.Topics = append(c.resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: results})
 	}
 	return true
 }
 
-func readPartitions(from krframe.FinePartitions, ranges []image.CompactRange, answers []kmsg.OffsetCommitResponseTopicPartition) bool {
-	for i := range answers {
+func readPartitions(from krframe.FinePartitions, ranges []image.CompactRange, results []kmsg.OffsetCommitResponseTopicPartition) bool {
+	for i := range results {
 		partition, frame := from.Next()
 		n, highest := frame.Len(), int64(-1)
 		for j := range n {
@@ -103,14 +103,14 @@ func readPartitions(from krframe.FinePartitions, ranges []image.CompactRange, an
 			highest = max(highest, to.Position.Offset)
 		}
 		first := &ranges[0]
-		first.End, first.Partition, first.Count, answers[i].Partition = highest, partition, int32(n), partition
+		first.End, first.Partition, first.Count, results[i].Partition = highest, partition, int32(n), partition
 		ranges = ranges[n:]
 	}
 	return true
 }
 
-// askEnds replaces what the partitions of ev.Compact have as their ends by the ends of their logs.
-func (c *compactCommit) askEnds(a Answer) {
+// lookUpEnds replaces the End of each partition of ev.Compact by its log end offset.
+func (c *compactCommit) lookUpEnds(a Answer) {
 	topics := make([]image.OffsetTopic, len(c.ev.Compact))
 	var ends []int64
 	for i := range topics {

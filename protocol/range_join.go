@@ -7,8 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// readConsumer fills in what a consumer says of itself in its metadata. A range member's is that of the protocol keyrange;
-// another one's is that of its first protocol. What is read shares no memory with the request.
+// readConsumer parses a consumer's subscription from its JoinGroup metadata: that of the protocol keyrange for a range member, and
+// otherwise that of the first protocol. The result shares no memory with the request.
 func readConsumer(ev *event.Join) {
 	if ev.ProtocolType != consumerproto.Type || len(ev.Protocols) == 0 {
 		return

@@ -8,8 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// progressFrame says how far a partition is processed, and by whom; nil if there is nothing to say, or more than a frame
-// may hold.
+// progressFrame encodes a partition's frontier and owners. It returns nil if there are none, or more than a frame may hold.
 func progressFrame(p *event.DescribedPartition, workers []event.DescribedWorker) []byte {
 	if p == nil {
 		return nil
@@ -21,8 +20,7 @@ func progressFrame(p *event.DescribedPartition, workers []event.DescribedWorker)
 	return krframe.AppendProgress(nil, f)
 }
 
-// Progress derives worker → offset from who holds what of a partition and how far that is. Ranges that nobody holds are
-// left out.
+// Progress derives each worker's offset from a partition's ownership and frontier. Unassigned ranges are left out.
 func Progress(p *event.DescribedPartition, workers []event.DescribedWorker) *krframe.Progress {
 	f := &krframe.Progress{Steps: slices.Clone(p.Steps)}
 	type key struct{ member, worker string }

@@ -18,7 +18,7 @@ type Request interface {
 	Event(id event.ReqID) event.Event
 	// Answer returns the response for the machine's result, in the version of the request. It is called at most once.
 	Answer(res event.Result) kmsg.Response
-	// Fail returns the response that says code of the whole request, in the shape that its version has for it. It is called
+	// Fail returns the response that applies the error code to the whole request, in the form that its version provides. It is called
 	// instead of Answer.
 	Fail(code image.Code) kmsg.Response
 }
@@ -32,12 +32,11 @@ type FramedCommit interface {
 	Frame(i int) []byte
 }
 
-// New translates a decoded request of one of the coordinator's own keys, whose version has been checked. freshID makes a
-// new UUID, from which a member id is made if one is needed. The strings of commits and heartbeats alias msg, so msg
-// has to live until they are answered; all others are copied. An error means that there is no answer: the connection has
-// to be closed.
+// New translates a decoded request of one of the coordinator's own API keys, whose version has been checked. freshID makes a new UUID,
+// from which a member id is made if one is needed. The strings of commits and heartbeats alias msg, so msg must live until they are
+// answered; all others are copied. After an error there is no response, and the connection must be closed.
 func New(msg kmsg.Request, client image.Client, freshID func() string) (Request, error) {
-	if err := checkNumbers(msg); err != nil {
+	if err := checkLimits(msg); err != nil {
 		return nil, err
 	}
 	switch m := msg.(type) {

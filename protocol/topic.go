@@ -2,14 +2,14 @@ package protocol
 
 import "github.com/coordinatord/coordinatord/group/image"
 
-// Topic is what is known of a topic of Kafka.
+// Topic is the metadata of a Kafka topic.
 type Topic struct {
 	Name       string
 	ID         image.TopicID // zero: a broker older than topic ids (KIP-516), or a name that was learned without its id
 	Partitions int32         // its partitions are 0 up to, but not including, this number
 }
 
-// Lookup answers from what is known at once; it never blocks.
+// Lookup reads cached topic metadata; it never blocks.
 type Lookup interface {
 	ByName(name string) (Topic, bool)
 	ByID(id image.TopicID) (Topic, bool)
@@ -18,7 +18,7 @@ type Lookup interface {
 // DeletedLookup is a [Lookup] that also knows of deletions. With a plain Lookup no topic counts as deleted.
 type DeletedLookup interface {
 	Lookup
-	// Deleted says that Kafka has no topic of this id any more. What groups committed for it may still be kept.
+	// Deleted reports whether Kafka has deleted the topic with this id. Groups may still keep offsets for it.
 	Deleted(id image.TopicID) bool
 }
 

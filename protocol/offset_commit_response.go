@@ -1,6 +1,6 @@
 package protocol
 
-// The answers to OffsetCommit; offset_commit.go has the request and its versions.
+// The responses to OffsetCommit; offset_commit.go has the request and its versions.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// resolveSome lays the response out as Kafka does when something does not exist: first the partitions that were refused,
-// each topic where it was first refused, then the partitions that the group is asked about, joined to their topic.
+// resolveSome lays out the response as Kafka does when a topic or partition does not exist: first the rejected partitions, each topic
+// where it was first rejected, then the partitions that go to the group, appended to their topic.
 func (c *offsetCommit) resolveSome(known Lookup, absent image.Code) {
 	c.ev.Topics, c.resp.Topics, c.sources, c.framed = nil, nil, [][3]int{}, c.frames != nil
 	before := 0 // partitions of the topics before
@@ -92,7 +92,7 @@ func (c *offsetCommit) Answer(res event.Result) kmsg.Response {
 		return &c.resp
 	}
 	if r.Refused != nil {
-		c.answerRefused(r.Refused)
+		c.addRefusedRanges(r.Refused)
 	}
 	n := 0
 	c.each(func(p *kmsg.OffsetCommitResponseTopicPartition) {
@@ -106,8 +106,8 @@ func (c *offsetCommit) Answer(res event.Result) kmsg.Response {
 	return &c.resp
 }
 
-// answerRefused lists the refused ranges for each partition that was committed with a tagged field.
-func (c *offsetCommit) answerRefused(refused [][]image.RefusedRange) {
+// addRefusedRanges lists the refused ranges for each partition that was committed with a tagged field.
+func (c *offsetCommit) addRefusedRanges(refused [][]image.RefusedRange) {
 	tagged := make([]bool, 0, len(refused))
 	c.eachSource(func(i int, p *kmsg.OffsetCommitRequestTopicPartition) {
 		_, ok := c.frame(i, p)
@@ -138,7 +138,7 @@ func (c *offsetCommit) each(f func(p *kmsg.OffsetCommitResponseTopicPartition)) 
 	}
 }
 
-// Fail implements [Request]: the code stands on every partition, for there is no other place.
+// Fail implements [Request]: the code is set on every partition, as the response has no top-level error.
 func (c *offsetCommit) Fail(code image.Code) kmsg.Response {
 	defer c.release()
 	c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(c.msg.Topics))
