@@ -10,9 +10,9 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// awaitConversion takes the join of a range member to a group of another kind, which then becomes a range group.
+// awaitConversion parks the JoinGroup of a range member to a group of another kind, which then becomes a range group.
 func (g *Group) awaitConversion(j *event.Join) {
-	if why := g.unfit(j); why != "" {
+	if why := g.joinError(j); why != "" {
 		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
 		return
 	}
@@ -34,13 +34,13 @@ func (g *Group) awaitConversion(j *event.Join) {
 	g.convert()
 }
 
-// rebalancing tells whether a classic group is between two assignments, so that the image does not say who holds what.
+// rebalancing reports whether a classic group is between two assignments, so that the image does not show the current owners.
 func (g *Group) rebalancing() bool {
 	return g.State == kind.StatePreparing || g.State == kind.StateCompleting
 }
 
-// convert makes the group a range group for the range members that wait, if it is not rebalancing and the starts of
-// what its members hold are known.
+// convert converts the group to a range group for the waiting range members, once it is not rebalancing and the start offsets of its
+// members' partitions are known.
 func (g *Group) convert() {
 	for {
 		if len(g.waiting) == 0 || g.Busy {
@@ -64,8 +64,8 @@ func (g *Group) convert() {
 			continue
 		}
 		if !ready {
-			// The starts are asked for. The client is not kept waiting for ever.
-			g.Timers.Arm(&g.timer, g.Now+max(syncPatience, kind.RetryDelay))
+			// The start offsets have been requested. Bound the client's wait.
+			g.Timers.Arm(&g.timer, g.Now+max(syncTimeout, kind.RetryDelay))
 			return
 		}
 		g.waiting = g.waiting[1:]
@@ -75,7 +75,7 @@ func (g *Group) convert() {
 	}
 }
 
-// convertTimeout refuses the joins that wait for starts that Kafka does not tell.
+// convertTimeout rejects the waiting joins, as Kafka has not returned the start offsets in time.
 func (g *Group) convertTimeout() {
 	if g.Busy || g.rebalancing() {
 		return
@@ -92,8 +92,8 @@ func (g *Group) convertTimeout() {
 	g.waiting = nil
 }
 
-// composeBegin makes the record that converts the group for one range member. It says why it cannot be done, or whether it is
-// ready to be proposed.
+// composeBegin builds the record that converts the group for one range member. It returns why conversion is impossible, or whether the
+// record is ready to be proposed.
 func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) {
 	im := c.im
 	c.r.Begin, c.r.Generation = true, im.Generation
@@ -114,7 +114,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		mi := &im.Members[i]
 		if mi.MemberID == in.id || mi.InstanceID != nil && in.InstanceID != nil && *mi.InstanceID == *in.InstanceID {
 			c.count--
-			continue // the range member comes in its place, and it has given up what it had
+			continue // the range member replaces it, and it has given up its partitions
 		}
 		sm, ok := plainMember(mi, im.Generation)
 		consumer := im.Consumer(mi.MemberID)
@@ -130,7 +130,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		if consumer != nil && consumer.Classic() && protocolOf(mi.Protocols, true) == "" {
 			return "member " + mi.MemberID + " offers no standard assignor", false
 		}
-		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: usualWeight}}
+		sm.Workers = []image.WorkerImage{{Number: c.next, Weight: defaultWeight}}
 		c.next++
 		held, ok := consumerproto.ReadAssignment(mi.Assignment)
 		if !ok {
@@ -157,7 +157,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		c.r.Members = append(c.r.Members, sm)
 		c.r.Applied = append(c.r.Applied, sm.Member.MemberID)
 	}
-	// What a cooperative generation gives to nobody is with whoever had it before, until that member joins without it.
+	// A partition that a cooperative generation leaves unassigned stays with its previous owner until that member rejoins without it.
 	for i := range c.r.Members {
 		sm := &c.r.Members[i]
 		if !sm.Cooperative || im.IsConsumer() {
@@ -185,10 +185,11 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		kept := im.Ranges != nil && im.Ranges.Partition(t.key.topic, t.key.id, t.key.partition) != nil
 		at, known := g.startOf(t.key)
 		if !known && !kept {
-			if current { // else the start could be that of another topic of this name
-				// The plain member's client may have seen a new partition first: like those that come later, it begins at its start.
+			if current { // otherwise the start offset could be that of another topic with this name
+				// The plain member's client may have seen a new partition first. Like later new partitions, it starts at the earliest
+				// offset.
 				unseen := t.key.partition >= of.Partitions && im.HighestPartition(t.key.topic, t.key.id) >= 0
-				g.askConversion(t.key, in.Range, unseen)
+				g.requestConversionStart(t.key, in.Range, unseen)
 			}
 			ready = false
 			continue
@@ -210,21 +211,21 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	return "", true
 }
 
-// askConversion asks where a partition begins that a plain member consumes without having committed anything. A policy of
-// none does not help here, as somebody has begun already.
-func (g *Group) askConversion(key partKey, r *event.RangeSubscription, unseen bool) {
+// requestConversionStart requests the start offset of a partition that a plain member consumes without having committed. The reset policy none
+// does not apply here, as that member has already started.
+func (g *Group) requestConversionStart(key partKey, r *event.RangeSubscription, unseen bool) {
 	s := g.starts[key]
 	if s == nil {
 		s = &start{ask: event.AskEarliest}
 		if !unseen {
-			s.ask = g.askFor(resetPolicy{r.Reset, r.ResetAge.Milliseconds()})
+			s.ask = g.timestampFor(resetPolicy{r.Reset, r.ResetAge.Milliseconds()})
 		}
 		g.starts[key] = s
 	}
-	g.askStart(key, s)
+	g.requestStart(key, s)
 }
 
-// plainMember is a classic member as one of a range group: it keeps its generation and runs on.
+// plainMember converts a classic member to a member of a range group: it keeps its generation and continues to consume.
 func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bool) {
 	sm := image.RangeMember{Member: *mi, Plain: true, Generation: generation, Cooperative: len(mi.Protocols) > 0}
 	sm.Member.Assignment = nil
@@ -244,7 +245,7 @@ func plainMember(mi *image.MemberImage, generation int32) (image.RangeMember, bo
 	return sm, len(mi.Protocols) > 0
 }
 
-// plainConsumer is a member of a consumer group as one of a range group: its epoch becomes its generation.
+// plainConsumer converts a member of a consumer group to a member of a range group: its epoch becomes its generation.
 func plainConsumer(m *image.ConsumerMember) image.RangeMember {
 	sm, _ := plainMember(&m.Member, m.Epoch)
 	if sm.Topics = m.Topics(); !m.Classic() {

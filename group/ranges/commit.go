@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Commit takes an OffsetCommit (key 8). Each range is checked again when the record is applied, against what is held by then.
+// Commit handles an OffsetCommit (key 8). Each range is checked again when the record is applied, against the ownership at that time.
 func (g *Group) Commit(c *event.Commit) {
 	mb := g.committer(c)
 	if mb == nil {
@@ -55,7 +55,7 @@ func (g *Group) committer(c *event.Commit) *member {
 	return mb
 }
 
-// released passes on the ranges that a commit has given back.
+// released reassigns the ranges that a commit has released.
 func (g *Group) released(o image.Outcome) {
 	if g.active && !o.Stale && o.Code == image.None {
 		g.version++
@@ -65,13 +65,13 @@ func (g *Group) released(o image.Outcome) {
 
 // commitRecord makes the record of a commit of these topics.
 func (g *Group) commitRecord(mb *member, c *event.Commit, topics []image.RangeTopic) *image.RangeCommit {
-	// The member's own generation of now: what it may commit is a matter of leases.
+	// Use the member's current generation: leases decide which ranges it may commit.
 	guard := image.Guard{Generation: mb.generation, MemberID: mb.ID, InstanceID: c.InstanceID}
 	return &image.RangeCommit{Group: g.Name, Guard: guard, CommitTime: g.Wall, MaxSteps: max(1, g.Config.MaxSteps), Topics: topics}
 }
 
-// rangeCommit makes the record of a commit. Partitions that are refused before have their code in codes, which is nil if
-// there are none.
+// rangeCommit builds the record of a commit. Partitions that are rejected before the proposal have their error code in codes, which is
+// nil if there are none.
 func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, codes []image.Code, releases bool) {
 	c.Expand()
 	r = g.commitRecord(mb, c, make([]image.RangeTopic, 0, len(c.Topics)))
@@ -92,7 +92,7 @@ func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, 
 			p := &partitions[len(partitions)-1]
 			code, refused := g.rangePartition(mb, c, &t.Partitions[j], at, p)
 			if mb.profile != nil && g.holdsWhole(mb, g.commitKey(t, p.Partition)) {
-				p.Applied = 0 // a new lease that is under way does not interrupt the owner (KIP-1251)
+				p.Applied = 0 // a lease renewal in flight does not interrupt the owner (KIP-1251)
 			}
 			if refused != "" {
 				if bad++; why == "" {
@@ -132,7 +132,7 @@ func (g *Group) commitKey(t *image.OffsetTopic, partition int32) partKey {
 	return partKey{t.Name, g.Durable.PresentID(t.Name, t.ID), partition}
 }
 
-// rangePartition fills in p, one partition of a commit, or returns the code with which it is refused; why is told of frames.
+// rangePartition fills in p, one partition of a commit, or returns the error code that rejects it; why explains an invalid frame.
 func (g *Group) rangePartition(mb *member, c *event.Commit, from *image.OffsetPartition, at int, p *image.RangePartition) (code image.Code, why string) {
 	if at < len(c.Ends) {
 		p.End = c.Ends[at]
@@ -149,7 +149,7 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, from *image.OffsetPa
 	if g.MetadataTooLarge(from.Metadata) {
 		return image.OffsetMetadataTooLarge, ""
 	}
-	// What a sync under way grants is not what the client speaks of, though it may be granted when this is applied.
+	// The commit must not cover ranges that an in-flight SyncGroup grants, although they may be granted by the time it is applied.
 	if sm := g.Image.Ranges.Member(mb.ID); sm != nil {
 		if p.Applied = sm.Applied; p.Applied == 0 && from.Partition >= 0 {
 			return image.RebalanceInProgress, ""

@@ -7,10 +7,10 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// update is what a RangeUpdate in flight is for.
+// update holds the requests and effects of the RangeUpdate in flight.
 type update struct {
 	joins  []*joining
-	had    map[string][]partKey // by member, what an eager one gave up
+	had    map[string][]partKey // by member: the partitions that an eager member gave up
 	leaves []*leaving
 	gone   []*member
 	syncs  []syncing
@@ -29,8 +29,8 @@ type syncing struct {
 // changeCounts are how many changes of a kind a record holds, for the log.
 type changeCounts struct{ granted, drained, returned, stolen int }
 
-// composer makes one RangeUpdate of all that waits. What it decides, it decides on the image as it is: nothing else of the
-// group is in flight, and what commits do meanwhile is looked at again when the record is applied.
+// composer builds one RangeUpdate from all waiting requests. It decides on the current image: no other update of the group is in
+// flight, and the effects of concurrent commits are checked again when the record is applied.
 type composer struct {
 	g  *Group
 	im *image.Group
@@ -150,7 +150,7 @@ func (c *composer) claim(worker, id string) {
 	}
 }
 
-// openPartitions gives a frontier to the partitions whose start is known by now and that somebody is to have.
+// openPartitions creates a frontier for the partitions that have a target owner and a known start offset.
 func (c *composer) openPartitions() {
 	for i, key := range c.g.target.parts {
 		if c.im.Ranges.Partition(key.topic, key.id, key.partition) != nil || !hasTarget(c.g.target.pieces[i]) {

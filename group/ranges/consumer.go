@@ -10,16 +10,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
 )
 
-// A member of the consumer protocol (KIP-848) is a plain cooperative member here. Its heartbeat stands for a join if the member has
-// news, and for a sync if the group has. Its epoch is its generation, which never changes: leases fence its commits.
+// A member of the consumer protocol (KIP-848) is a plain cooperative member here. Its heartbeat acts as a JoinGroup if the member's
+// state has changed, and as a SyncGroup if its assignment has. Its epoch is its generation, which never changes: leases fence its
+// commits.
 
-// ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68).
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat (key 68).
 func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if !g.Busy && g.behind() {
 		g.Proceed()
 	}
 	mb := g.ByID[h.MemberID]
-	if g.Busy && (mb == nil || h.Epoch <= 0 || mb.joining > 0) { // the checks need the roster as the record leaves it
+	if g.Busy && (mb == nil || h.Epoch <= 0 || mb.joining > 0) { // the checks need the members as they are after the record in flight
 		g.EnqueueHeartbeat(h)
 		return true
 	}
@@ -63,7 +64,7 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 	if h.Epoch > 0 && (h.Epoch != mb.generation || mb.profile.Away) {
 		m := mb.consumer()
 		m.Assigned, m.Revoking = g.grantsOf(mb.ID)
-		m.Assigned = m.Held() // an answer from before the conversion may have been lost, and one since
+		m.Assigned = m.Held() // a response from before the conversion may have been lost, and one after it
 		if refusal := kind.CheckEpoch(h, &m); refusal != nil {
 			return refusal
 		}
@@ -85,7 +86,7 @@ func (mb *member) consumer() image.ConsumerMember {
 	}}
 }
 
-// grantsOf returns the partitions that a plain member holds by the image.
+// grantsOf returns the partitions that a plain member holds in the image.
 func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 	sm := g.Image.Ranges.Member(id)
 	if sm == nil {
@@ -104,13 +105,13 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 	return assigned, revoking
 }
 
-// holdsWhole tells whether a plain member holds a partition by the image.
+// holdsWhole reports whether a plain member holds a partition in the image.
 func (g *Group) holdsWhole(mb *member, key partKey) bool {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
 	return pi != nil && holds(pi, mb.workers[0].Number)
 }
 
-// joinFor returns the join that a heartbeat stands for; nil if the member, which may be nil, is as before and gives nothing back.
+// joinFor returns the join that a heartbeat acts as; nil if the member, which may be nil, is unchanged and releases nothing.
 func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	var before image.ConsumerMember
 	if mb != nil && mb.profile != nil {
@@ -127,8 +128,8 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	if same && owned == nil {
 		return nil
 	}
-	// Only what the member was told to give back counts as released: a client reports a new partition some heartbeats late.
-	// And all of it or nothing: a client that still revokes may be about to take up a partition that it does not report.
+	// Only revoked partitions count as released: a client reports a new partition some heartbeats late. They are released all together
+	// or not at all: a client that is still revoking may be about to take up a partition that it does not report.
 	assigned, released := g.grantsOf(h.MemberID)
 	if owned == nil || !owned.Within(assigned) {
 		released = nil
@@ -186,7 +187,7 @@ func (g *Group) reply(req event.ReqID, code image.Code, result event.Result) {
 	g.Reply(req, result)
 }
 
-// original returns the request that a join or leave came as, for the next kind of group.
+// original returns the request that a join or leave arrived as, for the kind of group that takes over.
 func (g *Group) original(req event.ReqID, as event.Event) event.Event {
 	if h := g.heartbeats[req]; h != nil {
 		delete(g.heartbeats, req)

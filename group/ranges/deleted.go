@@ -12,13 +12,13 @@ func (g *Group) deleted(pi *image.PartitionImage) bool {
 	return g.Durable.Topic(pi.Topic).Disowns(pi.ID)
 }
 
-// freeDeleted takes what is held of a deleted topic: its log is gone. The frontier stays until Kafka has confirmed the deletion.
+// freeDeleted frees the ranges of a deleted topic, whose log is gone. The frontier stays until Kafka has confirmed the deletion.
 func (g *Group) freeDeleted(pi *image.PartitionImage) {
 	for r, owner := range pi.Owners.All() {
 		if owner.Free() {
 			continue
 		}
-		g.takeAway(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
+		g.revokeByForce(changeOf(image.ChangeFree, keyOf(pi), r, owner.Worker, owner.Lease))
 		if mb := g.workers[owner.Worker]; mb != nil && mb.plain && mb.cooperative {
 			if mb.forfeited == nil {
 				mb.forfeited = make(map[string]image.TopicID)
@@ -28,14 +28,14 @@ func (g *Group) freeDeleted(pi *image.PartitionImage) {
 	}
 }
 
-// acknowledgeForfeits lets a member have the successors of the deleted topics that it has given up. A classic member gives them up
-// when it is told its assignment; a member of the consumer protocol reports it.
+// acknowledgeForfeits makes a member eligible for recreated topics once it has given up their deleted predecessors. A classic member
+// gives them up when it receives its assignment; a member of the consumer protocol reports it.
 func (mb *member) acknowledgeForfeits() {
 	maps.DeleteFunc(mb.forfeited, func(_ string, id image.TopicID) bool { return mb.profile == nil || mb.reported.Lacks(id) })
 }
 
-// recallDeleted has the subscribers of a deleted topic join again. The leader before may have freed their ranges without living to
-// tell them, and they would go on to read a new topic of that name beside its owners.
+// recallDeleted makes the subscribers of a deleted topic rejoin. The previous Raft leader may have freed their ranges and failed
+// before telling them, and they would then consume a new topic of that name alongside its owners.
 func (g *Group) recallDeleted() {
 	done := ""
 	for _, pi := range g.Image.Ranges.Partitions {

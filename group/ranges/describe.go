@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Describe fills in what is to be said of a range group.
+// Describe fills in the description of a range group.
 func (g *Group) Describe(d *event.DescribedGroup) {
 	im := g.Image
 	d.State, d.ProtocolType, d.Protocol = kind.StateStable.String(), consumerproto.Type, image.RangeProtocol
@@ -34,7 +34,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 		if mb := g.ByID[mi.MemberID]; mb != nil {
 			d.Members[i].Heard, d.Members[i].Silent = g.LastHeard(&mb.Member, mb.parked())
 			if len(d.Members[i].Shared.Topics) == 0 {
-				d.Members[i].Idle = g.idleness(mb)
+				d.Members[i].Idle = g.idleReason(mb)
 			}
 		}
 	}
@@ -114,16 +114,16 @@ func (g *Group) describePartition(pi *image.PartitionImage) event.DescribedParti
 			}
 			draining := cutTo(base, o)
 			draining.State, draining.Since, draining.Until = event.RangeDraining, dr.Since, dr.Until
-			draining.Reason = "waiting for " + whoText(&base) + " to release it since " + moment(dr.Since)
+			draining.Reason = "waiting for " + ownerName(&base) + " to release it since " + moment(dr.Since)
 			if dr.Until >= 0 {
-				draining.Reason = "waiting for " + whoText(&base) + " to reach offset " + strconv.FormatInt(dr.Until, 10) + " and release it since " + moment(dr.Since)
+				draining.Reason = "waiting for " + ownerName(&base) + " to reach offset " + strconv.FormatInt(dr.Until, 10) + " and release it since " + moment(dr.Since)
 			}
 			if quiet := g.silence(owner.Worker); quiet != "" && !dr.Returning {
 				draining.Reason += "; " + quiet
 			}
 			if dr.Returning {
 				draining.State = event.RangeReturning
-				draining.Reason = "stays with " + whoText(&base) + ", which gets a new lease when it joins again"
+				draining.Reason = "stays with " + ownerName(&base) + ", which gets a new lease when it joins again"
 			}
 			d.Ranges = append(d.Ranges, draining)
 			at = uint64(o.Hi) + 1
@@ -141,7 +141,7 @@ func cutTo(d event.DescribedRange, r keyrange.Range) event.DescribedRange {
 	return d
 }
 
-// joinRanges makes neighbours that say the same one.
+// joinRanges merges adjacent ranges with equal descriptions.
 func joinRanges(list []event.DescribedRange) []event.DescribedRange {
 	out := list[:0]
 	for _, d := range list {
@@ -158,7 +158,7 @@ func joinRanges(list []event.DescribedRange) []event.DescribedRange {
 	return out
 }
 
-func whoText(d *event.DescribedRange) string {
+func ownerName(d *event.DescribedRange) string {
 	if d.Worker != "" {
 		return d.Worker
 	}
@@ -175,7 +175,7 @@ func nameOf(im *image.Group, n keyrange.Worker) (worker, member string, isPlain 
 	return sm.Workers[h.Worker].ID, im.Members[h.Member].MemberID, sm.Plain
 }
 
-// reasonOf says why a range that is not draining is where it is, if it waits for something.
+// reasonOf explains what a range that is not draining is waiting for, if anything.
 func (g *Group) reasonOf(pi *image.PartitionImage, d *event.DescribedRange, to keyrange.Worker) string {
 	if g.target == nil {
 		return ""
@@ -202,7 +202,7 @@ func (g *Group) reasonOf(pi *image.PartitionImage, d *event.DescribedRange, to k
 	return g.silence(to)
 }
 
-// silence says that a worker's member is silent, and how long it may be; "" if it is not.
+// silence describes since when a worker's member has sent no heartbeat, and when its session expires; "" if it is not silent.
 func (g *Group) silence(w keyrange.Worker) string {
 	if g.workers[w] == nil {
 		return ""
@@ -217,7 +217,7 @@ func (g *Group) silence(w keyrange.Worker) string {
 
 func moment(unixMilli int64) string { return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339) }
 
-// workersOf lists those who hold something of a partition.
+// workersOf lists the workers that hold a range of a partition.
 func workersOf(im *image.Group, pi *image.PartitionImage) []event.DescribedWorker {
 	var out []event.DescribedWorker
 	seen := make(map[keyrange.Worker]struct{})
@@ -235,7 +235,7 @@ func workersOf(im *image.Group, pi *image.PartitionImage) []event.DescribedWorke
 	return out
 }
 
-// forgetLeases drops what is known of leases that nobody has any more.
+// forgetLeases drops the grant times of leases that are no longer held.
 func (g *Group) forgetLeases(im *image.Group) {
 	held := make(map[keyrange.Lease]struct{})
 	for _, pi := range im.Ranges.Partitions {
@@ -250,8 +250,8 @@ func (g *Group) forgetLeases(im *image.Group) {
 	}
 }
 
-// Fetched fills in what an OffsetFetch of a range group says beyond a classic one: nothing is offered below the log
-// start, and the progress of each partition if it was asked for.
+// Fetched adjusts an OffsetFetch result for a range group: it raises offsets to the log start offset, and adds the progress of each
+// partition if that was requested.
 func (g *Group) Fetched(topics []event.FetchedTopic, progress bool) {
 	for i := range topics {
 		t := &topics[i]

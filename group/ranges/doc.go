@@ -1,8 +1,8 @@
-// Package ranges decides for range groups: groups with a member that knows key ranges. The coordinator assigns, by ranges of slots,
-// and each member rebalances alone. Who holds what and how far each slot is processed is durable, in package image.
+// Package ranges is the state machine of range groups: groups with a member that supports key ranges. The coordinator assigns ranges
+// of slots, and each member rebalances on its own. The ownership and the frontier of each partition are durable, in package image.
 //
-// To read the package: group.go, whose Proceed drives everything. Requests wait in join.go, sync.go and leave.go until compose.go
-// makes one record of them, and land.go answers them. plan.go computes the target, reconcile.go what follows from it for each
-// member, handover.go how a partition passes to a plain member. begin.go and end.go make the records that convert a group.
-// Package group is the only caller.
+// To read the package, start with group.go, whose Proceed drives everything. Requests wait in join.go, sync.go and leave.go until
+// compose.go builds one record from them, and land.go answers them once it is committed. plan.go computes the target assignment,
+// reconcile.go each member's next step towards it, and handover.go how a partition passes to a plain member. begin.go and end.go build
+// the records that convert a group. Package group is the only caller.
 package ranges

@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
 )
 
-// endsRangeGroup tells whether no range member is left after the record, and the plain members, if there are any, can go on
-// without the coordinator: one of them will assign, by a protocol that all of them know.
+// endsRangeGroup reports whether no range member is left after the record, and the plain members, if any, can continue as a classic
+// group: one of them will assign, with a protocol that all of them support.
 func (c *composer) endsRangeGroup(withJoins bool) bool {
 	if len(c.r.Removed) == 0 && len(c.r.Members) == 0 {
 		return false
@@ -55,8 +55,8 @@ func (c *composer) members() []*image.RangeMember {
 	return out
 }
 
-// composeEnd makes the record one that ends the range group: the plain members that are left are told to rebalance, and until then
-// run on with what they hold.
+// composeEnd makes the record end the range group. The remaining plain members are told to rebalance, and keep their partitions until
+// then.
 func (c *composer) composeEnd() {
 	c.r.End = true
 	members := c.members()

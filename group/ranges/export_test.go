@@ -12,7 +12,7 @@ const (
 	CoordinatorID = coordinatorID
 	HotAfter      = hotAfter
 	HotLasts      = hotLasts
-	SyncPatience  = syncPatience
+	SyncTimeout   = syncTimeout
 )
 
 var Moment = moment

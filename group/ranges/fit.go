@@ -7,8 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/consumerproto"
 )
 
-// isStandard tells whether an assignor is one of those that divide partitions among consumers and do nothing else, so that
-// the coordinator may do it in its place.
+// isStandard reports whether an assignor only divides partitions among consumers, so that the coordinator may replace it.
 func isStandard(name string) bool {
 	switch name {
 	case "range", "roundrobin", "sticky", "cooperative-sticky", "uniform", "RoundRobinAssigner":
@@ -27,8 +26,8 @@ func protocolOf(list []image.Protocol, plain bool) string {
 	return ""
 }
 
-// unfit says why a join cannot be let into a range group, or convert a group to one; "" if it can.
-func (g *Group) unfit(j *event.Join) string {
+// joinError returns why a join cannot enter a range group or convert a group to one; "" if it can.
+func (g *Group) joinError(j *event.Join) string {
 	switch {
 	case j.RangeBad != "":
 		return "unreadable frame: " + j.RangeBad
@@ -64,8 +63,8 @@ func (g *Group) unfit(j *event.Join) string {
 	return ""
 }
 
-// viewAmong returns the first view among topics, "" where there is none. A key range ends at an offset that all who read the
-// partition go by; the partitions of a view are committed one by one.
+// viewAmong returns the first view among topics, or "". Range groups cannot consume views: a key range ends at an offset that all
+// readers of the partition share, while the partitions of a view are committed separately.
 func (g *Group) viewAmong(topics []string) string {
 	if g.Config.IsView != nil {
 		for _, t := range topics {
@@ -77,9 +76,9 @@ func (g *Group) viewAmong(topics []string) string {
 	return ""
 }
 
-// unfitFor says why a join cannot be let into this range group.
-func (g *Group) unfitFor(j *event.Join) string {
-	if why := g.unfit(j); why != "" || j.Range != nil {
+// groupJoinError returns why a join cannot enter this range group.
+func (g *Group) groupJoinError(j *event.Join) string {
+	if why := g.joinError(j); why != "" || j.Range != nil {
 		return why
 	}
 	if g.Config.PlainJoin == kind.PlainReject && g.ByID[j.MemberID] == nil {
@@ -91,8 +90,8 @@ func (g *Group) unfitFor(j *event.Join) string {
 	return ""
 }
 
-// hasRoom is the check of group.max.size for one that is not a member.
-func (g *Group) hasRoom(j *event.Join) bool {
+// belowMaxSize checks group.max.size for a new member.
+func (g *Group) belowMaxSize(j *event.Join) bool {
 	if g.Static(j.InstanceID) != nil {
 		return true
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Group is a range group on the leader, or the preparation of one while the group is still of another kind. All of it can be
-// made anew from the image, which is what a new leader does.
+// Group is the Raft leader's state of a range group, or of a group of another kind that is being converted. All of it can be rebuilt
+// from the image, as a new leader does.
 //
-// Requests that change the group wait until no RangeUpdate is in flight; then one record is made of all of them (compose).
-// The target is computed when the image's structure has changed (plan). From target and image follows what each member has to
-// give, to receive or to get back (reconcile).
+// Requests that change the group wait until no RangeUpdate is in flight; then one record is built from all of them (compose). The
+// target assignment is computed when the image's structure has changed (plan). The difference between target and image says which
+// ranges each member must release, receive or get back (reconcile).
 type Group struct {
 	*kind.Group
 	kind.Roster[member]
@@ -31,34 +31,34 @@ type Group struct {
 	waiting []*joining // range members that wait for the conversion
 	joins   []*joining
 	leaves  []*leaving
-	gone    []*member           // whose time has run out
+	gone    []*member           // members whose session or rebalance timeout has expired
 	fenced  map[string]struct{} // ids of members whose workers were all claimed by others
 
 	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // parked as a join, a sync or a leave
 
 	target  *plan
-	adopted *plan         // the target by which ranges may be taken from live workers
+	adopted *plan         // the target under which ranges may be revoked from live workers
 	planned uint64        // the structure of target
 	topics  uint64        // the image's TopicChanges when known was last looked up
 	known   []knownTopic  // the topics on which the target depends
 	roundAt time.Duration // the earliest time at which adopted may become target again
 
 	starts    map[partKey]*start
-	sizes     map[partKey]int32 // of topics, under partition 0, as first planned
-	logs      map[partKey]*logEnds
-	logCheck  time.Duration // when the ends of the logs are next asked for
+	sizes     map[partKey]int32    // of topics, under partition 0, as first planned
+	logs      map[partKey]*logEnds // log start and end offsets
+	logCheck  time.Duration        // when the log start and end offsets are next requested
 	handovers map[partKey]*handover
 	backoff   map[partKey]time.Duration // until when a hand-over that timed out is not tried again
 	hot       map[hotKey]*hotSlot
 	carves    map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
 	late      map[partKey]bool         // partitions with a drain that was reported as late
 	clock     keyrange.Lease           // as of the last entry of since
-	since     map[keyrange.Lease]int64 // Unix milliseconds when this leader gave each lease, for people
+	since     map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
 	policies  map[string]resetPolicy   // by topic
 
-	// What the next record does although no request asks for it.
+	// Changes that the next record makes without a request.
 	dueChanges  []image.RangeChange // follow from the image and the target
-	logChanges  []image.RangeChange // follow from Kafka's answers about logs
+	logChanges  []image.RangeChange // follow from Kafka's log start and end offsets
 	revokedFrom []string            // members from which dueChanges take a range
 	steals      int                 // how many of dueChanges take a range after its drain timeout
 	canOpen     bool                // a partition can get its frontier
@@ -67,8 +67,8 @@ type Group struct {
 	timer kind.Deadline
 }
 
-// Proceed takes the group as far as it can go while no record of it is in flight. It is called after whatever may have changed
-// something, and costs little when nothing has.
+// Proceed advances the group as far as it can while no record of it is in flight. It is called after every event that may have changed
+// the group, and costs little when nothing has changed.
 func (g *Group) Proceed() {
 	if !g.active {
 		g.convert()
@@ -83,7 +83,7 @@ func (g *Group) Proceed() {
 	}
 	g.plan()
 	g.reconcile()
-	if g.planned != g.structure { // a partition that nobody can begin
+	if g.planned != g.structure { // a partition turned out to have no start offset
 		g.plan()
 		g.reconcile()
 	}
@@ -91,17 +91,17 @@ func (g *Group) Proceed() {
 	g.rearm()
 }
 
-// coordinatorID is named as the leader of a range group: nobody leads, the coordinator assigns. No client takes itself for
-// it: it is nobody's member id, and does not begin with anyone's instance id and a dash.
+// coordinatorID is reported as the group leader of a range group, in which the coordinator assigns. No client mistakes itself for the
+// leader: it is no member's id, and does not begin with an instance id and a dash.
 const coordinatorID = "(coordinator)"
 
-// What a range group waits for at most, or at least, beyond what is configured.
+// Timeouts and intervals of a range group that are not configurable.
 const (
-	syncPatience  = 3 * time.Second  // a SyncGroup that would be empty only because start offsets are not known yet
-	askPatience   = 30 * time.Second // an answer to an Ask; then it is asked again
-	askRetryFirst = time.Second
-	askRetryLast  = 30 * time.Second
-	logFresh      = 5 * time.Second // how old the log start may be when a partition is granted whole
+	syncTimeout      = 3 * time.Second  // of a SyncGroup that would be empty only because start offsets are not known yet
+	lookupTimeout    = 30 * time.Second // of an Ask (an offset lookup in Kafka); then it is repeated
+	minLookupBackoff = time.Second
+	maxLookupBackoff = 30 * time.Second
+	maxLogStartAge   = 5 * time.Second // maximum age of the cached log start offset when a partition is granted whole
 )
 
 // partKey names a partition.
@@ -113,7 +113,7 @@ type partKey struct {
 
 func keyOf(p *image.PartitionImage) partKey { return partKey{p.Topic, p.ID, p.Partition} }
 
-// rearm sets the timer of a range group to the next instant at which something is to be done that no event brings.
+// rearm sets the group's timer to its next deadline.
 func (g *Group) rearm() {
 	due := g.logCheck
 	if g.retryAt > g.Now {
@@ -124,14 +124,14 @@ func (g *Group) rearm() {
 	}
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {
-		if mb.Sync != 0 && mb.syncAt+syncPatience > g.Now {
-			due = min(due, mb.syncAt+syncPatience)
+		if mb.Sync != 0 && mb.syncAt+syncTimeout > g.Now {
+			due = min(due, mb.syncAt+syncTimeout)
 		}
 	}
 	g.Timers.Arm(&g.timer, max(due, g.Now))
 }
 
-// timerDue does what the timer of a range group was set for.
+// timerDue handles the deadlines that have passed.
 func (g *Group) timerDue() {
 	if !g.active {
 		g.convertTimeout()
@@ -143,7 +143,7 @@ func (g *Group) timerDue() {
 	if g.Now >= g.logCheck {
 		g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 		g.forgetLeases(g.Image)
-		g.askLogs()
+		g.requestLogOffsets()
 	}
 	g.Proceed()
 }

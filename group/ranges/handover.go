@@ -9,23 +9,23 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// handover is the preparation of a partition that range members share for a plain member, who takes it as a whole.
+// handover is the transfer of a partition from the range members that share it to a plain member, which takes it whole.
 type handover struct {
 	to         keyrange.Worker
 	since      time.Duration
-	until      int64              // the offset that all ranges are brought to; -1: they stop at once
-	from       keyrange.Ownership // who had what when it began
-	reconciled uint64             // the version of the last reconciliation that found it going on
+	until      int64              // the offset that all ranges drain up to; -1: they stop at once
+	from       keyrange.Ownership // the ownership when it began
+	reconciled uint64             // the version of the last reconciliation that found it in progress
 }
 
-// outdates tells whether the holder of a drain was told another offset than it is to be brought to now. None of a hand-over
-// that has ended is brought anywhere.
+// outdates reports whether a draining range was given a lower offset to drain up to than the hand-over now needs. After a hand-over
+// has ended (h is nil), any such offset is outdated.
 func (h *handover) outdates(d *image.DrainImage) bool {
 	return d.Until >= 0 && (h == nil || d.Until < h.until)
 }
 
-// advanceHandover begins, continues or ends the hand-over of a partition to the plain member whole, which may be nil. With free,
-// nobody holds any of the partition; with gives, a holder has yet to be told to give up a range.
+// advanceHandover begins, continues or ends the hand-over of a partition to the plain member whole, which may be nil. With free, the
+// whole partition is unassigned; with gives, an owner has yet to be told to release a range.
 func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *member, free, gives bool) {
 	if whole == nil {
 		return
@@ -72,9 +72,9 @@ func (g *Group) beginHandover(key partKey, pi *image.PartitionImage, whole *memb
 	return h
 }
 
-// catchUp lets those who have given back a range before all had been told, and so below the offset that all are brought to,
-// take it once more up to there. It tells whether there are any. Nobody holds anything, so what is furthest by now stays
-// the furthest.
+// catchUp handles workers that released a range before all owners had been told, and so below the common offset: they get the range
+// once more, to process it up to there. It reports whether there are any. The partition is unassigned, so its highest position cannot
+// advance any further.
 func (g *Group) catchUp(h *handover, pi *image.PartitionImage) bool {
 	if h != nil && h.until >= 0 {
 		high, _ := pi.Frontier.High(keyrange.Whole())
@@ -88,7 +88,7 @@ func (g *Group) catchUp(h *handover, pi *image.PartitionImage) bool {
 	return found
 }
 
-// behind calls f for what is free of r, below the offset that all is brought to, with the worker that had it.
+// behind calls f for each free part of r that is below the common offset, with the worker that held it.
 func (h *handover) behind(g *Group, pi *image.PartitionImage, r keyrange.Range, f func(keyrange.Range, keyrange.Worker)) {
 	if h == nil || h.until < 0 {
 		return
@@ -110,7 +110,7 @@ func (h *handover) behind(g *Group, pi *image.PartitionImage, r keyrange.Range, 
 	}
 }
 
-// forgetHandovers drops the preparations that the target no longer asks for.
+// forgetHandovers drops the hand-overs that the target no longer needs.
 func (g *Group) forgetHandovers() {
 	for key, h := range g.handovers { // the order is not seen
 		if h.reconciled != g.reconciled {
@@ -119,19 +119,19 @@ func (g *Group) forgetHandovers() {
 	}
 }
 
-// untilOf is the offset up to which a range goes on that is to be given back now; -1: it stops at once.
+// untilOf returns the offset up to which a range that is revoked now must drain; -1: it stops at once.
 func (g *Group) untilOf(key partKey, pi *image.PartitionImage) int64 {
 	h := g.handovers[key]
 	if h == nil || h.until < 0 {
 		return -1
 	}
-	// Those who were not told yet have gone on meanwhile.
+	// Owners that were not told yet have advanced meanwhile.
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	h.until = max(h.until, high.Offset)
 	return h.until
 }
 
-// endHandovers gives up the preparations that take too long: every range goes back, and it is tried again later.
+// endHandovers aborts the hand-overs that have timed out: every range returns to its owner, and the hand-over is retried later.
 func (g *Group) endHandovers() {
 	for _, key := range sortedKeys(g.handovers) {
 		h := g.handovers[key]
@@ -140,7 +140,7 @@ func (g *Group) endHandovers() {
 			continue
 		}
 		if pi != nil && pi.Owners.Len() == 0 {
-			h.until = -1 // it only waits for the plain member, which has its own time; nothing is brought further for it
+			h.until = -1 // it only waits for the plain member, which has its own timeout; no range is advanced further for it
 			continue
 		}
 		delete(g.handovers, key)
@@ -185,8 +185,8 @@ func (g *Group) nextHandover() time.Duration {
 	return next
 }
 
-// findLateDrains finds the ranges that were not given back in time. Under the policy steal they are taken; otherwise it is said
-// once, and only they are withheld. What is brought to an offset for a plain member has its own time.
+// findLateDrains finds the ranges that were not released within the drain timeout. Under the policy steal they are revoked by force;
+// otherwise this is logged once, and only those ranges are withheld. A hand-over to a plain member has its own timeout.
 func (g *Group) findLateDrains() {
 	g.steals = 0
 	timeout := g.Config.DrainTimeout.Milliseconds()
@@ -205,7 +205,7 @@ func (g *Group) findLateDrains() {
 				continue
 			}
 			if g.Config.DrainPolicy == kind.DrainSteal {
-				g.takeAway(changeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
+				g.revokeByForce(changeOf(image.ChangeFree, key, d.Range, d.Worker, d.Lease))
 				g.steals++
 				continue
 			}
@@ -217,14 +217,14 @@ func (g *Group) findLateDrains() {
 				}
 				g.Notice(event.Notice{
 					Kind: event.DrainLate, Group: g.Name, Generation: g.Generation, Member: id,
-					Reason: partText(key) + ": range " + d.Range.String() + " is not given back; it alone is withheld",
+					Reason: partText(key) + ": range " + d.Range.String() + " is not given back; only this range is withheld",
 				})
 			}
 		}
 	}
 }
 
-// nextDrain is when a drain is next late.
+// nextDrain returns the time of the next drain timeout.
 func (g *Group) nextDrain() time.Duration {
 	next := never
 	for _, pi := range g.Image.Ranges.Partitions {

@@ -5,8 +5,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Heartbeat answers a Heartbeat to a range group. Only a member that has something to give, to receive or to get back
-// is told to join again; the others keep running.
+// Heartbeat answers a Heartbeat to a range group. Only a member that has a range to release, to receive or to get back is told to
+// rejoin; the others keep running.
 func (g *Group) Heartbeat(memberID string, instance *string, generation int32) image.Code {
 	mb, code := g.findMember(memberID, instance)
 	if code != image.None {
@@ -24,7 +24,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		}
 	}
 	if generation != mb.generation {
-		return image.RebalanceInProgress // it joined again, and has not heard of it: it would never sync
+		return image.RebalanceInProgress // it rejoined but missed the response, and would never sync
 	}
 	if g.mustRejoin(mb) {
 		g.demandRejoin(mb)
@@ -33,19 +33,19 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	return image.None
 }
 
-// behind tells whether Proceed has anything to catch up with.
+// behind reports whether Proceed has changes to catch up with.
 func (g *Group) behind() bool {
 	return g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()
 }
 
-// inGeneration tells whether a generation is the member's own. Until its next sync a member that has joined again may still have
-// requests under way in the generation before. A member of the consumer protocol may have any epoch from before the conversion.
+// inGeneration reports whether a generation is the member's own. Until its next SyncGroup, a member that has rejoined may still have
+// requests of the previous generation in flight. A member of the consumer protocol may have any epoch from before the conversion.
 func (mb *member) inGeneration(generation int32) bool {
 	return generation == mb.generation || generation > 0 &&
 		(mb.joined && generation == mb.oldGeneration || mb.profile != nil && generation < mb.generation)
 }
 
-// mustRejoin tells whether a member is to be told to join again. One that is in the middle of it is not.
+// mustRejoin reports whether a member must be told to rejoin. One that is already rejoining is not.
 func (g *Group) mustRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:
@@ -53,8 +53,8 @@ func (g *Group) mustRejoin(mb *member) bool {
 	case mb.rejoinDemanded || mb.give || mb.back:
 		return true
 	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
-		return true // it may never have known what it was told to give back; its next join says
-	case mb.plain && !mb.cooperative && mb.holds: // each grant stops it, so they come in batches
+		return true // it may have missed the revocation; its next JoinGroup shows that
+	case mb.plain && !mb.cooperative && mb.holds: // each grant stops an eager member, so grants are batched
 		return mb.get && g.Now >= mb.syncedAt+g.Config.RebalancePause
 	}
 	return mb.get
@@ -80,7 +80,7 @@ func (g *Group) memberLimit(mb *member) {
 	g.expel(mb, why)
 }
 
-// expel lets the next record remove a member whose time has run out.
+// expel makes the next record remove a member whose timeout has expired.
 func (g *Group) expel(mb *member, why string) {
 	if mb.expelled {
 		return
@@ -91,17 +91,17 @@ func (g *Group) expel(mb *member, why string) {
 	g.Proceed()
 }
 
-// revive gives a member a session again that ended while it waited for us.
+// revive renews a session that expired while the member's request was parked.
 func (g *Group) revive(mb *member) {
 	if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
 		g.Renew(&mb.Member)
 	}
 }
 
-// expireMember removes a member whose session has ended, unless it waits for us.
+// expireMember removes a member whose session has expired, unless its request is parked.
 func (g *Group) expireMember(mb *member) {
 	if mb.parked() {
-		return // the answer gives it a new session
+		return // the response renews its session
 	}
 	g.expel(mb, "session timed out")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// evenLoad is the load of a partition of which nothing is known; it is spread evenly.
+// evenLoad is the default load of a partition; it is spread evenly over the slots.
 const evenLoad = 1 << 12
 
 // hotKey names a slot of a partition.
@@ -21,37 +21,37 @@ type hotKey struct {
 	slot uint32
 }
 
-// hotSlot is a slot of which its worker says that it takes much of its time.
+// hotSlot is a slot that, by its worker's reports, takes much of that worker's time.
 type hotSlot struct {
 	member   string
 	worker   keyrange.Worker
 	perMille uint16        // at the last report
-	since    time.Duration // when the first of these came
-	at       time.Duration // when the last one came
+	since    time.Duration // time of the first report
+	at       time.Duration // time of the last report
 	known    bool          // it counts as hot
 }
 
 const (
 	// hotAfter is for how long a slot must be hot, as a short stall of a process is no reason to move anything.
 	hotAfter = 150 * time.Millisecond
-	// hotLasts is how long a slot counts as hot of which its worker says nothing more.
+	// hotLasts is how long a slot still counts as hot without a further report.
 	hotLasts = 3 * time.Second
 )
 
-// noteLoads takes a member's report of a partition, which may be empty. A slot that is hot in all reports of a while, two
-// at least, gets a range of its own with its owner's next sync, so that its neighbours can go elsewhere and it alone stays.
+// noteLoads records a member's load report for a partition, which may be empty. A slot that is hot in all reports for hotAfter, and in
+// at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
 func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
 	if g.Config.HotSlotPerMille <= 0 || pi == nil {
 		return
 	}
-	cooled := func(slot uint32) bool { // well below what makes it hot, or it would be that again with the next report
+	cooled := func(slot uint32) bool { // well below the threshold, or the next report would make it hot again
 		return !slices.ContainsFunc(loads, func(l keyrange.SlotLoad) bool {
 			return l.Slot == slot && 3*int(l.PerMille) > 2*g.Config.HotSlotPerMille
 		})
 	}
 	for hot, h := range g.hot { // the order is not seen
-		silent := len(loads) == 0 && g.Now-h.at < hotLasts // it is not said in each commit
+		silent := len(loads) == 0 && g.Now-h.at < hotLasts // not every commit carries loads
 		if hot.partKey == key && h.member == mb.ID && !silent && cooled(hot.slot) {
 			delete(g.hot, hot)
 			if h.known {
@@ -60,7 +60,7 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 			}
 		}
 	}
-	const most = 4096 // of hot slots of a group; more are no exception that a range of its own would help
+	const most = 4096 // hot slots per group; with more, isolating them does not help
 	for _, l := range loads {
 		h := g.hot[hotKey{key, l.Slot}]
 		if int(l.PerMille) <= g.Config.HotSlotPerMille && (h == nil || h.member != mb.ID || !h.known) || h == nil && len(g.hot) >= most {
@@ -74,10 +74,10 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 			h = &hotSlot{member: mb.ID, since: g.Now}
 			g.hot[hotKey{key, l.Slot}] = h
 		}
-		full := g.takenBy(owner.Worker) >= allHot
+		full := g.hotShareOf(owner.Worker) >= saturated
 		h.worker, h.perMille, h.at = owner.Worker, l.PerMille, g.Now
 		switch {
-		case h.known && full != (g.takenBy(owner.Worker) >= allHot):
+		case h.known && full != (g.hotShareOf(owner.Worker) >= saturated):
 			g.structure++
 			g.version++
 		case !h.known && g.Now >= h.since+hotAfter:
@@ -93,8 +93,8 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	}
 }
 
-// takenBy is how much of a worker's time its hot slots take, as it said last.
-func (g *Group) takenBy(w keyrange.Worker) int {
+// hotShareOf returns the share of a worker's time, in thousandths, that its hot slots took in their last reports.
+func (g *Group) hotShareOf(w keyrange.Worker) int {
 	sum := 0
 	for _, h := range g.hot { // the order is not seen
 		if h.known && h.worker == w {
@@ -104,21 +104,21 @@ func (g *Group) takenBy(w keyrange.Worker) int {
 	return sum
 }
 
-// capacity is what a worker has left for slots that are not hot, as a weight for the assignor: the neighbours of a hot slot
-// go elsewhere, it stays.
+// capacity returns a worker's remaining capacity for slots that are not hot, as a weight for the assignor. The neighbours of a hot
+// slot thus move away, while the slot stays.
 func (g *Group) capacity(weight uint32, busy map[keyrange.Worker]uint64, w keyrange.Worker) uint32 {
-	left := 1000 - min(busy[w], allHot)
+	left := 1000 - min(busy[w], saturated)
 	return max(1, uint32(uint64(max(1, weight))*left/1000))
 }
 
-// allHot is the part of a worker's time, in thousandths, from which on its hot slots leave it nothing for others: a slot
-// hangs, or might as well. It gets nothing else then, as whatever it had would hang with it.
-const allHot = 950
+// saturated is the share of a worker's time, in thousandths, at which its hot slots saturate it, as when a handler hangs. The worker then
+// gets no other slots, as they would hang too.
+const saturated = 950
 
-// eligibleTopics are the topics for which the worker is to be reckoned with: none if its hot slots take all its time, unless a
-// topic has no other worker.
+// eligibleTopics returns the topics that the assignor may give the worker: none if its hot slots saturate it, unless a topic has no
+// other worker.
 func (g *Group) eligibleTopics(mb *member, busy map[keyrange.Worker]uint64, w keyrange.Worker, topics, free []int) []int {
-	if busy[w] < allHot || mb.plain {
+	if busy[w] < saturated || mb.plain {
 		return topics
 	}
 	for _, t := range topics {
@@ -145,19 +145,19 @@ func (g *Group) hotLoads(im *image.Group) map[keyrange.Worker]uint64 {
 	return out
 }
 
-// yielding are the hot slots that go where the assignor says. If those of a worker take all its time together, the one that
-// has been hot for longest stays and the others go: they would hold up each other as long as there is something to do.
+// yielding returns the hot slots that the assignor may move. If a worker's hot slots together saturate it, the one that has been hot
+// for longest stays and the others move: they would otherwise delay each other as long as they have records.
 func (g *Group) yielding(im *image.Group) map[hotKey]bool {
 	busy := g.hotLoads(im)
 	first := make(map[keyrange.Worker]hotKey)
 	out := make(map[hotKey]bool)
-	for hot, h := range g.hot { // the order is not seen: earlier orders all of them
+	for hot, h := range g.hot { // the order is not seen: earlier is a total order
 		pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition)
 		if pi == nil || !h.known {
 			continue
 		}
 		_, owner := pi.Owners.At(hot.slot)
-		if owner.Free() || busy[owner.Worker] < allHot {
+		if owner.Free() || busy[owner.Worker] < saturated {
 			continue
 		}
 		stays, some := first[owner.Worker]
@@ -174,7 +174,7 @@ func (g *Group) yielding(im *image.Group) map[hotKey]bool {
 	return out
 }
 
-// earlier orders hot slots by when they became so.
+// earlier orders hot slots by when they became hot.
 func (g *Group) earlier(a, b hotKey) bool {
 	return cmp.Or(
 		cmp.Compare(g.hot[a].since, g.hot[b].since), strings.Compare(a.topic, b.topic), slices.Compare(a.id[:], b.id[:]),
@@ -182,8 +182,8 @@ func (g *Group) earlier(a, b hotKey) bool {
 	) < 0
 }
 
-// pin keeps the hot slots of a partition where they are, but for those that yield, whatever the assignor has said of the
-// ranges around them.
+// pin keeps the hot slots of a partition with their owners, except those that yield, however the assignor has placed the ranges around
+// them.
 func (g *Group) pin(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, yields map[hotKey]bool) []assignment.Piece {
 	for hot, h := range g.hot { // the order is not seen
 		if hot.partKey != key || !h.known || yields[hot] {
@@ -224,7 +224,7 @@ func withSlot(pieces []assignment.Piece, slot uint32, w keyrange.Worker) []assig
 	return out
 }
 
-// scheduleCarves finds who has to sync so that a hot slot gets a range of its own.
+// scheduleCarves marks the members that must sync so that a hot slot gets a range of its own.
 func (g *Group) scheduleCarves() {
 	for key, slots := range g.carves { // the order is not seen
 		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
@@ -235,7 +235,7 @@ func (g *Group) scheduleCarves() {
 			r, owner := pi.Owners.At(slot)
 			mb := g.workers[owner.Worker]
 			if mb == nil || r.Size() == 1 || mb.plain {
-				return true // it has one already, or nobody has it
+				return true // it has its own range already, or is unassigned
 			}
 			mb.get = true
 			return false
@@ -250,14 +250,14 @@ func (g *Group) scheduleCarves() {
 
 // carve gives hot slots of the members that sync a range of their own.
 func (c *composer) carve(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
-	room := c.g.Config.MaxRanges - pi.Owners.Len()
+	spare := c.g.Config.MaxRanges - pi.Owners.Len()
 	for _, slot := range c.g.carves[key] {
 		r, owner := pi.Owners.At(slot)
 		st := by[owner.Worker]
-		if st == nil || r.Size() == 1 || room < 2 {
+		if st == nil || r.Size() == 1 || spare < 2 {
 			continue
 		}
-		room -= 2
+		spare -= 2
 		c.r.Changes = append(c.r.Changes, changeOf(image.ChangeCarve, key, keyrange.Range{Lo: slot, Hi: slot}, owner.Worker, 0))
 		st.changed, st.leased = true, true
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// idleness says why a member of a range group has nothing of any partition.
-func (g *Group) idleness(mb *member) string {
+// idleReason explains why a member of a range group holds no range.
+func (g *Group) idleReason(mb *member) string {
 	if g.target == nil {
-		return "" // the leader is new, and has not looked yet
+		return "" // a new Raft leader has not computed the target yet
 	}
-	can, waits := false, "" // whether there is anything for its like; what it is refused for a while
+	can, waits := false, "" // whether any of its partitions is assignable; why one is withheld for now
 	for i, key := range g.target.parts {
 		if !slices.Contains(mb.topics, key.topic) {
 			continue

@@ -15,11 +15,11 @@ type joining struct {
 	event.Join
 	id         string // the member's id
 	known      bool   // it was a member when it sent the request
-	ticket     bool   // it has used an issued id
+	ticket     bool   // it has used a member id issued with MEMBER_ID_REQUIRED (KIP-394)
 	generation int32  // as proposed
 	held       map[heldKey][]event.HeldRange
 
-	consumer bool         // it stands for a ConsumerGroupHeartbeat
+	consumer bool         // it represents a ConsumerGroupHeartbeat
 	released image.Grants // by that heartbeat
 }
 
@@ -29,7 +29,7 @@ type heldKey struct {
 	partition int32
 }
 
-// Join takes a JoinGroup (key 11) of any member. Before the group is a range group, the join waits for the conversion.
+// Join handles a JoinGroup (key 11) of any member. Before the group is a range group, the join waits for the conversion.
 func (g *Group) Join(j *event.Join) bool {
 	switch {
 	case j.InstanceID != nil && g.Busy && len(g.Queue) > 0: // an earlier join of the instance would fence this one
@@ -42,15 +42,15 @@ func (g *Group) Join(j *event.Join) bool {
 	return true
 }
 
-// admit takes a JoinGroup to a range group. Nobody waits for anyone: it is answered alone once its record is committed.
+// admit handles a JoinGroup to a range group. It waits for no other member, and is answered once its record is committed.
 func (g *Group) admit(j *event.Join) {
 	in := &joining{Join: *j, id: j.MemberID}
 	mb := g.ByID[j.MemberID]
-	if mb == nil && !g.hasRoom(j) {
+	if mb == nil && !g.belowMaxSize(j) {
 		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
 		return
 	}
-	if why := g.unfitFor(j); why != "" {
+	if why := g.groupJoinError(j); why != "" {
 		g.refuseJoinBecause(j, image.InconsistentGroupProtocol, why)
 		return
 	}
@@ -81,8 +81,8 @@ func (g *Group) await(in *joining, mb *member) {
 	g.Parked++
 }
 
-// identify gives a join that is not one of a member the id of the member that it is to be. Such a join is fresh; done tells that
-// it was answered instead.
+// identify assigns the member id for the join of a new member, and reports such a join as fresh. done means that the join was answered
+// instead.
 func (g *Group) identify(in *joining) (fresh, done bool) {
 	switch t := g.Tickets[in.MemberID]; {
 	case in.MemberID == "" && in.InstanceID != nil:
@@ -117,9 +117,9 @@ func (g *Group) findMember(id string, instance *string) (*member, image.Code) {
 	return mb, code
 }
 
-// fence remembers a member whose workers were all claimed by others, so that it ends instead of claiming them back.
+// fence remembers a member whose workers were all claimed by others, so that it stops instead of claiming them back.
 func (g *Group) fence(id string) {
-	const most = 1024 // beyond it, whoever comes back is let in again
+	const most = 1024 // beyond this the set is cleared, and those members may rejoin
 	if len(g.fenced) >= most {
 		clear(g.fenced)
 	}
@@ -131,8 +131,8 @@ func (g *Group) refuseJoinBecause(j *event.Join, code image.Code, why string) {
 	g.Reply(j.Req, kind.RefusedJoin(code, j.MemberID))
 }
 
-// composeJoins puts the joins that wait into the record. One that meets what the record already does with its member, or
-// with one of its workers, waits for the next record.
+// composeJoins adds the waiting joins to the record. A join whose member or worker the record already changes waits for the next
+// record.
 func (c *composer) composeJoins() {
 	waiting := c.g.joins
 	c.g.joins = nil

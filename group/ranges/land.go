@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// propose asks for the record that was composed.
+// propose proposes the composed record to Raft.
 func (g *Group) propose(c *composer) {
 	fl := c.fl
 	fl.roster = len(c.r.Members)+len(c.r.Removed) > 0
@@ -15,7 +15,7 @@ func (g *Group) propose(c *composer) {
 	g.ProposeAlone(c.r, &kind.Waiter{
 		Landed: func(o image.Outcome) {
 			g.converting = false
-			g.landed(fl, o)
+			g.committed(fl, o)
 		},
 		Failed: func(code image.Code) {
 			g.converting = false
@@ -25,13 +25,13 @@ func (g *Group) propose(c *composer) {
 	})
 }
 
-// landed goes on from a RangeUpdate that is committed.
-func (g *Group) landed(fl *update, o image.Outcome) {
+// committed continues after a RangeUpdate is committed.
+func (g *Group) committed(fl *update, o image.Outcome) {
 	if o.Stale {
 		g.stale(fl)
 		return
 	}
-	if !g.active { // this record, or the one of a leave of all, has ended it
+	if !g.active { // this record, or one in which all members left, has ended the range group
 		g.answerLeaves(fl.leaves)
 		for _, in := range fl.joins {
 			g.Parked--
@@ -75,7 +75,7 @@ func (g *Group) landed(fl *update, o image.Outcome) {
 	}
 }
 
-// noticeChanges reports what a record did with ranges.
+// noticeChanges logs a record's range changes.
 func (g *Group) noticeChanges(n changeCounts) {
 	say := func(what event.NoticeKind, count int) {
 		if count > 0 {
@@ -95,7 +95,7 @@ func (g *Group) noticeReplaced(in *joining) {
 	}
 }
 
-// stale puts the requests of a stale record back, to be decided anew: an earlier record, reported as failed, was committed after all.
+// stale requeues the requests of a stale record, to be decided again: an earlier record, reported as failed, was committed after all.
 func (g *Group) stale(fl *update) {
 	if fl.begin || !g.active {
 		g.refuseUpdate(fl, image.CoordinatorNotAvailable)
@@ -107,7 +107,7 @@ func (g *Group) stale(fl *update) {
 	g.version++
 }
 
-// failed answers those whose record failed. It may be committed all the same; the members are then found in the image.
+// failed answers the requests of a failed proposal. The record may still be committed; its members are then found in the image.
 func (g *Group) failed(fl *update, code image.Code) {
 	g.refuseUpdate(fl, code)
 	if !g.active {
@@ -121,7 +121,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 			g.revive(s.mb)
 		}
 	}
-	// Those whose time had run out are still members: they get as long as a proposal may take, and go then.
+	// Expired members are still members: expire them again after kind.RetryDelay.
 	for _, mb := range fl.gone {
 		if g.ByID[mb.ID] == mb {
 			mb.expelled = false
@@ -130,7 +130,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 	}
 }
 
-// refuseUpdate answers the joins and leaves of a record that did not make it.
+// refuseUpdate answers the joins and leaves of a record that was not committed.
 func (g *Group) refuseUpdate(fl *update, code image.Code) {
 	for _, in := range fl.joins {
 		g.reissue(in)

@@ -16,7 +16,7 @@ type leaving struct {
 	members []*member
 }
 
-// Leave takes a LeaveGroup to a range group. It is answered when what the members held is free.
+// Leave handles a LeaveGroup to a range group. It is answered once the members' ranges are free.
 func (g *Group) Leave(l *event.Leave) {
 	out := &leaving{Leave: *l, req: l.Req, result: event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}}
 	for i := range l.Members {
@@ -60,7 +60,7 @@ func (g *Group) leaver(lm *event.LeaveMember) (*member, image.Code) {
 	return nil, image.UnknownMemberID
 }
 
-// composeLeaves lets the record remove those who leave and those whose time has run out.
+// composeLeaves makes the record remove the members that leave or have expired.
 func (c *composer) composeLeaves() {
 	for _, l := range c.g.leaves {
 		for _, mb := range l.members {
@@ -76,7 +76,7 @@ func (c *composer) composeLeaves() {
 	c.fl.leaves, c.g.leaves, c.g.gone = c.g.leaves, nil, nil
 }
 
-// answerLeaves answers those who have left.
+// answerLeaves answers the LeaveGroup requests.
 func (g *Group) answerLeaves(list []*leaving) {
 	for _, l := range list {
 		g.Parked--

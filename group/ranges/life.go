@@ -32,7 +32,7 @@ func New(base *kind.Group) *Group {
 	return g
 }
 
-// Begin seats the members of the image, each with a full session.
+// Begin loads the members of the image, each with a full session.
 func (g *Group) Begin(*kind.Legacy) {
 	g.active = true
 	g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
@@ -41,11 +41,11 @@ func (g *Group) Begin(*kind.Legacy) {
 	g.joins, g.waiting = g.waiting, nil
 }
 
-// Retire answers the parked syncs, and leaves the joins and leaves that wait to the next kind.
+// Retire answers the parked syncs, and passes the waiting joins and leaves on to the kind of group that takes over.
 func (g *Group) Retire() kind.Legacy {
 	g.active = false
 	g.Timers.Disarm(&g.timer)
-	g.unseatRemoved()
+	g.dropRemovedMembers()
 	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last range member has left"}
 	for _, mb := range g.Members {
 		was := kind.FormerMember{Generation: mb.generation}
@@ -56,7 +56,7 @@ func (g *Group) Retire() kind.Legacy {
 		if mb.profile != nil && g.heartbeats[mb.Sync] != nil {
 			legacy.Requests, mb.Sync = append(legacy.Requests, g.original(mb.Sync, nil)), 0
 		}
-		g.unseat(mb, image.RebalanceInProgress)
+		g.dropMember(mb, image.RebalanceInProgress)
 	}
 	for _, in := range g.joins {
 		g.reissue(in)
@@ -78,7 +78,7 @@ func (g *Group) Resign() {
 	g.refuseUpdate(&update{joins: slices.Concat(g.waiting, g.joins), leaves: g.leaves}, image.NotCoordinator)
 }
 
-// Idle tells whether the group was prepared for a conversion that nobody waits for any more. A range group always has members.
+// Idle reports whether the group was prepared for a conversion that no join waits for any more. A range group always has members.
 func (g *Group) Idle() bool { return !g.active && !g.converting && len(g.waiting) == 0 }
 
 // TicketGone changes nothing: no member of a range group waits for another.

@@ -10,16 +10,16 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// logEnds is what Kafka has last said of the log of a partition.
+// logEnds caches the log start and end offsets of a partition.
 type logEnds struct {
 	start, end int64 // -1: not yet
-	epoch      int32 // of the leader, with end; -1: not told
+	epoch      int32 // leader epoch returned with end; -1: none
 	startAt    time.Duration
 	askedAt    time.Duration
 	asked      bool
 }
 
-// logOf returns what is known of a log, new if need be.
+// logOf returns the cached offsets of a log, and creates the entry if needed.
 func (g *Group) logOf(key partKey) *logEnds {
 	l := g.logs[key]
 	if l == nil {
@@ -29,24 +29,23 @@ func (g *Group) logOf(key partKey) *logEnds {
 	return l
 }
 
-// askLogs asks for both ends of all logs, to find out what retention has removed and what was truncated.
-func (g *Group) askLogs() {
+// requestLogOffsets requests the start and end offsets of all logs, to detect retention and truncation.
+func (g *Group) requestLogOffsets() {
 	for _, pi := range g.Image.Ranges.Partitions {
 		if !g.outdated(pi) {
-			g.ask(keyOf(pi), event.AskEarliest)
-			g.ask(keyOf(pi), event.AskLatest)
+			g.listOffset(keyOf(pi), event.AskEarliest)
+			g.listOffset(keyOf(pi), event.AskLatest)
 		}
 	}
 }
 
-// outdated tells whether nothing can be asked about the log of a partition: its topic is not known at present, or the name
-// has passed on to another one.
+// outdated reports whether a partition's log cannot be queried: its topic is unknown at present, or was recreated.
 func (g *Group) outdated(pi *image.PartitionImage) bool {
 	t := g.Durable.Topic(pi.Topic)
 	return !t.Exists() || t.ID != pi.ID
 }
 
-// logListed takes an answer about a partition that has a frontier, and lets the next record follow from it.
+// logListed handles a ListOffsets result for a partition that has a frontier, and queues the resulting changes.
 func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
 	if pi == nil && g.starts[key] == nil {
@@ -74,7 +73,7 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 	}
 }
 
-// passLogStart raises a frontier to the log start: what is below is gone, and nobody can process it.
+// passLogStart raises a frontier to the log start offset: the records below it are deleted and cannot be processed.
 func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int64) {
 	low := pi.Frontier.LowWatermark()
 	if low.Offset >= logStart {
@@ -90,8 +89,8 @@ func (g *Group) passLogStart(key partKey, pi *image.PartitionImage, logStart int
 	})
 }
 
-// findTruncation lowers a frontier that is above the log end, if the leader has changed: records that were processed are
-// gone, and others take their offsets. An end that is lower for any other reason lowers nothing.
+// findTruncation lowers a frontier that is above the log end offset, if the leader epoch has changed: processed records were lost, and
+// others will take their offsets. An end offset that is lower for any other reason lowers nothing.
 func (g *Group) findTruncation(key partKey, pi *image.PartitionImage, l *logEnds, before int32) {
 	if l.epoch < 0 {
 		return
@@ -120,14 +119,14 @@ func (g *Group) findTruncation(key partKey, pi *image.PartitionImage, l *logEnds
 	}
 }
 
-// partText names a partition for people.
+// partText formats a partition as topic-number.
 func partText(key partKey) string { return key.topic + "-" + strconv.Itoa(int(key.partition)) }
 
-// awaitsLogStart asks for the log starts of the partitions that a plain member is about to get, and tells whether one is
-// worth waiting for: a plain member begins at the low watermark, and a gap there must be seen before, not silently.
+// awaitsLogStart requests the log start offsets of the partitions that a plain member is about to get, and reports whether to wait for
+// one. A plain member starts at the low watermark, and a gap there must be detected and logged first.
 func (g *Group) awaitsLogStart(mb *member) bool {
-	if g.Now >= mb.syncAt+syncPatience {
-		return false // Kafka does not answer: groups go on
+	if g.Now >= mb.syncAt+syncTimeout {
+		return false // do not block the group if Kafka does not respond
 	}
 	waits := false
 	for i, key := range g.target.parts {
@@ -141,20 +140,20 @@ func (g *Group) awaitsLogStart(mb *member) bool {
 	return waits
 }
 
-// wantLogStart asks for a log start that is not fresh, and tells whether it is waited for.
+// wantLogStart requests a log start offset unless the cached one is fresh, and reports whether it is awaited.
 func (g *Group) wantLogStart(key partKey) bool {
 	l := g.logOf(key)
-	if l.start >= 0 && g.Now-l.startAt <= logFresh {
+	if l.start >= 0 && g.Now-l.startAt <= maxLogStartAge {
 		return false
 	}
-	if !l.asked || g.Now-l.askedAt >= askRetryFirst {
+	if !l.asked || g.Now-l.askedAt >= minLookupBackoff {
 		l.asked, l.askedAt = true, g.Now
-		g.ask(key, event.AskEarliest)
+		g.listOffset(key, event.AskEarliest)
 	}
 	return true
 }
 
-// TopicLost has the subscribers of a deleted topic join again, so that they learn what they no longer hold.
+// TopicLost makes the subscribers of a deleted topic rejoin, so that they learn which ranges they have lost.
 func (g *Group) TopicLost(topic string) {
 	for _, mb := range g.Members {
 		delete(mb.forfeited, topic)

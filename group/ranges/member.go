@@ -23,7 +23,7 @@ type member struct {
 	rejoinDemanded bool
 	expelled       bool // the next record removes it, or the one in flight
 
-	// What reconcile has found.
+	// The results of reconcile.
 	give  bool // it holds a range that the target gives to another worker
 	get   bool // a range that the target gives to it is free
 	back  bool // it holds a range that is returning
@@ -38,7 +38,7 @@ type member struct {
 	reset       keyrange.Reset
 	resetAge    int64     // milliseconds
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
-	had         []partKey // what an eager member gave up with its join and may get back with its sync
+	had         []partKey // partitions that an eager member gave up with its join and may get back with its sync
 
 	profile  *image.Profile // of a member of the consumer protocol; nil for the others
 	resend   bool           // such a member may not know its assignment
@@ -55,7 +55,7 @@ type member struct {
 
 func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }
 
-// mirror brings the members up to the image: a record that was reported as failed may have been committed.
+// mirror updates the members from the image: a record that was reported as failed may have been committed.
 func (g *Group) mirror() {
 	im := g.Image
 	if g.seen == im.Sequence && g.workers != nil {
@@ -64,7 +64,7 @@ func (g *Group) mirror() {
 	g.seen = im.Sequence
 	g.version++
 	g.State, g.Generation, g.ProtocolType = kind.StateStable, im.Generation, consumerproto.Type
-	changed := g.unseatRemoved() || g.workers == nil
+	changed := g.dropRemovedMembers() || g.workers == nil
 	for i := range im.Members {
 		changed = g.mirrorMember(&im.Members[i], im.Ranges.MemberAt(i)) || changed
 	}
@@ -82,13 +82,13 @@ func (g *Group) mirror() {
 	}
 }
 
-// mirrorMember brings one member up to the image and tells whether the target depends on what has changed.
+// mirrorMember updates one member from the image, and reports whether the change affects the target.
 func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool {
 	mb := g.ByID[mi.MemberID]
 	changed := mb == nil || mb.plain != sm.Plain || !slices.Equal(mb.workers, sm.Workers) || !slices.Equal(mb.topics, sm.Topics) ||
 		mb.reset != sm.Reset || mb.resetAge != sm.ResetAge
 	if mb == nil {
-		mb = g.seat(mi, sm)
+		mb = g.addMember(mi, sm)
 	}
 	mb.Refresh(mi)
 	if mb.Instance != mi.InstanceID { // a member may join again under another instance id
@@ -106,13 +106,13 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 	return changed
 }
 
-// seat adds a member of the image, with a full session.
-func (g *Group) seat(mi *image.MemberImage, sm *image.RangeMember) *member {
+// addMember adds a member of the image, with a full session.
+func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member {
 	mb := new(member)
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	mb.limit = g.NewDeadline(func() { g.memberLimit(mb) })
-	for _, w := range sm.Workers { // all that a new leader knows of what the member declared
+	for _, w := range sm.Workers { // a new Raft leader knows no other declared workers
 		mb.declared = append(mb.declared, w.ID)
 	}
 	g.Enrol(mb, &mb.Member)
@@ -123,21 +123,21 @@ func (g *Group) seat(mi *image.MemberImage, sm *image.RangeMember) *member {
 	return mb
 }
 
-// unseatRemoved takes out the members that the image no longer has, and tells whether there were any.
-func (g *Group) unseatRemoved() bool {
+// dropRemovedMembers takes out the members that the image no longer has, and tells whether there were any.
+func (g *Group) dropRemovedMembers() bool {
 	before := len(g.Members)
 	g.Members = slices.DeleteFunc(g.Members, func(mb *member) bool {
 		removed := g.Image == nil || g.Image.MemberIndex(mb.ID) < 0
 		if removed {
-			g.unseat(mb, g.Image.Refusal(mb.Instance))
+			g.dropMember(mb, g.Image.Refusal(mb.Instance))
 		}
 		return removed
 	})
 	return len(g.Members) < before
 }
 
-// unseat lets go of a member that the caller takes out of Members. Its parked sync is answered with the code.
-func (g *Group) unseat(mb *member, code image.Code) {
+// dropMember stops the timers of a member that the caller removes from Members, and answers its parked sync with the code.
+func (g *Group) dropMember(mb *member, code image.Code) {
 	g.answerSync(mb, event.SyncResult{Code: code})
 	g.Timers.Disarm(&mb.Expiry)
 	g.Timers.Disarm(&mb.limit)

@@ -9,14 +9,14 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// rejoining is a join of a member that holds something by the image.
+// rejoining is a join of a member that holds ranges in the image.
 type rejoining struct {
 	in     *joining
 	before *image.RangeMember
 }
 
-// omissions frees what the members that join again no longer hold, as far as they knew of it: a frame that was delayed must
-// not free what a later answer granted.
+// omissions frees the ranges that rejoining members no longer list, but only under leases that they knew: a delayed frame must not
+// free a range that a later response granted.
 func (c *composer) omissions() {
 	if len(c.rejoins) == 0 {
 		return
@@ -55,7 +55,7 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 		if owner.Lease <= re.before.Applied && !owns(in.Subscription.Owned, key) {
 			free(r)
 		}
-	case re.before.Plain || in.Range == nil: // it has become another kind of member, with another worker
+	case re.before.Plain || in.Range == nil: // it has changed between plain and range member, and has other workers
 	case owner.Lease <= min(in.Range.Applied, re.before.Applied) || plant.DelayedOmission: // it cannot have applied more than it was told
 		if in.held == nil {
 			in.held = make(map[heldKey][]event.HeldRange, len(in.Range.Held))
@@ -66,8 +66,8 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 		}
 		unlisted(in.held[heldKey{key.topic, key.partition}], r, owner.Lease, free)
 	case c.im.Undecided(key.topic, key.partition, r) && !listsAny(in.Range.Held, key, r):
-		// The member has missed the new lease and dropped the range. Its sync would start it below what its transaction may commit.
-		// If the frame was only delayed, the loss of the lease fences the member's next transaction.
+		// The member has missed the new lease and dropped the range. Its sync would start it below the position that its transaction
+		// may commit. If the frame was only delayed, the loss of the lease fences the member's next transaction.
 		free(r)
 	}
 }

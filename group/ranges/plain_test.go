@@ -355,7 +355,7 @@ func TestKafkaThatDoesNotAnswerHoldsUpNoPlainMember(t *testing.T) {
 	s := p.syncEvent()
 	w.do(s)
 	require.Nil(t, w.replies[s.Req], "the log start is asked for")
-	w.pass(ranges.SyncPatience)
+	w.pass(ranges.SyncTimeout)
 	p.take(s.Req)
 	assert.Len(t, p.partitions(), 1)
 }

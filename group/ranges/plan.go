@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// plan is a target: who should hold what.
+// plan is a target assignment.
 type plan struct {
 	parts  []partKey // by topic and number
 	index  map[partKey]int
@@ -27,8 +27,8 @@ func (p *plan) of(key partKey) []assignment.Piece {
 	return nil
 }
 
-// plan computes the target if what it depends on has changed, and adopts it for taking ranges from live workers if the
-// last time is long enough ago: so a burst of joins moves a slot a bounded number of times.
+// plan recomputes the target if its inputs have changed. It adopts the target for revoking ranges from live workers at most once per
+// RebalancePause, so a burst of joins moves a slot a bounded number of times.
 func (g *Group) plan() {
 	if g.topics != g.Durable.TopicChanges() {
 		if topics := g.knownTopics(); !slices.Equal(topics, g.known) {
@@ -72,7 +72,7 @@ func (g *Group) pinHot(p *plan) {
 	}
 }
 
-// divide asks the assignor. Without one, in a group from before it was taken out of the settings, everything stays.
+// divide calls the assignor. Without one (key ranges were disabled after the group was created), all ranges stay where they are.
 func (g *Group) divide(in *assignment.Input) [][]assignment.Piece {
 	if g.Config.Assign != nil {
 		return g.Config.Assign(in).Partitions
@@ -84,7 +84,7 @@ func (g *Group) divide(in *assignment.Input) [][]assignment.Piece {
 	return out
 }
 
-// takesFromLiveWorker tells whether a plan takes something from a live worker that is not draining yet.
+// takesFromLiveWorker reports whether a plan revokes from a live worker a range that is not draining yet.
 func (g *Group) takesFromLiveWorker(p *plan) bool {
 	for i, key := range p.parts {
 		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
@@ -104,7 +104,7 @@ func (g *Group) takesFromLiveWorker(p *plan) bool {
 	return false
 }
 
-// planInput puts together what the assignor decides on.
+// planInput builds the assignor's input.
 func (g *Group) planInput() (*assignment.Input, *plan) {
 	im := g.Image
 	in := &assignment.Input{MaxOwners: max(1, g.Config.MaxOwners), Take: g.Config.PlainJoin == kind.PlainTake}
@@ -112,7 +112,7 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 	in.Workers = make([]assignment.Worker, 0, len(g.workers))
 	busy := g.hotLoads(im)
 	subscribed := make([][]int, len(g.Members))
-	free := make([]int, len(in.Topics)) // workers that have time, by topic
+	free := make([]int, len(in.Topics)) // unsaturated workers, by topic
 	for k, mb := range g.Members {
 		for _, name := range mb.topics {
 			if i, ok := slices.BinarySearch(in.Topics, name); ok {
@@ -120,7 +120,7 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 			}
 		}
 		for _, w := range mb.workers {
-			if busy[w.Number] < allHot && !mb.plain {
+			if busy[w.Number] < saturated && !mb.plain {
 				for _, t := range subscribed[k] {
 					free[t]++
 				}
@@ -148,7 +148,7 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 			key := partKey{t.Name, t.ID, n}
 			if s := g.starts[key]; s != nil && s.none && im.Ranges.Partition(t.Name, t.ID, n) == nil {
 				if _, ok := g.startOf(key); !ok {
-					continue // nobody can begin it
+					continue // it has no start offset, and the reset policy is none
 				}
 			}
 			_, backingOff := g.backoff[key]
@@ -168,14 +168,14 @@ func (g *Group) planInput() (*assignment.Input, *plan) {
 	return in, p
 }
 
-// knownTopic is what the target depends on of a topic.
+// knownTopic is the topic metadata on which the target depends.
 type knownTopic struct {
 	name       string
 	id         image.TopicID
 	partitions int32
 }
 
-// knownTopics lists what the target of a group depends on of topics.
+// knownTopics returns the metadata of the group's topics.
 func (g *Group) knownTopics() []knownTopic {
 	names := g.planTopics()
 	out := make([]knownTopic, len(names))
@@ -186,7 +186,7 @@ func (g *Group) knownTopics() []knownTopic {
 	return out
 }
 
-// planTopics lists the topics that are known and that anyone subscribes to or holds something of.
+// planTopics lists the known topics that a member subscribes to or that have a frontier.
 func (g *Group) planTopics() []string {
 	var names []string
 	add := func(name string) {
@@ -213,8 +213,8 @@ func (g *Group) planTopics() []string {
 	return slices.Compact(names)
 }
 
-// currentPieces is who holds a partition, in the assignor's words. What is on its way from its holder counts as nobody's, so that the
-// target completes what was begun instead of being content with half of it.
+// currentPieces converts a partition's ownership to the assignor's input. Draining ranges count as unassigned, so that the target
+// completes the moves in progress instead of cancelling them half way.
 func currentPieces(pi *image.PartitionImage) []assignment.Piece {
 	var out []assignment.Piece
 	add := func(r keyrange.Range, w keyrange.Worker) {
@@ -231,7 +231,7 @@ func currentPieces(pi *image.PartitionImage) []assignment.Piece {
 			d, returning := drains[0].Range, drains[0].Returning
 			drains = drains[1:]
 			if returning {
-				continue // it is its holder's again
+				continue // it stays with its owner
 			}
 			if from < uint64(d.Lo) {
 				add(keyrange.Range{Lo: uint32(from), Hi: d.Lo - 1}, owner.Worker)
@@ -246,8 +246,8 @@ func currentPieces(pi *image.PartitionImage) []assignment.Piece {
 	return out
 }
 
-// keepForEager counts what eager members gave up with a join that is not followed by their sync yet as held by them still:
-// they take it up again if nobody else is to have it.
+// keepForEager treats the partitions that an eager member gave up with its join as still its own until it syncs, so that it gets them
+// back unless they are to move.
 func (g *Group) keepForEager(in *assignment.Input, p *plan) {
 	for _, mb := range g.Members {
 		if len(mb.had) == 0 || len(mb.workers) != 1 {
@@ -277,7 +277,7 @@ func overlay(pi *image.PartitionImage, pieces []assignment.Piece, f func(r keyra
 	}
 }
 
-// eachTarget calls f for the parts of r by target; what no piece covers has target 0.
+// eachTarget calls f for the parts of r by target; slots that no piece covers have target 0.
 func eachTarget(pieces []assignment.Piece, r keyrange.Range, f func(r keyrange.Range, target keyrange.Worker)) {
 	at := uint64(r.Lo)
 	for i := range pieces {
@@ -311,8 +311,7 @@ func firstDrain(pi *image.PartitionImage, slot uint32) int {
 	return i
 }
 
-// undrained calls f for the parts of r whose holder was not told to give them back, or was told otherwise than is wanted
-// now. What returns is not draining.
+// undrained calls f for the parts of r that are not draining yet, or drain to an outdated offset. A returning range is not draining.
 func (g *Group) undrained(key partKey, pi *image.PartitionImage, r keyrange.Range, f func(keyrange.Range)) {
 	h := g.handovers[key]
 	at := uint64(r.Lo)

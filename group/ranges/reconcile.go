@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// reconcile finds out from the image and the target what each member has to give, to receive and to get back, and what the
-// group has to do whoever syncs (dueChanges).
+// reconcile compares the image with the target. It marks the members that must release, receive or get back a range, and collects the
+// changes that need no SyncGroup (dueChanges).
 func (g *Group) reconcile() {
 	im := g.Image
 	if g.verdictMayHaveCome() {
@@ -47,7 +47,7 @@ func (g *Group) reconcile() {
 	g.findLateDrains()
 }
 
-// hasTarget tells whether anyone is to have any of a partition.
+// hasTarget reports whether any slot of a partition has a target owner.
 func hasTarget(pieces []assignment.Piece) bool {
 	for i := range pieces {
 		if pieces[i].Worker != 0 {
@@ -57,8 +57,8 @@ func hasTarget(pieces []assignment.Piece) bool {
 	return false
 }
 
-// takeAway lets the next record take a range from its holder, who is told then.
-func (g *Group) takeAway(ch image.RangeChange) {
+// revokeByForce makes the next record revoke a range by force; its owner is told afterwards.
+func (g *Group) revokeByForce(ch image.RangeChange) {
 	g.dueChanges = append(g.dueChanges, ch)
 	if mb := g.workers[ch.Worker]; mb != nil {
 		g.revokedFrom = append(g.revokedFrom, mb.ID)
@@ -72,7 +72,7 @@ func changeOf(kind image.ChangeKind, key partKey, r keyrange.Range, w keyrange.W
 	}
 }
 
-// reconcilePartition does so for one partition that has a frontier.
+// reconcilePartition reconciles one partition that has a frontier.
 func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces []assignment.Piece) {
 	whole := g.wholeFor(pieces)
 	free, gives := true, false
@@ -98,7 +98,7 @@ func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces
 			g.cancelDrains(key, pi, r)
 			return
 		}
-		if g.giving(key, pi, r, owner.Worker, func(keyrange.Range) {}) {
+		if g.eachToRevoke(key, pi, r, owner.Worker, func(keyrange.Range) {}) {
 			mb.give, gives = true, true
 		}
 	})
@@ -116,9 +116,9 @@ func (g *Group) wholeFor(pieces []assignment.Piece) *member {
 	return nil
 }
 
-// giving calls f for the parts of r that their holder has to give up and was not told to yet, and tells whether there are
-// any: the target gives them to somebody else, and did so when it was last adopted for taking ranges from live workers.
-func (g *Group) giving(key partKey, pi *image.PartitionImage, r keyrange.Range, holder keyrange.Worker, f func(keyrange.Range)) bool {
+// eachToRevoke calls f for the parts of r that their owner must release and has not been told to yet, and reports whether there are any.
+// Both the current and the adopted target must give such a part to another worker.
+func (g *Group) eachToRevoke(key partKey, pi *image.PartitionImage, r keyrange.Range, holder keyrange.Worker, f func(keyrange.Range)) bool {
 	found := false
 	g.undrained(key, pi, r, func(sub keyrange.Range) {
 		if g.adopted == g.target {
@@ -139,7 +139,7 @@ func (g *Group) giving(key partKey, pi *image.PartitionImage, r keyrange.Range, 
 	return found
 }
 
-// cancelDrains notes what is draining of r to stay with its holder.
+// cancelDrains queues the changes that return the draining parts of r to their owner.
 func (g *Group) cancelDrains(key partKey, pi *image.PartitionImage, r keyrange.Range) {
 	for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
 		if d := &pi.Drains[i]; !d.Returning {

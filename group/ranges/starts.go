@@ -11,28 +11,28 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// start is where a partition begins that has no frontier yet. It is asked for once and becomes durable with ChangeOpen, so
-// that all who share the partition begin at the same place.
+// start is the start offset of a partition that has no frontier yet. It is looked up once and made durable by ChangeOpen, so that all
+// workers of the partition start at the same offset.
 type start struct {
 	policy     resetPolicy
 	ask        int64 // Ask.At
 	position   keyrange.Position
 	known      bool
-	none       bool // the group's policy is to wait until somebody commits an offset
+	none       bool // the reset policy is none: wait until an offset is committed
 	asked      bool
-	due        time.Duration // when it is asked again
-	delay      time.Duration // between the last two times
+	due        time.Duration // when the lookup is repeated
+	delay      time.Duration // the current retry backoff
 	reconciled uint64        // the version of the last reconciliation that wanted it
 }
 
-// resetPolicy says where the members of a group want to begin.
+// resetPolicy is the offset reset policy of a group's members.
 type resetPolicy struct {
 	reset keyrange.Reset
 	age   int64 // milliseconds
 }
 
-// askFor is what Kafka is asked for where a policy is followed; the start of the log where it says nothing.
-func (g *Group) askFor(p resetPolicy) int64 {
+// timestampFor returns the ListOffsets timestamp for a reset policy; earliest for the policy none.
+func (g *Group) timestampFor(p resetPolicy) int64 {
 	switch p.reset {
 	case keyrange.ResetLatest:
 		return event.AskLatest
@@ -54,13 +54,13 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 	return keyrange.Position{}, false
 }
 
-// startPending tells whether the start of a partition is being asked for.
+// startPending reports whether the lookup of a partition's start offset is in progress.
 func (g *Group) startPending(key partKey) bool {
 	s := g.starts[key]
 	return s != nil && !s.known && !s.none
 }
 
-// resolveStart finds out where a partition begins that somebody is to have.
+// resolveStart determines the start offset of a partition that has a target owner.
 func (g *Group) resolveStart(key partKey) {
 	if _, ok := g.startOf(key); ok {
 		g.canOpen = true
@@ -69,26 +69,26 @@ func (g *Group) resolveStart(key partKey) {
 	policy := g.policyOf(key.topic)
 	s := g.starts[key]
 	if s == nil || !s.known && s.policy != policy {
-		s = &start{policy: policy, ask: g.askFor(policy), none: policy.reset == keyrange.ResetNone}
+		s = &start{policy: policy, ask: g.timestampFor(policy), none: policy.reset == keyrange.ResetNone}
 		g.starts[key] = s
 		if s.none {
 			g.structure++
 		}
 	}
 	s.reconciled = g.reconciled
-	g.askStart(key, s)
+	g.requestStart(key, s)
 }
 
-// askStart asks for a start if it is time.
-func (g *Group) askStart(key partKey, s *start) {
+// requestStart requests a start offset if a lookup is due.
+func (g *Group) requestStart(key partKey, s *start) {
 	if s.known || s.none || g.Now < s.due {
 		return
 	}
-	s.asked, s.due = true, g.Now+askPatience
-	g.ask(key, s.ask)
+	s.asked, s.due = true, g.Now+lookupTimeout
+	g.listOffset(key, s.ask)
 }
 
-func (g *Group) ask(key partKey, at int64) {
+func (g *Group) listOffset(key partKey, at int64) {
 	g.Effects.Asks = append(g.Effects.Asks, event.Ask{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition, At: at})
 }
 
@@ -133,8 +133,8 @@ func (g *Group) policyOf(topic string) resetPolicy {
 	return p
 }
 
-// notePartitionCount notes how many partitions a topic has. Those that come later begin at offset 0 if the group has consumed the topic
-// before: what is produced to them before anyone has noticed must not be lost to a policy of latest.
+// notePartitionCount records how many partitions a topic has. Partitions added later start at offset 0 if the group has consumed the
+// topic before: records produced to them before the group notices must not be lost to the reset policy latest.
 func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 	key := partKey{topic: t.Name, id: t.ID}
 	before, seen := g.sizes[key]
@@ -144,7 +144,7 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 	g.sizes[key] = t.Partitions
 	first := before
 	if !seen {
-		// After a change of leader, or when the group begins anew: those above the highest that it has got are taken for new.
+		// After a change of Raft leader or a conversion, partitions above the group's highest one count as new.
 		first = im.HighestPartition(t.Name, t.ID) + 1
 	}
 	if first == 0 || im.HighestPartition(t.Name, t.ID) < 0 {
@@ -158,7 +158,7 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 	}
 }
 
-// startListed takes an answer about a partition without a frontier.
+// startListed handles a ListOffsets result for a partition without a frontier.
 func (g *Group) startListed(key partKey, a *event.ListedOffset) {
 	s := g.starts[key]
 	if s == nil || s.known || !s.asked || s.ask != a.At {
@@ -166,18 +166,18 @@ func (g *Group) startListed(key partKey, a *event.ListedOffset) {
 	}
 	if a.Code != image.None || a.Offset < 0 {
 		s.asked = false
-		s.delay = min(max(2*s.delay, askRetryFirst), askRetryLast)
+		s.delay = min(max(2*s.delay, minLookupBackoff), maxLookupBackoff)
 		s.due = g.Now + s.delay
 		return
 	}
 	s.known, s.position = true, keyrange.Position{Offset: a.Offset, LeaderEpoch: max(a.LeaderEpoch, keyrange.NoLeaderEpoch)}
 }
 
-// nextStart is when a start is next to be asked for.
+// nextStart returns the time of the next lookup of a start offset.
 func (g *Group) nextStart() time.Duration {
 	next := never
 	for _, s := range g.starts { // the order is not seen
-		if !s.known && !s.none && s.reconciled == g.reconciled { // others are of partitions that nobody is to have any more
+		if !s.known && !s.none && s.reconciled == g.reconciled { // the others no longer have a target owner
 			next = min(next, s.due)
 		}
 	}
@@ -199,7 +199,7 @@ func sortedKeys[V any](of map[partKey]V) []partKey {
 	return keys
 }
 
-// OffsetsListed takes Kafka's answers about where partitions begin, and where their logs begin and end.
+// OffsetsListed handles Kafka's ListOffsets results: start offsets of partitions, and log start and end offsets.
 func (g *Group) OffsetsListed(answers []event.ListedOffset) {
 	for i := range answers {
 		a := &answers[i]

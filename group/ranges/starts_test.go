@@ -104,7 +104,7 @@ func TestSyncDoesNotWaitForEver(t *testing.T) {
 	a.join()
 	s := a.syncEvent()
 	w.do(s)
-	w.pass(ranges.SyncPatience)
+	w.pass(ranges.SyncTimeout)
 	a.take(s.Req)
 	require.Zero(t, a.slots(0))
 	require.Equal(t, image.None, a.beat())

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Sync takes a SyncGroup of a member of a range group. It is answered with all that the member holds, once what is
-// free for it has been granted and what it has to give is marked; it waits for nobody's release.
+// Sync handles a SyncGroup of a member of a range group. The response lists all of the member's ranges, once its free target ranges
+// are granted and its revoked ranges are marked as draining. It does not wait for any other member's release.
 func (g *Group) Sync(s *event.Sync) {
 	mb, code := g.checkSync(s)
 	if code != image.None {
@@ -57,7 +57,7 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 	return mb, image.None
 }
 
-// answerAssignment answers the parked sync of a member with what it holds by the image.
+// answerAssignment answers the parked sync of a member with its ranges in the image.
 func (g *Group) answerAssignment(mb *member) {
 	mb.joined, mb.rejoinDemanded, mb.had, mb.syncedAt = false, false, nil, g.Now
 	mb.acknowledgeForfeits()
@@ -69,8 +69,7 @@ func (g *Group) answerAssignment(mb *member) {
 	})
 }
 
-// assignmentFor returns what a member holds, as it is told. A plain member knows no draining: what it has to give back is
-// not in its assignment any more.
+// assignmentFor returns the assignment that a member is sent. A plain member knows no draining: its revoked partitions are left out.
 func (g *Group) assignmentFor(id string) *image.RangeAssignment {
 	a := image.AssignmentOf(g.Image, id, g.stepShare(g.Image), g.Config.ReadCommitted)
 	if a == nil || a.Range {
@@ -93,17 +92,17 @@ func (g *Group) stepShare(im *image.Group) int {
 	return min(max(1, g.Config.MaxSteps/max(1, owners)), 1<<16-1)
 }
 
-// syncState is what the record does for a member that syncs.
+// syncState tracks the record's changes for a member that syncs.
 type syncState struct {
-	mb      *member
-	relet   bool // all its leases are given anew: another process has come in its place
-	changed bool
-	leased  bool // something was granted or reletted
-	holds   bool
-	pending bool // something that is to be its own has no start yet
+	mb         *member
+	renewLease bool // all its leases are renewed: another process has replaced the static member
+	changed    bool
+	leased     bool // it got a new lease
+	holds      bool
+	pending    bool // one of its target partitions has no start offset yet
 }
 
-// composeSyncs lets the record do what the members that sync need, and answers those that need nothing.
+// composeSyncs adds the changes for the members that sync to the record, and answers those that need none.
 func (c *composer) composeSyncs() {
 	states := c.syncStates()
 	if len(states) == 0 {
@@ -117,7 +116,7 @@ func (c *composer) composeSyncs() {
 	}
 	for _, pi := range c.im.Ranges.Partitions {
 		if _, planned := c.g.target.index[keyOf(pi)]; !planned {
-			c.relets(by, keyOf(pi), pi) // of a topic that is not known now
+			c.renewLeases(by, keyOf(pi), pi) // of a topic that is not known now
 		}
 	}
 	for i, key := range c.g.target.parts {
@@ -137,7 +136,7 @@ func (c *composer) composeSyncs() {
 	}
 	for _, st := range states {
 		mb := st.mb
-		if st.pending && !st.changed && !st.holds && c.g.Now < mb.syncAt+syncPatience {
+		if st.pending && !st.changed && !st.holds && c.g.Now < mb.syncAt+syncTimeout {
 			continue // it stays parked until the starts are known
 		}
 		if !st.changed {
@@ -162,15 +161,15 @@ func (c *composer) syncStates() []*syncState {
 		if sm == nil || mb.plain && c.g.awaitsLogStart(mb) {
 			continue
 		}
-		out = append(out, &syncState{mb: mb, relet: sm.Applied == 0})
+		out = append(out, &syncState{mb: mb, renewLease: sm.Applied == 0})
 	}
 	return out
 }
 
-// syncPartition lets the record do, in one partition, what the members that sync need.
+// syncPartition adds the changes in one partition for the members that sync.
 func (c *composer) syncPartition(by map[keyrange.Worker]*syncState, i int, key partKey, pi *image.PartitionImage) {
 	pieces := c.g.target.pieces[i]
-	c.relets(by, key, pi)
+	c.renewLeases(by, key, pi)
 	overlay(pi, pieces, func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
 		if owner.Free() {
 			c.grantFree(by, key, pi, r, target)
@@ -182,17 +181,17 @@ func (c *composer) syncPartition(by map[keyrange.Worker]*syncState, i int, key p
 		}
 		st.holds = true
 		if target == owner.Worker || st.mb.plain && !st.mb.cooperative {
-			return // an eager member gives up what it has with its next join, and is told so
+			return // an eager member is told to rejoin, and gives up all its partitions then
 		}
 		until := c.g.untilOf(key, pi)
-		c.g.giving(key, pi, r, owner.Worker, func(part keyrange.Range) {
+		c.g.eachToRevoke(key, pi, r, owner.Worker, func(part keyrange.Range) {
 			c.drain(st, key, part, owner.Worker, until)
 		})
 	})
 }
 
-// grantFree lets the record grant what is free. A plain member takes a partition as a whole, and when all of it is where it
-// is to be; until then what is free is kept for it, or brought there.
+// grantFree grants a free range. A plain member takes a partition only whole, once all its slots have reached the hand-over offset;
+// until then free ranges are reserved for it, or granted to their previous owners to catch up.
 func (c *composer) grantFree(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage, r keyrange.Range, target keyrange.Worker) {
 	if c.g.awaitsVerdict(key, r) {
 		if st := by[target]; st != nil {
@@ -251,17 +250,17 @@ func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyran
 	st.changed, st.leased = true, true
 }
 
-// relets gives new leases where the members that sync need them: for what returns to them, for what another process of a
-// static member held before, for a slot that gets a range of its own, and for neighbours where there are many ranges. The
-// holder learns of it with this very sync, which is why it happens nowhere else.
-func (c *composer) relets(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
+// renewLeases gives new leases to the members that sync: for ranges that return to them, for the ranges of a replaced static member, for a
+// hot slot that gets a range of its own, and to merge adjacent ranges where there are many. The owner learns of the new lease from
+// this very SyncGroup response, which is why leases are renewed nowhere else.
+func (c *composer) renewLeases(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
 	merge := pi.Owners.Len() > max(1, min(c.g.Config.MaxRanges, image.MaxPieces)/2)
 	var run keyrange.Range // neighbours of one worker under several leases
 	var holder keyrange.Worker
 	leases := 0
 	end := func() {
 		if st := by[holder]; st != nil && leases > 1 {
-			c.relet(st, key, run, holder)
+			c.renewLease(st, key, run, holder)
 		}
 		leases = 0
 	}
@@ -271,13 +270,13 @@ func (c *composer) relets(by map[keyrange.Worker]*syncState, key partKey, pi *im
 			end()
 			continue
 		}
-		if st.relet {
-			c.relet(st, key, r, owner.Worker)
+		if st.renewLease {
+			c.renewLease(st, key, r, owner.Worker)
 			continue
 		}
 		for i := firstDrain(pi, r.Lo); i < len(pi.Drains) && pi.Drains[i].Range.Lo <= r.Hi; i++ {
 			if pi.Drains[i].Returning {
-				c.relet(st, key, pi.Drains[i].Range.Overlap(r), owner.Worker)
+				c.renewLease(st, key, pi.Drains[i].Range.Overlap(r), owner.Worker)
 			}
 		}
 		if !merge {
@@ -294,7 +293,7 @@ func (c *composer) relets(by map[keyrange.Worker]*syncState, key partKey, pi *im
 	c.carve(by, key, pi)
 }
 
-func (c *composer) relet(st *syncState, key partKey, r keyrange.Range, w keyrange.Worker) {
+func (c *composer) renewLease(st *syncState, key partKey, r keyrange.Range, w keyrange.Worker) {
 	c.r.Changes = append(c.r.Changes, changeOf(image.ChangeRelet, key, r, w, 0))
 	st.changed, st.leased = true, true
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// takeWorkers gives the workers of a join their numbers: those that it had keep theirs, and one that another member has is
-// taken from that one. If it cannot be done now, ok is false, and done tells whether the join was answered.
+// takeWorkers numbers the workers of a join: the member's existing workers keep their numbers, and a worker-id that another member has
+// is taken from that member. If that is not possible now, ok is false, and done reports whether the join was answered.
 func (c *composer) takeWorkers(in *joining, sm, before *image.RangeMember, replaces string) (done, ok bool) {
-	declared := []keyrange.DeclaredWorker{{Weight: usualWeight}}
+	declared := []keyrange.DeclaredWorker{{Weight: defaultWeight}}
 	if in.Range != nil {
 		declared = in.Range.Workers
 	}
@@ -93,10 +93,10 @@ func (c *composer) takeWorkerFrom(id, worker, to string) {
 	}
 }
 
-// usualWeight is the weight of a plain member, and of a worker that does not say otherwise.
-const usualWeight = 100
+// defaultWeight is the weight of a plain member, and of a worker that does not say otherwise.
+const defaultWeight = 100
 
-// endDrains frees what a static member was to give back when another process comes in its place: that one runs nothing of it.
+// endDrains frees the draining ranges of a static member that another process replaces: the new process runs none of their records.
 func (c *composer) endDrains(sm *image.RangeMember) {
 	for _, pi := range c.im.Ranges.Partitions {
 		for i := range pi.Drains {
