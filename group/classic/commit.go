@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// Commit takes an OffsetCommit (key 8).
+// Commit handles an OffsetCommit (key 8).
 func (g *Group) Commit(c *event.Commit) {
 	if g.Image == nil || g.State == kind.StateEmpty {
 		g.CommitWithoutMembers(g.Image, c)
@@ -22,7 +22,8 @@ func (g *Group) Commit(c *event.Commit) {
 	}
 }
 
-// TxnCommit takes a TxnOffsetCommit (key 28). As in Kafka, it passes during a rebalance and without a member, and renews no session.
+// TxnCommit handles a TxnOffsetCommit (key 28). As in Kafka, it is accepted during a rebalance and without a member, and renews no
+// session.
 func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if g.Image == nil || g.State == kind.StateEmpty || c.Anonymous() {
 		g.StageWithoutMembers(g.Image, c)

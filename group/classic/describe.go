@@ -5,7 +5,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// Describe fills in the members as the leader sees them. As in Kafka, protocol and metadata are shown in Stable only.
+// Describe fills in the members from the coordinator's state. As in Kafka, protocol and metadata are shown in Stable only.
 func (g *Group) Describe(d *event.DescribedGroup) {
 	d.State, d.ProtocolType, d.Generation, d.Leader = g.State.String(), g.ProtocolType, g.Generation, g.leader
 	stable := g.State == kind.StateStable

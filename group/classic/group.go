@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// Group is a classic group on the leader.
+// Group is the Raft leader's state of a classic group.
 type Group struct {
 	*kind.Group
 	kind.Roster[member]
@@ -24,15 +24,15 @@ type Group struct {
 	initial  bool          // Preparing was entered from Empty: the initial delay applies
 	extended bool          // a member was added since the initial delay was last set
 	delay    time.Duration // the initial delay last set
-	budget   time.Duration // what the initial delay may still be extended by
+	budget   time.Duration // how much longer the initial delay may be extended
 
-	answerType     *string // the protocol type and name of the generation, as answers point to them
+	answerType     *string // the protocol type and name of the generation; responses point to them
 	answerProtocol *string
 
-	joinEnd   kind.Deadline
-	syncEnd   kind.Deadline
-	flight    flightKind // the GroupMeta in flight
-	farewells []farewell // LeaveGroups that are answered once the group is Empty
+	joinEnd      kind.Deadline
+	syncEnd      kind.Deadline
+	flight       flightKind    // the GroupMeta in flight
+	parkedLeaves []parkedLeave // LeaveGroups that are answered once the group is Empty
 }
 
 // vote selects the protocol of the next generation.
@@ -40,7 +40,7 @@ func (g *Group) vote() string {
 	return g.offered.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
 }
 
-// adopt takes over what a committed GroupMeta says of the group itself.
+// adopt copies the group-level fields of a committed GroupMeta.
 func (g *Group) adopt(im *image.Group) {
 	if im == nil { // deleted meanwhile by a proposal that was reported as failed
 		g.protocol, g.leader = "", ""
@@ -67,7 +67,7 @@ func (g *Group) setState(s kind.State) {
 	g.State = s
 }
 
-// addToRoster takes in a member. The first one gives the group its protocol type and leads.
+// addToRoster adds a member. The first one sets the group's protocol type and becomes its leader.
 func (g *Group) addToRoster(mb *member, protocolType string) {
 	if len(g.Members) == 0 {
 		g.ProtocolType = protocolType
@@ -80,7 +80,7 @@ func (g *Group) addToRoster(mb *member, protocolType string) {
 	g.offered.Count(mb.Protocols, 1)
 }
 
-// removeFromRoster takes a member out; its parked requests have been answered. If it led, the oldest member does.
+// removeFromRoster removes a member whose parked requests have been answered. If it was the leader, the oldest member takes over.
 func (g *Group) removeFromRoster(mb *member) {
 	g.Members = slices.Delete(g.Members, slices.Index(g.Members, mb), slices.Index(g.Members, mb)+1)
 	g.unindexMember(mb)
@@ -107,7 +107,7 @@ func (g *Group) removeAll(gone func(*member) bool) {
 func (g *Group) unindexMember(mb *member) {
 	g.Unindex(mb, &mb.Member)
 	g.offered.Count(mb.Protocols, -1)
-	g.owe(mb, false)
+	g.setUnsynced(mb, false)
 	if g.leader == mb.ID {
 		g.leader = ""
 		if len(g.Members) > 0 {
@@ -143,11 +143,11 @@ func (g *Group) rebalanceTimeout() time.Duration {
 	return longest
 }
 
-// allJoined tells whether nobody is waited for.
+// allJoined reports whether all members have joined and no pending member is awaited.
 func (g *Group) allJoined() bool { return g.joins == len(g.Members) && len(g.Tickets) == 0 }
 
-// owe marks whether a member still has to send SyncGroup.
-func (g *Group) owe(mb *member, sync bool) {
+// setUnsynced marks whether a member still has to send SyncGroup.
+func (g *Group) setUnsynced(mb *member, sync bool) {
 	if mb.unsynced == sync {
 		return
 	}
@@ -159,7 +159,7 @@ func (g *Group) owe(mb *member, sync bool) {
 	}
 }
 
-// joinMembers is what the leader of a generation is told of the members.
+// joinMembers returns the member list for the group leader's JoinGroup response.
 func (g *Group) joinMembers() []event.JoinMember {
 	out := make([]event.JoinMember, len(g.Members))
 	for i, mb := range g.Members {

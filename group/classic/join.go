@@ -14,7 +14,7 @@ func (g *Group) Join(j *event.Join) bool {
 	switch {
 	case g.Busy:
 		g.EnqueueJoin(j)
-	case !g.hasRoom(j.MemberID):
+	case !g.belowMaxSize(j.MemberID):
 		if mb := g.ByID[j.MemberID]; mb != nil {
 			// As in Kafka, the join phase ends by its timer even if it waited for this member alone.
 			g.remove(mb)
@@ -56,8 +56,8 @@ func (g *Group) admit(j *event.Join) {
 	g.rejoin(mb, j)
 }
 
-// hasRoom is the check of group.max.size. While a rebalance is prepared, those who come first stay.
-func (g *Group) hasRoom(id string) bool {
+// belowMaxSize checks group.max.size. While a rebalance is prepared, the members that join first stay.
+func (g *Group) belowMaxSize(id string) bool {
 	mb := g.ByID[id]
 	switch g.State {
 	case kind.StatePreparing:
@@ -111,7 +111,7 @@ func (g *Group) addMember(j *event.Join, id string) {
 	g.prepareOrComplete("member " + mb.ID + " joined")
 }
 
-// rejoin is the join of a member that the group has.
+// rejoin handles the JoinGroup of an existing member.
 func (g *Group) rejoin(mb *member, j *event.Join) {
 	same := image.EqualProtocols(mb.Protocols, j.Protocols)
 	switch g.State {
@@ -119,7 +119,7 @@ func (g *Group) rejoin(mb *member, j *event.Join) {
 		g.updateMember(mb, j)
 		g.maybeComplete()
 	case kind.StateCompleting:
-		if same { // the answer was lost; it did not see the assignment yet
+		if same { // the response was lost, and the member has no assignment yet
 			g.Reply(j.Req, g.joined(mb, g.leader == mb.ID, false))
 			return
 		}
@@ -166,7 +166,7 @@ func (g *Group) answerJoin(mb *member, r event.JoinResult) {
 	g.Parked--
 }
 
-// joined is the answer to a member of the current generation.
+// joined returns the JoinGroup response for a member of the current generation.
 func (g *Group) joined(mb *member, withMembers, skipAssignment bool) event.JoinResult {
 	r := event.JoinResult{
 		Generation:     g.Generation,

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// flightKind says what a GroupMeta in flight is for.
+// flightKind is the purpose of the GroupMeta in flight.
 type flightKind uint8
 
 const (
@@ -20,31 +20,31 @@ const (
 	flightReplace               // a static member is replaced in Stable
 )
 
-// propose asks for a GroupMeta; was belongs to flightReplace. If the group changes its kind meanwhile, Retire has answered all who
-// waited for the record.
-func (g *Group) propose(what flightKind, r *image.GroupMeta, was *replacement) {
-	g.flight = what
+// propose proposes a GroupMeta to Raft; was belongs to flightReplace. If the group changes its kind meanwhile, Retire has answered all
+// requests that waited for the record.
+func (g *Group) propose(purpose flightKind, r *image.GroupMeta, was *replacement) {
+	g.flight = purpose
 	g.ProposeAlone(r, &kind.Waiter{
 		Landed: func(o image.Outcome) {
 			switch g.flight = flightNone; {
 			case g.Kind != g:
 			case o.Stale:
-				g.stale(what, was)
+				g.stale(purpose, was)
 			default:
-				g.landed(what, was)
+				g.committed(purpose, was)
 			}
 		},
 		Failed: func(code image.Code) {
 			if g.flight = flightNone; g.Kind == g {
-				g.failed(what, was, code)
+				g.failed(purpose, was, code)
 			}
 		},
 	})
 }
 
-// landed goes on from a record that took effect.
-func (g *Group) landed(what flightKind, was *replacement) {
-	switch what {
+// committed continues after a record is committed and applied.
+func (g *Group) committed(purpose flightKind, was *replacement) {
+	switch purpose {
 	case flightCreate:
 		g.Notice(event.Notice{Kind: event.GroupCreated, Group: g.Name})
 		g.created()
@@ -60,9 +60,9 @@ func (g *Group) landed(what flightKind, was *replacement) {
 	}
 }
 
-// stale goes on from a record that found the image moved on: an earlier record, reported as failed, was committed after all.
-func (g *Group) stale(what flightKind, was *replacement) {
-	switch what {
+// stale continues after a record that found the image changed: an earlier record, reported as failed, was committed after all.
+func (g *Group) stale(purpose flightKind, was *replacement) {
+	switch purpose {
 	case flightCreate:
 		g.created()
 	case flightGeneration, flightEmptied:
@@ -75,9 +75,9 @@ func (g *Group) stale(what flightKind, was *replacement) {
 	}
 }
 
-// failed goes on from a record that was not committed in time, as Kafka does when it cannot append to its log.
-func (g *Group) failed(what flightKind, was *replacement, code image.Code) {
-	switch what {
+// failed continues after a record was not committed in time, as Kafka does when it cannot append to its log.
+func (g *Group) failed(purpose flightKind, was *replacement, code image.Code) {
+	switch purpose {
 	case flightCreate:
 		if g.Image == nil {
 			g.creationFailed(code)
@@ -88,7 +88,7 @@ func (g *Group) failed(what flightKind, was *replacement, code image.Code) {
 		g.generationFailed(code)
 	case flightEmptied:
 		g.initial = false
-		g.sayFarewell(code)
+		g.answerParkedLeaves(code)
 		g.Timers.Arm(&g.joinEnd, g.Now+kind.RetryDelay)
 	case flightAssignment:
 		g.assignmentFailed(code)
@@ -98,7 +98,7 @@ func (g *Group) failed(what flightKind, was *replacement, code image.Code) {
 	}
 }
 
-// created goes on from the image of a new group, whichever record made it.
+// created loads a new group from its image, whichever record created it.
 func (g *Group) created() {
 	g.load()
 	g.Begin(nil)

@@ -25,35 +25,35 @@ func (g *Group) Leave(l *event.Leave) {
 		return
 	}
 	if g.State == kind.StateStable || g.State == kind.StateCompleting {
-		g.prepare("members left") // an issued id that is given back counts too, as in Kafka
+		g.prepare("members left") // the leave of a pending member counts too, as in Kafka
 	} else {
 		g.maybeComplete()
 	}
 	if g.flight == flightEmptied {
-		// Whoever hears that the last member has left may rely on an Empty group: a tool resets its offsets next.
-		g.farewells = append(g.farewells, farewell{l.Req, r})
+		// A client that learns that the last member has left may rely on an Empty group: a tool resets its offsets next.
+		g.parkedLeaves = append(g.parkedLeaves, parkedLeave{l.Req, r})
 		g.Parked++
 		return
 	}
 	g.Reply(l.Req, r)
 }
 
-// farewell is the answer to a LeaveGroup of the last members, kept until the group is Empty for everyone.
-type farewell struct {
+// parkedLeave is the response to the last members' LeaveGroup, held until the Empty state is committed.
+type parkedLeave struct {
 	req    event.ReqID
 	result event.LeaveResult
 }
 
-// sayFarewell answers those who left last; a code other than None says that this could not be stored.
-func (g *Group) sayFarewell(code image.Code) {
-	for _, f := range g.farewells {
+// answerParkedLeaves answers the last members' LeaveGroup; a code other than None means that the Empty state could not be stored.
+func (g *Group) answerParkedLeaves(code image.Code) {
+	for _, f := range g.parkedLeaves {
 		if code != image.None {
 			f.result = event.LeaveResult{Code: code}
 		}
 		g.Reply(f.req, f.result)
 		g.Parked--
 	}
-	g.farewells = nil
+	g.parkedLeaves = nil
 }
 
 func (g *Group) leaveOne(l *event.LeaveMember) image.Code {

@@ -45,7 +45,7 @@ func (g *Group) Begin(from *kind.Legacy) {
 		return
 	}
 	for _, mb := range g.Members {
-		g.owe(mb, g.State == kind.StateCompleting)
+		g.setUnsynced(mb, g.State == kind.StateCompleting)
 		g.Renew(&mb.Member)
 	}
 	if g.State == kind.StateCompleting {
@@ -59,7 +59,7 @@ func (g *Group) Begin(from *kind.Legacy) {
 	}
 }
 
-// inherit goes on with the sessions and generations that the members had before the conversion.
+// inherit continues the sessions and generations that the members had before the conversion.
 func (g *Group) inherit(from *kind.Legacy) {
 	if len(g.Members) == 0 {
 		g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
@@ -87,14 +87,14 @@ func (g *Group) Retire() kind.Legacy {
 		g.Timers.Disarm(&mb.Expiry)
 	}
 	g.refuseParked(image.RebalanceInProgress)
-	g.sayFarewell(image.CoordinatorNotAvailable)
+	g.answerParkedLeaves(image.CoordinatorNotAvailable)
 	return kind.Legacy{}
 }
 
 // Resign answers all parked requests with NotCoordinator.
 func (g *Group) Resign() {
 	g.refuseParked(image.NotCoordinator)
-	g.sayFarewell(image.NotCoordinator)
+	g.answerParkedLeaves(image.NotCoordinator)
 }
 
 func (g *Group) refuseParked(code image.Code) {
@@ -104,12 +104,12 @@ func (g *Group) refuseParked(code image.Code) {
 	}
 }
 
-// Idle tells whether the group is Empty and nobody waits to hear so.
+// Idle reports whether the group is Empty and no LeaveGroup is parked.
 func (g *Group) Idle() bool {
-	return g.State == kind.StateEmpty && len(g.Members) == 0 && len(g.farewells) == 0
+	return g.State == kind.StateEmpty && len(g.Members) == 0 && len(g.parkedLeaves) == 0
 }
 
-// Proceed has nothing to take up: the requests of a classic group wait in the queue.
+// Proceed does nothing: the requests of a classic group wait in the queue.
 func (*Group) Proceed() {}
 
 // TopicLost changes nothing: the member that assigns watches the topics.

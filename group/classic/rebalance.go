@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// prepareOrComplete begins a rebalance, or ends the join phase if it was the last one missing.
+// prepareOrComplete begins a rebalance, or ends the current join phase if all members have joined.
 func (g *Group) prepareOrComplete(why string) {
 	if g.State == kind.StatePreparing {
 		g.maybeComplete()
@@ -23,7 +23,7 @@ func (g *Group) prepare(why string) {
 		g.failSyncs(image.RebalanceInProgress)
 	}
 	for _, mb := range g.Members {
-		g.owe(mb, false)
+		g.setUnsynced(mb, false)
 	}
 	g.Timers.Disarm(&g.syncEnd)
 	g.initial = g.State == kind.StateEmpty
@@ -66,8 +66,8 @@ func (g *Group) joinTimeout() {
 	g.complete()
 }
 
-// complete ends the join phase: the members that joined, and the static ones whether they did or not, make the next
-// generation. It is committed before anyone hears of it, so that a generation is never handed out twice.
+// complete ends the join phase: the members that joined, and all static members, form the next generation. It is committed before any
+// member learns of it, so that a generation is never handed out twice.
 func (g *Group) complete() {
 	g.Timers.Disarm(&g.joinEnd)
 	if g.joins < len(g.Members) {
@@ -105,7 +105,7 @@ func (g *Group) complete() {
 	g.propose(flightGeneration, next, nil)
 }
 
-// electJoined makes sure that the leader is one that has joined, and tells whether there is any.
+// electJoined ensures that the group leader is a member that has joined, and reports whether there is one.
 func (g *Group) electJoined() bool {
 	if mb := g.ByID[g.leader]; mb != nil && mb.join != 0 {
 		return true
@@ -144,7 +144,7 @@ func (g *Group) generationBegun() {
 	g.Notice(event.Notice{Kind: event.GenerationBegun, Group: g.Name, Generation: g.Generation, Member: g.leader, Count: len(g.Members)})
 	for _, mb := range g.Members {
 		mb.fresh = false
-		g.owe(mb, true)
+		g.setUnsynced(mb, true)
 		g.Renew(&mb.Member)
 		g.answerJoin(mb, g.joined(mb, mb.ID == g.leader, false))
 	}
@@ -169,7 +169,7 @@ func (g *Group) emptied() {
 	g.setState(kind.StateEmpty)
 	g.initial = false
 	g.Notice(event.Notice{Kind: event.GroupEmptied, Group: g.Name, Generation: g.Generation})
-	g.sayFarewell(image.None)
+	g.answerParkedLeaves(image.None)
 }
 
 // remove takes a member out of the group. A client that still waits is told that it is unknown, so that it joins anew.
@@ -180,7 +180,7 @@ func (g *Group) remove(mb *member) {
 	g.removeFromRoster(mb)
 }
 
-// expireMember removes a member whose session has ended, unless it waits for us.
+// expireMember removes a member whose session has expired, unless its request is parked.
 func (g *Group) expireMember(mb *member) {
 	if mb.parked() && !mb.fresh {
 		return
@@ -198,15 +198,15 @@ func (g *Group) expireMember(mb *member) {
 	g.prepare("member " + mb.ID + " " + why)
 }
 
-// completeWithout ends the join phase if it was only waiting for one that has expired, even before the initial delay has
-// passed, as Kafka does.
+// completeWithout ends the join phase if it was waiting only for a member that has expired, even before the initial delay has passed,
+// as Kafka does.
 func (g *Group) completeWithout() {
 	if g.State == kind.StatePreparing && g.allJoined() {
 		g.complete()
 	}
 }
 
-// TicketGone ends a join phase that waited for the issued id alone.
+// TicketGone ends a join phase that was waiting only for a pending member: one that got its id with MEMBER_ID_REQUIRED (KIP-394).
 func (g *Group) TicketGone(expired bool) {
 	if expired {
 		g.completeWithout()

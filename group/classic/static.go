@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// replacement is what a static member was before a process that came back took its place (KIP-345).
+// replacement is the state of a static member before a restarted process replaced it (KIP-345).
 type replacement struct {
 	member    *member
 	oldID     string
@@ -55,7 +55,7 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 	}
 }
 
-// rename gives a member another id; if it led, it leads on.
+// rename gives a member another id; if it was the group leader, it stays so.
 func (g *Group) rename(mb *member, id string) {
 	delete(g.ByID, mb.ID)
 	if g.leader == mb.ID {
@@ -77,7 +77,7 @@ func (g *Group) replaced(was *replacement) {
 			r = g.joined(mb, true, true)
 		}
 	} else {
-		// An older client that finds itself the leader would assign anew; with the id from before it acts as a follower.
+		// An older client that finds itself the leader would assign again; with the old leader id it acts as a follower.
 		r.Leader = was.oldLeader
 	}
 	g.answerJoin(mb, r)

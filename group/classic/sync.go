@@ -16,7 +16,7 @@ func (g *Group) Sync(s *event.Sync) {
 		g.Reply(s.Req, event.SyncResult{Code: code})
 		return
 	}
-	g.owe(mb, false)
+	g.setUnsynced(mb, false)
 	if g.unsynced == 0 {
 		g.Timers.Disarm(&g.syncEnd)
 	}
@@ -52,7 +52,7 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 	return mb, image.None
 }
 
-// assign asks to store what the leader assigned. Members that it left out get nothing; ids that it made up are ignored.
+// assign proposes the group leader's assignment. Members that it omits get an empty one; unknown member ids are ignored.
 func (g *Group) assign(given []image.Assignment) {
 	images := g.memberImages()
 	place := make(map[string]int, len(images))
