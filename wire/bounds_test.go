@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,17 +20,15 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 
 // TestParkedConnectionIsNotIdle: a join may wait for longer than a connection may be idle.
 func TestParkedConnectionIsNotIdle(t *testing.T) {
-	client, server := tcpPair(t)
-	_, err := client.Write(join(1)) // it is there before the connection could be called idle
-	require.NoError(t, err)
-	cfg := Config{IdleTimeout: 50 * time.Millisecond}.Defaults()
-	r := newRigOn(t, &cfg, newFakeUp(), client, server)
-	j := r.take()
-	for range 3 { // idle times
+	bubble(t, func(t testing.TB) {
+		r := newRig(t, Config{IdleTimeout: time.Minute})
+		r.write(join(1))
+		j := r.take()
+		time.Sleep(time.Hour)
 		r.silence()
-	}
-	answer(j)
-	r.expect(1)
+		answer(j)
+		r.expect(1)
+	})
 }
 
 func TestSlowLoris(t *testing.T) {
@@ -102,102 +101,107 @@ func TestClientThatNeverReads(t *testing.T) {
 }
 
 func TestHeldBytesAreBounded(t *testing.T) {
-	r := newRig(t, Config{MaxHeldBytes: 4096})
-	big := kmsg.NewPtrOffsetCommitRequest()
-	big.Version, big.Group = 8, string(bytes.Repeat([]byte{'g'}, 3000))
-	r.write(request(1, big), request(2, big))
-	first := r.take()
-	r.idle()
-	answer(first)
-	answer(r.take())
-	r.expect(1, 2)
-	big.Group = string(bytes.Repeat([]byte{'g'}, 5000))
-	r.write(request(3, big))
-	r.eof()
-	require.ErrorContains(t, r.ended(), "in-memory limit of 4096")
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{MaxHeldBytes: 4096})
+		big := kmsg.NewPtrOffsetCommitRequest()
+		big.Version, big.Group = 8, string(bytes.Repeat([]byte{'g'}, 3000))
+		r.write(request(1, big), request(2, big))
+		first := r.take()
+		r.idle()
+		answer(first)
+		answer(r.take())
+		r.expect(1, 2)
+		big.Group = string(bytes.Repeat([]byte{'g'}, 5000))
+		r.write(request(3, big))
+		r.eof()
+		require.ErrorContains(t, r.ended(), "in-memory limit of 4096")
+	})
 }
 
 // TestPipelinedBytesAreBounded: a client that sends many large commits at once does not put all of them before the others'.
 func TestPipelinedBytesAreBounded(t *testing.T) {
-	r := newRig(t, Config{})
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Version, commit.Group = 8, string(bytes.Repeat([]byte{'g'}, 30_000))
-	r.write(request(1, commit), request(2, commit), request(3, commit), heartbeat(4))
-	first, second := r.take(), r.take()
-	r.idle()
-	answer(first)
-	answer(r.take())
-	answer(second)
-	answer(r.take())
-	r.expect(1, 2, 3, 4)
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Version, commit.Group = 8, string(bytes.Repeat([]byte{'g'}, 30_000))
+		r.write(request(1, commit), request(2, commit), request(3, commit), heartbeat(4))
+		first, second := r.take(), r.take()
+		r.idle()
+		answer(first)
+		answer(r.take())
+		answer(second)
+		answer(r.take())
+		r.expect(1, 2, 3, 4)
+	})
 }
 
 // TestLargeRequestsShareTheirRoom: what many small elements may take when decoded is bounded for all connections together.
 func TestLargeRequestsShareTheirRoom(t *testing.T) {
-	cfg := Config{MaxHeldBytes: 150_000, MaxLargeBytes: 150_000, ProgressTimeout: patience}.Defaults()
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Version, commit.Group = 8, "g"
-	for range 33_000 { // the shortest topics there are: three bytes each, and many times that when decoded
-		commit.Topics = append(commit.Topics, kmsg.NewOffsetCommitRequestTopic())
-	}
-	frame := request(1, commit)
-	require.Greater(t, len(frame), 75_000)
-	a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
-	a.write(frame)
-	first := a.take()
-	b.write(frame)
-	b.idle()
-	answer(first)
-	a.expect(1)
-	second := b.take()
-	b.conn.Close()
-	b.ended()
-	a.write(frame) // what a lost connection held is free again
-	answer(a.take())
-	a.expect(1)
-	answer(second)
+	bubbleAndTCP(t, func(t testing.TB) {
+		cfg := Config{MaxHeldBytes: 150_000, MaxLargeBytes: 150_000, ProgressTimeout: patience}.Defaults()
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Version, commit.Group = 8, "g"
+		for range 33_000 { // the shortest topics there are: three bytes each, and many times that when decoded
+			commit.Topics = append(commit.Topics, kmsg.NewOffsetCommitRequestTopic())
+		}
+		frame := request(1, commit)
+		require.Greater(t, len(frame), 75_000)
+		a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
+		a.write(frame)
+		first := a.take()
+		b.write(frame)
+		b.idle()
+		answer(first)
+		a.expect(1)
+		second := b.take()
+		b.conn.Close()
+		b.ended()
+		a.write(frame) // what a lost connection held is free again
+		answer(a.take())
+		a.expect(1)
+		answer(second)
+	})
 }
 
 // TestUnfinishedRequestsShareTheirRoom: clients that send large requests and not their ends do not fill the memory.
 func TestUnfinishedRequestsShareTheirRoom(t *testing.T) {
-	cfg := Config{MaxHeldBytes: 200_000, MaxUnfinishedBytes: 200_000, ProgressTimeout: patience}.Defaults()
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Version, commit.Group = 8, "g"
-	for range 6 {
-		topic := kmsg.NewOffsetCommitRequestTopic()
-		topic.Topic = string(bytes.Repeat([]byte{'t'}, 25_000))
-		topic.Partitions = append(topic.Partitions, kmsg.NewOffsetCommitRequestTopicPartition())
-		commit.Topics = append(commit.Topics, topic)
-	}
-	frame := request(1, commit)
-	a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
-	a.write(frame[:len(frame)-1])
-	beyond := int64(200_000 - (len(frame) - sizeLen) + 1)
-	require.Eventually(t, func() bool { // until a holds all of its part: otherwise b could take what a has yet to take
-		free := cfg.unfinished.TryAcquire(beyond)
-		if free {
-			cfg.unfinished.Release(beyond)
+	bubble(t, func(t testing.TB) {
+		cfg := Config{MaxHeldBytes: 200_000, MaxUnfinishedBytes: 200_000, ProgressTimeout: patience}.Defaults()
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Version, commit.Group = 8, "g"
+		for range 6 {
+			topic := kmsg.NewOffsetCommitRequestTopic()
+			topic.Topic = string(bytes.Repeat([]byte{'t'}, 25_000))
+			topic.Partitions = append(topic.Partitions, kmsg.NewOffsetCommitRequestTopicPartition())
+			commit.Topics = append(commit.Topics, topic)
 		}
-		return !free
-	}, patience, time.Millisecond)
-	b.write(frame)
-	b.idle()
-	a.write(frame[len(frame)-1:])
-	answer(a.take())
-	a.expect(1)
-	answer(b.take())
-	b.expect(1)
-	require.Eventually(t, func() bool { return cfg.unfinished.TryAcquire(200_000) }, patience, time.Millisecond, "room is not given back")
+		frame := request(1, commit)
+		a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
+		a.write(frame[:len(frame)-1])
+		beyond := int64(200_000 - (len(frame) - sizeLen) + 1)
+		require.False(t, cfg.unfinished.TryAcquire(beyond), "a holds the budget for all of its request")
+		b.write(frame)
+		b.idle()
+		a.write(frame[len(frame)-1:])
+		answer(a.take())
+		a.expect(1)
+		answer(b.take())
+		b.expect(1)
+		synctest.Wait()
+		require.True(t, cfg.unfinished.TryAcquire(200_000), "the budget is not released")
+	})
 }
 
 func TestWaitForRoomEnds(t *testing.T) {
-	cfg := Config{MaxHeldBytes: 150_000, MaxLargeBytes: 150_000, ProgressTimeout: 500 * time.Millisecond}.Defaults()
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Version, commit.Group = 8, string(make([]byte, 90_000))
-	a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
-	a.write(request(1, commit))
-	a.take()
-	b.write(request(1, commit))
-	b.eof()
-	require.ErrorContains(t, b.ended(), "memory budget")
+	bubble(t, func(t testing.TB) {
+		cfg := Config{MaxHeldBytes: 150_000, MaxLargeBytes: 150_000, ProgressTimeout: 500 * time.Millisecond}.Defaults()
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Version, commit.Group = 8, string(make([]byte, 90_000))
+		a, b := newRigAt(t, &cfg, newFakeUp()), newRigAt(t, &cfg, newFakeUp())
+		a.write(request(1, commit))
+		a.take()
+		b.write(request(1, commit))
+		b.eof()
+		require.ErrorContains(t, b.ended(), "memory budget")
+	})
 }

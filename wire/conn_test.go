@@ -14,22 +14,23 @@ import (
 )
 
 func TestAnswersLeaveInRequestOrder(t *testing.T) {
-	r := newRig(t, Config{})
-	r.write(metadata(1), heartbeat(2), metadata(3), heartbeat(4), metadata(5))
-	h2, h4 := r.take(), r.take()
-	answer(h4)
-	r.up.release <- struct{}{}
-	r.expect(1)
-	r.up.release <- struct{}{} // the broker has answered 3, whose turn it is not
-	r.silence()
-	answer(h2)
-	r.expect(2, 3, 4)
-	r.up.release <- struct{}{}
-	r.expect(5)
-	require.Equal(t, "test", h2.ClientID)
-	require.Equal(t, "/127.0.0.1", h2.Host)
-	require.Equal(t, int32(3), h2.Broker)
-	require.Equal(t, bytes.Join([][]byte{metadata(1), metadata(3), metadata(5)}, nil), r.up.flushed())
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		r.write(metadata(1), heartbeat(2), metadata(3), heartbeat(4), metadata(5))
+		h2, h4 := r.take(), r.take()
+		answer(h4)
+		r.up.release <- struct{}{}
+		r.expect(1)
+		r.up.release <- struct{}{} // the broker has answered 3, whose turn it is not
+		r.silence()
+		answer(h2)
+		r.expect(2, 3, 4)
+		r.up.release <- struct{}{}
+		r.expect(5)
+		require.Equal(t, "test", h2.ClientID)
+		require.Equal(t, int32(3), h2.Broker)
+		require.Equal(t, bytes.Join([][]byte{metadata(1), metadata(3), metadata(5)}, nil), r.up.flushed())
+	})
 }
 
 func TestCommitsAndHeartbeatsDoNotWaitForOneAnother(t *testing.T) {
@@ -43,6 +44,7 @@ func TestCommitsAndHeartbeatsDoNotWaitForOneAnother(t *testing.T) {
 	for range 40 {
 		reqs = append(reqs, r.take())
 	}
+	require.Equal(t, "/127.0.0.1", reqs[0].Host)
 	for i := range reqs { // last first
 		if i%2 == 0 {
 			require.Equal(t, int16(8), reqs[i].Msg.Key(), "the order of the requests")
@@ -55,31 +57,35 @@ func TestCommitsAndHeartbeatsDoNotWaitForOneAnother(t *testing.T) {
 }
 
 func TestOtherOwnRequestsMuteTheConnection(t *testing.T) {
-	r := newRig(t, Config{})
-	r.write(heartbeat(1), join(2), heartbeat(3), join(4))
-	h1 := r.take()
-	require.Equal(t, int16(12), h1.Msg.Key())
-	r.idle() // the join waits for the heartbeat before it
-	answer(h1)
-	j2 := r.take()
-	require.Equal(t, int16(11), j2.Msg.Key())
-	r.idle() // and holds back the heartbeat behind it
-	answer(j2)
-	answer(r.take())
-	answer(r.take())
-	r.expect(1, 2, 3, 4)
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		r.write(heartbeat(1), join(2), heartbeat(3), join(4))
+		h1 := r.take()
+		require.Equal(t, int16(12), h1.Msg.Key())
+		r.idle() // the join waits for the heartbeat before it
+		answer(h1)
+		j2 := r.take()
+		require.Equal(t, int16(11), j2.Msg.Key())
+		r.idle() // and holds back the heartbeat behind it
+		answer(j2)
+		answer(r.take())
+		answer(r.take())
+		r.expect(1, 2, 3, 4)
+	})
 }
 
 // TestPassedRequestsGoOnBehindAParkedJoin: they are sent to the broker, and their answers wait for the join's.
 func TestPassedRequestsGoOnBehindAParkedJoin(t *testing.T) {
-	r := newRig(t, Config{})
-	r.write(join(1), metadata(2))
-	j := r.take()
-	require.Eventually(t, func() bool { return bytes.Equal(r.up.flushed(), metadata(2)) }, patience, time.Millisecond)
-	r.up.release <- struct{}{}
-	r.silence()
-	answer(j)
-	r.expect(1, 2)
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		r.write(join(1), metadata(2))
+		j := r.take()
+		require.Eventually(t, func() bool { return bytes.Equal(r.up.flushed(), metadata(2)) }, patience, time.Millisecond)
+		r.up.release <- struct{}{}
+		r.silence()
+		answer(j)
+		r.expect(1, 2)
+	})
 }
 
 // TestMutedConnectionHasSentWhatCameBefore: bytes for the broker never wait behind a request that must wait.
@@ -96,14 +102,16 @@ func TestMutedConnectionHasSentWhatCameBefore(t *testing.T) {
 }
 
 func TestProduceWithoutAcksHasNoSlot(t *testing.T) {
-	r := newRig(t, Config{})
-	r.write(produce(1, 0), metadata(2), produce(3, 0), produce(4, 1), heartbeat(5))
-	answer(r.take())
-	r.up.release <- struct{}{}
-	r.up.release <- struct{}{}
-	r.expect(2, 4, 5)
-	require.Equal(t, bytes.Join([][]byte{produce(1, 0), metadata(2), produce(3, 0), produce(4, 1)}, nil), r.up.flushed())
-	r.silence()
+	bubbleAndTCP(t, func(t testing.TB) {
+		r := newRig(t, Config{})
+		r.write(produce(1, 0), metadata(2), produce(3, 0), produce(4, 1), heartbeat(5))
+		answer(r.take())
+		r.up.release <- struct{}{}
+		r.up.release <- struct{}{}
+		r.expect(2, 4, 5)
+		require.Equal(t, bytes.Join([][]byte{produce(1, 0), metadata(2), produce(3, 0), produce(4, 1)}, nil), r.up.flushed())
+		r.silence()
+	})
 }
 
 func TestApiVersionsOfAnyVersionIsLookedAt(t *testing.T) {
@@ -158,14 +166,16 @@ func TestRefusedRequests(t *testing.T) {
 		"size smaller than any header": {[]byte{0, 0, 0, 3, 1, 2, 3}, "too short"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, Config{})
-			r.write(heartbeat(1), tc.frame)
-			h := r.take()
-			r.silence()
-			answer(h)
-			r.expect(1)
-			r.eof()
-			require.ErrorContains(t, r.ended(), tc.want)
+			bubbleAndTCP(t, func(t testing.TB) {
+				r := newRig(t, Config{})
+				r.write(heartbeat(1), tc.frame)
+				h := r.take()
+				r.silence()
+				answer(h)
+				r.expect(1)
+				r.eof()
+				require.ErrorContains(t, r.ended(), tc.want)
+			})
 		})
 	}
 }

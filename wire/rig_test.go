@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -159,7 +160,11 @@ func newRigWith(t testing.TB, cfg Config, up *fakeUp) *rig {
 
 func newRigAt(t testing.TB, cfg *Config, up *fakeUp) *rig {
 	t.Helper()
-	client, server := tcpPair(t)
+	pair := tcpPair
+	if inBubble(t) {
+		pair = memoryPair
+	}
+	client, server := pair(t)
 	return newRigOn(t, cfg, up, client, server)
 }
 
@@ -204,6 +209,9 @@ func (r *rig) write(frames ...[]byte) {
 	r.t.Helper()
 	_, err := r.nc.Write(bytes.Join(frames, nil))
 	require.NoError(r.t, err)
+	if inBubble(r.t) {
+		synctest.Wait() // as on loopback, the bytes have arrived when the write returns
+	}
 }
 
 // next reads a response and returns its correlation id and what follows it.
@@ -227,10 +235,14 @@ func (r *rig) expect(corrs ...int32) {
 	}
 }
 
-// silence checks that nothing arrives for a moment.
+// silence checks that no response is written and that the connection stays open. Only a bubble can show that; over TCP it checks nothing.
 func (r *rig) silence() {
 	r.t.Helper()
-	require.NoError(r.t, r.nc.SetReadDeadline(time.Now().Add(50*time.Millisecond)))
+	if !inBubble(r.t) {
+		return
+	}
+	// The bubble's clock reaches the deadline only when every goroutine is blocked.
+	require.NoError(r.t, r.nc.SetReadDeadline(time.Now().Add(time.Nanosecond)))
 	n, err := r.nc.Read(make([]byte, 1))
 	require.Zero(r.t, n)
 	var ne net.Error
@@ -240,7 +252,7 @@ func (r *rig) silence() {
 // eof checks that the server closes the connection without another byte.
 func (r *rig) eof() {
 	r.t.Helper()
-	require.NoError(r.t, r.nc.SetReadDeadline(time.Now().Add(patience)))
+	_ = r.nc.SetReadDeadline(time.Now().Add(patience)) // fails on a pipe whose other end is closed already
 	n, err := r.nc.Read(make([]byte, 1))
 	require.Zero(r.t, n)
 	var ne net.Error
@@ -258,13 +270,16 @@ func (r *rig) take() *Request {
 	}
 }
 
-// idle checks that no request reaches Local for a moment.
+// idle checks that no request has reached Local, and in a bubble also that none will.
 func (r *rig) idle() {
 	r.t.Helper()
+	if inBubble(r.t) {
+		synctest.Wait()
+	}
 	select {
 	case req := <-r.local:
 		r.t.Fatalf("%s reached Local", kmsg.NameForKey(req.Msg.Key()))
-	case <-time.After(50 * time.Millisecond):
+	default:
 	}
 }
 
