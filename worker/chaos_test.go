@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -65,9 +66,11 @@ func (p *process) die() {
 	p.log.died(p.name)
 }
 
+var chaosSeed = flag.Uint64("chaos-seed", 1, "seed of the faults of TestEverythingAtOnce")
+
 func TestEverythingAtOnce(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := *chaosSeed
 	t.Logf("seed %d", seed)
 	dice := rand.New(rand.NewPCG(seed, 1))
 	d := newDev(t, "t:3", "--group.keyrange.hot.slot.permille", "0")

@@ -90,7 +90,17 @@ func (p *pipeline) member(name string) Config {
 
 func (p *pipeline) until(what string, ok func() bool) {
 	p.t.Helper()
-	require.Eventually(p.t, ok, time.Minute, 20*time.Millisecond, what)
+	p.poll(what, 20*time.Millisecond, ok)
+}
+
+// poll calls ok until it is true, for up to a minute. Unlike require.Eventually it does so on the test's goroutine, so ok may fail the test.
+func (p *pipeline) poll(what string, every time.Duration, ok func() bool) {
+	p.t.Helper()
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for deadline := time.Now().Add(time.Minute); !ok(); <-tick.C {
+		require.True(p.t, time.Now().Before(deadline), "timed out waiting for: %s", what)
+	}
 }
 
 // stableEnds waits until no transaction is open in the topic, and returns the ends of its partitions that are not empty.

@@ -97,10 +97,10 @@ func (p *pipeline) startWired(cfg Config) wired {
 // feedUntil keeps the members busy until ok is true.
 func (p *pipeline) feedUntil(what string, ok func() bool) {
 	p.t.Helper()
-	require.Eventually(p.t, func() bool {
+	p.poll(what, 100*time.Millisecond, func() bool {
 		p.feed(keys(60, 30)...)
 		return ok()
-	}, time.Minute, 100*time.Millisecond, what)
+	})
 }
 
 func (p *pipeline) cut(w wired, at cutPoint) {

@@ -233,19 +233,17 @@ func TestTheApplicationHoldsBackADrain(t *testing.T) {
 	cfg := s.config(log, "a")
 	asked, done := make(chan []Range), make(chan struct{})
 	cfg.OnDraining = func(_ context.Context, r []Range) { asked <- r; <-done }
-	start(t, cfg)
-	log.await(t, 10)
+	c := start(t, cfg)
+	s.low(10)
 	drain := assigned(keyrange.Whole(), 0, 10, 0)
 	drain.Draining = true
 	s.give(part("t", 0, 11, []string{"a"}, drain))
 	require.Len(t, next(t, asked), 1)
-	before := func() int {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		_, released := s.frontier("t", 0)
-		return len(released)
-	}
-	require.Never(t, func() bool { return before() > 0 }, 400*time.Millisecond, 20*time.Millisecond)
+	require.NoError(t, c.Flush(t.Context())) // releases every range that may be released
+	s.mu.Lock()
+	_, early := s.frontier("t", 0)
+	s.mu.Unlock()
+	require.Empty(t, early, "released before OnDraining has returned")
 	close(done)
 	s.await("the range is given back", func() bool {
 		_, released := s.frontier("t", 0)
