@@ -44,7 +44,6 @@ type offsetCommit struct {
 	framed       bool         // some partition may have a frame
 	allTagged    bool         // every partition has a frame in a tagged field
 	frames       FramedCommit // nil: they are in the unknown tags
-	reader       *rangeReader // has the memory of ev.Ranges; nil: there are none
 
 	topic     [1]image.OffsetTopic
 	respTopic [1]kmsg.OffsetCommitResponseTopic
@@ -156,26 +155,13 @@ func (c *offsetCommit) Accept(a Answer) {
 
 // readFrames reads the frames of the event's partitions.
 func (c *offsetCommit) readFrames() {
-	r := rangeReaders.Get().(*rangeReader)
-	r.begin(c.inRangeGroup)
+	r := rangeReader{inRangeGroup: c.inRangeGroup, ranges: make([]event.PartitionRanges, 0, c.partitionCount())}
 	c.eachSource(func(i int, p *kmsg.OffsetCommitRequestTopicPartition) {
 		frame, ok := c.frame(i, p)
 		r.read(frame, ok, p.Metadata)
 	})
 	if r.found {
-		c.ev.Ranges, c.ev.Room, c.reader = r.ranges, r.lend(), r
-	} else {
-		r.end()
-	}
-}
-
-// release gives back what the answer has no need of. Nobody else has it either: the record that was made of it has been
-// applied, or is known by its bytes only.
-func (c *offsetCommit) release() {
-	if c.reader != nil {
-		c.ev.Ranges, c.ev.Room = nil, nil
-		c.reader.end()
-		c.reader = nil
+		c.ev.Ranges = r.ranges
 	}
 }
 

@@ -86,7 +86,6 @@ type respKey struct {
 
 // Answer implements [Request].
 func (c *offsetCommit) Answer(res event.Result) kmsg.Response {
-	defer c.release()
 	r, _ := res.(*event.CommitResult)
 	if r == nil || r.Code == image.None && r.Partitions == nil && r.Refused == nil {
 		return &c.resp
@@ -140,7 +139,6 @@ func (c *offsetCommit) each(f func(p *kmsg.OffsetCommitResponseTopicPartition)) 
 
 // Fail implements [Request]: the code is set on every partition, as the response has no top-level error.
 func (c *offsetCommit) Fail(code image.Code) kmsg.Response {
-	defer c.release()
 	c.resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(c.msg.Topics))
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]

@@ -246,8 +246,7 @@ func TestRangesOfARequestAreBounded(t *testing.T) {
 	for i := range full.Ranges {
 		full.Ranges[i] = keyrange.CommitRange{Range: keyrange.Range{Lo: uint32(i), Hi: uint32(i)}, Lease: 1}
 	}
-	r := &rangeReader{}
-	r.begin(true)
+	r := &rangeReader{inRangeGroup: true}
 	const partitions = krframe.MaxCommitRanges / krframe.MaxRanges
 	for range partitions + 2 {
 		r.read(krframe.AppendCommit(nil, full), true, nil)

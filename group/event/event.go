@@ -86,13 +86,14 @@ type Commit struct {
 	// Ends are the ends of the logs, likewise, as far as they are needed: for a commit with frames and for one of a range
 	// group. Nil: none was asked for.
 	Ends []int64
-	// Room is memory that the record of the commit may take, if it is enough; nil: there is none. The record has no need of it
-	// once the commit is answered.
+	// Room is ignored.
+	//
+	// Deprecated: The record of a commit allocates its own memory.
 	Room []image.RangePartition
-	// Compact replaces Topics, Ranges, Ends and Room in the usual commit of a range member (protocol.FineCommit). No partition has
+	// Compact replaces Topics, Ranges and Ends in the usual commit of a range member (protocol.FineCommit). No partition has
 	// metadata, loads or a release, and each has ranges. These are the topics as the record will have them, with [image.RangeTopic.Compact].
 	Compact []image.RangeTopic
-	// Fine replaces Ranges, Ends and Room by partitions of the fine form, topics one after another.
+	// Fine replaces Ranges and Ends by partitions of the fine form, topics one after another.
 	//
 	// Deprecated: Use Compact, which is faster.
 	Fine []image.RangePartition

@@ -79,10 +79,7 @@ func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, 
 	for i := range c.Topics {
 		total += len(c.Topics[i].Partitions)
 	}
-	partitions := c.Room[:0]
-	if cap(partitions) < total {
-		partitions = make([]image.RangePartition, 0, total)
-	}
+	partitions := make([]image.RangePartition, 0, total)
 	at, bad, why := 0, 0, ""
 	for i := range c.Topics {
 		t := &c.Topics[i]

@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// TestRangeCommitTakesTheRoomItIsGiven: what was there before, and a partition that is refused, leave no trace.
-func TestRangeCommitTakesTheRoomItIsGiven(t *testing.T) {
+// TestRejectedPartitionIsLeftOutOfTheRecord: the partitions around it keep their own log end offsets.
+func TestRejectedPartitionIsLeftOutOfTheRecord(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 3)
 	a := w.worker("a")
 	a.rejoin()
@@ -23,18 +23,8 @@ func TestRangeCommitTakesTheRoomItIsGiven(t *testing.T) {
 		Ranges: []event.PartitionRanges{{}, {Bad: "it cannot be read"}, {Form: image.CommitFine, Entries: entries}},
 		Ends:   []int64{10, 20, 30},
 	}
-	fresh, codes := g.RecordOf(commit)
+	record, codes := g.RecordOf(commit)
 	require.Equal(t, []image.Code{image.None, image.InvalidRequest, image.None}, codes)
-	require.Len(t, fresh.Topics[0].Partitions, 2)
-
-	used := image.RangePartition{Partition: 9, Form: image.CommitCoarse, Entries: entries, Worker: "w", Applied: 3, Position: keyrange.Position{Offset: 1}, Metadata: "old", End: 4}
-	commit.Room = []image.RangePartition{used, used, used}[:0]
-	lent, codes := g.RecordOf(commit)
-	require.Equal(t, []image.Code{image.None, image.InvalidRequest, image.None}, codes)
-	require.Equal(t, fresh, lent)
-	require.Same(t, &commit.Room[:1][0], &lent.Topics[0].Partitions[0])
-
-	commit.Room = make([]image.RangePartition, 0, 2) // not enough for all, though for those that are taken
-	lent, _ = g.RecordOf(commit)
-	require.Equal(t, fresh, lent)
+	require.Len(t, record.Topics[0].Partitions, 2)
+	require.Equal(t, []int64{10, 30}, []int64{record.Topics[0].Partitions[0].End, record.Topics[0].Partitions[1].End})
 }
