@@ -8,9 +8,6 @@ import (
 // applyRangeCommit raises the frontiers of a range group, and frees what is given back with it. What is refused is
 // refused alone.
 func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
-	if plant.UnappliedRanges {
-		return Outcome{}
-	}
 	im := st.groups[r.Group]
 	if !im.IsRange() {
 		return st.applyStrayCommit(im, r)

@@ -191,10 +191,7 @@ func turns[T any](sides []T, round int) []T {
 }
 
 // server prepares a daemon beside the broker with an empty data directory.
-func (e *env) server(args ...string) (*lab.Server, error) { return e.serverOf(e.bin, args...) }
-
-// serverOf is server for another build of the daemon.
-func (e *env) serverOf(bin string, args ...string) (*lab.Server, error) {
+func (e *env) server(args ...string) (*lab.Server, error) {
 	dir, err := os.MkdirTemp(e.dir, "data-")
 	if err != nil {
 		return nil, err
@@ -204,7 +201,7 @@ func (e *env) serverOf(bin string, args ...string) (*lab.Server, error) {
 		return nil, err
 	}
 	args = append([]string{"--group.initial.rebalance.delay.ms", "0", "--log-level", "warn"}, args...)
-	s, err := lab.NewServer(bin, dir, e.kafka, 1, log, args...)
+	s, err := lab.NewServer(e.bin, dir, e.kafka, 1, log, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/coordinatord/coordinatord/internal/load"
 )
 
@@ -16,12 +15,9 @@ const rangeLogEnd = 1000
 const (
 	rangeCommitTopic = "range-commits"
 	rangeCommitGoal  = 0.8 // of plain commits
-	// nearLimit is the share of the measured limit that replaces the goal on a machine where the limit is below the goal.
-	nearLimit = 0.9
 )
 
-// rangeCommits compares commits of range members with plain ones, in the shape of commits and on one daemon. The limit is the same
-// ratio at a daemon that reads, logs and acknowledges range commits, but checks no lease and moves no frontier.
+// rangeCommits compares commits of range members with plain ones, in the shape of commits and on one daemon.
 func rangeCommits(ctx context.Context, e *env) error {
 	if err := e.topic(ctx, rangeCommitTopic, commitPartitions); err != nil {
 		return err
@@ -29,29 +25,22 @@ func rangeCommits(ctx context.Context, e *env) error {
 	if err := produceSome(ctx, e.kafka, rangeCommitTopic); err != nil {
 		return err
 	}
-	unapplied, err := lab.Build(ctx, e.dir, "plant_unapplied_ranges")
+	s, err := e.server()
 	if err != nil {
 		return err
 	}
-	var loads []daemonLoad
-	for _, side := range []struct{ name, bin string }{{"", e.bin}, {"limit, ", unapplied}} {
-		s, err := e.serverOf(side.bin)
-		if err != nil {
-			return err
-		}
-		d, err := s.Start(ctx)
-		if err != nil {
-			return err
-		}
-		defer d.Kill()
-		ranges, leave, err := load.RangeCommits(d.Bootstrap, "bench-range", rangeCommitTopic, commitConns, commitGroups, commitPartitions, rangeLogEnd)
-		if err != nil {
-			return err
-		}
-		defer leave()
-		plain := load.Commits("bench-plain", rangeCommitTopic, commitConns, commitGroups, commitPartitions)
-		loads = append(loads, daemonLoad{side.name + "plain", d.Bootstrap, plain}, daemonLoad{side.name + "range", d.Bootstrap, ranges})
+	d, err := s.Start(ctx)
+	if err != nil {
+		return err
 	}
+	defer d.Kill()
+	ranges, leave, err := load.RangeCommits(d.Bootstrap, "bench-range", rangeCommitTopic, commitConns, commitGroups, commitPartitions, rangeLogEnd)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	plain := load.Commits("bench-plain", rangeCommitTopic, commitConns, commitGroups, commitPartitions)
+	loads := []daemonLoad{{"plain", d.Bootstrap, plain}, {"range", d.Bootstrap, ranges}}
 	for _, inFlight := range []int{1, 16} {
 		of, err := compareClosely(ctx, e, loads, inFlight)
 		if err != nil {
@@ -59,28 +48,22 @@ func rangeCommits(ctx context.Context, e *env) error {
 		}
 		e.table.addRangeCommits(inFlight, of)
 	}
-	e.table.note("Range commits: %d connections, %d groups, one range in each of %d partitions a request, in tagged fields; both columns are the daemon's. "+
-		"The limit is a daemon that logs them and applies nothing.", commitConns, commitGroups, commitPartitions)
+	e.table.note("Range commits: %d connections, %d groups, one range in each of %d partitions a request, in tagged fields; both columns are the daemon's.",
+		commitConns, commitGroups, commitPartitions)
 	return nil
 }
 
 func (t *table) addRangeCommits(inFlight int, of map[string]figures) {
 	ours, plain := of["range"], of["plain"]
-	ratio, limit := ours.rate.over(plain.rate), of["limit, range"].rate.over(of["limit, plain"].rate)
-	goal, target := rangeCommitGoal, fmt.Sprintf(">= %v x", rangeCommitGoal)
-	if limit.median() < goal {
-		goal = nearLimit * limit.median()
-		target = fmt.Sprintf("%v x is beyond the limit; >= %v of that", rangeCommitGoal, nearLimit)
-	}
+	ratio := ours.rate.over(plain.rate)
 	t.add(row{
 		fmt.Sprintf("Range commits/s against plain ones, %d in flight", inFlight), fmt.Sprintf("%.0f", ours.rate.median()),
-		fmt.Sprintf("%.0f", plain.rate.median()), ratio.String(), target, verdictIf(ratio.median() >= goal),
+		fmt.Sprintf("%.0f", plain.rate.median()), ratio.String(), fmt.Sprintf(">= %v x", rangeCommitGoal), verdictIf(ratio.median() >= rangeCommitGoal),
 	})
 	t.add(row{
 		what: "  p99 ms", ours: fmt.Sprintf("%.2f", ours.p99.median()), theirs: fmt.Sprintf("%.2f", plain.p99.median()),
 		ratio: ours.p99.over(plain.p99).String(),
 	})
-	t.addRate(fmt.Sprintf("  the limit; %.2f of it is reached", ratio.median()/limit.median()), of["limit, range"], of["limit, plain"], 0)
 }
 
 // produceSome produces rangeLogEnd records to each partition.

@@ -58,10 +58,6 @@ const (
 	ShortAssignment     = false // answers every ConsumerGroupHeartbeat with the assignment
 )
 
-// UnappliedRanges acknowledges range commits that are in the log without applying them. `make bench` measures with it how fast
-// they could be at best.
-const UnappliedRanges = false
-
 // Faults of replication, which `make linearizability` and `make durability` must find.
 const (
 	EarlyAck    = false // answers a commit when its record is proposed, before it is committed

@@ -61,6 +61,3 @@ func init() {
 		panic(`plant: no fault is named "` + chosen + `"`)
 	}
 }
-
-// UnappliedRanges is described in off.go.
-var UnappliedRanges = named("unapplied_ranges")
