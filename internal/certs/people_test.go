@@ -161,7 +161,7 @@ func TestOtherFormatsAreNamedWithTheirConversion(t *testing.T) {
 		utf16(s.cert):                                                  "UTF-16.*UTF-8",
 		base64.StdEncoding.EncodeToString([]byte(s.cert)):              "base64 -d",
 		base64.StdEncoding.EncodeToString(der(s.cert)):                 "BEGIN and END",
-		" \n": "is empty",
+		"": "is empty",
 	} {
 		path := save(t, text)
 		_, asCA := NewAuthorities(path, nil)
