@@ -208,11 +208,8 @@ func (c *classifier) refuseUnfit(t *Topic, s *survey, kind Kind) error {
 		return nil
 	}
 	cause := "Its keys are not the record keys, or the producers have another partitioner"
-	for _, in := range c.Inputs {
-		if len(in.From.Growths) > 0 {
-			cause += ", or the application has processed records after " + in.From.Topic + " grew, so that keys have state in two tasks"
-			break
-		}
+	if i := slices.IndexFunc(c.Inputs, func(in Input) bool { return len(in.From.Growths) > 0 }); i >= 0 {
+		cause += ", or the application has processed records after " + c.Inputs[i].From.Topic + " grew, so that keys have state in two tasks"
 	}
 	return fmt.Errorf("the topic %s cannot be divided by key: %d of its %d records are not where the default partitioner puts their key, such as %s. %s",
 		t.Name, f.misplaced.n, s.records, f.misplaced.first, cause)

@@ -45,9 +45,9 @@ func (k Kind) recordKey(key []byte) ([]byte, bool) {
 		}
 		end, start := binary.BigEndian.Uint64(key[n-16:]), binary.BigEndian.Uint64(key[n-8:])
 		return key[:n-sessionSuffix], start <= end && end < latest
-	default:
-		return key, true
+	case KeyValue, Keep:
 	}
+	return key, true
 }
 
 // defaultPartition returns the partition that Kafka's default partitioner gives to a key that is not null.
