@@ -152,7 +152,7 @@ func (f *fetch) awaitBoth(ctx context.Context, views *feed.Fetch, deadline time.
 		size, final := recordBytes(f.brokerResp)
 		if due || final || size+views.Size() >= int(f.req.MinBytes) && size > 0 || !time.Now().Before(deadline) || ctx.Err() != nil {
 			f.fit(views, size)
-			return nil
+			return nil //nolint:nilerr // A client that may still be there gets what there is.
 		}
 		if size > 0 {
 			turn *= 2 // each turn brings these records again

@@ -62,14 +62,22 @@ func (st *State) applyRest(r *OffsetRest) Outcome {
 	return Outcome{Stale: !moved}
 }
 
-// OffsetsOf calls f for each offset that classic groups have committed for a topic, in no order.
+// PlainOffsets returns the offsets that a group, which may be nil, has of a topic; nil if it has none, or frontiers in their place.
+func (im *Group) PlainOffsets(name string, id TopicID) *Offsets {
+	if im == nil || im.IsRange() {
+		return nil
+	}
+	if at, ok := im.TopicIndex(name, id); ok {
+		return im.Topics[at]
+	}
+	return nil
+}
+
+// OffsetsOf calls f for each offset that groups other than range groups have committed for a topic, in no order.
 func (st *State) OffsetsOf(name string, id TopicID, f func(group string, partition int32, offset int64)) {
-	for _, im := range st.groups { // the order is not seen: each offset is looked at alone
-		if im.IsRange() {
-			continue
-		}
-		if at, ok := im.TopicIndex(name, id); ok {
-			im.Topics[at].Each(func(partition int32, o Offset) { f(im.Name, partition, o.Offset) })
+	for _, im := range st.order {
+		if offsets := im.PlainOffsets(name, id); offsets != nil {
+			offsets.Each(func(partition int32, o Offset) { f(im.Name, partition, o.Offset) })
 		}
 	}
 }

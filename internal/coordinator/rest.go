@@ -64,14 +64,14 @@ func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 	c.advanced = nil
 	for _, im := range c.m.Image().Groups() {
 		for _, t := range topics {
-			at, ok := im.TopicIndex(t.Name, t.ID)
-			if !ok || im.IsRange() {
+			offsets := im.PlainOffsets(t.Name, t.ID)
+			if offsets == nil {
 				continue
 			}
 			// Consumers that assign themselves may read a part only, and the rest is not their lag.
 			whole := im.ProtocolType == consumerproto.Type && (len(im.Members) == 0 || im.Subscribed().Has(t.Name))
 			for partition := range t.Partitions {
-				o, ok := im.Topics[at].Get(partition)
+				o, ok := offsets.Get(partition)
 				if !ok && !whole {
 					continue
 				}
@@ -119,17 +119,17 @@ func (c *Core) Rest(now time.Time, records []*image.OffsetRest) {
 // keepAdvanced replaces an offset that a client commits again by the one to which it was advanced. Flink and aiokafka repeat their last
 // commit at every interval, and the lag would never stay at 0.
 func (c *Core) keepAdvanced(commit *event.Commit) {
-	advanced, im := c.advanced[commit.Group], c.m.Image().Group(commit.Group)
-	if len(advanced) == 0 || im == nil || im.IsRange() {
+	advanced := c.advanced[commit.Group]
+	if len(advanced) == 0 {
 		return
 	}
 	for i := range commit.Topics {
 		t := &commit.Topics[i]
-		at, has := im.TopicIndex(t.Name, t.ID)
-		for j := 0; has && j < len(t.Partitions); j++ {
+		offsets := c.m.Image().Group(commit.Group).PlainOffsets(t.Name, t.ID)
+		for j := 0; offsets != nil && j < len(t.Partitions); j++ {
 			p := &t.Partitions[j]
 			tp := topicPartition{t.Name, p.Partition}
-			stored, ok := im.Topics[at].Get(p.Partition)
+			stored, ok := offsets.Get(p.Partition)
 			if a := advanced[tp]; a.origin != p.Offset {
 				delete(advanced, tp)
 			} else if ok && a.covers(t.ID, stored.Offset) {

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -93,6 +94,9 @@ func (p *process) publishSummaries(ctx context.Context, timeout time.Duration) e
 
 // mergeSummaries commits news, on the node that leads.
 func (p *process) mergeSummaries(ctx context.Context, news []*summary.Summary) error {
+	if !p.allKnowSummaries() { // the sender may know the members less well
+		return errors.New("not every daemon of the cluster knows summaries")
+	}
 	return p.summaries.value.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
 		next, dropped := now.With(news, summary.Shown(p.views.Image()))
 		if dropped > 0 {

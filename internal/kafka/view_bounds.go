@@ -24,10 +24,13 @@ func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
 	return t.epochs[log.Partition]
 }
 
+// metadataDue tells whether Kafka is to be asked for a topic again. Its leaders alone are no witnesses: one may be deposed without
+// knowing, and ListOffsets names no topic id.
+func (s *ViewSource) metadataDue(topic string) bool { return !s.dir.FreshName(topic, feed.MaxStale/4) }
+
 // Bounds implements feed.Source. Requests of one time to one broker share ListOffsets requests.
 func (s *ViewSource) Bounds(ctx context.Context, q feed.BoundsRequest) (a feed.Answer) {
-	// The leader alone is no witness: it may be deposed without knowing, and ListOffsets names no topic id.
-	if !s.dir.FreshName(q.Topic, feed.MaxStale/4) {
+	if s.metadataDue(q.Topic) {
 		wait, cancel := context.WithTimeout(ctx, metadataWait)
 		_ = s.dir.AskTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
 		cancel()

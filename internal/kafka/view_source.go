@@ -95,6 +95,9 @@ func (s *ViewSource) Fetch(ctx context.Context, q feed.Question) (a feed.Answer)
 		return feed.Answer{Code: codeNotLeader}
 	}
 	defer s.give(c)
+	if s.metadataDue(q.Topic) {
+		_, _ = s.dir.topics.join([]string{q.Topic}, nil) // for LeaderEpoch; the read does not wait for it
+	}
 	s.atLeader(ctx, q.Topic, func() int16 {
 		a = s.fetch(ctx, c, &q)
 		return a.Code
