@@ -180,7 +180,8 @@ func (r *run) compare(x *exchange, i int, d delivery, l *ledger, leastEnd int64)
 	switch {
 	case resp.code != 0 && resp.code != codeOutOfRange:
 		return nil, fmt.Errorf("error %d", resp.code)
-	case resp.code == 0 && d.batches == 0 && (resp.high < 0 || p.offset > l.end && x.failed()):
+	// Only Kafka can confirm a position beyond the end, and a real one may be too slow for this response. A drain insists on the error.
+	case resp.code == 0 && d.batches == 0 && (resp.high < 0 || p.offset > l.end && (x.failed() || !r.exact)):
 		return []allowance{allowNothingYet}, nil
 	case p.epoch >= 0 && p.epoch != l.epoch:
 		return nil, fmt.Errorf("a fetch under epoch %d is answered, and the leader's epoch is %d", p.epoch, l.epoch)
