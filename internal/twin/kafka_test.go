@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -165,19 +166,12 @@ func (d *realDaemons) committed(c client, group string) map[int32]position {
 
 func (d *realDaemons) restart(daemon int, how kind) {
 	n, ctx := d.Nodes[daemon], d.t.Context()
-	switch {
-	case how == opKillAll:
-		d.Kill()
-		require.NoError(d.t, d.Start(ctx))
-	case how == opKill:
-		n.Kill()
-		require.NoError(d.t, n.Start(ctx))
-	case how == opRestart:
-		require.NoError(d.t, n.Stop())
-		require.NoError(d.t, n.Start(ctx))
-	default:
-		d.replace(n)
-	}
+	map[kind]func(){
+		opRestart: func() { require.NoError(d.t, errors.Join(n.Stop(), n.Start(ctx))) },
+		opKill:    func() { n.Kill(); require.NoError(d.t, n.Start(ctx)) },
+		opKillAll: func() { d.Kill(); require.NoError(d.t, d.Start(ctx)) },
+		opReplace: func() { d.replace(n) },
+	}[how]()
 	for _, n := range d.Nodes {
 		require.NoError(d.t, d.CatchUp(ctx, n))
 	}

@@ -121,9 +121,9 @@ func (d *modelDaemons) image() *view.Image {
 	defer d.mu.Unlock()
 	for _, v := range d.views.Views {
 		if v.RealPartitions() < partitions {
-			grown, err := v.Grow(partitions)
-			assert.NoError(d.t, err)
-			d.views = d.views.With(grown)
+			if grown, err := v.Grow(partitions); assert.NoError(d.t, err) {
+				d.views = d.views.With(grown)
+			}
 		}
 	}
 	return d.views

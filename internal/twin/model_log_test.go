@@ -2,6 +2,7 @@ package twin
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -42,9 +43,7 @@ func (l *modelLog) clone() *modelLog {
 	c := newModelLog()
 	c.epoch, c.start, c.end = l.epoch, l.start, l.end
 	c.batches, c.epochs, c.aborted = slices.Clone(l.batches), slices.Clone(l.epochs), slices.Clone(l.aborted)
-	for producer, first := range l.open {
-		c.open[producer] = first
-	}
+	maps.Copy(c.open, l.open)
 	return c
 }
 
