@@ -6,11 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-
 	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A broker loses the unflushed tail of its log, as after a power failure; an unclean election does the same. The test kills the shared
@@ -42,6 +43,51 @@ func TestTruncatedLog(t *testing.T) {
 	assert.Empty(t, without(java.keys()[before:], log), "vanished records were served")
 	assert.ElementsMatch(t, log, r.kcat("-o", "beginning", "-e", "-X", "isolation.level=read_uncommitted").all())
 	r.awaitNoLag(admin, java.name)
+}
+
+// While the broker stalls, the daemon cannot confirm the log end and answers with a high watermark of -1, which Kafka sends only with an
+// error. The test stops the shared broker, so it does not run in parallel.
+func TestUnconfirmedHighWatermark(t *testing.T) {
+	r := startRig(t, setup{factor: 2})
+	var readers []*reader
+	for _, client := range []string{"aiokafka", "kafka-python", "kafkajs", "kafka-go", "sarama", "franz-go", "kcat"} {
+		readers = append(readers, r.join(client, ""))
+	}
+	early := slices.Concat(r.write(10, 10, 0), r.write(10, 10, 1))
+	r.awaitRecords(early, readers...)
+	highWatermark := r.fetcher()
+	r.await("the log end is confirmed", func(c *assert.CollectT) { require.Equal(c, r.end, highWatermark(c)) })
+
+	broker := kafka.Broker(1)
+	require.NoError(t, broker.Pause())
+	defer broker.Resume()
+	for range 3 { // each takes a second, and the readers fetch as often
+		r.await("an unconfirmed response", func(c *assert.CollectT) { require.EqualValues(c, -1, highWatermark(c)) })
+	}
+	require.NoError(t, broker.Resume())
+
+	late := r.write(20, 10)
+	r.awaitRecords(late, readers...)
+	for _, rd := range readers {
+		assert.Empty(t, without(rd.keys(), keysOf(slices.Concat(early, late))), rd.name)
+	}
+}
+
+// fetcher returns a function that fetches partition 0 at the log end, and returns the high watermark of a response without an error.
+func (r *rig) fetcher() func(require.TestingT) int64 {
+	client := newClient(r.t, r.daemons.Bootstrap())
+	listed, err := kadm.NewClient(client).ListTopics(r.t.Context(), r.view)
+	require.NoError(r.t, err)
+	return func(t require.TestingT) int64 {
+		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		p.FetchOffset, p.PartitionMaxBytes = r.end, 1<<20
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: r.view, TopicID: listed[r.view].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		resp, err := req.RequestWith(r.t.Context(), client.Broker(1))
+		require.NoError(t, err)
+		require.Len(t, resp.Topics, 1)
+		require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
+		return resp.Topics[0].Partitions[0].HighWatermark
+	}
 }
 
 func TestDeletedRecordsAreNotServed(t *testing.T) {

@@ -5,10 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/coordinatord/coordinatord/internal/lab"
 )
 
 // fetchWait is so long that a busy machine is not taken for a fetch that has waited to its end.
@@ -42,8 +41,8 @@ func TestGapAtTheEndCostsNoWait(t *testing.T) {
 	r.write(1, 10, 0)
 	r.write(100, 10, 1)
 	java := r.java([]int64{1}, fmt.Sprint("fetch.max.wait.ms=", fetchWait.Milliseconds()), fmt.Sprint("request.timeout.ms=", 2*fetchWait.Milliseconds()))
-	begin, end := java.awaitPosition(0, 1), java.awaitPosition(0, r.end)
-	assert.Less(t, time.Duration(end.Time-begin.Time)*time.Microsecond, fetchWait/2)
+	begin, end := r.awaitPosition(0, 1, java), r.awaitPosition(0, r.end, java)
+	assert.Less(t, end.Sub(begin), fetchWait/2)
 }
 
 // The topic is three times as large as the cache.

@@ -32,9 +32,7 @@ func TestRenamedClientsFollowTheEnd(t *testing.T) {
 			plainFranz := r.franz(isolation, false)
 			for range 15 {
 				records = append(records, r.write(1, 10, 0)...)
-				for _, rd := range readers {
-					rd.awaitPosition(1, r.end)
-				}
+				r.awaitPosition(1, r.end, readers...)
 			}
 			records = append(records, r.write(10, 10, 1)...)
 			for _, rd := range append(readers, plainFranz) {

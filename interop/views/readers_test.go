@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/coordinatord/coordinatord/internal/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/internal/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 	"github.com/coordinatord/coordinatord/interop/suite"
@@ -171,21 +171,27 @@ func (r *rig) awaitRecords(records []*kgo.Record, readers ...*reader) {
 	r.t.Helper()
 	r.await("the records are read", func(c *assert.CollectT) {
 		for _, rd := range readers {
-			assert.Zero(c, len(without(keysOf(records), rd.keys())), "records of %d that %s lacks", len(records), rd.name) //nolint:testifylint // Empty would print them all.
+			if missing := without(keysOf(records), rd.keys()); len(missing) > 0 {
+				c.Errorf("%s lacks %d of %d records", rd.name, len(missing), len(records))
+			}
 		}
 	})
 }
 
-// awaitPosition waits until a reader has printed a position, and returns that line.
-func (rd *reader) awaitPosition(partition int32, offset int64) (line member.Line) {
-	rd.rig.t.Helper()
-	rd.rig.await(fmt.Sprintf("%s is at offset %d of partition %d", rd.name, offset, partition), func(c *assert.CollectT) {
-		lines := rd.lines("position")
-		i := slices.IndexFunc(lines, func(l member.Line) bool { return l.Partition == partition && l.Offset == offset })
-		require.NotEqual(c, -1, i)
-		line = lines[i]
+// awaitPosition waits until each reader has printed a position, and returns when the last one did, by its clock.
+func (r *rig) awaitPosition(partition int32, offset int64, readers ...*reader) (at time.Time) {
+	r.t.Helper()
+	r.await(fmt.Sprintf("offset %d of partition %d is reached", offset, partition), func(c *assert.CollectT) {
+		for _, rd := range readers {
+			lines := rd.lines("position")
+			if i := slices.IndexFunc(lines, func(l member.Line) bool { return l.Partition == partition && l.Offset == offset }); i >= 0 {
+				at = time.UnixMicro(lines[i].Time)
+			} else {
+				c.Errorf("%s has not reached it", rd.name)
+			}
+		}
 	})
-	return line
+	return at
 }
 
 // wait waits until the reader has ended by itself, and returns how.

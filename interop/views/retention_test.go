@@ -17,7 +17,7 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		setup
-		isolation string     // of the Java consumer
+		isolation string     // of the Java consumer; one of the clients has read the log at that level
 		clients   [][]string // a driver and its options
 	}{
 		"restart": {setup{factor: 8}, "read_uncommitted", [][]string{
@@ -26,7 +26,7 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 		"fail-on-data-loss": {
 			setup{factor: 8, viewArgs: []string{"--fail-on-data-loss"}}, "read_committed", [][]string{{"aiokafka", "--isolation", "read_committed"}},
 		},
-		"failover": {setup{factor: 8, cluster: true}, "read_uncommitted", [][]string{{"kafkajs"}}},
+		"failover": {setup{factor: 8, cluster: true}, "read_committed", [][]string{{"kafkajs"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
