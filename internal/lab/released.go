@@ -11,7 +11,7 @@ import (
 )
 
 // Released is the commit of the release before this one: a cluster of it is upgraded daemon by daemon.
-const Released = "43ac48f"
+const Released = "6aca5b6"
 
 // BuildReleased builds the daemon of that commit and returns the path of the binary, which is in dir. It needs the repository's history.
 func BuildReleased(ctx context.Context, dir string) (string, error) {

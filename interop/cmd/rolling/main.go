@@ -1,5 +1,5 @@
 // Command rolling restarts the daemons of a cluster one after another under load: to upgrade them from the release before, as they are,
-// and to take up TLS. Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
+// with views under load, and to take up TLS. Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
 // clients see more of it than Kafka's.
 package main
 
@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -106,6 +107,11 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	if err != nil {
 		return nil, err
 	}
+	upgraded, err := upgrade(ctx, cluster, clients, dir, bin)
+	if err != nil {
+		return nil, fmt.Errorf("upgrade: %w", err)
+	}
+	all = append(all, rolled{"upgrade", upgraded})
 	var unconverted error
 	optional := []string{"--tls-mode", "optional"}
 	for _, step := range []struct {
@@ -113,7 +119,6 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		encrypted bool // the clients
 		change    func(*lab.Node)
 	}{
-		{"upgrade", false, func(n *lab.Node) { n.Bin = bin }},
 		{"convert-log", false, func(n *lab.Node) {
 			if out, err := exec.CommandContext(ctx, bin, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
 				unconverted = fmt.Errorf("node %d: %w: %s", n.ID, err, out)
@@ -136,6 +141,65 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	}
 	return all, nil
 }
+
+// upgrade replaces the daemons while two views are read. The topic of one grows when the first daemon is upgraded: the others would exit at
+// the record of the growth, so it has to wait for them.
+func upgrade(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, dir, bin string) (*suite.Rolled, error) {
+	fmt.Fprintln(os.Stdout, "restarting the daemons: upgrade")
+	steady, err := startViewLoad(ctx, cluster.Kafka(), cluster.Bootstrap(), "rolling-steady")
+	if err != nil {
+		return nil, err
+	}
+	defer steady.close()
+	growing, err := startViewLoad(ctx, cluster.Kafka(), cluster.Bootstrap(), "rolling-growing")
+	if err != nil {
+		return nil, err
+	}
+	defer growing.close()
+	var first *lab.Node
+	var held error
+	cluster.Change = func(n *lab.Node) {
+		switch n.Bin = bin; n.ID {
+		case 1:
+			first = n
+		case 2:
+			if held = growing.grow(ctx); held == nil {
+				held = awaitHeldBack(ctx, first)
+			}
+		}
+	}
+	r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-upgrade"))
+	if err := errors.Join(held, err); err != nil {
+		return nil, err
+	}
+	for _, l := range []*viewLoad{steady, growing} {
+		records, err := l.finish(ctx, l == growing)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(os.Stdout, "the view %s: a group and a reader with its own offsets have each read all %d records once\n", l.view, records)
+	}
+	return r, nil
+}
+
+// awaitHeldBack waits until an upgraded daemon says that a view serves its old partitions while older daemons hold its growth back.
+func awaitHeldBack(ctx context.Context, n *lab.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, viewPatience)
+	defer cancel()
+	for {
+		out, err := exec.CommandContext(ctx, n.Bin, "views", "list", "--http", n.HTTP).CombinedOutput()
+		if heldBack.Match(out) {
+			return nil
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return fmt.Errorf("node %d does not hold the growth of a view back: %w\n%s", n.ID, errors.Join(err, ctx.Err()), out)
+		}
+	}
+}
+
+var heldBack = regexp.MustCompile(`yes, but it shows 1 of the 3 partitions.*must be upgraded first`)
 
 func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Rolled) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
