@@ -191,55 +191,52 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 	t.Parallel()
 	s := newViewStand(t)
 	for _, size := range [][2]int{{1, 2}, {3, 5}} {
-		t.Run(fmt.Sprint(size[0], "to", size[1]), func(t *testing.T) {
-			t.Parallel()
-			const factor = 8
-			topic := fmt.Sprint("orders", size[0])
-			name := topic + ".x8"
-			s.resize(topic, size[0])
-			s.must("create", name, "--of", topic, "--factor", fmt.Sprint(factor))
-			id := s.awaitView(name, sized(int32(size[0]*factor))).ID
-			for _, group := range []string{"classic", "consumer", "stopped"} {
-				sideAt(t, s.bootstrap).commit(group+topic, name, make([]int64, size[0]*factor)...)
-			}
-			classic, consumer, stopped, own, resumed := newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t)
-			classic.read(s.bootstrap, latest("classic"+topic, name)...)
-			consumer.read(s.bootstrap, latest("consumer"+topic, name, kgo.ServerSideBalancer())...)
-			own.read(s.bootstrap, kgo.ConsumeTopics(name))
-			stops := []func(){stopped.read(s.bootstrap, latest("stopped"+topic, name)...), resumed.read(s.bootstrap, kgo.ConsumeTopics(name))}
-			all := []*valueCounts{classic, consumer, stopped, own, resumed}
-			writeValues(t, s.kafka, topic, 0, 1000)
-			for _, c := range all {
-				c.await(0, 1000)
-			}
-			for _, stop := range stops {
-				stop()
-			}
+		const factor = 8
+		topic := fmt.Sprint("orders", size[0])
+		name := topic + ".x8"
+		s.resize(topic, size[0])
+		s.must("create", name, "--of", topic, "--factor", fmt.Sprint(factor))
+		id := s.awaitView(name, sized(int32(size[0]*factor))).ID
+		for _, group := range []string{"classic", "consumer", "stopped"} {
+			sideAt(t, s.bootstrap).commit(group+topic, name, make([]int64, size[0]*factor)...)
+		}
+		classic, consumer, stopped, own, resumed := newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t)
+		classic.read(s.bootstrap, latest("classic"+topic, name)...)
+		consumer.read(s.bootstrap, latest("consumer"+topic, name, kgo.ServerSideBalancer())...)
+		own.read(s.bootstrap, kgo.ConsumeTopics(name))
+		stops := []func(){stopped.read(s.bootstrap, latest("stopped"+topic, name)...), resumed.read(s.bootstrap, kgo.ConsumeTopics(name))}
+		all := []*valueCounts{classic, consumer, stopped, own, resumed}
+		writeValues(t, s.kafka, topic, 0, 1000)
+		for _, c := range all {
+			c.await(0, 1000)
+		}
+		for _, stop := range stops {
+			stop()
+		}
 
-			s.resize(topic, size[1])
-			writeValues(t, s.kafka, topic, 1000, 5000)
-			require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
-			stopped.read(s.bootstrap, latest("stopped"+topic, name)...)
-			checkpoint := map[int32]kgo.Offset{}
-			for p := range int32(size[1] * factor) {
-				checkpoint[p] = kgo.NewOffset().AtStart()
-				if at, ok := resumed.next[p]; ok {
-					checkpoint[p] = at
-				}
+		s.resize(topic, size[1])
+		writeValues(t, s.kafka, topic, 1000, 5000)
+		require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
+		stopped.read(s.bootstrap, latest("stopped"+topic, name)...)
+		checkpoint := map[int32]kgo.Offset{}
+		for p := range int32(size[1] * factor) {
+			checkpoint[p] = kgo.NewOffset().AtStart()
+			if at, ok := resumed.next[p]; ok {
+				checkpoint[p] = at
 			}
-			resumed.read(s.bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: checkpoint}))
-			for _, c := range all {
-				c.await(0, 5000)
-			}
-			for _, c := range []*valueCounts{stopped, own, resumed} {
-				require.Zero(t, c.await(0, 5000), "records were repeated")
-			}
+		}
+		resumed.read(s.bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: checkpoint}))
+		for _, c := range all {
+			c.await(0, 5000)
+		}
+		for _, c := range []*valueCounts{stopped, own, resumed} {
+			require.Zero(t, c.await(0, 5000), "records were repeated")
+		}
 
-			require.Equal(t, fmt.Sprintf("%s has %d partitions.\n", name, size[1]*factor), s.must("update", name).stdout, "there is nothing to do")
-			require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
-			require.Contains(t, s.must("describe", name).stdout, fmt.Sprintf("(layout %dx8,%dx8): %s", size[0], size[1], view.GrowthCost))
-			s.logged(`a view has grown with its topic: its partitions have uneven shares.*` + name)
-		})
+		require.Equal(t, fmt.Sprintf("%s has %d partitions.\n", name, size[1]*factor), s.must("update", name).stdout, "there is nothing to do")
+		require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
+		require.Contains(t, s.must("describe", name).stdout, fmt.Sprintf("(layout %dx8,%dx8): %s", size[0], size[1], view.GrowthCost))
+		s.logged(`a view has grown with its topic: its partitions have uneven shares.*` + name)
 	}
 }
 
