@@ -21,8 +21,11 @@ STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestSta
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds
 
 .PHONY: help
-help: ## show this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-18s %s\n", $$1, $$2}'
+help: ## everyday: show this list
+	@for section in 'everyday/Everyday' 'demos/Demos' 'kafka/Beside a real Kafka' 'faults/Faults' 'release/Release'; do \
+		echo "$${section#*/}"; \
+		awk -F":.*## $${section%/*}: " '/^[a-z-]+:/ && NF == 2 {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST); \
+	done
 
 # Packages of one goroutine, tests included (internal/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
@@ -40,33 +43,33 @@ build-notice:
 	[ "$$n" -lt 20 ] || echo "compiling $$n packages: this can take a few minutes; later builds take seconds" >&2
 
 .PHONY: build
-build: build-notice ## build bin/coordinatord
+build: build-notice ## everyday: build bin/coordinatord
 	$(GO) build -ldflags '-X main.release=$(VERSION)' -o bin/coordinatord ./cmd/coordinatord
 
 .PHONY: run
-run: build ## build, then run one daemon with an in-process stand-in for Kafka that has a topic, orders
+run: build ## everyday: build, then run one daemon with an in-process stand-in for Kafka that has a topic, orders
 	@exec bin/coordinatord dev --topics orders:6
 
 .PHONY: demo
-demo: build ## key ranges at work, in one process and under 90 seconds
+demo: build ## demos: key ranges at work, in one process and under 90 seconds
 	@exec bin/coordinatord demo
 
 .PHONY: demo-streams
-demo-streams: build-notice ## Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
+demo-streams: build-notice ## demos: Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
 	@cd interop && exec $(GO) run ./cmd/streams
 
 .PHONY: cluster
-cluster: build-notice ## three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
+cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
 	@exec $(GO) run ./internal/lab/cmd/cluster
 
 .PHONY: test
-test: ## every test that needs nothing but Go, a C compiler and the module proxy
+test: ## everyday: every test that needs nothing but Go, a C compiler and the module proxy
 	$(TEST) $(SERIAL)
 	$(TEST) -race $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SERIAL))")
 
 .PHONY: interop
-interop: ## against a real Apache Kafka and clients in other languages (INTEROP=quick: one scenario each, few through a cluster)
-	cd interop && $(GO) test ./suite
+interop: ## kafka: against a real Apache Kafka and clients in other languages (INTEROP=quick: one scenario each, few through a cluster)
+	cd interop && $(GO) test ./suite ./differential
 	python3 -m unittest discover -q -s examples/python
 	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
@@ -77,6 +80,7 @@ interop: ## against a real Apache Kafka and clients in other languages (INTEROP=
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
+	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./cmd/coordinatord
@@ -85,7 +89,7 @@ ifneq ($(INTEROP),quick)
 endif
 
 .PHONY: interop-worker
-interop-worker: ## exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); Python's types
+interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py
@@ -93,109 +97,110 @@ interop-worker: ## exactly-once workers in Go and Python on a real Apache Kafka,
 
 .PHONY: exactly-once
 exactly-once: KILLS = 200
-exactly-once: ## transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, 13 kills)
+exactly-once: ## kafka: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, 13 kills)
 	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
 
 .PHONY: interop-franz
-interop-franz: ## franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
+interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./franz $(if $(RECORDS),-records $(RECORDS))
 
 .PHONY: interop-share
-interop-share: ## share groups and their tools through three daemons beside three real brokers; one of each is killed
+interop-share: ## kafka: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-streams
-interop-streams: ## unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
+interop-streams: ## kafka: unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
 	cd interop && $(GO) test -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
 
 .PHONY: interop-views
-interop-views: ## clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch (INTEROP=quick: three tests)
+interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch (INTEROP=quick: three tests)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(VIEWS_QUICK)') ./views
 
 .PHONY: release
-release: ## reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
+release: ## release: reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
 	@CGO_ENABLED=0 $(GO) run -trimpath ./internal/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
 
 .PHONY: release-check
-release-check: ## two releases have the same bytes; the .deb in a bare Debian root; go install (as root; PLATFORMS=linux/amd64, COLD=1)
+release-check: ## release: two releases have the same bytes; the .deb in a bare Debian root; go install (as root; PLATFORMS=linux/amd64, COLD=1)
 	cd interop/deploy && ./with-tools release $(GO) test -count=1 -v -timeout 60m ./install -platforms '$(PLATFORMS)' $(if $(COLD),-cold)
 
 .PHONY: chart-check
-chart-check: ## the Helm chart in a real Kubernetes control plane; the dashboard and the alerts in a real Prometheus
+chart-check: ## release: the Helm chart in a real Kubernetes control plane; the dashboard and the alerts in a real Prometheus
 	cd interop/deploy && ./with-tools chart $(GO) test -count=1 -v ./chart
 
-.PHONY: deploy
-deploy: ## check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
+.PHONY: deploy-check deploy
+deploy: deploy-check
+deploy-check: ## release: check Dockerfile, docker-compose.yml and deploy/, and run their commands without an engine (needs java, mvn, systemd-analyze)
 	cd interop/deploy && $(GO) test -count=1 .
 	cd interop/deploy && $(GO) test -count=1 -short ./install
 
 .PHONY: page
-page: build ## the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
+page: build ## kafka: the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
 	$(if $(filter quick,$(PAGE)),,$(GO) build -o bin/cluster ./internal/lab/cmd/cluster)
 	cd interop && $(GO) build -o ../bin/page-client ./page/client
 	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc && PAGE=$(PAGE) node --test-reporter=spec page.test.js
 
 .PHONY: interop-flights
-interop-flights: ## 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
+interop-flights: ## kafka: 336,776 real flights: three groups of three clients, two kills; then key ranges beside plain consumers, two kills
 	cd interop && $(GO) run ./cmd/flights
 
 .PHONY: bench
-bench: ## the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows)
+bench: ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows)
 	$(GO) run ./internal/bench -out bench.txt $(if $(ROWS),-only '^$(ROWS)$$')
 
 .PHONY: bench-go
-bench-go: ## Go benchmarks; compare two runs with benchstat
+bench-go: ## everyday: Go benchmarks; compare two runs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group/... ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka ./internal/kafka/split ./internal/relay | tee bench-go.txt
 	$(TOOL) benchstat bench-go.txt
 
 .PHONY: crash
-crash: ## kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with each older log store: nothing acknowledged is lost
+crash: ## faults: kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with each older log store: nothing acknowledged is lost
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS)
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store wal
 	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store bbolt
 
 .PHONY: faults
-faults: ## every fault of internal/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
+faults: ## faults: every fault of internal/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
 	$(GO) test -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/crash -faults "$(or $(FAULTS),.)"
 
 .PHONY: chaos
-chaos: ## three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
+chaos: ## faults: three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
 	cd interop && $(GO) run ./cmd/chaos -kills $(KILLS) -target $(TARGET) $(if $(FAULTS),-faults "$(FAULTS)")
 
 .PHONY: cuts
 cuts: TARGET = 15s
-cuts: ## as root: CUTS (30) network cuts between three daemons, real brokers and clients, in namespaces of its own (ROWS=regexp: some rows, each once; TARGET=15s; 0: before the heal)
+cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real brokers and clients, in namespaces of its own (ROWS=regexp: some rows, each once; TARGET=15s; 0: before the heal)
 	cd interop && $(GO) test ./cuts
 	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
 
 .PHONY: rolling
-rolling: ## upgrade three daemons one after another from the release before, under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
+rolling: ## kafka: upgrade three daemons one after another from v0.2.0, under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
 	cd interop && $(GO) run ./cmd/rolling
 
 .PHONY: migration
-migration: ## 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
+migration: ## kafka: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it
 	$(GO) test -count=1 -v -timeout 30m -tags migration -run '^TestMigration' ./cmd/coordinatord
 
 .PHONY: linearizability
-linearizability: ## what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
+linearizability: ## faults: what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
 	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/linear -faults "$(or $(FAULTS),.)"
 
 .PHONY: durability
-durability: ## count the syncs of a serial client's commits (needs strace), and see a planted lack of them
+durability: ## faults: count the syncs of a serial client's commits (needs strace), and see a planted lack of them
 	@command -v strace >/dev/null || { echo "make durability needs strace (apt-get install strace)" >&2; exit 1; }
 	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/crash
 
 .PHONY: sim
-sim: ## simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
+sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 	$(if $(EPISODE),,$(MAKE) sim-consumer)
 
 .PHONY: sim-consumer
-sim-consumer: ## simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
+sim-consumer: ## faults: simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
 	$(GO) run ./internal/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
-sim-selftest: ## plant faults in range groups, transactions, consumer groups and views, one after another: the simulation has to find each
+sim-selftest: ## faults: plant faults in range groups, transactions, consumer groups and views, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
@@ -207,15 +212,15 @@ sim-selftest: ## plant faults in range groups, transactions, consumer groups and
 	$(MAKE) twin-selftest
 
 .PHONY: twin
-twin: ## a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
+twin: ## kafka: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
 	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
 
 .PHONY: twin-model
-twin-model: ## the same over a model of Kafka's log: SEED (1), OPERATIONS (100000; one minute)
+twin-model: ## faults: the same over a model of Kafka's log: SEED (1), OPERATIONS (100000; one minute)
 	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/twin -seed $(SEED) -operations $(OPERATIONS)
 
 .PHONY: twin-selftest
-twin-selftest: ## plant faults in views, one after another: the twin test has to find each (part of make sim-selftest)
+twin-selftest: ## faults: plant faults in views, one after another: the twin test has to find each (part of make sim-selftest)
 	@set -euo pipefail; for plant in stale_epoch stale_end forgotten_stretch renumbered; do \
 		echo "== $$plant"; \
 		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/twin \
@@ -223,7 +228,7 @@ twin-selftest: ## plant faults in views, one after another: the twin test has to
 	done
 
 .PHONY: fuzz
-fuzz: ## run each fuzz target for FUZZTIME (30s)
+fuzz: ## faults: run each fuzz target for FUZZTIME (30s)
 	@set -euo pipefail; for pkg in $$($(GO) list ./...); do \
 		for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 			echo "== $$pkg $$target"; \
@@ -232,7 +237,7 @@ fuzz: ## run each fuzz target for FUZZTIME (30s)
 	done
 
 .PHONY: lint
-lint: ## golangci-lint over all modules, go vet, tidy go.mod
+lint: ## everyday: golangci-lint over all modules, go vet, tidy go.mod
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	cd interop && $(GO) tool -modfile=../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../.golangci.yml ./...
 	cd interop/deploy && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint run --allow-parallel-runners --config ../../.golangci.yml ./...
@@ -240,26 +245,26 @@ lint: ## golangci-lint over all modules, go vet, tidy go.mod
 	$(GO) mod tidy -diff
 
 .PHONY: fmt
-fmt: ## format all modules
+fmt: ## everyday: format all modules
 	$(TOOL) golangci-lint fmt
 	cd interop && $(GO) tool -modfile=../internal/tools/go.mod golangci-lint fmt --config ../.golangci.yml
 	cd interop/deploy && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint fmt --config ../../.golangci.yml
 
 .PHONY: vuln
-vuln: ## known vulnerabilities in what is called (asks the Go vulnerability database)
+vuln: ## release: known vulnerabilities in what is called (asks the Go vulnerability database)
 	$(TOOL) govulncheck ./...
 
 .PHONY: clean
-clean: ## remove what was built and installed
+clean: ## everyday: remove what was built and installed
 	rm -rf bin dist .cache bench.txt bench-go.txt
 
 .PHONY: ci
-ci: ## what CI runs
+ci: ## everyday: what CI runs
 	$(MAKE) lint
-	$(MAKE) deploy
+	$(MAKE) test
+	$(MAKE) deploy-check
 	$(MAKE) page PAGE=quick
 	$(MAKE) sim
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
-	$(MAKE) test
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0
