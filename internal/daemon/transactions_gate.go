@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
@@ -56,7 +57,8 @@ func (p *process) newGate() gateway.TransactionGate {
 		timeout = DefaultConfig().RelayTimeout
 	}
 	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
-		Kafka: p.txns, Alone: !p.cfg.clustered(), Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
+		Kafka: p.txns, Clock: coordinator.SystemClock{}, Alone: !p.cfg.clustered(),
+		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
 		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }

@@ -74,7 +74,7 @@ func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
 			continue
 		}
 		if claimed++; claimed == 1 {
-			time.AfterFunc(surveyPatience, cancel)
+			go func() { kafka.Sleep(ctx, surveyPatience); cancel() }()
 		}
 	}
 	b.remember(id, best.broker, best.err)

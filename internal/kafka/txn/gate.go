@@ -22,6 +22,7 @@ type History struct {
 // GateConfig says what a [Gate] works with. Fields are required unless they say otherwise.
 type GateConfig struct {
 	Kafka Kafka
+	Clock kafka.Clock
 	// Alone says that the daemon is no member of a cluster, so that its history is complete.
 	Alone bool
 	// Offered reports whether TxnOffsetCommit is offered.
@@ -131,7 +132,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	switch {
 	case history.Staged:
 		return needVerdict
-	case !history.Known && (g.cfg.Alone || time.Since(last.denied) < deniedFor || !g.cfg.Offered()):
+	case !history.Known && (g.cfg.Alone || g.cfg.Clock.Now().Sub(last.denied) < deniedFor || !g.cfg.Offered()):
 		return needNone
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
@@ -141,7 +142,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	case g.cfg.Alone || errors.Is(err, kerr.TransactionalIDNotFound):
 		return needNone
 	case Denied(err) && !history.Known:
-		g.note(id, note{denied: time.Now()})
+		g.note(id, note{denied: g.cfg.Clock.Now()})
 		return needNone
 	case err != nil:
 	case status.State == StateOngoing && len(status.Partitions) == 0:
@@ -163,7 +164,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 func (g *Gate) note(id string, n note) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.notes.put(id, n, time.Now())
+	g.notes.put(id, n, g.cfg.Clock.Now())
 }
 
 // settle reports whether the request may go on.

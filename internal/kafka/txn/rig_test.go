@@ -84,7 +84,7 @@ func runCluster(t *testing.T, ungated bool, test func(r *rig, k *fakeKafka)) {
 				Transactions: r.kafka, TransactionVersion: func() int16 { return 2 }, Gated: func() bool { return !r.ungated.Load() },
 			})
 			n.gate = txn.NewGate(txn.GateConfig{
-				Kafka: r.kafka, Offered: func() bool { return true }, History: n.loop.TxnHistory, Settle: r.settle, Timeout: relayTimeout,
+				Kafka: r.kafka, Clock: coordinator.SystemClock{}, Offered: func() bool { return true }, History: n.loop.TxnHistory, Settle: r.settle, Timeout: relayTimeout,
 			})
 			n.loop.Attach(n)
 			t.Cleanup(n.loop.Close)

@@ -34,9 +34,11 @@ const (
 )
 
 func (s *Status) open() bool { return s.State == StateOngoing || s.State == StatePrepareFence }
+
 func (s *Status) committed() bool {
 	return s.State == StatePrepareCommit || s.State == StateCompleteCommit
 }
+
 func (s *Status) aborted() bool { return s.State == StatePrepareAbort || s.State == StateCompleteAbort }
 
 func (s *Status) ending() bool {
