@@ -95,8 +95,10 @@ func TestReadersBeginNewPartitionsAtTheirStart(t *testing.T) {
 		}})
 	}
 	join := func(group string, metadata ...byte) {
-		m.Apply(&GroupMeta{Group: group, Sequence: 1, Phase: PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "a", StateTime: 7,
-			Members: []MemberImage{{MemberID: "a", Protocols: []Protocol{{Name: "range", Metadata: metadata}}}}})
+		m.Apply(&GroupMeta{
+			Group: group, Sequence: 1, Phase: PhaseStable, Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: "a", StateTime: 7,
+			Members: []MemberImage{{MemberID: "a", Protocols: []Protocol{{Name: "range", Metadata: metadata}}}},
+		})
 	}
 	commit("stopped", id, 0)
 	commit("ahead", id, 3)
