@@ -1,15 +1,12 @@
 package twin
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
 
-	"github.com/klauspost/compress/zstd"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -20,44 +17,7 @@ const (
 	attrControl       = 0x20
 )
 
-var (
-	castagnoli     = crc32.MakeTable(crc32.Castagnoli)
-	decompressor   = kgo.DefaultDecompressor()
-	zstdDecoder, _ = zstd.NewReader(nil)
-	// compressors is indexed by the codec's number.
-	compressors = []kgo.Compressor{
-		nil, compressor(kgo.GzipCompression().WithLevel(1)), compressor(kgo.SnappyCompression()), compressor(kgo.Lz4Compression()),
-		newZstd(),
-	}
-)
-
-func compressor(codec kgo.CompressionCodec) kgo.Compressor {
-	c, err := kgo.DefaultCompressor(codec)
-	if err != nil {
-		panic(err)
-	}
-	return c
-}
-
-// zstdCompressor stands in for kgo's, whose pool would carry channels from one synctest bubble into the next.
-type zstdCompressor struct{ *zstd.Encoder }
-
-func newZstd() zstdCompressor {
-	e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
-	e.EncodeAll([]byte{0}, nil) // makes its channel now, outside any bubble
-	return zstdCompressor{e}
-}
-
-func (c zstdCompressor) Compress(_ *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
-	return c.EncodeAll(src, nil), kgo.CodecZstd
-}
-
-func decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if codec == kgo.CodecZstd {
-		return zstdDecoder.DecodeAll(src, nil)
-	}
-	return decompressor.Decompress(src, codec)
-}
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type record struct {
 	offset     int64
@@ -103,9 +63,7 @@ func (b *batch) encode() []byte {
 		body := wire.AppendTo(nil)[1:] // without the length, which was 0
 		out.Records = append(binary.AppendVarint(out.Records, int64(len(body))), body...)
 	}
-	if c := compressors[b.attributes&attrCodec]; c != nil {
-		out.Records, _ = c.Compress(new(bytes.Buffer), out.Records)
-	}
+	out.Records = codecs[b.attributes&attrCodec].compress(out.Records)
 	raw := out.AppendTo(nil)
 	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-12))
 	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], castagnoli))
@@ -143,7 +101,7 @@ func decodeBatch(raw []byte) (batch, error) {
 	if in.NumRecords == 0 {
 		return b, nil
 	}
-	rest, err := decompress(in.Records, kgo.CompressionCodecType(in.Attributes&attrCodec))
+	rest, err := codecs[in.Attributes&attrCodec].decompress(in.Records)
 	if err != nil {
 		return b, err
 	}

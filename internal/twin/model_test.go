@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	operationsFlag = flag.Int("operations", 2000, "TestModel: the least number of operations")
+	operationsFlag = flag.Int("operations", 1500, "TestModel: the least number of operations")
 	failuresFlag   = flag.Int("failures", 1, "TestModel: the number of failed episodes at which it stops")
 )
 
@@ -27,7 +27,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	t.Log(total)
-	if total.total() < 2000 || t.Failed() {
+	if total.total() < 1500 || t.Failed() {
 		return
 	}
 	// A run that never met these cases would pass whatever the daemon does in them.

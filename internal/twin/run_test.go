@@ -120,7 +120,7 @@ func someKey(rng *rand.Rand, keys int) []byte { return fmt.Appendf(nil, "key-%d"
 
 // produceAny writes a batch of any codec and size, in a transaction or not.
 func (r *run) produceAny(rng *rand.Rand, partition int32) {
-	b := batch{producer: -1, attributes: int16(rng.IntN(len(compressors)))}
+	b := batch{producer: -1, attributes: int16(rng.IntN(len(codecs)))}
 	if rng.IntN(4) == 0 {
 		b.producer, b.attributes = 1+rng.Int64N(2), b.attributes|attrTransactional
 	}
