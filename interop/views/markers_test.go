@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,7 +16,7 @@ const renamed = "client.software.name=my-service"
 func TestRenamedKcatEnds(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, setup{factor: 8})
-	keys := keysOf(r.write(200, 10))
+	keys := keysOf(slices.Concat(r.write(200, 10), r.write(10, 10, 0))) // the last batch has no record for seven partitions
 	assert.ElementsMatch(t, keys, r.kcat("-o", "beginning", "-e", "-X", renamed).all())
 }
 
