@@ -175,7 +175,7 @@ func (r *run) compare(x *exchange, i int, d delivery, l *ledger, leastEnd int64)
 	p, resp := x.partitions[i], &x.responses[i]
 	told := resp.high
 	if x.committed {
-		told = max(resp.stable, l.start)
+		told = resp.stable
 	}
 	switch {
 	case resp.code != 0 && resp.code != codeOutOfRange:

@@ -140,8 +140,7 @@ func (r *run) reset(rd *reader, c *cursor, latest bool) {
 	if latest {
 		want = h.limit(rd.committed)
 	}
-	// Kafka may name the first offset of an open transaction even if it is deleted.
-	if got != want && (!latest || !rd.committed || max(got, h.start) != want) {
+	if got != want {
 		r.differs("%v: ListOffsets of partition %d (latest=%t) gives %d, not %d", rd, c.partition, latest, got, want)
 	}
 	r.jump(rd, c, got)

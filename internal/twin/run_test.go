@@ -217,6 +217,12 @@ func (r *run) deleteRecords(partition int32, offset int64) {
 	if offset == h.start || h.follower != nil && !r.exact {
 		return
 	}
+	// Kafka's ListOffsets may name the first offset of an open transaction even after its deletion, and a reset to there never succeeds.
+	for _, producer := range slices.Sorted(maps.Keys(h.open)) {
+		if !r.exact && h.open[producer] < offset {
+			r.endTxn(partition, producer, offset%2 == 0)
+		}
+	}
 	r.kafka.deleteRecords(topicName, partition, offset)
 	h.retire(time.Now())
 	for _, virtual := range r.layout.reals[partition].virtual {
