@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -44,7 +45,7 @@ func startViewLoad(ctx context.Context, kafka, bootstrap, topic string) (_ *view
 			err = fmt.Errorf("the view %s: %w", l.view, err)
 		}
 	}()
-	if l.kafka, err = l.connect(kafka); err != nil {
+	if l.kafka, err = l.connect(kafka, kgo.UnknownTopicRetries(-1)); err != nil {
 		return nil, err
 	}
 	own, err := l.connect(bootstrap)
@@ -53,16 +54,22 @@ func startViewLoad(ctx context.Context, kafka, bootstrap, topic string) (_ *view
 	}
 	admin, starts := kadm.NewClient(own), kadm.Offsets{}
 	if _, err := admin.CreateTopic(ctx, 1, 3, nil, topic); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("create its topic: %w", err)
 	}
 	if _, err := admin.CreateTopic(ctx, -1, -1, map[string]*string{"view.of": &topic, "view.factor": new(strconv.Itoa(viewFactor))}, l.view); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("create it: %w", err)
 	}
 	for p := range int32(viewFactor) {
 		starts.AddOffset(l.view, p, 0, -1)
 	}
-	if err := admin.CommitAllOffsets(ctx, topic, starts); err != nil {
-		return nil, err
+	// Not every broker knows the new topic at once.
+	for end := time.Now().Add(viewPatience); ; time.Sleep(10 * viewPace) {
+		if err = admin.CommitAllOffsets(ctx, topic, starts); err == nil {
+			break
+		}
+		if !kerr.IsRetriable(err) || time.Now().After(end) {
+			return nil, fmt.Errorf("commit its first offsets: %w", err)
+		}
 	}
 	// The member would skip the records of a partition in which its group has no offset.
 	member, err := l.connect(bootstrap, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(l.view), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
