@@ -17,7 +17,8 @@ import (
 const (
 	viewFactor   = 4
 	viewKeys     = 100
-	viewPace     = 10 * time.Millisecond // between two records
+	viewBurst    = 25                    // records
+	viewPace     = 10 * time.Millisecond // between two bursts
 	viewPatience = 2 * time.Minute
 )
 
@@ -108,18 +109,21 @@ func (l *viewLoad) note(change func()) {
 }
 
 func (l *viewLoad) write(ctx context.Context, stop <-chan struct{}) {
-	for n := 0; ; n++ {
+	for first := 0; ; first += viewBurst {
 		select {
 		case <-stop:
 			return
 		case <-time.After(viewPace):
 		}
-		err := l.kafka.ProduceSync(ctx, &kgo.Record{Topic: l.topic, Key: fmt.Append(nil, n%viewKeys), Value: fmt.Append(nil, n)}).FirstErr()
-		if err != nil {
+		var burst []*kgo.Record
+		for n := first; n < first+viewBurst; n++ {
+			burst = append(burst, &kgo.Record{Topic: l.topic, Key: fmt.Append(nil, n%viewKeys), Value: fmt.Append(nil, n)})
+		}
+		if err := l.kafka.ProduceSync(ctx, burst...).FirstErr(); err != nil {
 			l.note(func() { l.err = errors.Join(l.err, err) })
 			return
 		}
-		l.note(func() { l.written++ })
+		l.note(func() { l.written += viewBurst })
 	}
 }
 
