@@ -113,6 +113,20 @@ func TestTheEndIsNeverOld(t *testing.T) {
 	})
 }
 
+// TestNoRecordsWithoutAHighWatermark: by a high watermark of -1, an application would take the first record for the last.
+func TestNoRecordsWithoutAHighWatermark(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(3, 0)
+		r.fetch(0, 0)
+		r.change(func() { r.probeTakes = 2 * verifyWait })
+		time.Sleep(10 * roundTrip)
+		got := r.request(Request{Parts: []Part{r.part(0, 0)}}, 0)[0]
+		require.Equal(r.t, []any{int64(-1), 0}, []any{got.High, got.Size})
+		got = r.fetch(0, 0)
+		require.Equal(r.t, []any{int64(3), span(0, 3)}, []any{got.High, got.offsets})
+	})
+}
+
 func TestFetchesShareRequestsForTheEnd(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.produce(1, 0)

@@ -19,7 +19,7 @@ const (
 	codeFencedEpoch       = int16(74)
 )
 
-// Feed is the cache of one real partition as a rule divides it, for one isolation level. All methods are safe for concurrent use.
+// Feed is the cache of one real partition as a rule divides it, for one isolation level. Methods that do not take mu need it held.
 type Feed struct {
 	of  *Feeds
 	key summary.Key
@@ -108,8 +108,6 @@ func (f *Feed) drop(which func(*chunk) bool) {
 
 // unpin says that the records of chunks are not read any more.
 func (f *Feed) unpin(chunks []*chunk) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	for _, c := range chunks {
 		if c.pins--; c.pins == 0 && c.gone {
 			f.of.room.give(c.region)

@@ -12,8 +12,8 @@ const (
 	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would answer at once; the pause
 	// paces clients of silent virtual partitions on a busy topic.
 	markerWait = 25 * time.Millisecond
-	// verifyWait is how long a response is held back for the bounds of one of its partitions.
-	verifyWait = 250 * time.Millisecond
+	// verifyWait is how long a response is held back for one request for the bounds of a partition.
+	verifyWait = time.Second
 	// readWait is how long a fetch waits at least for records that Kafka has, whatever its fetch.max.wait.ms: that bounds the wait for
 	// new records, and a broker does not count the time of its disk either.
 	readWait = time.Second
@@ -52,7 +52,7 @@ func (f *Fetch) feedOf(p *Part) *Feed {
 }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
-// the response is due. It waits beyond the deadline, for about a second at most, while Kafka is being asked for records or bounds
+// the response is due. It waits beyond the deadline, for a second or two at most, while Kafka is being asked for records or bounds
 // that it has already. It may be called again.
 func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	var timer *time.Timer
@@ -100,7 +100,7 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 		if due = !marked.After(deadline); due {
 			until = marked
 		}
-	case !s.records && (s.backlog || !s.verifying.IsZero()):
+	case !s.records && s.backlog:
 		until = later(until, f.arrived.Add(readWait))
 	}
 	if !s.verifying.IsZero() {
@@ -122,7 +122,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.size = 0
 	for i := range f.Parts {
 		p := &f.Parts[i]
-		p.Result = Result{Code: p.Refused, High: -1, LastStable: -1, LogStart: -1, after: p.Offset, reached: position{p.Offset, -1}}
+		p.clear()
 		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0}
 		for p.Refused == 0 && !p.feed.take(f, p, limit, now) {
 			p.feed = f.feedOf(p)
@@ -163,7 +163,9 @@ func (f *Fetch) Shrink(maxBytes int) { f.takeAll(time.Now(), limits{bytes: maxBy
 func (f *Fetch) unpin() {
 	for i := range f.Parts {
 		if p := &f.Parts[i]; p.pinned != nil {
+			p.feed.mu.Lock()
 			p.feed.unpin(p.pinned)
+			p.feed.mu.Unlock()
 			p.pinned, p.Records = nil, nil
 		}
 	}

@@ -42,6 +42,7 @@ type model struct {
 	changed    chan struct{} // closed and replaced
 	reads      map[int64]int // by offset
 	probes     int
+	probeTakes time.Duration
 	code       int16
 	valueBytes int
 }
@@ -121,8 +122,8 @@ func (m *model) Fetch(ctx context.Context, q Question) Answer {
 }
 
 func (m *model) Bounds(_ context.Context, q BoundsRequest) Answer {
-	defer time.Sleep(roundTrip)
 	m.mu.Lock()
+	defer time.Sleep(max(roundTrip, m.probeTakes))
 	defer m.mu.Unlock()
 	m.probes++
 	a := m.answer()

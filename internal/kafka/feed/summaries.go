@@ -51,6 +51,7 @@ func (s *summaries) add(k summary.Key, b *bounds, chunks []*chunk) {
 	sum.LogStart = max(sum.LogStart, b.logStart)
 	for _, c := range chunks {
 		sum.AddRead(summary.Span{From: c.first, To: c.next}, c.epoch)
+		sum.AbortedEnd = max(sum.AbortedEnd, c.aborted+1)
 		for sub := range c.shares {
 			for _, batch := range c.shares[sub].Batches {
 				sum.AddRun(int32(sub), summary.Run{First: batch.First, Last: batch.Last, Gap: int64(batch.Gap)})

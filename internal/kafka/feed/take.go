@@ -30,7 +30,7 @@ type Result struct {
 	Code    int16    // Kafka's; 0: none
 	Records [][]byte // whole batches, in pieces, the marker included; valid until [Fetch.Release]
 	Size    int      // of Records, in bytes
-	// High, LastStable and LogStart are -1 where the leader has not confirmed them in time.
+	// High, LastStable and LogStart are -1 where the leader has not confirmed them in time; there are no records then.
 	High, LastStable, LogStart int64
 
 	after   int64    // the offset behind the last record
@@ -84,13 +84,19 @@ func (f *Feed) take(fetch *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.behind, p.ended = p.Offset < b.end, fresh
 	}
 	if !fresh && p.reached.offset >= b.end {
-		if code := p.verify(f.requestBounds(now), fetch.news); size == 0 {
-			p.Code = code
-		}
+		// Not even the records: an application that compares the last one with the high watermark would stop there.
+		f.unpin(p.pinned)
+		p.clear()
+		p.Code = p.verify(f.requestBounds(now), fetch.news)
 		return true
 	}
 	p.High, p.LastStable, p.LogStart = b.high, b.lastStable, b.logStart
 	return true
+}
+
+// clear empties the result.
+func (p *Part) clear() {
+	p.Result = Result{Code: p.Refused, High: -1, LastStable: -1, LogStart: -1, after: p.Offset, reached: position{p.Offset, -1}}
 }
 
 // readOn has the log read behind the cached records, and returns the error of that read.

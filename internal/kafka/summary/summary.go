@@ -43,6 +43,8 @@ type Summary struct {
 	// BatchEpoch is the leader epoch under which the last batch of Read was written.
 	BatchEpoch int32
 	LogStart   int64
+	// AbortedEnd is the offset behind the last aborted batch that was left out; from there on both isolation levels see the same.
+	AbortedEnd int64
 	Read       []Span // ascending, neither overlapping nor adjacent
 	Subs       []Sub  // by sub-index
 }
@@ -70,7 +72,8 @@ func (s *Summary) Clone() *Summary {
 
 // Equal tells whether two summaries say the same.
 func (s *Summary) Equal(o *Summary) bool {
-	return s.Key == o.Key && s.Epoch == o.Epoch && s.BatchEpoch == o.BatchEpoch && s.LogStart == o.LogStart && slices.Equal(s.Read, o.Read) &&
+	return s.Key == o.Key && s.Epoch == o.Epoch && s.BatchEpoch == o.BatchEpoch && s.LogStart == o.LogStart &&
+		s.AbortedEnd == o.AbortedEnd && slices.Equal(s.Read, o.Read) &&
 		slices.EqualFunc(s.Subs, o.Subs, func(a, b Sub) bool { return a.From == b.From && slices.Equal(a.Runs, b.Runs) })
 }
 
@@ -165,12 +168,13 @@ func (s *Summary) Merge(o *Summary) {
 			s.AddRun(int32(i), r)
 		}
 	}
+	s.AbortedEnd = max(s.AbortedEnd, o.AbortedEnd)
 	s.Trim(o.LogStart)
 }
 
 // Truncate makes the summary one of a later leader epoch, whose log is known to be the same below the offset end only.
 func (s *Summary) Truncate(epoch int32, end int64) {
-	s.Epoch, s.LogStart = epoch, min(s.LogStart, end)
+	s.Epoch, s.LogStart, s.AbortedEnd = epoch, min(s.LogStart, end), min(s.AbortedEnd, end)
 	if end >= s.End() {
 		return
 	}
@@ -208,11 +212,15 @@ func Judge(summaries []*Summary, committed bool, sub int32, span Span) Verdict {
 		if certain && (s.Committed || !committed) { // else the records may be aborted ones
 			return HasRecords
 		}
-		if possible || s.Committed && !committed { // the latter knows nothing of aborted records
+		if possible {
 			continue
 		}
+		from := s.Subs[sub].From
+		if !committed {
+			from = max(from, s.AbortedEnd)
+		}
 		for _, r := range s.Read {
-			if r.From = max(r.From, s.Subs[sub].From); r.From < r.To {
+			if r.From = max(r.From, from); r.From < r.To {
 				read = addSpan(read, r)
 			}
 		}

@@ -85,7 +85,7 @@ func TestTheLongestGapsAreKept(t *testing.T) {
 // TestIsolationLevels: the record at 5 is aborted.
 func TestIsolationLevels(t *testing.T) {
 	uncommitted, committed := New(key, 0), New(key, 0)
-	committed.Committed = true
+	committed.Committed, committed.AbortedEnd = true, 6
 	for _, s := range []*Summary{uncommitted, committed} {
 		s.AddRead(Span{0, 20}, 0)
 		s.AddRun(0, Run{First: 15, Last: 15})
@@ -96,6 +96,7 @@ func TestIsolationLevels(t *testing.T) {
 	require.Equal(t, Unknown, Judge([]*Summary{uncommitted}, true, 0, Span{0, 10}))
 	require.Equal(t, Unknown, Judge([]*Summary{committed}, false, 0, Span{0, 10}))
 	require.Equal(t, Empty, Judge([]*Summary{uncommitted}, true, 0, Span{6, 10}))
+	require.Equal(t, Empty, Judge([]*Summary{committed}, false, 0, Span{6, 10}))
 	require.Equal(t, HasRecords, Judge([]*Summary{committed}, false, 0, Span{6, 16}))
 }
 
@@ -103,7 +104,7 @@ func sample() *Image {
 	a, b := New(key, 7), New(key, 2)
 	a.BatchEpoch, a.LogStart, a.Read = 6, 300, []Span{{100, 5000}, {6000, 1 << 40}}
 	a.Subs[0].Runs, a.Subs[2] = []Run{{120, 290, 12}, {4000, 4000, 0}}, Sub{From: 4500, Runs: []Run{{6001, 1<<40 - 1, 70000}}}
-	b.Committed = true
+	b.Committed, b.AbortedEnd = true, 77
 	return &Image{Sequence: 300, Summaries: []*Summary{a, b}}
 }
 
