@@ -72,7 +72,9 @@ func chooseRows(pattern string, cuts int) (chosen []*row, err error) {
 	case cuts == 0:
 		return chosen, nil
 	}
-	return slices.Repeat(chosen, cuts/len(chosen)+1)[:cuts], nil
+	// A vanished machine costs librdkafka a minute and a half, so that row sits out every second turn.
+	quick := slices.DeleteFunc(slices.Clone(chosen), func(w *row) bool { return w.dies })
+	return slices.Repeat(slices.Concat(chosen, quick), cuts)[:cuts], nil
 }
 
 const maxCuts = 1000
