@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 type Options struct {
 	Cuts   int           // the rows take turns until so many cuts are made; 0: one for each row
 	Rows   string        // a regular expression for the names of rows; empty: all
+	Groups string        // a regular expression for the names of the clients' groups, such as java-view; empty: all
 	Target time.Duration // how soon clients must go on after the cut of a daemon; 0: before the heal
 	Hold   time.Duration // the least length of a cut; it must outlast the daemons' reaction
 	// Binaries are the programs of the first daemons, as during an upgrade. The others are built from the source.
@@ -80,7 +83,11 @@ func Run(ctx context.Context, o Options) error {
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
-func (p *plan) prepare(ctx context.Context) (err error) {
+func (p *plan) prepare(ctx context.Context) error {
+	groups, err := regexp.Compile(p.Groups)
+	if err != nil {
+		return fmt.Errorf("the groups: %w", err)
+	}
 	for i := range p.Binaries {
 		if p.Binaries[i], err = filepath.Abs(p.Binaries[i]); err != nil {
 			return err
@@ -95,8 +102,13 @@ func (p *plan) prepare(ctx context.Context) (err error) {
 			p.Binaries = append(p.Binaries, bin)
 		}
 	}
-	p.Clients, err = installClients(ctx, p.Dir)
-	return err
+	if p.Clients, err = installClients(ctx, p.Dir); err != nil {
+		return err
+	}
+	if p.Clients = slices.DeleteFunc(p.Clients, func(c clientSpec) bool { return !groups.MatchString(c.group()) }); len(p.Clients) == 0 {
+		return fmt.Errorf("no group matches %q", p.Groups)
+	}
+	return nil
 }
 
 // enter runs this program as the first process of new namespaces.

@@ -57,7 +57,7 @@ func (r *rig) startLoad(ctx context.Context) (err error) {
 	r.spawn("the feeder", func() error { return r.feed(ctx) })
 	r.spawn("the observer", func() error { return r.observe(ctx) })
 	r.spawn("the aborting producer", func() error { return r.aborter.run(ctx) })
-	return r.awaitClients(ctx, 0, patience)
+	return r.awaitClients(ctx, 0, 2*patience) // JVMs start meanwhile.
 }
 
 func (r *rig) feed(ctx context.Context) error {

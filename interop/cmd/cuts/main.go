@@ -27,6 +27,7 @@ func run() error {
 	var o cuts.Options
 	flag.IntVar(&o.Cuts, "cuts", 0, "how many cuts to make; the rows take turns (default: one for each row)")
 	flag.StringVar(&o.Rows, "rows", "", "a regular expression for the names of the rows (default: all)")
+	flag.StringVar(&o.Groups, "groups", "", "a regular expression for the clients' groups, such as java-view or transactions (default: all)")
 	flag.DurationVar(&o.Target, "target", 15*time.Second, "how soon clients must go on after the cut of a daemon; 0: before the heal")
 	flag.DurationVar(&o.Hold, "hold", 8*time.Second, "the least length of a daemon's cut")
 	flag.BoolVar(&o.Keep, "keep", false, "keep the logs and data of a run that passes")
