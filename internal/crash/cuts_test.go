@@ -149,7 +149,7 @@ func TestDaemonCutOffFromOneBrokerStaysReady(t *testing.T) {
 	require.Contains(t, readiness(t.Context(), victim), ready)
 	cutOff, err := victim.Metric(t.Context(), "coordinatord_kafka_brokers_cut_off")
 	require.NoError(t, err)
-	require.EqualValues(t, 1, cutOff)
+	require.Equal(t, 1, int(cutOff))
 
 	// It takes the broker back when the cut moves to the other daemons.
 	others := c.Others(victim)

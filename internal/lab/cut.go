@@ -1,6 +1,6 @@
 package lab
 
-// Cuttable, among [Options.Faults], prepares a cluster for [Cluster.CutOff]. It cannot be injected.
+// Cuttable prepares a cluster for [Cluster.CutOff], if it is among [Options.Faults]. It cannot be injected.
 var Cuttable = Fault{Name: "cuttable", needs: proxied}
 
 // CutOff holds back all traffic between a node and the others until heal is called.

@@ -103,7 +103,7 @@ func (a *aborter) pair(ctx context.Context, beforeCommit, beforeAbort func()) (e
 
 func (a *aborter) init(ctx context.Context) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = kmsg.StringPtr(aborterGroup), int32(aborterTimeout.Milliseconds())
+	req.TransactionalID, req.TransactionTimeoutMillis = new(aborterGroup), int32(aborterTimeout.Milliseconds())
 	a.sound = true
 	return a.retry(ctx, func() (int16, error) {
 		resp, err := req.RequestWith(ctx, a.client)

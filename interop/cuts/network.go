@@ -23,8 +23,12 @@ type host struct {
 
 var clientHost = host{addr: "198.18.0.1"}
 
-func daemonHost(id int) host { return host{fmt.Sprint("daemon", id), fmt.Sprint("198.18.0.", 10+id)} }
-func brokerHost(id int) host { return host{fmt.Sprint("broker", id), fmt.Sprint("198.18.0.", 20+id)} }
+func daemonHost(id int) host { return newHost("daemon", id, 10) }
+func brokerHost(id int) host { return newHost("broker", id, 20) }
+
+func newHost(kind string, id, base int) host {
+	return host{fmt.Sprint(kind, id), fmt.Sprint("198.18.0.", base+id)}
+}
 
 // network is the hosts of one run.
 type network struct {

@@ -38,8 +38,12 @@ func (res *result) line(clients []*client) string {
 	slowest := slices.Index(res.delays, slices.Max(res.delays))
 	text := fmt.Sprintf("%-14s of %s, healed after %4.1f s; slowest: %4.1f s (%s)",
 		res.row.name, res.victim, res.healed.Sub(res.began).Seconds(), res.delays[slowest].Seconds(), clients[slowest].name())
+	var stuck []string
 	for _, c := range res.stuck {
-		text += "; only after the heal: " + c.name()
+		stuck = append(stuck, c.group())
+	}
+	if stuck != nil {
+		text += "; only after the heal: " + strings.Join(stuck, ", ")
 	}
 	if res.unfinished != nil {
 		text += fmt.Sprintf("; the scripted transactions failed: %v", res.unfinished)

@@ -234,7 +234,7 @@ func (r *rig) toController(from, to int) route {
 // markerLeader asks one broker for the leader of __consumer_offsets.
 func (r *rig) markerLeader(ctx context.Context, broker int) (int, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("__consumer_offsets")}}
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("__consumer_offsets")}}
 	resp, err := req.RequestWith(ctx, r.direct.Broker(broker))
 	if err != nil {
 		return 0, err
