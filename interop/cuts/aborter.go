@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	aborterGroup = "aborter" // also its transactional id
+	aborterGroup = "aborter"
 	// All transactions stage an offset of partition 0. Those that abort also stage one of abortedPartition, which no later commit hides.
 	abortedPartition = 1
 	aborterTimeout   = time.Minute // of a transaction
@@ -26,6 +27,7 @@ const (
 // An aborter is a transactional producer that commits an even offset, then stages the next odd one and aborts. Successive transactions
 // share producer id and epoch, as under transaction.version 1.
 type aborter struct {
+	name            string // the transactional id
 	client          *kgo.Client
 	acked, seen     atomic.Int64 // the last offset whose commit was acknowledged; the last that was seen committed
 	commits, aborts atomic.Int64
@@ -37,9 +39,28 @@ type aborter struct {
 	offset int64
 }
 
-func newAborter() (*aborter, error) {
+// newAborter chooses a transactional id whose coordinator does not lead __consumer_offsets. A deposed coordinator would end no
+// transaction, and the row "controller" would test nothing.
+func (r *rig) newAborter(ctx context.Context) (*aborter, error) {
+	var name string
+	tries := 0
+	err := await(ctx, patience, func(ctx context.Context) error {
+		tries++
+		name = fmt.Sprint(aborterGroup, "-", tries)
+		admin := kadm.NewClient(r.direct)
+		admin.FindGroupCoordinators(ctx, aborterGroup) // makes Kafka create __consumer_offsets
+		found := admin.FindTxnCoordinators(ctx, name)[name]
+		leader, err := r.markerLeader(ctx, 1)
+		if int(found.NodeID) == leader {
+			err = errors.Join(err, fmt.Errorf("broker %d coordinates %s", leader, name))
+		}
+		return errors.Join(err, found.Err)
+	})
+	if err != nil {
+		return nil, err
+	}
 	client, err := newClient(bootstrap(), kgo.MaxVersions(kversion.V3_9_0()), kgo.RequestRetries(0), kgo.DialTimeout(2*time.Second))
-	return &aborter{client: client}, err
+	return &aborter{name: name, client: client}, err
 }
 
 func (a *aborter) run(ctx context.Context) error {
@@ -103,7 +124,7 @@ func (a *aborter) pair(ctx context.Context, beforeCommit, beforeAbort func()) (e
 
 func (a *aborter) init(ctx context.Context) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = new(aborterGroup), int32(aborterTimeout.Milliseconds())
+	req.TransactionalID, req.TransactionTimeoutMillis = &a.name, int32(aborterTimeout.Milliseconds())
 	a.sound = true
 	return a.retry(ctx, func() (int16, error) {
 		resp, err := req.RequestWith(ctx, a.client)
@@ -121,7 +142,7 @@ func (a *aborter) stage(ctx context.Context, offset int64, partitions ...int32) 
 			return err
 		}
 	}
-	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: aborterGroup, ProducerID: a.id, ProducerEpoch: a.epoch, Group: aborterGroup}
+	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: a.name, ProducerID: a.id, ProducerEpoch: a.epoch, Group: aborterGroup}
 	err := a.retry(ctx, func() (int16, error) {
 		resp, err := add.RequestWith(ctx, a.client)
 		if err != nil {
@@ -133,7 +154,7 @@ func (a *aborter) stage(ctx context.Context, offset int64, partitions ...int32) 
 		return err
 	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = aborterGroup, a.id, a.epoch, aborterGroup
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = a.name, a.id, a.epoch, aborterGroup
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic}}
 	for _, p := range partitions {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p, Offset: offset, LeaderEpoch: -1})
@@ -148,7 +169,7 @@ func (a *aborter) stage(ctx context.Context, offset int64, partitions ...int32) 
 }
 
 func (a *aborter) end(ctx context.Context, commit bool) error {
-	req := &kmsg.EndTxnRequest{TransactionalID: aborterGroup, ProducerID: a.id, ProducerEpoch: a.epoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{TransactionalID: a.name, ProducerID: a.id, ProducerEpoch: a.epoch, Commit: commit}
 	return a.retry(ctx, func() (int16, error) {
 		resp, err := req.RequestWith(ctx, a.client)
 		if err != nil {

@@ -42,7 +42,7 @@ type round struct {
 
 func (r *rig) startLoad(ctx context.Context) (err error) {
 	r.keys, r.places = map[int32][]*string{}, map[string]oracle.Record{}
-	if r.aborter, err = newAborter(); err != nil {
+	if r.aborter, err = r.newAborter(ctx); err != nil {
 		return err
 	}
 	for _, spec := range r.Clients {
