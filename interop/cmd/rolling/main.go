@@ -79,7 +79,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 	if err != nil {
 		return err
 	}
-	cluster, err := suite.StartCluster(ctx, released, filepath.Join(dir, "daemons"), kafka.Bootstrap(), kafka.Brokers()[0].ID, "--group.initial.rebalance.delay.ms=0")
+	cluster, err := suite.StartCluster(ctx, released, filepath.Join(dir, "daemons"), kafka.Bootstrap(), kafka.Brokers()[0].ID, lab.NoInitialDelay, oldLogStore)
 	if err != nil {
 		return err
 	}
@@ -90,6 +90,9 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 	show(os.Stdout, clients, ours, theirs)
 	return checkTargets(ours, theirs, target)
 }
+
+// oldLogStore gives convert-log something to do.
+const oldLogStore = "--raft-log-store=bbolt"
 
 // rolled is a rolling restart of the daemons, and what it was for.
 type rolled struct {
@@ -120,6 +123,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 		change    func(*lab.Node)
 	}{
 		{"convert-log", false, func(n *lab.Node) {
+			n.Args = slices.DeleteFunc(n.Args, func(arg string) bool { return arg == oldLogStore })
 			if out, err := exec.CommandContext(ctx, bin, "convert-log", "--data-dir", n.Dir, "--to", "segments").CombinedOutput(); err != nil {
 				unconverted = fmt.Errorf("node %d: %w: %s", n.ID, err, out)
 			}
