@@ -64,8 +64,8 @@ func TestSlowReadersInStepHaveTheLogReadOnce(t *testing.T) {
 		for slices.Min(at) < r.end-3 {
 			for sub := range r.view.Factor { // one consumer for each sub-index
 				req := Request{MaxBytes: 1 << 20}
-				for real := range r.view.Partitions {
-					req.Parts = append(req.Parts, r.part(r.view.Virtual(real, sub), at[r.view.Virtual(real, sub)]))
+				for partition := range r.view.Partitions {
+					req.Parts = append(req.Parts, r.part(r.view.Virtual(partition, sub), at[r.view.Virtual(partition, sub)]))
 				}
 				slices.SortStableFunc(req.Parts, func(a, b Part) int { return int(a.Offset - b.Offset) }) // as clients rotate them
 				for i, got := range r.request(req, maxWait) {

@@ -24,20 +24,33 @@ func TestStatusesOfOneTransactionalID(t *testing.T) {
 		life []row
 	}{
 		"version 1": {image.Txn{ProducerID: 7, ProducerEpoch: 3, Start: 20}, []row{
-			{StateCompleteCommit, 7, 2, 5, Stale}, {StateEmpty, 7, 3, -1, Stale}, {StateOngoing, 7, 3, 10, Stale}, {StateCompleteCommit, 7, 3, 10, Stale},
-			{StateOngoing, 7, 3, 20, Open}, {StatePrepareCommit, 7, 3, 20, Committed}, {StateCompleteCommit, 7, 3, 20, Committed},
-			{StateOngoing, 7, 3, 30, Overwritten}, {StateCompleteAbort, 7, 3, 30, Overwritten}, {StateEmpty, 7, 4, -1, Overwritten},
-			{StateCompleteCommit, 7, 4, 40, Overwritten}, {StateOngoing, 2, 0, 50, Overwritten},
+			{StateCompleteCommit, 7, 2, 5, Stale},
+			{StateEmpty, 7, 3, -1, Stale},
+			{StateOngoing, 7, 3, 10, Stale},
+			{StateCompleteCommit, 7, 3, 10, Stale},
+			{StateOngoing, 7, 3, 20, Open},
+			{StatePrepareCommit, 7, 3, 20, Committed},
+			{StateCompleteCommit, 7, 3, 20, Committed},
+			{StateOngoing, 7, 3, 30, Overwritten},
+			{StateCompleteAbort, 7, 3, 30, Overwritten},
+			{StateEmpty, 7, 4, -1, Overwritten},
+			{StateCompleteCommit, 7, 4, 40, Overwritten},
+			{StateOngoing, 2, 0, 50, Overwritten},
 		}},
 		"fenced": {image.Txn{ProducerID: 7, ProducerEpoch: 3, Start: 20}, []row{
 			{StateOngoing, 7, 4, 20, Open}, {StatePrepareAbort, 7, 4, 20, Aborted}, {StateCompleteAbort, 7, 4, 20, Aborted}, {StateEmpty, 7, 5, -1, Overwritten},
 		}},
 		"version 2 with a floor": {image.Txn{ProducerID: 7, ProducerEpoch: 3, EpochGrows: true}, []row{
-			{StateCompleteCommit, 7, 3, 10, Stale}, {StateOngoing, 7, 3, 20, Open}, {StateCompleteAbort, 7, 4, 20, Aborted},
-			{StateOngoing, 7, 4, 30, Overwritten}, {StateCompleteCommit, 7, 5, 30, Overwritten},
+			{StateCompleteCommit, 7, 3, 10, Stale},
+			{StateOngoing, 7, 3, 20, Open},
+			{StateCompleteAbort, 7, 4, 20, Aborted},
+			{StateOngoing, 7, 4, 30, Overwritten},
+			{StateCompleteCommit, 7, 5, 30, Overwritten},
 		}},
 		"the last epoch": {image.Txn{ProducerID: 7, ProducerEpoch: lastEpoch, EpochGrows: true, Start: 20}, []row{
-			{StateOngoing, 7, lastEpoch, 20, Open}, {StatePrepareCommit, 7, lastEpoch + 1, 20, Committed}, {StateCompleteCommit, 2, 0, 20, Committed},
+			{StateOngoing, 7, lastEpoch, 20, Open},
+			{StatePrepareCommit, 7, lastEpoch + 1, 20, Committed},
+			{StateCompleteCommit, 2, 0, 20, Committed},
 			{StateOngoing, 2, 0, 30, Overwritten},
 		}},
 	} {
