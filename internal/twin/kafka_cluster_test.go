@@ -220,16 +220,21 @@ func (c *realCluster) endTxn(topic string, partition int32, producer int64, comm
 	})
 }
 
+// deleteRecords may be repeated, unlike the other writes: after a timeout, too, in which the follower has not confirmed it.
 func (c *realCluster) deleteRecords(topic string, partition int32, offset int64) {
-	c.write(topic, partition, func(to endpoint) (int16, error) {
-		resp, err := ask[*kmsg.DeleteRecordsResponse](c.wire, to, &kmsg.DeleteRecordsRequest{
-			Version: 2, TimeoutMillis: int32(requestTimeout.Milliseconds()),
+	await(c.t, fmt.Sprintf("delete records of %s-%d up to %d", topic, partition, offset), func() error {
+		resp, err := ask[*kmsg.DeleteRecordsResponse](c.wire, c.at(c.assignment(topic, partition)[0]), &kmsg.DeleteRecordsRequest{
+			Version: 2, TimeoutMillis: 5000,
 			Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}}}},
 		})
-		if err != nil {
-			return 0, err
+		if err == nil {
+			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
-		return resp.Topics[0].Partitions[0].ErrorCode, nil
+		if err != nil {
+			c.t.Logf("DeleteRecords of %s-%d is repeated: %v", topic, partition, err)
+			c.settle()
+		}
+		return err
 	})
 }
 
