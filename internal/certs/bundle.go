@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,10 +21,18 @@ type bundle struct {
 	certBlocks []block // parallel to certs
 	keys       []block
 	unused     []error
+	fault      error // of the first block that cannot be read
 }
 
 func (b *bundle) ignore(unused *block, why string) {
 	b.unused = append(b.unused, unused.errorf("the %s %w: %s", unused.kind, ErrUnused, why))
+}
+
+// skip notes a block that cannot be read. That is a warning while the rest of the file does its job: a daemon that has run with the file
+// must start with it after an upgrade.
+func (b *bundle) skip(fault error) {
+	b.fault = cmp.Or(b.fault, fault)
+	b.unused = append(b.unused, fmt.Errorf("%w; the block %w", fault, ErrUnused))
 }
 
 func readBundle(path string) (*bundle, error) {
@@ -34,12 +43,15 @@ func readBundle(path string) (*bundle, error) {
 	out := new(bundle)
 	for _, b := range blocks {
 		switch {
+		case b.fault != nil:
+			out.skip(b.fault)
 		case b.commented:
 			out.ignore(&b, "it is commented out")
 		case b.kind == "CERTIFICATE", b.kind == "X509 CERTIFICATE":
 			cert, err := x509.ParseCertificate(b.der)
 			if err != nil {
-				return nil, b.errorf("the certificate cannot be parsed (%w): replace or remove it", err)
+				out.skip(b.errorf("the certificate cannot be parsed (%w): replace or remove it", err))
+				continue
 			}
 			out.certs, out.certBlocks = append(out.certs, cert), append(out.certBlocks, b)
 		case strings.HasSuffix(b.kind, "PRIVATE KEY"):
@@ -48,7 +60,7 @@ func readBundle(path string) (*bundle, error) {
 		case b.kind == "DH PARAMETERS":
 			out.ignore(&b, "no supported cipher suite needs them")
 		default:
-			return nil, foreignBlock(&b)
+			out.skip(foreignBlock(&b))
 		}
 	}
 	return out, nil
@@ -62,6 +74,8 @@ func readCertificates(path string) (*bundle, error) {
 		return nil, err
 	case len(b.certs) > 0:
 		return b, nil
+	case b.fault != nil:
+		return nil, b.fault
 	case len(b.keys) > 0:
 		return nil, fmt.Errorf("%s holds no certificate in PEM, only a private key", path)
 	}
@@ -115,9 +129,10 @@ func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, 
 	case err != nil:
 		return nil, nil, err
 	case len(keys.keys) == 0:
-		return nil, nil, fmt.Errorf("%s holds no private key in PEM", keyPath)
-	case len(keys.keys) > 1:
-		return nil, nil, keys.keys[1].errorf("this is a second private key: keep only the certificate's own")
+		return nil, nil, cmp.Or(keys.fault, fmt.Errorf("%s holds no private key in PEM", keyPath))
+	}
+	for _, other := range keys.keys[1:] {
+		keys.ignore(&other, "only the first private key is read")
 	}
 	key, err := parseKey(&keys.keys[0])
 	if err != nil {
@@ -125,12 +140,15 @@ func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, 
 	}
 	public, _ := key.Public().(interface{ Equal(crypto.PublicKey) bool }) // all keys of the standard library have it
 	leaf := slices.IndexFunc(chain.certs, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
+	if leaf < 0 && chain.fault != nil {
+		return nil, nil, chain.fault
+	}
 	if leaf < 0 {
 		return nil, nil, fmt.Errorf("no certificate in %s belongs to the key in %s: the private key does not match any public key", certPath, keyPath)
 	}
 	pair = &tls.Certificate{PrivateKey: key, Leaf: chain.certs[leaf], Certificate: chainFrom(chain.certs, leaf)}
 	if certPath == keyPath {
-		return pair, chain.unused, nil
+		return pair, keys.unused, nil
 	}
 	for _, other := range chain.keys {
 		if !bytes.Equal(other.der, keys.keys[0].der) {

@@ -21,6 +21,7 @@ type block struct {
 	der       []byte // nil if the block is encrypted or commented out
 	encrypted bool
 	commented bool
+	fault     error // why it cannot be read
 }
 
 func (b *block) errorf(format string, args ...any) error {
@@ -52,8 +53,8 @@ func readFile(path string, limit int64) (string, error) {
 	return string(b), nil
 }
 
-// readPEM returns all blocks of a file, or an error that names the first one that cannot be read. Package encoding/pem would skip
-// it. Text between blocks is ignored. No error quotes the contents.
+// readPEM returns all blocks of a file, also those that cannot be read, which package encoding/pem would skip.
+// Text between blocks is ignored. No error quotes the contents.
 func readPEM(path string) ([]block, error) {
 	raw, err := readFile(path, maxPEMBytes)
 	if err != nil {
@@ -68,50 +69,52 @@ func readPEM(path string) ([]block, error) {
 	for text, line := plainText.Replace(raw), 1; ; {
 		at := beginLine.FindStringSubmatchIndex(text)
 		if at == nil {
-			return blocks, checkBetween(path, line, text)
+			return append(blocks, damagedIn(path, line, text)...), nil
 		}
 		before := text[:at[0]]
-		if err := checkBetween(path, line, before); err != nil {
-			return nil, err
-		}
+		blocks = append(blocks, damagedIn(path, line, before)...)
 		b := block{path: path, line: line + strings.Count(before, "\n"), kind: text[at[2]:at[3]]}
 		indent := strings.TrimFunc(before[strings.LastIndexAny(before, "\n\v")+1:], isPadding)
 		body, rest, ended := strings.Cut(text[at[1]:], "-----END "+b.kind+"-----")
 		ended = ended && !beginLine.MatchString(body)
+		if !ended {
+			body, rest = "", text[at[1]:]
+		}
 		switch {
 		case strings.HasPrefix(indent, "#"):
-			if b.commented = true; !ended {
-				body, rest = "", text[at[1]:]
-			}
+			b.commented = true
 		case indent != "":
-			return nil, b.errorf("there is text before the BEGIN of the %s: remove it, or the whole block", b.kind)
+			b.fault = b.errorf("there is text before the BEGIN of the %s: remove it, or the whole block", b.kind)
 		case !ended:
-			return nil, b.errorf("the %s has no END line: copy it again", b.kind)
+			b.fault = b.errorf("the %s has no END line: copy it again", b.kind)
 		case b.kind == "ENCRYPTED PRIVATE KEY" || strings.Contains(body, "4,ENCRYPTED"):
 			b.encrypted = true
 		default:
 			if b.der, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), "")); err != nil {
-				return nil, b.errorf("the %s is not valid base64: copy it again", b.kind)
+				b.fault = b.errorf("the %s is not valid base64: copy it again", b.kind)
 			}
 		}
 		blocks, text, line = append(blocks, b), rest, b.line+strings.Count(body, "\n")
 	}
 }
 
-func isPadding(r rune) bool { return unicode.IsSpace(r) || r == '"' || r == '\'' }
+func isPadding(r rune) bool { return unicode.IsSpace(r) || r == 0 || r == '"' || r == '\'' }
 
-// checkBetween refuses text between blocks, which begins in the given line, if it holds a block in another form.
-func checkBetween(path string, line int, text string) error {
+// damagedIn returns the first block in another form that the text between blocks holds, if any. The text begins in the given line.
+func damagedIn(path string, line int, text string) []block {
 	for l := range strings.SplitSeq(text, "\n") {
 		at := block{path: path, line: line}
 		switch {
 		case strings.HasPrefix(strings.TrimSpace(l), "#"):
 		case strings.Contains(l, "B\x00E\x00G\x00I\x00N"):
-			return at.errorf("this part is in UTF-16: save it as UTF-8")
+			at.fault = at.errorf("this part is in UTF-16: save it as UTF-8")
 		case strings.Contains(l, "\x30\x82"): // an ASN.1 sequence of 256 bytes or more
-			return at.errorf("this part is binary, probably DER: convert it with `openssl x509 -inform DER` before you append it")
+			at.fault = at.errorf("this part is binary, probably DER: convert it with `openssl x509 -inform DER` before you append it")
 		case strayLine.MatchString(l):
-			return at.errorf("a block is damaged: it needs a BEGIN and an END line, each between five plain dashes")
+			at.fault = at.errorf("a block is damaged: it needs a BEGIN and an END line, each between five plain dashes")
+		}
+		if at.fault != nil {
+			return []block{at}
 		}
 		line++
 	}

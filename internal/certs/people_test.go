@@ -136,13 +136,21 @@ func TestNoBlockOfABundleIsSkipped(t *testing.T) {
 		"unknown":          {armour("PUBLIC KEY", []byte{1}), "PUBLIC KEY"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			_, err := NewPair(save(t, s.ca+c.text), save(t, s.key), false, nil)
+			require.ErrorContains(t, err, c.want, "it may be the key's certificate")
 			for _, text := range []string{c.text + s.cert, s.cert + c.text} {
-				path := save(t, text)
-				_, err := NewAuthorities(path, nil)
-				require.ErrorContains(t, err, c.want)
-				require.ErrorContains(t, err, path)
-				_, err = NewPair(path, save(t, s.key), false, nil)
-				require.ErrorContains(t, err, c.want)
+				path, told := save(t, text), []error(nil)
+				tell := func(err error) { told = append(told, err) }
+				_, err := NewAuthorities(path, tell)
+				require.NoError(t, err, "v0.2.0 starts with this file")
+				_, err = NewPair(path, save(t, s.key), false, tell)
+				require.NoError(t, err)
+				require.Len(t, told, 2)
+				for _, warning := range told {
+					require.ErrorIs(t, warning, ErrUnused)
+					require.ErrorContains(t, warning, c.want)
+					require.ErrorContains(t, warning, path)
+				}
 			}
 		})
 	}
@@ -174,6 +182,14 @@ func TestOtherFormatsAreNamedWithTheirConversion(t *testing.T) {
 	}
 }
 
+func TestSecondKeyIsNamed(t *testing.T) {
+	s, told := newSample(t), []error(nil)
+	_, err := NewPair(save(t, s.cert), save(t, s.key+newSample(t).key), false, func(err error) { told = append(told, err) })
+	require.NoError(t, err)
+	require.Len(t, told, 1)
+	require.ErrorContains(t, told[0], "only the first private key")
+}
+
 func TestUnusableKeys(t *testing.T) {
 	s, other := newSample(t), newSample(t)
 	headers := map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00"}
@@ -183,7 +199,6 @@ func TestUnusableKeys(t *testing.T) {
 		traditional:                              "encrypted.*openssl pkey",
 		armour("OPENSSH PRIVATE KEY", []byte{1}): "OpenSSH.*ssh-keygen",
 		armour("DSA PRIVATE KEY", []byte{1}):     "RSA, ECDSA",
-		s.key + other.key:                        "second private key",
 		other.key:                                "no certificate in .* belongs to the key",
 		s.cert:                                   "holds no private key",
 	} {
