@@ -22,7 +22,7 @@ func TestWhatOnlyTopicsHave(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, grown["other"].Err)
 	require.ErrorIs(t, grown["orders.x4"].Err, kerr.InvalidPartitions)
-	require.Equal(t, "orders.x4 is a view of orders and keeps its 8 partitions: create another view with a larger factor", grown["orders.x4"].ErrMessage)
+	require.Equal(t, "orders.x4 is a view of orders and keeps its 8 partitions: create another view with a larger factor, or add partitions to the topic", grown["orders.x4"].ErrMessage)
 
 	const refused = "orders.x4 is a view and has the settings of its topic: change those of orders"
 	for name, alter := range map[string]func() (kadm.AlterConfigsResponses, error){
