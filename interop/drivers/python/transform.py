@@ -51,8 +51,10 @@ def transform(bootstrap: str, source: str, output: str, group: str, name: str) -
         while True:
             with watchdog():
                 while len(batch) < MAX_BATCH and (message := consumer.poll(0 if batch else 1)) is not None:
-                    if message.error():
-                        print(message.error(), file=sys.stderr)
+                    if error := message.error():
+                        if error.code() == ck.KafkaError._FATAL:  # A static member can fence itself when its session ends.
+                            raise ck.KafkaException(error)
+                        print(error, file=sys.stderr)
                     else:
                         batch.append(message)
                 if batch:
