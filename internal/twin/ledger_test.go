@@ -140,6 +140,7 @@ func (l *ledger) compact(now time.Time) {
 
 // history is a real partition: its ledger, and the earlier ones that a daemon may still take for the present.
 type history struct {
+	undeleted int64 // the highest log start below which an unclean election has truncated the log
 	*ledger
 	broker   int32
 	past     []pastLedger // the oldest first
@@ -170,6 +171,9 @@ func (h *history) truncate(now time.Time) {
 		for i := range entries {
 			entries[i].reopened = entries[i].reopened || h.entries[p][i].aborted && !entries[i].aborted
 		}
+	}
+	if h.follower.end < h.start {
+		h.undeleted = max(h.undeleted, h.start)
 	}
 	h.truncations = append(h.truncations, position{h.follower.end, h.epoch + 1})
 	h.ledger, h.follower, h.truncated = h.follower, nil, now

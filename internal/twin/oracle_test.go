@@ -270,6 +270,8 @@ func (r *run) compareDeleted(x *exchange, i int, d delivery, l *ledger) ([]allow
 		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, and the daemons have read that the partition has no record up to the log start %d", l.start)
 	case failed:
 		return []allowance{allowDoubtFails}, nil
+	case missed.offset < r.logOf(p.partition).undeleted:
+		return []allowance{allowDoubtRewritten}, nil
 	case x.view == strictView:
 		return nil, fmt.Errorf("no error from a view that fails on data loss, and the record at %d was deleted unread", missed.offset)
 	case r.mustKnowLoss(x, p, l):

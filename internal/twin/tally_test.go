@@ -27,6 +27,7 @@ const (
 	allowDoubtFails  allowance = "doubt: no unread record was deleted; the view that fails on data loss fails"
 	// Nor can it, or a consumer of a topic, find a truncation once Kafka has deleted the offset at which the logs parted.
 	allowDoubtTruncated allowance = "doubt: a committed offset passes records that were written after a truncation and are deleted"
+	allowDoubtRewritten allowance = "doubt: deleted offsets were written anew after a truncation and deleted again; there is no error or count"
 
 	// A view has the offsets of its real partitions. These follow from that.
 	allowSharedStable      allowance = "a transaction that is open in another virtual partition holds back read_committed"
@@ -43,7 +44,7 @@ const (
 )
 
 var allowances = []allowance{
-	allowLateEpoch, allowLateStart, allowLateCompaction, allowDoubtGoesOn, allowDoubtFails, allowDoubtTruncated, allowSharedStable,
+	allowLateEpoch, allowLateStart, allowLateCompaction, allowDoubtGoesOn, allowDoubtFails, allowDoubtTruncated, allowDoubtRewritten, allowSharedStable,
 	allowBlindTruncation, allowAdvancedTruncated, allowAdvanceForgotten,
 	allowConcurrent, allowInvisibleDeleted, allowRetry, allowNothingYet, allowShortResponse,
 }

@@ -85,7 +85,7 @@ func (f *Feeds) Refresh(ctx context.Context, shown func(summary.Key) bool) {
 	s := &f.summaries
 	var keys []summary.Key
 	for _, sum := range s.replicated().Summaries {
-		if shown(sum.Key) && sum.LogStart < sum.End() {
+		if shown(sum.Key) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {
 			keys = append(keys, sum.Key)
 		}
 	}

@@ -51,7 +51,9 @@ func (s *summaries) add(k summary.Key, b *bounds, chunks []*chunk) {
 	sum.LogStart = max(sum.LogStart, b.logStart)
 	for _, c := range chunks {
 		sum.AddRead(summary.Span{From: c.first, To: c.next}, c.epoch)
-		sum.AbortedEnd = max(sum.AbortedEnd, c.aborted+1)
+		if c.aborted >= 0 {
+			sum.AbortedEnd, sum.AbortsBelow = max(sum.AbortedEnd, c.aborted+1), max(sum.AbortsBelow, b.high)
+		}
 		for sub := range c.shares {
 			for _, batch := range c.shares[sub].Batches {
 				sum.AddRun(int32(sub), summary.Run{First: batch.First, Last: batch.Last, Gap: int64(batch.Gap)})
@@ -146,8 +148,8 @@ func (s *summaries) reconcile(ctx context.Context, k summary.Key, epoch int32) (
 
 // unchangedBelow returns the offset below which the log of the present leader epoch is that of a summary.
 func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, epoch int32) (offset int64, code int16) {
-	if sum.End() <= sum.LogStart || sum.BatchEpoch < 0 {
-		return sum.LogStart, 0 // no leader rewrites deleted offsets
+	if sum.BatchEpoch < 0 {
+		return sum.LogStart, 0
 	}
 	end := s.source.EpochEnd(ctx, sum.Log, sum.BatchEpoch)
 	if end.Code != 0 {
@@ -162,7 +164,7 @@ func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, ep
 	case end.BatchEpoch == sum.BatchEpoch && end.End > b.LogStart:
 		return end.End, 0
 	case end.End >= 0: // the logs may have parted in an earlier epoch, or at an offset that Kafka has deleted since
-		return min(end.End, sum.LogStart), 0
+		return min(end.End, sum.LogStart), 0 // deleted offsets are rewritten only by a leader that has missed the deletion
 	}
 	return sum.LogStart, 0
 }

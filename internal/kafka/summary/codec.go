@@ -36,7 +36,7 @@ func appendSummary(dst []byte, s *Summary) []byte {
 	for _, n := range []int32{s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch} {
 		dst = codec.AppendVarint(dst, int64(n))
 	}
-	dst = appendDistances(dst, s.LogStart, s.AbortedEnd, int64(len(s.Read)))
+	dst = appendDistances(dst, s.LogStart, s.AbortedEnd, s.AbortsBelow, int64(len(s.Read)))
 	at := int64(0)
 	for _, read := range s.Read {
 		dst, at = appendDistances(dst, read.From-at, read.To-read.From), read.To
@@ -61,7 +61,7 @@ func appendDistances(dst []byte, distances ...int64) []byte {
 
 // The least that the parts of an image take, in bytes.
 const (
-	summaryBytes = 1 + 16 + 9
+	summaryBytes = 1 + 16 + 10
 	spanBytes    = 2
 	subBytes     = 2
 	runBytes     = 3
@@ -98,7 +98,7 @@ func readSummary(r *codec.Reader) *Summary {
 	s.Topic, s.TopicID = r.Name(), r.ID()
 	level := r.Byte()
 	s.Committed, s.Partition, s.Rule.Partitions, s.Epoch, s.BatchEpoch = level == 1, r.Int32(), r.Int32(), r.Int32(), r.Int32()
-	s.LogStart, s.AbortedEnd = readOffset(r, 0), readOffset(r, 0)
+	s.LogStart, s.AbortedEnd, s.AbortsBelow = readOffset(r, 0), readOffset(r, 0), readOffset(r, 0)
 	at := int64(0)
 	for range r.Count(spanBytes) {
 		from := readOffset(r, at)

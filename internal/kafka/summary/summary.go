@@ -45,8 +45,10 @@ type Summary struct {
 	LogStart   int64
 	// AbortedEnd is the offset behind the last aborted batch that was left out; from there on both isolation levels see the same.
 	AbortedEnd int64
-	Read       []Span // ascending, neither overlapping nor adjacent
-	Subs       []Sub  // by sub-index
+	// AbortsBelow lies above the markers that have aborted those batches.
+	AbortsBelow int64
+	Read        []Span // ascending, neither overlapping nor adjacent
+	Subs        []Sub  // by sub-index
 }
 
 // maxSpans bounds [Summary.Read]; the lowest span is forgotten first.
@@ -73,7 +75,7 @@ func (s *Summary) Clone() *Summary {
 // Equal tells whether two summaries say the same.
 func (s *Summary) Equal(o *Summary) bool {
 	return s.Key == o.Key && s.Epoch == o.Epoch && s.BatchEpoch == o.BatchEpoch && s.LogStart == o.LogStart &&
-		s.AbortedEnd == o.AbortedEnd && slices.Equal(s.Read, o.Read) &&
+		s.AbortedEnd == o.AbortedEnd && s.AbortsBelow == o.AbortsBelow && slices.Equal(s.Read, o.Read) &&
 		slices.EqualFunc(s.Subs, o.Subs, func(a, b Sub) bool { return a.From == b.From && slices.Equal(a.Runs, b.Runs) })
 }
 
@@ -168,13 +170,19 @@ func (s *Summary) Merge(o *Summary) {
 			s.AddRun(int32(i), r)
 		}
 	}
-	s.AbortedEnd = max(s.AbortedEnd, o.AbortedEnd)
+	s.AbortedEnd, s.AbortsBelow = max(s.AbortedEnd, o.AbortedEnd), max(s.AbortsBelow, o.AbortsBelow)
 	s.Trim(o.LogStart)
 }
 
 // Truncate makes the summary one of a later leader epoch, whose log is known to be the same below the offset end only.
 func (s *Summary) Truncate(epoch int32, end int64) {
 	s.Epoch, s.LogStart, s.AbortedEnd = epoch, min(s.LogStart, end), min(s.AbortedEnd, end)
+	if end < s.AbortsBelow { // a transaction whose abort marker is gone may commit
+		s.AbortsBelow = end
+		for i := range s.Subs {
+			s.Subs[i].From = max(s.Subs[i].From, s.AbortedEnd)
+		}
+	}
 	if end >= s.End() {
 		return
 	}

@@ -100,11 +100,22 @@ func TestIsolationLevels(t *testing.T) {
 	require.Equal(t, HasRecords, Judge([]*Summary{committed}, false, 0, Span{6, 16}))
 }
 
+// TestTruncatedAbortMarker: the record at 5 was aborted by a marker below 30, and may be committed in the new log.
+func TestTruncatedAbortMarker(t *testing.T) {
+	for end, want := range map[int64]Verdict{30: Empty, 25: Unknown} {
+		s := New(key, 0)
+		s.Committed, s.AbortedEnd, s.AbortsBelow, s.Read = true, 6, 30, []Span{{0, 20}}
+		s.Truncate(1, end)
+		require.Equal(t, want, Judge([]*Summary{s}, true, 0, Span{0, 10}))
+		require.Equal(t, Empty, Judge([]*Summary{s}, true, 0, Span{6, 10}))
+	}
+}
+
 func sample() *Image {
 	a, b := New(key, 7), New(key, 2)
 	a.BatchEpoch, a.LogStart, a.Read = 6, 300, []Span{{100, 5000}, {6000, 1 << 40}}
 	a.Subs[0].Runs, a.Subs[2] = []Run{{120, 290, 12}, {4000, 4000, 0}}, Sub{From: 4500, Runs: []Run{{6001, 1<<40 - 1, 70000}}}
-	b.Committed, b.AbortedEnd = true, 77
+	b.Committed, b.AbortedEnd, b.AbortsBelow = true, 77, 90
 	return &Image{Sequence: 300, Summaries: []*Summary{a, b}}
 }
 
