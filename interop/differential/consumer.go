@@ -109,8 +109,8 @@ func (c *consumer) owning(partitions ...int32) beat {
 func (c *consumer) poll() string { return beat{c.g.s.control().Send(c.fullRequest()), c}.summary() }
 
 // await polls until the member is assigned these partitions, in any epoch.
-func (c *consumer) await(assignment string, within time.Duration) {
-	c.g.s.patient(c.id+" to have "+assignment, within, func() bool {
+func (c *consumer) await(assignment string) {
+	c.g.s.patient(c.id+" to have "+assignment, noticed, func() bool {
 		_, got, _ := strings.Cut(c.poll(), " ")
 		return got == assignment
 	})

@@ -17,13 +17,13 @@ func topicChangeSequences(add consumerAdder) {
 		a := g.consumer("a").subscribe(topic)
 		a.join().is("2 none")
 		s.makeTopic(topic, 2)
-		a.await(ownTopicLabel+"[0 1]", noticed)
+		a.await(ownTopicLabel+"[0 1]")
 		g.shows("Stable", 3, 3)
 		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 4}}}
 		if _, err := roundTrip(s.target.Broker, grow); err != nil {
 			s.stop("%v", err)
 		}
-		a.await(ownTopicLabel+"[0 1 2 3]", noticed)
+		a.await(ownTopicLabel+"[0 1 2 3]")
 		g.shows("Stable", 4, 4)
 	})
 	add("a topic is deleted", "C4.6 C10.2", func(s *Script, g *Group) {
@@ -33,7 +33,7 @@ func topicChangeSequences(add consumerAdder) {
 		s.look(g.CommitRequest(a.epoch, a.id, nil, topic, 0, 1)).Want(0)
 		start := time.Now()
 		s.dropTopic(topic)
-		a.await("extra[0 1]", noticed)
+		a.await("extra[0 1]")
 		s.Observe("the partitions stayed until the offsets were dropped", fmt.Sprint(time.Since(start) > 25*time.Second), "false")
 		g.shows("Reconciling", 3, 3)
 		a.full().is("3 extra[0 1]")
@@ -44,8 +44,8 @@ func topicChangeSequences(add consumerAdder) {
 		a.join().is("2 " + ownTopicLabel + "[0 1]")
 		s.norm.topics[s.ownID] = "the deleted topic"
 		s.recreateTopic(topic, 2)
-		a.await("none", noticed)
-		a.await(ownTopicLabel+"[0 1]", noticed)
+		a.await("none")
+		a.await(ownTopicLabel+"[0 1]")
 		s.Observe("state", g.consumers().State, "Stable") // deletion and creation may cost one epoch or two
 	})
 }
@@ -61,7 +61,7 @@ func (g *Group) byRegex(id, regex string) *consumer {
 func regexSequences(plain consumerAdder) {
 	add := func(name, rules string, run func(*Script, *Group)) {
 		plain(name, rules, func(s *Script, g *Group) {
-			s.Group("probe", g.era).byRegex("probe", "extra").await("extra[0 1]", noticed)
+			s.Group("probe", g.era).byRegex("probe", "extra").await("extra[0 1]")
 			run(s, g)
 		})
 	}
@@ -80,7 +80,7 @@ func regexSequences(plain consumerAdder) {
 		const regex = "^ext|xtra|ord.*"
 		a := g.byRegex("a", regex)
 		a.join().diverges("D19", "1 none", "2 orders[0 1 2 3]")
-		a.await("orders[0 1 2 3]", noticed)
+		a.await("orders[0 1 2 3]")
 		g.shows("Stable", 2, 2)
 		s.look(g.DeleteOffsetsRequest(tp{"orders", []int32{0}})).Want(86)
 		b := g.consumer("b").subscribe().matching(regex)
@@ -96,7 +96,7 @@ func regexSequences(plain consumerAdder) {
 	add("regex and names", "C4.1 C7.2", func(_ *Script, g *Group) {
 		g.byRegex("idle", "").join().is("1 none")
 		a := g.byRegex("a", "ord.*")
-		a.await("orders[0 1 2 3]", noticed)
+		a.await("orders[0 1 2 3]")
 		a.subscribe("extra").full().is("3 extra[0 1] orders[0 1 2 3]")
 		a.matching("").full().is("3 extra[0 1]")
 		a.full().is("4 extra[0 1]")
@@ -104,15 +104,15 @@ func regexSequences(plain consumerAdder) {
 	})
 	add("regex changes", "C7.4", func(_ *Script, g *Group) {
 		a := g.byRegex("a", "ord.*")
-		a.await("orders[0 1 2 3]", noticed)
+		a.await("orders[0 1 2 3]")
 		a.matching("ext.*").full().is("2 none")
-		a.await("extra[0 1]", noticed)
+		a.await("extra[0 1]")
 		g.shows("Stable", 3, 3)
 	})
 	add("regex finds a new topic", "C4.1 C7.4", func(s *Script, g *Group) {
 		topic := s.ownTopicName()
 		a := g.byRegex("a", "extra|"+topic)
-		a.await("extra[0 1]", noticed)
+		a.await("extra[0 1]")
 		s.makeTopic(topic, 2)
 		// Clients send their regex only once.
 		s.patient("the new topic", noticed, func() bool { a.short().summary(); return len(a.owned) == 2 })
@@ -120,7 +120,7 @@ func regexSequences(plain consumerAdder) {
 	})
 	add("regex is not inherited by a classic member", "C11.17", func(_ *Script, g *Group) {
 		a := g.byRegex("a", "ext.*").static("i")
-		a.await("extra[0 1]", noticed)
+		a.await("extra[0 1]")
 		g.byRegex("idle", "").join().is("2 none")
 		a.away().is("-2 null")
 		g.classic("m").static("i").joins(3).gets("orders[0 1 2 3]")
@@ -132,6 +132,6 @@ func regexSequences(plain consumerAdder) {
 func (g *Group) assignableTopic() string {
 	topic := g.s.ownTopic()
 	probe := g.s.Group("probe", g.era).consumer("probe").subscribe(topic)
-	probe.await(ownTopicLabel+"[0 1]", noticed)
+	probe.await(ownTopicLabel+"[0 1]")
 	return topic
 }
