@@ -18,7 +18,7 @@ import (
 // know the key takes no notice of it, and does not say it.
 const featureViews = "feature.views"
 
-// featureRest says the same of records that move offsets on.
+// featureRest says the same of records that move offsets on. Only a leader of v0.2.0 asks for it; see featureSummaries.
 const featureRest = "feature.offset-rest"
 
 // newViews makes this node's part of the registry of views; its log comes later.
