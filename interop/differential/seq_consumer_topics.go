@@ -17,13 +17,13 @@ func topicChangeSequences(add consumerAdder) {
 		a := g.consumer("a").subscribe(topic)
 		a.join().is("2 none")
 		s.makeTopic(topic, 2)
-		a.await(ownTopicLabel+"[0 1]")
+		a.await(ownTopicLabel + "[0 1]")
 		g.shows("Stable", 3, 3)
 		grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 4}}}
 		if _, err := roundTrip(s.target.Broker, grow); err != nil {
 			s.stop("%v", err)
 		}
-		a.await(ownTopicLabel+"[0 1 2 3]")
+		a.await(ownTopicLabel + "[0 1 2 3]")
 		g.shows("Stable", 4, 4)
 	})
 	add("a topic is deleted", "C4.6 C10.2", func(s *Script, g *Group) {
@@ -45,7 +45,7 @@ func topicChangeSequences(add consumerAdder) {
 		s.norm.topics[s.ownID] = "the deleted topic"
 		s.recreateTopic(topic, 2)
 		a.await("none")
-		a.await(ownTopicLabel+"[0 1]")
+		a.await(ownTopicLabel + "[0 1]")
 		s.Observe("state", g.consumers().State, "Stable") // deletion and creation may cost one epoch or two
 	})
 }
@@ -132,6 +132,6 @@ func regexSequences(plain consumerAdder) {
 func (g *Group) assignableTopic() string {
 	topic := g.s.ownTopic()
 	probe := g.s.Group("probe", g.era).consumer("probe").subscribe(topic)
-	probe.await(ownTopicLabel+"[0 1]")
+	probe.await(ownTopicLabel + "[0 1]")
 	return topic
 }
