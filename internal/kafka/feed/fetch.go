@@ -14,8 +14,8 @@ const (
 	markerWait = 25 * time.Millisecond
 	// verifyWait is how long a response is held back for one request for the bounds of a partition.
 	verifyWait = time.Second
-	// readWait is how long a fetch waits at least for records that Kafka has, whatever its fetch.max.wait.ms: that bounds the wait for
-	// new records, and a broker does not count the time of its disk either.
+	// readWait is how long a fetch waits beyond its fetch.max.wait.ms for records that Kafka has. That setting bounds the wait for new
+	// records, and a broker does not count the time of its disk either.
 	readWait = time.Second
 )
 
@@ -101,7 +101,7 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 			until = marked
 		}
 	case !s.records && s.backlog:
-		until = later(until, f.arrived.Add(readWait))
+		until = deadline.Add(readWait)
 	}
 	if !s.verifying.IsZero() {
 		until = later(until, s.verifying.Add(verifyWait))

@@ -64,6 +64,15 @@ func TestMinBytes(t *testing.T) {
 	})
 }
 
+// TestRecordsEvictedDuringTheWait for fetch.min.bytes are read again for the response.
+func TestRecordsEvictedDuringTheWait(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(1, 0)
+		time.AfterFunc(maxWait-10*roundTrip, func() { r.feeds.evict() })
+		require.Equal(r.t, []int64{0}, r.request(Request{Parts: []Part{r.part(0, 0)}, MinBytes: 5000}, maxWait)[0].offsets)
+	})
+}
+
 func TestAGapAtTheEndCostsNoWait(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.produce(1, 0)
