@@ -255,6 +255,7 @@ func (r *run) compareDeleted(x *exchange, i int, d delivery, l *ledger) ([]allow
 	}) {
 		return []allowance{allowInvisibleDeleted}, nil
 	}
+	uncounted := !r.gaps[gap{x.daemon, x.committed, p.partition, p.offset}] && d.batches > 0
 	switch {
 	case missed != nil && !failed && x.responses[i].high < 0 && d.next <= missed.offset:
 		return []allowance{allowNothingYet}, nil
@@ -270,14 +271,14 @@ func (r *run) compareDeleted(x *exchange, i int, d delivery, l *ledger) ([]allow
 		return nil, fmt.Errorf("OFFSET_OUT_OF_RANGE, and the daemons have read that the partition has no record up to the log start %d", l.start)
 	case failed:
 		return []allowance{allowDoubtFails}, nil
-	case missed.offset < r.logOf(p.partition).undeleted:
+	case missed.offset < r.logOf(p.partition).undeleted && (x.view == strictView || uncounted):
 		return []allowance{allowDoubtRewritten}, nil
 	case x.view == strictView:
 		return nil, fmt.Errorf("no error from a view that fails on data loss, and the record at %d was deleted unread", missed.offset)
 	case r.mustKnowLoss(x, p, l):
 		return nil, fmt.Errorf("no error, and the daemons have read records from %d on that were deleted unread", missed.offset)
 	}
-	if !r.gaps[gap{x.daemon, x.committed, p.partition, p.offset}] && d.batches > 0 {
+	if uncounted {
 		return nil, fmt.Errorf("the record at %d was deleted unread, and there is neither an error nor a count of the gap", missed.offset)
 	}
 	return []allowance{allowDoubtGoesOn}, nil
