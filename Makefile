@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 GO ?= go
 TOOL = $(GO) tool -modfile=internal/tools/go.mod
-VERSION = $(shell sh internal/release/version.sh)
+VERSION = $(shell sh deploy/release/version.sh)
 FUZZTIME ?= 30s
 INTEROP ?= full
 KILLS ?= 100
@@ -27,9 +27,9 @@ help: ## everyday: show this list
 		awk -F":.*## $${section%/*}: " '/^[a-z-]+:/ && NF == 2 {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST); \
 	done
 
-# Packages of one goroutine, tests included (internal/arch checks it): there is no race to detect, and without the detector they
+# Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/consumerproto ./internal/groupsim ./internal/kafka/rights ./internal/kafka/split ./internal/kafka/view ./internal/cluster/nodes ./internal/oracle ./internal/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/codec/consumerproto ./internal/test/groupsim ./internal/auth/acl ./internal/fetch/split ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
@@ -60,7 +60,7 @@ demo-streams: build-notice ## demos: Kafka Streams on a topic of one partition a
 
 .PHONY: cluster
 cluster: build-notice ## demos: three daemons beside a real Apache Kafka of three brokers, as local processes, until Ctrl-C
-	@exec $(GO) run ./internal/lab/cmd/cluster
+	@exec $(GO) run ./internal/test/lab/cmd/cluster
 
 .PHONY: test
 test: ## everyday: every test that needs nothing but Go, a C compiler and the module proxy
@@ -81,7 +81,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
-	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/realkafka
+	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run 'TestAGroupMovesUnderLoad|TestATopicGrowsUnderItsView|TestAStrayTopic' -v ./cmd/coordinatord
 	cd interop && $(GO) run ./differential/cmd/differential --target follower
@@ -118,7 +118,7 @@ interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, re
 
 .PHONY: release
 release: ## release: reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
-	@CGO_ENABLED=0 $(GO) run -trimpath ./internal/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
+	@CGO_ENABLED=0 $(GO) run -trimpath ./deploy/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
 
 .PHONY: release-check
 release-check: ## release: two releases have the same bytes; the .deb in a bare Debian root; go install (as root; PLATFORMS=linux/amd64, COLD=1)
@@ -136,7 +136,7 @@ deploy-check: ## release: check Dockerfile, docker-compose.yml and deploy/, and 
 
 .PHONY: page
 page: build ## kafka: the web page in headless Chromium, against what make cluster starts; screenshots in bin/screenshots (PAGE=quick: against dev)
-	$(if $(filter quick,$(PAGE)),,$(GO) build -o bin/cluster ./internal/lab/cmd/cluster)
+	$(if $(filter quick,$(PAGE)),,$(GO) build -o bin/cluster ./internal/test/lab/cmd/cluster)
 	cd interop && $(GO) build -o ../bin/page-client ./page/client
 	cd interop/page && npm ci --no-audit --no-fund --ignore-scripts && npx tsc && PAGE=$(PAGE) node --test-reporter=spec page.test.js
 
@@ -146,22 +146,22 @@ interop-flights: ## kafka: 336,776 real flights: three groups of three clients, 
 
 .PHONY: bench
 bench: ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows)
-	$(GO) run ./internal/bench -out bench.txt $(if $(ROWS),-only '^$(ROWS)$$')
+	$(GO) run ./internal/test/bench -out bench.txt $(if $(ROWS),-only '^$(ROWS)$$')
 
 .PHONY: bench-go
 bench-go: ## everyday: Go benchmarks; compare two runs with benchstat
-	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group/... ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka ./internal/kafka/split ./internal/relay | tee bench-go.txt
+	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group/... ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka ./internal/fetch/split ./internal/cluster/relay | tee bench-go.txt
 	$(TOOL) benchstat bench-go.txt
 
 .PHONY: crash
 crash: ## faults: kill -9 under commit load, KILLS (100) times, and KILLS_WAL (20) with each older log store: nothing acknowledged is lost
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS)
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store wal
-	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/crash -kills $(KILLS_WAL) -raft-log-store bbolt
+	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS)
+	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store wal
+	$(GO) test -count=1 -v -timeout 30m -run TestAcknowledgedCommitsSurviveKill9 ./internal/test/crash -kills $(KILLS_WAL) -raft-log-store bbolt
 
 .PHONY: faults
-faults: ## faults: every fault of internal/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
-	$(GO) test -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/crash -faults "$(or $(FAULTS),.)"
+faults: ## faults: every fault of internal/test/lab (FAULTS=regexp: some) under steady and under pipelined commits: nothing acknowledged is lost
+	$(GO) test -count=1 -v -timeout 30m -parallel 1 -run TestFaults ./internal/test/crash -faults "$(or $(FAULTS),.)"
 
 .PHONY: chaos
 chaos: ## faults: three daemons under load, the leader killed with -9 KILLS (100) times, now and then all: nothing lost, and soon again (TARGET=2s; 0: whenever; FAULTS=regexp: other faults)
@@ -183,47 +183,47 @@ migration: ## kafka: 50 groups move from a real Apache Kafka to the daemon and b
 
 .PHONY: linearizability
 linearizability: ## faults: what clients commit and fetch while daemons are killed, stopped, cut off and given bad disks has an order; planted faults have none
-	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/linear -faults "$(or $(FAULTS),.)"
+	$(GO) test -count=1 -v -timeout 30m -tags planted ./internal/test/linear -faults "$(or $(FAULTS),.)"
 
 .PHONY: durability
 durability: ## faults: count the syncs of a serial client's commits (needs strace), and see a planted lack of them
 	@command -v strace >/dev/null || { echo "make durability needs strace (apt-get install strace)" >&2; exit 1; }
-	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/crash
+	$(GO) test -count=1 -v -timeout 10m -tags durability -run 'Synced|Syncs' ./internal/test/crash
 
 .PHONY: sim
 sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
-	$(GO) run ./internal/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 	$(if $(EPISODE),,$(MAKE) sim-consumer)
 
 .PHONY: sim-consumer
 sim-consumer: ## faults: simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
-	$(GO) run ./internal/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+	$(GO) run ./internal/test/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
 sim-selftest: ## faults: plant faults in range groups, transactions, consumer groups and views, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
 	done
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \
-		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/groupsim/cmd/sim -expect-violation -seed $(SEED); \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED); \
 	done
 	$(MAKE) twin-selftest
 
 .PHONY: twin
 twin: ## kafka: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)
-	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
+	$(GO) test -count=1 -v -timeout 0 -run TestKafka ./internal/test/twin -seed $(SEED) -disruptions $(DISRUPTIONS) -daemon '$(abspath $(DAEMON))'
 
 .PHONY: twin-model
 twin-model: ## faults: the same over a model of Kafka's log: SEED (1), OPERATIONS (100000; one minute)
-	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/twin -seed $(SEED) -operations $(OPERATIONS)
+	$(GO) test -count=1 -v -timeout 0 -run TestModel ./internal/test/twin -seed $(SEED) -operations $(OPERATIONS)
 
 .PHONY: twin-selftest
 twin-selftest: ## faults: plant faults in views, one after another: the twin test has to find each (part of make sim-selftest)
 	@set -euo pipefail; for plant in stale_epoch stale_end forgotten_stretch renumbered; do \
 		echo "== $$plant"; \
-		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/twin \
+		{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" -run TestModel ./internal/test/twin \
 			-seed $(SEED) -operations $(OPERATIONS) || true; } | grep -E 'DIFFERENCE|operations:$$' | grep -A1 DIFFERENCE; \
 	done
 

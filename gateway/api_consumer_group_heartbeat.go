@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
-	"github.com/coordinatord/coordinatord/internal/topicregex"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -119,7 +119,7 @@ func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if list != s.list {
 		s.list, s.matches = list, nil
 		for _, name := range topicregex.Match(s.regex, list.Names) {
-			s.matches = append(s.matches, u.grant(right{rights.Topic, rights.Describe, name}))
+			s.matches = append(s.matches, u.grant(right{acl.Topic, acl.Describe, name}))
 		}
 	}
 	guarded := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.anonymous.unguarded(u.srv.clock()))
@@ -146,7 +146,7 @@ func (u *upstream) refreshRights(grants []*grant, wait bool) error {
 	var due []*grant
 	for _, g := range grants {
 		unasked := g.state.Load() == 0 && g.asked.Load() == 0
-		if wait && g.verdict(now, cache) == rights.Unknown || unasked || g.needsRenewal(now, cache) {
+		if wait && g.verdict(now, cache) == acl.Unknown || unasked || g.needsRenewal(now, cache) {
 			due = append(due, g)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -37,7 +37,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	}
 	if f.req.Version < versionFetchBatches {
 		for i := range f.parts {
-			f.parts[i].Result = feed.Result{Code: kerr.UnsupportedForMessageFormat.Code, High: -1, LastStable: -1, LogStart: -1}
+			f.parts[i].Result = cache.Result{Code: kerr.UnsupportedForMessageFormat.Code, High: -1, LastStable: -1, LogStart: -1}
 		}
 		f.brokerResp = f.req.ResponseKind().(*kmsg.FetchResponse)
 		return wire.Verdict{Resp: f.mixed()}, nil
@@ -51,7 +51,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	if err := f.refuse(); err != nil {
 		return wire.Verdict{}, err
 	}
-	views := u.srv.feeds.Begin(feed.Request{
+	views := u.srv.feeds.Begin(cache.Request{
 		Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: int(f.req.MaxBytes), Committed: f.req.IsolationLevel == 1, Marker: u.marker,
 	})
 	if f.topics == nil {
@@ -82,7 +82,7 @@ type fetch struct {
 	upstream   *upstream
 	clientID   string
 	req        *kmsg.FetchRequest
-	parts      []feed.Part              // of views
+	parts      []cache.Part             // of views
 	topicOf    []int                    // by part: its topic's index in the request
 	topics     []kmsg.FetchRequestTopic // ordinary ones
 	brokerResp *kmsg.FetchResponse      // for these
@@ -104,7 +104,7 @@ func (f *fetch) sort(views *view.Image) bool {
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			f.parts = append(f.parts, feed.Part{View: v, Partition: p.Partition, Offset: p.FetchOffset, LeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: p.PartitionMaxBytes})
+			f.parts = append(f.parts, cache.Part{View: v, Partition: p.Partition, Offset: p.FetchOffset, LeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: p.PartitionMaxBytes})
 			f.topicOf = append(f.topicOf, i)
 		}
 	}
@@ -139,7 +139,7 @@ func (f *fetch) refuse() error {
 }
 
 // awaitBoth asks the views and the broker in turns, until there is enough or the client's time is over.
-func (f *fetch) awaitBoth(ctx context.Context, views *feed.Fetch, deadline time.Time) error {
+func (f *fetch) awaitBoth(ctx context.Context, views *cache.Fetch, deadline time.Time) error {
 	for turn, turnEnd := mixedWait, time.Now(); ; {
 		due, wait := views.Await(ctx, turnEnd), time.Duration(0) // it waits if the broker has answered before its time
 		if !due {
@@ -162,7 +162,7 @@ func (f *fetch) awaitBoth(ctx context.Context, views *feed.Fetch, deadline time.
 
 // fit keeps the response within fetch.max.bytes where the broker has sent a first batch beyond its limit. The side that comes first in
 // the request stays, as at Kafka; clients rotate the order.
-func (f *fetch) fit(views *feed.Fetch, brokerSize int) {
+func (f *fetch) fit(views *cache.Fetch, brokerSize int) {
 	switch {
 	case views.Size() == 0 || brokerSize+views.Size() <= int(f.req.MaxBytes):
 	case f.topicOf[0] > 0 || !views.HasRecords():

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
 // mixed adds the views to the broker's answer for ordinary topics.
@@ -106,7 +106,7 @@ func (e *fetchEncoder) topic(t *kmsg.FetchRequestTopic) {
 	}
 }
 
-func (e *fetchEncoder) partition(p *feed.Part, committed bool) {
+func (e *fetchEncoder) partition(p *cache.Part, committed bool) {
 	e.int32(p.Partition)
 	e.int16(p.Code)
 	e.int64(p.High)

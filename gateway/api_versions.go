@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -143,28 +143,28 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 }
 
 // markerOf returns the marker that a client takes, by the name with which it introduces itself. Applications can rename most libraries.
-func markerOf(software string) feed.Marker {
+func markerOf(software string) cache.Marker {
 	if marker, ok := markers[software]; ok {
 		return marker
 	}
-	return feed.CommitBatch
+	return cache.CommitBatch
 }
 
-var markers = map[string]feed.Marker{
-	"":        feed.NoMarker, // kafka-go takes an empty batch for the beginning of the log, and hands control records to its application
-	"rskafka": feed.NoMarker, // its consumer moves on by records only
+var markers = map[string]cache.Marker{
+	"":        cache.NoMarker, // kafka-go takes an empty batch for the beginning of the log, and hands control records to its application
+	"rskafka": cache.NoMarker, // its consumer moves on by records only
 
-	"apache-kafka-java": feed.EmptyBatch,
-	"kafka-python":      feed.EmptyBatch,
-	"kgo":               feed.EmptyBatch,
-	"sarama":            feed.EmptyBatch,
-	kafka.SoftwareName:  feed.EmptyBatch,
+	"apache-kafka-java": cache.EmptyBatch,
+	"kafka-python":      cache.EmptyBatch,
+	"kgo":               cache.EmptyBatch,
+	"sarama":            cache.EmptyBatch,
+	kafka.SoftwareName:  cache.EmptyBatch,
 
-	"librdkafka":                 feed.EmptyControlBatch,
-	"confluent-kafka-dotnet":     feed.EmptyControlBatch,
-	"confluent-kafka-go":         feed.EmptyControlBatch,
-	"confluent-kafka-javascript": feed.EmptyControlBatch,
-	"confluent-kafka-python":     feed.EmptyControlBatch,
+	"librdkafka":                 cache.EmptyControlBatch,
+	"confluent-kafka-dotnet":     cache.EmptyControlBatch,
+	"confluent-kafka-go":         cache.EmptyControlBatch,
+	"confluent-kafka-javascript": cache.EmptyControlBatch,
+	"confluent-kafka-python":     cache.EmptyControlBatch,
 }
 
 // apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this

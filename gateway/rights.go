@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -48,7 +48,7 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 		}
 		msg = plain
 	}
-	d, err := rights.Decide(msg, clientAuthorizer{u, req.ClientID})
+	d, err := acl.Decide(msg, clientAuthorizer{u, req.ClientID})
 	if err != nil {
 		return wire.Permission{}, err
 	}
@@ -73,9 +73,9 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 	}
 	switch r := msg.(type) {
 	case *kmsg.HeartbeatRequest:
-		return u.has(rights.Group, r.Group, now)
+		return u.has(acl.Group, r.Group, now)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return len(r.SubscribedTopicNames) == 0 && u.has(rights.Group, r.Group, now)
+		return len(r.SubscribedTopicNames) == 0 && u.has(acl.Group, r.Group, now)
 	case *kmsg.OffsetCommitRequest:
 		return u.commits(r, now)
 	case *wire.OffsetCommit:
@@ -87,7 +87,7 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 }
 
 func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
-	if !u.has(rights.Group, r.Group, now) {
+	if !u.has(acl.Group, r.Group, now) {
 		return false
 	}
 	for i := range r.Topics {
@@ -95,7 +95,7 @@ func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 		if r.Version >= commitTopicIDs {
 			name, known = u.topicNames[r.Topics[i].TopicID]
 		}
-		if !known || !u.has(rights.Topic, name, now) {
+		if !known || !u.has(acl.Topic, name, now) {
 			return false
 		}
 	}
@@ -105,9 +105,9 @@ func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 const commitTopicIDs = 10 // the first version of OffsetCommit that has them
 
 // has reports whether the client has a cached right to read a resource, and renews the right before it expires.
-func (u *upstream) has(kind rights.Kind, name string, now int64) bool {
-	g := u.grants[right{kind, rights.Read, name}]
-	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != rights.Allowed {
+func (u *upstream) has(kind acl.Kind, name string, now int64) bool {
+	g := u.grants[right{kind, acl.Read, name}]
+	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != acl.Allowed {
 		return false
 	}
 	if g.needsRenewal(now, u.srv.cfg.Rights.Cache) {
@@ -127,7 +127,7 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 	if u.covered(req) {
 		return resp, nil
 	}
-	d, err := rights.Decide(req, clientAuthorizer{u, clientID})
+	d, err := acl.Decide(req, clientAuthorizer{u, clientID})
 	if err != nil {
 		return nil, err
 	}
@@ -141,37 +141,37 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 			name = req.CoordinatorKeys[0]
 		}
 		now := u.srv.clock()
-		if g := u.grant(right{rights.Group, rights.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == rights.Unknown {
+		if g := u.grant(right{acl.Group, acl.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == acl.Unknown {
 			u.renew(now, g)
 		}
 	}
 	return resp, nil
 }
 
-// clientAuthorizer implements rights.Authorizer for one client.
+// clientAuthorizer implements acl.Authorizer for one client.
 type clientAuthorizer struct {
 	u        *upstream
 	clientID string
 }
 
-// Authorize implements rights.Authorizer.
-func (a clientAuthorizer) Authorize(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
+// Authorize implements acl.Authorizer.
+func (a clientAuthorizer) Authorize(kind acl.Kind, op acl.Operation, names []string) ([]acl.Verdict, error) {
 	u := a.u
 	verdicts, err := u.verdicts(kind, op, names)
 	if u.srv.cfg.Rights.Mode != RightsLog {
 		return verdicts, err
 	}
 	for i, v := range verdicts {
-		if v == rights.Denied && kind != rights.Cluster {
+		if v == acl.Denied && kind != acl.Cluster {
 			u.srv.complaints.logMissing(u.who(a.clientID), right{kind, op, names[i]})
 		}
-		verdicts[i] = rights.Allowed
+		verdicts[i] = acl.Allowed
 	}
 	return verdicts, err
 }
 
 // verdicts returns Kafka's verdict on an operation for each name. It waits for verdicts that are not cached.
-func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []string) ([]rights.Verdict, error) {
+func (u *upstream) verdicts(kind acl.Kind, op acl.Operation, names []string) ([]acl.Verdict, error) {
 	cache := u.srv.cfg.Rights.Cache
 	grants := make([]*grant, len(names))
 	var open []*grant
@@ -179,7 +179,7 @@ func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []strin
 	for i, name := range names {
 		g := u.grant(right{kind, op, name})
 		grants[i] = g
-		if g.verdict(now, cache) == rights.Unknown {
+		if g.verdict(now, cache) == acl.Unknown {
 			open = append(open, g)
 		}
 	}
@@ -193,30 +193,30 @@ func (u *upstream) verdicts(kind rights.Kind, op rights.Operation, names []strin
 			return nil, err
 		}
 	}
-	verdicts := make([]rights.Verdict, len(names))
+	verdicts := make([]acl.Verdict, len(names))
 	for i, g := range grants {
 		verdicts[i] = g.last(now)
 	}
 	return verdicts, nil
 }
 
-// TopicName implements rights.Authorizer.
-func (a clientAuthorizer) TopicName(id [16]byte) (string, rights.Verdict) {
+// TopicName implements acl.Authorizer.
+func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
 	u := a.u
 	name, _, ok := u.srv.dir.known.LookupID(id)
 	if !ok {
 		ctx, done := u.dialling()
 		defer done()
 		if err := u.srv.dir.known.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
-			return "", rights.Unknown
+			return "", acl.Unknown
 		}
 		if name, _, ok = u.srv.dir.known.LookupID(id); !ok {
-			return "", rights.Denied
+			return "", acl.Denied
 		}
 	}
 	if u.topicNames == nil || len(u.topicNames) >= maxGrants {
 		u.topicNames = make(map[[16]byte]string)
 	}
 	u.topicNames[id] = name
-	return name, rights.Allowed
+	return name, acl.Allowed
 }

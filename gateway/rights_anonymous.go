@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
 )
 
 // anonymous has the rights of all clients without a login. To Kafka they are the same user, User:ANONYMOUS, as is the daemon itself then,
@@ -120,19 +120,19 @@ func (a *anonymous) ask(grants []*grant) {
 }
 
 // askGuard asks for the access control lists of a principal that nobody is. Without an authorizer that is an error of its own.
-func (a *anonymous) askGuard(ctx context.Context) (rights.Verdict, error) {
+func (a *anonymous) askGuard(ctx context.Context) (acl.Verdict, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	nobody := "User:" + kafka.SoftwareName + "-asks"
 	req.Principal, req.ResourceType, req.ResourcePatternType = &nobody, kmsg.ACLResourceTypeGroup, kmsg.ACLResourcePatternTypeLiteral
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := a.request(ctx, req)
 	if err != nil {
-		return rights.Unknown, err
+		return acl.Unknown, err
 	}
 	if resp.(*kmsg.DescribeACLsResponse).ErrorCode == kerr.SecurityDisabled.Code {
-		return rights.Allowed, nil
+		return acl.Allowed, nil
 	}
-	return rights.Denied, nil
+	return acl.Denied, nil
 }
 
 // request asks one broker after another until one answers, and never looks for a coordinator: any broker knows. Each is asked twice, as
@@ -175,7 +175,7 @@ func (s *Server) KnownRights() []byte {
 	kept := keptRights{Format: rightsFormat, Unguarded: a.guard.state.Load()&1 == 1, Allowed: []keptName{}}
 	a.mu.Lock()
 	for r, g := range a.known {
-		if g.state.Load()&1 == 1 && r.kind != rights.Transaction { // no transaction runs while Kafka is away
+		if g.state.Load()&1 == 1 && r.kind != acl.Transaction { // no transaction runs while Kafka is away
 			kept.Allowed = append(kept.Allowed, keptName{r.kind.String(), r.op.String(), r.name})
 		}
 	}
@@ -228,8 +228,8 @@ const longAgo = -int64(1<<61) << 1
 var errRight = errors.New("a right that nobody asks for")
 
 func (k keptName) right() (right, error) {
-	for _, kind := range []rights.Kind{rights.Group, rights.Topic, rights.Cluster} {
-		for _, op := range []rights.Operation{rights.Read, rights.Delete, rights.Describe} {
+	for _, kind := range []acl.Kind{acl.Group, acl.Topic, acl.Cluster} {
+		for _, op := range []acl.Operation{acl.Read, acl.Delete, acl.Describe} {
 			if kind.String() == k.Kind && op.String() == k.Operation {
 				return right{kind, op, k.Name}, nil
 			}

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
 )
 
 const (
@@ -17,8 +17,8 @@ const (
 
 // right is something that a client may do, or may not.
 type right struct {
-	kind rights.Kind
-	op   rights.Operation
+	kind acl.Kind
+	op   acl.Operation
 	name string
 }
 
@@ -36,45 +36,45 @@ func (s *Server) clock() int64 { return int64(time.Since(s.since)) + 1 }
 
 // record stores a verdict under the time of its probe, since the answer may have waited in the socket. Unknown keeps the old
 // verdict.
-func (g *grant) record(v rights.Verdict, at int64) {
+func (g *grant) record(v acl.Verdict, at int64) {
 	switch v {
-	case rights.Allowed:
+	case acl.Allowed:
 		g.state.Store(at<<1 | 1)
-	case rights.Denied:
+	case acl.Denied:
 		g.hidden.Store(false) // most often all rights are missing, and will come together
 		g.state.Store(at << 1)
-	case rights.Hidden:
+	case acl.Hidden:
 		g.hidden.Store(true)
 		g.state.Store(0) // the right may have been revoked together with DESCRIBE
-	case rights.Unknown:
+	case acl.Unknown:
 	}
 	g.asked.Store(0)
 }
 
 // verdict returns the cached verdict; Unknown: Kafka has to be asked. Allowed does not expire while a probe is open.
-func (g *grant) verdict(now int64, cache time.Duration) rights.Verdict {
+func (g *grant) verdict(now int64, cache time.Duration) acl.Verdict {
 	state := g.state.Load()
 	age := time.Duration(now - state>>1)
 	switch {
 	case state == 0:
 	case state&1 == 0 && age < min(deniedFor, cache):
-		return rights.Denied
+		return acl.Denied
 	case state&1 == 1 && (age < cache || cache > 0 && g.asked.Load() != 0):
-		return rights.Allowed
+		return acl.Allowed
 	}
-	return rights.Unknown
+	return acl.Unknown
 }
 
 // last returns the verdict after a probe that Kafka may not have answered. Allowed counts at any age, Denied only for deniedFor.
-func (g *grant) last(since int64) rights.Verdict {
+func (g *grant) last(since int64) acl.Verdict {
 	state := g.state.Load()
 	switch {
 	case state&1 == 1:
-		return rights.Allowed
+		return acl.Allowed
 	case state != 0 && since-state>>1 < int64(deniedFor):
-		return rights.Denied
+		return acl.Denied
 	}
-	return rights.Unknown
+	return acl.Unknown
 }
 
 // awaitsFetch reports whether the last probe has only found that the topic is hidden.
@@ -106,7 +106,7 @@ func (u *upstream) grant(r right) *grant {
 
 // behind returns the resource that Kafka knows: a view has the rights of its topic.
 func (s *Server) behind(r right) string {
-	if r.kind == rights.Topic {
+	if r.kind == acl.Topic {
 		if v := s.dir.known.Views().Named(r.name); v != nil {
 			return v.Topic
 		}
@@ -117,7 +117,7 @@ func (s *Server) behind(r right) string {
 // probes returns the questions to a broker about grants of one kind, with the grants that each is about.
 func (s *Server) probes(grants []*grant, broker int32) []asked {
 	var out []asked
-	add := func(grants []*grant, probes func(names []string) []rights.Probe) {
+	add := func(grants []*grant, probes func(names []string) []acl.Probe) {
 		if len(grants) == 0 {
 			return
 		}
@@ -138,16 +138,16 @@ func (s *Server) probes(grants []*grant, broker int32) []asked {
 			visible = append(visible, g)
 		}
 	}
-	add(visible, func(names []string) []rights.Probe {
-		return rights.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) })
+	add(visible, func(names []string) []acl.Probe {
+		return acl.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) })
 	})
-	add(hidden, rights.HiddenProbes)
+	add(hidden, acl.HiddenProbes)
 	return out
 }
 
 // asked is a probe with what depends on its answer.
 type asked struct {
-	probe  rights.Probe
+	probe  acl.Probe
 	grants []*grant
 	corr   int32
 	at     int64  // when, by the server's clock

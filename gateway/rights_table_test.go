@@ -8,34 +8,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // fixedVerdict gives one verdict on everything.
-type fixedVerdict rights.Verdict
+type fixedVerdict acl.Verdict
 
-func (a fixedVerdict) Authorize(_ rights.Kind, _ rights.Operation, names []string) ([]rights.Verdict, error) {
-	verdicts := make([]rights.Verdict, len(names))
+func (a fixedVerdict) Authorize(_ acl.Kind, _ acl.Operation, names []string) ([]acl.Verdict, error) {
+	verdicts := make([]acl.Verdict, len(names))
 	for i := range verdicts {
-		verdicts[i] = rights.Verdict(a)
+		verdicts[i] = acl.Verdict(a)
 	}
 	return verdicts, nil
 }
 
-func (a fixedVerdict) TopicName([16]byte) (string, rights.Verdict) { return "t", rights.Allowed }
+func (a fixedVerdict) TopicName([16]byte) (string, acl.Verdict) { return "t", acl.Allowed }
 
 // TestEveryAnsweredAPIHasItsRights: whoever answers one more API has to say who may ask, and how the others are refused.
 func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 	for _, own := range wire.OwnKeys() {
 		name := kmsg.NameForKey(own.Key)
-		require.Contains(t, rights.Table, own.Key, "%s has no row in the table of rights", name)
+		require.Contains(t, acl.Table, own.Key, "%s has no row in the table of rights", name)
 		for version := own.Min; version <= own.Max; version++ {
 			req := sample(own.Key)
 			req.SetVersion(version)
-			d, err := rights.Decide(req, fixedVerdict(rights.Denied))
+			d, err := acl.Decide(req, fixedVerdict(acl.Denied))
 			require.NoError(t, err, name)
 			answer := d.Resp
 			if d.Finish != nil {
@@ -50,12 +50,12 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 			}
 			refused := answer.AppendTo(nil)
 			require.NotEqual(t, answerTo(req).AppendTo(nil), refused, "%s version %d: the refusal says nothing", name, version)
-			d, err = rights.Decide(req, fixedVerdict(rights.Allowed))
+			d, err = acl.Decide(req, fixedVerdict(acl.Allowed))
 			require.NoError(t, err, name)
 			require.Nil(t, d.Resp, "%s version %d is refused in spite of the right", name, version)
 		}
 	}
-	for key := range rights.Table {
+	for key := range acl.Table {
 		require.Equal(t, wire.Own, wire.ClassOf(key), "%s is not answered here", kmsg.NameForKey(key))
 	}
 }
@@ -101,8 +101,8 @@ func answerTo(req kmsg.Request) kmsg.Response {
 // TestKnownRightsCostNothing: a commit or heartbeat whose rights are known takes no memory.
 func TestKnownRightsCostNothing(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	for _, r := range []right{{rights.Group, rights.Read, "g"}, {rights.Topic, rights.Read, "t"}} {
-		l.grant(r).record(rights.Allowed, l.srv.clock())
+	for _, r := range []right{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
+		l.grant(r).record(acl.Allowed, l.srv.clock())
 	}
 	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {toldAt: l.srv.clock()}}
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
@@ -119,9 +119,9 @@ func TestKnownRightsCostNothing(t *testing.T) {
 // The topics of a fine commit have no partitions, which must neither hide a topic nor cost the permitted ones their frames.
 func TestFineCommitLosesTheTopicsWithoutARight(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	l.grant(right{rights.Group, rights.Read, "g"}).record(rights.Allowed, l.srv.clock())
-	l.grant(right{rights.Topic, rights.Read, "open"}).record(rights.Allowed, l.srv.clock())
-	l.grant(right{rights.Topic, rights.Read, "secret"}).record(rights.Denied, l.srv.clock())
+	l.grant(right{acl.Group, acl.Read, "g"}).record(acl.Allowed, l.srv.clock())
+	l.grant(right{acl.Topic, acl.Read, "open"}).record(acl.Allowed, l.srv.clock())
+	l.grant(right{acl.Topic, acl.Read, "secret"}).record(acl.Denied, l.srv.clock())
 	commit := func(topics ...string) *wire.Request {
 		msg := &kmsg.OffsetCommitRequest{Version: 8, Group: "g"}
 		for _, name := range topics {

@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/summary"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -91,7 +91,7 @@ type Server struct {
 	dials dials
 
 	source *kafka.ViewSource
-	feeds  *feed.Feeds // of the topics behind views
+	feeds  *cache.Feeds // of the topics behind views
 
 	since      time.Time // when the server was made
 	anonymous  anonymous
@@ -151,11 +151,11 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.source = kafka.NewViewSource(dir.known)
-	feeds := feed.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log}
+	feeds := cache.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log}
 	if cfg.ViewSummaries != nil {
 		feeds.Replicated = cfg.ViewSummaries.Now
 	}
-	s.feeds = feed.New(feeds)
+	s.feeds = cache.New(feeds)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -262,10 +262,10 @@ func (s *Server) StandIns() (n int) {
 }
 
 // ViewFeeds returns what reads the topics behind views.
-func (s *Server) ViewFeeds() *feed.Feeds { return s.feeds }
+func (s *Server) ViewFeeds() *cache.Feeds { return s.feeds }
 
 // ViewStats returns what the readers of views have cost since the start.
-func (s *Server) ViewStats() feed.Stats { return s.feeds.Stats() }
+func (s *Server) ViewStats() cache.Stats { return s.feeds.Stats() }
 
 // serve runs one client connection to its end.
 func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {

@@ -16,18 +16,18 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 // issuer is an authority for servers and clients at 127.0.0.1.
 type issuer struct {
-	*authority.Authority
+	*testca.Authority
 	t testing.TB
 }
 
 func newIssuer(t testing.TB) issuer {
-	a, err := authority.New(t.TempDir())
+	a, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	return issuer{a, t}
 }

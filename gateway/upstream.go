@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -64,9 +64,9 @@ type upstream struct {
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
-	marker  feed.Marker // what the client takes at the end of a view's partition
-	aliases atomic.Bool // see needsAliases
-	spares  atomic.Bool // see needsSpares
+	marker  cache.Marker // what the client takes at the end of a view's partition
+	aliases atomic.Bool  // see needsAliases
+	spares  atomic.Bool  // see needsSpares
 	search  search
 
 	socket   net.Conn    // the client's, below TLS

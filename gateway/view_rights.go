@@ -5,13 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/rights"
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
 // denied returns the error for each topic behind the parts that the client may not read. The feeds read with the daemon's login, so the
 // client's own right counts, whatever is set for groups.
-func (u *upstream) denied(parts []feed.Part) (map[string]int16, error) {
+func (u *upstream) denied(parts []cache.Part) (map[string]int16, error) {
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}
@@ -19,21 +19,21 @@ func (u *upstream) denied(parts []feed.Part) (map[string]int16, error) {
 	now := u.srv.clock()
 	var open []string
 	for i := range parts {
-		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.has(rights.Topic, name, now) {
+		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.has(acl.Topic, name, now) {
 			open = append(open, name)
 		}
 	}
 	if open == nil {
 		return nil, nil
 	}
-	verdicts, err := u.verdicts(rights.Topic, rights.Read, open)
+	verdicts, err := u.verdicts(acl.Topic, acl.Read, open)
 	codes := make(map[string]int16)
 	for i, v := range verdicts {
 		switch v {
-		case rights.Allowed:
-		case rights.Denied:
+		case acl.Allowed:
+		case acl.Denied:
 			codes[open[i]] = kerr.TopicAuthorizationFailed.Code
-		case rights.Unknown, rights.Hidden:
+		case acl.Unknown, acl.Hidden:
 			codes[open[i]] = codeNotLeader
 		}
 	}

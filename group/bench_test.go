@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/build"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // stable returns a leader with one Stable group "g" of n members, ids m-0, m-1 and so on.

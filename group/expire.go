@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // sweepStep is how many groups one tick looks at, so that a sweep never holds up the loop.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
-	"github.com/coordinatord/coordinatord/internal/topicregex"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 )
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request.

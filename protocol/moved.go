@@ -3,7 +3,7 @@ package protocol
 import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // The encodings of records have moved to the packages of the encoded types.

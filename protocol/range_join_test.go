@@ -12,7 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/peer"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // node is one voter of a cluster in this process.

@@ -8,7 +8,7 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// clockAhead is by how many seconds the wall clock of this process is ahead. Package time has it in daemons that internal/lab
+// clockAhead is by how many seconds the wall clock of this process is ahead. Package time has it in daemons that internal/test/lab
 // builds.
 //
 //go:linkname clockAhead time.ahead

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/leak"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/leak"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // daemonBinary builds the daemon once for all tests.

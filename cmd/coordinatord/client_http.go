@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/daemon"
-	"github.com/coordinatord/coordinatord/internal/peer"
 )
 
 // clusterFlags say which node is asked.

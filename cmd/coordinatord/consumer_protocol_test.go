@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/topicregex"
 )
 
 // rawConsumer is the one member of the group g, request by request. It claims no partitions, so it always has its target.

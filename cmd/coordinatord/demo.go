@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/coordinatord/coordinatord/internal/demo"
+	"github.com/coordinatord/coordinatord/internal/dev/demo"
 )
 
 func (a *app) demoCommand() *cobra.Command {

@@ -5,9 +5,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/daemon"
-	"github.com/coordinatord/coordinatord/internal/setting"
+	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 )
 
 // runsDaemon annotates commands that take the daemon's settings: a key of the file that such a command lacks is an error.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/migrate"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 

@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // TestHTTPPort: with a token and TLS the HTTP port tells strangers no more than that the daemon is ready, and the commands get in.
 func TestHTTPPort(t *testing.T) {
 	t.Parallel()
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	server, err := ca.IssueFor("server", "127.0.0.1")
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/daemon"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

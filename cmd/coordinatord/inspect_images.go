@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/kafka/summary"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // images is what the log and the copy hold beside groups and topics: each is replicated as a whole.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // TestPeerPortOffLoopback: without TLS the port for daemons leaves loopback only where the operator says so. A data directory in use goes on
@@ -40,7 +40,7 @@ func TestPeerPortOffLoopback(t *testing.T) {
 // name gets in once it has been added.
 func TestPeerPortWantsAMember(t *testing.T) {
 	t.Parallel()
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	issue := func(name string, hosts ...string) []string {
 		f, err := ca.IssueFor(name, hosts...)

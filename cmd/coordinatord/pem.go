@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
 )
 
 // warnUnusedBlocks warns of the blocks that play no part in the PEM files of a command, as a daemon does in its log. Errors are

@@ -12,12 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // TestCommandsReadPEMAsTheDaemonDoes gives them one file with a byte order mark, the CA first, and a key.
 func TestCommandsReadPEMAsTheDaemonDoes(t *testing.T) {
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	files, err := ca.IssueFor("daemon", "127.0.0.1")
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/load"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // planted is the secret of TestSecretsAreShownNowhere.
@@ -36,7 +36,7 @@ func saslKafka(t *testing.T, password string) *kfake.Cluster {
 func TestSecretsAreShownNowhere(t *testing.T) {
 	t.Parallel()
 	right, wrong := saslKafka(t, planted).ListenAddrs()[0], saslKafka(t, "another").ListenAddrs()[0]
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	server, err := ca.Issue("server")
 	require.NoError(t, err)

@@ -7,13 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // TestTLSForClients: a client, a command and check reach a daemon with TLS, and a client without it does not.
 func TestTLSForClients(t *testing.T) {
 	t.Parallel()
-	a, err := authority.New(t.TempDir())
+	a, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	server, err := a.IssueFor("server", "127.0.0.1")
 	require.NoError(t, err)

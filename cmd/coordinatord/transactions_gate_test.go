@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/txn/standin"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 )
 
 // requireOffset checks the stable offset of partition 0 of the topic "in" with a single request.
@@ -37,7 +37,7 @@ func initProducerAt(t *testing.T, to kmsg.Requestor, id string) (*kmsg.InitProdu
 func TestGatesOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, 3, "--relay-timeout", "1s")
-	require.NoError(t, standin.WriteMarkers(c.kafka, kafkaClient(t, c.kafka.ListenAddrs()[0])))
+	require.NoError(t, fakekafka.WriteMarkers(c.kafka, kafkaClient(t, c.kafka.ListenAddrs()[0])))
 	require.NoError(t, c.kafka.CreateTopic("in", 1, nil))
 	c.start(1, 2, 3)
 	var gateways []*kgo.Broker

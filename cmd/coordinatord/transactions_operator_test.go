@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/txn"
-	"github.com/coordinatord/coordinatord/internal/kafka/txn/standin"
+	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 )
 
 // transactionalKafka runs a stand-in that writes markers and has the topic "in", and returns the settings of a daemon beside it.
 func transactionalKafka(t *testing.T, partitions int32) (kafka *kfake.Cluster, settings []string) {
 	t.Helper()
 	kafka = runKafka(t, freePort(t), "transactional")
-	require.NoError(t, standin.WriteMarkers(kafka, kafkaClient(t, kafka.ListenAddrs()[0])))
+	require.NoError(t, fakekafka.WriteMarkers(kafka, kafkaClient(t, kafka.ListenAddrs()[0])))
 	require.NoError(t, kafka.CreateTopic("in", partitions, nil))
 	return kafka, append(freePorts(t, 1).args(), "--kafka-brokers", kafka.ListenAddrs()[0], "--data-dir", t.TempDir())
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/txn/standin"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 )
 
 // txnProducer drives a transaction request by request. Its offsets are those of partition 0.
@@ -147,7 +147,7 @@ func TestR8TransactionsInACluster(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, 3)
 	direct := kafkaClient(t, c.kafka.ListenAddrs()[0])
-	require.NoError(t, standin.WriteMarkers(c.kafka, direct))
+	require.NoError(t, fakekafka.WriteMarkers(c.kafka, direct))
 	require.NoError(t, c.kafka.CreateTopic("in", 1, nil))
 	c.args[2] = append(c.args[2], "--transaction-version", "0")
 	c.start(1, 2, 3)

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
 // trio is a cluster of daemons beside one stand-in for Kafka.
@@ -176,7 +176,7 @@ func replaceFlag(args []string, name, value string) []string {
 // certificates makes an authority and one certificate for loopback, and returns the flags that use them.
 func certificates(t *testing.T) []string {
 	t.Helper()
-	a, err := authority.New(t.TempDir())
+	a, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	node, err := a.Issue("node")
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 func (a *app) viewsCommand() *cobra.Command {

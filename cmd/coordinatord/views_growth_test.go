@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // viewStand is a daemon, and its Kafka as a client reaches it directly.

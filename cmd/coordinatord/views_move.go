@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
-	"github.com/coordinatord/coordinatord/internal/migrate"
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // moveFlags say which group goes over to what.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/streams"
+	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
 
 // copyTimeout is the default of --timeout where state is copied.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/streams"
+	"github.com/coordinatord/coordinatord/internal/view/streams"
 )
 
 // TestAnApplicationMovesWithItsState: it has another id then, and nothing of the old one has changed.

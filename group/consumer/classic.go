@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // Upgrade takes the first heartbeat of a member to a group that is classic, or has no image: the group becomes a consumer group, and

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // ErrRecordFormat tells that a record was written by a newer release. A node must stop rather than skip it: it would no

@@ -17,7 +17,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/codec"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 var update = flag.Bool("update", false, "write testdata/records anew")

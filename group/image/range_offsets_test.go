@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 

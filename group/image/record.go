@@ -1,6 +1,6 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/consumerproto"
+import "github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 
 // PartitionSet names partitions of a topic.
 type PartitionSet = consumerproto.PartitionSet

@@ -1,6 +1,6 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/consumerproto"
+import "github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 
 // Subscribed are the topics that a group is subscribed to. Unknown stands for any topic.
 type Subscribed struct {

@@ -1,6 +1,6 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/kafka/view"
+import "github.com/coordinatord/coordinatord/internal/view"
 
 // ViewUpdate says that a view was renumbered after its topic has grown, or was bound to a topic that was created anew. After renumbering
 // its records lie in other partitions, and the offsets of groups go along.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // endsRangeGroup reports whether no range member is left after the record, and the plain members, if any, can continue as a classic

@@ -18,7 +18,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	clients "github.com/coordinatord/coordinatord/internal/load"
+	clients "github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"

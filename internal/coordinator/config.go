@@ -5,8 +5,8 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 )
 
 // Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/topicregex"
+	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 )
 
 func (w *world) consumerBeat(epoch int32, topics ...string) reply {

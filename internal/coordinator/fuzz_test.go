@@ -11,7 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	clients "github.com/coordinatord/coordinatord/internal/load"
+	clients "github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/wire"

@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/leak"
+	"github.com/coordinatord/coordinatord/internal/test/leak"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/group"
-	"github.com/coordinatord/coordinatord/internal/kafka/principal"
+	"github.com/coordinatord/coordinatord/internal/auth/principal"
 )
 
 // Config is everything that one daemon process is told. The command line fills it; [Config.Validate] says what is wrong

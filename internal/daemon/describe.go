@@ -10,7 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"

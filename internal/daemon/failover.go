@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
 // featureFailover says that a daemon answers pings and knows the aliases of brokers (ADR 22).

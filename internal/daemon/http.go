@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/migrate"
+	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 )
 
 // Migration says how offsets pass between the daemon and Kafka's own groups.

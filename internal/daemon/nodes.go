@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/setting"
+	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

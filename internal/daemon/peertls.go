@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/certs"
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

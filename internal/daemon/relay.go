@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/relay"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/peer"
-	"github.com/coordinatord/coordinatord/internal/relay"
 )
 
 // relays are the two halves by which the daemons of a cluster pass group requests to the one that leads. A single node has

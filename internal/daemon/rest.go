@@ -6,10 +6,10 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -17,17 +17,17 @@ import (
 func (p *process) advanceOffsets() {
 	source := kafka.NewViewSource(p.directory)
 	defer source.Close()
-	rest.New(rest.Config{
+	advance.New(advance.Config{
 		Views:   p.directory.Views,
 		Offsets: p.viewOffsets,
 		Source:  source,
 		Refresh: func(ctx context.Context, topics []string) error { return p.directory.AskTopics(ctx, topics, nil) },
 		Cached:  p.look,
-		Search: func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (feed.Seen, int) {
+		Search: func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (cache.Seen, int) {
 			if s := p.server.Load(); s != nil {
 				return s.ViewFeeds().Search(ctx, v, partition, offset, reads)
 			}
-			return feed.Unseen(offset), reads
+			return cache.Unseen(offset), reads
 		},
 		Ask:  p.askWhoReads,
 		Move: p.moveOffsets,
@@ -35,7 +35,7 @@ func (p *process) advanceOffsets() {
 }
 
 // viewOffsets returns what groups have committed for views; nil where this daemon may not change it.
-func (p *process) viewOffsets(views []view.View) []rest.Stored {
+func (p *process) viewOffsets(views []view.View) []advance.Stored {
 	if !p.leads.Load() || !p.allKnowSummaries() {
 		return nil
 	}
@@ -43,26 +43,26 @@ func (p *process) viewOffsets(views []view.View) []rest.Stored {
 	for i := range views {
 		topics[i] = coordinator.Topic{Name: views[i].Name, ID: views[i].ID, Partitions: views[i].Size()}
 	}
-	var all []rest.Stored
+	var all []advance.Stored
 	for _, o := range p.loop.Load().OffsetsOf(topics) {
-		at := rest.Place{View: o.Topic, ID: o.ID, Partition: o.Partition, Offset: o.Offset}
-		all = append(all, rest.Stored{Committed: rest.Committed{Group: o.Group, Place: at}, Epoch: o.Epoch, Origin: o.Origin})
+		at := advance.Place{View: o.Topic, ID: o.ID, Partition: o.Partition, Offset: o.Offset}
+		all = append(all, advance.Stored{Committed: advance.Committed{Group: o.Group, Place: at}, Epoch: o.Epoch, Origin: o.Origin})
 	}
 	return all
 }
 
-func (p *process) look(v *view.View, partition int32, offset int64) feed.Seen {
+func (p *process) look(v *view.View, partition int32, offset int64) cache.Seen {
 	if s := p.server.Load(); s != nil {
 		return s.ViewFeeds().Cached(v, partition, offset)
 	}
-	return feed.Unseen(offset)
+	return cache.Unseen(offset)
 }
 
 // lookAll answers another daemon.
-func (p *process) lookAll(places []rest.Place) []feed.Seen {
-	all, views := make([]feed.Seen, len(places)), p.directory.Views()
+func (p *process) lookAll(places []advance.Place) []cache.Seen {
+	all, views := make([]cache.Seen, len(places)), p.directory.Views()
 	for i, at := range places {
-		all[i] = feed.Unseen(at.Offset)
+		all[i] = cache.Unseen(at.Offset)
 		if v := views.WithID(at.ID); v != nil && v.Has(at.Partition) {
 			all[i] = p.look(v, at.Partition, at.Offset)
 		}
@@ -71,14 +71,14 @@ func (p *process) lookAll(places []rest.Place) []feed.Seen {
 }
 
 // askWhoReads asks the other daemons what they have read for their clients. Those that do not answer know nothing.
-func (p *process) askWhoReads(ctx context.Context, places []rest.Place) [][]feed.Seen {
+func (p *process) askWhoReads(ctx context.Context, places []advance.Place) [][]cache.Seen {
 	if !p.cfg.clustered() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerPatience)
 	defer cancel()
 	members := p.store.Load().Members()
-	all := make([][]feed.Seen, len(members))
+	all := make([][]cache.Seen, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		if m.ID == p.cfg.NodeID {
@@ -90,7 +90,7 @@ func (p *process) askWhoReads(ctx context.Context, places []rest.Place) [][]feed
 	return all
 }
 
-func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []rest.Place) []feed.Seen {
+func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []advance.Place) []cache.Seen {
 	seen, err := p.clientOf(m.ID).Look(ctx, places)
 	if err != nil {
 		return nil
@@ -99,11 +99,11 @@ func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []rest.
 }
 
 // moveOffsets has committed offsets moved on.
-func (p *process) moveOffsets(moves []rest.Move) { p.loop.Load().Rest(restRecords(moves)) }
+func (p *process) moveOffsets(moves []advance.Move) { p.loop.Load().Rest(restRecords(moves)) }
 
 // restRecords makes one record for each group. It names views by the ids that they had when the moves were found out: one that was updated
 // meanwhile has other records behind the same offset.
-func restRecords(moves []rest.Move) (records []*image.OffsetRest) {
+func restRecords(moves []advance.Move) (records []*image.OffsetRest) {
 	byGroup := map[string]*image.OffsetRest{}
 	for _, m := range moves {
 		r := byGroup[m.Group]

@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/relay"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/peer"
-	"github.com/coordinatord/coordinatord/internal/relay"
 )
 
 // featureShareGroups says that a daemon passes share groups through and takes redirects (ADR 25).

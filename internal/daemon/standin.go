@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/txn/standin"
 )
 
 // topicTimeout bounds one request for topics to the stand-in.
@@ -84,7 +84,7 @@ func StartStandin(ctx context.Context, cfg StandinConfig, log *zap.Logger) (*Sta
 		return nil, fmt.Errorf("the Kafka stand-in has no client: %w", err)
 	}
 	s.admin = kadm.NewClient(s.client)
-	if err := standin.WriteMarkers(cluster, s.client); err != nil {
+	if err := fakekafka.WriteMarkers(cluster, s.client); err != nil {
 		s.Close()
 		return nil, err
 	}

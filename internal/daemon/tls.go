@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/certs"
-	"github.com/coordinatord/coordinatord/internal/kafka/principal"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/principal"
 )
 
 // ClientTLS is how clients' connections are encrypted.

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	views "github.com/coordinatord/coordinatord/internal/kafka/registry"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
+	views "github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

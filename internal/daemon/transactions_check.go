@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/txn"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/kafka/txn"
+	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )

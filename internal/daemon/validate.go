@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/setting"
+	"github.com/coordinatord/coordinatord/internal/daemon/setting"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // featureViewGrowth is the key under which a daemon says that it knows records of views that have grown or have settings.

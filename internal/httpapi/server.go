@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/page"
+	"github.com/coordinatord/coordinatord/internal/httpapi/page"
 )
 
 // Bounds of the server.

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/leak"
+	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

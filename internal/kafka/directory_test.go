@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
-	"github.com/coordinatord/coordinatord/internal/leak"
+	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }

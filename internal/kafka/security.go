@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/coordinatord/coordinatord/internal/certs"
+	"github.com/coordinatord/coordinatord/internal/auth/certs"
 )
 
 // Security says how the daemon's own client logs in to Kafka. Clients that are passed through log in by themselves.

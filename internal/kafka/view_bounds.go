@@ -8,14 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
 // metadataWait bounds how long a request for bounds waits for Metadata: a silent broker must not hold up the partitions of the others.
 const metadataWait = 100 * time.Millisecond
 
-// LeaderEpoch implements feed.Source.
+// LeaderEpoch implements cache.Source.
 func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
 	t, ok := s.dir.topics.named(log.Topic)
 	if !ok || t.id != log.TopicID || log.Partition < 0 || int(log.Partition) >= len(t.epochs) {
@@ -26,10 +26,10 @@ func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
 
 // metadataDue tells whether Kafka is to be asked for a topic again. Its leaders alone are no witnesses: one may be deposed without
 // knowing, and ListOffsets names no topic id.
-func (s *ViewSource) metadataDue(topic string) bool { return !s.dir.FreshName(topic, feed.MaxStale/4) }
+func (s *ViewSource) metadataDue(topic string) bool { return !s.dir.FreshName(topic, cache.MaxStale/4) }
 
-// Bounds implements feed.Source. Requests of one time to one broker share ListOffsets requests.
-func (s *ViewSource) Bounds(ctx context.Context, q feed.BoundsRequest) (a feed.Answer) {
+// Bounds implements cache.Source. Requests of one time to one broker share ListOffsets requests.
+func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.Answer) {
 	if s.metadataDue(q.Topic) {
 		wait, cancel := context.WithTimeout(ctx, metadataWait)
 		_ = s.dir.AskTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
@@ -42,8 +42,8 @@ func (s *ViewSource) Bounds(ctx context.Context, q feed.BoundsRequest) (a feed.A
 	return a
 }
 
-func (s *ViewSource) bounds(ctx context.Context, q *feed.BoundsRequest) feed.Answer {
-	a := feed.Answer{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
+func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.Answer {
+	a := cache.Answer{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
 	var asks []OffsetAsk
 	var into []*int64
 	add := func(bound *int64, at int64, committed bool) {
@@ -61,12 +61,12 @@ func (s *ViewSource) bounds(ctx context.Context, q *feed.BoundsRequest) feed.Ans
 	s.dir.offsets.list(ctx, asks, answers, indexes(len(asks)))
 	for i, answer := range answers {
 		if answer.Err != nil {
-			return feed.Answer{Code: codeOf(answer.Err)}
+			return cache.Answer{Code: codeOf(answer.Err)}
 		}
 		*into[i] = answer.Offset
 	}
 	if s.LeaderEpoch(q.Log) != a.Epoch {
-		return feed.Answer{Code: codeNotLeader} // the requests may have named either epoch
+		return cache.Answer{Code: codeNotLeader} // the requests may have named either epoch
 	}
 	// The offsets come from successive requests, in any order.
 	if q.LastStable {
@@ -84,8 +84,8 @@ func codeOf(err error) int16 {
 	return codeNotLeader
 }
 
-// EpochEnd implements feed.Source.
-func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) (end feed.EpochEnd) {
+// EpochEnd implements cache.Source.
+func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) (end cache.EpochEnd) {
 	s.atLeader(ctx, log.Topic, func() int16 {
 		end = s.epochEnd(ctx, log, batchEpoch)
 		return end.Code
@@ -93,10 +93,10 @@ func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch i
 	return end
 }
 
-func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch int32) feed.EpochEnd {
+func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch int32) cache.EpochEnd {
 	leader, epoch, ok := s.dir.leader(log.Topic, log.TopicID, log.Partition)
 	if !ok {
-		return feed.EpochEnd{Code: codeNotLeader}
+		return cache.EpochEnd{Code: codeNotLeader}
 	}
 	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = log.Partition, epoch, batchEpoch
@@ -107,8 +107,8 @@ func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch i
 	defer cancel()
 	resp, err := req.RequestWith(ctx, s.dir.client.Broker(int(leader)))
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return feed.EpochEnd{Code: codeNotLeader}
+		return cache.EpochEnd{Code: codeNotLeader}
 	}
 	from := &resp.Topics[0].Partitions[0]
-	return feed.EpochEnd{Code: forClients(from.ErrorCode), Epoch: epoch, BatchEpoch: from.LeaderEpoch, End: from.EndOffset}
+	return cache.EpochEnd{Code: forClients(from.ErrorCode), Epoch: epoch, BatchEpoch: from.LeaderEpoch, End: from.EndOffset}
 }

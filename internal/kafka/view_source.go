@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/split"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 // ViewSource reads the topics behind views, and transaction markers, with the daemon's own login. A broker answers the requests of a connection one after
@@ -88,11 +88,11 @@ func (s *ViewSource) Request(ctx context.Context, broker int32, req kmsg.Request
 	return c.Broker(int(broker)).Request(ctx, req)
 }
 
-// Fetch implements feed.Source.
-func (s *ViewSource) Fetch(ctx context.Context, q feed.Question) (a feed.Answer) {
+// Fetch implements cache.Source.
+func (s *ViewSource) Fetch(ctx context.Context, q cache.Question) (a cache.Answer) {
 	c, err := s.take()
 	if err != nil {
-		return feed.Answer{Code: codeNotLeader}
+		return cache.Answer{Code: codeNotLeader}
 	}
 	defer s.give(c)
 	if s.metadataDue(q.Topic) {
@@ -137,10 +137,10 @@ func forClients(code int16) int16 {
 	return code
 }
 
-func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question) feed.Answer {
+func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *cache.Question) cache.Answer {
 	leader, epoch, ok := s.dir.leader(q.Topic, q.TopicID, q.Partition)
 	if !ok {
-		return feed.Answer{Code: codeNotLeader}
+		return cache.Answer{Code: codeNotLeader}
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
@@ -156,17 +156,17 @@ func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *feed.Question)
 	req.Topics = append(req.Topics, t)
 	msg, err := c.Broker(int(leader)).Request(ctx, req)
 	if err != nil {
-		return feed.Answer{Code: codeNotLeader}
+		return cache.Answer{Code: codeNotLeader}
 	}
 	resp := msg.(*kmsg.FetchResponse)
 	if resp.ErrorCode != 0 {
-		return feed.Answer{Code: resp.ErrorCode}
+		return cache.Answer{Code: resp.ErrorCode}
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return feed.Answer{Code: codeNotLeader}
+		return cache.Answer{Code: codeNotLeader}
 	}
 	from := &resp.Topics[0].Partitions[0]
-	a := feed.Answer{
+	a := cache.Answer{
 		Code: forClients(from.ErrorCode), Epoch: epoch, High: from.HighWatermark, LastStable: from.LastStableOffset, LogStart: from.LogStartOffset,
 		Records: from.RecordBatches,
 	}

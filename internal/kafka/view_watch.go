@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // viewWatch follows the topics behind views, and stray topics: those that Kafka has under the name of a view, mostly because a client has

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 	"github.com/coordinatord/coordinatord/interop/suite"

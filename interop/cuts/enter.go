@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // Options says what to run.

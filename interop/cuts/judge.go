@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 	"github.com/stretchr/testify/require"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/oracle"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/interop/member"

@@ -19,8 +19,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
@@ -82,7 +82,7 @@ func TestCompose(t *testing.T) {
 	}
 
 	// The alarm about certificates wants a daemon that has one; its clients may come without.
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	cert, err := ca.Issue(names[0])
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // buildDaemon builds the daemon with build tags, separated by commas, into a temporary directory.

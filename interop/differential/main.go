@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // Options are those of the command.

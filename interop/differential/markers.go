@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/txn"
+	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 

@@ -51,7 +51,7 @@ var rules = []rule{
 	{"2.2", "16 and 14; heartbeat while loading", inside},
 	{"2.2a", "SyncGroup while loading", inside},
 	{"2.2b", "codes that Java survives", client},
-	{"2.3", "TxnOffsetCommit 14 as 15", "needs a coordinator that is loading; the tests of internal/kafka/txn have it"},
+	{"2.3", "TxnOffsetCommit 14 as 15", "needs a coordinator that is loading; the tests of internal/coordinator/txn have it"},
 	{"2.4", "log append failures", inside},
 	{"2.5", "authorization before group id; SyncGroup fields first", acl},
 	{"2.6", "empty group id", byEra},

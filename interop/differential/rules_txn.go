@@ -7,7 +7,7 @@ var txnRules = []rule{
 	{"T1", "a marker is written even where the transaction wrote nothing", passesThrough},
 	{"T2", "without __consumer_offsets a transaction completes with no marker", "a Kafka lacks the topic only once"},
 	{"T3", "EndTxn is answered before the transaction is complete", passesThrough},
-	{"T3a", "Kafka may skip a marker", "needs a partition without a leader; the tests of internal/kafka/txn play it on a fake Kafka"},
+	{"T3a", "Kafka may skip a marker", "needs a partition without a leader; the tests of internal/coordinator/txn play it on a fake Kafka"},
 	{"T4", "each group's partition gets a marker", passesThrough},
 	{"T5", "epochs in markers", passesThrough},
 	{"T6", "a transaction that times out is aborted, and its producer fenced", passesThrough},

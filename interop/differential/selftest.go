@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // A plant is a deviation of internal/plant, and the sequences that must notice it.

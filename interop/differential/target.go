@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 

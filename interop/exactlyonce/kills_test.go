@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // A tally counts kills, and the hits among them: kills while a transaction with staged offsets was held before EndTxn.

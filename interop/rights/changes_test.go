@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // An instance is a running process of an application, with its state and its log in a directory of its own.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 

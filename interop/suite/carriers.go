@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 

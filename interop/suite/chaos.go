@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/load"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 )

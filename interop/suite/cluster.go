@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -22,7 +22,7 @@ type Cluster struct {
 	dead    *lab.Node // killed by Crash; nil: all run
 	only    *lab.Node // the one that clients reach; nil: all
 
-	authority *authority.Authority // of the daemons' certificate; nil: clients come without TLS
+	authority *testca.Authority // of the daemons' certificate; nil: clients come without TLS
 
 	// Change is done to each daemon while Roll has stopped it; nil: nothing is.
 	Change func(*lab.Node)
@@ -99,7 +99,7 @@ func StartFollower(ctx context.Context, bin, dir string, kafka *realkafka.Cluste
 func (c *Cluster) Roll(ctx context.Context) error { return c.cluster.Roll(ctx, c.Change) }
 
 // Encrypt has clients come by TLS from now on, and trust an authority.
-func (c *Cluster) Encrypt(a *authority.Authority) { c.authority = a }
+func (c *Cluster) Encrypt(a *testca.Authority) { c.authority = a }
 
 func (c *Cluster) member() *login {
 	if c.authority == nil {

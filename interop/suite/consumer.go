@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/load"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -3,7 +3,7 @@ package suite
 import (
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 )

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 

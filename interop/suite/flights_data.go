@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 const (

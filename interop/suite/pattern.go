@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 

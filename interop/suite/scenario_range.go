@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/oracle"
+	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 )

@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,12 +28,12 @@ const (
 // A login is how a client reaches brokers that have TLS, and ask for a password unless the user is empty.
 type login struct{ ca, user, password string }
 
-func loginOf(a *authority.Authority, user string) *login {
+func loginOf(a *testca.Authority, user string) *login {
 	return &login{a.File, user, user + "-secret"}
 }
 
 // options are those of a client that trusts an authority and logs in.
-func options(a *authority.Authority, user string) []kgo.Opt {
+func options(a *testca.Authority, user string) []kgo.Opt {
 	l := loginOf(a, user)
 	return []kgo.Opt{kgo.DialTLSConfig(a.Client()), kgo.SASL(plain.Auth{User: l.user, Pass: l.password}.AsMechanism())}
 }
@@ -41,7 +41,7 @@ func options(a *authority.Authority, user string) []kgo.Opt {
 // SecureKafka is a Kafka that has TLS, asks for a password, and grants nothing to whom it has not been told to.
 type SecureKafka struct {
 	*realkafka.Cluster
-	authority *authority.Authority
+	authority *testca.Authority
 }
 
 // StartSecureKafka starts one broker with its certificate in dir.
@@ -71,17 +71,17 @@ func StartSecureKafka(ctx context.Context, dir string) (*SecureKafka, error) {
 	return &SecureKafka{cluster, a}, nil
 }
 
-func newAuthority(dir string) (*authority.Authority, error) {
+func newAuthority(dir string) (*testca.Authority, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	return authority.New(dir)
+	return testca.New(dir)
 }
 
 // Guarded is a daemon with TLS beside a SecureKafka that others use too. Its certificates are not those of Kafka's authority.
 type Guarded struct {
 	*Daemon
-	authority *authority.Authority
+	authority *testca.Authority
 	behind    *SecureKafka
 }
 

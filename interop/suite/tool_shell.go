@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // toolShell is a JVM that runs tools, see drivers/java/Tools.java.

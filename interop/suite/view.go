@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 const (

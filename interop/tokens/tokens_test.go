@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,7 +37,7 @@ type fixture struct {
 	t     *testing.T
 	kafka *realkafka.Cluster
 	node  *lab.Node
-	ca    *authority.Authority
+	ca    *testca.Authority
 }
 
 func start(t *testing.T, brokers int, properties map[string]string) *fixture {
@@ -59,7 +59,7 @@ func start(t *testing.T, brokers int, properties map[string]string) *fixture {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
 	dir := t.TempDir()
-	ca, err := authority.New(dir)
+	ca, err := testca.New(dir)
 	require.NoError(t, err)
 	files, err := ca.Issue("server")
 	require.NoError(t, err)

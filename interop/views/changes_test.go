@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,10 +101,10 @@ func TestDeletedRecordsAreNotServed(t *testing.T) {
 	r.kcat("-p", "0", "-o", "end") // keeps the cache in use
 
 	r.deleteRecords(60)
-	lab.Pause(t.Context(), feed.MaxStale)
+	lab.Pause(t.Context(), cache.MaxStale)
 	assert.Equal(t, keys[60:], readAt10())
 
 	r.deleteRecords(100)
-	lab.Pause(t.Context(), feed.MaxStale)
+	lab.Pause(t.Context(), cache.MaxStale)
 	assert.Empty(t, readAt10())
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/leak"
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/test/leak"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -115,7 +115,7 @@ func (c *Client) Addresses(ctx context.Context) ([]byte, error) {
 }
 
 // Look asks the node what it has read of views, from each of the places on.
-func (c *Client) Look(ctx context.Context, places []rest.Place) ([]feed.Seen, error) {
+func (c *Client) Look(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
 	r, err := c.ask(ctx, &request{Op: opLook, Places: places})
 	if err != nil {
 		return nil, err

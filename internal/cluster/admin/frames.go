@@ -8,9 +8,9 @@ import (
 	"io"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/registry"
-	"github.com/coordinatord/coordinatord/internal/kafka/rest"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/view/advance"
+	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -45,7 +45,7 @@ type request struct {
 	// Views is a change of the views.
 	Views *registry.Change `json:"views,omitempty"`
 	// Places are offsets in partitions of views.
-	Places []rest.Place `json:"places,omitempty"`
+	Places []advance.Place `json:"places,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
 	// WaitMs shortens the time for which the node looks for a leader, so that its answer arrives before the caller gives up.
@@ -70,7 +70,7 @@ type response struct {
 	Standing *raftstore.Standing `json:"standing,omitempty"`
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
-	Seen     []feed.Seen         `json:"seen,omitempty"`
+	Seen     []cache.Seen        `json:"seen,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`
 }

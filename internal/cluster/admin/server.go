@@ -13,10 +13,10 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
-	"github.com/coordinatord/coordinatord/internal/kafka/feed"
-	"github.com/coordinatord/coordinatord/internal/kafka/registry"
-	"github.com/coordinatord/coordinatord/internal/kafka/rest"
-	"github.com/coordinatord/coordinatord/internal/peer"
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/view/advance"
+	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -39,9 +39,9 @@ type Server struct {
 	// Views makes, on the leader, a change of the views.
 	Views func(ctx context.Context, c registry.Change) error
 	// Look returns what the node has read of views, in the order of the places.
-	Look func(places []rest.Place) []feed.Seen
+	Look func(places []advance.Place) []cache.Seen
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
-	Summaries feed.Replicate
+	Summaries cache.Replicate
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
 	Addresses func() []byte
 

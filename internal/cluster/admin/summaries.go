@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
 // PublishSummaries has the leader, wherever it is, merge summaries of the logs behind views into the replicated ones. It rides out an

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coordinatord/coordinatord/internal/kafka/registry"
-	"github.com/coordinatord/coordinatord/internal/kafka/view"
+	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 

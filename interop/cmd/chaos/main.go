@@ -12,14 +12,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
 func main() {
 	kills := flag.Int("kills", 100, "how many faults to inject")
-	faults := flag.String("faults", "", "the faults of internal/lab to inject in turn, a regular expression; default: the leader is killed, and now and then replaced; every tenth time all are killed")
+	faults := flag.String("faults", "", "the faults of internal/test/lab to inject in turn, a regular expression; default: the leader is killed, and now and then replaced; every tenth time all are killed")
 	groups := flag.Int("groups", 60, "plain groups, beside a range group")
 	target := flag.Duration("target", 2*time.Second, "how long the slowest group may take to commit again after the leader was killed; 0: any time")
 	binary := flag.String("binary", "", "the daemon to run; built from the source by default")

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )

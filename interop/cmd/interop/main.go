@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )

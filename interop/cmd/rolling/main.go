@@ -20,9 +20,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/lab"
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 
 	"github.com/coordinatord/coordinatord/interop/suite"
 )
@@ -102,7 +102,7 @@ type rolled struct {
 
 // roll upgrades daemons of the release before, converts their logs, and has them take up TLS: first for who wants it, then for everybody.
 func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, dir, bin string) (all []rolled, err error) {
-	encryption, err := authority.New(dir)
+	encryption, err := testca.New(dir)
 	if err != nil {
 		return nil, err
 	}

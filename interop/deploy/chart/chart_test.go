@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
-	"github.com/coordinatord/coordinatord/internal/lab"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,7 +48,7 @@ func TestValues(t *testing.T) {
 
 func TestInstall(t *testing.T) {
 	shell.Need(t, "helm", "etcd", "kube-apiserver", "kube-controller-manager", "prometheus")
-	ca, err := authority.New(t.TempDir())
+	ca, err := testca.New(t.TempDir())
 	require.NoError(t, err)
 	cert, err := ca.Issue("coordinatord")
 	require.NoError(t, err)

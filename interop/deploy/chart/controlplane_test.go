@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/interop/deploy/internal/shell"
@@ -21,7 +21,7 @@ type object = map[string]any
 // endpoint is an HTTP server with a JSON API.
 type endpoint struct {
 	url, token string
-	ca         *authority.Authority
+	ca         *testca.Authority
 }
 
 // call posts body, or gets path if body is nil, and decodes the response into result unless that is nil.
@@ -64,7 +64,7 @@ type controlPlane struct {
 	kubeconfig  string
 }
 
-func startControlPlane(t *testing.T, ca *authority.Authority) controlPlane {
+func startControlPlane(t *testing.T, ca *testca.Authority) controlPlane {
 	sh, port := shell.Shell{Dir: t.TempDir()}, shell.Ports(t, 3)
 	etcd, peer := "http://"+shell.Loopback(port+1), "http://"+shell.Loopback(port+2)
 	sh.Start(t, "etcd", "--listen-client-urls", etcd, "--advertise-client-urls", etcd,

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/authority"
+	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/grafana/grafana-foundation-sdk/go/dashboard"
 	"github.com/grafana/grafana-foundation-sdk/go/prometheus"
 	"github.com/stretchr/testify/require"
@@ -62,7 +62,7 @@ func TestDashboardSchema(t *testing.T) {
 	}
 }
 
-func startPrometheus(t *testing.T, ca *authority.Authority, token string, targets []string) (shell.Server, endpoint) {
+func startPrometheus(t *testing.T, ca *testca.Authority, token string, targets []string) (shell.Server, endpoint) {
 	sh, address := shell.Shell{Dir: t.TempDir()}, shell.Loopback(shell.Ports(t, 1))
 	config := shell.Write(t, sh.Dir, "prometheus.yml", fmt.Sprintf(`
 scrape_configs:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -45,7 +45,7 @@ func snapshot(t *testing.T) shell.Shell {
 }
 
 func TestMakeNamesVersionsAsGoDoes(t *testing.T) {
-	script := filepath.Join(repoDir(t), "internal/release/version.sh")
+	script := filepath.Join(repoDir(t), "deploy/release/version.sh")
 	require.Empty(t, shell.Shell{Dir: t.TempDir()}.Run(t, "sh", script))
 
 	repo, binary := newRepository(t), filepath.Join(t.TempDir(), "program")

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/require"
 )
 

@@ -1,0 +1,373 @@
+package acl
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topicIDs is the first version of OffsetCommit and OffsetFetch that names topics by their ids.
+const topicIDs = 10
+
+// topicRef is how a request names a topic: by one of both.
+type topicRef struct {
+	name string
+	id   [16]byte
+}
+
+// refs returns the error code for each topic of a request. An id that no topic has is refused as such, whatever the rights.
+func (d decider) refs(topics []topicRef, byID bool) (codes []int16, away int16, err error) {
+	codes = make([]int16, len(topics))
+	names := make([]string, 0, len(topics))
+	at := make([]int, 0, len(topics))
+	for i, t := range topics {
+		name := t.name
+		if byID {
+			var exists Verdict
+			switch name, exists = d.authorizer.TopicName(t.id); exists {
+			case Allowed:
+			case Denied:
+				codes[i] = codeUnknownTopicID
+				continue
+			case Unknown, Hidden:
+				return codes, d.rule.Away, nil
+			}
+		}
+		names, at = append(names, name), append(at, i)
+	}
+	asked, away, err := d.topics(names)
+	for i, code := range asked {
+		codes[at[i]] = code
+	}
+	return codes, away, err
+}
+
+func (d decider) offsetCommit(req *kmsg.OffsetCommitRequest) (Decision, error) {
+	code, err := d.group(req.Group)
+	if err != nil {
+		return Decision{}, err
+	}
+	topics := make([]topicRef, len(req.Topics))
+	for i := range req.Topics {
+		topics[i] = topicRef{req.Topics[i].Topic, req.Topics[i].TopicID}
+	}
+	var codes []int16
+	if code == 0 {
+		if codes, code, err = d.refs(topics, req.Version >= topicIDs); err != nil || code == 0 && served(codes) == len(codes) {
+			return Decision{}, err
+		}
+	}
+	var refused []kmsg.OffsetCommitResponseTopic
+	rest := *req
+	rest.Topics = nil
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		of := code
+		if of == 0 {
+			of = codes[i]
+		}
+		if of == 0 {
+			rest.Topics = append(rest.Topics, *t)
+			continue
+		}
+		out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for j := range t.Partitions {
+			out.Partitions = append(out.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: t.Partitions[j].Partition, ErrorCode: of})
+		}
+		refused = append(refused, out)
+	}
+	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	resp.Topics = refused
+	if rest.Topics == nil {
+		return Decision{Resp: resp}, nil
+	}
+	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
+		out := answer.(*kmsg.OffsetCommitResponse)
+		out.Topics = weave(topics, refused, out.Topics, func(t *kmsg.OffsetCommitResponseTopic) (topicRef, bool) {
+			return topicRef{t.Topic, t.TopicID}, len(t.Partitions) > 0 && early(t.Partitions[0].ErrorCode)
+		})
+		return out, nil
+	}}, nil
+}
+
+// early says whether a partition was refused before the group was asked.
+func early(code int16) bool { return code == codeUnknownTopic || code == codeUnknownTopicID }
+
+// weave puts refused topics into an answer as Kafka does: everything that was refused before the group was asked comes first, in the
+// order of the request. The answer has such topics of its own, in front.
+func weave[T any](order []topicRef, refused, answer []T, refOf func(*T) (topicRef, bool)) []T {
+	out := make([]T, 0, len(refused)+len(answer))
+	for _, of := range order {
+		if len(refused) > 0 {
+			if ref, _ := refOf(&refused[0]); ref == of {
+				out, refused = append(out, refused[0]), refused[1:]
+				continue
+			}
+		}
+		if len(answer) > 0 {
+			if ref, first := refOf(&answer[0]); ref == of && first {
+				out, answer = append(out, answer[0]), answer[1:]
+			}
+		}
+	}
+	return append(append(out, refused...), answer...)
+}
+
+func (d decider) offsetDelete(req *kmsg.OffsetDeleteRequest) (Decision, error) {
+	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
+	code, err := d.group(req.Group)
+	if err != nil {
+		return Decision{}, err
+	}
+	topics := make([]topicRef, len(req.Topics))
+	for i := range req.Topics {
+		topics[i] = topicRef{name: req.Topics[i].Topic}
+	}
+	var codes []int16
+	if code == 0 {
+		if codes, code, err = d.refs(topics, false); err != nil || code == 0 && served(codes) == len(codes) {
+			return Decision{}, err
+		}
+	}
+	if code != 0 {
+		resp.ErrorCode = code
+		return Decision{Resp: resp}, nil
+	}
+	rest := *req
+	rest.Topics = nil
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if codes[i] == 0 {
+			rest.Topics = append(rest.Topics, *t)
+			continue
+		}
+		out := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
+		for j := range t.Partitions {
+			out.Partitions = append(out.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: t.Partitions[j].Partition, ErrorCode: codes[i]})
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	// Also without a topic that is left: whether the group is there counts more than rights to topics.
+	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
+		out := answer.(*kmsg.OffsetDeleteResponse)
+		if out.ErrorCode == 0 {
+			out.Topics = weave(topics, resp.Topics, out.Topics, func(t *kmsg.OffsetDeleteResponseTopic) (topicRef, bool) {
+				return topicRef{name: t.Topic}, len(t.Partitions) > 0 && early(t.Partitions[0].ErrorCode)
+			})
+		}
+		return out, nil
+	}}, nil
+}
+
+// offsetFetch decides on the versions that ask for one group. They have no ids of topics.
+func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
+	many := *req
+	many.Version = 8 // the newest that has names
+	g := kmsg.NewOffsetFetchRequestGroup()
+	g.Group = req.Group
+	if req.Topics != nil {
+		g.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics))
+		for i := range req.Topics {
+			g.Topics[i].Topic, g.Topics[i].Partitions = req.Topics[i].Topic, req.Topics[i].Partitions
+		}
+	}
+	many.Groups = []kmsg.OffsetFetchRequestGroup{g}
+	f, err := d.fetchGroup(&many, &g)
+	if err != nil || f.served() {
+		return Decision{}, err
+	}
+	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	if f.code != 0 {
+		if req.Version >= 2 {
+			resp.ErrorCode = f.code
+			return Decision{Resp: resp}, nil
+		}
+		f.refuse(g.Topics, f.code)
+	}
+	for i := range f.refused {
+		resp.Topics = append(resp.Topics, single(&f.refused[i]))
+	}
+	if f.code != 0 || len(f.left) == 0 && req.Topics != nil {
+		return Decision{Resp: resp}, nil
+	}
+	rest := *req
+	if req.Topics != nil {
+		rest.Topics = nil
+		for _, i := range f.left {
+			rest.Topics = append(rest.Topics, req.Topics[i])
+		}
+	}
+	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
+		out := answer.(*kmsg.OffsetFetchResponse)
+		if out.ErrorCode != 0 {
+			return out, nil
+		}
+		if req.Topics != nil {
+			out.Topics = append(out.Topics, resp.Topics...)
+			return out, nil
+		}
+		names := make([]topicRef, len(out.Topics))
+		for i := range out.Topics {
+			names[i].name = out.Topics[i].Topic
+		}
+		hidden, code, err := d.hidden(names, false)
+		if code != 0 {
+			resp.ErrorCode = code
+			return resp, err
+		}
+		out.Topics = without(out.Topics, hidden)
+		return out, err
+	}}, nil
+}
+
+func single(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchResponseTopic {
+	out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
+	for i := range t.Partitions {
+		p := kmsg.NewOffsetFetchResponseTopicPartition()
+		from := &t.Partitions[i]
+		p.Partition, p.Offset, p.Metadata, p.ErrorCode = from.Partition, from.Offset, from.Metadata, from.ErrorCode
+		out.Partitions = append(out.Partitions, p)
+	}
+	return out
+}
+
+// fetched is what is decided on one group of an OffsetFetch.
+type fetched struct {
+	code    int16                                // of the whole group
+	refused []kmsg.OffsetFetchResponseGroupTopic // topics that were named
+	left    []int                                // places of the other ones
+	all     bool                                 // all topics are asked for, and looked at when they are there
+}
+
+func (f *fetched) served() bool { return f.code == 0 && f.refused == nil && !f.all }
+
+// refuse answers for topics in place of the group.
+func (f *fetched) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes ...int16) {
+	for i := range topics {
+		code := codes[min(i, len(codes)-1)]
+		if code == 0 {
+			f.left = append(f.left, i)
+			continue
+		}
+		t := kmsg.OffsetFetchResponseGroupTopic{Topic: topics[i].Topic, TopicID: topics[i].TopicID}
+		for _, partition := range topics[i].Partitions {
+			p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
+			p.Partition, p.Offset, p.Metadata, p.ErrorCode = partition, -1, new(string), code
+			t.Partitions = append(t.Partitions, p)
+		}
+		f.refused = append(f.refused, t)
+	}
+}
+
+func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) (f fetched, err error) {
+	if f.code, err = d.group(g.Group); err != nil || f.code != 0 {
+		return f, err
+	}
+	if g.Topics == nil {
+		f.all = true
+		return f, nil
+	}
+	topics := make([]topicRef, len(g.Topics))
+	for i := range g.Topics {
+		topics[i] = topicRef{g.Topics[i].Topic, g.Topics[i].TopicID}
+	}
+	codes, away, err := d.refs(topics, req.Version >= topicIDs)
+	if err != nil || away != 0 {
+		f.code = away
+		return f, err
+	}
+	if len(codes) > 0 {
+		f.refuse(g.Topics, codes...)
+	}
+	return f, nil
+}
+
+// hidden says which topics of an answer the client may not see.
+func (d decider) hidden(topics []topicRef, byID bool) (hidden []bool, away int16, err error) {
+	codes, away, err := d.refs(topics, byID)
+	hidden = make([]bool, len(topics))
+	for i, code := range codes {
+		hidden[i] = code != 0
+	}
+	return hidden, away, err
+}
+
+func without[T any](all []T, hidden []bool) []T {
+	kept := all[:0]
+	for i := range all {
+		if !hidden[i] {
+			kept = append(kept, all[i])
+		}
+	}
+	return kept
+}
+
+// offsetFetchMany decides on the versions that ask for several groups at once; each is answered at its place.
+func (d decider) offsetFetchMany(req *kmsg.OffsetFetchRequest) (Decision, error) {
+	decided := make([]fetched, len(req.Groups))
+	whole := true
+	rest := *req
+	rest.Groups = nil
+	for i := range req.Groups {
+		g := req.Groups[i]
+		f, err := d.fetchGroup(req, &g)
+		if err != nil {
+			return Decision{}, err
+		}
+		decided[i] = f
+		whole = whole && f.served()
+		if f.code != 0 || f.refused != nil && len(f.left) == 0 {
+			continue
+		}
+		if f.refused != nil {
+			named := g.Topics
+			g.Topics = nil
+			for _, at := range f.left {
+				g.Topics = append(g.Topics, named[at])
+			}
+		}
+		rest.Groups = append(rest.Groups, g)
+	}
+	if whole {
+		return Decision{}, nil
+	}
+	finish := func(answer kmsg.Response) (kmsg.Response, error) {
+		return d.finishFetch(req, decided, answer.(*kmsg.OffsetFetchResponse))
+	}
+	if rest.Groups == nil {
+		resp, err := finish(req.ResponseKind())
+		return Decision{Resp: resp}, err
+	}
+	return Decision{Rest: &rest, Finish: finish}, nil
+}
+
+func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetched, answer *kmsg.OffsetFetchResponse) (kmsg.Response, error) {
+	left := answer.Groups
+	answer.Groups = make([]kmsg.OffsetFetchResponseGroup, 0, len(req.Groups))
+	for i := range decided {
+		f := &decided[i]
+		g := kmsg.NewOffsetFetchResponseGroup()
+		g.Group, g.ErrorCode = req.Groups[i].Group, f.code
+		if f.code == 0 && (f.refused == nil || len(f.left) > 0) && len(left) > 0 {
+			g, left = left[0], left[1:]
+		}
+		if f.all && g.ErrorCode == 0 {
+			topics := make([]topicRef, len(g.Topics))
+			for j := range g.Topics {
+				topics[j] = topicRef{g.Topics[j].Topic, g.Topics[j].TopicID}
+			}
+			hidden, away, err := d.hidden(topics, req.Version >= topicIDs)
+			if err != nil {
+				return nil, err
+			}
+			if g.Topics = without(g.Topics, hidden); away != 0 {
+				g.Topics, g.ErrorCode = nil, away
+			}
+		}
+		if g.ErrorCode == 0 {
+			g.Topics = append(slices.Clip(g.Topics), f.refused...)
+		}
+		answer.Groups = append(answer.Groups, g)
+	}
+	return answer, nil
+}

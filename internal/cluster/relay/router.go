@@ -1,0 +1,294 @@
+package relay
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// Coordinator is what answers requests on the node that leads; coordinator.Loop is one.
+type Coordinator interface {
+	Serve(c coordinator.Call)
+}
+
+// RouterConfig says what a [Router] works with. All fields are required.
+type RouterConfig struct {
+	Coordinator Coordinator   // of this node, for the time in which it leads
+	Timeout     time.Duration // how long a request waits for a leader at most: --relay-timeout
+	Logger      *zap.Logger
+	Metrics     *Metrics
+}
+
+// pause is how long nothing is sent to a leader that has declined a request. A failed leadership transfer is not announced, so
+// the router has to try again.
+const pause = 20 * time.Millisecond
+
+// Router sends the requests of this node's clients to whoever leads.
+type Router struct {
+	cfg      RouterConfig
+	current  atomic.Pointer[route] // where requests go now; nil: they wait
+	yielding atomic.Bool           // nothing waits any more
+	isolated atomic.Bool           // nothing waits for a leader
+
+	mu      sync.Mutex
+	term    uint64               // the newest in which somebody was seen to lead
+	leader  *route               // to whoever leads; nil: nobody does as far as is known
+	newest  *route               // the last leader; it may have resigned
+	streams map[*stream]struct{} // the open ones
+	waiting map[*stream]struct{} // streams that wait for a leader
+	count   uint64               // of streams so far
+	found   chan struct{}        // closed when current is set
+}
+
+// route is the way to the leader of one term.
+type route struct {
+	term  uint64
+	link  *followerEnd // nil: this node leads
+	local Coordinator
+}
+
+// forward serves a request, or passes it on. It may block while this node's own coordinator asks Kafka.
+func (to *route) forward(q *request) {
+	if to.link != nil {
+		to.link.forward(q)
+		return
+	}
+	msg, err := q.message()
+	if err != nil { // it was decoded before
+		q.Reply(nil)
+		return
+	}
+	to.local.Serve(coordinator.Call{
+		Msg: msg, ClientID: q.client.ClientID, Host: q.client.Host, Broker: q.client.Broker, Term: to.term, To: q,
+	})
+}
+
+// abandon drops requests that are on their way: their client has gone.
+func (to *route) abandon(s *stream, onWay []*request) {
+	if to.link != nil {
+		to.link.abandon(s, onWay)
+	}
+}
+
+// NewRouter returns a router that knows of no leader.
+func NewRouter(cfg RouterConfig) *Router {
+	r := &Router{cfg: cfg, streams: make(map[*stream]struct{}), waiting: make(map[*stream]struct{}), found: make(chan struct{})}
+	cfg.Metrics.router.Store(r)
+	return r
+}
+
+// Open begins a client's connection; ended is to be called at its end.
+func (r *Router) Open() (local wire.Local, ended func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.count++
+	s := &stream{router: r, id: r.count}
+	r.streams[s] = struct{}{}
+	return s, s.close
+}
+
+func (r *Router) forget(s *stream) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.streams, s)
+	delete(r.waiting, s)
+}
+
+// route returns where requests go now. If that is nil, the stream is told as soon as there is a way.
+func (r *Router) route(s *stream) *route {
+	if to := r.current.Load(); to != nil {
+		return to
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if to := r.current.Load(); to != nil {
+		return to
+	}
+	r.waiting[s] = struct{}{}
+	return nil
+}
+
+// Lead tells that this node leads in a term, and that its coordinator knows.
+func (r *Router) Lead(term uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replace(&route{term: term, local: r.cfg.Coordinator})
+}
+
+// Resign tells that this node no longer leads. It comes before its coordinator knows.
+func (r *Router) Resign() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leader != nil && r.leader.link == nil {
+		r.drop(r.leader)
+	}
+}
+
+// replace makes a route that of the newest term, and ends the link of the leader before. The lock is held.
+func (r *Router) replace(to *route) {
+	before := r.newest
+	r.term, r.leader, r.newest = to.term, to, to
+	r.publish(to)
+	if before != nil && before.link != nil {
+		before.link.retire()
+	}
+}
+
+// publish lets requests go to the leader, first those that have waited. The lock is held.
+func (r *Router) publish(to *route) {
+	r.current.Store(to)
+	close(r.found)
+	r.found = make(chan struct{})
+	for s := range r.waiting {
+		go s.resume()
+	}
+	clear(r.waiting)
+}
+
+// drop forgets a route if it is the one to the leader. The lock is held.
+func (r *Router) drop(to *route) {
+	if r.leader == to {
+		r.leader = nil
+		r.current.Store(nil)
+	}
+}
+
+// refusedBy notes that a leader has declined a request. If it goes on to lead, it is asked again after a pause.
+func (r *Router) refusedBy(to *route) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current.Load() != to {
+		return
+	}
+	r.current.Store(nil)
+	time.AfterFunc(pause, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.leader == to {
+			r.publish(to)
+		}
+	})
+}
+
+// Yield refuses all requests that wait for a leader, or for other members, and every later one that would: this node is
+// about to stop, and their clients are to go elsewhere.
+func (r *Router) Yield() {
+	r.yielding.Store(true)
+	r.refuseWaiting()
+}
+
+// Isolate sets whether requests are refused at once while there is no leader: this node has had none for so long that its clients are
+// to try other daemons.
+func (r *Router) Isolate(isolated bool) {
+	r.isolated.Store(isolated)
+	if r.refuses() {
+		r.refuseWaiting()
+	}
+}
+
+// refuses tells whether a request would wait for a leader, and must not.
+func (r *Router) refuses() bool {
+	if !r.isolated.Load() {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.leader == nil
+}
+
+// refuseWaiting refuses the requests that wait for a leader or for other members.
+func (r *Router) refuseWaiting() {
+	r.mu.Lock()
+	streams := make([]*stream, 0, len(r.streams))
+	for s := range r.streams {
+		streams = append(streams, s)
+	}
+	r.mu.Unlock()
+	for _, s := range streams {
+		s.yield()
+	}
+}
+
+// stalled counts the requests that wait for a leader.
+func (r *Router) stalled() (n int) {
+	r.mu.Lock()
+	streams := make([]*stream, 0, len(r.waiting))
+	for s := range r.waiting {
+		streams = append(streams, s)
+	}
+	r.mu.Unlock()
+	for _, s := range streams {
+		s.mu.Lock()
+		for q := s.next; q != nil; q = q.after {
+			if q.waiting {
+				n++
+			}
+		}
+		s.mu.Unlock()
+	}
+	return n
+}
+
+// Statuses of a welcome.
+const (
+	welcomeTaken   = 0
+	welcomeVersion = 1
+	welcomeStale   = 2
+)
+
+const (
+	greetingLen     = 1 + 8
+	welcomeLen      = 1 + 1
+	greetingTimeout = 2 * time.Second
+)
+
+// Serve takes the link of a node that says that it leads; it is a handler of peer.Port.
+func (r *Router) Serve(c *peer.Conn) {
+	defer func() { _ = c.Close() }()
+	log := r.cfg.Logger.With(zap.Uint64("leader", c.PeerID()))
+	term, err := readGreeting(c)
+	if err != nil {
+		log.Warn("the link of a leader was refused", zap.Error(err))
+		return
+	}
+	l := newFollowerEnd(c)
+	to := &route{term: term, link: l}
+	r.mu.Lock()
+	if term < r.term || term == r.term && r.leader != nil && r.leader.link == nil {
+		r.mu.Unlock()
+		_, _ = c.Write([]byte{version, welcomeStale}) // it will find out by itself, too
+		return
+	}
+	// What is sent from here on leaves behind the welcome.
+	r.replace(to)
+	r.mu.Unlock()
+	log.Info("group requests go to the leader", zap.Uint64("term", term), zap.Stringer("from", c.RemoteAddr()))
+	err = l.serve(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.drop(to)
+	})
+	log.Info("the link to the leader has ended", zap.Uint64("term", term), zap.Error(err))
+}
+
+// readGreeting reads what a leader says first, and answers one whose version is not known.
+func readGreeting(c *peer.Conn) (term uint64, err error) {
+	_ = c.SetDeadline(time.Now().Add(greetingTimeout))
+	var b [greetingLen]byte
+	if _, err := io.ReadFull(c, b[:]); err != nil {
+		return 0, fmt.Errorf("it did not say in which term it leads: %w", err)
+	}
+	if b[0] != version {
+		_, _ = c.Write([]byte{version, welcomeVersion}) // it says so in its own log
+		return 0, fmt.Errorf("it speaks version %d of the relay protocol, and this node speaks %d", b[0], version)
+	}
+	return parseTerm(b[1:]), c.SetDeadline(time.Time{})
+}

@@ -1,0 +1,102 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// Partition names a partition of a topic or view.
+type Partition struct {
+	Topic  string
+	Number int32
+}
+
+func comparePartitions(a, b Partition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
+}
+
+// Offset is a committed offset.
+type Offset struct {
+	At          int64 // at least 0
+	LeaderEpoch int32 // -1: none
+	Metadata    string
+	TopicID     image.TopicID // zero: not known
+}
+
+// Offsets are the committed offsets of one group.
+type Offsets map[Partition]Offset
+
+// Sorted lists the partitions by topic and number.
+func (o Offsets) Sorted() []Partition { return slices.SortedFunc(maps.Keys(o), comparePartitions) }
+
+// Topics lists the topics by name.
+func (o Offsets) Topics() []string {
+	names := make(map[string]bool)
+	for p := range o {
+		names[p.Topic] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func (o Offsets) byTopic() (topics []image.OffsetTopic) {
+	for _, p := range o.Sorted() {
+		at := o[p]
+		if len(topics) == 0 || topics[len(topics)-1].Name != p.Topic {
+			topics = append(topics, image.OffsetTopic{Name: p.Topic, ID: at.TopicID})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, image.OffsetPartition{Partition: p.Number, LeaderEpoch: at.LeaderEpoch, Offset: at.At, Metadata: at.Metadata})
+	}
+	return topics
+}
+
+// Fold replaces the offsets of a view by offsets of its topic. A real partition gets the lowest offset of its virtual partitions, or its
+// log start if one of them has no offset. An offset that the group has of the topic itself stays if it is lower. starts has the log start
+// of each real partition, also of those that the view does not show yet, which have not been read.
+func (o Offsets) Fold(v *view.View, starts []int64) {
+	begins := view.Begins(v, view.Whole(v.Topic, int32(len(starts))), starts, func(virtual int32) int64 {
+		if at, ok := o[Partition{v.Name, virtual}]; ok {
+			return at.At
+		}
+		return -1
+	})
+	for number, b := range begins {
+		if b.Offset < 0 {
+			continue
+		}
+		// Below the log start a consumer would follow auto.offset.reset, which may skip records.
+		folded := Offset{At: starts[number], LeaderEpoch: -1}
+		if b.From >= 0 && b.Offset >= folded.At {
+			folded = o[Partition{v.Name, b.From}]
+		}
+		folded.TopicID = v.TopicID
+		p := Partition{v.Topic, int32(number)}
+		if other, ok := o[p]; !ok || folded.At < other.At {
+			o[p] = folded
+		} else if other.At < starts[number] {
+			o[p] = Offset{At: starts[number], LeaderEpoch: -1, TopicID: v.TopicID}
+		}
+	}
+	o.dropTopic(v.Name)
+}
+
+func (o Offsets) dropTopic(name string) {
+	maps.DeleteFunc(o, func(p Partition, _ Offset) bool { return p.Topic == name })
+}
+
+// keepPresent drops the offsets of topics that were deleted or created anew, and gives the others their topic's id, if known.
+func (o Offsets) keepPresent(idOf func(topic string) (image.TopicID, bool)) {
+	for p, at := range o {
+		id, ok := idOf(p.Topic)
+		if id = cmp.Or(id, at.TopicID); !ok || at.TopicID != (image.TopicID{}) && at.TopicID != id {
+			delete(o, p)
+			continue
+		}
+		at.TopicID = id
+		o[p] = at
+	}
+}

@@ -1,0 +1,104 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// ErrUnknownName says that there is no topic or view of a name.
+var ErrUnknownName = errors.New("there is no view or topic of this name")
+
+// View returns how a view divides its topic, or a real topic as [view.Whole] gives it, and the log start of each partition that the topic
+// has now. It fails for a view whose topic was created anew, since its offsets belong to the topic before.
+func (c Client) View(ctx context.Context, name string) (v *view.View, starts []int64, err error) {
+	admin := kadm.NewClient(c.Client)
+	settings, err := topicSettings(ctx, admin, name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, nil, ErrUnknownName
+	} else if err != nil {
+		return nil, nil, err
+	}
+	topic := cmp.Or(settings[view.ConfigOf], name)
+	if starts, err = logStarts(ctx, admin, topic); err != nil {
+		return nil, nil, err
+	}
+	if topic == name {
+		return view.Whole(name, int32(len(starts))), starts, nil
+	}
+	if settings[view.ConfigLayout] == "" {
+		v, err = ungrownView(ctx, admin, name, settings)
+	} else if err = sameTopic(ctx, admin, topic, settings[view.ConfigTopicID]); err == nil {
+		v, err = view.ParseLayout(settings[view.ConfigLayout])
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if int(v.RealPartitions()) > len(starts) {
+		return nil, nil, fmt.Errorf("a broker does not know all partitions of %s yet: try again", topic)
+	}
+	v.Name, v.Topic = name, topic
+	return v, starts, nil
+}
+
+func topicSettings(ctx context.Context, admin *kadm.Client, name string) (map[string]string, error) {
+	configs, err := admin.DescribeTopicConfigs(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	described, err := configs.On(name, nil)
+	if err = cmp.Or(err, described.Err); err != nil {
+		return nil, err
+	}
+	settings := make(map[string]string, len(described.Configs))
+	for _, s := range described.Configs {
+		settings[s.Key] = s.MaybeValue()
+	}
+	return settings, nil
+}
+
+func logStarts(ctx context.Context, admin *kadm.Client, topic string) ([]int64, error) {
+	listed, err := admin.ListStartOffsets(ctx, topic)
+	if err = cmp.Or(err, listed.Error()); err != nil {
+		return nil, fmt.Errorf("the log starts of %s cannot be read: %w", topic, err)
+	}
+	if len(listed[topic]) == 0 {
+		return nil, fmt.Errorf("%s has no partitions now: try again", topic)
+	}
+	starts := make([]int64, len(listed[topic]))
+	for p := range starts {
+		starts[p] = listed[topic][int32(p)].Offset
+	}
+	return starts, nil
+}
+
+func sameTopic(ctx context.Context, admin *kadm.Client, topic, id string) error {
+	topics, err := admin.ListTopics(ctx, topic)
+	if err = cmp.Or(err, topics.Error()); err != nil {
+		return err
+	}
+	if view.IDText(topics[topic].ID) != id {
+		return fmt.Errorf("its topic %s was deleted and created anew", topic)
+	}
+	return nil
+}
+
+// ungrownView returns a view of a daemon of v0.2.0, which tells no layout. There a view serves only while its topic is as it was.
+func ungrownView(ctx context.Context, admin *kadm.Client, name string, settings map[string]string) (*view.View, error) {
+	starts, err := logStarts(ctx, admin, name)
+	if err != nil {
+		return nil, err
+	}
+	factor, err := strconv.Atoi(settings[view.ConfigFactor])
+	if err != nil || factor < view.MinFactor || factor > len(starts) {
+		return nil, errors.New("its factor does not fit its partitions")
+	}
+	return &view.View{Partitions: int32(len(starts) / factor), Factor: int32(factor)}, nil
+}

@@ -1,0 +1,179 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+const (
+	readWait  = 2 * time.Second
+	readBytes = 1 << 20
+	// maxAdding bounds the connections for AddOffsetsToTxn, which cannot be batched and waits for replication.
+	maxAdding = 32
+	// maxCoordinators bounds the cache of transaction coordinators; beyond it all are looked up again.
+	maxCoordinators = 100_000
+)
+
+// The key types of FindCoordinator.
+const (
+	ofGroup       = 0
+	ofTransaction = 1
+)
+
+// Brokers implements [Kafka] with the daemon's own login.
+type Brokers struct {
+	dir     *kafka.Directory
+	source  *kafka.ViewSource
+	adding  chan struct{} // a semaphore
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu           sync.Mutex
+	coordinators map[string]int32           // by transactional id
+	queues       map[int32][]*describeBatch // by broker; an entry exists while a goroutine serves it
+}
+
+// NewBrokers returns the cluster of a directory. It dials nothing until it is asked.
+func NewBrokers(dir *kafka.Directory) *Brokers {
+	b := &Brokers{
+		dir: dir, source: kafka.NewViewSource(dir), adding: make(chan struct{}, maxAdding),
+		coordinators: map[string]int32{}, queues: map[int32][]*describeBatch{},
+	}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// Close ends the connections and the questions that nobody waits for.
+func (b *Brokers) Close() {
+	b.mu.Lock()
+	b.cancel()
+	b.mu.Unlock()
+	b.running.Wait()
+	b.source.Close()
+}
+
+func needsRead(err error) error {
+	return needs(err, kerr.TopicAuthorizationFailed, "READ on the topic", OffsetsTopic)
+}
+
+// Partitions implements [Kafka].
+func (b *Brokers) Partitions(ctx context.Context) (int32, error) {
+	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
+		return n, nil
+	}
+	if err := b.dir.AskTopics(ctx, []string{OffsetsTopic}, nil); err != nil {
+		return 0, needsRead(err)
+	}
+	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
+		return n, nil
+	}
+	// Kafka creates the topic at the first lookup of a group, and the lookups of clients end at the daemon.
+	if _, err := b.find(ctx, ofGroup, kafka.SoftwareName); errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return 0, MissingRight("DESCRIBE on the group " + kafka.SoftwareName + ", to have Kafka create the topic " + OffsetsTopic)
+	}
+	return 0, ErrNoTopic
+}
+
+// End implements [Kafka]. Concurrent calls share requests.
+func (b *Brokers) End(ctx context.Context, partition int32) (int64, error) {
+	a := b.dir.ListOffsets(ctx, []kafka.OffsetAsk{{Topic: OffsetsTopic, Partition: partition, At: kafka.AtLatest, Fenced: true}})[0]
+	return a.Offset, needsRead(a.Err)
+}
+
+// Read implements [Kafka].
+func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait bool) ([]image.Marker, int64, error) {
+	if _, err := b.Partitions(ctx); err != nil {
+		return nil, offset, err
+	}
+	q := cache.Question{Topic: OffsetsTopic, Partition: partition, Offset: offset, MaxBytes: readBytes}
+	q.TopicID, _, _ = b.dir.LookupName(OffsetsTopic)
+	if wait {
+		q.Wait = readWait
+	}
+	a := b.source.Fetch(ctx, q)
+	if err := kerr.ErrorForCode(a.Code); err != nil {
+		return nil, offset, needsRead(err)
+	}
+	return parseMarkers(a.Records, partition, offset)
+}
+
+// AddGroup implements [Kafka].
+func (b *Brokers) AddGroup(ctx context.Context, t image.Txn, group string) error {
+	req := kmsg.NewPtrAddOffsetsToTxnRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = t.TransactionalID, t.ProducerID, t.ProducerEpoch, group
+	err := b.atCoordinator(ctx, t.TransactionalID, func(broker int32) error {
+		select {
+		case b.adding <- struct{}{}:
+			defer func() { <-b.adding }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		resp, err := b.source.Request(ctx, broker, req)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
+	})
+	err = needs(err, kerr.GroupAuthorizationFailed, "READ on the group", group)
+	return needs(err, kerr.TransactionalIDAuthorizationFailed, "WRITE on the transactional id", t.TransactionalID)
+}
+
+// atCoordinator calls ask with the coordinator of a transactional id, and remembers a coordinator that has served.
+func (b *Brokers) atCoordinator(ctx context.Context, id string, ask func(broker int32) error) (err error) {
+	b.mu.Lock()
+	broker, known := b.coordinators[id]
+	b.mu.Unlock()
+	if !known {
+		if broker, err = b.find(ctx, ofTransaction, id); err != nil {
+			return err
+		}
+	}
+	if err = ask(broker); err != nil || !known {
+		b.remember(id, broker, err)
+	}
+	return err
+}
+
+// remember notes a broker's answer to a question about a transactional id.
+func (b *Brokers) remember(id string, broker int32, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case err != nil && !errors.Is(err, kerr.ConcurrentTransactions):
+		delete(b.coordinators, id)
+	case len(b.coordinators) >= maxCoordinators:
+		clear(b.coordinators)
+	default:
+		b.coordinators[strings.Clone(id)] = broker
+	}
+}
+
+func (b *Brokers) find(ctx context.Context, keyType int8, key string) (int32, error) {
+	ids := b.dir.Table().AllIDs()
+	if len(ids) == 0 {
+		return 0, kafka.ErrUnknownBroker
+	}
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = keyType, key, []string{key}
+	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(ids[rand.IntN(len(ids))]))) // the caller's retry passes a dead broker over
+	if err != nil {
+		return 0, fmt.Errorf("find a coordinator: %w", err)
+	}
+	if len(resp.Coordinators) > 0 {
+		return resp.Coordinators[0].NodeID, kerr.ErrorForCode(resp.Coordinators[0].ErrorCode)
+	}
+	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
+}

@@ -1,0 +1,179 @@
+package cache
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+)
+
+const (
+	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would answer at once; the pause
+	// paces clients of silent virtual partitions on a busy topic.
+	markerWait = 25 * time.Millisecond
+	// verifyWait is how long a response is held back for one request for the bounds of a partition.
+	verifyWait = time.Second
+	// readWait is how long a fetch waits beyond its fetch.max.wait.ms for records that Kafka has. That setting bounds the wait for new
+	// records, and a broker does not count the time of its disk either.
+	readWait = time.Second
+)
+
+// Request is the part of a Fetch request that concerns views.
+type Request struct {
+	Parts              []Part
+	MinBytes, MaxBytes int
+	Committed          bool // read_committed
+	Marker             Marker
+}
+
+// Fetch is a request that is being answered. It is for one goroutine, which calls [Fetch.Release] in the end.
+type Fetch struct {
+	Request
+	of      *Feeds
+	arrived time.Time
+	news    chan struct{} // a task has ended for which a part waits
+	size    int
+}
+
+// Begin begins a fetch that has arrived just now. The fetch owns the parts.
+func (f *Feeds) Begin(req Request) *Fetch {
+	fetch := &Fetch{Request: req, of: f, arrived: time.Now(), news: make(chan struct{}, 1)}
+	for i := range req.Parts {
+		if p := &req.Parts[i]; p.Refused == 0 {
+			p.feed = fetch.feedOf(p) // all of them first: the first read must know with how many it shares the cache
+		}
+	}
+	return fetch
+}
+
+func (f *Fetch) feedOf(p *Part) *Feed {
+	return f.of.feed(summary.KeyOf(p.View, p.View.Real(p.Partition), f.Committed))
+}
+
+// Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
+// the response is due. It waits beyond the deadline, for a second or two at most, while Kafka is being asked for records or bounds
+// that it has already. It may be called again.
+func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
+	var timer *time.Timer
+	for {
+		now := time.Now()
+		s := f.takeAll(now, limits{f.MaxBytes, true})
+		until, due := f.waitUntil(&s, deadline, now)
+		if !until.After(now) || ctx.Err() != nil {
+			return due
+		}
+		f.unpin()
+		if timer == nil {
+			timer = time.NewTimer(until.Sub(now))
+			defer timer.Stop()
+		} else {
+			timer.Reset(until.Sub(now))
+		}
+		select {
+		case <-f.news:
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// state sums up the results of the parts.
+type state struct {
+	failed, records bool
+	counted         int  // bytes that count towards MinBytes
+	more            bool // the log has records that the response lacks
+	backlog         bool // records are being read that Kafka has already
+	gap             bool // a part that came below the end has a marker
+	verifying       time.Time
+}
+
+// waitUntil returns when the response goes out unless there are news, and whether it is due by then rather than timed out.
+func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, due bool) {
+	until = deadline
+	switch marked := f.arrived.Add(markerWait); {
+	case s.failed:
+		return now, true
+	case s.records && (s.counted >= f.MinBytes || s.more):
+		until, due = now, true
+	case s.gap && s.counted >= f.MinBytes:
+		if due = !marked.After(deadline); due {
+			until = marked
+		}
+	case !s.records && s.backlog:
+		until = deadline.Add(readWait)
+	}
+	if !s.verifying.IsZero() {
+		until = later(until, s.verifying.Add(verifyWait))
+	}
+	return until, due
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// takeAll makes the results anew, in the order of the request. As at Kafka, only the first batch of the response may exceed a limit.
+func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
+	f.unpin()
+	f.size = 0
+	for i := range f.Parts {
+		p := &f.Parts[i]
+		p.clear()
+		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0}
+		for p.Refused == 0 && !p.feed.take(f, p, limit, now) {
+			p.feed = f.feedOf(p)
+		}
+		f.size += p.Size
+		s.failed, s.records, s.backlog = s.failed || p.Code != 0, s.records || p.Size > 0, s.backlog || p.backlog
+		s.more = s.more || p.backlog || p.full && limit.bytes < int(p.MaxBytes)
+		if s.counted += p.Size; p.full {
+			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch
+		}
+		s.verifying = later(s.verifying, p.verifying)
+	}
+	for i := range f.Parts { // markers come second, so that they keep no first batch out
+		p := &f.Parts[i]
+		if f.Marker == NoMarker || p.Code != 0 || p.reached.offset <= p.after {
+			continue
+		}
+		marker := f.Marker.Append(nil, p.reached.offset-1, p.reached.epoch)
+		if n := len(marker); total.first && f.size == 0 || p.Size+n <= int(p.MaxBytes) && f.size+n <= total.bytes {
+			p.Records, p.Size, f.size = append(p.Records, marker), p.Size+n, f.size+n
+			s.counted, s.gap = s.counted+n, s.gap || p.behind
+		}
+	}
+	return s
+}
+
+// Size returns the bytes of records in all results.
+func (f *Fetch) Size() int { return f.size }
+
+// HasRecords tells whether the results have more than markers.
+func (f *Fetch) HasRecords() bool {
+	return slices.ContainsFunc(f.Parts, func(p Part) bool { return p.pinned != nil })
+}
+
+// Shrink makes the results anew, with so many bytes at most: they follow other records in the response.
+func (f *Fetch) Shrink(maxBytes int) { f.takeAll(time.Now(), limits{bytes: maxBytes}) }
+
+func (f *Fetch) unpin() {
+	for i := range f.Parts {
+		if p := &f.Parts[i]; p.pinned != nil {
+			p.feed.mu.Lock()
+			p.feed.unpin(p.pinned)
+			p.feed.mu.Unlock()
+			p.pinned, p.Records = nil, nil
+		}
+	}
+}
+
+// Release says that the response has been written, or will not be.
+func (f *Fetch) Release() {
+	f.of.served.Add(uint64(f.size))
+	f.size = 0
+	f.unpin()
+}

@@ -1,0 +1,108 @@
+package cache
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+)
+
+const (
+	// publishBytes bounds the summaries of one call of a [Replicate], but for the first.
+	publishBytes = 256 << 10
+	// reconcileTimeout is how long one partition without a leader may hold up the summaries of the others.
+	reconcileTimeout = time.Second
+)
+
+// Replicate has summaries merged into the replicated image ([summary.Image.With]), and returns when that is committed.
+type Replicate func(ctx context.Context, news []*summary.Summary) error
+
+// Publish replicates the summaries that have changed since they were last published, and forgets those of logs that are not shown. It may
+// be called after Close, and by one goroutine at a time. After an error the next call repeats the rest.
+func (f *Feeds) Publish(ctx context.Context, shown func(summary.Key) bool, replicate Replicate) error {
+	s := &f.summaries
+	keys := s.unpublished(shown)
+	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
+		s.reconcile(ctx, k, s.source.LeaderEpoch(k.Log)) // after a failure the key waits for the next call
+	})
+	for len(keys) > 0 {
+		var news []*summary.Summary
+		var versions []uint64
+		for size := 0; len(keys) > 0 && size < publishBytes; keys = keys[1:] {
+			if sum, version := s.newest(keys[0]); sum != nil {
+				news, versions, size = append(news, sum), append(versions, version), size+sum.Size()
+			}
+		}
+		if news == nil {
+			break
+		}
+		if err := replicate(ctx, news); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		for i, sum := range news {
+			s.logs[sum.Key].published = versions[i]
+		}
+		s.mu.Unlock()
+	}
+	return nil
+}
+
+// unpublished returns the keys with changes. It forgets the others once this daemon's copy of the image is sure to have them.
+func (s *summaries) unpublished(shown func(summary.Key) bool) (keys []summary.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k, l := range s.logs {
+		switch {
+		case !shown(k), l.published == l.version && time.Since(l.changed) > idleAfter:
+			delete(s.logs, k)
+		case l.published != l.version:
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// newest returns a copy of this daemon's summary of the latest leader epoch; nil if it would replace one that it does not include.
+func (s *summaries) newest(k summary.Key) (sum *summary.Summary, version uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.logs[k]
+	sum = slices.MaxFunc(l.byEpoch, func(a, b *summary.Summary) int { return int(a.Epoch) - int(b.Epoch) })
+	r := s.replicated().Of(k)
+	if _, earlier := s.of(k, sum.Epoch); earlier != nil || r != nil && r.Epoch > sum.Epoch {
+		return nil, 0
+	}
+	return sum.Clone(), l.version
+}
+
+// Refresh brings the replicated summaries up to the present leader epochs and log starts, for the next Publish. One daemon calls it every
+// few seconds, also without readers: once retention has passed the first offset of a leader epoch, Kafka cannot tell any more whether
+// the log was truncated before it.
+func (f *Feeds) Refresh(ctx context.Context, shown func(summary.Key) bool) {
+	s := &f.summaries
+	var keys []summary.Key
+	for _, sum := range s.replicated().Summaries {
+		if shown(sum.Key) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {
+			keys = append(keys, sum.Key)
+		}
+	}
+	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
+		if b := s.source.Bounds(ctx, BoundsRequest{Log: k.Log, LogStart: true}); b.Code == 0 && s.reconcile(ctx, k, b.Epoch) == 0 {
+			s.trim(k, b.Epoch, b.LogStart)
+		}
+	})
+}
+
+// each calls do for all keys at once, so that the source can batch their requests.
+func (s *summaries) each(ctx context.Context, keys []summary.Key, do func(context.Context, summary.Key)) {
+	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
+	defer cancel()
+	var running sync.WaitGroup
+	for _, k := range keys {
+		running.Go(func() { do(ctx, k) })
+	}
+	running.Wait()
+}

@@ -1,0 +1,104 @@
+package cache
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// silentSince has the reader of virtual partition 0 read all of a log of 110 offsets, of which 0 to 9 are its records.
+func silentSince(r *rig) {
+	r.produce(10, 0)
+	r.produce(100, 1)
+	got, _ := r.drain(0, 0)
+	require.Len(r.t, got, 10)
+}
+
+// TestRetentionPassesASilentPartition: the view fails on every doubt, so the reader goes on only by what the daemons know.
+func TestRetentionPassesASilentPartition(t *testing.T) {
+	for name, meanwhile := range map[string]func(r *rig){
+		"nothing":               func(r *rig) { r.trim(110) },
+		"no reader for an hour": func(r *rig) { r.trim(110); r.publish(); time.Sleep(time.Hour); r.publish() },
+		"a restart":             func(r *rig) { r.trim(110); r.restart() },
+		"a failover":            func(r *rig) { r.publish(); r.crash(); r.trim(110) },
+		"an election":           func(r *rig) { r.elect(110); r.trim(100); r.restart() },
+		"an election that only the Raft leader sees": func(r *rig) {
+			r.restart()
+			for _, step := range []func(){func() { r.elect(110) }, func() { r.trim(110) }, func() { r.elect(110) }} {
+				step()
+				r.feeds.Refresh(r.t.Context(), all)
+				r.restart()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 0, func(r *rig) {
+				r.view.FailOnDataLoss = true
+				silentSince(r)
+				meanwhile(r)
+				r.produce(2, 0)
+				time.Sleep(MaxStale)
+				require.Equal(r.t, []int64{110, 111}, r.fetch(0, 10).offsets)
+				require.Equal(r.t, codeOutOfRange, r.fetch(0, 9).Code, "an unread record was deleted")
+				require.Equal(r.t, codeOutOfRange, r.fetch(1, 50).Code)
+				require.Zero(r.t, r.feeds.Stats().Unverified)
+			})
+		})
+	}
+}
+
+func TestDeletedOffsetsThatNoDaemonHasRead(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		silentSince(r)
+		r.restart()
+		r.produce(10, 1)
+		r.trim(115)
+		for range 3 {
+			require.Zero(r.t, r.fetch(0, 10).Code)
+		}
+		require.Zero(r.t, r.fetch(2, 0).Code)
+		require.Equal(r.t, uint64(2), r.feeds.Stats().Unverified, "one for each position")
+		require.Equal(r.t, 1, r.lines.Len(), "one line for the view")
+		require.Equal(r.t, int64(10), r.feeds.Cached(r.view, 0, 10).To, "a committed offset stays")
+
+		r.produce(1, 0)
+		require.Equal(r.t, []int64{120}, r.fetch(0, 10).offsets)
+		r.view.FailOnDataLoss = true
+		require.Equal(r.t, codeOutOfRange, r.fetch(0, 10).Code)
+	})
+}
+
+// TestSummariesOfATruncatedLog say nothing of the offsets that the new leader has written anew.
+func TestSummariesOfATruncatedLog(t *testing.T) {
+	for name, refreshed := range map[string]bool{"seen before the deletion": true, "not seen": false} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 0, func(r *rig) {
+				silentSince(r)
+				r.restart()
+				r.elect(10)
+				r.produce(100, 0)
+				if refreshed {
+					r.feeds.Refresh(r.t.Context(), all)
+					r.restart()
+				}
+				r.trim(100)
+				require.Zero(r.t, r.fetch(1, 0).Code, "its records were those of the old log")
+				r.view.FailOnDataLoss = true
+				require.Equal(r.t, codeOutOfRange, r.fetch(0, 10).Code, "it had no records in the old log only")
+			})
+		})
+	}
+}
+
+func TestCommittedOffsetPassesDeletedOffsetsOfOthers(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		silentSince(r)
+		r.restart()
+		r.trim(100)
+		seen, _ := r.feeds.Search(r.t.Context(), r.view, 0, 10, 5)
+		require.Equal(r.t, Seen{To: 110}, seen)
+		seen, _ = r.feeds.Search(r.t.Context(), r.view, 0, 9, 5)
+		require.Equal(r.t, Seen{To: 9, BatchEpoch: -1, More: true}, seen)
+	})
+}

@@ -1,0 +1,292 @@
+package cache
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// roundTrip is how long the model's broker takes for a request.
+const roundTrip = time.Millisecond
+
+// stored is a batch of the model's log.
+type stored struct {
+	next  int64
+	epoch int32
+	bytes []byte
+}
+
+// model is a Source. All partitions of its topic have the same log.
+type model struct {
+	mu         sync.Mutex
+	batches    []stored
+	start, end int64
+	epoch      int32
+	epochs     []int64       // where each begins
+	knownEpoch int32         // to the daemon
+	changed    chan struct{} // closed and replaced
+	reads      map[int64]int // by offset
+	probes     int
+	probeTakes time.Duration
+	code       int16
+	valueBytes int
+}
+
+func (m *model) change(do func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do()
+	close(m.changed)
+	m.changed = make(chan struct{})
+}
+
+func (m *model) write(keys ...string) {
+	m.change(func() {
+		var records []byte
+		for i, key := range keys {
+			r := kmsg.Record{OffsetDelta: int32(i), Key: []byte(key), Value: make([]byte, m.valueBytes)}
+			r.Length = int32(len(r.AppendTo(nil)) - 1)
+			records = r.AppendTo(records)
+		}
+		b := (&kmsg.RecordBatch{
+			FirstOffset: m.end, PartitionLeaderEpoch: m.epoch, Magic: 2, LastOffsetDelta: int32(len(keys) - 1), ProducerID: -1,
+			NumRecords: int32(len(keys)), Records: records,
+		}).AppendTo(nil)
+		binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
+		binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli))
+		m.end += int64(len(keys))
+		m.batches = append(m.batches, stored{m.end, m.epoch, b})
+	})
+}
+
+// elect has a leader take over whose log ends at an offset. The daemon learns of it with its next request.
+func (m *model) elect(end int64) {
+	m.change(func() {
+		m.batches = slices.DeleteFunc(m.batches, func(b stored) bool { return b.next > end })
+		m.end, m.epoch, m.epochs = end, m.epoch+1, append(m.epochs, end)
+	})
+}
+
+func (m *model) trim(start int64) { m.change(func() { m.start = start }) }
+
+func (m *model) answer() Answer {
+	m.knownEpoch = m.epoch
+	return Answer{Code: m.code, Epoch: m.epoch, High: m.end, LastStable: m.end, LogStart: m.start}
+}
+
+func (m *model) Fetch(ctx context.Context, q Question) Answer {
+	defer time.Sleep(roundTrip)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reads[q.Offset]++
+	for timeout, waits := time.After(q.Wait), true; q.Offset == m.end && m.code == 0 && waits; {
+		changed := m.changed
+		m.mu.Unlock()
+		select {
+		case <-changed:
+		case <-timeout:
+			waits = false
+		case <-ctx.Done():
+			waits = false
+		}
+		m.mu.Lock()
+	}
+	a := m.answer()
+	if q.Offset < m.start || q.Offset > m.end {
+		return Answer{Code: codeOutOfRange}
+	}
+	i, _ := slices.BinarySearchFunc(m.batches, q.Offset+1, func(b stored, next int64) int { return int(b.next - next) })
+	for _, b := range m.batches[i:] {
+		if left := int(q.MaxBytes) - len(a.Records); a.Records != nil && len(b.bytes) > left {
+			a.Records = append(a.Records, b.bytes[:max(left, 0)]...)
+			break
+		}
+		a.Records = append(a.Records, b.bytes...)
+	}
+	return a
+}
+
+func (m *model) Bounds(_ context.Context, q BoundsRequest) Answer {
+	m.mu.Lock()
+	defer time.Sleep(max(roundTrip, m.probeTakes))
+	defer m.mu.Unlock()
+	m.probes++
+	a := m.answer()
+	if !q.LogStart {
+		a.LogStart = -1
+	}
+	return a
+}
+
+func (m *model) LeaderEpoch(summary.Log) int32 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.knownEpoch
+}
+
+func (m *model) EpochEnd(_ context.Context, _ summary.Log, batchEpoch int32) EpochEnd {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return EpochEnd{Epoch: m.epoch, BatchEpoch: batchEpoch, End: max(m.start, slices.Min(append(slices.Clone(m.epochs[batchEpoch+1:]), m.end)))}
+}
+
+// rig is a daemon's feeds before a model, with a view of factor 4.
+type rig struct {
+	*model
+	t     *testing.T
+	feeds *Feeds
+	view  *view.View
+	cfg   Config
+	lines *observer.ObservedLogs
+
+	imageMu sync.Mutex
+	image   *summary.Image
+}
+
+// run runs a test in a bubble.
+func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		core, lines := observer.New(zap.WarnLevel)
+		r := &rig{
+			model: &model{changed: make(chan struct{}), reads: map[int64]int{}, epochs: []int64{0}, valueBytes: 100}, t: t, lines: lines, image: new(summary.Image),
+			view: &view.View{Name: "v", ID: [16]byte{1}, Topic: "t", TopicID: [16]byte{2}, Partitions: 1, Factor: 4},
+		}
+		r.cfg = Config{Source: r.model, CacheBytes: cacheBytes, Log: zap.New(core), Replicated: func() *summary.Image {
+			r.imageMu.Lock()
+			defer r.imageMu.Unlock()
+			return r.image
+		}}
+		r.feeds = New(r.cfg)
+		defer func() { r.feeds.Close() }()
+		test(r)
+	})
+}
+
+func all(summary.Key) bool { return true }
+
+func (r *rig) publish() {
+	require.NoError(r.t, r.feeds.Publish(r.t.Context(), all, func(_ context.Context, news []*summary.Summary) (err error) {
+		r.imageMu.Lock()
+		defer r.imageMu.Unlock()
+		next, _ := r.image.With(news, all)
+		r.image, err = summary.Decode(summary.Append(nil, next))
+		return err
+	}))
+}
+
+// crash replaces the daemon by one that has only the replicated summaries.
+func (r *rig) crash() {
+	r.feeds.Close()
+	r.feeds = New(r.cfg)
+}
+
+func (r *rig) restart() {
+	r.feeds.Close()
+	r.publish()
+	r.feeds = New(r.cfg)
+}
+
+// key returns a key of a sub-index.
+func (r *rig) key(sub int32) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("key", i); view.Sub([]byte(key), 0, r.view.Partitions, r.view.Factor) == sub {
+			return key
+		}
+	}
+}
+
+// produce writes n batches, each with a record for each of the sub-indexes.
+func (r *rig) produce(n int, subs ...int32) {
+	keys := make([]string, len(subs))
+	for i, sub := range subs {
+		keys[i] = r.key(sub)
+	}
+	for range n {
+		r.write(keys...)
+	}
+}
+
+// response is the result of a part, decoded.
+type response struct {
+	Result
+	offsets     []int64
+	next        int64 // the client's position afterwards
+	markerEpoch int32
+	took        time.Duration
+}
+
+const maxWait = 5 * time.Second
+
+func (r *rig) part(partition int32, offset int64) Part {
+	return Part{View: r.view, Partition: partition, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20}
+}
+
+func (r *rig) request(req Request, wait time.Duration) []response {
+	if req.MaxBytes == 0 {
+		req.MaxBytes = 50 << 20
+	}
+	req.MinBytes = max(req.MinBytes, 1)
+	began, f := time.Now(), r.feeds.Begin(req)
+	defer f.Release()
+	f.Await(r.t.Context(), began.Add(wait))
+	out := make([]response, len(f.Parts))
+	for i := range f.Parts {
+		p := &f.Parts[i]
+		out[i] = response{Result: p.Result, next: p.Offset, took: time.Since(began)}
+		for set := bytes.Join(p.Records, nil); len(set) > 0; {
+			var b kmsg.RecordBatch
+			size := 12 + int(binary.BigEndian.Uint32(set[8:]))
+			require.NoError(r.t, b.ReadFrom(set[:size]))
+			if set = set[size:]; b.NumRecords == 0 {
+				out[i].next, out[i].markerEpoch = b.FirstOffset+1, b.PartitionLeaderEpoch
+			}
+			for records := b.Records; len(records) > 0; {
+				length, n := binary.Varint(records)
+				var record kmsg.Record
+				require.NoError(r.t, record.ReadFrom(records[:n+int(length)]))
+				if offset := b.FirstOffset + int64(record.OffsetDelta); offset >= p.Offset {
+					out[i].offsets, out[i].next = append(out[i].offsets, offset), offset+1
+				}
+				records = records[n+int(length):]
+			}
+		}
+	}
+	return out
+}
+
+// fetch is one fetch of a client without markers.
+func (r *rig) fetch(partition int32, offset int64) response {
+	return r.request(Request{Parts: []Part{r.part(partition, offset)}}, maxWait)[0]
+}
+
+// drain fetches until there is no record, and returns the offsets of all records and the last response.
+func (r *rig) drain(partition int32, offset int64) (offsets []int64, last response) {
+	for {
+		if last = r.fetch(partition, offset); last.offsets == nil {
+			return offsets, last
+		}
+		offsets, offset = append(offsets, last.offsets...), last.next
+	}
+}
+
+func span(from, to int64) (offsets []int64) {
+	for ; from < to; from++ {
+		offsets = append(offsets, from)
+	}
+	return offsets
+}

@@ -1,0 +1,58 @@
+package cache
+
+import (
+	"context"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+)
+
+// Source reads the logs of real partitions from their leaders. Methods with a context return when it ends, or soon after.
+type Source interface {
+	// Fetch reads from one partition, and waits at its end.
+	Fetch(ctx context.Context, q Question) Answer
+	// Bounds returns the bounds of a log, by requests that are sent after the call. The answer has no records.
+	Bounds(ctx context.Context, q BoundsRequest) Answer
+	// LeaderEpoch returns the newest leader epoch that is known, -1 if none is. It does not block.
+	LeaderEpoch(log summary.Log) int32
+	// EpochEnd returns where the batches of a leader epoch end in the present log (OffsetForLeaderEpoch).
+	EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) EpochEnd
+}
+
+// Question asks for records.
+type Question struct {
+	Topic     string
+	TopicID   [16]byte
+	Partition int32
+	Offset    int64
+	Committed bool          // up to the last stable offset, with a list of aborted transactions
+	MaxBytes  int32         // as brokers take it: the first batch comes whole
+	Wait      time.Duration // how long the broker may wait for a first byte
+}
+
+// BoundsRequest asks for the high watermark of a log. The other bounds are -1 in the answer unless they are asked for too.
+type BoundsRequest struct {
+	summary.Log
+	LastStable, LogStart bool
+}
+
+// Answer is what the partition's leader said.
+type Answer struct {
+	Code       int16 // Kafka's; 0: the other fields count
+	Epoch      int32 // of the leader, which would have refused the request under another one; -1: Kafka tells none
+	High       int64 // high watermark
+	LastStable int64
+	LogStart   int64
+	Records    []byte // whole batches, the last one perhaps cut off
+	Aborted    []split.Aborted
+}
+
+// EpochEnd is the end of a leader epoch in a log.
+type EpochEnd struct {
+	Code  int16 // Kafka's; 0: the other fields count
+	Epoch int32 // of the leader, as in [Answer]
+	// BatchEpoch is the epoch that was asked for, or the newest one before it if the log has no batch of that; -1: the leader cannot tell.
+	BatchEpoch int32
+	End        int64 // the first offset of a later epoch, at least the log start offset; -1: the leader cannot tell
+}

@@ -1,0 +1,55 @@
+package cache
+
+import "slices"
+
+// position is an offset, with the leader epoch of the batch before it (-1: not known). Clients notice a truncation by that epoch.
+type position struct {
+	offset int64
+	epoch  int32
+}
+
+// stretches remembers where a log holds no record of a virtual partition. A client whose keys are silent asks for the same offset
+// again and again; without this the log behind it would have to be read again each time.
+type stretches struct {
+	list []stretch // disjoint and not adjacent; the one that was used last comes last
+}
+
+// stretch is the offsets from and up to, but not including, to.
+type stretch struct {
+	from int64
+	to   position
+}
+
+// maxStretches bounds the list.
+const maxStretches = 16
+
+// add remembers one more stretch.
+func (s *stretches) add(add stretch) {
+	if add.from >= add.to.offset {
+		return
+	}
+	s.list = slices.DeleteFunc(s.list, func(x stretch) bool {
+		if x.to.offset < add.from || x.from > add.to.offset {
+			return false
+		}
+		if add.from = min(add.from, x.from); x.to.offset > add.to.offset {
+			add.to = x.to
+		}
+		return true
+	})
+	if len(s.list) == maxStretches {
+		s.list = slices.Delete(s.list, 0, 1)
+	}
+	s.list = append(s.list, add)
+}
+
+// skip returns the first position at or after the given one where there may be a record.
+func (s *stretches) skip(at position) position {
+	for i, x := range slices.Backward(s.list) {
+		if x.from <= at.offset && at.offset < x.to.offset {
+			s.list = append(slices.Delete(s.list, i, i+1), x)
+			return x.to
+		}
+	}
+	return at
+}

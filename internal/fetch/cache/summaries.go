@@ -1,0 +1,200 @@
+package cache
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
+
+// summaries holds what this daemon has read of logs, until the replicated image has it too. It outlives the feeds.
+type summaries struct {
+	source     Source
+	replicated func() *summary.Image
+
+	mu   sync.Mutex // taken after a feed's
+	logs map[summary.Key]*local
+}
+
+// local is this daemon's own knowledge of one log.
+type local struct {
+	byEpoch []*summary.Summary
+	// absorbed is the replicated summary of an earlier leader epoch that byEpoch includes; nil: none.
+	absorbed           *summary.Summary
+	version, published uint64 // changes so far; those that the image has
+	changed            time.Time
+}
+
+// change returns the summary of a leader epoch, for a change. The caller holds mu.
+func (s *summaries) change(k summary.Key, epoch int32) *summary.Summary {
+	l := s.logs[k]
+	if l == nil {
+		l = new(local)
+		s.logs[k] = l
+	}
+	l.version, l.changed = l.version+1, time.Now()
+	i := slices.IndexFunc(l.byEpoch, func(sum *summary.Summary) bool { return sum.Epoch == epoch })
+	if i < 0 {
+		i, l.byEpoch = len(l.byEpoch), append(l.byEpoch, summary.New(k, epoch))
+	}
+	return l.byEpoch[i]
+}
+
+// add notes chunks that were read.
+func (s *summaries) add(k summary.Key, b *bounds, chunks []*chunk) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sum := s.change(k, b.epoch)
+	sum.LogStart = max(sum.LogStart, b.logStart)
+	for _, c := range chunks {
+		sum.AddRead(summary.Span{From: c.first, To: c.next}, c.epoch)
+		if c.aborted >= 0 {
+			sum.AbortedEnd, sum.AbortsBelow = max(sum.AbortedEnd, c.aborted+1), max(sum.AbortsBelow, b.high)
+		}
+		for sub := range c.shares {
+			for _, batch := range c.shares[sub].Batches {
+				sum.AddRun(int32(sub), summary.Run{First: batch.First, Last: batch.Last, Gap: int64(batch.Gap)})
+			}
+		}
+	}
+}
+
+// trim notes the log start offset, unless nothing that is known lies above the one before.
+func (s *summaries) trim(k summary.Key, epoch int32, logStart int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	current, _ := s.of(k, epoch)
+	if slices.ContainsFunc(current, func(sum *summary.Summary) bool { return sum.LogStart < min(logStart, sum.End()) }) {
+		s.change(k, epoch).Trim(logStart)
+	}
+}
+
+// of returns the summaries of a leader epoch, and those of earlier epochs that are still to be reconciled. The caller holds mu.
+func (s *summaries) of(k summary.Key, epoch int32) (current, earlier []*summary.Summary) {
+	l := s.logs[k]
+	if l == nil {
+		l = new(local)
+	}
+	all := slices.Clip(l.byEpoch)
+	if r := s.replicated().Of(k); r != nil && (l.absorbed == nil || !r.Equal(l.absorbed)) {
+		all = append(all, r)
+	}
+	for _, sum := range all {
+		if sum.Epoch == epoch {
+			current = append(current, sum)
+		} else if sum.Epoch < epoch {
+			earlier = append(earlier, sum)
+		}
+	}
+	return current, earlier
+}
+
+// judge is [summary.Judge] by all that is known; ok is false while summaries of earlier leader epochs are to be reconciled first.
+func (s *summaries) judge(k summary.Key, epoch, sub int32, span summary.Span) (verdict summary.Verdict, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var all []*summary.Summary
+	for _, level := range bothLevels(k) {
+		current, earlier := s.of(level, epoch)
+		if earlier != nil {
+			return summary.Unknown, false
+		}
+		all = append(all, current...)
+	}
+	verdict = summary.Judge(all, k.Committed, sub, span)
+	if plant.ForgottenStretch && verdict == summary.Empty && s.logs[k] == nil {
+		verdict = summary.Unknown
+	}
+	return verdict, true
+}
+
+func bothLevels(k summary.Key) [2]summary.Key {
+	other := k
+	other.Committed = !k.Committed
+	return [2]summary.Key{k, other}
+}
+
+// reconcile brings the summaries of earlier leader epochs to the given one, without the offsets that a new leader may have truncated.
+func (s *summaries) reconcile(ctx context.Context, k summary.Key, epoch int32) (code int16) {
+	for {
+		s.mu.Lock()
+		_, earlier := s.of(k, epoch)
+		if earlier == nil {
+			s.mu.Unlock()
+			return 0
+		}
+		old, sum := earlier[0], earlier[0].Clone()
+		s.mu.Unlock()
+		end, code := s.unchangedBelow(ctx, sum, epoch)
+		if code != 0 {
+			return code
+		}
+		s.mu.Lock()
+		present := s.change(k, epoch)
+		l := s.logs[k]
+		if i := slices.Index(l.byEpoch, old); i >= 0 {
+			l.byEpoch = slices.Delete(l.byEpoch, i, i+1)
+		} else if r := s.replicated().Of(k); r != nil && r.Equal(sum) {
+			l.absorbed = r
+		}
+		sum.Truncate(epoch, end)
+		present.Merge(sum)
+		s.mu.Unlock()
+	}
+}
+
+// unchangedBelow returns the offset below which the log of the present leader epoch is that of a summary.
+func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, epoch int32) (offset int64, code int16) {
+	if sum.BatchEpoch < 0 {
+		return sum.LogStart, 0
+	}
+	end := s.source.EpochEnd(ctx, sum.Log, sum.BatchEpoch)
+	if end.Code != 0 {
+		return 0, end.Code
+	}
+	b := s.source.Bounds(ctx, BoundsRequest{Log: sum.Log, LogStart: true})
+	switch {
+	case b.Code != 0:
+		return 0, b.Code
+	case end.Epoch != epoch || b.Epoch != epoch:
+		return 0, codeNotLeader
+	case end.BatchEpoch == sum.BatchEpoch && end.End > b.LogStart:
+		return end.End, 0
+	case end.End >= 0: // the logs may have parted in an earlier epoch, or at an offset that Kafka has deleted since
+		return min(end.End, sum.LogStart), 0 // deleted offsets are rewritten only by a leader that has missed the deletion
+	}
+	return sum.LogStart, 0
+}
+
+// judge tells whether readers of an isolation level had records of a sub-index at deleted offsets, or returns the task that has to end
+// first.
+func (f *Feed) judge(committed bool, sub int32, deleted summary.Span, now time.Time) (summary.Verdict, *task) {
+	k, epoch := f.key, f.bounds.epoch
+	k.Committed = committed
+	if verdict, ok := f.of.summaries.judge(k, epoch, sub, deleted); ok {
+		return verdict, nil
+	}
+	if f.reconcile.holds(now) {
+		return summary.Unknown, f.reconcile
+	}
+	f.reconcile = f.start(now, func(ctx context.Context, t *task) {
+		code := int16(0)
+		for _, level := range bothLevels(k) {
+			if code == 0 {
+				code = f.of.summaries.reconcile(ctx, level, epoch)
+			}
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if code != 0 {
+			t.fail(code)
+		} else if f.reconcile == t {
+			f.reconcile = nil
+		}
+		t.wake()
+	})
+	return summary.Unknown, f.reconcile
+}

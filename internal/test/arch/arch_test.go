@@ -1,0 +1,200 @@
+package arch
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const module = "github.com/coordinatord/coordinatord"
+
+// allowed says which of our packages a package imports, and so may import. A package that is not listed here fails the test: a
+// new one takes a deliberate line, in docs/architecture.md too.
+var allowed = map[string][]string{
+	"keyrange":                          {},
+	"assignment":                        {"keyrange"},
+	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/codec/consumerproto", "internal/plant", "keyrange"},
+	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/plant"},
+	"group/event":                       {"group/image", "keyrange"},
+	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/view", "internal/plant", "keyrange"},
+	"group/internal/build":              {},
+	"group/internal/grouptest":          {"group", "group/event", "group/image"},
+	"group/internal/kind":               {"assignment", "group/event", "group/image", "keyrange"},
+	"group/consumer":                    {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
+	"group/ranges":                      {"assignment", "group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "keyrange"},
+	"internal/codec":                    {},
+	"internal/codec/consumerproto":      {},
+	"internal/codec/topicregex":         {},
+	"wire":                              {"wire/krframe"},
+	"raftstore":                         {"internal/plant", "raftstore/internal/seglog"},
+	"raftstore/internal/seglog":         {},
+	"wire/krframe":                      {"keyrange"},
+	"protocol":                          {"group/event", "group/image", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/view", "internal/plant", "internal/codec/topicregex", "keyrange", "wire/krframe"},
+	"worker":                            {"keyrange", "wire/krframe", "worker/internal/scheduler", "worker/internal/engine"},
+	"worker/internal/scheduler":         {"keyrange", "wire/krframe"},
+	"worker/internal/engine":            {"keyrange", "worker/internal/scheduler"},
+	"worker/internal/exactlyonce":       {"worker"},
+	"worker/internal/example":           {"worker"},
+	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
+	"gateway":                           {"internal/kafka", "internal/fetch/cache", "internal/auth/acl", "internal/fetch/summary", "internal/view", "internal/codec/topicregex", "wire"},
+	"internal/coordinator":              {"group", "group/event", "group/image", "internal/codec/consumerproto", "internal/kafka", "internal/coordinator/txn", "internal/plant", "protocol", "raftstore"},
+	"internal/httpapi":                  {"internal/httpapi/page"},
+	"internal/httpapi/page":             {},
+	"internal/daemon/setting":           {"group", "wire/krframe"},
+	"internal/auth/certs":               {},
+	"internal/test/testca":              {},
+	"internal/cluster/peer":             {},
+	"internal/cluster/nodes":            {"internal/codec"},
+	"internal/kafka":                    {"group", "group/event", "group/image", "internal/auth/certs", "internal/fetch/cache", "internal/fetch/split", "internal/fetch/summary", "internal/view", "protocol", "wire"},
+	"internal/coordinator/txn":          {"group/image", "internal/kafka", "internal/fetch/cache", "internal/plant"},
+	"internal/dev/fakekafka":            {"internal/coordinator/txn"},
+	"internal/view":                     {"internal/codec"},
+	"internal/auth/acl":                 {},
+	"internal/auth/principal":           {},
+	"internal/fetch/split":              {"internal/view"},
+	"internal/fetch/summary":            {"internal/codec", "internal/view"},
+	"internal/fetch/cache":              {"internal/fetch/split", "internal/fetch/summary", "internal/view"},
+	"internal/view/advance":             {"internal/fetch/cache", "internal/fetch/summary", "internal/view"},
+	"internal/view/streams":             {"internal/view"},
+	"internal/view/registry":            {"internal/view", "internal/replicated", "raftstore"},
+	"internal/replicated":               {"raftstore"},
+	"internal/coordinator/migrate":      {"group/image", "internal/coordinator", "internal/kafka", "internal/view"},
+	"internal/cluster":                  {"internal/cluster/nodes", "internal/replicated", "raftstore"},
+	"internal/cluster/admin":            {"internal/cluster", "internal/cluster/nodes", "internal/fetch/cache", "internal/view/registry", "internal/view/advance", "internal/fetch/summary", "internal/view", "internal/cluster/peer", "raftstore"},
+	"internal/cluster/relay":            {"internal/coordinator", "internal/cluster/peer", "protocol", "wire"},
+	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/coordinator", "internal/httpapi", "internal/kafka", "internal/fetch/cache", "internal/auth/principal", "internal/view/registry", "internal/view/advance", "internal/coordinator/txn", "internal/dev/fakekafka", "internal/fetch/summary", "internal/view", "internal/coordinator/migrate", "internal/cluster/peer", "internal/cluster/relay", "internal/replicated", "internal/daemon/setting", "keyrange", "raftstore", "wire", "wire/krframe"},
+	"internal/test/arch":                {},
+	"internal/plant":                    {},
+	"internal/test/leak":                {},
+	"internal/test/realkafka":           {},
+	"internal/test/realkafka/cmd/kafka": {"internal/test/realkafka"},
+	"internal/test/lab":                 {"internal/httpapi", "internal/test/load", "internal/test/realkafka"},
+	"internal/test/lab/cmd/cluster":     {"internal/test/lab", "internal/test/realkafka"},
+	"internal/test/load":                {"keyrange", "wire/krframe"},
+	"deploy/release":                    {},
+	"internal/test/abuse":               {},
+	"internal/test/twin":                {},
+	"internal/test/linear":              {},
+	"internal/test/crash":               {},
+	"internal/test/bench":               {"group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
+	"internal/dev/oracle":               {},
+	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker"},
+	"internal/test/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "keyrange"},
+	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
+	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/plant", "keyrange"},
+	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
+	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/daemon", "internal/dev/demo", "internal/httpapi", "internal/kafka", "internal/view/streams", "internal/fetch/summary", "internal/view", "internal/coordinator/migrate", "internal/cluster/peer", "internal/daemon/setting", "raftstore", "wire/krframe"},
+}
+
+// everywhere is the one package that all may import. It holds only constants.
+const everywhere = "internal/plant"
+
+// pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
+var pure = []string{
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
+	"internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+}
+
+// pureImports is all that the pure packages may import from outside the module.
+var pureImports = []string{
+	"cmp", "encoding/binary", "errors", "fmt", "hash", "hash/fnv", "iter", "maps", "math", "math/bits", "slices", "strconv", "strings", "time",
+}
+
+// pureImportsOf adds to pureImports for one package.
+var pureImportsOf = map[string][]string{
+	"internal/codec/consumerproto": {"encoding/base64", "encoding/hex"},
+	"internal/auth/acl":            {"github.com/twmb/franz-go/pkg/kmsg"},
+	"internal/view":                {"encoding/base64", "sort"},
+	"keyrange":                     {"github.com/cespare/xxhash/v2"},
+}
+
+// denied lists what a package must not import from outside the module, by the beginning of the path.
+var denied = map[string]string{
+	"raftstore": "github.com/twmb", // the log carries opaque bytes
+	"protocol":  "net",             // handlers do no I/O
+}
+
+type pkg struct {
+	ImportPath  string
+	Name        string
+	Doc         string
+	Imports     []string
+	GoFiles     []string
+	TestGoFiles []string
+	Dir         string
+}
+
+func packages(t *testing.T) []pkg {
+	t.Helper()
+	cmd := exec.Command("go", "list", "-json", module+"/...")
+	cmd.Dir = "../../.."
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	var pkgs []pkg
+	for dec := json.NewDecoder(out); ; {
+		var p pkg
+		err := dec.Decode(&p)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		require.NoError(t, err)
+		pkgs = append(pkgs, p)
+	}
+	require.NoError(t, cmd.Wait())
+	require.NotEmpty(t, pkgs)
+	return pkgs
+}
+
+func TestImportsGoOneWay(t *testing.T) {
+	for _, p := range packages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		may, listed := allowed[name]
+		if !listed {
+			t.Errorf("%s is not in the table of allowed imports", name)
+			continue
+		}
+		for _, imp := range p.Imports {
+			of, ours := strings.CutPrefix(imp, module+"/")
+			if ours && of != everywhere && !slices.Contains(may, of) {
+				t.Errorf("%s imports %s", name, of)
+			}
+			if no := denied[name]; no != "" && (imp == no || strings.HasPrefix(imp, no+"/")) {
+				t.Errorf("%s imports %s", name, imp)
+			}
+		}
+		for _, of := range may {
+			if !slices.Contains(p.Imports, module+"/"+of) {
+				t.Errorf("%s may import %s and does not: take it out of the table", name, of)
+			}
+		}
+	}
+}
+
+func TestPurePackagesImportNothingImpure(t *testing.T) {
+	for _, p := range packages(t) {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		if !slices.Contains(pure, name) {
+			continue
+		}
+		for _, imp := range p.Imports {
+			if !strings.HasPrefix(imp, module) && !slices.Contains(pureImports, imp) && !slices.Contains(pureImportsOf[name], imp) {
+				t.Errorf("%s imports %s", name, imp)
+			}
+		}
+	}
+}
+
+func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
+	for _, p := range packages(t) {
+		if len(p.GoFiles) > 0 && p.Doc == "" {
+			t.Errorf("%s has no package comment", p.ImportPath)
+		}
+	}
+}

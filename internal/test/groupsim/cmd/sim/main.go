@@ -1,0 +1,45 @@
+// Command sim plays the simulation of the consumer protocol and says what came of it.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+
+	"github.com/coordinatord/coordinatord/internal/test/groupsim"
+)
+
+func main() {
+	seed := flag.Uint64("seed", 1, "of the run")
+	steps := flag.Uint64("steps", 1_000_000, "to be played at least")
+	episode := flag.Uint64("episode", 0, "play only this episode, and print its trace")
+	expect := flag.Bool("expect-violation", false, "succeed only if a rule is found broken: for planted faults")
+	flag.Parse()
+	if err := run(*seed, *steps, *episode, *expect); err != nil {
+		fmt.Println(err)
+		os.Exit(1)
+	}
+}
+
+func run(seed, steps, episode uint64, expect bool) error {
+	if episode != 0 {
+		return groupsim.Play(episode, new(groupsim.Stats), os.Stdout)
+	}
+	stats, violation := groupsim.Run(seed, steps)
+	switch {
+	case expect && violation == nil:
+		return errors.New("the planted fault was not found")
+	case expect:
+		fmt.Println("VIOLATION", violation)
+		return nil
+	case violation != nil:
+		return fmt.Errorf("VIOLATION %w\nsee its trace with: make sim-consumer EPISODE=<number>", violation)
+	}
+	stats.Write(os.Stdout)
+	fmt.Println("0 violations")
+	if rare := stats.Rare(); len(rare) > 0 {
+		return fmt.Errorf("too rare, so this run has shown too little: %q", rare)
+	}
+	return nil
+}

@@ -1,0 +1,283 @@
+package twin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/view/advance"
+)
+
+// modelDaemons wires the daemon's packages feed, summary, rest and view as internal/daemon and the gateway do. Shared memory stands for
+// the Raft log, and daemon 0 for its leader.
+type modelDaemons struct {
+	t     *testing.T
+	kafka *modelCluster
+	cfg   cache.Config
+	nodes [daemonCount]atomic.Pointer[modelDaemon]
+
+	mu        sync.Mutex
+	views     *view.Image
+	summaries *summary.Image
+	offsets   map[groupPartition]advance.Stored
+}
+
+type groupPartition struct {
+	group     string
+	partition int32
+}
+
+// modelDaemon is the memory of one process.
+type modelDaemon struct {
+	*cache.Feeds
+	source  *modelSource
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+func startModelDaemons(t *testing.T, kafka *modelCluster, cfg cache.Config) *modelDaemons {
+	v := view.View{Name: lenientView, ID: [16]byte{1}, Topic: topicName, Partitions: int32(len(kafka.layout.reals)), Factor: kafka.layout.factor}
+	strict := v
+	strict.Name, strict.ID, strict.FailOnDataLoss = strictView, [16]byte{2}, true
+	d := &modelDaemons{
+		t: t, kafka: kafka, cfg: cfg, views: new(view.Image).With(v).With(strict), summaries: new(summary.Image), offsets: map[groupPartition]advance.Stored{},
+	}
+	for i := range d.nodes {
+		d.start(i)
+		t.Cleanup(func() { d.stop(i, false) })
+	}
+	return d
+}
+
+func (d *modelDaemons) start(daemon int) {
+	n, cfg := &modelDaemon{source: &modelSource{kafka: d.kafka, epochs: map[int32]int32{}}}, d.cfg
+	cfg.Source, cfg.Log = n.source, zap.NewNop()
+	cfg.Replicated = func() *summary.Image {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return d.summaries
+	}
+	n.Feeds = cache.New(cfg)
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	d.nodes[daemon].Store(n)
+	n.running.Go(func() {
+		for round := 1; sleep(n.ctx, 2*time.Second); round++ {
+			if daemon == 0 && round%3 == 0 {
+				n.Refresh(n.ctx, summary.Shown(d.image()))
+			}
+			n.Publish(n.ctx, summary.Shown(d.image()), d.replicate)
+		}
+	})
+	if daemon == 0 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for k, o := range d.offsets { // only the leader's memory tells advanced offsets from those of clients
+			o.Origin = o.Offset
+			d.offsets[k] = o
+		}
+		n.running.Go(func() { d.rester(n).Run(n.ctx) })
+	}
+}
+
+func (d *modelDaemons) stop(daemon int, inOrder bool) {
+	n := d.nodes[daemon].Load()
+	n.cancel()
+	n.running.Wait()
+	n.Close()
+	if inOrder {
+		require.NoError(d.t, n.Publish(context.Background(), summary.Shown(d.image()), d.replicate))
+	}
+}
+
+func (d *modelDaemons) restart(daemon int, how kind) {
+	for i := range d.nodes {
+		if i == daemon || how == opKillAll {
+			d.stop(i, how == opRestart)
+			d.start(i)
+		}
+	}
+}
+
+// image returns the views, grown with their topic.
+func (d *modelDaemons) image() *view.Image {
+	d.kafka.mu.Lock()
+	partitions := int32(len(d.kafka.logs[topicName]))
+	d.kafka.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, v := range d.views.Views {
+		if v.RealPartitions() < partitions {
+			if grown, err := v.Grow(partitions); assert.NoError(d.t, err) {
+				d.views = d.views.With(grown)
+			}
+		}
+	}
+	return d.views
+}
+
+// replicate passes the summaries through their byte form, as the Raft log does.
+func (d *modelDaemons) replicate(ctx context.Context, news []*summary.Summary) error {
+	if !travel(ctx, -4) {
+		return ctx.Err()
+	}
+	shown := summary.Shown(d.image())
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next, _ := d.summaries.With(news, shown)
+	next, err := summary.Decode(summary.Append(nil, next))
+	if assert.NoError(d.t, err) {
+		d.summaries = next
+	}
+	return err
+}
+
+func (d *modelDaemons) rester(n *modelDaemon) *advance.Rester {
+	return advance.New(advance.Config{
+		Views: d.image, Offsets: d.stored, Source: n.source, Cached: n.Cached, Search: n.Search,
+		Refresh: func(context.Context, []string) error { n.source.refresh(); return nil },
+		Ask: func(ctx context.Context, places []advance.Place) (answers [][]cache.Seen) {
+			views := d.image()
+			for i := 1; i < daemonCount; i++ {
+				var seen []cache.Seen
+				for _, p := range places {
+					seen = append(seen, d.nodes[i].Load().Cached(views.Named(p.View), p.Partition, p.Offset))
+				}
+				answers = append(answers, seen)
+			}
+			travel(ctx, -5)
+			return answers
+		},
+		Move: func(moves []advance.Move) {
+			travel(n.ctx, -6)
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			for _, m := range moves {
+				if k := (groupPartition{m.Group, m.Partition}); d.offsets[k].Offset == m.Offset {
+					o := d.offsets[k]
+					o.Offset, o.Epoch = m.To, m.Epoch
+					d.offsets[k] = o
+				}
+			}
+		},
+	})
+}
+
+// stored returns the committed offsets, with -1 for the partitions in which a group has none.
+func (d *modelDaemons) stored([]view.View) []advance.Stored {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, o := range maps.Clone(d.offsets) {
+		o.Offset, o.Epoch, o.Origin = -1, -1, -1
+		for o.Partition = range d.views.Named(o.View).Size() {
+			if _, ok := d.offsets[groupPartition{o.Group, o.Partition}]; !ok {
+				d.offsets[groupPartition{o.Group, o.Partition}] = o
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(d.offsets), func(a, b advance.Stored) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+func (d *modelDaemons) commit(c client, group string, offsets map[int32]position) {
+	v := d.image().Named(c.view)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for p, at := range offsets {
+		place := advance.Place{View: v.Name, ID: v.ID, Partition: p, Offset: at.offset}
+		d.offsets[groupPartition{group, p}] = advance.Stored{Committed: advance.Committed{Group: group, Place: place}, Epoch: at.epoch, Origin: at.offset}
+	}
+}
+
+func (d *modelDaemons) committed(_ client, group string) map[int32]position {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	offsets := map[int32]position{}
+	for k, o := range d.offsets {
+		if k.group == group && o.Offset >= 0 {
+			offsets[k.partition] = position{o.Offset, o.Epoch}
+		}
+	}
+	return offsets
+}
+
+var markers = map[string]cache.Marker{"apache-kafka-java": cache.EmptyBatch, "librdkafka": cache.EmptyControlBatch}
+
+func (d *modelDaemons) fetch(_ int32, r *request) []response {
+	n, v := d.nodes[r.daemon].Load(), d.image().Named(r.view)
+	parts := make([]cache.Part, len(r.partitions))
+	for i, p := range r.partitions {
+		parts[i] = cache.Part{View: v, Partition: p.partition, Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes}
+		// The gateway compares the client's epoch with its Metadata first.
+		switch known := n.source.LeaderEpoch(summary.Log{Partition: v.Real(p.partition)}); {
+		case p.epoch < 0 || known < 0 || p.epoch == known:
+		case p.epoch < known:
+			parts[i].Refused = codeFencedEpoch
+		default:
+			parts[i].Refused = codeNotLeader
+			n.source.refresh()
+		}
+	}
+	deadline := time.Now()
+	if r.minBytes > 0 {
+		deadline = deadline.Add(r.wait)
+	}
+	f := n.Begin(cache.Request{Parts: parts, MinBytes: int(r.minBytes), MaxBytes: int(r.maxBytes), Committed: r.committed, Marker: markers[r.software]})
+	f.Await(n.ctx, deadline)
+	defer f.Release()
+	time.Sleep(100 * time.Microsecond) // the response is being written, while other reads may evict its chunks
+	responses := make([]response, len(parts))
+	for i, p := range parts {
+		responses[i] = response{code: p.Code, high: p.High, stable: p.LastStable, start: p.LogStart, records: bytes.Join(p.Records, nil)}
+		if n.ctx.Err() != nil {
+			responses[i] = response{code: codeNetwork}
+		}
+	}
+	return responses
+}
+
+func (d *modelDaemons) metadata(c client) (epochs []int32) {
+	of, v := d.nodes[c.daemon].Load().source.refresh(), d.image().Named(c.view)
+	for p := range v.Size() {
+		epochs = append(epochs, of[v.Real(p)])
+	}
+	return epochs
+}
+
+func (d *modelDaemons) listOffset(c client, _, partition int32, latest bool) (offset int64, code int16) {
+	d.kafka.with(topicName, d.image().Named(c.view).Real(partition), func(l *modelLog) {
+		if offset = l.start; latest && c.committed {
+			offset = l.stable()
+		} else if latest {
+			offset = l.end
+		}
+	})
+	return offset, 0
+}
+
+func (d *modelDaemons) epochEnd(c client, _, partition, current, epoch int32) (offset int64, code int16) {
+	d.kafka.with(topicName, d.image().Named(c.view).Real(partition), func(l *modelLog) {
+		if offset = l.epochEnd(epoch).offset; current != l.epoch {
+			code = codeFencedEpoch
+		}
+	})
+	return offset, code
+}
+
+func (d *modelDaemons) unverified(daemon int) uint64 {
+	return d.nodes[daemon].Load().Stats().Unverified
+}

@@ -1,0 +1,231 @@
+// Package advance brings the lag of groups that read views to rest at 0. A consumer commits the offset behind the last record that it got, and a
+// virtual partition shares its log with others: their records come behind that offset, and its lag grows although nothing is left to read.
+// Autoscalers and alarms go by that. So the node that leads moves such offsets on, up to the next record of the virtual partition or to the
+// end of the log.
+package advance
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+const (
+	// every is the pause between two rounds. Offsets that have changed since the one before are left to their consumers.
+	every = 5 * time.Second
+	// mostPlaces bounds what one round looks at. What it has moved does not come again in the next.
+	mostPlaces = 5000
+	// mostReads bounds for how much of the logs one round asks Kafka, where no daemon has read them for a consumer.
+	mostReads = 16
+	// stepTimeout is how long a partition without a leader may hold up each step of a round.
+	stepTimeout = 2 * time.Second
+)
+
+// Place is an offset in a virtual partition.
+type Place struct {
+	View string `json:"view"`
+	// ID is the view's. Another view of the name, or the same one after an update, has other records in its partitions.
+	ID        [16]byte `json:"id"`
+	Partition int32    `json:"partition"`
+	Offset    int64    `json:"offset"` // -1: the group has none
+}
+
+// Committed is an offset that a group has committed.
+type Committed struct {
+	Group string
+	Place
+}
+
+// Stored is a committed offset with its history.
+type Stored struct {
+	Committed
+	Epoch  int32 // the leader epoch that is stored with it
+	Origin int64 // what a client has committed; it differs from Offset where that was advanced since
+}
+
+// Move replaces a committed offset.
+type Move struct {
+	Committed
+	To    int64
+	Epoch int32 // of the batch before To; -1: not known
+}
+
+// Config says what a [Rester] works with. The context that functions get ends with that of Run.
+type Config struct {
+	Views func() *view.Image
+	// Offsets returns what groups have committed for views; nil on a node that does not lead.
+	Offsets func(views []view.View) []Stored
+	Source  cache.Source
+	// Refresh asks Kafka for the leaders of topics, for Source.
+	Refresh func(ctx context.Context, topics []string) error
+	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [cache.Feeds].
+	Cached func(v *view.View, partition int32, offset int64) cache.Seen
+	Search func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (cache.Seen, int)
+	// Ask returns what the other daemons know: for each of them the answers in the order of the places.
+	Ask func(ctx context.Context, places []Place) [][]cache.Seen
+	// Move moves committed offsets on, unless somebody has committed meanwhile.
+	Move func([]Move)
+}
+
+// Rester moves offsets on.
+type Rester struct {
+	cfg Config
+	// before has the offsets of the round before, with the leader epoch under which each was moved; -1: it was not.
+	before map[Committed]int32
+	known  map[Place]cache.Seen // how far the round before got from each place where it could not move on
+	epochs map[epochOf]cache.EpochEnd
+	turn   int
+}
+
+// New returns a Rester.
+func New(cfg Config) *Rester { return &Rester{cfg: cfg} }
+
+// Run works until ctx ends.
+func (r *Rester) Run(ctx context.Context) {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			r.Round(ctx)
+		}
+	}
+}
+
+// Round looks at the offsets that no client has changed since the round before. Run calls it.
+func (r *Rester) Round(ctx context.Context) {
+	im := r.cfg.Views()
+	var offsets []Stored
+	if len(im.Views) > 0 {
+		offsets = r.cfg.Offsets(im.Views)
+	}
+	before := r.before
+	r.before = make(map[Committed]int32, len(offsets))
+	offsets = slices.DeleteFunc(offsets, func(o Stored) bool {
+		epoch, still := before[o.Committed]
+		if !still {
+			epoch = -1
+		}
+		r.before[o.Committed] = epoch
+		return !still
+	})
+	places := make([]Place, len(offsets))
+	for i := range offsets {
+		places[i] = offsets[i].Place
+	}
+	logs := r.bounds(ctx, im, places)
+	moves, candidates := r.checkEpochs(ctx, im, logs, offsets)
+	moves = append(moves, r.advance(ctx, im, logs, candidates)...)
+	for _, m := range moves {
+		m.Offset = m.To
+		r.before[m.Committed] = logs[logOf(im, m.Place)].Epoch // no client has changed it
+	}
+	if len(moves) > 0 {
+		r.cfg.Move(moves)
+	}
+}
+
+// advance returns the moves over offsets without a record of the virtual partition.
+func (r *Rester) advance(ctx context.Context, im *view.Image, logs map[summary.Log]cache.Answer, offsets []candidate) (moves []Move) {
+	known, groups := make(map[Place]cache.Seen), make(map[Place][]candidate)
+	var places, from []Place
+	var epochs []int32
+	for _, o := range offsets {
+		b := logs[logOf(im, o.Place)]
+		if groups[o.Place] = append(groups[o.Place], o); len(groups[o.Place]) > 1 || max(o.Offset, 0) >= b.High {
+			continue
+		}
+		start := o.Place
+		if start.Offset < 0 {
+			start.Offset = b.LogStart
+		}
+		if seen, ok := r.known[o.Place]; ok && seen.Epoch == b.Epoch && seen.To >= start.Offset {
+			if known[o.Place], start.Offset = seen, seen.To; seen.More {
+				continue // nothing moves until the record is read
+			}
+		}
+		if len(places) < mostPlaces {
+			places, from, epochs = append(places, o.Place), append(from, start), append(epochs, b.Epoch)
+		}
+	}
+	r.known = known
+	all := r.see(ctx, im, from, epochs)
+	found := make(map[Place]cache.Seen)
+	for i, p := range places {
+		switch seen := all[i]; {
+		case seen.Epoch != epochs[i]:
+		case p.Offset < 0 && (seen.More || seen.To < logs[logOf(im, p)].High):
+			known[p] = seen // a first offset must be where both auto.offset.reset policies would begin
+		case seen.To > p.Offset:
+			found[p] = seen
+		case seen.More:
+			known[p] = seen
+		}
+	}
+	// The reading has taken time, and its leaders may be deposed by now.
+	logs = r.bounds(ctx, im, slices.Collect(maps.Keys(found)))
+	for _, p := range places {
+		seen, moved := found[p]
+		if b, ok := logs[logOf(im, p)]; !moved || !ok || b.Epoch != seen.Epoch || b.High < seen.To {
+			continue
+		}
+		for _, o := range groups[p] {
+			m := Move{o.Committed, seen.To, seen.BatchEpoch}
+			if o.keepsEpoch {
+				m.Epoch = o.Epoch
+			}
+			moves = append(moves, m)
+		}
+		if p.Offset = seen.To; seen.More {
+			known[p] = seen
+		}
+	}
+	return moves
+}
+
+// see finds out how far there is no record behind each place, in the log of the given leader epoch: from what the daemons have read for
+// consumers, else from Kafka.
+func (r *Rester) see(ctx context.Context, im *view.Image, places []Place, epochs []int32) []cache.Seen {
+	all := make([]cache.Seen, len(places))
+	take := func(i int, seen cache.Seen) {
+		if seen.Epoch == epochs[i] && seen.Better(all[i]) {
+			all[i] = seen
+		}
+	}
+	unknown := func(i int) bool { return !all[i].More && all[i].To <= places[i].Offset }
+	var open []int
+	var asked []Place
+	for i, p := range places {
+		all[i] = cache.Unseen(p.Offset)
+		if take(i, r.cfg.Cached(im.Named(p.View), p.Partition, p.Offset)); unknown(i) {
+			open, asked = append(open, i), append(asked, p)
+		}
+	}
+	if len(open) == 0 {
+		return all
+	}
+	for _, answers := range r.cfg.Ask(ctx, asked) {
+		for j := range min(len(open), len(answers)) {
+			take(open[j], answers[j])
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	reads := mostReads
+	r.turn++ // a place that takes all the reads or all the time must not come first in every round
+	for j := range open {
+		if i := open[(j+r.turn)%len(open)]; unknown(i) && reads > 0 && ctx.Err() == nil {
+			var seen cache.Seen
+			seen, reads = r.cfg.Search(ctx, im.Named(places[i].View), places[i].Partition, places[i].Offset, reads)
+			take(i, seen)
+		}
+	}
+	return all
+}

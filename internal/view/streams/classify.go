@@ -1,0 +1,228 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// A classifier decides the kind of each internal topic. Kafka holds no topology, so it goes by names, placement and keys.
+type classifier struct {
+	*Move
+	client  *kgo.Client
+	sizes   map[int32]int32
+	topics  []Topic
+	samples map[string]*sample // by topic or view
+}
+
+// classify sets kind, size and retention of each copy, and leaves the records that the application has read out of the extents of
+// repartition topics.
+func (m *Move) classify(ctx context.Context, client *kgo.Client, sizes map[int32]int32, topics []Topic, now time.Time) error {
+	c := classifier{m, client, sizes, topics, map[string]*sample{}}
+	var objections []string
+	for i := range topics {
+		t := &topics[i]
+		if t.repartition {
+			for p := range t.before() {
+				e := &t.extents[p]
+				e.start = min(e.end, max(e.start, m.committed(t.Name, p)))
+			}
+		}
+		samples, err := c.sources(ctx, t)
+		if err != nil {
+			return err
+		}
+		s, err := t.survey(ctx, client, samples)
+		if err != nil {
+			return err
+		}
+		if t.Kind, err = c.kind(t, s, samples); err == nil {
+			err = c.refuseExpired(t, s, now)
+		}
+		if err != nil {
+			objections = append(objections, err.Error())
+			continue
+		}
+		if t.Partitions = t.before(); t.Kind != Keep {
+			t.Partitions = sizes[t.before()]
+		}
+		t.unread = s.records
+		t.outliveRestore(s.partitions, now)
+	}
+	if len(objections) > 0 {
+		return errors.New(strings.Join(objections, "\n"))
+	}
+	return nil
+}
+
+func (m *Move) declared(t *Topic) Kind {
+	if t.repartition {
+		return m.Repartitions[t.stem]
+	}
+	return m.Stores[t.stem]
+}
+
+// twin returns the repartition topic with the name of a store, or the changelog with that of a repartition topic; nil if there is
+// none. The DSL names the repartition topic of an aggregation after its store.
+func (c *classifier) twin(t *Topic) *Topic {
+	suffix := repartition
+	if t.repartition {
+		suffix = changelog
+	}
+	if twin := find(c.topics, c.From+"-"+t.stem+suffix); twin != nil && twin.before() == t.before() {
+		return twin
+	}
+	return nil
+}
+
+// repartitions returns the repartition topics with the size of t.
+func (c *classifier) repartitions(t *Topic) (all []*Topic) {
+	for i := range c.topics {
+		if other := &c.topics[i]; other.repartition && other.before() == t.before() {
+			all = append(all, other)
+		}
+	}
+	return all
+}
+
+// sources returns samples of the topics that the tasks of a store may read; none if the store needs no evidence.
+func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, err error) {
+	if t.repartition || c.sizes[t.before()] == 0 || c.declared(t) != "" {
+		return nil, nil
+	}
+	var sources []*view.View
+	if twin := c.twin(t); twin != nil {
+		sources = append(sources, view.Whole(twin.Name, twin.before()))
+	} else {
+		for _, in := range c.Inputs {
+			if slices.Contains(sizesOf(in.From), t.before()) {
+				sources = append(sources, in.From)
+			}
+		}
+		for _, r := range c.repartitions(t) {
+			sources = append(sources, view.Whole(r.Name, r.before()))
+		}
+	}
+	for _, v := range sources {
+		if c.samples[v.Name] == nil {
+			if c.samples[v.Name], err = c.takeSample(ctx, c.client, v); err != nil {
+				return nil, fmt.Errorf("the keys of the store %s cannot be compared with those of %s (--store does without): %w", t.stem, v.Topic, err)
+			}
+		}
+		samples = append(samples, c.samples[v.Name])
+	}
+	return samples, nil
+}
+
+func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) {
+	declared := c.declared(t)
+	switch {
+	case declared == Keep, c.sizes[t.before()] == 0:
+		return Keep, nil
+	case !t.repartition && generated(t.stem) && unsupported(t.stem) != "":
+		return "", fmt.Errorf("the store %s cannot be divided by key: it is %s", t.stem, unsupported(t.stem))
+	case declared != "":
+		return declared, c.refuseUnfit(t, s, declared)
+	}
+	for _, r := range c.repartitions(t) {
+		if c.declared(r) == Keep {
+			return "", doubt(t, "it may lie behind "+r.stem+", which keeps its size")
+		}
+	}
+	if !t.repartition {
+		return c.storeKind(t, s, samples)
+	}
+	if err := c.refuseUnfit(t, s, KeyValue); err != nil {
+		return "", err
+	}
+	if c.twin(t) == nil && (!generated(t.stem) || strings.HasPrefix(t.stem, "KSTREAM-REPARTITION-")) {
+		return "", doubt(t, "it may come from repartition(), which can have a size or a partitioner of its own")
+	}
+	return KeyValue, nil
+}
+
+func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, error) {
+	if s.values > 0 && s.suppressed == s.values {
+		return "", doubt(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
+	}
+	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
+	tasksKnown := c.twin(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
+	regular := !slices.ContainsFunc(samples, func(s *sample) bool { return s.irregular })
+	var proven []Kind
+	for _, kind := range keyedKinds {
+		f := s.fits[kind]
+		byKeys := tasksKnown && s.records > 0 && f.possible() && f.unknown.n == 0 && !f.crossedOften(s.records)
+		if byKeys || regular && f.placementProves(t.before()) {
+			proven = append(proven, kind)
+		}
+	}
+	kind := s.likeliest()
+	switch f := s.fits[kind]; {
+	case len(proven) == 1:
+		return proven[0], nil
+	case len(proven) > 1:
+		return "", doubt(t, fmt.Sprintf("its keys fit both %s and %s", proven[0], proven[1]))
+	case unsupported(t.stem) != "":
+		return "", doubt(t, "its name is that of "+unsupported(t.stem)+", which cannot be moved")
+	case s.records == 0 && t.Retention >= 0:
+		return Window, nil // as good as any other kind, but for refuseExpired
+	case s.records == 0:
+		return KeyValue, nil
+	case !f.possible():
+		return "", c.refuseUnfit(t, s, kind)
+	case f.unknown.n > 0:
+		return "", doubt(t, fmt.Sprintf("%d of its %d entries have keys that were not found in the records that the application has read, such as %s",
+			f.unknown.n, s.records, f.unknown.first))
+	case !tasksKnown:
+		return "", doubt(t, "its tasks may read the input or a repartition topic")
+	default:
+		return "", doubt(t, fmt.Sprintf("%d of its %d entries have the timestamp of a record with another key, such as %s",
+			f.crossed.n, s.records, f.crossed.first))
+	}
+}
+
+// doubt asks for a declaration.
+func doubt(t *Topic, reason string) error {
+	if t.repartition {
+		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
+			"add --repartition %[1]s=resize; if its size is fixed (withNumberOfPartitions), --repartition %[1]s=keep. With another partitioner it cannot be resized", t.stem, reason)
+	}
+	return fmt.Errorf("cannot tell how the store %s is keyed: %s. If its keys are those of the records that its tasks read, with the same serde, "+
+		"add --store %[1]s=key-value, =window or =session; if its tasks keep their number, =keep. With other keys it cannot be moved", t.stem, reason)
+}
+
+// refuseUnfit reports evidence against a kind that no declaration overrules.
+func (c *classifier) refuseUnfit(t *Topic, s *survey, kind Kind) error {
+	f := s.fits[kind]
+	switch {
+	case f.malformed.n > 0:
+		return fmt.Errorf("the store %s is no %s store: %d of its %d entries have keys of another form, such as %s", t.stem, kind, f.malformed.n, s.records, f.malformed.first)
+	case f.misplaced.n == 0:
+		return nil
+	}
+	cause := "Its keys are not the record keys, or the producers have another partitioner"
+	if i := slices.IndexFunc(c.Inputs, func(in Input) bool { return len(in.From.Growths) > 0 }); i >= 0 {
+		cause += ", or the application has processed records after " + c.Inputs[i].From.Topic + " grew, so that keys have state in two tasks"
+	}
+	return fmt.Errorf("the topic %s cannot be divided by key: %d of its %d records are not where the default partitioner puts their key, such as %s. %s",
+		t.Name, f.misplaced.n, s.records, f.misplaced.first, cause)
+}
+
+func (c *classifier) refuseExpired(t *Topic, s *survey, now time.Time) error {
+	windowed := t.Kind == Window || t.Kind == Session || t.Kind == Keep && (s.fits[Window].malformed.n == 0 || s.fits[Session].malformed.n == 0)
+	if t.repartition || !windowed || c.AcceptExpired {
+		return nil
+	}
+	if p := t.expired(s.partitions, now); p >= 0 {
+		return fmt.Errorf("the store %s may have open windows that exist only on the instances' disks: its event times are behind the clock, and Kafka has deleted "+
+			"partition %d of its changelog up to offset %d. Let the application catch up, or add --accept-expired-windows", t.stem, p, t.extents[p].start)
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// Move describes the move of an application.
+type Move struct {
+	From, To  string // ids of the application, which are those of its group, too
+	Inputs    []Input
+	Committed kadm.OffsetResponses // under the old id
+
+	// Stores and Repartitions are the operator's declarations, by the name between the id and the suffix. The kind of a repartition
+	// topic is [KeyValue] or [Keep].
+	Stores, Repartitions map[string]Kind
+	// AcceptExpired copies a window store although Kafka may have deleted windows that are still open.
+	AcceptExpired bool
+	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
+	AcceptMisplaced bool
+}
+
+// Input is a topic or view that the application has read, and its replacement. Both have a name and the same topic.
+type Input struct {
+	From, To *view.View
+	// Begins has an offset for each partition of To, from which on nothing is lost; -1: none is to be committed.
+	Begins []kadm.Offset
+}
+
+// Topic is an internal topic of the application, and its copy.
+type Topic struct {
+	Name, Copy string
+	Kind       Kind
+	Partitions int32 // of the copy
+	Records    int64 // copied
+	// Retention is retention.ms of the original, and CopyRetention that of the copy, which is longer if the records are old. -1: no
+	// record is deleted for its age.
+	Retention, CopyRetention int64
+
+	stem        string // the store or operation
+	repartition bool
+	leftOver    bool // an unfinished earlier copy exists
+	replicas    int16
+	settings    settings
+	extents     []extent // to be copied, by partition
+	unread      int64    // records in the extents
+}
+
+func (t *Topic) before() int32 { return int32(len(t.extents)) }
+
+// Plan is a move that has passed all checks.
+type Plan struct {
+	Topics  []Topic
+	Offsets kadm.Offsets // of the new id
+	// Misplaced counts the records that [Move.AcceptMisplaced] has let pass.
+	Misplaced int64
+	// Skipped are topics whose names fit both this application and another one with a longer id. They are not copied unless declared.
+	Skipped []string
+
+	from, to string
+}
+
+// Prepare reads the application's internal topics and part of its input, and changes nothing. It fails unless each entry is known, or
+// declared, to go to the task that will get the records of its key. One error names all topics that need a declaration.
+func Prepare(ctx context.Context, client *kgo.Client, m Move) (*Plan, error) {
+	admin := kadm.NewClient(client)
+	m.Committed = maps.Clone(m.Committed) // offsets of deleted topics are dropped
+	unfinished, err := idle(ctx, admin, m.From, m.To)
+	if err != nil {
+		return nil, err
+	}
+	sizes, err := m.sizes()
+	if err != nil {
+		return nil, err
+	}
+	topics, skipped, err := m.topics(ctx, client, unfinished)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(topics, func(t Topic) bool { return sizes[t.before()] != 0 }) {
+		return nil, fmt.Errorf("none of its changelogs has as many partitions as its input (%s has %d)", topics[0].Name, topics[0].before())
+	}
+	if err := m.refuseStaying(ctx, admin, sizes, topics); err != nil {
+		return nil, err
+	}
+	if err := configure(ctx, admin, topics); err != nil {
+		return nil, err
+	}
+	if err := m.classify(ctx, client, sizes, topics, time.Now()); err != nil {
+		return nil, err
+	}
+	p := &Plan{Topics: topics, Skipped: skipped, from: m.From, to: m.To}
+	if err := m.offsets(ctx, client, p); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// sizesOf returns the partition counts that a view has had, the oldest first.
+func sizesOf(v *view.View) (sizes []int32) {
+	for _, g := range v.Growths {
+		sizes = append(sizes, g.First)
+	}
+	return append(sizes, v.Size())
+}
+
+// sizes maps the partition counts of the old inputs to those of the new ones. Internal topics keep the count that they were created
+// with, so the earlier counts of a view that has grown are included.
+func (m *Move) sizes() (map[int32]int32, error) {
+	sizes := map[int32]int32{}
+	for _, in := range m.Inputs {
+		if len(in.To.Growths) > 0 {
+			return nil, fmt.Errorf("the topic has grown under %s, where a key's records are no longer in one partition: create a new view, and move to that", in.To.Name)
+		}
+		for _, before := range sizesOf(in.From) {
+			if other, ok := sizes[before]; ok && other != in.To.Size() {
+				return nil, fmt.Errorf("its changelogs of %d partitions cannot get both %d and %d: take views of one size", before, other, in.To.Size())
+			}
+			sizes[before] = in.To.Size()
+		}
+	}
+	return sizes, nil
+}
+
+// topics returns the internal topics of the application; there is at least one. For skipped, see [Plan].
+func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) (topics []Topic, skipped []string, err error) {
+	admin := kadm.NewClient(client)
+	details, err := admin.ListTopics(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("the topics cannot be listed: %w", plain(err))
+	}
+	others, err := applications(ctx, admin, m.From+"-")
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, d := range details.Sorted() {
+		ofNewID := strings.HasPrefix(m.To, m.From+"-") && internal(d.Topic, m.To)
+		if ofNewID && !unfinished {
+			return nil, nil, exists(d.Topic) // whose it is cannot be told from its name
+		}
+		if ofNewID || !internal(d.Topic, m.From) {
+			continue
+		}
+		t := Topic{Name: d.Topic, Copy: m.rename(d.Topic), replicas: int16(d.Partitions.NumReplicas())}
+		if t.stem, t.repartition = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition); !t.repartition {
+			t.stem = strings.TrimSuffix(t.stem, changelog)
+		}
+		own := m.declared(&t) != "" || len(m.Committed[t.Name]) > 0
+		if !own && slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) }) {
+			skipped = append(skipped, t.Name)
+			continue
+		}
+		if t.leftOver = details.Has(t.Copy); t.leftOver && !unfinished {
+			return nil, nil, exists(t.Copy)
+		}
+		if t.extents, err = stableExtents(ctx, client, t.Name, int32(len(d.Partitions))); err != nil {
+			return nil, nil, fmt.Errorf("the topic %s cannot be copied: %w", t.Name, err)
+		}
+		topics = append(topics, t)
+	}
+	if len(topics) == 0 {
+		return nil, nil, fmt.Errorf("it has no changelogs (%s-…%s): an application without state keeps its id, and moves as other groups do", m.From, changelog)
+	}
+	for suffix, declared := range map[string]map[string]Kind{changelog: m.Stores, repartition: m.Repartitions} {
+		for _, stem := range slices.Sorted(maps.Keys(declared)) {
+			if name := m.From + "-" + stem + suffix; find(topics, name) == nil {
+				return nil, nil, fmt.Errorf("a flag names %q, but the application has no topic %q", stem, name)
+			}
+		}
+	}
+	return topics, skipped, nil
+}
+
+func find(topics []Topic, name string) *Topic {
+	if i := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == name }); i >= 0 {
+		return &topics[i]
+	}
+	return nil
+}
+
+// staying returns the inputs that do not move.
+func (m *Move) staying(topics []Topic) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Committed)), func(name string) bool {
+		return find(topics, name) != nil || slices.ContainsFunc(m.Inputs, func(in Input) bool { return name == in.From.Name || name == in.To.Name })
+	})
+}
+
+// refuseStaying refuses to leave an input behind that has the size of one that moves. If the two are joined, the application does not
+// start until it reads a view of this one too, where it has no offsets and reads everything again. If they are not, the changelogs of
+// the two cannot be told apart.
+func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[int32]int32, topics []Topic) error {
+	names := m.staying(topics)
+	if len(names) == 0 {
+		return nil
+	}
+	details, err := admin.ListTopics(ctx, names...)
+	if err != nil {
+		return fmt.Errorf("its other inputs cannot be described: %w", plain(err))
+	}
+	for _, d := range details.Sorted() {
+		before := int32(len(d.Partitions))
+		switch {
+		case errors.Is(d.Err, kerr.UnknownTopicOrPartition):
+			delete(m.Committed, d.Topic)
+		case d.Err != nil:
+			return fmt.Errorf("its input %s cannot be described: %w", d.Topic, d.Err)
+		case sizes[before] != 0 && sizes[before] != before:
+			return fmt.Errorf("it also reads %s, which has as many partitions as an input that moves, and so needs a view of %d partitions too: "+
+				"name that with another --to. If it no longer reads %[1]s, delete its offsets there", d.Topic, sizes[before])
+		}
+	}
+	return nil
+}
+
+// idle makes sure that neither id is in use. It reports whether the new id holds an unfinished copy.
+func idle(ctx context.Context, admin *kadm.Client, from, to string) (unfinished bool, err error) {
+	described, err := admin.DescribeGroups(ctx, from, to)
+	if err != nil {
+		return false, fmt.Errorf("the groups cannot be asked: %w", plain(err))
+	}
+	for _, g := range described.Sorted() {
+		if len(g.Members) > 0 {
+			return false, fmt.Errorf("the application %s runs: stop all its instances, and wait until their sessions have ended", g.Group)
+		}
+	}
+	offsets, err := admin.FetchOffsets(ctx, to)
+	if err == nil {
+		err = offsets.Error()
+	}
+	switch {
+	case errors.Is(err, kerr.GroupIDNotFound):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("the offsets of %s cannot be read: %w", to, plain(err))
+	}
+	for _, o := range offsets.Sorted() {
+		if o.Metadata != mark {
+			return false, fmt.Errorf("the group %s has offsets already: take another id", to)
+		}
+		unfinished = true
+	}
+	return unfinished, nil
+}
+
+// plain takes what went wrong out of an error of kadm, which speaks of shards.
+func plain(err error) error {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		return shards.Errs[0].Err
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// Bounds of the sample of one topic. Keys beyond them are unknown, which costs a flag and never a wrong move.
+const (
+	sampleOffsets = 1_000_000
+	sampleBytes   = 1 << 30
+)
+
+var seed = maphash.MakeSeed()
+
+// A sample holds the keys and timestamps of the records that tasks have read last from one topic.
+type sample struct {
+	keys    map[uint64]struct{} // hashes
+	times   map[int64]struct{}
+	records map[uint64]struct{} // hashes of key and timestamp
+	// irregular: some record has no key, or is not where the default partitioner puts it. The producers may then partition by something
+	// that a view knows nothing of.
+	irregular bool
+}
+
+func hashRecord(key uint64, timestamp int64) uint64 {
+	return maphash.Comparable(seed, [2]uint64{key, uint64(timestamp)})
+}
+
+var errSampleFull = errors.New("the sample is full")
+
+// takeSample reads the topic behind v around the offsets that the application has committed of v.
+func (m *Move) takeSample(ctx context.Context, client *kgo.Client, v *view.View) (*sample, error) {
+	logs, err := extents(ctx, client, v.Topic, v.RealPartitions())
+	if err != nil {
+		return nil, err
+	}
+	counts := []int32{v.Partitions}
+	for _, g := range v.Growths {
+		counts = append(counts, g.Partitions)
+	}
+	s := &sample{keys: map[uint64]struct{}{}, times: map[int64]struct{}{}, records: map[uint64]struct{}{}}
+	for p := range v.RealPartitions() {
+		offsets, bytes := sampleOffsets/int64(len(logs)), sampleBytes/len(logs)
+		// Without transactions, the state may be ahead of the committed offset.
+		end := min(logs[p].end, max(m.readUpTo(v, p), logs[p].start)+offsets/8)
+		err := scan(ctx, client, v.Topic, p, extent{max(logs[p].start, end-offsets), end}, readUncommitted, func(r *kgo.Record) error {
+			timestamp := r.Timestamp.UnixMilli()
+			s.times[timestamp] = struct{}{}
+			if r.Key != nil {
+				key := maphash.Bytes(seed, r.Key)
+				s.keys[key], s.records[hashRecord(key, timestamp)] = struct{}{}, struct{}{}
+			}
+			if r.Key == nil || !slices.ContainsFunc(counts, func(n int32) bool { return defaultPartition(r.Key, n) == p }) {
+				s.irregular = true
+			}
+			if bytes -= len(r.Key) + len(r.Value); bytes < 0 {
+				return errSampleFull
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errSampleFull) {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// lookUp tells whether some record of the samples has a key, and whether the timestamp is known, but only from records with other keys.
+// An entry gets the timestamp of the record for which it is written, so the latter is a sign of a store that is keyed by a part of the value.
+func lookUp(samples []*sample, key []byte, timestamp int64) (known, crossed bool) {
+	hash := maphash.Bytes(seed, key)
+	for _, s := range samples {
+		if _, ok := s.records[hashRecord(hash, timestamp)]; ok {
+			return true, false
+		}
+		_, hasKey := s.keys[hash]
+		_, hasTime := s.times[timestamp]
+		known, crossed = known || hasKey, crossed || hasTime
+	}
+	return known, crossed
+}
