@@ -67,6 +67,10 @@ test: ## everyday: every test that needs nothing but Go, a C compiler and the mo
 	$(TEST) $(SERIAL)
 	$(TEST) -race $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SERIAL))")
 
+.PHONY: test-stalls
+test-stalls: ## faults: make test, while its processes are stopped for 1.2 s of every 3 s
+	internal/test/stalls.sh $(MAKE) test
+
 .PHONY: interop
 interop: ## kafka: against a real Apache Kafka and clients in other languages (INTEROP=quick: one scenario each, few through a cluster)
 	cd interop && $(GO) test ./suite ./differential
@@ -265,6 +269,7 @@ ci: ## everyday: what CI runs
 	$(MAKE) deploy-check
 	$(MAKE) page PAGE=quick
 	$(MAKE) sim
+	$(MAKE) sim-selftest
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0
