@@ -92,7 +92,7 @@ func TestKilledLeaderCostsNoMember(t *testing.T) {
 	leader := c.leader(1, 2, 3)
 	produce(t, c.daemons[left-1].bootstrap, "orders", 0, 300)
 	// The leader is no seed. franz-go gives up a heartbeat, and joins again, when two lookups in a row meet a dead address: here
-	// the leader's spare, and then its seed (docs/failover.md).
+	// the leader's spare, and then its seed (docs/clients.md#failover).
 	var seeds []string
 	for i, d := range c.daemons {
 		if i+1 != leader {

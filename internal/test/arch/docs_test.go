@@ -35,13 +35,14 @@ func TestLinksAndDocsPathsExist(t *testing.T) {
 }
 
 func TestReadmeLinksEveryPage(t *testing.T) {
+	const index = "docs/README.md"
 	tree := os.DirFS("../../..")
-	readme, err := fs.ReadFile(tree, "README.md")
+	readme, err := fs.ReadFile(tree, index)
 	require.NoError(t, err)
 	pages, err := fs.Glob(tree, "docs/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
-	require.Subset(t, relativeLinks("README.md", string(readme)), pages)
+	require.Subset(t, append(relativeLinks(index, string(readme)), index), pages)
 }
 
 // Neither the client nor the monitor reports an error, so the manual is the only place to learn the cause.
