@@ -2,7 +2,7 @@
 // about key ranges (docs/protocol.md). One binary frame travels in four places: as the UserData of a consumer protocol
 // subscription (JoinGroup) and assignment (SyncGroup), as tagged field [Tag] of a partition in OffsetCommit and
 // OffsetFetch, and, for clients that cannot set tagged fields, as the metadata string of a commit after the prefix
-// [MetadataPrefix].
+// [MetadataPrefix]. The same text form carries a [Filter] in the rack field of Fetch.
 //
 // Numbers are big-endian. A frame is
 //
@@ -21,7 +21,8 @@ const Version = 1
 // above those that Apache Kafka uses.
 const Tag = 10000
 
-// MetadataPrefix begins a commit's metadata string that holds a frame, in base64url without padding (RFC 4648, section 5).
+// MetadataPrefix begins a commit's metadata string or a fetch's rack that holds a frame, in base64url without padding (RFC 4648,
+// section 5).
 const MetadataPrefix = "KR1:"
 
 // ProtocolName is the name of the protocol (the assignor) that a range member offers in JoinGroup.
@@ -56,4 +57,5 @@ const (
 	KindCommitResult    Kind = 4 // OffsetCommit response, of one partition
 	KindProgressRequest Kind = 5 // OffsetFetch request: asks for frames of kind 6
 	KindProgress        Kind = 6 // OffsetFetch response, of one partition
+	KindFilter          Kind = 7 // Fetch request, in the rack field
 )

@@ -43,6 +43,7 @@ func FuzzCommit(f *testing.F)          { fuzzFrame(f, codecOf(KindCommit)) }
 func FuzzCommitResult(f *testing.F)    { fuzzFrame(f, codecOf(KindCommitResult)) }
 func FuzzProgressRequest(f *testing.F) { fuzzFrame(f, codecOf(KindProgressRequest)) }
 func FuzzProgress(f *testing.F)        { fuzzFrame(f, codecOf(KindProgress)) }
+func FuzzFilter(f *testing.F)          { fuzzFrame(f, codecOf(KindFilter)) }
 
 // FuzzMetadata checks that any text that is read as a frame is written again as it was, but for tagged fields.
 func FuzzMetadata(f *testing.F) {

@@ -19,13 +19,23 @@ func AppendMetadata(dst []byte, f *Commit) []byte {
 // [MetadataPrefix]: then s is the client's own. Otherwise s is the text form of a Commit frame, or the error says why not; it
 // wraps [ErrFrame] as that of [ParseCommit] does, and tells bytes of the frame, or characters of s.
 func ParseMetadata(s string) (f *Commit, isFrame bool, err error) {
-	body, found := strings.CutPrefix(s, MetadataPrefix)
-	if !found {
+	if !strings.HasPrefix(s, MetadataPrefix) {
 		return nil, false, nil
 	}
+	b, err := decodeText(s)
+	if err != nil {
+		return nil, true, err
+	}
+	f, err = ParseCommit(b)
+	return f, true, err
+}
+
+// decodeText returns the frame in s, which begins with MetadataPrefix.
+func decodeText(s string) ([]byte, error) {
+	body := s[len(MetadataPrefix):]
 	// The decoder skips line ends.
 	if i := strings.IndexAny(body, "\r\n"); i >= 0 {
-		return nil, true, errText(i)
+		return nil, errText(i)
 	}
 	b, err := text.DecodeString(body)
 	if err != nil {
@@ -33,8 +43,7 @@ func ParseMetadata(s string) (f *Commit, isFrame bool, err error) {
 		if errors.As(err, &i) {
 			at = int(i)
 		}
-		return nil, true, errText(at)
+		return nil, errText(at)
 	}
-	f, err = ParseCommit(b)
-	return f, true, err
+	return b, nil
 }

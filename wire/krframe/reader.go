@@ -194,8 +194,8 @@ func (r *reader) steps(g keyrange.Range) []keyrange.Step {
 	return steps
 }
 
-// header reads the frame header.
-func (r *reader) header() Kind {
+// header reads the frame header. Kinds above last are unknown.
+func (r *reader) header(last Kind) Kind {
 	if m := r.u16("the magic number"); r.err == nil && m != Magic {
 		r.fail(0, "the magic number is %#04x, not %#04x", m, Magic)
 	}
@@ -203,7 +203,7 @@ func (r *reader) header() Kind {
 		r.fail(2, "the version is %d, only %d is known", v, Version)
 	}
 	k := Kind(r.u8("the kind"))
-	if r.err == nil && (k < KindSubscription || k > KindProgress) {
+	if r.err == nil && (k < KindSubscription || k > last) {
 		r.fail(3, "the kind %d is not known", k)
 	}
 	if h := r.u8("the hash id"); r.err == nil && h != keyrange.HashID {
@@ -215,7 +215,8 @@ func (r *reader) header() Kind {
 // open begins to read a frame of one kind.
 func open(b []byte, kind Kind) reader {
 	r := reader{b: b}
-	if k := r.header(); r.err == nil && k != kind {
+	// The group APIs know no Filter.
+	if k := r.header(max(kind, KindProgress)); r.err == nil && k != kind {
 		r.fail(3, "the kind is %d, not %d", k, kind)
 	}
 	return r
@@ -257,7 +258,7 @@ func (r *reader) close(loads *[]keyrange.SlotLoad) error {
 // KindOf returns the kind of a frame, from its header alone. The error wraps [ErrFrame] and, if only the hash differs, [ErrHashID].
 func KindOf(b []byte) (Kind, error) {
 	r := reader{b: b}
-	k := r.header()
+	k := r.header(KindFilter)
 	if r.err != nil {
 		return 0, r.err
 	}

@@ -257,6 +257,7 @@ var codecs = []codec{
 	newCodec(KindCommitResult, "commit_result.json", resultOf, ParseCommitResult, AppendCommitResult),
 	newCodec(KindProgressRequest, "progress_request.json", requestOf, ParseProgressRequest, AppendProgressRequest),
 	newCodec(KindProgress, "progress.json", progressOf, ParseProgress, AppendProgress),
+	newCodec(KindFilter, "filter.json", fields[Filter], ParseFilter, AppendFilter),
 }
 
 func codecOf(kind Kind) codec { return codecs[kind-KindSubscription] }
