@@ -6,47 +6,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewAlterConfigs refuses to change the settings of a view, which are those of its topic.
+// viewAlterConfigs handles AlterConfigs and IncrementalAlterConfigs. It refuses to change the configuration of a view, which is that
+// of its topic, and forwards the other resources.
 func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
-	msg, err := wire.Decode(h.Key, h.Version, body)
+	req, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	req := msg.(*kmsg.AlterConfigsRequest)
 	views := u.srv.dir.known.Views()
-	askRemaining := *req
-	askRemaining.Resources = nil
 	var refused []kmsg.AlterConfigsResponseResource
-	for _, asked := range req.Resources {
-		v := configuredView(views, asked.ResourceType, asked.ResourceName)
+	forward := false
+	refuse := func(kind kmsg.ConfigResourceType, name string) bool {
+		v := configuredView(views, kind, name)
 		if v == nil {
-			askRemaining.Resources = append(askRemaining.Resources, asked)
-			continue
+			forward = true
+			return false
 		}
-		why := refuseConfigs(v)
-		r := kmsg.NewAlterConfigsResponseResource()
-		r.ResourceType, r.ResourceName, r.ErrorCode, r.ErrorMessage = asked.ResourceType, v.Name, why.code, &why.text
-		refused = append(refused, r)
+		why := refusef(kerr.PolicyViolation, "%s is a view and has the settings of its topic: change those of %s", v.Name, v.Topic)
+		refused = append(refused, kmsg.AlterConfigsResponseResource{ResourceType: kind, ResourceName: v.Name, ErrorCode: why.code, ErrorMessage: &why.text})
+		return true
+	}
+	switch req := req.(type) {
+	case *kmsg.AlterConfigsRequest:
+		req.Resources = slices.DeleteFunc(req.Resources, func(r kmsg.AlterConfigsRequestResource) bool {
+			return refuse(r.ResourceType, r.ResourceName)
+		})
+	case *kmsg.IncrementalAlterConfigsRequest:
+		req.Resources = slices.DeleteFunc(req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+			return refuse(r.ResourceType, r.ResourceName)
+		})
 	}
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Resources != nil)
+	resp, err := u.askRemaining(h.ClientID, req, forward)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.AlterConfigsResponse)
-	resp.Resources = append(resp.Resources, refused...)
+	switch resp := resp.(type) {
+	case *kmsg.AlterConfigsResponse:
+		resp.Resources = append(resp.Resources, refused...)
+	case *kmsg.IncrementalAlterConfigsResponse:
+		for _, r := range refused {
+			resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource(r))
+		}
+	}
 	return wire.Verdict{Resp: resp}, nil
-}
-
-// refuseConfigs says whose settings to change instead of a view's.
-func refuseConfigs(v *view.View) *refusal {
-	return refusef(kerr.PolicyViolation, "%s is a view and has the settings of its topic: change those of %s", v.Name, v.Topic)
 }
 
 // noteAltered sees the answer to a request that may have altered group configs.

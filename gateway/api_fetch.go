@@ -39,25 +39,7 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 			return nil, errTruncated
 		}
 	}
-	newBody, ok, err := d.spliceEndpoints(body, r)
-	if err != nil || ok {
-		return newBody, err
-	}
-	resp := kmsg.NewPtrFetchResponse()
-	if err := decode(resp, version, body); err != nil {
-		return nil, err
-	}
-	table := d.known.Table()
-	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.FetchResponseBroker) (int32, *string, *int32) {
-		return b.NodeID, &b.Host, &b.Port
-	})
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			l := &resp.Topics[i].Partitions[j].CurrentLeader
-			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
-		}
-	}
-	return resp.AppendTo(nil), nil
+	return d.rewriteTrailingEndpoints(keyFetch, version, body, r)
 }
 
 // maxFetchHold bounds how long a fetch that must fail is held: a consumer asks again at once after an error, and a broker without

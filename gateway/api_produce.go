@@ -76,25 +76,7 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 		}
 	}
 	r.Int32() // The throttle time.
-	newBody, ok, err := d.spliceEndpoints(body, r)
-	if err != nil || ok {
-		return newBody, err
-	}
-	resp := kmsg.NewPtrProduceResponse()
-	if err := decode(resp, version, body); err != nil {
-		return nil, err
-	}
-	table := d.known.Table()
-	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.ProduceResponseBroker) (int32, *string, *int32) {
-		return b.NodeID, &b.Host, &b.Port
-	})
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			l := &resp.Topics[i].Partitions[j].CurrentLeader
-			l.LeaderID, l.LeaderEpoch = reachableLeader(table, l.LeaderID, l.LeaderEpoch)
-		}
-	}
-	return resp.AppendTo(nil), nil
+	return d.rewriteTrailingEndpoints(keyProduce, version, body, r)
 }
 
 func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {

@@ -93,7 +93,7 @@ func init() {
 		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
 		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
 		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
-		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*upstream).viewIncrementalAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 
 		kmsg.ListGroups:   {newest: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {newest: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -12,16 +13,90 @@ import (
 // (KIP-951). It belongs to the tags at the very end of the body.
 const tagNodeEndpoints = 0
 
-// reachableLeader returns a hint of the current leader, or none when the leader has no port: without an address the client
-// would look for an id that its metadata does not have.
-func reachableLeader(table *kafka.Table, id, epoch int32) (int32, int32) {
-	if id < 0 {
-		return id, epoch
+// rewriteTrailingEndpoints replaces the endpoints of a Produce or Fetch response; r is positioned at the tagged fields that end body.
+// The response is decoded only if an endpoint has no port.
+func (d *Directory) rewriteTrailingEndpoints(key, version int16, body []byte, r kbin.Reader) ([]byte, error) {
+	newBody, ok, err := d.spliceEndpoints(body, r)
+	if err != nil || ok {
+		return newBody, err
 	}
-	if _, _, ok := table.Advertised(id); ok {
-		return id, epoch
+	return d.rewriteLeaderHints(key, version, body)
+}
+
+// rewriteLeaderHints decodes a response that may name new leaders (KIP-951), and advertises their endpoints. A leader without a port
+// is removed from both the endpoints and the hints, or the client would look for a broker id that its metadata does not have.
+func (d *Directory) rewriteLeaderHints(key, version int16, body []byte) ([]byte, error) {
+	resp := kmsg.ResponseForKey(key)
+	if err := decode(resp, version, body); err != nil {
+		return nil, err
 	}
-	return -1, -1
+	table := d.known.Table()
+	hint := func(id, epoch *int32) {
+		if _, _, ok := table.Advertised(*id); *id >= 0 && !ok {
+			*id, *epoch = -1, -1
+		}
+	}
+	hasEndpoints := false
+	switch resp := resp.(type) {
+	case *kmsg.ProduceResponse:
+		hasEndpoints = advertiseEndpoints(d, table, &resp.Brokers)
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				hint(&t.Partitions[i].CurrentLeader.LeaderID, &t.Partitions[i].CurrentLeader.LeaderEpoch)
+			}
+		}
+	case *kmsg.FetchResponse:
+		hasEndpoints = advertiseEndpoints(d, table, &resp.Brokers)
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				hint(&t.Partitions[i].CurrentLeader.LeaderID, &t.Partitions[i].CurrentLeader.LeaderEpoch)
+			}
+		}
+	case *kmsg.ShareFetchResponse:
+		hasEndpoints = advertiseEndpoints(d, table, &resp.NodeEndpoints)
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				hint(&t.Partitions[i].CurrentLeader.LeaderID, &t.Partitions[i].CurrentLeader.LeaderEpoch)
+			}
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		hasEndpoints = advertiseEndpoints(d, table, &resp.NodeEndpoints)
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				hint(&t.Partitions[i].CurrentLeader.LeaderID, &t.Partitions[i].CurrentLeader.LeaderEpoch)
+			}
+		}
+	default:
+		return nil, errAddress
+	}
+	if !hasEndpoints {
+		return body, nil
+	}
+	return resp.AppendTo(nil), nil
+}
+
+// endpoint is the struct that kmsg declares under a different name for each response with leader hints.
+type endpoint = struct {
+	NodeID      int32
+	Host        string
+	Port        int32
+	Rack        *string
+	UnknownTags kmsg.Tags
+}
+
+// advertiseEndpoints is [advertised] for the endpoints of leader hints. It reports whether there were any.
+func advertiseEndpoints[E ~endpoint](d *Directory, table *kafka.Table, endpoints *[]E) bool {
+	all := *endpoints
+	*endpoints = all[:0]
+	for _, original := range all {
+		e, ok := endpoint(original), false
+		if e.Host, e.Port, ok = table.Advertised(e.NodeID); ok {
+			*endpoints = append(*endpoints, E(e))
+		} else {
+			d.known.WarnNoPort(e.NodeID)
+		}
+	}
+	return len(all) > 0
 }
 
 // spliceEndpoints rewrites the endpoints among the tags that r stands before, which end the body. The body itself is
