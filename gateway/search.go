@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"encoding/binary"
-	"net"
 	"time"
 
 	"github.com/coordinatord/coordinatord/wire"
@@ -21,7 +20,6 @@ type search struct {
 	anywhere bool      // see searchesAnywhere
 	since    time.Time // zero: the client is not searching
 	sawAlias bool      // there was an alias at the last Fetch
-	socket   net.Conn  // the client's, below TLS; nil once expectLookups has dealt with it
 }
 
 // searchesAnywhere tells by a client's software name whether its lookups may come on any connection but the coordinator's, as
@@ -48,20 +46,6 @@ func (u *upstream) expectSearch() {
 		u.search.since = time.Now()
 	}
 	u.search.sawAlias = alias
-}
-
-// expectLookups has the connection closed before the coordinator's if the daemon dies. A client that loses its coordinator first may
-// send its lookup here, and librdkafka waits 0.5 to 1.5 s after a lookup that is lost.
-func (u *upstream) expectLookups() {
-	if !u.search.anywhere || u.search.socket == nil {
-		return
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if !u.closed {
-		u.unpin = closeFirst(u.search.socket)
-	}
-	u.search.socket = nil
 }
 
 // shortens tells whether a request is a Fetch of a searching client.

@@ -288,7 +288,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	local, ended := s.open()
 	defer ended()
 	up := newUpstream(s, broker)
-	up.socket, up.search.socket = accepted, accepted
+	up.socket = accepted
 	if user != "" {
 		up.certify(user)
 	}

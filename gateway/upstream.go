@@ -80,7 +80,6 @@ type upstream struct {
 	mu     sync.Mutex
 	cancel context.CancelFunc // of a dial that goes on
 	closed bool
-	unpin  func() // of closeFirst; nil: there is no duplicate
 }
 
 func newUpstream(srv *Server, broker int32) *upstream {
@@ -106,9 +105,6 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 		u.beginSearch()
 	} else if h.Key == keyFetch {
 		u.expectSearch()
-	}
-	if h.Key == keyFetch || h.Key == keyFindCoordinator {
-		u.expectLookups()
 	}
 	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
@@ -205,10 +201,6 @@ func (u *upstream) Close() {
 	}
 	if u.nc != nil {
 		_ = u.nc.Close() // there is nobody to tell
-	}
-	if u.unpin != nil {
-		u.unpin()
-		u.unpin = nil
 	}
 	u.settled.Broadcast()
 }
