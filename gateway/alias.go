@@ -9,20 +9,6 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// needsAliases tells by a client's software name whether it may keep a coordinator's old address while the id stays the same, as
-// franz-go and librdkafka do (ADR 22). Applications can rename those two, so unknown names count.
-func needsAliases(software string) bool {
-	switch software {
-	case "", "apache-kafka-java", "sarama", "kafka-python", "aiokafka", kafka.SoftwareName:
-		return false
-	}
-	return true
-}
-
-// needsSpares tells whether a client is slow to leave the only broker that it knows. Java goes on dialling it instead of the bootstrap
-// servers; franz-go dials it between any two of them, and doubles its backoff each time. librdkafka bootstraps again at once.
-func needsSpares(software string) bool { return software == "apache-kafka-java" || software == "kgo" }
-
 // addSpares lists the spares that are not listed as an alias already. The admin clients of Java and franz-go learn the brokers from
 // responses without topics, and so see none.
 func addSpares(table *kafka.Table, resp *kmsg.MetadataResponse) {
@@ -40,11 +26,11 @@ func addSpares(table *kafka.Table, resp *kmsg.MetadataResponse) {
 // addAliases puts the aliases and spares that the client needs into a Metadata or FindCoordinator response.
 func (u *upstream) addAliases(resp kmsg.Response) {
 	table := u.srv.dir.known.Table()
-	if u.aliases.Load() {
+	if u.traits.Load().aliases {
 		nameAliases(table, resp)
 	}
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
-		if u.spares.Load() {
+		if u.traits.Load().standbyAliases {
 			addSpares(table, metadata)
 		}
 		addDetours(table, metadata)
@@ -84,7 +70,7 @@ func nameAliases(table *kafka.Table, resp kmsg.Response) {
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 	table := u.srv.dir.known.Table()
-	if changes := u.aliases.Load() && table.AnyAlias() || u.spares.Load() && table.Spares() != nil || table.Isolated(); !changes {
+	if changes := u.traits.Load().aliases && table.AnyAlias() || u.traits.Load().standbyAliases && table.Spares() != nil || table.Isolated(); !changes {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)

@@ -13,11 +13,6 @@ import (
 // deletions points to entries of a DeleteGroups response, by group.
 type deletions map[string]*kmsg.DeleteGroupsResponseGroup
 
-// retriesDeletion tells by a client's software name whether it is known to repeat DeleteGroups after NOT_COORDINATOR.
-func retriesDeletion(software string) bool {
-	return software == "apache-kafka-java" || software == "kgo"
-}
-
 // mergeDeleteGroups has Kafka delete the share and streams groups among the groups that the daemon has not found.
 func (u *upstream) mergeDeleteGroups(r *wire.Request, answer kmsg.Response) error {
 	resp := answer.(*kmsg.DeleteGroupsResponse)
@@ -49,7 +44,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, answer kmsg.Response) erro
 
 // redirectDeletions sends the client on to the other brokers that may have the groups.
 func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
-	if !u.retriesDeletion || u.broker < 0 || len(u.srv.dir.known.Table().IDs()) < 2 {
+	if !u.traits.Load().retriesDeleteGroups || u.broker < 0 || len(u.srv.dir.known.Table().IDs()) < 2 {
 		return nil
 	}
 	found, err := u.kafkaCoordinators(clientID, slices.Sorted(maps.Keys(groups)))

@@ -52,7 +52,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 		return wire.Verdict{}, err
 	}
 	views := u.srv.feeds.Begin(cache.Request{
-		Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: int(f.req.MaxBytes), Committed: f.req.IsolationLevel == 1, Marker: u.marker,
+		Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: int(f.req.MaxBytes), Committed: f.req.IsolationLevel == 1, Marker: u.traits.Load().marker,
 	})
 	if f.topics == nil {
 		views.Await(ctx, deadline)

@@ -81,7 +81,7 @@ func (u *upstream) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
 	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.known.Table().Reachable(resp.NodeID) {
 		return
 	}
-	if _, ok := u.srv.dir.known.Table().Alias(resp.NodeID); ok && u.aliases.Load() {
+	if _, ok := u.srv.dir.known.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
 		return // the alias has the same effect, without the delay
 	}
 	switch since := now.Sub(u.named); {

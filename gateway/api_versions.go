@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -142,31 +141,6 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	return resp
 }
 
-// markerOf returns the marker that a client takes, by the name with which it introduces itself. Applications can rename most libraries.
-func markerOf(software string) cache.Marker {
-	if marker, ok := markers[software]; ok {
-		return marker
-	}
-	return cache.CommitBatch
-}
-
-var markers = map[string]cache.Marker{
-	"":        cache.NoMarker, // kafka-go takes an empty batch for the beginning of the log, and hands control records to its application
-	"rskafka": cache.NoMarker, // its consumer moves on by records only
-
-	"apache-kafka-java": cache.EmptyBatch,
-	"kafka-python":      cache.EmptyBatch,
-	"kgo":               cache.EmptyBatch,
-	"sarama":            cache.EmptyBatch,
-	kafka.SoftwareName:  cache.EmptyBatch,
-
-	"librdkafka":                 cache.EmptyControlBatch,
-	"confluent-kafka-dotnet":     cache.EmptyControlBatch,
-	"confluent-kafka-go":         cache.EmptyControlBatch,
-	"confluent-kafka-javascript": cache.EmptyControlBatch,
-	"confluent-kafka-python":     cache.EmptyControlBatch,
-}
-
 // apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this
 // connection.
 func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
@@ -186,11 +160,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil {
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
-	u.marker = markerOf(req.ClientSoftwareName)
-	u.retriesDeletion = retriesDeletion(req.ClientSoftwareName)
-	u.spares.Store(needsSpares(req.ClientSoftwareName))
-	u.aliases.Store(needsAliases(req.ClientSoftwareName))
-	u.search.anywhere = searchesAnywhere(req.ClientSoftwareName)
+	u.traits.Store(traitsOf(req.ClientSoftwareName))
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}

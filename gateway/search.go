@@ -17,20 +17,15 @@ const (
 
 // search is what one connection knows of its client's search for the successor of a dead daemon.
 type search struct {
-	anywhere bool      // see searchesAnywhere
 	since    time.Time // zero: the client is not searching
 	sawAlias bool      // there was an alias at the last Fetch
 }
-
-// searchesAnywhere tells by a client's software name whether its lookups may come on any connection but the coordinator's, as
-// librdkafka's do. franz-go has connections of their own for them.
-func searchesAnywhere(software string) bool { return needsAliases(software) && software != "kgo" }
 
 // beginSearch prepares for a request by which a client may be searching.
 func (u *upstream) beginSearch() {
 	known := u.srv.dir.known
 	known.CheckAdvertised()
-	if u.aliases.Load() && known.Table().AnyAlias() {
+	if u.traits.Load().aliases && known.Table().AnyAlias() {
 		u.search.since = time.Now()
 	}
 }
@@ -38,7 +33,7 @@ func (u *upstream) beginSearch() {
 // expectSearch begins a search at the first Fetch after a daemon's death, since the lookup would come too late to shorten the poll
 // before it.
 func (u *upstream) expectSearch() {
-	if !u.search.anywhere {
+	if !u.traits.Load().lookupsBehindFetches {
 		return
 	}
 	alias := u.srv.dir.known.Table().AnyAlias()

@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -64,15 +63,11 @@ type upstream struct {
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
-	marker  cache.Marker // what the client takes at the end of a view's partition
-	aliases atomic.Bool  // see needsAliases
-	spares  atomic.Bool  // see needsSpares
-	search  search
+	traits atomic.Pointer[clientTraits] // never nil
+	search search
 
 	socket   net.Conn    // the client's, below TLS
 	stranded atomic.Bool // see noteStranded
-
-	retriesDeletion bool // see the function of that name
 
 	awaited atomic.Bool // a goroutine waits in settle
 	settled sync.Cond   // signalled when pending reaches 0, and by Close
@@ -85,6 +80,7 @@ type upstream struct {
 func newUpstream(srv *Server, broker int32) *upstream {
 	u := &upstream{srv: srv, broker: broker}
 	u.settled.L = &u.mu
+	u.traits.Store(traitsOf(""))
 	if srv.cfg.SASL {
 		u.login = &login{}
 	}
