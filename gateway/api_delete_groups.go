@@ -62,7 +62,7 @@ func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletion
 		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker answers
 	}
 	version = min(version, u.srv.dir.known.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
-	answer, err := u.consult(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, writePatience)
+	answer, err := u.tryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, writePatience)
 	if answer == nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 
 // describeTopics returns the settings of the topics behind views; while Kafka does not answer, an error for each.
 func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
-	answer, err := u.exchange(clientID, req)
+	answer, err := u.roundTrip(clientID, req)
 	if err == nil {
 		return answer.(*kmsg.DescribeConfigsResponse).Resources, nil
 	}

@@ -73,7 +73,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		asked := kmsg.NewDescribeTopicPartitionsRequestTopic()
 		asked.Topic = topic
 		req.Topics = append(req.Topics, asked)
-		msg, err := u.exchange(clientID, req)
+		msg, err := u.roundTrip(clientID, req)
 		if err != nil {
 			return out, err
 		}

@@ -186,7 +186,7 @@ func (f *fetch) askBroker(wait time.Duration, size int) error {
 		req.MinBytes = 0
 	}
 	req.MaxBytes = max(1, req.MaxBytes-int32(size))
-	body, err := f.upstream.exchangeBytes(f.clientID, &req)
+	body, err := f.upstream.roundTripBody(f.clientID, &req)
 	if errors.Is(err, errLostLogin) {
 		return err
 	}

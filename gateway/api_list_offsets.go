@@ -96,7 +96,7 @@ func (a *listAsks) ask(u *upstream, clientID string, like *kmsg.ListOffsetsReque
 				asked[listAsk{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
 			}
 		}
-		msg, err := u.exchange(clientID, &req)
+		msg, err := u.roundTrip(clientID, &req)
 		if err != nil {
 			return err
 		}

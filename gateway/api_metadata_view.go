@@ -123,7 +123,7 @@ func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataR
 // metadata asks the broker for Metadata in the client's name and returns the answer with the addresses that clients are told. While
 // no broker lives, the answer is what is known.
 func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	body, err := u.exchangeBytes(clientID, req)
+	body, err := u.roundTripBody(clientID, req)
 	if errors.Is(err, errLostLogin) {
 		return nil, err
 	}

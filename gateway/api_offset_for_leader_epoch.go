@@ -37,7 +37,7 @@ func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Ve
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch answer, err := u.exchange(h.ClientID, &twin); {
+	switch answer, err := u.roundTrip(h.ClientID, &twin); {
 	case err == nil:
 		return wire.Verdict{Resp: epochsOf(req, &twin, answer.(*kmsg.OffsetForLeaderEpochResponse))}, nil
 	case errors.Is(err, errLostLogin):

@@ -51,7 +51,7 @@ func (u *upstream) hasShareGroups() bool {
 
 // listKafkaGroups returns the groups that the port's broker coordinates, or the error code that says why they are not known.
 func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
-	answer, err := u.consult(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, readPatience)
+	answer, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, readPatience)
 	if answer == nil {
 		return nil, codeCoordinatorNotAvailable, err
 	}

@@ -46,7 +46,7 @@ func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[stri
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	answer, err := u.consult(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, readPatience)
+	answer, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, readPatience)
 	if answer == nil {
 		return nil, err
 	}

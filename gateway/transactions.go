@@ -26,7 +26,7 @@ const gatedPatience = 2 * time.Minute
 
 // forwardGated returns the broker's answer to a client's request, or the refusal of its API if there is none.
 func (u *upstream) forwardGated(h wire.Header, req kmsg.Request) (wire.Verdict, error) {
-	resp, err := u.consult(h.ClientID, req, gatedPatience)
+	resp, err := u.tryRoundTrip(h.ClientID, req, gatedPatience)
 	switch {
 	case resp != nil || err != nil:
 		return wire.Verdict{Resp: resp}, err

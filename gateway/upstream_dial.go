@@ -49,7 +49,7 @@ func (u *upstream) check() error {
 		return nil
 	}
 	u.checked = now
-	u.collect() // or their answers would look like the end
+	u.collectProbes() // or their answers would look like the end
 	if !u.isOpen() {
 		if u.login != nil && u.login.begun() {
 			return errLostLogin

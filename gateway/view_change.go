@@ -108,14 +108,14 @@ func (u *upstream) permitted(clientID, name string, operation int32) (*kmsg.Meta
 	return found, nil, nil
 }
 
-// question is exchange with the newest version of a request that the broker has.
+// question is roundTrip with the newest version of a request that the broker has.
 func (u *upstream) question(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	version, err := u.srv.dir.newest(req.Key(), u.broker)
 	if err != nil {
 		return nil, err
 	}
 	req.SetVersion(min(version, req.MaxVersion()))
-	return u.exchange(clientID, req)
+	return u.roundTrip(clientID, req)
 }
 
 // askRemaining has Kafka answer a request from which the views have been removed; if nothing remains, the answer is empty. An error
@@ -124,5 +124,5 @@ func (u *upstream) askRemaining(clientID string, req kmsg.Request, remains bool)
 	if !remains {
 		return req.ResponseKind(), nil
 	}
-	return u.exchange(clientID, req)
+	return u.roundTrip(clientID, req)
 }

@@ -30,7 +30,7 @@ func (u *upstream) askRights(grants []*grant) error {
 		if err := u.settle(); err != nil {
 			return err
 		}
-		u.collect()
+		u.collectProbes()
 		if !u.isOpen() {
 			u.lose()
 		}
@@ -155,8 +155,8 @@ func (u *upstream) readProbe(a *asked, patience time.Duration) error {
 	return nil
 }
 
-// collect takes the answers to probes that have come. It does not wait for others.
-func (u *upstream) collect() {
+// collectProbes takes the answers to probes that have come. It does not wait for others.
+func (u *upstream) collectProbes() {
 	if u.login == nil || !u.lost.IsZero() || u.pending.Load() > 0 {
 		return // Receive reads them before the client's own answers
 	}

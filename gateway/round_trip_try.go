@@ -9,15 +9,15 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// How long consult waits for the broker.
+// How long tryRoundTrip waits for the broker.
 const (
 	readPatience  = 4 * time.Second  // below the request timeouts of clients, which still get the daemon's part of the answer
 	writePatience = 15 * time.Second // above Kafka's own timeouts for writes of a coordinator
 )
 
-// consult is exchange for a request that the daemon answers even while Kafka is away. The response is nil if the broker cannot be
+// tryRoundTrip is roundTrip for a request that the daemon answers even while Kafka is away. The response is nil if the broker cannot be
 // reached or does not answer within patience. An error ends the client's connection.
-func (u *upstream) consult(clientID string, req kmsg.Request, patience time.Duration) (kmsg.Response, error) {
+func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, patience time.Duration) (kmsg.Response, error) {
 	if err := u.settle(); err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (u *upstream) consult(clientID string, req kmsg.Request, patience time.Dura
 	}
 	nc := u.nc
 	timeout := time.AfterFunc(patience, func() { _ = nc.Close() })
-	body, err := u.converse(h, req)
+	body, err := u.roundTripRaw(h, req)
 	inTime := timeout.Stop()
 	u.noteAnswered()
 	switch {

@@ -9,13 +9,13 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// exchange asks the broker something on the client's own connection, so that Kafka answers for the client's rights and counts
+// roundTrip asks the broker something on the client's own connection, so that Kafka answers for the client's rights and counts
 // the question among the client's. It is called from Look only and waits for the answer; what the client has asked before is
 // answered first. The request's version must be one that the broker has. The answer has the brokers' own addresses, not those
 // that clients are told.
-func (u *upstream) exchange(clientID string, req kmsg.Request) (kmsg.Response, error) {
+func (u *upstream) roundTrip(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	body, err := u.exchangeBytes(clientID, req)
+	body, err := u.roundTripBody(clientID, req)
 	if err != nil {
 		return nil, err
 	}
@@ -25,8 +25,8 @@ func (u *upstream) exchange(clientID string, req kmsg.Request) (kmsg.Response, e
 	return resp, nil
 }
 
-// exchangeBytes is exchange with the answer as its body's bytes.
-func (u *upstream) exchangeBytes(clientID string, req kmsg.Request) ([]byte, error) {
+// roundTripBody is roundTrip with the answer as its body's bytes.
+func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, error) {
 	if err := u.settle(); err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (u *upstream) exchangeBytes(clientID string, req kmsg.Request) ([]byte, err
 	if err := u.Connect(h, true); err != nil {
 		return nil, err
 	}
-	body, err := u.converse(h, req)
+	body, err := u.roundTripRaw(h, req)
 	if err != nil {
 		if u.login != nil {
 			return nil, errLostLogin
@@ -47,7 +47,7 @@ func (u *upstream) exchangeBytes(clientID string, req kmsg.Request) ([]byte, err
 	return body, nil
 }
 
-func (u *upstream) converse(h wire.Header, req kmsg.Request) ([]byte, error) {
+func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error) {
 	u.alone = true
 	defer func() { u.alone = false }()
 	u.corr++

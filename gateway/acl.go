@@ -65,7 +65,7 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 // covered says whether a commit or a heartbeat takes only rights that the client is known to have.
 func (u *upstream) covered(msg kmsg.Request) bool {
 	if u.owed.Load() > 0 {
-		u.collect()
+		u.collectProbes()
 	}
 	now := u.srv.clock()
 	if u.login == nil && u.srv.anonymous.unguarded(now) {
@@ -73,9 +73,9 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 	}
 	switch r := msg.(type) {
 	case *kmsg.HeartbeatRequest:
-		return u.has(acl.Group, r.Group, now)
+		return u.mayRead(acl.Group, r.Group, now)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return len(r.SubscribedTopicNames) == 0 && u.has(acl.Group, r.Group, now)
+		return len(r.SubscribedTopicNames) == 0 && u.mayRead(acl.Group, r.Group, now)
 	case *kmsg.OffsetCommitRequest:
 		return u.commits(r, now)
 	case *wire.OffsetCommit:
@@ -87,7 +87,7 @@ func (u *upstream) covered(msg kmsg.Request) bool {
 }
 
 func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
-	if !u.has(acl.Group, r.Group, now) {
+	if !u.mayRead(acl.Group, r.Group, now) {
 		return false
 	}
 	for i := range r.Topics {
@@ -95,7 +95,7 @@ func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 		if r.Version >= commitTopicIDs {
 			name, known = u.topicNames[r.Topics[i].TopicID]
 		}
-		if !known || !u.has(acl.Topic, name, now) {
+		if !known || !u.mayRead(acl.Topic, name, now) {
 			return false
 		}
 	}
@@ -104,8 +104,8 @@ func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 
 const commitTopicIDs = 10 // the first version of OffsetCommit that has them
 
-// has reports whether the client has a cached right to read a resource, and renews the right before it expires.
-func (u *upstream) has(kind acl.Kind, name string, now int64) bool {
+// mayRead reports whether the client has a cached right to read a resource, and renews the right before it expires.
+func (u *upstream) mayRead(kind acl.Kind, name string, now int64) bool {
 	g := u.grants[right{kind, acl.Read, name}]
 	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != acl.Allowed {
 		return false

@@ -15,11 +15,11 @@ func (u *upstream) denied(parts []cache.Part) (map[string]int16, error) {
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}
-	u.collect()
+	u.collectProbes()
 	now := u.srv.clock()
 	var open []string
 	for i := range parts {
-		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.has(acl.Topic, name, now) {
+		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
 			open = append(open, name)
 		}
 	}
