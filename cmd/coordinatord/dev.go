@@ -9,6 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/dev"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -22,7 +24,7 @@ const (
 func (a *app) devCommand() *cobra.Command {
 	d := newDaemonFlags()
 	d.config.DataDir, d.config.Listen = devDataDir, devListen
-	kafka := daemon.StandinConfig{Brokers: 1, DefaultPartitions: devPartitions}
+	kafka := fakekafka.Config{Brokers: 1, DefaultPartitions: devPartitions}
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run the daemon with an in-process Kafka stand-in",
@@ -51,7 +53,7 @@ clients elsewhere reach it only if --listen or --advertise-host says so.`,
 				log.Warn("DEV IS OPEN TO EVERYBODY WHO REACHES THIS MACHINE, as it was when this data directory was made: set --listen "+devListen+
 					", or --listen "+cfg.Listen+" if it is meant", zap.String("listen", cfg.Listen))
 			}
-			return daemon.RunDev(cmd.Context(), cfg, kafka, log, func(bootstrap string) error {
+			return dev.Run(cmd.Context(), cfg, kafka, log, func(bootstrap string) error {
 				err := a.announce(bootstrap)
 				if err == nil && d.logFormat != "json" { // a program reads that log
 					fmt.Fprint(queue, nextSteps(os.Args[0], bootstrap, &cfg, &kafka))
@@ -80,7 +82,7 @@ func devListens(cfg *daemon.Config) (listen string, open bool) {
 	return cfg.Listen, false
 }
 
-func (d *daemonFlags) finishDev(kafka *daemon.StandinConfig) (daemon.Config, error) {
+func (d *daemonFlags) finishDev(kafka *fakekafka.Config) (daemon.Config, error) {
 	switch {
 	case kafka.Brokers < 1 || kafka.Brokers > d.config.BrokerPorts.Len():
 		return daemon.Config{}, usagef("--brokers, --broker-ports: %d brokers do not fit %s", kafka.Brokers, d.config.BrokerPorts)

@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 )
 
 // nextSteps says what to type once dev serves. program is the name under which it was started.
-func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *daemon.StandinConfig) string {
+func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *fakekafka.Config) string {
 	topic := "orders" // the stand-in creates it on first use
 	if len(kafka.Topics) > 0 {
 		topic = kafka.Topics[0].Name

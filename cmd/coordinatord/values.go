@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -154,7 +155,7 @@ func (v *peersValue) Type() string { return "voters" }
 const maxPartitions = 10_000
 
 // topicsValue is name:partitions,...; several uses add up.
-type topicsValue struct{ topics *[]daemon.TopicSpec }
+type topicsValue struct{ topics *[]fakekafka.TopicSpec }
 
 func (v *topicsValue) String() string {
 	if v.topics == nil {
@@ -185,7 +186,7 @@ func (v *topicsValue) Set(s string) error {
 				return fmt.Errorf("topic %q is named twice", name)
 			}
 		}
-		*v.topics = append(*v.topics, daemon.TopicSpec{Name: name, Partitions: int32(n)})
+		*v.topics = append(*v.topics, fakekafka.TopicSpec{Name: name, Partitions: int32(n)})
 	}
 	return nil
 }

@@ -230,7 +230,7 @@ func BenchmarkRangeCommit(b *testing.B) {
 	for p := range int32(10) {
 		offsets := loop.cfg.Offsets.(*modelOffsets)
 		offsets.set(func() { offsets.ends = map[int32]int64{p: 1 << 40} })
-		loop.kafka.ListOffsets([]event.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: event.AskLatest}})
+		loop.resolver.ListOffsets([]event.Ask{{Topic: "orders", ID: orders.ID, Partition: p, At: event.AskLatest}})
 		offsets.set(func() { offsets.ends = nil })
 	}
 	var msgs []*wire.FineCommit

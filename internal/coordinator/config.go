@@ -5,15 +5,15 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
 type Config struct {
 	Group   group.Config
-	Topics  kafka.Topics
-	Offsets kafka.Offsets
+	Topics  resolver.Topics
+	Offsets resolver.Offsets
 	Logger  *zap.Logger
 
 	// Transactions is asked about the transactions in which offsets are committed, and TransactionVersion returns the
@@ -43,7 +43,7 @@ type Config struct {
 	Clock   Clock         // default: [SystemClock]
 	FreshID func() string // makes a random UUID, from which member ids are made; default: from crypto/rand
 
-	kafka.Timing
+	resolver.Timing
 }
 
 func (c *Config) setDefaults() {

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -20,7 +19,7 @@ import (
 type Core struct {
 	m        *group.Machine
 	decoder  image.Decoder
-	topics   *kafka.ImageTopics
+	topics   *resolver.ImageTopics
 	assigned *assignedGroups
 	linked   sync.Map        // names of groups that are known to have a link; connections read it
 	staged   func(image.Txn) // is told of each TxnStage; may be nil
@@ -75,66 +74,9 @@ type heldRead struct {
 	code image.Code
 }
 
-// Output is what the core wants done, in this order: notices, proposals, asks, replies. Notices and proposals may share memory
-// with requests, which is given back by their reply.
-type Output struct {
-	Notices   []event.Notice
-	Proposals []Proposal
-	Replies   []Reply
-	Asks      []event.Ask // ask Kafka, and tell the answers with [Core.Listed]
-	Confirm   bool        // start a proof of leadership, and tell its end with [Core.Confirmed]
-}
-
-// Proposal is one encoded record on its way to the log.
-type Proposal struct {
-	Ref      uint64
-	from, to int
-}
-
-// Reply is one response on its way to a client.
-type Reply struct {
-	To   Replier
-	Resp kmsg.Response
-	Key  int16
-	Code image.Code // for metrics
-	Fate fate
-	// Refused are the refused ranges of a commit, for metrics; nil: none.
-	Refused [][]image.RefusedRange
-}
-
 // NewCore returns a core with an empty machine that does not lead.
 func NewCore(cfg group.Config) *Core {
-	return &Core{m: group.New(cfg), topics: kafka.NewImageTopics(), assigned: newAssignedGroups(), seen: make(map[string]seenTopic)}
-}
-
-// Take returns what has been collected since [Core.Reset].
-func (c *Core) Take() *Output {
-	if len(c.held) > 0 && !c.inProof {
-		c.held, c.proving = c.proving[:0], c.held
-		c.inProof = true
-		c.out.Confirm = true
-	}
-	return &c.out
-}
-
-// Command returns the bytes of a proposal of the current output.
-func (c *Core) Command(p Proposal) []byte { return c.arena[p.from:p.to] }
-
-// maxArena is what a burst may leave behind as buffer.
-const maxArena = 1 << 20
-
-// Reset forgets the output, whose memory is used again.
-func (c *Core) Reset() {
-	clear(c.out.Notices)
-	clear(c.out.Replies)
-	c.out.Notices, c.out.Replies, c.out.Proposals = c.out.Notices[:0], c.out.Replies[:0], c.out.Proposals[:0]
-	clear(c.out.Asks)
-	c.out.Asks = c.out.Asks[:0]
-	c.out.Confirm = false
-	if cap(c.arena) > maxArena {
-		c.arena = nil
-	}
-	c.arena = c.arena[:0]
+	return &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seen: make(map[string]seenTopic)}
 }
 
 // Serve takes a client's request.
@@ -253,155 +195,4 @@ func (c *Core) Confirmed(err error) {
 	}
 	clear(c.proving)
 	c.proving = c.proving[:0]
-}
-
-// Apply applies a committed batch; took, if not nil, is told how long each own proposal was under way. An error means that
-// this node cannot go on: it would no longer agree with the others.
-func (c *Core) Apply(now time.Time, b *Batch, took func(time.Duration)) error {
-	return c.applyPart(now, b, 0, len(b.Commands), took)
-}
-
-// applyPart applies the commands of a batch from one up to another. No other batch may be applied until this one is whole.
-func (c *Core) applyPart(now time.Time, b *Batch, from, to int, took func(time.Duration)) error {
-	for i := from; i < to; i++ {
-		var ref uint64
-		if b.Refs != nil {
-			ref = b.Refs[i]
-		}
-		if err := c.applyOne(now, b.Index, ref, b.Commands[i], took); err != nil {
-			return fmt.Errorf("entry %d, command %d: %w", b.Index, i, err)
-		}
-	}
-	if to == len(b.Commands) {
-		c.index = b.Index
-	}
-	return nil
-}
-
-func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(time.Duration)) error {
-	p, own := c.pending.take(ref)
-	var rec image.Record
-	if own && p.rec != nil {
-		// cmd was encoded from this record, so decoding would give an equal one. The record's memory lives until its request is
-		// answered.
-		rec = p.rec
-	} else {
-		var err error
-		if rec, err = c.decoder.Decode(cmd); err != nil {
-			return err
-		}
-	}
-	out := c.m.ApplyAt(index, rec)
-	c.topics.Applied(rec)
-	if link, ok := rec.(*image.Link); ok && link.Drop {
-		c.linked.Delete(link.Group)
-	}
-	if stage, ok := rec.(*image.TxnStage); ok && c.staged != nil {
-		c.staged(stage.Txn)
-	}
-	c.assigned.applied(c.m, rec)
-	if own {
-		if took != nil {
-			took(now.Sub(p.at))
-		}
-		c.effects(now, c.m.Step(now, event.Committed{Token: p.token, Outcome: out}))
-	}
-	return nil
-}
-
-// effects carries out what a step asked for. It does not call the machine, so that e stays valid.
-func (c *Core) effects(now time.Time, e event.Effects) {
-	c.out.Notices = append(c.out.Notices, e.Notices...)
-	c.out.Asks = append(c.out.Asks, e.Asks...)
-	for i := range e.Proposals {
-		p := &e.Proposals[i]
-		ref := c.pending.add(pending{token: p.Token, at: now, rec: hot(p.Record)})
-		c.deadline.add(ref, now)
-		from := len(c.arena)
-		c.arena = image.AppendRecord(c.arena, p.Record)
-		c.out.Proposals = append(c.out.Proposals, Proposal{Ref: ref, from: from, to: len(c.arena)})
-	}
-	for i := range e.Replies {
-		id, res := uint64(e.Replies[i].Req), e.Replies[i].Result
-		r, ok := c.waiting.take(id)
-		if !ok {
-			continue // answered already, when leadership ended
-		}
-		code := resultCode(res)
-		resp := r.Answer(res)
-		if commit, ok := res.(*event.CommitResult); ok {
-			c.out.Replies = append(c.out.Replies, Reply{To: r.To, Resp: resp, Key: r.Key, Code: code, Fate: c.fateOf(r.Key, code), Refused: commit.Refused})
-			continue
-		}
-		if (r.Read || endsMember(r.Key, code)) && c.leading {
-			c.held = append(c.held, heldRead{req: r, resp: resp, code: code})
-			continue
-		}
-		c.reply(r, resp, code, c.fateOf(r.Key, code))
-	}
-}
-
-// hot keeps commits, which are frequent; other records are decoded again.
-func hot(r image.Record) image.Record {
-	switch r.(type) {
-	case *image.OffsetCommit, *image.RangeCommit:
-		return r
-	}
-	return nil
-}
-
-func (c *Core) reply(r *Request, resp kmsg.Response, code image.Code, f fate) {
-	c.out.Replies = append(c.out.Replies, Reply{To: r.To, Resp: resp, Key: r.Key, Code: code, Fate: f})
-}
-
-// resultCode is the code that a result is counted under: its own, or the first one inside that is not None.
-func resultCode(res event.Result) image.Code {
-	switch r := res.(type) {
-	case *event.CommitResult:
-		return firstCode(r.Code, r.Partitions)
-	case event.HeartbeatResult:
-		return r.Code
-	case *event.ConsumerHeartbeatResult:
-		return r.Code
-	case event.JoinResult:
-		return r.Code
-	case event.SyncResult:
-		return r.Code
-	case event.LeaveResult:
-		code := r.Code
-		for i := 0; code == image.None && i < len(r.Members); i++ {
-			code = r.Members[i].Code
-		}
-		return code
-	case event.FetchResult:
-		for i := range r.Groups {
-			if r.Groups[i].Code != image.None {
-				return r.Groups[i].Code
-			}
-		}
-	case event.DeleteOffsetsResult:
-		return firstCode(r.Code, r.Partitions)
-	case event.DescribeResult:
-		for i := range r.Groups {
-			if r.Groups[i].Code != image.None {
-				return r.Groups[i].Code
-			}
-		}
-	case event.ListResult:
-		return r.Code
-	case event.DeleteGroupsResult:
-		for _, g := range r.Groups {
-			if g.Code != image.None {
-				return g.Code
-			}
-		}
-	}
-	return image.None
-}
-
-func firstCode(code image.Code, rest []image.Code) image.Code {
-	for i := 0; code == image.None && i < len(rest); i++ {
-		code = rest[i]
-	}
-	return code
 }

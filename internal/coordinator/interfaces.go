@@ -3,7 +3,7 @@ package coordinator
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/protocol"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -17,7 +17,7 @@ type Log interface {
 }
 
 // Clock is the loop's only source of time.
-type Clock = kafka.Clock
+type Clock = resolver.Clock
 
 // Topic is what Kafka says of a topic.
 type Topic = protocol.Topic

@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// loopGroups implements [kafka.Groups].
+// loopGroups implements [resolver.Groups].
 type loopGroups struct{ *Loop }
 
 func (l loopGroups) Leading() bool { return l.leading.Load() }
@@ -49,7 +49,7 @@ func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(
 // askOffsets puts the machine's questions to Kafka, away from the loop; the answers come back through the inbox.
 func (l *Loop) askOffsets(asks []event.Ask) {
 	l.done.Go(func() {
-		answers := l.kafka.ListOffsets(asks)
+		answers := l.resolver.ListOffsets(asks)
 		l.do(func(now time.Time) { l.core.Listed(now, answers) })
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -22,14 +22,14 @@ var ErrClosed = errors.New("coordinator: closed")
 // Loop owns a [Core]: one goroutine, one inbox, one timer. Everything that happens to the machine comes through the inbox,
 // in the order in which it was put there, so the machine needs no lock.
 type Loop struct {
-	cfg     Config
-	core    *Core
-	log     Log // nil until Attach
-	notices *noticeLog
-	leading atomic.Bool
-	kafka   *kafka.Resolver
-	txns    transactions
-	isRange func(group string) bool // bound once, so that a commit does not allocate it
+	cfg      Config
+	core     *Core
+	log      Log // nil until Attach
+	notices  *noticeLog
+	leading  atomic.Bool
+	resolver *resolver.Resolver
+	txns     transactions
+	isRange  func(group string) bool // bound once, so that a commit does not allocate it
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -67,13 +67,13 @@ func New(cfg Config) *Loop {
 	l.isRange = l.core.assigned.isRange
 	l.core.deadline.timeout = cfg.Group.OffsetCommitTimeout
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.kafka = kafka.NewResolver(l.ctx, kafka.ResolverConfig{
+	l.resolver = resolver.New(l.ctx, resolver.Config{
 		Topics: cfg.Topics, Offsets: cfg.Offsets, Groups: loopGroups{l}, Image: l.core.topics, Clock: cfg.Clock, Logger: cfg.Logger,
 		TopicFailed: cfg.Metrics.askFailed.Inc, EndFailed: cfg.Metrics.endsFailed.Inc, Timing: cfg.Timing,
 	})
 	l.startTransactions()
 	l.done.Go(l.run)
-	l.done.Go(l.kafka.Run)
+	l.done.Go(l.resolver.Run)
 	return l
 }
 

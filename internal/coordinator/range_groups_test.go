@@ -8,7 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -18,7 +18,7 @@ func (w *world) ends(at ...int64) []int64 {
 	for p := range at {
 		t.Partitions[p].Partition = int32(p)
 	}
-	w.loop.kafka.FindEnds("g", []image.OffsetTopic{t}, at)
+	w.loop.resolver.FindEnds("g", []image.OffsetTopic{t}, at)
 	return at
 }
 
@@ -53,13 +53,13 @@ func TestEndsOfLogs(t *testing.T) {
 	require.Equal(t, []int64{-1, 25}, w.ends(14, 21))
 	require.Empty(t, w.asked(), "Kafka is left alone for a moment")
 	require.Equal(t, []int64{12}, w.ends(12), "what was known is still good")
-	w.clock.advance(kafka.EndPause)
+	w.clock.advance(resolver.EndPause)
 	w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[0] = false, 14 })
 	require.Equal(t, []int64{14}, w.ends(14))
 	require.Equal(t, []int32{0}, w.asked())
 	require.Nil(t, w.ends(), "nothing is wanted")
 
-	w.loop.kafka.ForgetEnds(orders)
+	w.loop.resolver.ForgetEnds(orders)
 	require.Equal(t, []int64{14}, w.ends(3))
 	require.Equal(t, []int32{0}, w.asked())
 }
@@ -69,7 +69,7 @@ func TestAnswerHasTheCachedEnds(t *testing.T) {
 	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10} })
 	w.lead().settle()
 	w.ends(5)
-	answer, _, ok := w.loop.kafka.Answer(new(protocol.Question))
+	answer, _, ok := w.loop.resolver.Answer(new(protocol.Question))
 	require.True(t, ok)
 	topic := image.RangeTopic{Name: orders.Name, ID: orders.ID, Compact: []image.CompactRange{{End: 7, Count: 1}}}
 	require.True(t, answer.CachedEnds(&topic))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	clients "github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -157,7 +157,7 @@ func TestRangesAreJudgedByTheEndOfTheLog(t *testing.T) {
 	require.EqualValues(t, image.CoordinatorLoadInProgress, code)
 	require.Len(t, refused, 1)
 	w.kafka.set(func() { w.kafka.fails[1] = false })
-	w.clock.advance(kafka.EndPause)
+	w.clock.advance(resolver.EndPause)
 	code, _ = a.commit(1, 20)
 	require.Zero(t, code)
 

@@ -15,7 +15,7 @@ import (
 )
 
 // Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
-// Kafka is asked about topics or log ends, within the bounds of [kafka.Timing], or about a transaction, and while a new group adopts offsets.
+// Kafka is asked about topics or log ends, within the bounds of [resolver.Timing], or about a transaction, and while a new group adopts offsets.
 func (l *Loop) Serve(c Call) {
 	if l.serveGate(c) {
 		return
@@ -83,7 +83,7 @@ func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	} else {
 		req.Question(q, l.isRange)
 	}
-	answer, changed, ok := l.kafka.Answer(q)
+	answer, changed, ok := l.resolver.Answer(q)
 	if ok {
 		req.Accept(answer)
 		r.Seen = changed

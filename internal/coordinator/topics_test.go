@@ -10,7 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 )
 
 var errKafkaDown = errors.New("model: no broker answers")
@@ -56,13 +56,13 @@ func TestGroupsGoOnWhileKafkaIsAway(t *testing.T) {
 	_, offset := fetched(t, w.fetch("g"))
 	require.EqualValues(t, 9, offset)
 
-	w.clock.advance(kafka.AskPause)
+	w.clock.advance(resolver.AskPause)
 	asks := w.topics.asks
 	require.Zero(t, commitCode(t, w.commit("g", id, gen, 3)))
 	require.Equal(t, asks+1, w.topics.asks, "after a while it is")
 	require.EqualValues(t, 15, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 	require.Equal(t, asks+1, w.topics.asks, "not for this one either: the connection's heartbeats wait behind it")
-	w.clock.advance(kafka.AskPauseShort)
+	w.clock.advance(resolver.AskPauseShort)
 	w.topics.set(func() { w.topics.down = nil })
 	require.EqualValues(t, 3, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 }
@@ -243,12 +243,12 @@ func TestACommitWaitsForNoQuestionWhileTrustLasts(t *testing.T) {
 		w.topics.set(func() { w.topics.ages = map[string]time.Duration{"orders": age} })
 	}
 	commit := func() { require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8))) }
-	ages(kafka.MinTrust / 2)
+	ages(resolver.MinTrust / 2)
 	commit()
 	require.Empty(t, w.topics.done)
 	hold := make(chan struct{})
 	w.topics.set(func() { w.topics.hold = hold })
-	ages(kafka.MinTrust)
+	ages(resolver.MinTrust)
 	commit()
 	commit() // while the question is under way
 	close(hold)
@@ -340,7 +340,7 @@ func TestNoOffsetIsToldWhileKafkaHasJustFallenSilent(t *testing.T) {
 	w.topics.set(func() { w.topics.down = errKafkaDown })
 	refused, _ = fetched(t, w.fetch("g"))
 	require.EqualValues(t, 14, refused)
-	w.clock.advance(kafka.AskPause)
+	w.clock.advance(resolver.AskPause)
 	refused, offset = fetched(t, w.fetch("g"))
 	require.Zero(t, refused)
 	require.EqualValues(t, -1, offset)

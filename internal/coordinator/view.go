@@ -55,12 +55,12 @@ func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, 
 	case code != image.None:
 		return d, false, ErrNotLeading
 	}
-	l.kafka.ConfirmGroup(name)
+	l.resolver.ConfirmGroup(name)
 	code, err = l.ask(ctx, func(id event.ReqID) event.Event {
 		return event.Fetch{Req: id, Groups: []event.FetchGroup{{Group: name, MemberEpoch: -1, All: true}}}
 	}, func(res event.Result) image.Code {
 		g := &res.(event.FetchResult).Groups[0]
-		out.Offsets = protocol.Present(g.Topics, l.kafka.Known())
+		out.Offsets = protocol.Present(g.Topics, l.resolver.Known())
 		return g.Code
 	})
 	if err == nil && code != image.None {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,22 +50,6 @@ func Run(ctx context.Context, cfg Config, log *zap.Logger, announce Announce) er
 	case err := <-p.failed:
 		return err
 	}
-}
-
-// RunDev runs a daemon with an in-process Kafka stand-in.
-func RunDev(ctx context.Context, cfg Config, kafka StandinConfig, log *zap.Logger, announce Announce) error {
-	kafka.Dir = filepath.Join(cfg.DataDir, "kafka")
-	standin, err := StartStandin(ctx, kafka, log.Named("kafka"))
-	if err != nil {
-		return err
-	}
-	defer standin.Close()
-	cfg.KafkaBrokers = standin.Addrs()
-	if cfg.TransactionVersion > 1 {
-		log.Warn("--transaction-version is lowered to 1: the markers of the Kafka stand-in do not have the epochs of version 2")
-		cfg.TransactionVersion = 1
-	}
-	return Run(ctx, cfg, log, announce)
 }
 
 // process is a running daemon. The atomic fields are read by HTTP while the daemon starts and stops.

@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -31,8 +31,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,
-		Topics:  kafka.Source{Directory: p.directory},
-		Offsets: kafka.Source{Directory: p.directory},
+		Topics:  resolver.Source{Directory: p.directory},
+		Offsets: resolver.Source{Directory: p.directory},
 		Logger:  p.log.Named("groups"),
 		Metrics: coordinator.NewMetrics(registry),
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },

@@ -1,8 +1,5 @@
-// Package kafka holds all that the daemon knows of the Kafka cluster: brokers, their API versions, topics and log ends.
+// Package kafka is the daemon's own Kafka client and its cache of the cluster's metadata: brokers, their API versions, and topics.
 //
-// [Directory] asks Kafka with the daemon's own client and caches the answers, which stay in use while Kafka is away. The gateway
-// reads it to dial brokers and to rewrite their addresses.
-//
-// [Resolver] stands between the directory and the coordinator. It answers each group request's one [protocol.Question], and
-// reports topics that appear, grow or vanish. It takes its time from a [Clock].
+// [Directory] sends the requests and caches the responses, which stay in use while Kafka is unreachable. The gateway reads it to
+// dial brokers and to rewrite their addresses; the coordinator reads it through package resolver.
 package kafka

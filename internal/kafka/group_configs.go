@@ -19,6 +19,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
+// groupConfigMaxAge is the age up to which a cached group config counts as fresh.
+const groupConfigMaxAge = 50 * time.Millisecond
+
 // The group configs that apply to consumer groups.
 const (
 	configSession    = "consumer.session.timeout.ms"
@@ -46,7 +49,7 @@ type groupConfigs struct {
 type groupConfig struct {
 	value        atomic.Pointer[event.GroupConfig]
 	used, wanted atomic.Bool // since the last round: it was read; it is to be asked for
-	read, denied lastTime
+	read, denied LastTime
 	lastUse      time.Time // only rounds touch it
 }
 
@@ -64,7 +67,7 @@ func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 	if !c.used.Load() {
 		c.used.Store(true)
 	}
-	if !known || fresh && !c.read.within(MinTrust, time.Now()) {
+	if !known || fresh && !c.read.Within(groupConfigMaxAge, time.Now()) {
 		c.wanted.Store(true)
 		d.configs.request(fresh)
 	}
@@ -89,7 +92,7 @@ func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsR
 		}
 		if now.Sub(c.lastUse) > pollIdle {
 			g.groups.Delete(name)
-		} else if (c.wanted.Swap(false) || all) && !c.denied.within(deniedPause, now) {
+		} else if (c.wanted.Swap(false) || all) && !c.denied.Within(deniedPause, now) {
 			due = append(due, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name.(string), ConfigNames: keys})
 		}
 	}
@@ -118,12 +121,12 @@ func (d *Directory) readGroupConfigs(ctx context.Context, regular bool) error {
 
 // storeGroupConfig keeps the last known configs after an error.
 func (d *Directory) storeGroupConfig(c *groupConfig, r *kmsg.DescribeConfigsResponseResource, now time.Time) {
-	c.read.note(now)
+	c.read.Set(now)
 	switch r.ErrorCode {
 	case 0:
 		c.value.Store(groupConfigOf(r.Configs))
 	case kerr.GroupAuthorizationFailed.Code:
-		c.denied.note(now)
+		c.denied.Set(now)
 		if d.logDue(errConfigsDenied) {
 			d.log.Warn("the configs of a group are ignored: the daemon's own user needs the operation DESCRIBE_CONFIGS on groups", zap.String("group", r.ResourceName))
 		}

@@ -5,16 +5,24 @@ import (
 	"time"
 )
 
-// lastTime is when an event last happened. It keeps the monotonic reading, so a pause does not grow when the system clock is set
-// back.
-type lastTime struct{ at atomic.Pointer[time.Time] }
+// LastTime is the time at which an event last happened; the zero value means never. It keeps the monotonic clock reading, so a
+// backoff does not grow when the system clock is set back. It is safe for concurrent use.
+type LastTime struct{ at atomic.Pointer[time.Time] }
 
-func (l *lastTime) note(now time.Time) { l.at.Store(&now) }
+// Set records that the event happened at now.
+func (l *LastTime) Set(now time.Time) { l.at.Store(&now) }
 
-func (l *lastTime) forget() { l.at.Store(nil) }
+// Clear resets l to never.
+func (l *LastTime) Clear() { l.at.Store(nil) }
 
-// within tells whether it happened less than d ago.
-func (l *lastTime) within(d time.Duration, now time.Time) bool {
+// CopyFrom sets l to the value of other.
+func (l *LastTime) CopyFrom(other *LastTime) { l.at.Store(other.at.Load()) }
+
+// IsSet reports whether the event has happened since the last Clear.
+func (l *LastTime) IsSet() bool { return l.at.Load() != nil }
+
+// Within reports whether the event happened less than d before now.
+func (l *LastTime) Within(d time.Duration, now time.Time) bool {
 	at := l.at.Load()
 	return at != nil && now.Sub(*at) < d
 }

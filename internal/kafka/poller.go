@@ -9,6 +9,8 @@ import (
 const (
 	// pollEvery is the least pause between two regular rounds of a poller.
 	pollEvery = 5 * time.Second
+	// pollDutyCycle is the least ratio of the pause after a regular round to the duration of that round.
+	pollDutyCycle = 20
 	// pollIdle is for how long a poller keeps up what nobody reads.
 	pollIdle = 2 * time.Minute
 	// pollPatience bounds how long a request waits for a round.
@@ -50,7 +52,7 @@ func (p *poller) run(ctx context.Context, round func(ctx context.Context, regula
 		p.setFailed(err != nil)
 		close(done)
 		if regular && err == nil {
-			timer.Reset(max(pollEvery, trustShare*time.Since(begin)))
+			timer.Reset(max(pollEvery, pollDutyCycle*time.Since(begin)))
 		} else if regular {
 			timer.Reset(pollEvery)
 		}

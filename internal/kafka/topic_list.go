@@ -17,14 +17,14 @@ type TopicList struct{ Names []string }
 type topicLister struct {
 	*poller
 	list atomic.Pointer[TopicList]
-	used lastTime
+	used LastTime
 }
 
 // TopicList returns the same pointer for as long as the topics are the same, and nil while no recent list is known. With fresh it
 // waits for Kafka, at most a second; otherwise it never blocks.
 func (d *Directory) TopicList(fresh bool) *TopicList {
 	l := &d.lister
-	l.used.note(time.Now())
+	l.used.Set(time.Now())
 	if fresh || l.list.Load() == nil {
 		l.request(fresh)
 	}
@@ -33,7 +33,7 @@ func (d *Directory) TopicList(fresh bool) *TopicList {
 
 func (d *Directory) listTopics(ctx context.Context, _ bool) error {
 	l := &d.lister
-	if !l.used.within(pollIdle, time.Now()) {
+	if !l.used.Within(pollIdle, time.Now()) {
 		l.list.Store(nil)
 		return nil
 	}

@@ -62,17 +62,18 @@ func (c *topicCache) close() {
 
 // LookupName returns what the cache has of a topic, or of a view; it never blocks. The id is zero where the brokers have no topic ids.
 func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
-	t, ok := d.byName(name)
-	return t.ID, t.Partitions, ok
+	_, id, partitions, ok = d.LookupTopic(name)
+	return id, partitions, ok
 }
 
-// byName returns a topic or view under the cache's own copy of its name: the argument may point into a request.
-func (d *Directory) byName(name string) (Topic, bool) {
+// LookupTopic is like LookupName, and also returns the cache's own copy of the name. That copy is safe to keep, whereas the
+// argument may point into a request's buffer.
+func (d *Directory) LookupTopic(name string) (cachedName string, id [16]byte, partitions int32, ok bool) {
 	if v := d.Views().Named(name); v != nil {
-		return Topic{Name: v.Name, ID: v.ID, Partitions: v.Size()}, true
+		return v.Name, v.ID, v.Size(), true
 	}
 	t, ok := d.topics.named(name)
-	return Topic{Name: t.name, ID: t.id, Partitions: t.partitions}, ok
+	return t.name, t.id, t.partitions, ok
 }
 
 // FreshName reports whether Kafka has confirmed a cached topic within the given time. It is also true for a topic that is not

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -67,7 +68,7 @@ func (b *Bridge) Adopted(group string) {
 // Offsets implements [coordinator.Adopter].
 func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
 	// A request that waits for Kafka holds up its connection, so after a timeout the next requests fail at once.
-	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < kafka.AskPauseShort {
+	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < resolver.AskPauseShort {
 		return nil, b.postpone(names[0], errKafkaSilent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -22,7 +23,7 @@ type History struct {
 // GateConfig says what a [Gate] works with. Fields are required unless they say otherwise.
 type GateConfig struct {
 	Kafka Kafka
-	Clock kafka.Clock
+	Clock resolver.Clock
 	// Alone says that the daemon is no member of a cluster, so that its history is complete.
 	Alone bool
 	// Offered reports whether TxnOffsetCommit is offered.

@@ -11,14 +11,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Config says what a [Tracker] works with. All fields are required.
 type Config struct {
 	Kafka Kafka
-	Clock kafka.Clock
+	Clock resolver.Clock
 	// Version returns the transaction.version that every daemon serves: 0 (none), 1 or 2.
 	Version func() int16
 	// Gated reports whether every daemon has a [Gate]. Until then offsets are staged with a floor. It must not block.

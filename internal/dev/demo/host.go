@@ -16,6 +16,8 @@ import (
 
 	coordinator "github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/dev"
+	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
@@ -58,9 +60,9 @@ func tryHost(ctx context.Context, dir string, session time.Duration, log *zap.Lo
 	g.InitialRebalanceDelay = 0
 	g.PlainJoin, g.AlignTimeout = coordinator.PlainTake, 10*time.Second
 	g.RebalancePause = 2 * heartbeat
-	kafka := daemon.StandinConfig{
+	kafka := fakekafka.Config{
 		Brokers: 1, DefaultPartitions: 1,
-		Topics: []daemon.TopicSpec{{Name: topic, Partitions: 1}, {Name: plainTopic, Partitions: 1}},
+		Topics: []fakekafka.TopicSpec{{Name: topic, Partitions: 1}, {Name: plainTopic, Partitions: 1}},
 	}
 	// The daemon lives until it is stopped: its members leave first, also when ctx has ended.
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -68,7 +70,7 @@ func tryHost(ctx context.Context, dir string, session time.Duration, log *zap.Lo
 	ready := make(chan string, 1)
 	go func() {
 		defer close(h.ended)
-		h.err = daemon.RunDev(life, cfg, kafka, log, func(bootstrap string) error {
+		h.err = dev.Run(life, cfg, kafka, log, func(bootstrap string) error {
 			ready <- bootstrap
 			return nil
 		})

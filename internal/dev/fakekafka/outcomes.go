@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 )
 
-// ownTag marks the DescribeTransactions requests that the stand-in answers by itself.
+// ownTag marks the DescribeTransactions requests that the fake Kafka answers by itself.
 const ownTag = 10000
 
 // endTxnRaisesEpoch is the first version of EndTxn that does.
@@ -32,7 +32,7 @@ type outcomes struct {
 func reportOutcomes(cluster *kfake.Cluster, like *kgo.Client) error {
 	client, err := kgo.NewClient(like.Opts()...) // a request that waits for an answer must not share its connection
 	if err != nil {
-		return fmt.Errorf("the Kafka stand-in cannot connect to itself: %w", err)
+		return fmt.Errorf("the fake Kafka cannot connect to itself: %w", err)
 	}
 	context.AfterFunc(like.Context(), client.Close)
 	o := &outcomes{cluster: cluster, client: client, last: map[string]state{}}

@@ -1,4 +1,3 @@
-// Package fakekafka makes the Kafka stand-in of dev and of the tests fit for transactional offset commits.
 package fakekafka
 
 import (
@@ -18,7 +17,7 @@ import (
 
 const requestTimeout = 10 * time.Second
 
-// WriteMarkers has the stand-in write transaction markers into __consumer_offsets and report the outcome of transactions, as Kafka
+// WriteMarkers has the fake Kafka write transaction markers into __consumer_offsets and report the outcome of transactions, as Kafka
 // does. By itself it has no such topic, and calls every transaction that has ended Empty.
 // client is a client of the cluster that lives as long as the cluster. The markers have the epochs of transaction.version 1.
 func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
@@ -26,7 +25,7 @@ func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 	defer cancel()
 	_, err := kadm.NewClient(client).CreateTopic(ctx, 1, -1, map[string]*string{"kfake.is_internal": new("true")}, txn.OffsetsTopic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("the Kafka stand-in cannot create %s: %w", txn.OffsetsTopic, err)
+		return fmt.Errorf("the fake Kafka cannot create %s: %w", txn.OffsetsTopic, err)
 	}
 	partitions := int32(len(cluster.PartitionInfos(txn.OffsetsTopic)))
 	cluster.ControlKey(int16(kmsg.AddOffsetsToTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {

@@ -13,8 +13,8 @@ func TestTopicNamesOutliveTheRequest(t *testing.T) {
 	d := idleDirectory(t, testPorts)
 	d.topics.restore([]topic{{name: "orders", id: [16]byte{1}, partitions: 3}})
 	buffer := []byte("orders")
-	got, ok := Source{d}.ByName(unsafe.String(&buffer[0], len(buffer)))
+	name, id, partitions, ok := d.LookupTopic(unsafe.String(&buffer[0], len(buffer)))
 	require.True(t, ok)
 	copy(buffer, "xxxxxx")
-	require.Equal(t, Topic{Name: "orders", ID: [16]byte{1}, Partitions: 3}, got)
+	require.Equal(t, topic{name: "orders", id: [16]byte{1}, partitions: 3}, topic{name: name, id: id, partitions: partitions})
 }

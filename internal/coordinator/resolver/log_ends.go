@@ -1,4 +1,4 @@
-package kafka
+package resolver
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // logEnds caches high watermarks. They only grow, so a commit at or below a cached one needs no question to Kafka. Truncations
@@ -28,8 +29,8 @@ type endsKey struct {
 type topicEnds struct{ ends []logEnd }
 
 type logEnd struct {
-	next   atomic.Int64 // the end and one more, so that 0 stands for unknown
-	failed lastTime     // the last failed question since the last answer
+	next   atomic.Int64   // the end and one more, so that 0 stands for unknown
+	failed kafka.LastTime // the last failed question since the last answer
 }
 
 func newLogEnds() *logEnds { return &logEnds{topics: make(map[endsKey]*topicEnds)} }
@@ -79,12 +80,12 @@ func (e *logEnds) put(name string, id image.TopicID, partition int32, end int64)
 	// An answer that was overtaken is as true as the newer one; the end may also have gone back.
 	p := e.ensure(name, id, partition)
 	p.next.Store(end + 1)
-	p.failed.forget()
+	p.failed.Clear()
 }
 
 // fail notes that Kafka did not give a log end.
 func (e *logEnds) fail(name string, id image.TopicID, partition int32, now time.Time) {
-	e.ensure(name, id, partition).failed.note(now)
+	e.ensure(name, id, partition).failed.Set(now)
 }
 
 func (e *logEnds) ensure(name string, id image.TopicID, partition int32) *logEnd {
@@ -106,7 +107,7 @@ func (e *logEnds) ensure(name string, id image.TopicID, partition int32) *logEnd
 	if old != nil {
 		for i := range old.ends { // what is stored there meanwhile is lost, and asked for again
 			t.ends[i].next.Store(old.ends[i].next.Load())
-			t.ends[i].failed.at.Store(old.ends[i].failed.at.Load())
+			t.ends[i].failed.CopyFrom(&old.ends[i].failed)
 		}
 	}
 	key.name = strings.Clone(key.name) // it may point into a request
@@ -142,7 +143,7 @@ func (r *Resolver) FindEnds(groupName string, topics []image.OffsetTopic, offset
 			}
 			if end < offsets[n] {
 				end = image.EndUnknown
-				if p == nil || !p.failed.within(EndPause, r.cfg.Clock.Now()) {
+				if p == nil || !p.failed.Within(EndPause, r.cfg.Clock.Now()) {
 					places = append(places, n)
 					asks = append(asks, event.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: event.AskLatest})
 				}

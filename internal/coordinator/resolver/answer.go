@@ -1,4 +1,4 @@
-package kafka
+package resolver
 
 import (
 	"context"
@@ -58,8 +58,8 @@ func (r *Resolver) askMissing(q *protocol.Question) bool {
 	if names == nil && ids == nil {
 		return true
 	}
-	if now := r.cfg.Clock.Now(); r.asked.failed.within(AskPause, now) {
-		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.within(AskPauseShort, now) || n == nil && i == nil {
+	if now := r.cfg.Clock.Now(); r.asked.failed.Within(AskPause, now) {
+		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.Within(AskPauseShort, now) || n == nil && i == nil {
 			return false
 		}
 	}

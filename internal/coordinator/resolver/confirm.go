@@ -1,4 +1,4 @@
-package kafka
+package resolver
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -36,8 +37,8 @@ const (
 // askState tracks Kafka's recent failures and latency. After a failure requests do not wait for Kafka, since heartbeats would
 // queue behind them.
 type askState struct {
-	failed       lastTime
-	silent       lastTime           // the first failure since the last answer
+	failed       kafka.LastTime
+	silent       kafka.LastTime     // the first failure since the last answer
 	everAnswered atomic.Bool        // there was an answer
 	took         atomic.Int64       // nanoseconds
 	again        chan topicQuestion // capacity 1: what to ask until Kafka answers
@@ -45,19 +46,19 @@ type askState struct {
 
 func (a *askState) answered() {
 	a.everAnswered.Store(true)
-	a.silent.forget()
+	a.silent.Clear()
 }
 
 func (a *askState) unanswered(now time.Time) {
-	a.failed.note(now)
-	if a.silent.at.Load() == nil {
-		a.silent.note(now)
+	a.failed.Set(now)
+	if !a.silent.IsSet() {
+		a.silent.Set(now)
 	}
 }
 
 // away says that Kafka has not answered for some time, or not at all.
 func (a *askState) away(now time.Time) bool {
-	return !a.everAnswered.Load() || a.silent.at.Load() != nil && !a.silent.within(AskPause, now)
+	return !a.everAnswered.Load() || a.silent.IsSet() && !a.silent.Within(AskPause, now)
 }
 
 // topicQuestion is a question that Kafka did not answer.
@@ -129,7 +130,7 @@ func (r *Resolver) renewTopics() {
 		case <-r.renewals.wake:
 		}
 		if names := r.renewals.all(); len(names) > 0 {
-			if !r.asked.failed.within(AskPause, r.cfg.Clock.Now()) {
+			if !r.asked.failed.Within(AskPause, r.cfg.Clock.Now()) {
 				_ = r.askTopics(r.cfg.AskTimeout, names, nil)
 			}
 			r.renewals.remove(names)
@@ -147,7 +148,7 @@ func (r *Resolver) askTopics(timeout time.Duration, names []string, ids []image.
 	r.asked.took.Store(int64(now.Sub(begin)))
 	if err == nil {
 		r.asked.answered()
-		r.asked.failed.forget()
+		r.asked.failed.Clear()
 		return nil
 	}
 	r.cfg.TopicFailed()
@@ -189,7 +190,7 @@ func (r *Resolver) awaitKafka() {
 			return
 		case <-fired:
 		}
-		if r.asked.failed.at.Load() != nil {
+		if r.asked.failed.IsSet() {
 			_ = r.askTopics(r.cfg.AskTimeout, q.names, q.ids)
 		}
 	}
@@ -211,7 +212,7 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 		return r.confirmHeld(held, names, ids)
 	case protocol.ToStore:
 		names, ids := q.Stale(r.known, r.isFresh)
-		if (names != nil || ids != nil) && !r.asked.failed.within(AskPause+r.cfg.AskTimeout, r.cfg.Clock.Now()) {
+		if (names != nil || ids != nil) && !r.asked.failed.Within(AskPause+r.cfg.AskTimeout, r.cfg.Clock.Now()) {
 			_ = r.askTopics(commitConfirmTimeout, names, ids)
 		}
 	case protocol.ToDelete:
@@ -232,7 +233,7 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 	}
 	now := r.cfg.Clock.Now()
 	away := r.asked.away(now)
-	if !r.cfg.Groups.Leading() || away && r.asked.failed.within(AskPauseShort, now) {
+	if !r.cfg.Groups.Leading() || away && r.asked.failed.Within(AskPauseShort, now) {
 		return true
 	}
 	if err := r.askTopics(fetchConfirmTimeout, names, ids); err != nil {

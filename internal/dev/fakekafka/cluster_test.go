@@ -1,4 +1,4 @@
-package daemon
+package fakekafka
 
 import (
 	"bufio"
@@ -18,12 +18,12 @@ import (
 	"go.uber.org/zap"
 )
 
-// standinDir makes this test binary run a stand-in instead of the tests: a process of its own can be killed.
-const standinDir = "TEST_STANDIN_DIR"
+// childDir makes this test binary run a fake Kafka instead of the tests: a process of its own can be killed.
+const childDir = "TEST_FAKEKAFKA_DIR"
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(standinDir); dir != "" {
-		s, err := StartStandin(context.Background(), StandinConfig{Dir: dir, Brokers: 1, DefaultPartitions: 3}, zap.NewNop())
+	if dir := os.Getenv(childDir); dir != "" {
+		s, err := Start(context.Background(), Config{Dir: dir, Brokers: 1, DefaultPartitions: 3}, zap.NewNop())
 		if err != nil {
 			fmt.Println("ERROR", err)
 			os.Exit(1)
@@ -34,11 +34,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// startStandinProcess returns the address of a stand-in in a process of its own, and what kills it with SIGKILL.
-func startStandinProcess(t *testing.T, dir string) (addr string, kill func()) {
+// startProcess returns the address of a fake Kafka in a process of its own, and what kills it with SIGKILL.
+func startProcess(t *testing.T, dir string) (addr string, kill func()) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), standinDir+"="+dir)
+	cmd.Env = append(os.Environ(), childDir+"="+dir)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -84,12 +84,12 @@ func consume(t *testing.T, addr, topic string, n int) map[int32][]string {
 }
 
 // Acknowledged records, and the topic that their first produce created, survive kill -9.
-func TestStandinKeepsAcknowledgedRecordsOverKill(t *testing.T) {
+func TestKeepsAcknowledgedRecordsOverKill(t *testing.T) {
 	dir := t.TempDir()
 	want := make(map[int32][]string)
 	total := 0
 	for round := range 3 {
-		addr, kill := startStandinProcess(t, dir)
+		addr, kill := startProcess(t, dir)
 		client := testClient(t, addr, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for i := range 30 {
 			r := &kgo.Record{Topic: "orders", Partition: int32(i % 3), Value: fmt.Appendf(nil, "%d-%d", round, i)}
@@ -106,18 +106,18 @@ func TestStandinKeepsAcknowledgedRecordsOverKill(t *testing.T) {
 		kill()
 		client.Close()
 	}
-	addr, _ := startStandinProcess(t, dir)
+	addr, _ := startProcess(t, dir)
 	require.Equal(t, want, consume(t, addr, "orders", total))
 }
 
-func TestStandinTopics(t *testing.T) {
+func TestTopics(t *testing.T) {
 	dir := t.TempDir()
-	start := func(topics ...TopicSpec) *Standin {
-		s, err := StartStandin(t.Context(), StandinConfig{Dir: dir, Brokers: 2, DefaultPartitions: 4, Topics: topics}, zap.NewNop())
+	start := func(topics ...TopicSpec) *Cluster {
+		s, err := Start(t.Context(), Config{Dir: dir, Brokers: 2, DefaultPartitions: 4, Topics: topics}, zap.NewNop())
 		require.NoError(t, err)
 		return s
 	}
-	partitions := func(s *Standin, topic string) int {
+	partitions := func(s *Cluster, topic string) int {
 		details, err := s.admin.ListTopics(t.Context(), topic)
 		require.NoError(t, err)
 		require.NoError(t, details.Error())
@@ -138,18 +138,18 @@ func TestStandinTopics(t *testing.T) {
 	require.Equal(t, 5, partitions(s, "b"), "a topic keeps what it has")
 	require.Equal(t, id, clusterID(t, s), "the cluster id belongs to the directory")
 
-	_, err := StartStandin(t.Context(), StandinConfig{Dir: dir, Brokers: 1, DefaultPartitions: 1}, zap.NewNop())
+	_, err := Start(t.Context(), Config{Dir: dir, Brokers: 1, DefaultPartitions: 1}, zap.NewNop())
 	require.ErrorContains(t, err, "in use by another coordinatord")
 	s.Close()
 
-	s, err = StartStandin(t.Context(), StandinConfig{Dir: dir, Brokers: 1, DefaultPartitions: 1, Topics: []TopicSpec{{"a.b", 1}, {"a_b", 1}}}, zap.NewNop())
+	s, err = Start(t.Context(), Config{Dir: dir, Brokers: 1, DefaultPartitions: 1, Topics: []TopicSpec{{"a.b", 1}, {"a_b", 1}}}, zap.NewNop())
 	require.ErrorContains(t, err, `--topics: topic "a_b" cannot be created`)
 	require.Nil(t, s)
 }
 
 // A topic that was deleted comes back, empty, with its next first use.
-func TestStandinTopicAfterDeletion(t *testing.T) {
-	s, err := StartStandin(t.Context(), StandinConfig{Dir: t.TempDir(), Brokers: 1, DefaultPartitions: 1}, zap.NewNop())
+func TestTopicAfterDeletion(t *testing.T) {
+	s, err := Start(t.Context(), Config{Dir: t.TempDir(), Brokers: 1, DefaultPartitions: 1}, zap.NewNop())
 	require.NoError(t, err)
 	defer s.Close()
 	produce := func(value string) int64 {
@@ -166,7 +166,7 @@ func TestStandinTopicAfterDeletion(t *testing.T) {
 	require.Equal(t, int64(0), produce("three"))
 }
 
-func clusterID(t *testing.T, s *Standin) string {
+func clusterID(t *testing.T, s *Cluster) string {
 	t.Helper()
 	md, err := kadm.NewClient(s.client).BrokerMetadata(t.Context())
 	require.NoError(t, err)
@@ -175,9 +175,9 @@ func clusterID(t *testing.T, s *Standin) string {
 }
 
 // Kafka Streams creates its changelogs with settings, and ends itself when the answer does not say where these come from.
-func TestStandinSaysWhereSettingsComeFrom(t *testing.T) {
+func TestSaysWhereSettingsComeFrom(t *testing.T) {
 	t.Parallel()
-	s, err := StartStandin(t.Context(), StandinConfig{Dir: t.TempDir(), Brokers: 1, DefaultPartitions: 3}, zap.NewNop())
+	s, err := Start(t.Context(), Config{Dir: t.TempDir(), Brokers: 1, DefaultPartitions: 3}, zap.NewNop())
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	client := testClient(t, s.Addrs()[0])

@@ -1,4 +1,4 @@
-package daemon
+package fakekafka
 
 import (
 	"context"
@@ -19,15 +19,14 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// topicTimeout bounds one request for topics to the stand-in.
+// topicTimeout bounds one request for topics to the fake Kafka.
 const topicTimeout = 10 * time.Second
 
-// StandinConfig says what the in-process Kafka of coordinatord dev has.
-type StandinConfig struct {
+// Config says what the in-process Kafka of coordinatord dev has.
+type Config struct {
 	Dir               string      // records and topics are kept here
 	Brokers           int         // at least 1; ids start at 0
 	DefaultPartitions int         // of topics that are created on first use
@@ -40,14 +39,14 @@ type TopicSpec struct {
 	Partitions int32
 }
 
-// Standin is an in-process Kafka on loopback whose records survive the process, also when it is killed: every produce is
+// Cluster is an in-process Kafka on loopback whose records survive the process, also when it is killed: every produce is
 // synced before it is acknowledged.
-type Standin struct {
-	cluster *kfake.Cluster
-	client  *kgo.Client
-	admin   *kadm.Client
-	lock    *os.File
-	log     *zap.Logger
+type Cluster struct {
+	fake   *kfake.Cluster
+	client *kgo.Client
+	admin  *kadm.Client
+	lock   *os.File
+	log    *zap.Logger
 
 	defaultPartitions int32
 
@@ -57,8 +56,8 @@ type Standin struct {
 	creating map[string]bool // topics with settings, whose creation is passed on by createWithSettings
 }
 
-// StartStandin opens or creates the stand-in's directory and starts its brokers.
-func StartStandin(ctx context.Context, cfg StandinConfig, log *zap.Logger) (*Standin, error) {
+// Start opens or creates the fake Kafka's directory and starts its brokers.
+func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
 		return nil, fmt.Errorf("the records' directory cannot be made: %w", err)
 	}
@@ -72,114 +71,114 @@ func StartStandin(ctx context.Context, cfg StandinConfig, log *zap.Logger) (*Sta
 		kfake.DefaultNumPartitions(cfg.DefaultPartitions),
 		kfake.DataDir(cfg.Dir),
 		kfake.SyncWrites(),
-		kfake.WithLogger(standinLogger{log.Sugar()}),
+		kfake.WithLogger(logAdapter{log.Sugar()}),
 	)
 	if err != nil {
 		_ = lock.Close()
-		return nil, fmt.Errorf("the Kafka stand-in cannot start from %s: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("the fake Kafka cannot start from %s: %w", cfg.Dir, err)
 	}
-	s := &Standin{cluster: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), known: make(map[string]bool), creating: make(map[string]bool)}
-	if s.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...)); err != nil {
-		s.Close()
-		return nil, fmt.Errorf("the Kafka stand-in has no client: %w", err)
+	c := &Cluster{fake: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), known: make(map[string]bool), creating: make(map[string]bool)}
+	if c.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...)); err != nil {
+		c.Close()
+		return nil, fmt.Errorf("the fake Kafka has no client: %w", err)
 	}
-	s.admin = kadm.NewClient(s.client)
-	if err := fakekafka.WriteMarkers(cluster, s.client); err != nil {
-		s.Close()
+	c.admin = kadm.NewClient(c.client)
+	if err := WriteMarkers(cluster, c.client); err != nil {
+		c.Close()
 		return nil, err
 	}
-	s.watchTopics()
-	s.unguarded()
+	c.watchTopics()
+	c.unguarded()
 	for _, t := range cfg.Topics {
-		if err := s.ensure(ctx, t); err != nil {
-			s.Close()
+		if err := c.ensure(ctx, t); err != nil {
+			c.Close()
 			return nil, err
 		}
 	}
-	return s, nil
+	return c, nil
 }
 
 // Addrs returns the brokers' addresses.
-func (s *Standin) Addrs() []string { return s.cluster.ListenAddrs() }
+func (c *Cluster) Addrs() []string { return c.fake.ListenAddrs() }
 
-// Close saves the stand-in's state and stops it.
-func (s *Standin) Close() {
-	if s.client != nil {
-		s.client.Close()
+// Close saves the fake Kafka's state and stops it.
+func (c *Cluster) Close() {
+	if c.client != nil {
+		c.client.Close()
 	}
-	s.cluster.Close()
-	_ = s.lock.Close()
+	c.fake.Close()
+	_ = c.lock.Close()
 }
 
-// unguarded has the stand-in say what a Kafka without an authorizer says of access control lists: nobody has to ask for rights.
-func (s *Standin) unguarded() {
-	s.cluster.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		s.cluster.KeepControl()
+// unguarded has the fake Kafka say what a Kafka without an authorizer says of access control lists: nobody has to ask for rights.
+func (c *Cluster) unguarded() {
+	c.fake.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 		resp.ErrorCode = kerr.SecurityDisabled.Code
 		return resp, nil, true
 	})
 }
 
-// watchTopics creates topics on first use by way of CreateTopics. The stand-in can do it on Metadata by itself, but then
+// watchTopics creates topics on first use by way of CreateTopics. The fake Kafka can do it on Metadata by itself, but then
 // keeps the new topic in memory until it is closed cleanly: records that were acknowledged would vanish with a kill.
-func (s *Standin) watchTopics() {
-	s.cluster.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		s.cluster.KeepControl()
+func (c *Cluster) watchTopics() {
+	c.fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
 		md, ok := req.(*kmsg.MetadataRequest)
 		if !ok || !md.AllowAutoTopicCreation {
 			return nil, nil, false
 		}
-		if missing := s.missing(md); len(missing) > 0 {
-			s.cluster.SleepControl(func() { s.create(missing) })
+		if missing := c.missing(md); len(missing) > 0 {
+			c.fake.SleepControl(func() { c.create(missing) })
 		}
 		return nil, nil, false
 	})
-	s.cluster.ControlKey(int16(kmsg.DeleteTopics), func(kmsg.Request) (kmsg.Response, error, bool) {
-		s.cluster.KeepControl()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		clear(s.known)
-		s.drops++
+	c.fake.ControlKey(int16(kmsg.DeleteTopics), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		clear(c.known)
+		c.drops++
 		return nil, nil, false
 	})
-	s.cluster.ControlKey(int16(kmsg.CreateTopics), func(req kmsg.Request) (resp kmsg.Response, err error, handled bool) {
-		s.cluster.KeepControl()
+	c.fake.ControlKey(int16(kmsg.CreateTopics), func(req kmsg.Request) (resp kmsg.Response, err error, handled bool) {
+		c.fake.KeepControl()
 		create, ok := req.(*kmsg.CreateTopicsRequest)
-		if !ok || !s.begin(create) {
+		if !ok || !c.begin(create) {
 			return nil, nil, false
 		}
-		s.cluster.SleepControl(func() { resp, err = s.createWithSettings(create) })
+		c.fake.SleepControl(func() { resp, err = c.createWithSettings(create) })
 		return resp, err, true
 	})
 }
 
 // begin notes topics that are created with settings. It returns false if there are none, or if they are noted already.
-func (s *Standin) begin(create *kmsg.CreateTopicsRequest) (begun bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (c *Cluster) begin(create *kmsg.CreateTopicsRequest) (begun bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, t := range create.Topics {
-		if len(t.Configs) > 0 && !s.creating[t.Topic] {
-			s.creating[t.Topic], begun = true, true
+		if len(t.Configs) > 0 && !c.creating[t.Topic] {
+			c.creating[t.Topic], begun = true, true
 		}
 	}
 	return begun
 }
 
-// createWithSettings says in the answer where the settings come from. The stand-in leaves that out, and Kafka Streams, which creates its
+// createWithSettings says in the answer where the settings come from. The fake Kafka leaves that out, and Kafka Streams, which creates its
 // changelogs so, takes no such answer.
-func (s *Standin) createWithSettings(create *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
+func (c *Cluster) createWithSettings(create *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
 	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		for _, t := range create.Topics {
-			delete(s.creating, t.Topic)
+			delete(c.creating, t.Topic)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(s.client.Context(), topicTimeout)
+	ctx, cancel := context.WithTimeout(c.client.Context(), topicTimeout)
 	defer cancel()
 	again := *create
-	resp, err := again.RequestWith(ctx, s.client)
+	resp, err := again.RequestWith(ctx, c.client)
 	if err != nil {
 		return nil, err
 	}
@@ -192,58 +191,58 @@ func (s *Standin) createWithSettings(create *kmsg.CreateTopicsRequest) (kmsg.Res
 	return resp, nil
 }
 
-func (s *Standin) missing(md *kmsg.MetadataRequest) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (c *Cluster) missing(md *kmsg.MetadataRequest) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var names []string
 	for _, t := range md.Topics {
-		if t.Topic != nil && !s.known[*t.Topic] && kafka.LegalTopic(*t.Topic) {
+		if t.Topic != nil && !c.known[*t.Topic] && kafka.LegalTopic(*t.Topic) {
 			names = append(names, *t.Topic)
 		}
 	}
 	return names
 }
 
-func (s *Standin) create(names []string) {
-	ctx, cancel := context.WithTimeout(s.client.Context(), topicTimeout)
+func (c *Cluster) create(names []string) {
+	ctx, cancel := context.WithTimeout(c.client.Context(), topicTimeout)
 	defer cancel()
-	s.mu.Lock()
-	drops := s.drops
-	s.mu.Unlock()
-	resps, err := s.admin.CreateTopics(ctx, s.defaultPartitions, -1, nil, names...)
+	c.mu.Lock()
+	drops := c.drops
+	c.mu.Unlock()
+	resps, err := c.admin.CreateTopics(ctx, c.defaultPartitions, -1, nil, names...)
 	if err != nil {
-		s.log.Warn("topics cannot be created on first use", zap.Strings("topics", names), zap.Error(err))
+		c.log.Warn("topics cannot be created on first use", zap.Strings("topics", names), zap.Error(err))
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, r := range resps {
 		switch {
 		case r.Err == nil:
-			s.log.Info("topic created on first use", zap.String("topic", r.Topic), zap.Int32("partitions", r.NumPartitions))
+			c.log.Info("topic created on first use", zap.String("topic", r.Topic), zap.Int32("partitions", r.NumPartitions))
 		case errors.Is(r.Err, kerr.TopicAlreadyExists):
 		default:
-			s.log.Warn("topic cannot be created on first use", zap.String("topic", r.Topic), zap.Error(r.Err))
+			c.log.Warn("topic cannot be created on first use", zap.String("topic", r.Topic), zap.Error(r.Err))
 			continue
 		}
-		if drops == s.drops {
-			s.known[r.Topic] = true
+		if drops == c.drops {
+			c.known[r.Topic] = true
 		}
 	}
 }
 
-func (s *Standin) ensure(ctx context.Context, t TopicSpec) error {
+func (c *Cluster) ensure(ctx context.Context, t TopicSpec) error {
 	ctx, cancel := context.WithTimeout(ctx, topicTimeout)
 	defer cancel()
-	resp, err := s.admin.CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
+	resp, err := c.admin.CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
 	if err == nil {
-		s.log.Info("topic created", zap.String("topic", t.Name), zap.Int32("partitions", resp.NumPartitions))
+		c.log.Info("topic created", zap.String("topic", t.Name), zap.Int32("partitions", resp.NumPartitions))
 		return nil
 	}
 	if !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("--topics: topic %q cannot be created: %w", t.Name, err)
 	}
-	details, err := s.admin.ListTopics(ctx, t.Name)
+	details, err := c.admin.ListTopics(ctx, t.Name)
 	if err != nil {
 		return fmt.Errorf("--topics: topic %q cannot be looked up: %w", t.Name, err)
 	}
@@ -252,18 +251,18 @@ func (s *Standin) ensure(ctx context.Context, t TopicSpec) error {
 	case have == t.Partitions:
 		return nil
 	case have > t.Partitions:
-		s.log.Warn("the topic keeps its partitions: Kafka cannot take any away",
+		c.log.Warn("the topic keeps its partitions: Kafka cannot take any away",
 			zap.String("topic", t.Name), zap.Int32("partitions", have), zap.Int32("asked", t.Partitions))
 		return nil
 	}
-	grown, err := s.admin.UpdatePartitions(ctx, int(t.Partitions), t.Name)
+	grown, err := c.admin.UpdatePartitions(ctx, int(t.Partitions), t.Name)
 	if err == nil {
 		err = grown.Error()
 	}
 	if err != nil {
 		return fmt.Errorf("--topics: topic %q cannot grow from %d to %d partitions: %w", t.Name, have, t.Partitions, err)
 	}
-	s.log.Info("topic grown", zap.String("topic", t.Name), zap.Int32("from", have), zap.Int32("partitions", t.Partitions))
+	c.log.Info("topic grown", zap.String("topic", t.Name), zap.Int32("from", have), zap.Int32("partitions", t.Partitions))
 	return nil
 }
 
@@ -290,10 +289,10 @@ func newClusterID() string {
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// standinLogger puts the stand-in's lines among the daemon's; its informational ones are of interest to its own authors.
-type standinLogger struct{ log *zap.SugaredLogger }
+// logAdapter puts the fake Kafka's lines among the daemon's; its informational ones are of interest to its own authors.
+type logAdapter struct{ log *zap.SugaredLogger }
 
-func (l standinLogger) Logf(level kfake.LogLevel, format string, args ...any) {
+func (l logAdapter) Logf(level kfake.LogLevel, format string, args ...any) {
 	switch level {
 	case kfake.LogLevelError:
 		l.log.Errorf(format, args...)

@@ -1,4 +1,4 @@
-package kafka
+package resolver
 
 import (
 	"context"
@@ -94,8 +94,8 @@ func (c *Timing) setDefaults() {
 	}
 }
 
-// ResolverConfig configures a [Resolver]. Everything but Timing is required.
-type ResolverConfig struct {
+// Config configures a [Resolver]. Everything but Timing is required.
+type Config struct {
 	Topics  Topics
 	Offsets Offsets
 	Groups  Groups
@@ -112,7 +112,7 @@ type ResolverConfig struct {
 // Resolver answers the questions of group requests about topics and log ends, and keeps the topics of the image in step with
 // Kafka's. It decides when a cached answer will do and how long a request waits for Kafka. It is safe for concurrent use.
 type Resolver struct {
-	cfg      ResolverConfig
+	cfg      Config
 	ctx      context.Context
 	known    *kafkaTopics
 	asked    askState
@@ -125,8 +125,8 @@ type Resolver struct {
 	cachedEnds func(topic *image.RangeTopic) bool
 }
 
-// NewResolver returns a resolver whose questions to Kafka end with ctx.
-func NewResolver(ctx context.Context, cfg ResolverConfig) *Resolver {
+// New returns a resolver whose questions to Kafka end with ctx.
+func New(ctx context.Context, cfg Config) *Resolver {
 	cfg.setDefaults()
 	r := &Resolver{
 		cfg: cfg, ctx: ctx, ends: newLogEnds(),

@@ -1,4 +1,4 @@
-package kafka
+package resolver
 
 import (
 	"context"
@@ -9,13 +9,17 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // Source is a directory in the types of the group machine: the [Topics] and [Offsets] of a [Resolver].
-type Source struct{ Directory *Directory }
+type Source struct{ Directory *kafka.Directory }
 
 // ByName implements [Topics].
-func (s Source) ByName(name string) (Topic, bool) { return s.Directory.byName(name) }
+func (s Source) ByName(name string) (Topic, bool) {
+	name, id, partitions, ok := s.Directory.LookupTopic(name)
+	return Topic{Name: name, ID: id, Partitions: partitions}, ok
+}
 
 // ByID implements [Topics].
 func (s Source) ByID(id image.TopicID) (Topic, bool) {
@@ -44,9 +48,9 @@ func (s Source) Gone(ctx context.Context, id image.TopicID) (bool, error) {
 
 // List implements [Offsets].
 func (s Source) List(ctx context.Context, asks []event.Ask) []event.ListedOffset {
-	plain := make([]OffsetAsk, len(asks))
+	plain := make([]kafka.OffsetAsk, len(asks))
 	for i, a := range asks {
-		plain[i] = OffsetAsk{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
+		plain[i] = kafka.OffsetAsk{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
 	}
 	out := make([]event.ListedOffset, len(asks))
 	for i, a := range s.Directory.ListOffsets(ctx, plain) {

@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Apply applies a committed batch; took, if not nil, is told how long each own proposal was under way. An error means that
+// this node cannot go on: it would no longer agree with the others.
+func (c *Core) Apply(now time.Time, b *Batch, took func(time.Duration)) error {
+	return c.applyPart(now, b, 0, len(b.Commands), took)
+}
+
+// applyPart applies the commands of a batch from one up to another. No other batch may be applied until this one is whole.
+func (c *Core) applyPart(now time.Time, b *Batch, from, to int, took func(time.Duration)) error {
+	for i := from; i < to; i++ {
+		var ref uint64
+		if b.Refs != nil {
+			ref = b.Refs[i]
+		}
+		if err := c.applyOne(now, b.Index, ref, b.Commands[i], took); err != nil {
+			return fmt.Errorf("entry %d, command %d: %w", b.Index, i, err)
+		}
+	}
+	if to == len(b.Commands) {
+		c.index = b.Index
+	}
+	return nil
+}
+
+func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(time.Duration)) error {
+	p, own := c.pending.take(ref)
+	var rec image.Record
+	if own && p.rec != nil {
+		// cmd was encoded from this record, so decoding would give an equal one. The record's memory lives until its request is
+		// answered.
+		rec = p.rec
+	} else {
+		var err error
+		if rec, err = c.decoder.Decode(cmd); err != nil {
+			return err
+		}
+	}
+	out := c.m.ApplyAt(index, rec)
+	c.topics.Applied(rec)
+	if link, ok := rec.(*image.Link); ok && link.Drop {
+		c.linked.Delete(link.Group)
+	}
+	if stage, ok := rec.(*image.TxnStage); ok && c.staged != nil {
+		c.staged(stage.Txn)
+	}
+	c.assigned.applied(c.m, rec)
+	if own {
+		if took != nil {
+			took(now.Sub(p.at))
+		}
+		c.effects(now, c.m.Step(now, event.Committed{Token: p.token, Outcome: out}))
+	}
+	return nil
+}
