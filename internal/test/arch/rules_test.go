@@ -1,0 +1,62 @@
+package arch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The rules of this file hold whatever the table of allowed imports says, and cover indirect imports too.
+
+const (
+	binary    = "cmd/coordinatord"
+	testsOnly = "internal/test"
+)
+
+func TestTheBinaryImportsNoTestPackage(t *testing.T) {
+	require.Empty(t, importChain(t, packages(t), binary, testsOnly))
+}
+
+func TestTheKafkaClientDoesNotImportProtocol(t *testing.T) {
+	require.Empty(t, importChain(t, packages(t), "internal/kafka", "protocol"))
+}
+
+func TestForbiddenImportsAreFound(t *testing.T) {
+	pkgs := packages(t)
+	with := func(importer, imported string) []pkg {
+		changed := slices.Clone(pkgs)
+		p := &changed[slices.IndexFunc(changed, func(p pkg) bool { return p.ImportPath == module+"/"+importer })]
+		p.Imports = append(slices.Clone(p.Imports), module+"/"+imported)
+		return changed
+	}
+	require.Equal(t, []string{binary, "internal/test/leak"}, importChain(t, with(binary, "internal/test/leak"), binary, testsOnly))
+	require.Equal(t, []string{binary, "internal/daemon", "internal/test/lab"}, importChain(t, with("internal/daemon", "internal/test/lab"), binary, testsOnly))
+	require.Equal(t, []string{"internal/kafka", "protocol"}, importChain(t, with("internal/kafka", "protocol"), "internal/kafka", "protocol"))
+}
+
+// importChain returns the shortest chain of imports from a package to one in or below the directory forbidden; nil if there is none.
+func importChain(t *testing.T, pkgs []pkg, from, forbidden string) []string {
+	t.Helper()
+	imports := make(map[string][]string)
+	for _, p := range pkgs {
+		imports[strings.TrimPrefix(p.ImportPath, module+"/")] = p.Imports
+	}
+	require.Contains(t, imports, from)
+	visited := map[string]bool{from: true}
+	for queue := [][]string{{from}}; len(queue) > 0; queue = queue[1:] {
+		chain := queue[0]
+		last := chain[len(chain)-1]
+		if last == forbidden || strings.HasPrefix(last, forbidden+"/") {
+			return chain
+		}
+		for _, path := range imports[last] {
+			if name, ours := strings.CutPrefix(path, module+"/"); ours && !visited[name] {
+				visited[name] = true
+				queue = append(queue, append(slices.Clone(chain), name))
+			}
+		}
+	}
+	return nil
+}
