@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -28,7 +29,7 @@ func (e *RefusedError) Temporary() bool { return e.Status == StatusNotReady }
 // Dial connects to the peer port at addr (host:port) and completes the handshake. id is the expected node id; 0 accepts any node. A
 // refusal, by either side, is a [*RefusedError].
 func (p *Port) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*Conn, error) {
-	d := Dialer{NodeID: p.cfg.NodeID, ClusterID: p.cfg.ClusterID()}
+	d := Dialer{NodeID: p.cfg.NodeID, ClusterID: p.cfg.ClusterID(), Network: p.cfg.Network}
 	if p.cfg.TLS != nil {
 		d.TLS = p.cfg.TLS()
 	}
@@ -40,14 +41,14 @@ type Dialer struct {
 	NodeID    uint64
 	ClusterID string
 	TLS       *tls.Config
+	Network   Network // nil: TCP
 }
 
 // Dial is Port.Dial.
 func (d *Dialer) Dial(ctx context.Context, kind Kind, addr string, id uint64) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	nd := net.Dialer{KeepAliveConfig: keepAlive}
-	raw, err := nd.DialContext(ctx, "tcp", addr)
+	raw, err := cmp.Or(d.Network, TCP).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -22,9 +23,10 @@ type Config struct {
 	ClusterID func() string // Kafka's cluster.id as far as it is known; nil or "": not known yet
 	// TLS returns the configuration for both roles, with this node's certificate, and the CA in RootCAs and ClientCAs. It is called
 	// for each connection. nil: no TLS.
-	TLS    func() *tls.Config
-	Names  *Names      // the accepted certificate names, with TLS; nil: any certificate of the CA
-	Logger *zap.Logger // nil: none
+	TLS     func() *tls.Config
+	Names   *Names      // the accepted certificate names, with TLS; nil: any certificate of the CA
+	Logger  *zap.Logger // nil: none
+	Network Network     // nil: TCP
 }
 
 const (
@@ -33,9 +35,6 @@ const (
 	maxOpen          = 512 // connections that were accepted: a cluster needs about a dozen a node
 	acceptPause      = 100 * time.Millisecond
 )
-
-// keepAlive detects a dead peer within about ten seconds.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
 // Conn is a connection whose handshake has succeeded.
 type Conn struct {
@@ -92,8 +91,7 @@ func Listen(ctx context.Context, cfg Config) (*Port, error) {
 	if cfg.NodeID == 0 {
 		return nil, errors.New("peer: the node id must be at least 1")
 	}
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
-	l, err := lc.Listen(ctx, "tcp", cfg.Listen)
+	l, err := cmp.Or(cfg.Network, TCP).Listen(ctx, "tcp", cfg.Listen)
 	if err != nil {
 		return nil, err
 	}
