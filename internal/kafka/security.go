@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,6 +34,8 @@ type Security struct {
 	// something else can renew it.
 	Token     string
 	TokenFile string
+
+	dial *DialFunc // nil: TCP
 }
 
 // SASL reports whether Kafka asks for a login.
@@ -62,11 +63,8 @@ func (s Security) ClientOptions() ([]kgo.Opt, error) {
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
-	if s.TLSConfig() != nil {
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			d := tls.Dialer{NetDialer: &net.Dialer{Timeout: DialTimeout, KeepAliveConfig: KeepAlive}, Config: s.TLSConfig()}
-			return d.DialContext(ctx, network, addr)
-		}))
+	if s.TLSConfig() != nil || s.dial != nil {
+		opts = append(opts, kgo.Dialer(s.dialClient))
 	}
 	return opts, nil
 }
