@@ -39,21 +39,18 @@ func (deaf) Serve(*wire.Request) {}
 
 // TestClientsCannotFillTheLog: whoever can connect can be thrown out, a thousand times over.
 func TestClientsCannotFillTheLog(t *testing.T) {
-	core, logs := observer.New(zap.WarnLevel)
-	dir, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	defer dir.Close()
-	s, err := NewServer(Config{Listen: "127.0.0.1:0", Ports: testPorts}, dir, Always(deaf{}), zap.New(core))
-	require.NoError(t, err)
-	for range 1000 {
-		client, server := net.Pipe()
-		go func() { _, _ = client.Write([]byte("GET / HTTP/1.1\r\n")) }()
-		s.serve(t.Context(), server, -1)
-		require.NoError(t, client.Close())
-	}
-	n := logs.FilterMessageSnippet("closed a client's connection").Len()
-	require.GreaterOrEqual(t, n, linesInFull)
-	require.Less(t, n, 3*linesInFull, "a loaded machine may need more than one period")
+	InBubble(t, func(t *testing.T) {
+		core, logs := observer.New(zap.WarnLevel)
+		s := OpenServer(t, Config{Listen: "127.0.0.1:0", Ports: testPorts}, idleDirectory(t, testPorts), Always(deaf{}), zap.New(core))
+		for range 1000 {
+			client, server := net.Pipe()
+			go func() { _, _ = client.Write([]byte("GET / HTTP/1.1\r\n")) }()
+			s.serve(t.Context(), server, -1)
+			require.NoError(t, client.Close())
+		}
+		n := logs.FilterMessageSnippet("closed a client's connection").Len()
+		require.Equal(t, linesInFull+(1000-linesInFull)/linesBetween, n)
+	})
 }
 
 // TestCloseWhileAnAnswerIsRead is about the race detector: either side of a connection may end it.
@@ -78,35 +75,30 @@ func TestCloseWhileAnAnswerIsRead(t *testing.T) {
 }
 
 func TestAcceptGoesOnAfterErrors(t *testing.T) {
-	core, logs := observer.New(zap.WarnLevel)
-	ports := Ports{Host: "127.0.0.1", First: 1, Last: 1}
-	dir, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports}, zap.NewNop())
-	require.NoError(t, err)
-	dir.Start(t.Context())
-	defer dir.Close()
-	s, err := NewServer(Config{Listen: "127.0.0.1:0", Ports: ports}, dir, Always(deaf{}), zap.New(core))
-	require.NoError(t, err)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	l := &listener{srv: s, ln: &poorListener{Listener: ln, fails: 4}, broker: -1}
-	l.stop, l.cancel = context.WithCancel(s.ctx)
-	s.listeners = append(s.listeners, l)
-	start := time.Now()
-	s.done.Go(l.accept)
-	nc, err := net.Dial("tcp", ln.Addr().String())
-	require.NoError(t, err)
-	defer nc.Close()
-	_, err = nc.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
-	require.NoError(t, err)
-	require.NoError(t, nc.SetReadDeadline(time.Now().Add(time.Minute)))
-	_, err = nc.Read(make([]byte, 1))
-	var ne net.Error
-	require.False(t, errors.As(err, &ne) && ne.Timeout(), "the client was never accepted")
-	require.GreaterOrEqual(t, time.Since(start), 75*time.Millisecond, "5, 10, 20 and 40 ms of waiting")
-	require.NoError(t, s.Shutdown(t.Context()))
-	require.Equal(t, 4, logs.FilterMessageSnippet("cannot accept").Len())
-	require.Equal(t, 1, logs.FilterMessageSnippet("closed a client's connection").Len())
-	line := logs.FilterMessageSnippet("closed a client's connection").All()[0].ContextMap()
-	require.Contains(t, line["error"], "HTTP")
-	require.Equal(t, nc.LocalAddr().String(), line["peer"])
+	InBubble(t, func(t *testing.T) {
+		core, logs := observer.New(zap.WarnLevel)
+		ports := Ports{Host: "127.0.0.1", First: 1, Last: 1}
+		s := OpenServer(t, Config{Listen: "127.0.0.1:0", Ports: ports}, idleDirectory(t, ports), Always(deaf{}), zap.New(core))
+		ln := Listen(t, "127.0.0.1:0")
+		l := &listener{srv: s, ln: &poorListener{Listener: ln, fails: 4}, broker: -1}
+		l.stop, l.cancel = context.WithCancel(s.ctx)
+		s.listeners = append(s.listeners, l)
+		start := time.Now()
+		s.done.Go(l.accept)
+		nc, err := Dial(t, ln.Addr().String())
+		require.NoError(t, err)
+		_, err = nc.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
+		require.NoError(t, err)
+		require.NoError(t, nc.SetReadDeadline(time.Now().Add(time.Minute)))
+		_, err = nc.Read(make([]byte, 1))
+		var ne net.Error
+		require.False(t, errors.As(err, &ne) && ne.Timeout(), "the client was never accepted")
+		require.Equal(t, 75*time.Millisecond, time.Since(start), "5, 10, 20 and 40 ms of waiting")
+		require.NoError(t, s.Shutdown(t.Context()))
+		require.Equal(t, 4, logs.FilterMessageSnippet("cannot accept").Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("closed a client's connection").Len())
+		line := logs.FilterMessageSnippet("closed a client's connection").All()[0].ContextMap()
+		require.Contains(t, line["error"], "HTTP")
+		require.Equal(t, nc.LocalAddr().String(), line["peer"])
+	})
 }

@@ -25,8 +25,8 @@ type anonymous struct {
 	// guard is a yes while Kafka has no authorizer: then everybody may do everything, and nothing else is asked.
 	guard grant
 
-	asking sync.Mutex   // held while Kafka is asked
-	away   atomic.Int64 // until when it is not asked again, because it did not answer; by the server's clock
+	probing chan struct{} // a lock, held during a probe; not a mutex, so that testing/synctest sees its waiters as blocked
+	away    atomic.Int64  // until when it is not asked again, because it did not answer; by the server's clock
 
 	mu    sync.Mutex
 	known map[right]*grant
@@ -86,8 +86,8 @@ func (a *anonymous) renew(grants ...*grant) {
 // ask asks Kafka for rights of one kind. What it does not say stays as it is.
 func (a *anonymous) ask(grants []*grant) {
 	since := a.srv.clock()
-	a.asking.Lock()
-	defer a.asking.Unlock()
+	a.probing <- struct{}{}
+	defer func() { <-a.probing }()
 	now := a.srv.clock()
 	if now < a.away.Load() {
 		return

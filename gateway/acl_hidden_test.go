@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // TestReadWithoutDescribe: Kafka lets a user commit offsets of a topic that the user may read, even if DESCRIBE on it is denied.
@@ -19,46 +20,48 @@ func TestReadWithoutDescribe(t *testing.T) {
 	for name, sasl := range map[string]bool{"with a login": true, "anonymous": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var fetched atomic.Int32
-			g := &guard{code: 25}
-			g.fakeBroker = newFakeBrokerAt(t, "127.0.0.1:0", func(nc net.Conn, f frame) bool {
-				if f.h.Key != int16(kmsg.Fetch) {
-					return g.answer(nc, f)
+			inBubble(t, func(t *testing.T) {
+				var fetched atomic.Int32
+				g := &guard{code: 25}
+				g.fakeBroker = newFakeBrokerAt(t, "127.0.0.1:0", func(nc net.Conn, f frame) bool {
+					if f.h.Key != int16(kmsg.Fetch) {
+						return g.answer(nc, f)
+					}
+					resp := new(kmsg.FetchResponse)
+					if code := int16(fetched.Load()); code != throttled {
+						resp.Topics = []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []kmsg.FetchResponseTopicPartition{{Partition: -1, ErrorCode: code}}}}
+					}
+					respond(nc, f, resp)
+					return true
+				})
+				g.fakeBroker.mu.Lock()
+				g.topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), ErrorCode: denied}}
+				g.fakeBroker.mu.Unlock()
+				c := dialRaw(t, newGuardedStand(t, g, sasl, gateway.RightsKafka).port(0))
+				if sasl {
+					c.login(1)
 				}
-				resp := new(kmsg.FetchResponse)
-				if code := int16(fetched.Load()); code != throttled {
-					resp.Topics = []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []kmsg.FetchResponseTopicPartition{{Partition: -1, ErrorCode: code}}}}
+				commit := func() int16 {
+					req := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+						{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}},
+					}}
+					for _, topic := range c.ask(3, req).(*kmsg.OffsetCommitResponse).Topics {
+						return topic.Partitions[0].ErrorCode
+					}
+					return 0
 				}
-				respond(nc, f, resp)
-				return true
+				fetched.Store(readable)
+				require.Zero(t, commit())
+				for _, step := range []struct {
+					fetch int32
+					want  int16
+				}{{denied, 29}, {readable, 0}, {throttled, 16}} {
+					fetched.Store(step.fetch)
+					for end := time.Now().Add(testTimeout); commit() != step.want; bubble.Advance(testCache / 2) {
+						require.True(t, time.Now().Before(end), "no commit got %d", step.want)
+					}
+				}
 			})
-			g.fakeBroker.mu.Lock()
-			g.topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), ErrorCode: denied}}
-			g.fakeBroker.mu.Unlock()
-			c := dialRaw(t, newGuardedStand(t, g, sasl, gateway.RightsKafka).port(0))
-			if sasl {
-				c.login(1)
-			}
-			commit := func() int16 {
-				req := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
-					{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}},
-				}}
-				for _, topic := range c.ask(3, req).(*kmsg.OffsetCommitResponse).Topics {
-					return topic.Partitions[0].ErrorCode
-				}
-				return 0
-			}
-			fetched.Store(readable)
-			require.Zero(t, commit())
-			for _, step := range []struct {
-				fetch int32
-				want  int16
-			}{{denied, 29}, {readable, 0}, {throttled, 16}} {
-				fetched.Store(step.fetch)
-				for end := time.Now().Add(patience); commit() != step.want; {
-					require.True(t, time.Now().Before(end), "no commit got %d", step.want)
-				}
-			}
 		})
 	}
 }

@@ -163,7 +163,7 @@ func (u *upstream) collectProbes() {
 	u.alone = true
 	defer func() { u.alone = false }()
 	_, encrypted := u.nc.(*tls.Conn)
-	sees := canPeek && u.raw != nil && !encrypted
+	sees := u.poll != nil && !encrypted
 	for a := u.due(); a != nil; a = u.due() {
 		patience := blindPatience
 		if sees {
@@ -190,9 +190,7 @@ func (u *upstream) peekBroker() (open, data bool) {
 	if u.rd.Buffered() > 0 {
 		return true, true
 	}
-	// Control and not Read, which would fail on a deadline that an earlier response has left behind.
-	err := u.raw.Control(func(fd uintptr) { open, data = peekSocket(fd) })
-	return open && err == nil, data
+	return u.poll()
 }
 
 // lose notes that the connection on which the client had logged in has ended.

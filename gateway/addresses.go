@@ -24,7 +24,7 @@ func (d *Directory) addressesResponse(req *kmsg.ApiVersionsRequest) kmsg.Respons
 
 // AskAddresses returns the [DirectoryConfig.Addresses] of the daemon whose client port is at addr, within 5 s. Of security only TLS is used.
 func AskAddresses(ctx context.Context, addr string, security Security) (answer []byte, err error) {
-	conn, err := dialToAsk(ctx, addr, kafka.Security(security).TLSConfig())
+	conn, err := dialToAsk(ctx, security, addr, kafka.Security(security).TLSConfig())
 	if err != nil {
 		return nil, err
 	}

@@ -336,15 +336,17 @@ func TestAPIVersionsDoNotAlias(t *testing.T) {
 }
 
 func TestAPIVersionsAreAskedFor(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(3))
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
-	body, err := d.APIVersions(4, -1)
-	require.NoError(t, err)
-	resp, err := kafka.DecodeAPIVersions(4, body)
-	require.NoError(t, err)
-	require.True(t, isGateway(resp))
-	require.Contains(t, keysOf(resp), keyMetadata)
+	InBubble(t, func(t *testing.T) {
+		c := NewCluster(t, kfake.NumBrokers(3))
+		d := newDirectory(t, c.ListenAddrs(), nil)
+		eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
+		body, err := d.APIVersions(4, -1)
+		require.NoError(t, err)
+		resp, err := kafka.DecodeAPIVersions(4, body)
+		require.NoError(t, err)
+		require.True(t, isGateway(resp))
+		require.Contains(t, keysOf(resp), keyMetadata)
+	})
 }
 
 func FuzzEditAPIVersions(f *testing.F) {

@@ -15,12 +15,25 @@ import (
 
 // rawFetch is an opaque request of key 1: the gateway reads only its header.
 func rawFetch(corr int32, size int) []byte {
+	return append(rawFetchHeader(corr, size), make([]byte, size-10)...)
+}
+
+func rawFetchHeader(corr int32, size int) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(size))
 	b = binary.BigEndian.AppendUint16(b, 1)
 	b = binary.BigEndian.AppendUint16(b, 11)
 	b = binary.BigEndian.AppendUint32(b, uint32(corr))
-	b = binary.BigEndian.AppendUint16(b, 0xffff)
-	return append(b, make([]byte, size-10)...)
+	return binary.BigEndian.AppendUint16(b, 0xffff)
+}
+
+// writePadded writes head and n zero bytes, without allocating them all.
+func writePadded(nc net.Conn, head []byte, n int) error {
+	zeros := make([]byte, 256<<10)
+	_, err := nc.Write(head)
+	for ; n > 0 && err == nil; n -= len(zeros) {
+		_, err = nc.Write(zeros[:min(n, len(zeros))])
+	}
+	return err
 }
 
 // reportCPU reports the processor time of everybody who takes part, which says more than the clock on a busy machine.

@@ -43,7 +43,7 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	}
 	defer d.known.Close()
 	for _, seed := range cfg.Seeds {
-		if _, err := askVersions(ctx, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
+		if _, err := askVersions(ctx, cfg.Security, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
 			c.bad("The seed %s does not answer as a Kafka broker: %v.", seed, err)
 		} else {
 			c.good("The seed %s answers.", seed)
@@ -88,7 +88,7 @@ func (c *checker) bad(format string, args ...any) {
 
 // broker checks a real broker.
 func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
-	if _, err := askVersions(ctx, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
+	if _, err := askVersions(ctx, d.cfg.Security, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
 		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
 		return
 	}
@@ -143,7 +143,7 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 	if c.cfg.Encrypted {
 		own = c.anyAuthority(addr, what, &seen)
 	}
-	resp, err := askVersions(ctx, addr, own, clusterID, id)
+	resp, err := askVersions(ctx, c.cfg.Security, addr, own, clusterID, id)
 	switch {
 	case err != nil && seen.askedForCertificate && c.cfg.CheckCertificate != nil:
 		c.bad("%s does not answer a client with the certificate of --check-tls-cert: %v.", what, err)
@@ -214,8 +214,8 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 
 // askVersions dials an address and asks for its versions, which needs no login. With a cluster id the question says whom it
 // is meant for (KIP-1242), if the other side knows that version.
-func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID string, id int32) (*kmsg.ApiVersionsResponse, error) {
-	conn, err := dialToAsk(ctx, addr, config)
+func askVersions(ctx context.Context, security Security, addr string, config *tls.Config, clusterID string, id int32) (*kmsg.ApiVersionsResponse, error) {
+	conn, err := dialToAsk(ctx, security, addr, config)
 	if err != nil {
 		return nil, err
 	}
@@ -237,10 +237,10 @@ func askVersions(ctx context.Context, addr string, config *tls.Config, clusterID
 }
 
 // dialToAsk returns a connection whose deadline is at most checkTimeout away.
-func dialToAsk(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+func dialToAsk(ctx context.Context, security Security, addr string, config *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	raw, err := kafka.Security(security).Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // TestCheckSaysHowAnAddressFails: each of the usual mistakes has words of its own.
@@ -21,29 +23,29 @@ func TestCheckSaysHowAnAddressFails(t *testing.T) {
 	}{
 		"closes":       {func(conn net.Conn) { conn.Read(make([]byte, 100)); conn.Close() }, "accepted and closed without an answer"},
 		"is silent":    {func(net.Conn) {}, "there was no answer within "},
-		"speaks TLS":   {func(conn net.Conn) { conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 70}); conn.(*net.TCPConn).CloseWrite() }, "it speaks TLS"},
+		"speaks TLS":   {func(conn net.Conn) { conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 70}); conn.(*bubble.Conn).CloseWrite() }, "it speaks TLS"},
 		"is no Kafka":  {func(conn net.Conn) { conn.Write([]byte("SSH-2.0-OpenSSH_9.2p1\r\n")) }, "does not speak Kafka's protocol in plain text"},
 		"stops midway": {answerHalf, "accepted and closed without an answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ln, err := net.Listen("tcp", "127.0.0.1:0")
-			require.NoError(t, err)
-			defer ln.Close()
-			go func() {
-				for {
-					conn, err := ln.Accept()
-					if err != nil {
-						return
+			InBubble(t, func(t *testing.T) {
+				ln := Listen(t, "127.0.0.1:0")
+				go func() {
+					for {
+						conn, err := ln.Accept()
+						if err != nil {
+							return
+						}
+						defer conn.Close()
+						c.serve(conn)
 					}
-					defer conn.Close()
-					c.serve(conn)
-				}
-			}()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			defer cancel()
-			_, err = askVersions(ctx, ln.Addr().String(), nil, "", -1)
-			require.ErrorContains(t, err, c.want)
+				}()
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				_, err := askVersions(ctx, Security{}.On(t), ln.Addr().String(), nil, "", -1)
+				require.ErrorContains(t, err, c.want)
+			})
 		})
 	}
 }
@@ -53,7 +55,7 @@ func answerHalf(conn net.Conn) {
 	var head [12]byte
 	io.ReadFull(conn, head[:])
 	conn.Write([]byte{0, 0, 0, 99, head[8], head[9], head[10], head[11], 0})
-	conn.(*net.TCPConn).CloseWrite()
+	conn.(*bubble.Conn).CloseWrite()
 }
 
 // TestCheckNamesLoopbackListeners: brokers in containers often say that they are at localhost.
@@ -67,22 +69,20 @@ func TestCheckNamesLoopbackListeners(t *testing.T) {
 
 // TestBindTakesAllPortsOrNone: a port that is taken is named, and those before it are free again.
 func TestBindTakesAllPortsOrNone(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1))
-	first := FreePorts(t, 3)
-	ports := Ports{Host: "127.0.0.1", First: first, Last: first + 2}
-	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Ports = ports })
-	port := func(i int32) string { return fmt.Sprintf("127.0.0.1:%d", first+i) }
-	taken, err := net.Listen("tcp", port(2))
-	require.NoError(t, err)
-	srv, err := NewServer(Config{Listen: "127.0.0.1:0", Ports: ports}, d, Always(noLocal{}), zap.NewNop())
-	require.NoError(t, err)
-	require.ErrorContains(t, srv.Start(), "listen on "+port(2))
-	require.NoError(t, taken.Close())
-	for i := range int32(3) {
-		ln, err := net.Listen("tcp", port(i))
-		require.NoError(t, err)
-		require.NoError(t, ln.Close())
-	}
-	_, err = NewServer(Config{Listen: "no address", Ports: ports}, d, Always(noLocal{}), zap.NewNop())
-	require.ErrorContains(t, err, "no address")
+	InBubble(t, func(t *testing.T) {
+		c := NewCluster(t, kfake.NumBrokers(1))
+		first := FreePorts(t, 3)
+		ports := Ports{Host: "127.0.0.1", First: first, Last: first + 2}
+		d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Ports = ports })
+		port := func(i int32) string { return fmt.Sprintf("127.0.0.1:%d", first+i) }
+		taken := Listen(t, port(2))
+		srv := OpenServer(t, Config{Listen: "127.0.0.1:0", Ports: ports}, d, Always(noLocal{}), zap.NewNop())
+		require.ErrorContains(t, srv.Start(), "listen on "+port(2))
+		require.NoError(t, taken.Close())
+		for i := range int32(3) {
+			Listen(t, port(i))
+		}
+		_, err := NewServer(Config{Listen: "no address", Ports: ports}, d, Always(noLocal{}), zap.NewNop())
+		require.ErrorContains(t, err, "no address")
+	})
 }

@@ -72,8 +72,7 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	dialer := net.Dialer{KeepAliveConfig: kafka.KeepAlive}
-	nc, err := dialer.DialContext(ctx, "tcp", addr)
+	nc, err := kafka.Security(d.dir.cfg.Security).Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

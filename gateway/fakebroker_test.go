@@ -5,12 +5,13 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -27,6 +28,8 @@ type fakeBroker struct {
 	// handle answers every request but ApiVersions and Metadata; nil or false: no answer.
 	handle func(nc net.Conn, f frame) bool
 
+	accepting sync.WaitGroup
+
 	mu     sync.Mutex
 	conns  map[net.Conn]struct{}
 	wg     sync.WaitGroup
@@ -41,10 +44,8 @@ func newFakeBroker(t testing.TB, handle func(net.Conn, frame) bool) *fakeBroker 
 
 func newFakeBrokerAt(t testing.TB, addr string, handle func(net.Conn, frame) bool) *fakeBroker {
 	t.Helper()
-	ln, err := net.Listen("tcp", addr)
-	require.NoError(t, err)
-	b := &fakeBroker{t: t, ln: ln, handle: handle, conns: map[net.Conn]struct{}{}}
-	b.wg.Go(b.accept)
+	b := &fakeBroker{t: t, ln: gateway.Listen(t, addr), handle: handle, conns: map[net.Conn]struct{}{}}
+	b.accepting.Go(b.accept)
 	t.Cleanup(b.close)
 	return b
 }
@@ -81,9 +82,10 @@ func (b *fakeBroker) accepted() int {
 	return b.dials
 }
 
-// stop closes the port and all connections, as a broker that dies.
+// close closes the port and all connections, as a broker that dies.
 func (b *fakeBroker) close() {
 	_ = b.ln.Close()
+	b.accepting.Wait() // or a connection could be added after the cut
 	b.cut()
 	b.wg.Wait()
 }
@@ -158,12 +160,12 @@ func (b *fakeBroker) apiVersions(nc net.Conn, f frame) {
 }
 
 func (b *fakeBroker) metadata(nc net.Conn, f frame) {
-	a := b.ln.Addr().(*net.TCPAddr)
+	a := netip.MustParseAddrPort(b.addr())
 	resp := kmsg.NewPtrMetadataResponse()
 	id := "fake"
 	resp.ClusterID, resp.ControllerID = &id, 0
 	broker := kmsg.NewMetadataResponseBroker()
-	broker.NodeID, broker.Host, broker.Port = 0, a.IP.String(), int32(a.Port)
+	broker.NodeID, broker.Host, broker.Port = 0, a.Addr().String(), int32(a.Port())
 	resp.Brokers = append(resp.Brokers, broker)
 	b.mu.Lock()
 	resp.Topics = b.topics

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // listener accepts the clients of one port.
@@ -21,8 +19,7 @@ type listener struct {
 }
 
 func newListener(srv *Server, addr string, broker int32) (*listener, error) {
-	lc := net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}
-	ln, err := lc.Listen(srv.ctx, "tcp", addr)
+	ln, err := srv.listen(srv.ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}

@@ -10,24 +10,26 @@ import (
 )
 
 func TestAMismatchOfClustersKeepsItsType(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("other"))
-	d, err := NewDirectory(DirectoryConfig{Seeds: c.ListenAddrs(), Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	defer d.Close()
-	setBrokers(t, d, 0)
-	d.Start(t.Context())
-	_, err = d.Cluster(testContext(t))
-	want := &ClusterMismatchError{Known: "abc", Found: "other"}
-	require.Equal(t, want, err)
-	require.Equal(t, want, d.Err())
-	require.ErrorContains(t, err, `"other"`)
+	InBubble(t, func(t *testing.T) {
+		c := NewCluster(t, kfake.NumBrokers(1), kfake.ClusterID("other"))
+		d := OpenDirectory(t, DirectoryConfig{Seeds: c.ListenAddrs(), Ports: testPorts}, zap.NewNop())
+		setBrokers(t, d, 0)
+		d.Start(t.Context())
+		_, err := d.Cluster(testContext(t))
+		want := &ClusterMismatchError{Known: "abc", Found: "other"}
+		require.Equal(t, want, err)
+		require.Equal(t, want, d.Err())
+		require.ErrorContains(t, err, `"other"`)
+	})
 }
 
 func TestListOffsetsInTheOldTypes(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	got := d.ListOffsets(testContext(t), []OffsetAsk{{Topic: "t", At: AtLatest}, {Topic: "t", Partition: 1, At: AtEarliest}})
-	require.NoError(t, got[0].Err)
-	require.Zero(t, got[0].Offset)
-	require.ErrorIs(t, got[1].Err, kerr.UnknownTopicOrPartition)
+	InBubble(t, func(t *testing.T) {
+		c := NewCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+		d := newDirectory(t, c.ListenAddrs(), nil)
+		got := d.ListOffsets(testContext(t), []OffsetAsk{{Topic: "t", At: AtLatest}, {Topic: "t", Partition: 1, At: AtEarliest}})
+		require.NoError(t, got[0].Err)
+		require.Zero(t, got[0].Offset)
+		require.ErrorIs(t, got[1].Err, kerr.UnknownTopicOrPartition)
+	})
 }

@@ -3,7 +3,6 @@ package gateway_test
 import (
 	"encoding/binary"
 	"errors"
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -11,42 +10,36 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/wire"
+	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
-// patience bounds every wait of the tests; nothing is expected to take that long.
-const patience = time.Minute
+// testTimeout bounds every wait of the tests; nothing is expected to take that long.
+const testTimeout = time.Minute
 
-// rawClient speaks frames over one connection, so that a test sees order and endings as they are.
+// rawClient sends requests with the correlation ids that a test chooses, so that the test sees the order of responses and the close.
 type rawClient struct {
 	t  testing.TB
-	nc net.Conn
+	nc *load.Conn
 }
 
 func dialRaw(t testing.TB, addr string) *rawClient {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr)
+	nc, err := gateway.Dial(t, addr)
 	require.NoError(t, err)
-	t.Cleanup(func() { nc.Close() })
-	return &rawClient{t: t, nc: nc}
+	return &rawClient{t: t, nc: load.NewConn(nc)}
 }
 
 func (c *rawClient) send(corr int32, req kmsg.Request) {
 	c.t.Helper()
-	_, err := c.nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw")).AppendRequest(nil, req, corr))
+	_, err := c.nc.Write(load.Frame(req, corr))
 	require.NoError(c.t, err)
 }
 
 // read returns the next response without its length prefix.
 func (c *rawClient) read() ([]byte, error) {
-	_ = c.nc.SetReadDeadline(time.Now().Add(patience))
-	var size [4]byte
-	if _, err := io.ReadFull(c.nc, size[:]); err != nil {
-		return nil, err
-	}
-	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(c.nc, b)
-	return b, err
+	_ = c.nc.SetReadDeadline(time.Now().Add(testTimeout))
+	return c.nc.ReadFrame()
 }
 
 // receive reads the response to req, which must carry corr.
@@ -55,10 +48,8 @@ func (c *rawClient) receive(corr int32, req kmsg.Request) kmsg.Response {
 	b, err := c.read()
 	require.NoError(c.t, err)
 	require.Equal(c.t, corr, int32(binary.BigEndian.Uint32(b)))
-	body, err := wire.SplitResponse(wire.Slot{Key: req.Key(), Version: req.GetVersion()}, b)
+	resp, err := load.Decode(req, b)
 	require.NoError(c.t, err)
-	resp := req.ResponseKind()
-	require.NoError(c.t, resp.ReadFrom(body))
 	return resp
 }
 
@@ -71,7 +62,7 @@ func (c *rawClient) ask(corr int32, req kmsg.Request) kmsg.Response {
 // closed checks that the gateway closes the connection and sends nothing before.
 func (c *rawClient) closed() {
 	c.t.Helper()
-	_ = c.nc.SetReadDeadline(time.Now().Add(patience))
+	_ = c.nc.SetReadDeadline(time.Now().Add(testTimeout))
 	n, err := c.nc.Read(make([]byte, 1))
 	require.Zero(c.t, n, "the gateway sends something")
 	var ne net.Error

@@ -90,6 +90,8 @@ type Server struct {
 	log   *zap.Logger
 	dials dials
 
+	listen func(ctx context.Context, network, addr string) (net.Listener, error) // tests replace it
+
 	source *kafka.ViewSource
 	feeds  *cache.Feeds // of the topics behind views
 
@@ -149,6 +151,8 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		conns: map[*wire.Conn]*upstream{}, reached: map[string]time.Time{}, redialling: map[string]bool{},
 	}
 	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
+	s.anonymous.probing = make(chan struct{}, 1)
+	s.listen = (&net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.source = kafka.NewViewSource(dir.known)
 	feeds := cache.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -40,14 +41,14 @@ type stand struct {
 	shareGroups atomic.Bool
 }
 
+var inBubble = gateway.InBubble
+
 func freePorts(t testing.TB, n int) int32 { return gateway.FreePorts(t, n) }
 
 // newStand starts a cluster of n brokers and a gateway; edit may change the gateway's configuration.
 func newStand(t testing.TB, n int, local wire.Local, edit func(*gateway.Config), opts ...kfake.Opt) *stand {
 	t.Helper()
-	cluster, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(n)}, opts...)...)
-	require.NoError(t, err)
-	t.Cleanup(cluster.Close)
+	cluster := gateway.NewCluster(t, append([]kfake.Opt{kfake.NumBrokers(n)}, opts...)...)
 	s := newStandAt(t, cluster.ListenAddrs(), n, local, edit)
 	s.cluster = cluster
 	return s
@@ -58,32 +59,30 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	t.Helper()
 	first := freePorts(t, n+1)
 	s := &stand{t: t, ports: gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + int32(n)}}
-	var err error
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
 	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load}
 	if len(security) > 0 {
 		dirCfg.Security = security[0]
 	}
-	s.dir, err = gateway.NewDirectory(dirCfg, log)
-	require.NoError(t, err)
-	s.dir.Start(context.Background())
-	t.Cleanup(s.dir.Close)
 	cfg := gateway.Config{Listen: fmt.Sprintf("127.0.0.1:%d", first), Ports: s.ports}
+	if gateway.OnTCP(t) { // in real time, only the timers that a test sets may fire
+		dirCfg.Refresh, dirCfg.Hold = time.Hour, time.Hour
+		cfg.DialTimeout, cfg.Wire.ProgressTimeout = time.Hour, time.Hour
+	}
+	s.dir = gateway.OpenDirectory(t, dirCfg, log)
+	s.dir.Start(context.Background())
 	if edit != nil {
 		edit(&cfg)
 	}
-	s.srv, err = gateway.NewServer(cfg, s.dir, gateway.Always(local), log)
-	require.NoError(t, err)
+	s.srv = gateway.OpenServer(t, cfg, s.dir, gateway.Always(local), log)
 	require.NoError(t, s.srv.Start())
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = s.srv.Shutdown(ctx) // what a failed test leaves open is cut off
-	})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	_, err = s.dir.Cluster(ctx)
+	_, err := s.dir.Cluster(ctx)
 	require.NoError(t, err)
+	if !gateway.OnTCP(t) {
+		synctest.Wait() // for the rest of the first refresh
+	}
 	return s
 }
 
@@ -95,44 +94,59 @@ func (s *stand) port(id int32) string {
 }
 
 func (s *stand) client(opts ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.srv.Addr().String())}, opts...)...)
-	require.NoError(s.t, err)
-	s.t.Cleanup(cl.Close)
-	return cl
+	return gateway.NewClient(s.t, append([]kgo.Opt{kgo.SeedBrokers(s.srv.Addr().String())}, opts...)...)
 }
+
+// direct returns a client of the brokers themselves.
+func (s *stand) direct() *kgo.Client {
+	return gateway.NewClient(s.t, append([]kgo.Opt{kgo.SeedBrokers(s.cluster.ListenAddrs()...)}, s.access...)...)
+}
+
+// step stands for t.Run within a bubble, where there are no subtests.
+func step(t *testing.T, name string, f func(t *testing.T)) {
+	t.Helper()
+	t.Log(name)
+	f(t)
+}
+
+// idleCheck is how long a broker connection must be idle before the gateway checks that it is still open.
+const idleCheck = 100 * time.Millisecond
 
 func TestProduceAndConsumeThroughTheGateway(t *testing.T) {
 	t.Parallel()
-	s := newStand(t, 3, localFunc(echo), nil, kfake.SeedTopics(6, "orders"))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cl := s.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	const n = 500
-	for i := range n {
-		cl.Produce(ctx, &kgo.Record{Topic: "orders", Key: []byte(strconv.Itoa(i)), Value: make([]byte, 200)}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				t.Errorf("produce: %v", err)
-			}
-		})
-	}
-	require.NoError(t, cl.Flush(ctx))
-	seen := 0
-	for seen < n {
-		fs := cl.PollFetches(ctx)
-		require.NoError(t, fs.Err())
-		seen += fs.NumRecords()
-	}
-	require.Equal(t, n, seen)
-	for _, b := range cl.DiscoveredBrokers() {
-		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, b)
-		require.NoError(t, err)
-		for _, m := range resp.Brokers {
-			require.GreaterOrEqual(t, m.Port, s.ports.First)
-			require.LessOrEqual(t, m.Port, s.ports.Last)
+	inBubble(t, func(t *testing.T) {
+		s := newStand(t, 3, localFunc(echo), nil, kfake.SeedTopics(6, "orders"))
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+		defer cancel()
+		cl := s.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		const n = 500
+		for i := range n {
+			cl.Produce(ctx, &kgo.Record{Topic: "orders", Key: []byte(strconv.Itoa(i)), Value: make([]byte, 200)}, func(_ *kgo.Record, err error) {
+				if err != nil {
+					t.Errorf("produce: %v", err)
+				}
+			})
 		}
-	}
+		require.NoError(t, cl.Flush(ctx))
+		seen := 0
+		for seen < n {
+			fs := cl.PollFetches(ctx)
+			require.NoError(t, fs.Err())
+			seen += fs.NumRecords()
+		}
+		require.Equal(t, n, seen)
+		for _, b := range cl.DiscoveredBrokers() {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, b)
+			require.NoError(t, err)
+			for _, m := range resp.Brokers {
+				require.GreaterOrEqual(t, m.Port, s.ports.First)
+				require.LessOrEqual(t, m.Port, s.ports.Last)
+			}
+		}
+	})
 }
 
+// TestOwnKeysGoToLocal runs on TCP, for the client's host.
 func TestOwnKeysGoToLocal(t *testing.T) {
 	got := make(chan *wire.Request, 1)
 	s := newStand(t, 1, localFunc(func(r *wire.Request) {
@@ -141,7 +155,7 @@ func TestOwnKeysGoToLocal(t *testing.T) {
 		resp.ErrorCode = 25
 		r.Reply(resp)
 	}), nil)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	cl := s.client(kgo.ClientID("c1"))
 	req := kmsg.NewPtrHeartbeatRequest()

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // A producer without idempotence repeats the records of each Produce whose answer it misses.
@@ -26,7 +27,7 @@ func TestAStopLosesNoAnswerToAProduce(t *testing.T) {
 		"the client goes on sending":   {drain: time.Hour, after: next},
 		"the next request is half way": {drain: time.Hour, before: next[:500], after: next[500:]},
 	} {
-		t.Run(name, func(t *testing.T) {
+		test := func(t *testing.T) {
 			held := make(chan func(), 2)
 			broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {
 				held <- func() { respond(nc, f, produce.ResponseKind()) }
@@ -40,10 +41,10 @@ func TestAStopLosesNoAnswerToAProduce(t *testing.T) {
 
 			stopped := make(chan error, 1)
 			go func() { stopped <- s.srv.Shutdown(t.Context()) }()
-			require.Eventually(t, func() bool { // the ports close once all connections drain
-				nc, err := net.Dial("tcp", s.port(0))
+			bubble.Await(t, "the drain", func() bool { // the ports close once all connections drain
+				nc, err := gateway.Dial(t, s.port(0))
 				return err != nil || nc.Close() != nil
-			}, patience, time.Millisecond)
+			})
 			_, err = c.nc.Write(tc.after)
 			require.NoError(t, err)
 			time.AfterFunc(tc.holdFor, answer)
@@ -53,6 +54,13 @@ func TestAStopLosesNoAnswerToAProduce(t *testing.T) {
 			require.ErrorIs(t, err, io.EOF, "a client that meets a reset drops the answers that it has not read")
 			require.NoError(t, c.nc.Close())
 			require.NoError(t, <-stopped)
+		}
+		t.Run(name, func(t *testing.T) {
+			if tc.holdFor > 0 {
+				inBubble(t, test)
+			} else {
+				test(t) // only TCP resets a connection that is closed with unread bytes
+			}
 		})
 	}
 }

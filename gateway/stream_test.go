@@ -66,8 +66,7 @@ func TestClientThatDoesNotReadLargeAnswers(t *testing.T) {
 	gone := make(chan error, 1)
 	broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {
 		out := binary.BigEndian.AppendUint32(nil, 64<<20)
-		_, err := nc.Write(append(binary.BigEndian.AppendUint32(out, uint32(f.h.Corr)), make([]byte, 64<<20-4)...))
-		gone <- err
+		gone <- writePadded(nc, binary.BigEndian.AppendUint32(out, uint32(f.h.Corr)), 64<<20-4)
 		return true
 	})
 	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), func(c *gateway.Config) { c.Wire.ProgressTimeout = 500 * time.Millisecond })
@@ -77,13 +76,14 @@ func TestClientThatDoesNotReadLargeAnswers(t *testing.T) {
 	select {
 	case err := <-gone:
 		require.Error(t, err)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the broker still sends")
 	}
 }
 
 // TestBrokerThatStopsInALargeAnswer ends the client, whose answer cannot be completed.
 func TestBrokerThatStopsInALargeAnswer(t *testing.T) {
+	t.Parallel()
 	broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {
 		out := binary.BigEndian.AppendUint32(nil, 4<<20)
 		_, _ = nc.Write(append(binary.BigEndian.AppendUint32(out, uint32(f.h.Corr)), make([]byte, 1<<20)...))

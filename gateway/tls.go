@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // TLS is how clients are encrypted on all ports.
@@ -83,30 +85,18 @@ func (s *Server) unsecured(stop context.Context, nc net.Conn, err error) {
 
 // encrypt makes a connection to a broker one of TLS. The certificate must be for the name in the address.
 func encrypt(ctx context.Context, nc net.Conn, addr string, config *tls.Config) (net.Conn, error) {
-	if config.ServerName == "" {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			return nil, err
-		}
-		config = config.Clone()
-		config.ServerName = host
+	c, err := kafka.HandshakeTLS(ctx, nc, addr, config)
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		err = errors.New("it does not speak TLS on this port: --kafka-security-protocol is that of another listener")
 	}
-	c := tls.Client(nc, config)
-	if err := c.HandshakeContext(ctx); err != nil {
-		if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-			err = errors.New("it does not speak TLS on this port: --kafka-security-protocol is that of another listener")
-		}
-		return nil, err
-	}
-	return c, nil
+	return c, err
 }
 
-// isOpenEncrypted is silent for a connection of TLS that nobody reads. Bytes that wait there need not be a farewell: brokers send tickets
-// for later handshakes whenever they like. So what is there is read, which takes no time.
-func isOpenEncrypted(c *tls.Conn, raw syscall.RawConn) bool {
-	open := false
-	if err := raw.Control(func(fd uintptr) { open = silent(fd) }); err != nil || open {
-		return err == nil
+// isOpenEncrypted reports whether an idle TLS connection is open. Unread bytes need not be a close_notify alert, because brokers may
+// send session tickets at any time, so they are read.
+func isOpenEncrypted(c *tls.Conn, poll pollFunc) bool {
+	if open, data := poll(); open && !data {
+		return true
 	}
 	if err := c.SetReadDeadline(time.Now().Add(ticketTime)); err != nil {
 		return false

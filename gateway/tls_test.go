@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -47,6 +48,13 @@ func (a issuer) client(certs ...tls.Certificate) *tls.Config {
 	return c
 }
 
+// dialer makes a franz-go client use TLS.
+func (a issuer) dialer(certs ...tls.Certificate) kgo.Opt {
+	opts, err := gateway.Security{Protocol: "SSL", TLS: new(func() *tls.Config { return a.client(certs...) })}.On(a.t).ClientOptions()
+	require.NoError(a.t, err)
+	return opts[0]
+}
+
 func (a issuer) server() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{a.issue("server")}}
 }
@@ -54,16 +62,14 @@ func (a issuer) server() *tls.Config {
 // newTLSStand is a gateway with TLS before brokers with TLS that ask for a login.
 func newTLSStand(t *testing.T, a issuer, edit func(*gateway.Config)) *stand {
 	t.Helper()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p"), kfake.SeedTopics(1, "t"), kfake.TLS(a.server()))
-	require.NoError(t, err)
-	t.Cleanup(cluster.Close)
+	cluster := gateway.NewCluster(t, kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p"), kfake.SeedTopics(1, "t"), kfake.TLS(a.server()))
 	s := newStandAt(t, cluster.ListenAddrs(), 1, localFunc(echo), func(c *gateway.Config) {
 		c.SASL, c.TLS.Config = true, a.server()
 		if edit != nil {
 			edit(c)
 		}
 	}, gateway.Security{Protocol: "SASL_SSL", Mechanism: "PLAIN", Username: "u", Password: "p", TLS: new(func() *tls.Config { return a.client() })})
-	s.cluster, s.access = cluster, []kgo.Opt{login, kgo.DialTLSConfig(a.client())}
+	s.cluster, s.access = cluster, []kgo.Opt{login, a.dialer()}
 	waitForVersions(t, s)
 	return s
 }
@@ -73,7 +79,7 @@ var login = kgo.SASL(plain.Auth{User: "u", Pass: "p"}.AsMechanism())
 // roundTrip writes records and reads them, also through a view, which the daemon reads with its own login.
 func roundTrip(t *testing.T, s *stand, opts ...kgo.Opt) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	producer := s.client(append(opts, kgo.DefaultProduceTopic("t"))...)
 	for i := range 20 {
@@ -94,17 +100,19 @@ func roundTrip(t *testing.T, s *stand, opts ...kgo.Opt) {
 
 func TestTLSOnBothSides(t *testing.T) {
 	t.Parallel()
-	a := newIssuer(t)
-	s := newTLSStand(t, a, nil)
-	s.show("t.x2", "t", 1, 2)
-	roundTrip(t, s, login, kgo.DialTLSConfig(a.client()))
+	inBubble(t, func(t *testing.T) {
+		a := newIssuer(t)
+		s := newTLSStand(t, a, nil)
+		s.show("t.x2", "t", 1, 2)
+		roundTrip(t, s, login, a.dialer())
 
-	// A connection that has rested is looked at before it is used again: brokers may have sent tickets on it.
-	cl := s.client(login, kgo.DialTLSConfig(a.client()), kgo.DefaultProduceTopic("t"))
-	for range 3 {
-		require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
-		time.Sleep(150 * time.Millisecond) // the gateway trusts a silent broker for 100 ms
-	}
+		// A connection that has rested is looked at before it is used again: brokers may have sent tickets on it.
+		cl := s.client(login, a.dialer(), kgo.DefaultProduceTopic("t"))
+		for range 3 {
+			require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr())
+			bubble.Advance(idleCheck)
+		}
+	})
 }
 
 // plaintextCounter counts the clients without TLS.
@@ -118,63 +126,70 @@ func (c *plaintextCounter) Plaintext()         { c.n.Add(1) }
 // TestOptionalTLS: clients with and without TLS share the ports.
 func TestOptionalTLS(t *testing.T) {
 	t.Parallel()
-	a := newIssuer(t)
-	var plaintext plaintextCounter
-	s := newTLSStand(t, a, func(c *gateway.Config) { c.TLS.Optional, c.Metrics = true, &plaintext })
-	s.show("t.x2", "t", 1, 2)
-	before := plaintext.n.Load()
-	roundTrip(t, s, login, kgo.DialTLSConfig(a.client()))
-	require.Equal(t, before, plaintext.n.Load())
-	roundTrip(t, s, login)
-	require.Greater(t, plaintext.n.Load(), before)
+	inBubble(t, func(t *testing.T) {
+		a := newIssuer(t)
+		var plaintext plaintextCounter
+		s := newTLSStand(t, a, func(c *gateway.Config) { c.TLS.Optional, c.Metrics = true, &plaintext })
+		s.show("t.x2", "t", 1, 2)
+		before := plaintext.n.Load()
+		roundTrip(t, s, login, a.dialer())
+		require.Equal(t, before, plaintext.n.Load())
+		roundTrip(t, s, login)
+		require.Greater(t, plaintext.n.Load(), before)
+	})
 }
 
 // TestPlaintextWhereTLSIsRequired: the connection is closed without a byte, which a Kafka client would take for an answer.
 func TestPlaintextWhereTLSIsRequired(t *testing.T) {
 	t.Parallel()
-	s := newTLSStand(t, newIssuer(t), nil)
-	nc, err := net.Dial("tcp", s.srv.Addr().String())
-	require.NoError(t, err)
-	defer nc.Close()
-	_, err = nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, newHeartbeat(), 1))
-	require.NoError(t, err)
-	require.NoError(t, nc.SetDeadline(time.Now().Add(patience)))
-	n, err := nc.Read(make([]byte, 100))
-	require.Zero(t, n)
-	require.Error(t, err)
-	require.NotErrorIs(t, err, context.DeadlineExceeded)
+	inBubble(t, func(t *testing.T) {
+		s := newTLSStand(t, newIssuer(t), nil)
+		nc, err := gateway.Dial(t, s.srv.Addr().String())
+		require.NoError(t, err)
+		_, err = nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, newHeartbeat(), 1))
+		require.NoError(t, err)
+		require.NoError(t, nc.SetDeadline(time.Now().Add(testTimeout)))
+		n, err := nc.Read(make([]byte, 100))
+		require.Zero(t, n)
+		require.Error(t, err)
+		require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+	})
 }
 
 // TestClientCertificates are a gate before the login.
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
-	a, stranger := newIssuer(t), newIssuer(t)
-	s := newTLSStand(t, a, func(c *gateway.Config) {
-		c.TLS.Config.ClientAuth, c.TLS.Config.ClientCAs = tls.RequireAndVerifyClientCert, a.Client().RootCAs
+	inBubble(t, func(t *testing.T) {
+		a, stranger := newIssuer(t), newIssuer(t)
+		s := newTLSStand(t, a, func(c *gateway.Config) {
+			c.TLS.Config.ClientAuth, c.TLS.Config.ClientCAs = tls.RequireAndVerifyClientCert, a.Client().RootCAs
+		})
+		ask := func(certs ...tls.Certificate) error {
+			cl := s.client(login, a.dialer(certs...), kgo.RequestRetries(0))
+			return cl.Ping(t.Context())
+		}
+		require.NoError(t, ask(a.issue("client")))
+		require.Error(t, ask())
+		require.Error(t, ask(stranger.issue("client")))
 	})
-	ask := func(certs ...tls.Certificate) error {
-		cl := s.client(login, kgo.DialTLSConfig(a.client(certs...)), kgo.RequestRetries(0))
-		return cl.Ping(t.Context())
-	}
-	require.NoError(t, ask(a.issue("client")))
-	require.Error(t, ask())
-	require.Error(t, ask(stranger.issue("client")))
 }
 
 // TestACertificateIsNoLogin: a client with nothing else has the rights of User:ANONYMOUS, as which Kafka sees it.
 func TestACertificateIsNoLogin(t *testing.T) {
 	t.Parallel()
-	a, g := newIssuer(t), newGuard(t)
-	g.say(30)
-	s := newStandAt(t, []string{g.addr()}, 1, localFunc(echo), func(c *gateway.Config) {
-		c.TLS.Config = a.server()
-		c.TLS.Config.ClientAuth, c.TLS.Config.ClientCAs = tls.RequireAndVerifyClientCert, a.Client().RootCAs
-		c.Rights = gateway.Rights{Mode: gateway.RightsKafka, Cache: testCache}
+	inBubble(t, func(t *testing.T) {
+		a, g := newIssuer(t), newGuard(t)
+		g.say(30)
+		s := newStandAt(t, []string{g.addr()}, 1, localFunc(echo), func(c *gateway.Config) {
+			c.TLS.Config = a.server()
+			c.TLS.Config.ClientAuth, c.TLS.Config.ClientCAs = tls.RequireAndVerifyClientCert, a.Client().RootCAs
+			c.Rights = gateway.Rights{Mode: gateway.RightsKafka, Cache: testCache}
+		})
+		cl := s.client(a.dialer(a.issue("alice")))
+		resp, err := cl.SeedBrokers()[0].Request(t.Context(), newHeartbeat())
+		require.NoError(t, err)
+		require.Equal(t, int16(30), resp.(*kmsg.HeartbeatResponse).ErrorCode)
 	})
-	cl := s.client(kgo.DialTLSConfig(a.client(a.issue("alice"))))
-	resp, err := cl.SeedBrokers()[0].Request(t.Context(), newHeartbeat())
-	require.NoError(t, err)
-	require.Equal(t, int16(30), resp.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
 var (

@@ -23,6 +23,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/coordinatord/coordinatord/gateway"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
 // mint is a fake broker that makes delegation tokens and takes them for logins. It denies groups to the daemon's own user, and to everybody
@@ -190,112 +193,124 @@ func newCertified(t *testing.T, m *mint) certified {
 
 func (s certified) dial(name string) *rawClient {
 	s.t.Helper()
-	nc, err := tls.Dial("tcp", s.port(0), s.issuer.client(s.issuer.issue(name)))
+	nc, err := gateway.Dial(s.t, s.port(0))
 	require.NoError(s.t, err)
-	s.t.Cleanup(func() { nc.Close() })
-	return &rawClient{t: s.t, nc: nc}
+	nc, err = kafka.HandshakeTLS(s.t.Context(), nc, s.port(0), s.issuer.client(s.issuer.issue(name)))
+	require.NoError(s.t, err)
+	return &rawClient{t: s.t, nc: load.NewConn(nc)}
 }
 
 // TestClientsWithACertificateHaveTheirOwnRights: Kafka sees the connection of each as that of the user whom its certificate names.
 func TestClientsWithACertificateHaveTheirOwnRights(t *testing.T) {
 	t.Parallel()
-	for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		m := newMint(t)
-		m.takes, m.unknown = mechanism, 2 // it learns of the token a little later
-		s := newCertified(t, m)
-		for range 2 {
-			require.Zero(t, s.dial("alice").beat(1))
-			bob := s.dial("bob")
-			require.Equal(t, int16(30), bob.beat(1))
-			handshake := kmsg.NewPtrSASLHandshakeRequest()
-			handshake.Version, handshake.Mechanism = 1, "PLAIN"
-			require.Equal(t, int16(34), bob.ask(2, handshake).(*kmsg.SASLHandshakeResponse).ErrorCode)
-			require.Equal(t, int16(30), bob.beat(3))
+	inBubble(t, func(t *testing.T) {
+		for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+			m := newMint(t)
+			m.takes, m.unknown = mechanism, 2 // it learns of the token a little later
+			s := newCertified(t, m)
+			for range 2 {
+				require.Zero(t, s.dial("alice").beat(1))
+				bob := s.dial("bob")
+				require.Equal(t, int16(30), bob.beat(1))
+				handshake := kmsg.NewPtrSASLHandshakeRequest()
+				handshake.Version, handshake.Mechanism = 1, "PLAIN"
+				require.Equal(t, int16(34), bob.ask(2, handshake).(*kmsg.SASLHandshakeResponse).ErrorCode)
+				require.Equal(t, int16(30), bob.beat(3))
+			}
+			made, _ := m.count()
+			require.Equal(t, 2, made, "one token for each user")
 		}
-		made, _ := m.count()
-		require.Equal(t, 2, made, "one token for each user")
-	}
+	})
 }
 
 // TestCheckAsksForTokens: each broker needs the setting.
 func TestCheckAsksForTokens(t *testing.T) {
 	t.Parallel()
-	m := newMint(t)
-	s := newCertified(t, m)
-	for code, want := range map[int16]string{0: "Broker 0 takes delegation tokens.", 61: "set its delegation.token.secret.key"} {
-		m.mu.Lock()
-		m.code = code
-		m.mu.Unlock()
-		var said []string
-		for _, f := range gateway.Check(t.Context(), gateway.DirectoryConfig{
-			Seeds: []string{m.addr()}, Ports: s.ports, Tokens: true, Encrypted: true,
-			Security: gateway.Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: "gateway", Password: "p"},
-		}, "", zap.NewNop()) {
-			said = append(said, f.Text)
+	inBubble(t, func(t *testing.T) {
+		m := newMint(t)
+		s := newCertified(t, m)
+		for code, want := range map[int16]string{0: "Broker 0 takes delegation tokens.", 61: "set its delegation.token.secret.key"} {
+			m.mu.Lock()
+			m.code = code
+			m.mu.Unlock()
+			var said []string
+			for _, f := range gateway.Check(t.Context(), gateway.DirectoryConfig{
+				Seeds: []string{m.addr()}, Ports: s.ports, Tokens: true, Encrypted: true,
+				Security: gateway.Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: "gateway", Password: "p"}.On(t),
+			}, "", zap.NewNop()) {
+				said = append(said, f.Text)
+			}
+			require.Contains(t, strings.Join(said, "\n"), want)
 		}
-		require.Contains(t, strings.Join(said, "\n"), want)
-	}
+	})
 }
 
 // TestWhatIsMissingForTokensIsSaid, and the client does not wait.
 func TestWhatIsMissingForTokensIsSaid(t *testing.T) {
 	t.Parallel()
-	m := newMint(t)
-	s := newCertified(t, m)
-	for code, want := range map[int16]string{65: "CREATE_TOKENS on the resource User:", 61: "delegation.token.secret.key"} {
-		m.mu.Lock()
-		m.code = code
-		m.mu.Unlock()
-		c := s.dial(fmt.Sprintf("user%d", code))
-		c.send(1, newHeartbeat())
-		c.closed()
-		require.Eventually(t, func() bool {
-			for _, line := range s.log.All() {
-				if strings.Contains(fmt.Sprint(line.ContextMap()["error"]), want) {
-					return true
+	inBubble(t, func(t *testing.T) {
+		m := newMint(t)
+		s := newCertified(t, m)
+		for code, want := range map[int16]string{65: "CREATE_TOKENS on the resource User:", 61: "delegation.token.secret.key"} {
+			m.mu.Lock()
+			m.code = code
+			m.mu.Unlock()
+			c := s.dial(fmt.Sprintf("user%d", code))
+			c.send(1, newHeartbeat())
+			c.closed()
+			bubble.Await(t, "the log line", func() bool {
+				for _, line := range s.log.All() {
+					if strings.Contains(fmt.Sprint(line.ContextMap()["error"]), want) {
+						return true
+					}
 				}
-			}
-			return false
-		}, patience, time.Millisecond)
-	}
-	for _, line := range s.log.All() {
-		require.NotContains(t, fmt.Sprint(line.ContextMap()), "secret of")
-	}
+				return false
+			})
+		}
+		for _, line := range s.log.All() {
+			require.NotContains(t, fmt.Sprint(line.ContextMap()), "secret of")
+		}
+	})
 }
 
 // TestTokensAreRenewed in time, and sessions too; the client notices neither.
 func TestTokensAreRenewed(t *testing.T) {
 	t.Parallel()
-	m := newMint(t)
-	m.life, m.session = 6*time.Second, 2*time.Second // a busy machine stands still for longer than a test would like
-	s := newCertified(t, m)
-	c := s.dial("alice")
-	for i := int32(0); ; i++ {
-		require.Zero(t, c.beat(i))
-		init := kmsg.NewPtrInitProducerIDRequest() // Kafka answers this one
-		init.Version = 2
-		c.ask(i, init)
-		if made, logins := m.count(); made >= 3 && logins >= 5 {
-			break
+	inBubble(t, func(t *testing.T) {
+		m := newMint(t)
+		m.life, m.session = time.Hour, 20*time.Minute
+		s := newCertified(t, m)
+		c := s.dial("alice")
+		for i := int32(0); ; i++ {
+			require.Zero(t, c.beat(i))
+			init := kmsg.NewPtrInitProducerIDRequest() // Kafka answers this one
+			init.Version = 2
+			c.ask(i, init)
+			if made, logins := m.count(); made >= 3 && logins >= 5 {
+				break
+			}
+			bubble.Advance(time.Minute)
 		}
-	}
+	})
 }
 
 // TestATokenThatSomebodyHasEnded is replaced.
 func TestATokenThatSomebodyHasEnded(t *testing.T) {
 	t.Parallel()
-	m := newMint(t)
-	s := newCertified(t, m)
-	require.Zero(t, s.dial("alice").beat(1))
-	m.mu.Lock()
-	m.ended["0"] = true
-	m.mu.Unlock()
-	require.Eventually(t, func() bool {
-		c := s.dial("alice")
-		c.send(1, newHeartbeat())
-		_, err := c.read()
-		return err == nil
-	}, patience, time.Millisecond)
-	made, _ := m.count()
-	require.Equal(t, 2, made)
+	inBubble(t, func(t *testing.T) {
+		m := newMint(t)
+		s := newCertified(t, m)
+		require.Zero(t, s.dial("alice").beat(1))
+		m.mu.Lock()
+		m.ended["0"] = true
+		m.mu.Unlock()
+		bubble.Await(t, "a login with a new token", func() bool {
+			c := s.dial("alice")
+			c.send(1, newHeartbeat())
+			_, err := c.read()
+			return err == nil
+		})
+		made, _ := m.count()
+		require.Equal(t, 2, made)
+	})
 }

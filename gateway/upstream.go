@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/coordinatord/coordinatord/wire"
@@ -38,7 +37,7 @@ type upstream struct {
 	cert   certified
 
 	nc      net.Conn // to the broker; nil: none. Replaced only while nothing is pending.
-	raw     syscall.RawConn
+	poll    pollFunc // of nc; may be nil
 	rd      *wire.Reader
 	wr      *wire.Writer
 	standIn bool      // nc leads to another broker than the port's; changes only while nothing is pending

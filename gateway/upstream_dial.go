@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -80,10 +79,10 @@ func (u *upstream) isOpen() bool {
 	switch c, encrypted := u.nc.(*tls.Conn); {
 	case !u.lost.IsZero():
 		return false
-	case u.raw == nil:
+	case u.poll == nil:
 		return true
 	case encrypted:
-		return u.owed.Load() > 0 || isOpenEncrypted(c, u.raw)
+		return u.owed.Load() > 0 || isOpenEncrypted(c, u.poll)
 	}
 	open, data := u.peekBroker()
 	return open && (!data || u.owed.Load() > 0)
@@ -96,7 +95,7 @@ func (u *upstream) drop() {
 	u.mu.Lock()
 	u.nc, u.standIn = nil, false
 	u.mu.Unlock()
-	u.raw, u.rd, u.wr, u.unacked = nil, nil, nil, false
+	u.poll, u.rd, u.wr, u.unacked = nil, nil, nil, false
 }
 
 // dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached another
@@ -164,16 +163,7 @@ func (u *upstream) adopt(nc net.Conn, addr string, standIn bool) error {
 		return net.ErrClosed
 	}
 	u.nc, u.checked, u.standIn, u.peer, u.lost = nc, time.Now(), standIn, addr, time.Time{}
-	u.raw = nil
-	socket := nc
-	if c, ok := nc.(*tls.Conn); ok {
-		socket = c.NetConn()
-	}
-	if sc, ok := socket.(syscall.Conn); ok {
-		if raw, err := sc.SyscallConn(); err == nil {
-			u.raw = raw
-		}
-	}
+	u.poll = pollerOf(nc)
 	u.rd = wire.NewReader(nc, u.flushClient)
 	u.wr = wire.NewWriter(nc, u.srv.cfg.UpstreamWriteTimeout)
 	return nil
