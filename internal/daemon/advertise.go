@@ -107,7 +107,7 @@ func (a *advertiser) publish() {
 	}
 	im, silent := a.image, a.silent
 	var next kafka.Advertised
-	if im.AllHave(featureFailover) {
+	if featureFailover.announcedByAll(im) {
 		im = im.Anticipate(a.ended, a.directory.Table().IDs())
 		next.Stale, next.Serving, next.Check = im.Stale, im.Serving, a.check
 		if len(silent) > 0 {

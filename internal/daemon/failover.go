@@ -9,9 +9,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
-// featureFailover says that a daemon answers pings and knows the aliases of brokers (ADR 22).
-const featureFailover = "feature.failover"
-
 // pingPatience bounds how long a client's request waits for the pings of the other daemons.
 const pingPatience = 200 * time.Millisecond
 
@@ -39,7 +36,7 @@ func (p *process) probe(id uint64) *peer.Probe {
 // checkPeers pings the other daemons, and stops advertising those whose process has ended.
 func (p *process) checkPeers() {
 	im, _ := p.nodes.Image()
-	if p.store.Load() == nil || !im.AllHave(featureFailover) {
+	if p.store.Load() == nil || !featureFailover.announcedByAll(im) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, pingPatience)

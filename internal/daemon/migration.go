@@ -28,13 +28,11 @@ const minMirrorInterval = 10 * time.Millisecond
 
 // Keys of a daemon's announcement. A switch is announced only when it is on, so that daemons may differ during a rolling restart.
 const (
-	featureLinks  = "feature.links"
 	settingAdopt  = "adopt-offsets"
 	settingMirror = "mirror-offsets"
 )
 
-func (m Migration) settings() []nodes.Setting {
-	s := []nodes.Setting{{Key: featureLinks, Value: "1"}}
+func (m Migration) settings() (s []nodes.Setting) {
 	if m.Adopt {
 		s = append(s, nodes.Setting{Key: settingAdopt, Value: "true"})
 	}
@@ -74,7 +72,7 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 			if p.store.Load() == nil {
 				return errors.New("the daemon is starting")
 			}
-			if behind := p.without(featureLinks); len(behind) > 0 {
+			if behind := p.membersWithout(featureLinks); len(behind) > 0 {
 				return fmt.Errorf("%s must run this release first", strings.Join(behind, " and "))
 			}
 			return nil

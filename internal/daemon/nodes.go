@@ -50,15 +50,11 @@ func (p *process) newNodes() *cluster.Registry {
 func (p *process) self() nodes.Node {
 	_, port, _ := net.SplitHostPort(p.bootstrap())
 	bootstrap, _ := strconv.ParseUint(port, 10, 16)
-	ports, settings := p.cfg.ports(), append(p.cfg.GroupSettings(), nodes.Setting{Key: featureViews, Value: "1"}, nodes.Setting{Key: featureRest, Value: "1"})
-	settings = append(settings, p.cfg.transactionFeatures()...)
+	ports, settings := p.cfg.ports(), append(p.cfg.GroupSettings(), p.cfg.features()...)
 	if ports.Shared {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}
 	settings = append(settings, p.cfg.Migration.settings()...)
-	settings = append(settings, nodes.Setting{Key: featureFailover, Value: "1"}, nodes.Setting{Key: featureShareGroups, Value: "1"}, featureConsumer)
-	settings = append(settings, nodes.Setting{Key: featureViewGrowth, Value: "1"})
-	settings = append(settings, nodes.Setting{Key: featureSummaries, Value: "1"})
 	settings = append(settings, p.reach.settings()...)
 	sortSettings(settings)
 	return nodes.Node{

@@ -40,7 +40,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 
 		Transactions:       p.txns,
 		TransactionVersion: p.transactionVersion,
-		Gated:              p.allGated,
+		Gated:              func() bool { return p.allSupport(featureGate) },
 		GroupConfig:        p.directory.GroupConfig,
 	})
 	p.loop.Store(loop)

@@ -14,9 +14,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// featureShareGroups says that a daemon passes share groups through and takes redirects (ADR 25).
-const featureShareGroups = "feature.share-groups"
-
 const (
 	// redirectSpacing and redirectTimeout together bound the connections that clients can make one daemon open to another.
 	redirectSpacing = 100 * time.Millisecond
@@ -30,7 +27,7 @@ func (p *process) passesShareGroups() bool {
 		return true
 	}
 	im, _ := p.nodes.Image()
-	return im.AllHave(featureShareGroups)
+	return featureShareGroups.announcedByAll(im)
 }
 
 // spreadRedirects sends this daemon's redirects to the others, since a client's next lookup may reach any daemon.

@@ -13,10 +13,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/replicated"
 )
 
-// featureSummaries is the key under which a daemon says that it knows the records of summaries, and those that create or lower offsets of
-// views.
-const featureSummaries = "feature.summaries"
-
 const (
 	// publishEvery is the least pause between two publications of a daemon's summaries. Each rewrites the whole image, so the pause
 	// grows by a second for each publishRate bytes of it.
@@ -43,7 +39,7 @@ func newSummaries(fatal func(error)) *replicated.Value[summary.Image] {
 }
 
 func (p *process) allKnowSummaries() bool {
-	return !p.cfg.clustered() || len(p.without(featureSummaries)) == 0
+	return p.allSupport(featureSummaries)
 }
 
 // keepSummaries publishes this daemon's summaries until it stops.

@@ -4,22 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/view"
 	views "github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
-
-// featureViews is the key under which a daemon says, among its settings, that it knows records of views. A release that does not
-// know the key takes no notice of it, and does not say it.
-const featureViews = "feature.views"
-
-// featureRest says the same of records that move offsets on. Only a leader of v0.2.0 asks for it; see featureSummaries.
-const featureRest = "feature.offset-rest"
 
 // newViews makes this node's part of the registry of views; its log comes later.
 func (p *process) newViews() *views.Registry {
@@ -36,29 +27,14 @@ func (p *process) newViews() *views.Registry {
 	}
 	if p.cfg.clustered() {
 		cfg.Pass = func(ctx context.Context, c views.Change) error { return p.admin.ChangeViews(ctx, c) }
-		cfg.Behind = func() []string { return p.without(featureViews) }
-		cfg.BehindGrowth = func() []string { return p.without(featureViewGrowth) }
+		cfg.Behind = func() []string { return p.membersWithout(featureViews) }
+		cfg.BehindGrowth = func() []string { return p.membersWithout(featureViewGrowth) }
 		cfg.Has = func(ctx context.Context, m raftstore.Member) (uint64, error) {
 			report, err := p.clientOf(m.ID).Node(ctx)
 			return report.Views, err
 		}
 	}
 	return views.New(cfg)
-}
-
-// without names the members of the cluster that have not said that they know a kind of record: they would stop at the first of it.
-func (p *process) without(feature string) (behind []string) {
-	im, _ := p.nodes.Image()
-	for _, m := range p.store.Load().Members() {
-		n, announced := im.Node(m.ID)
-		switch {
-		case !announced:
-			behind = append(behind, fmt.Sprintf("node %d, which has not said what it runs,", m.ID))
-		case !slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == feature }):
-			behind = append(behind, fmt.Sprintf("node %d (release %s)", m.ID, n.Release))
-		}
-	}
-	return behind
 }
 
 // Views implements httpapi.Source.

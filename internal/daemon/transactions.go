@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
@@ -16,73 +14,25 @@ import (
 // maxTransactionVersion is the highest --transaction-version.
 const maxTransactionVersion = 2
 
-// featureTransactions is the key by which a daemon announces that it serves a transaction.version. Each level has its own key,
-// because the values of one key have to agree in a cluster.
-func featureTransactions(level int16) string {
-	return "feature.transactions." + strconv.Itoa(int(level))
-}
-
-func (c *Config) transactionFeatures() (features []nodes.Setting) {
-	features = append(features, nodes.Setting{Key: featureGate, Value: "1"})
-	for level := range int16(c.TransactionVersion) {
-		features = append(features, nodes.Setting{Key: featureTransactions(level + 1), Value: "1"})
-	}
-	return features
-}
-
 // transactionVersion returns the transaction.version that Kafka and every daemon serve; 0: TxnOffsetCommit is hidden.
 func (p *process) transactionVersion() int16 {
 	level := min(int16(p.cfg.TransactionVersion), kafkaTransactionVersion(p.directory))
 	if !p.cfg.clustered() {
 		return level
 	}
-	store := p.store.Load()
-	if store == nil {
-		return 0
-	}
-	p.announcements.Do(func() { p.awaitAnnouncements(store) })
-	im, _ := p.nodes.Image()
-	common := commonTransactionVersion(im, store.Members(), int16(p.txnLevel.Load()))
+	p.awaitAnnouncements()
+	im, members := p.membership()
+	common := commonTransactionVersion(im, members, int16(p.txnLevel.Load()))
 	if p.txnLevel.Swap(int32(common)) != int32(common) {
 		p.log.Info("the transaction.version that all daemons serve has changed", zap.Int16("to", common))
 	}
 	return min(level, common)
 }
 
-// announcementPatience is how long the first clients of a daemon wait for the voters' announcements.
-const announcementPatience = 2 * time.Second
-
-// awaitAnnouncements covers the moments after the first start of a cluster: a client keeps the versions that it is told first.
-func (p *process) awaitAnnouncements(store *raftstore.Store) {
-	for timeout := time.After(announcementPatience); ; {
-		im, changed := p.nodes.Image()
-		silent := func(m raftstore.Member) bool { _, announced := im.Node(m.ID); return m.Voter && !announced }
-		if len(im.Nodes) > 0 && !slices.ContainsFunc(store.Members(), silent) {
-			return
-		}
-		select {
-		case <-changed:
-		case <-timeout:
-			return
-		}
-	}
-}
-
-// commonTransactionVersion returns the lowest level that the members have announced. A node that is joining must not withdraw the
-// API, which is fatal to Java's producer: until it has announced itself, a learner does not count and a voter keeps the last level.
-func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last int16) int16 {
-	if len(members) == 0 {
-		return last
-	}
-	level := int16(maxTransactionVersion)
-	for _, m := range members {
-		n, announced := im.Node(m.ID)
-		if !announced && m.Voter {
-			level = min(level, last)
-		}
-		for announced && level > 0 && !slices.Contains(n.Settings, nodes.Setting{Key: featureTransactions(level), Value: "1"}) {
-			level--
-		}
+// commonTransactionVersion returns the highest level that the members allow to be offered; last is the previous result.
+func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last int16) (level int16) {
+	for level < maxTransactionVersion && featureTransactions(level+1).supportBy(im, members...).offers(last > level) {
+		level++
 	}
 	return level
 }

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,36 +9,12 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/gateway"
-	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
-	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// featureGate is the key by which a daemon announces that it holds EndTxn and InitProducerId, and answers the gates of other daemons
-// while it leads.
-const featureGate = "feature.transaction-gate"
-
 const gateWarnEvery = 30 * time.Second
-
-// allGated reports whether every daemon has announced its gate.
-func (p *process) allGated() bool {
-	if !p.cfg.clustered() {
-		return true
-	}
-	store := p.store.Load()
-	return store != nil && len(store.Members()) > 0 && len(p.without(featureGate)) == 0
-}
-
-// hasOlderRelease reports whether a member has announced itself without a gate. One that is joining does not count: it cannot
-// lead, and the offsets that are staged without a floor depend on the gates.
-func hasOlderRelease(im *nodes.Image, members []raftstore.Member) bool {
-	return slices.ContainsFunc(members, func(m raftstore.Member) bool {
-		n, announced := im.Node(m.ID)
-		return announced && !slices.ContainsFunc(n.Settings, func(s nodes.Setting) bool { return s.Key == featureGate })
-	})
-}
 
 // gate is a [txn.Gate] that passes everything while an older release could lead.
 type gate struct {
@@ -63,13 +38,9 @@ func (p *process) newGate() gateway.TransactionGate {
 	})}
 }
 
-func (g gate) off() bool {
-	if !g.p.cfg.clustered() {
-		return false
-	}
-	im, _ := g.p.nodes.Image()
-	return hasOlderRelease(im, g.p.store.Load().Members())
-}
+// off reports whether a member has announced itself without a gate. One that is joining does not count: it cannot lead, and the
+// offsets that are staged without a floor depend on the gates.
+func (g gate) off() bool { return g.p.support(featureGate) == unsupported }
 
 // EndTxn implements gateway.TransactionGate.
 func (g gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {

@@ -13,7 +13,7 @@ func TestCommonTransactionVersion(t *testing.T) {
 	const old, first, second, unannounced = 0, 1, 2, 3 // node ids
 	im := new(nodes.Image)
 	for level := range int32(3) {
-		im.Nodes = append(im.Nodes, nodes.Node{ID: uint64(level), Settings: (&Config{TransactionVersion: level}).transactionFeatures()})
+		im.Nodes = append(im.Nodes, nodes.Node{ID: uint64(level), Settings: (&Config{TransactionVersion: level}).features()})
 	}
 	for name, c := range map[string]struct {
 		other      raftstore.Member
@@ -27,13 +27,5 @@ func TestCommonTransactionVersion(t *testing.T) {
 		"a silent founder":     {raftstore.Member{ID: unannounced, Voter: true}, 0, 0},
 	} {
 		require.Equal(t, c.want, commonTransactionVersion(im, []raftstore.Member{{ID: second, Voter: true}, c.other}, c.last), name)
-	}
-}
-
-func TestGateIsOffOnlyBesideAnOlderRelease(t *testing.T) {
-	const older, current, unannounced = 1, 2, 3 // node ids
-	im := &nodes.Image{Nodes: []nodes.Node{{ID: older}, {ID: current, Settings: new(Config).transactionFeatures()}}}
-	for other, want := range map[uint64]bool{older: true, current: false, unannounced: false} {
-		require.Equal(t, want, hasOlderRelease(im, []raftstore.Member{{ID: current}, {ID: other}}), "node %d", other)
 	}
 }

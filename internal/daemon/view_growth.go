@@ -15,9 +15,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// featureViewGrowth is the key under which a daemon says that it knows records of views that have grown or have settings.
-const featureViewGrowth = "feature.view-growth"
-
 // growthTimeout bounds one attempt to record a growth; it rides out an election.
 const growthTimeout = 15 * time.Second
 
@@ -60,10 +57,8 @@ func (p *process) growView(v *view.View) error {
 func (p *process) viewWarnings(d *kafka.Directory, v *view.View) (warnings []string) {
 	if partitions := d.TopicPartitions(v); partitions > v.RealPartitions() {
 		warning := fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions)
-		if p.cfg.clustered() {
-			if behind := p.without(featureViewGrowth); behind != nil {
-				warning += ": " + strings.Join(behind, " and ") + " must be upgraded first"
-			}
+		if behind := p.membersWithout(featureViewGrowth); behind != nil {
+			warning += ": " + strings.Join(behind, " and ") + " must be upgraded first"
 		}
 		warnings = append(warnings, warning)
 	}
