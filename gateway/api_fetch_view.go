@@ -25,7 +25,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	f := fetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest)}
+	f := cachedFetch{upstream: u, clientID: h.ClientID, req: msg.(*kmsg.FetchRequest)}
 	if !f.sort(u.srv.dir.known.Views()) {
 		return wire.Verdict{Pass: true}, nil
 	}
@@ -51,7 +51,7 @@ func (u *upstream) viewFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	if err := f.refuse(); err != nil {
 		return wire.Verdict{}, err
 	}
-	views := u.srv.feeds.Begin(cache.Request{
+	views := u.srv.cache.Begin(cache.Request{
 		Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: int(f.req.MaxBytes), Committed: f.req.IsolationLevel == 1, Marker: u.traits.Load().marker,
 	})
 	if f.topics == nil {
@@ -77,19 +77,20 @@ func (u *upstream) untilClosed() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// fetch is one Fetch request with views in it.
-type fetch struct {
+// cachedFetch is one Fetch request with views in it.
+type cachedFetch struct {
 	upstream   *upstream
 	clientID   string
 	req        *kmsg.FetchRequest
 	parts      []cache.Part             // of views
+	viewOf     []*view.View             // by part
 	topicOf    []int                    // by part: its topic's index in the request
 	topics     []kmsg.FetchRequestTopic // ordinary ones
 	brokerResp *kmsg.FetchResponse      // for these
 }
 
 // sort divides the request's topics; false if there is no view among them.
-func (f *fetch) sort(views *view.Image) bool {
+func (f *cachedFetch) sort(views *view.Image) bool {
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
 		var v *view.View
@@ -104,7 +105,13 @@ func (f *fetch) sort(views *view.Image) bool {
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			f.parts = append(f.parts, cache.Part{View: v, Partition: p.Partition, Offset: p.FetchOffset, LeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: p.PartitionMaxBytes})
+			part := cache.Part{
+				Topic: v.Name, Partition: p.Partition, FailOnDataLoss: v.FailOnDataLoss, Offset: p.FetchOffset, LeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: p.PartitionMaxBytes,
+			}
+			if part.Bucket.Topic = v.Topic; v.Has(p.Partition) {
+				part.Bucket = v.Bucket(p.Partition)
+			}
+			f.parts, f.viewOf = append(f.parts, part), append(f.viewOf, v)
 			f.topicOf = append(f.topicOf, i)
 		}
 	}
@@ -117,29 +124,29 @@ const (
 )
 
 // refuse marks the parts that cannot be read.
-func (f *fetch) refuse() error {
+func (f *cachedFetch) refuse() error {
 	denied, err := f.upstream.denied(f.parts)
 	if err != nil {
 		return err
 	}
 	known := f.upstream.srv.dir.known
 	for i := range f.parts {
-		switch p := &f.parts[i]; {
-		case denied[p.View.Topic] != 0:
-			p.Refused = denied[p.View.Topic]
-		case !p.View.Has(p.Partition):
+		switch p, v := &f.parts[i], f.viewOf[i]; {
+		case denied[v.Topic] != 0:
+			p.Refused = denied[v.Topic]
+		case !v.Has(p.Partition):
 			p.Refused = codeUnknownTopic
-		case known.ViewState(p.View) != nil:
+		case known.ViewState(v) != nil:
 			p.Refused = codeNotLeader // clients ask for Metadata again, which says that there is no leader
 		default:
-			p.Refused = known.EpochError(p.View, p.Partition, p.LeaderEpoch)
+			p.Refused = known.EpochError(v, p.Partition, p.LeaderEpoch)
 		}
 	}
 	return nil
 }
 
 // awaitBoth asks the views and the broker in turns, until there is enough or the client's time is over.
-func (f *fetch) awaitBoth(ctx context.Context, views *cache.Fetch, deadline time.Time) error {
+func (f *cachedFetch) awaitBoth(ctx context.Context, views *cache.Fetch, deadline time.Time) error {
 	for turn, turnEnd := mixedWait, time.Now(); ; {
 		due, wait := views.Await(ctx, turnEnd), time.Duration(0) // it waits if the broker has answered before its time
 		if !due {
@@ -162,7 +169,7 @@ func (f *fetch) awaitBoth(ctx context.Context, views *cache.Fetch, deadline time
 
 // fit keeps the response within fetch.max.bytes where the broker has sent a first batch beyond its limit. The side that comes first in
 // the request stays, as at Kafka; clients rotate the order.
-func (f *fetch) fit(views *cache.Fetch, brokerSize int) {
+func (f *cachedFetch) fit(views *cache.Fetch, brokerSize int) {
 	switch {
 	case views.Size() == 0 || brokerSize+views.Size() <= int(f.req.MaxBytes):
 	case f.topicOf[0] > 0 || !views.HasRecords():
@@ -177,7 +184,7 @@ func (f *fetch) fit(views *cache.Fetch, brokerSize int) {
 }
 
 // askBroker fetches the ordinary topics on the client's own connection; the views have size bytes.
-func (f *fetch) askBroker(wait time.Duration, size int) error {
+func (f *cachedFetch) askBroker(wait time.Duration, size int) error {
 	req := *f.req
 	req.Topics, req.SessionID, req.SessionEpoch, req.ForgottenTopics = f.topics, 0, -1, nil
 	req.MaxWaitMillis = int32(wait.Milliseconds())

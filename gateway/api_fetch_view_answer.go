@@ -10,7 +10,7 @@ import (
 )
 
 // mixed adds the views to the broker's answer for ordinary topics.
-func (f *fetch) mixed() kmsg.Response {
+func (f *cachedFetch) mixed() kmsg.Response {
 	resp := f.brokerResp
 	resp.SessionID = 0
 	for i := range f.parts {
@@ -37,7 +37,7 @@ func (f *fetch) mixed() kmsg.Response {
 }
 
 // encode returns the answer where all topics are views. The records, which are most of it, stay where they are.
-func (f *fetch) encode() [][]byte {
+func (f *cachedFetch) encode() [][]byte {
 	e := fetchEncoder{version: f.req.Version, flexible: f.req.Version >= 12, b: make([]byte, 0, 64+64*len(f.parts))}
 	e.int32(0) // the throttle time
 	if e.version >= 7 {

@@ -41,7 +41,7 @@ func inOrder(t *testing.T, v *view.View, records []*kgo.Record, written int) {
 	last := map[int32]int64{}
 	for _, r := range records {
 		p := v.Real(r.Partition)
-		require.Equal(t, v.Virtual(p, view.Sub(r.Key, r.Offset, v.Partitions, v.Factor)), r.Partition)
+		require.Equal(t, v.Virtual(p, v.RuleOf(p).Bucket(r.Key, r.Offset)), r.Partition)
 		before, seen := last[r.Partition]
 		require.True(t, !seen || before < r.Offset)
 		last[r.Partition] = r.Offset
@@ -95,7 +95,7 @@ func TestSilentKeysReachTheEnd(t *testing.T) {
 		for range 100 {
 			require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: key, Value: []byte("v")}).FirstErr())
 		}
-		silent := v.Virtual(0, (view.Sub(key, 0, 1, 8)+1)%8)
+		silent := v.Virtual(0, (v.RuleOf(0).Bucket(key, 0)+1)%8)
 		c := dialRaw(t, s.port(0))
 		for _, version := range []int16{4, 11, 13, 15} {
 			req := newFetch(version, "orders.x8")
@@ -138,7 +138,7 @@ func TestEveryFetchVersionGetsTheRecords(t *testing.T) {
 		want := map[int32]int{}
 		for i := range 500 {
 			key := fmt.Append(nil, i)
-			want[view.Sub(key, 0, 1, 2)]++
+			want[v.RuleOf(0).Bucket(key, 0)]++
 			for _, topic := range []string{"orders", "other"} {
 				producer.Produce(t.Context(), &kgo.Record{Topic: topic, Key: key, Value: make([]byte, 100)}, nil)
 			}
@@ -226,7 +226,7 @@ func TestLeadersMoveBehindAView(t *testing.T) {
 		require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte("k"), Value: []byte("v")}).FirstErr())
 		c := dialRaw(t, s.port(0))
 		fetch := newFetch(11, "orders.x2")
-		fetch.Topics[0].Partitions[0].Partition = v.Virtual(0, view.Sub([]byte("k"), 0, 1, 2))
+		fetch.Topics[0].Partitions[0].Partition = v.Virtual(0, v.RuleOf(0).Bucket([]byte("k"), 0))
 		epoch := int32(-1)
 		for i := range 6 {
 			require.NoError(t, s.cluster.MoveTopicPartition("orders", 0, 1-s.cluster.LeaderFor("orders", 0)))

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -46,10 +45,10 @@ type Config struct {
 	MaxEditedBytes int32
 	// TLS is how clients' connections are encrypted.
 	TLS TLS
-	// ViewCacheBytes bounds the records that are kept for the readers of views. 256 MiB.
+	// Cache serves the records of views. The caller closes it after Shutdown. nil: the server makes one, and closes it.
+	Cache *cache.Cache
+	// ViewCacheBytes bounds the records in the cache that the server makes. 256 MiB.
 	ViewCacheBytes int64
-	// ViewSummaries has the replicated summaries of the logs behind views. nil: the server knows only what it has read itself.
-	ViewSummaries interface{ Now() *summary.Image }
 	// Views makes and deletes views. nil: Kafka is asked to, and refuses.
 	Views Views
 	// Transactions holds EndTxn and InitProducerId until the verdicts on staged offsets are replicated. nil: both are passed on.
@@ -92,8 +91,8 @@ type Server struct {
 
 	listen func(ctx context.Context, network, addr string) (net.Listener, error) // tests replace it
 
-	source *kafka.ViewSource
-	feeds  *cache.Feeds // of the topics behind views
+	cache      *cache.Cache
+	closeCache func()
 
 	since      time.Time // when the server was made
 	anonymous  anonymous
@@ -154,12 +153,15 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.anonymous.probing = make(chan struct{}, 1)
 	s.listen = (&net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
-	s.source = kafka.NewViewSource(dir.known)
-	feeds := cache.Config{Source: s.source, CacheBytes: cfg.ViewCacheBytes, Log: log}
-	if cfg.ViewSummaries != nil {
-		feeds.Replicated = cfg.ViewSummaries.Now
+	s.cache, s.closeCache = cfg.Cache, func() {}
+	if s.cache == nil {
+		source := kafka.NewViewSource(dir.known)
+		s.cache = cache.New(cache.Config{Source: source, CacheBytes: cfg.ViewCacheBytes, Log: log})
+		s.closeCache = func() {
+			s.cache.Close()
+			source.Close()
+		}
 	}
-	s.feeds = cache.New(feeds)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -265,11 +267,11 @@ func (s *Server) StandIns() (n int) {
 	return n
 }
 
-// ViewFeeds returns what reads the topics behind views.
-func (s *Server) ViewFeeds() *cache.Feeds { return s.feeds }
+// ViewFeeds returns the cache of the topics behind views.
+func (s *Server) ViewFeeds() *cache.Cache { return s.cache }
 
 // ViewStats returns what the readers of views have cost since the start.
-func (s *Server) ViewStats() cache.Stats { return s.feeds.Stats() }
+func (s *Server) ViewStats() cache.Stats { return s.cache.Stats() }
 
 // serve runs one client connection to its end.
 func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
@@ -339,8 +341,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		defer close(ended)
 		s.done.Wait()
 	}()
-	defer s.source.Close()
-	defer s.feeds.Close()
+	defer s.closeCache()
 	defer s.cancel()
 	select {
 	case <-ended:

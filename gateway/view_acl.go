@@ -19,7 +19,7 @@ func (u *upstream) denied(parts []cache.Part) (map[string]int16, error) {
 	now := u.srv.clock()
 	var open []string
 	for i := range parts {
-		if name := parts[i].View.Topic; !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
+		if name := parts[i].Bucket.Topic; !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
 			open = append(open, name)
 		}
 	}

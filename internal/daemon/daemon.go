@@ -17,6 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	views "github.com/coordinatord/coordinatord/internal/view/registry"
@@ -73,6 +74,8 @@ type process struct {
 	serves     bool // start has succeeded
 	nodes      *cluster.Registry
 	views      *views.Registry
+	source     *kafka.ViewSource
+	cache      *cache.Cache
 	summaries  summaries
 	migration  migration
 	advertiser advertiser // which daemon for which broker
@@ -149,6 +152,7 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	registerKafka(registry, p.directory)
+	p.openCache(registry)
 	p.registerCuts(registry)
 	p.enter(waitingForKafka)
 	clusterID, answered, err := p.findKafka(ctx)

@@ -29,8 +29,8 @@ func (p *process) addUncommitted(ctx context.Context, g *httpapi.Group) {
 			u.LogEnd = &end.Offset
 		}
 		// A virtual partition without records never gets an offset, and must not keep the lag above 0.
-		if v, s := p.directory.Views().Named(ask.Topic), p.server.Load(); known && v != nil && s != nil && v.Has(ask.Partition) && start.Offset < end.Offset {
-			seen, left := s.ViewFeeds().Search(ctx, v, ask.Partition, start.Offset, reads)
+		if v := p.directory.Views().Named(ask.Topic); known && v != nil && v.Has(ask.Partition) && start.Offset < end.Offset {
+			seen, left := p.cache.Search(ctx, v.Bucket(ask.Partition), start.Offset, reads)
 			start.Offset, known, reads = seen.To, seen.More || seen.To >= end.Offset, left
 		}
 		if known {

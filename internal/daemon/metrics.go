@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire"
@@ -59,22 +58,6 @@ func registerKafka(reg prometheus.Registerer, d *kafka.Directory) {
 	}), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "coordinatord_kafka_brokers", Help: "Brokers that Kafka lists and that have a port here.",
 	}, func() float64 { return float64(len(d.Table().IDs())) }))
-}
-
-// registerViews adds what the readers of views cost.
-func registerViews(reg prometheus.Registerer, s *gateway.Server) {
-	counter := func(name, help string, value func() uint64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "coordinatord_view_" + name, Help: help}, func() float64 { return float64(value()) })
-	}
-	reg.MustRegister(
-		counter("read_bytes_total", "Bytes of records read from Kafka for views.", func() uint64 { return s.ViewStats().Read }),
-		counter("served_bytes_total", "Bytes of records served to readers of views.", func() uint64 { return s.ViewStats().Served }),
-		counter("broken_reads_total", "Reads that met a record batch which cannot be divided among the partitions of a view.", func() uint64 { return s.ViewStats().Broken }),
-		counter("unverified_gaps_total", "Positions below the log start from which a reader of a view went on although the deleted offsets may have had records for it.", func() uint64 { return s.ViewStats().Unverified }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "coordinatord_view_cache_bytes", Help: "Memory of the records that readers of views share.",
-		}, func() float64 { return float64(s.ViewStats().Held) }),
-	)
 }
 
 // Bounds of the table of request counters: above every key and version that Kafka has.

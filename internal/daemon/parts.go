@@ -119,11 +119,10 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 			IdleTimeout:     p.cfg.ConnectionsMaxIdle,
 			LeaderHints:     p.cfg.LeaderHints,
 		},
-		ViewCacheBytes: p.cfg.ViewCacheBytes,
-		ViewSummaries:  p.summaries.value,
-		Views:          p.views,
-		Transactions:   p.newGate(),
-		Metrics:        newGatewayMetrics(registry),
+		Cache:        p.cache,
+		Views:        p.views,
+		Transactions: p.newGate(),
+		Metrics:      newGatewayMetrics(registry),
 	}, p.answers, p.opener(), p.log.Named("gateway"))
 	if err != nil {
 		return err
@@ -133,7 +132,6 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	}
 	p.restoreRights(server)
 	p.server.Store(server)
-	registerViews(registry, server)
 	p.registerViewStates(registry)
 	if err := p.announce(ctx); err != nil {
 		return err

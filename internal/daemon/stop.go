@@ -29,6 +29,9 @@ func (p *process) stop() {
 		}
 		unpark.Stop()
 	}
+	if p.cache != nil {
+		p.cache.Close()
+	}
 	p.flushSummaries(ctx)
 	p.flushMirror(ctx)
 	p.nodes.Close()
@@ -51,6 +54,7 @@ func (p *process) stop() {
 	if p.directory != nil {
 		p.cancel()
 		p.txns.Close()
+		p.source.Close()
 		p.directory.Close()
 	}
 	p.cancel()

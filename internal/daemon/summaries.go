@@ -54,8 +54,8 @@ func (p *process) keepSummaries() {
 		}
 	}()
 	for pause, refreshed := publishEvery, time.Now(); kafka.Sleep(ctx, pause); {
-		if s := p.server.Load(); s != nil && p.leads.Load() && time.Since(refreshed) >= refreshEvery {
-			s.ViewFeeds().Refresh(ctx, summary.Shown(p.views.Image()))
+		if p.leads.Load() && time.Since(refreshed) >= refreshEvery {
+			p.cache.Refresh(ctx, p.views.Image().Divides())
 			refreshed = time.Now()
 		}
 		if err := p.publishSummaries(ctx, publishTimeout); err != nil {
@@ -73,8 +73,7 @@ func (p *process) flushSummaries(ctx context.Context) {
 }
 
 func (p *process) publishSummaries(ctx context.Context, timeout time.Duration) error {
-	s := p.server.Load()
-	if s == nil || !p.allKnowSummaries() {
+	if p.server.Load() == nil || !p.allKnowSummaries() {
 		return nil
 	}
 	p.summaries.publishing.Lock()
@@ -85,7 +84,7 @@ func (p *process) publishSummaries(ctx context.Context, timeout time.Duration) e
 	if p.cfg.clustered() {
 		replicate = p.admin.PublishSummaries
 	}
-	return s.ViewFeeds().Publish(ctx, summary.Shown(p.views.Image()), replicate)
+	return p.cache.Publish(ctx, p.views.Image().Divides(), replicate)
 }
 
 // mergeSummaries commits news, on the node that leads.
@@ -94,7 +93,7 @@ func (p *process) mergeSummaries(ctx context.Context, news []*summary.Summary) e
 		return errors.New("not every daemon of the cluster knows summaries")
 	}
 	return p.summaries.value.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
-		next, dropped := now.With(news, summary.Shown(p.views.Image()))
+		next, dropped := now.With(news, p.views.Image().Divides())
 		if dropped > 0 {
 			p.summaries.full.Do(func() {
 				p.log.Warn("the summaries of views' logs exceed their limit; after a restart some readers below the log start count as unverified",

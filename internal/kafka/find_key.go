@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -154,7 +155,7 @@ func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) 
 		if s.read >= searchBytes || ctx.Err() != nil {
 			return errSearchLimit
 		}
-		a := s.source.Fetch(ctx, cache.Question{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition, Offset: from, MaxBytes: searchFetch})
+		a := s.source.Fetch(ctx, cache.FetchRequest{Log: fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition}, Offset: from, MaxBytes: searchFetch})
 		if a.Code != 0 && ctx.Err() == nil {
 			return kerr.ErrorForCode(a.Code)
 		}

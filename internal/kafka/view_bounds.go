@@ -8,15 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
 // metadataWait bounds how long a request for bounds waits for Metadata: a silent broker must not hold up the partitions of the others.
 const metadataWait = 100 * time.Millisecond
 
 // LeaderEpoch implements cache.Source.
-func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
+func (s *ViewSource) LeaderEpoch(log fetch.Log) int32 {
 	t, ok := s.dir.topics.named(log.Topic)
 	if !ok || t.id != log.TopicID || log.Partition < 0 || int(log.Partition) >= len(t.epochs) {
 		return -1
@@ -29,7 +29,7 @@ func (s *ViewSource) LeaderEpoch(log summary.Log) int32 {
 func (s *ViewSource) metadataDue(topic string) bool { return !s.dir.FreshName(topic, cache.MaxStale/4) }
 
 // Bounds implements cache.Source. Requests of one time to one broker share ListOffsets requests.
-func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.Answer) {
+func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.FetchResponse) {
 	if s.metadataDue(q.Topic) {
 		wait, cancel := context.WithTimeout(ctx, metadataWait)
 		_ = s.dir.AskTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
@@ -42,8 +42,8 @@ func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache
 	return a
 }
 
-func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.Answer {
-	a := cache.Answer{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
+func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.FetchResponse {
+	a := cache.FetchResponse{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
 	var asks []OffsetAsk
 	var into []*int64
 	add := func(bound *int64, at int64, committed bool) {
@@ -61,12 +61,12 @@ func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.A
 	s.dir.offsets.list(ctx, asks, answers, indexes(len(asks)))
 	for i, answer := range answers {
 		if answer.Err != nil {
-			return cache.Answer{Code: codeOf(answer.Err)}
+			return cache.FetchResponse{Code: codeOf(answer.Err)}
 		}
 		*into[i] = answer.Offset
 	}
 	if s.LeaderEpoch(q.Log) != a.Epoch {
-		return cache.Answer{Code: codeNotLeader} // the requests may have named either epoch
+		return cache.FetchResponse{Code: codeNotLeader} // the requests may have named either epoch
 	}
 	// The offsets come from successive requests, in any order.
 	if q.LastStable {
@@ -85,7 +85,7 @@ func codeOf(err error) int16 {
 }
 
 // EpochEnd implements cache.Source.
-func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) (end cache.EpochEnd) {
+func (s *ViewSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) (end cache.EpochEnd) {
 	s.atLeader(ctx, log.Topic, func() int16 {
 		end = s.epochEnd(ctx, log, batchEpoch)
 		return end.Code
@@ -93,7 +93,7 @@ func (s *ViewSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch i
 	return end
 }
 
-func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch int32) cache.EpochEnd {
+func (s *ViewSource) epochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) cache.EpochEnd {
 	leader, epoch, ok := s.dir.leader(log.Topic, log.TopicID, log.Partition)
 	if !ok {
 		return cache.EpochEnd{Code: codeNotLeader}
@@ -112,3 +112,6 @@ func (s *ViewSource) epochEnd(ctx context.Context, log summary.Log, batchEpoch i
 	from := &resp.Topics[0].Partitions[0]
 	return cache.EpochEnd{Code: forClients(from.ErrorCode), Epoch: epoch, BatchEpoch: from.LeaderEpoch, End: from.EndOffset}
 }
+
+// MayCompact implements cache.Source.
+func (s *ViewSource) MayCompact(fetch.Log) bool { return true }

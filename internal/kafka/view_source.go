@@ -89,10 +89,10 @@ func (s *ViewSource) Request(ctx context.Context, broker int32, req kmsg.Request
 }
 
 // Fetch implements cache.Source.
-func (s *ViewSource) Fetch(ctx context.Context, q cache.Question) (a cache.Answer) {
+func (s *ViewSource) Fetch(ctx context.Context, q cache.FetchRequest) (a cache.FetchResponse) {
 	c, err := s.take()
 	if err != nil {
-		return cache.Answer{Code: codeNotLeader}
+		return cache.FetchResponse{Code: codeNotLeader}
 	}
 	defer s.give(c)
 	if s.metadataDue(q.Topic) {
@@ -137,10 +137,10 @@ func forClients(code int16) int16 {
 	return code
 }
 
-func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *cache.Question) cache.Answer {
+func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *cache.FetchRequest) cache.FetchResponse {
 	leader, epoch, ok := s.dir.leader(q.Topic, q.TopicID, q.Partition)
 	if !ok {
-		return cache.Answer{Code: codeNotLeader}
+		return cache.FetchResponse{Code: codeNotLeader}
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
@@ -156,17 +156,17 @@ func (s *ViewSource) fetch(ctx context.Context, c *kgo.Client, q *cache.Question
 	req.Topics = append(req.Topics, t)
 	msg, err := c.Broker(int(leader)).Request(ctx, req)
 	if err != nil {
-		return cache.Answer{Code: codeNotLeader}
+		return cache.FetchResponse{Code: codeNotLeader}
 	}
 	resp := msg.(*kmsg.FetchResponse)
 	if resp.ErrorCode != 0 {
-		return cache.Answer{Code: resp.ErrorCode}
+		return cache.FetchResponse{Code: resp.ErrorCode}
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cache.Answer{Code: codeNotLeader}
+		return cache.FetchResponse{Code: codeNotLeader}
 	}
 	from := &resp.Topics[0].Partitions[0]
-	a := cache.Answer{
+	a := cache.FetchResponse{
 		Code: forClients(from.ErrorCode), Epoch: epoch, High: from.HighWatermark, LastStable: from.LastStableOffset, LogStart: from.LogStartOffset,
 		Records: from.RecordBatches,
 	}

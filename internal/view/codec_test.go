@@ -213,7 +213,7 @@ func FuzzDecodeViews(f *testing.F) {
 			v := &im.Views[i]
 			require.Same(t, v, im.Named(v.Name))
 			last := v.Size() - 1
-			require.Equal(t, last, v.Virtual(v.Real(last), v.Sub(last)))
+			require.Equal(t, last, v.Virtual(v.Real(last), v.Bucket(last).Index))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
@@ -24,7 +25,7 @@ const GrowthCost = "its partitions have uneven shares, and it is not co-partitio
 
 // span is a run of real partitions with one rule: those that the topic had when the view was made, or those of one growth.
 type span struct {
-	Rule
+	fetch.Rule
 	firstReal, firstVirtual int32
 }
 
@@ -33,13 +34,13 @@ func (s span) width() int32 { return s.Partitions - s.firstReal }
 // span returns the real partitions that the view has gained by its nth growth; 0: those that it began with.
 func (v *View) span(n int) span {
 	if n == 0 {
-		return span{Rule: Rule{v.Partitions, v.Factor}}
+		return span{Rule: fetch.Rule{Partitions: v.Partitions, Factor: v.Factor}}
 	}
 	g, before := v.Growths[n-1], v.Partitions
 	if n > 1 {
 		before = v.Growths[n-2].Partitions
 	}
-	return span{Rule{g.Partitions, g.Factor}, before, g.First}
+	return span{fetch.Rule{Partitions: g.Partitions, Factor: g.Factor}, before, g.First}
 }
 
 func (v *View) spanOfVirtual(partition int32) span {
@@ -68,10 +69,25 @@ func (v *View) Real(partition int32) int32 {
 	return s.firstReal + (partition-s.firstVirtual)%s.width()
 }
 
-// Sub returns the sub-index of a virtual partition: which share of its real partition it has.
-func (v *View) Sub(partition int32) int32 {
+// Bucket returns the records of a real partition that a virtual partition has.
+func (v *View) Bucket(partition int32) fetch.Bucket {
 	s := v.spanOfVirtual(partition)
-	return (partition - s.firstVirtual) / s.width()
+	log := fetch.Log{Topic: v.Topic, TopicID: v.TopicID, Partition: v.Real(partition)}
+	return fetch.Bucket{Log: log, Rule: s.Rule, Index: (partition - s.firstVirtual) / s.width()}
+}
+
+// Divides returns a function that tells whether one of the views divides a real partition by a rule.
+func (im *Image) Divides() func(fetch.Log, fetch.Rule) bool {
+	byTopic := make(map[string][]*View)
+	for i := range im.Views {
+		v := &im.Views[i]
+		byTopic[v.Topic] = append(byTopic[v.Topic], v)
+	}
+	return func(log fetch.Log, rule fetch.Rule) bool {
+		return slices.ContainsFunc(byTopic[log.Topic], func(v *View) bool {
+			return v.TopicID == log.TopicID && log.Partition < v.RealPartitions() && v.RuleOf(log.Partition) == rule
+		})
+	}
 }
 
 // Virtual returns the virtual partition that has the share sub of a real partition. sub is below the factor of that partition's rule.
@@ -81,12 +97,11 @@ func (v *View) Virtual(partition, sub int32) int32 {
 }
 
 // RuleOf returns the rule of a real partition that the view shows.
-func (v *View) RuleOf(partition int32) Rule { return v.spanOfReal(partition).Rule }
+func (v *View) RuleOf(partition int32) fetch.Rule { return v.spanOfReal(partition).Rule }
 
 // Place returns the virtual partition of a record of a real partition that the view shows. nil is the null key.
 func (v *View) Place(partition int32, key []byte, offset int64) int32 {
-	rule := v.RuleOf(partition)
-	return v.Virtual(partition, Sub(key, offset, rule.Partitions, rule.Factor))
+	return v.Virtual(partition, v.RuleOf(partition).Bucket(key, offset))
 }
 
 // Grow returns the view after its topic has grown to so many partitions, or as it is if it shows these already. The error wraps [ErrFull].

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // grown returns a view of a topic that has had these numbers of partitions.
@@ -23,11 +25,11 @@ func TestNewPartitionsAreNumberedBehindTheOld(t *testing.T) {
 	v := grown(t, 2, 1, 3, 4)
 	var reals, subs []int32
 	for p := range v.Size() {
-		reals, subs = append(reals, v.Real(p)), append(subs, v.Sub(p))
+		reals, subs = append(reals, v.Real(p)), append(subs, v.Bucket(p).Index)
 	}
 	require.Equal(t, []int32{0, 0, 1, 2, 1, 2, 3, 3}, reals)
 	require.Equal(t, []int32{0, 1, 0, 0, 1, 1, 0, 1}, subs)
-	require.Equal(t, []Rule{{1, 2}, {3, 2}, {3, 2}, {4, 2}}, []Rule{v.RuleOf(0), v.RuleOf(1), v.RuleOf(2), v.RuleOf(3)})
+	require.Equal(t, []fetch.Rule{{Partitions: 1, Factor: 2}, {Partitions: 3, Factor: 2}, {Partitions: 3, Factor: 2}, {Partitions: 4, Factor: 2}}, []fetch.Rule{v.RuleOf(0), v.RuleOf(1), v.RuleOf(2), v.RuleOf(3)})
 	require.Equal(t, "1x2,3x2,4x2", v.Layout())
 	require.False(t, v.Has(8))
 }
@@ -41,10 +43,10 @@ func TestANumberKeepsItsMeaning(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, next.RealPartitions()*v.Factor, next.Size())
 			for p := range next.Size() {
-				partition, sub := next.Real(p), next.Sub(p)
+				partition, sub := next.Real(p), next.Bucket(p).Index
 				same := p == next.Virtual(partition, sub) && sub < next.RuleOf(partition).Factor
 				if v.Has(p) {
-					same = same && partition == v.Real(p) && sub == v.Sub(p) && next.RuleOf(partition) == v.RuleOf(partition)
+					same = same && partition == v.Real(p) && sub == v.Bucket(p).Index && next.RuleOf(partition) == v.RuleOf(partition)
 				} else {
 					same = same && partition >= v.RealPartitions() && partition < next.RealPartitions()
 				}

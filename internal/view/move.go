@@ -20,7 +20,7 @@ func Begins(from, to *View, starts []int64, committed func(partition int32) int6
 	}
 	begins := make([]Begin, to.Size())
 	for v := range to.Size() {
-		partition, sub := to.Real(v), to.Sub(v)
+		partition, sub := to.Real(v), to.Bucket(v).Index
 		if n := classes(from, to, partition); sub >= n {
 			begins[v] = begins[to.Virtual(partition, sub%n)] // it has the same sources, and a lower number
 			continue
@@ -51,7 +51,7 @@ func Sources(from, to *View, partition int32) iter.Seq[int32] {
 			return
 		}
 		n := classes(from, to, p)
-		for sub := to.Sub(partition) % n; sub < from.RuleOf(p).Factor; sub += n {
+		for sub := to.Bucket(partition).Index % n; sub < from.RuleOf(p).Factor; sub += n {
 			if !yield(from.Virtual(p, sub)) {
 				return
 			}

@@ -7,14 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-)
 
-func TestHashIsThatOfKafka(t *testing.T) {
-	require.Equal(t, int32(-973932308), int32(murmur2([]byte("21"))))
-	require.Equal(t, int32(-790332482), int32(murmur2([]byte("foobar"))))
-	require.Equal(t, int32(-985981536), int32(murmur2([]byte("a-little-bit-long-string"))))
-	require.Equal(t, int32(479470107), int32(murmur2([]byte("abc"))))
-}
+	"github.com/coordinatord/coordinatord/internal/fetch"
+)
 
 // TestRecordsLieWhereAProducerWouldPutThem compares the rule with the partitioner of a client, for a topic of P partitions and one
 // of P times S.
@@ -26,20 +21,20 @@ func TestRecordsLieWhereAProducerWouldPutThem(t *testing.T) {
 		partitioner := kgo.StickyKeyPartitioner(nil).ForTopic("t")
 		record := &kgo.Record{Key: key}
 		small, whole := partitioner.Partition(record, int(v.Partitions)), partitioner.Partition(record, int(v.Size()))
-		virtual := v.Virtual(int32(small), Sub(key, 0, v.Partitions, v.Factor))
+		virtual := v.Virtual(int32(small), fetch.Rule{Partitions: v.Partitions, Factor: v.Factor}.Bucket(key, 0))
 		require.Equal(t, int32(whole), virtual)
 		require.Equal(t, int32(small), v.Real(virtual))
-		require.Equal(t, Sub(key, 0, v.Partitions, v.Factor), v.Sub(virtual))
+		require.Equal(t, fetch.Rule{Partitions: v.Partitions, Factor: v.Factor}.Bucket(key, 0), v.Bucket(virtual).Index)
 	}
 }
 
 func TestNullKeysAreSpread(t *testing.T) {
 	count := make([]int, 5)
 	for offset := range int64(1000) {
-		count[Sub(nil, offset, 3, 5)]++
+		count[fetch.Rule{Partitions: 3, Factor: 5}.Bucket(nil, offset)]++
 	}
 	require.Equal(t, []int{200, 200, 200, 200, 200}, count)
-	require.Equal(t, Sub([]byte{}, 1, 3, 5), Sub([]byte{}, 2, 3, 5), "an empty key is a key")
+	require.Equal(t, fetch.Rule{Partitions: 3, Factor: 5}.Bucket([]byte{}, 1), fetch.Rule{Partitions: 3, Factor: 5}.Bucket([]byte{}, 2), "an empty key is a key")
 }
 
 func TestViewsThatCannotBe(t *testing.T) {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
@@ -13,7 +14,7 @@ func (s *Server) PublishSummaries(ctx context.Context, news []*summary.Summary) 
 	if store == nil {
 		return ErrStarting
 	}
-	sorted, _ := new(summary.Image).With(news, func(summary.Key) bool { return true })
+	sorted, _ := new(summary.Image).With(news, func(fetch.Log, fetch.Rule) bool { return true })
 	return s.toLeader(ctx, store, &request{Op: opSummaries, Summaries: summary.Append(nil, sorted)}).err()
 }
 

@@ -72,7 +72,7 @@ func (f *Feed) highWatermark() int64 {
 // note takes the bounds from a response, which vouches for the epoch and the log start at the time confirmed; before is the high watermark
 // that was known when the request was sent. Another leader may have truncated the log and written it anew, and a log that has shrunk is
 // another log whatever its epoch.
-func (f *Feed) note(a *Answer, sent, confirmed time.Time, before int64) {
+func (f *Feed) note(a *FetchResponse, sent, confirmed time.Time, before int64) {
 	if plant.StaleEpoch && f.bounds != nil {
 		f.bounds.epoch = a.Epoch
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // Seen is what is known of a log from an offset on, for one virtual partition. Aborted records count as records.
@@ -60,17 +60,17 @@ func (f *Feed) cached(sub int32, offset int64, now time.Time) (seen Seen, t *tas
 }
 
 // Cached returns what recent reads have shown of a virtual partition's log from an offset on.
-func (f *Feeds) Cached(v *view.View, partition int32, offset int64) Seen {
+func (f *Cache) Cached(b fetch.Bucket, offset int64) Seen {
 	best := Unseen(offset)
 	for _, committed := range []bool{false, true} {
 		f.mu.Lock()
-		feed := f.feeds[summary.KeyOf(v, v.Real(partition), committed)]
+		feed := f.feeds[keyOf(b, committed)]
 		f.mu.Unlock()
 		if feed == nil {
 			continue
 		}
 		feed.mu.Lock()
-		seen, _ := feed.cached(v.Sub(partition), offset, time.Now())
+		seen, _ := feed.cached(b.Index, offset, time.Now())
 		feed.mu.Unlock()
 		if seen.Better(best) {
 			best = seen
@@ -81,10 +81,10 @@ func (f *Feeds) Cached(v *view.View, partition int32, offset int64) Seen {
 
 // Search reads the log from an offset on until it comes to a record of a virtual partition or to the end, with so many reads at most. It
 // returns what is known then, and how many reads are left.
-func (f *Feeds) Search(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (Seen, int) {
-	feed, news, began := f.feed(summary.KeyOf(v, v.Real(partition), false)), make(chan struct{}, 1), time.Now()
+func (f *Cache) Search(ctx context.Context, b fetch.Bucket, offset int64, reads int) (Seen, int) {
+	feed, news, began := f.feed(keyOf(b, false)), make(chan struct{}, 1), time.Now()
 	for {
-		seen, waits := feed.search(v.Sub(partition), offset, began, &reads, news)
+		seen, waits := feed.search(b.Index, offset, began, &reads, news)
 		if !waits {
 			return seen, reads
 		}
@@ -96,7 +96,7 @@ func (f *Feeds) Search(ctx context.Context, v *view.View, partition int32, offse
 	}
 }
 
-// search is one step of [Feeds.Search]; with waits, news will be told when the next one is due.
+// search is one step of [Cache.Search]; with waits, news will be told when the next one is due.
 func (f *Feed) search(sub int32, offset int64, began time.Time, reads *int, news chan<- struct{}) (seen Seen, waits bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,7 +16,7 @@ type chunk struct {
 	shares      []split.Share
 	read        time.Time
 	last        bool   // the last chunk of its read
-	used        uint64 // when it was last served, by Feeds.clock
+	used        uint64 // when it was last served, by Cache.clock
 	pins        int    // responses that hold records of it
 	gone        bool   // dropped: the region is given back with the last pin
 }

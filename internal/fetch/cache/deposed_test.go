@@ -11,7 +11,7 @@ import (
 // deposed is a model whose leader does not learn of an election: it lets a read at the end wait out its time, and answers as before.
 type deposed struct{ *model }
 
-func (d deposed) Fetch(ctx context.Context, q Question) Answer {
+func (d deposed) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 	d.mu.Lock()
 	a := d.answer()
 	d.mu.Unlock()

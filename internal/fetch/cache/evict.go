@@ -18,7 +18,7 @@ const (
 
 // share returns how many bytes of the cache one feed may fill ahead of a reader. The feeds that lag share half of the cache; the other
 // half is for readers that are not in step.
-func (f *Feeds) share() int64 { return f.cfg.CacheBytes / (2 * max(f.lagging.Load(), 4)) }
+func (f *Cache) share() int64 { return f.cfg.CacheBytes / (2 * max(f.lagging.Load(), 4)) }
 
 // lag notes that a reader is behind the end of the log, or may be.
 func (f *Feed) lag(now time.Time) {
@@ -29,7 +29,7 @@ func (f *Feed) lag(now time.Time) {
 }
 
 // tidy frees old records and idle feeds, and ends with the last feed.
-func (f *Feeds) tidy(ctx context.Context) {
+func (f *Cache) tidy(ctx context.Context) {
 	ticker := time.NewTicker(tidyEvery)
 	defer ticker.Stop()
 	for {
@@ -69,7 +69,7 @@ func (f *Feed) tidy(now time.Time) (removed bool) {
 }
 
 // evict lets go of the chunk that is needed least; false if there is none.
-func (f *Feeds) evict() bool {
+func (f *Cache) evict() bool {
 	f.mu.Lock()
 	feeds := slices.Collect(maps.Values(f.feeds))
 	f.mu.Unlock()

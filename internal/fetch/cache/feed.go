@@ -21,14 +21,14 @@ const (
 
 // Feed is the cache of one real partition as a rule divides it, for one isolation level. Methods that do not take mu need it held.
 type Feed struct {
-	of  *Feeds
+	of  *Cache
 	key summary.Key
 
 	mu      sync.Mutex
 	readers []reader  // by sub-index
 	used    time.Time // when a fetch or a search last came
-	lagged  time.Time // when a reader was last behind the end; zero: the feed is not counted in Feeds.lagging
-	removed bool      // from Feeds
+	lagged  time.Time // when a reader was last behind the end; zero: the feed is not counted in Cache.lagging
+	removed bool      // from Cache
 	sizes   sizes
 
 	content
@@ -54,7 +54,7 @@ type reader struct {
 	unverified int64 // one more than the last fetch offset that was counted in Stats.Unverified
 }
 
-func newFeed(of *Feeds, k summary.Key, now time.Time) *Feed {
+func newFeed(of *Cache, k summary.Key, now time.Time) *Feed {
 	f := &Feed{of: of, key: k, readers: make([]reader, k.Rule.Factor), used: now}
 	f.reset()
 	f.lag(now)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 const (
@@ -23,21 +23,25 @@ const (
 type Request struct {
 	Parts              []Part
 	MinBytes, MaxBytes int
-	Committed          bool // read_committed
-	Marker             Marker
+	Committed          bool   // read_committed
+	Marker             Marker // for buckets; a part with Ranges gets a progress marker
+	// Reader tells consumers apart, as the number of a connection does. The cache keeps the records that lie ahead of each.
+	Reader uint64
+	// Uncompressed has the codecs whose batches the client gets uncompressed.
+	Uncompressed split.Codecs
 }
 
 // Fetch is a request that is being answered. It is for one goroutine, which calls [Fetch.Release] in the end.
 type Fetch struct {
 	Request
-	of      *Feeds
+	of      *Cache
 	arrived time.Time
 	news    chan struct{} // a task has ended for which a part waits
 	size    int
 }
 
 // Begin begins a fetch that has arrived just now. The fetch owns the parts.
-func (f *Feeds) Begin(req Request) *Fetch {
+func (f *Cache) Begin(req Request) *Fetch {
 	fetch := &Fetch{Request: req, of: f, arrived: time.Now(), news: make(chan struct{}, 1)}
 	for i := range req.Parts {
 		if p := &req.Parts[i]; p.Refused == 0 {
@@ -48,7 +52,7 @@ func (f *Feeds) Begin(req Request) *Fetch {
 }
 
 func (f *Fetch) feedOf(p *Part) *Feed {
-	return f.of.feed(summary.KeyOf(p.View, p.View.Real(p.Partition), f.Committed))
+	return f.of.feed(keyOf(p.Bucket, f.Committed))
 }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
@@ -21,7 +22,7 @@ type Replicate func(ctx context.Context, news []*summary.Summary) error
 
 // Publish replicates the summaries that have changed since they were last published, and forgets those of logs that are not shown. It may
 // be called after Close, and by one goroutine at a time. After an error the next call repeats the rest.
-func (f *Feeds) Publish(ctx context.Context, shown func(summary.Key) bool, replicate Replicate) error {
+func (f *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool, replicate Replicate) error {
 	s := &f.summaries
 	keys := s.unpublished(shown)
 	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
@@ -51,12 +52,12 @@ func (f *Feeds) Publish(ctx context.Context, shown func(summary.Key) bool, repli
 }
 
 // unpublished returns the keys with changes. It forgets the others once this daemon's copy of the image is sure to have them.
-func (s *summaries) unpublished(shown func(summary.Key) bool) (keys []summary.Key) {
+func (s *summaries) unpublished(shown func(fetch.Log, fetch.Rule) bool) (keys []summary.Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, l := range s.logs {
 		switch {
-		case !shown(k), l.published == l.version && time.Since(l.changed) > idleAfter:
+		case !shown(k.Log, k.Rule), l.published == l.version && time.Since(l.changed) > idleAfter:
 			delete(s.logs, k)
 		case l.published != l.version:
 			keys = append(keys, k)
@@ -81,11 +82,11 @@ func (s *summaries) newest(k summary.Key) (sum *summary.Summary, version uint64)
 // Refresh brings the replicated summaries up to the present leader epochs and log starts, for the next Publish. One daemon calls it every
 // few seconds, also without readers: once retention has passed the first offset of a leader epoch, Kafka cannot tell any more whether
 // the log was truncated before it.
-func (f *Feeds) Refresh(ctx context.Context, shown func(summary.Key) bool) {
+func (f *Cache) Refresh(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool) {
 	s := &f.summaries
 	var keys []summary.Key
 	for _, sum := range s.replicated().Summaries {
-		if shown(sum.Key) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {
+		if shown(sum.Log, sum.Rule) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {
 			keys = append(keys, sum.Key)
 		}
 	}

@@ -49,7 +49,7 @@ func (f *Feed) read(offset int64, arrived, now time.Time) *task {
 		return t
 	}
 	share, before := f.of.share(), f.highWatermark()
-	q := Question{Topic: f.key.Topic, TopicID: f.key.TopicID, Partition: f.key.Partition, Offset: offset, Committed: f.key.Committed, Wait: tailWait}
+	q := FetchRequest{Log: f.key.Log, Offset: offset, Committed: f.key.Committed, Wait: tailWait}
 	q.MaxBytes, _ = f.sizes.plan(share/(readsAhead+1), f.of.cfg.ReadBytes)
 	t := f.start(now, func(ctx context.Context, t *task) { f.complete(t, f.load(ctx, &q, share/2), before) })
 	f.reads[offset] = t
@@ -76,14 +76,14 @@ func (f *Feed) readAhead(offset int64, now time.Time) {
 // loaded is the outcome of a read.
 type loaded struct {
 	offset int64
-	code   int16   // of the read
-	bounds *Answer // nil: not known
+	code   int16          // of the read
+	bounds *FetchResponse // nil: not known
 	chunks []*chunk
 	sizes  sizes
 }
 
 // load reads from the leader and divides the records, into about room bytes at most.
-func (f *Feed) load(ctx context.Context, q *Question, room int64) *loaded {
+func (f *Feed) load(ctx context.Context, q *FetchRequest, room int64) *loaded {
 	a := f.of.cfg.Source.Fetch(ctx, *q)
 	f.of.read.Add(uint64(len(a.Records)))
 	l := &loaded{offset: q.Offset, code: a.Code}
@@ -115,7 +115,7 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // divide splits a response into chunks. A few compressed megabytes may hold any amount, so the rest beyond room is read again.
-func (f *Feed) divide(l *loaded, a *Answer, room int64) {
+func (f *Feed) divide(l *loaded, a *FetchResponse, room int64) {
 	s := f.of.splitter(f.key.Rule)
 	defer f.of.giveSplitter(f.key.Rule, s)
 	s.Begin(a.Records, a.Aborted, a.LogStart)

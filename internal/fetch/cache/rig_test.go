@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
@@ -84,12 +85,12 @@ func (m *model) elect(end int64) {
 
 func (m *model) trim(start int64) { m.change(func() { m.start = start }) }
 
-func (m *model) answer() Answer {
+func (m *model) answer() FetchResponse {
 	m.knownEpoch = m.epoch
-	return Answer{Code: m.code, Epoch: m.epoch, High: m.end, LastStable: m.end, LogStart: m.start}
+	return FetchResponse{Code: m.code, Epoch: m.epoch, High: m.end, LastStable: m.end, LogStart: m.start}
 }
 
-func (m *model) Fetch(ctx context.Context, q Question) Answer {
+func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 	defer time.Sleep(roundTrip)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,7 +109,7 @@ func (m *model) Fetch(ctx context.Context, q Question) Answer {
 	}
 	a := m.answer()
 	if q.Offset < m.start || q.Offset > m.end {
-		return Answer{Code: codeOutOfRange}
+		return FetchResponse{Code: codeOutOfRange}
 	}
 	i, _ := slices.BinarySearchFunc(m.batches, q.Offset+1, func(b stored, next int64) int { return int(b.next - next) })
 	for _, b := range m.batches[i:] {
@@ -121,7 +122,7 @@ func (m *model) Fetch(ctx context.Context, q Question) Answer {
 	return a
 }
 
-func (m *model) Bounds(_ context.Context, q BoundsRequest) Answer {
+func (m *model) Bounds(_ context.Context, q BoundsRequest) FetchResponse {
 	m.mu.Lock()
 	defer time.Sleep(max(roundTrip, m.probeTakes))
 	defer m.mu.Unlock()
@@ -133,13 +134,13 @@ func (m *model) Bounds(_ context.Context, q BoundsRequest) Answer {
 	return a
 }
 
-func (m *model) LeaderEpoch(summary.Log) int32 {
+func (m *model) LeaderEpoch(fetch.Log) int32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.knownEpoch
 }
 
-func (m *model) EpochEnd(_ context.Context, _ summary.Log, batchEpoch int32) EpochEnd {
+func (m *model) EpochEnd(_ context.Context, _ fetch.Log, batchEpoch int32) EpochEnd {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return EpochEnd{Epoch: m.epoch, BatchEpoch: batchEpoch, End: max(m.start, slices.Min(append(slices.Clone(m.epochs[batchEpoch+1:]), m.end)))}
@@ -149,7 +150,7 @@ func (m *model) EpochEnd(_ context.Context, _ summary.Log, batchEpoch int32) Epo
 type rig struct {
 	*model
 	t     *testing.T
-	feeds *Feeds
+	feeds *Cache
 	view  *view.View
 	cfg   Config
 	lines *observer.ObservedLogs
@@ -177,7 +178,7 @@ func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
 	})
 }
 
-func all(summary.Key) bool { return true }
+func all(fetch.Log, fetch.Rule) bool { return true }
 
 func (r *rig) publish() {
 	require.NoError(r.t, r.feeds.Publish(r.t.Context(), all, func(_ context.Context, news []*summary.Summary) (err error) {
@@ -204,7 +205,7 @@ func (r *rig) restart() {
 // key returns a key of a sub-index.
 func (r *rig) key(sub int32) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint("key", i); view.Sub([]byte(key), 0, r.view.Partitions, r.view.Factor) == sub {
+		if key := fmt.Sprint("key", i); r.view.RuleOf(0).Bucket([]byte(key), 0) == sub {
 			return key
 		}
 	}
@@ -233,7 +234,7 @@ type response struct {
 const maxWait = 5 * time.Second
 
 func (r *rig) part(partition int32, offset int64) Part {
-	return Part{View: r.view, Partition: partition, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20}
+	return Part{Topic: r.view.Name, Bucket: r.view.Bucket(partition), FailOnDataLoss: r.view.FailOnDataLoss, Partition: partition, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20}
 }
 
 func (r *rig) request(req Request, wait time.Duration) []response {
@@ -290,3 +291,5 @@ func span(from, to int64) (offsets []int64) {
 	}
 	return offsets
 }
+
+func (m *model) MayCompact(fetch.Log) bool { return true }

@@ -4,41 +4,41 @@ import (
 	"context"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
 // Source reads the logs of real partitions from their leaders. Methods with a context return when it ends, or soon after.
 type Source interface {
 	// Fetch reads from one partition, and waits at its end.
-	Fetch(ctx context.Context, q Question) Answer
+	Fetch(ctx context.Context, q FetchRequest) FetchResponse
 	// Bounds returns the bounds of a log, by requests that are sent after the call. The answer has no records.
-	Bounds(ctx context.Context, q BoundsRequest) Answer
+	Bounds(ctx context.Context, q BoundsRequest) FetchResponse
 	// LeaderEpoch returns the newest leader epoch that is known, -1 if none is. It does not block.
-	LeaderEpoch(log summary.Log) int32
+	LeaderEpoch(log fetch.Log) int32
+	// MayCompact is false only if the topic's cleanup.policy was recently seen to lack compaction. It does not block.
+	MayCompact(log fetch.Log) bool
 	// EpochEnd returns where the batches of a leader epoch end in the present log (OffsetForLeaderEpoch).
-	EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) EpochEnd
+	EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) EpochEnd
 }
 
-// Question asks for records.
-type Question struct {
-	Topic     string
-	TopicID   [16]byte
-	Partition int32
+// FetchRequest asks for records.
+type FetchRequest struct {
+	fetch.Log
 	Offset    int64
 	Committed bool          // up to the last stable offset, with a list of aborted transactions
 	MaxBytes  int32         // as brokers take it: the first batch comes whole
-	Wait      time.Duration // how long the broker may wait for a first byte
+	Wait      time.Duration // how long the broker may wait for a first byte; 0: Offset is known to be below the end of the log
 }
 
 // BoundsRequest asks for the high watermark of a log. The other bounds are -1 in the answer unless they are asked for too.
 type BoundsRequest struct {
-	summary.Log
+	fetch.Log
 	LastStable, LogStart bool
 }
 
-// Answer is what the partition's leader said.
-type Answer struct {
+// FetchResponse is what the partition's leader said.
+type FetchResponse struct {
 	Code       int16 // Kafka's; 0: the other fields count
 	Epoch      int32 // of the leader, which would have refused the request under another one; -1: Kafka tells none
 	High       int64 // high watermark
@@ -46,12 +46,17 @@ type Answer struct {
 	LogStart   int64
 	Records    []byte // whole batches, the last one perhaps cut off
 	Aborted    []split.Aborted
+
+	// Sent and Received are the times of a request that the source had sent before the call. Both are zero for any other.
+	Sent, Received time.Time
+	// Follower says that another replica than the leader has responded, whose bounds may lag.
+	Follower bool
 }
 
 // EpochEnd is the end of a leader epoch in a log.
 type EpochEnd struct {
 	Code  int16 // Kafka's; 0: the other fields count
-	Epoch int32 // of the leader, as in [Answer]
+	Epoch int32 // of the leader, as in [FetchResponse]
 	// BatchEpoch is the epoch that was asked for, or the newest one before it if the log has no batch of that; -1: the leader cannot tell.
 	BatchEpoch int32
 	End        int64 // the first offset of a later epoch, at least the log start offset; -1: the leader cannot tell

@@ -3,18 +3,27 @@ package cache
 import (
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/plant"
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Part is one virtual partition of a [Fetch].
 type Part struct {
-	View        *view.View
-	Partition   int32
-	Offset      int64
-	LeaderEpoch int32 // that the client knows; -1: none
-	MaxBytes    int32
+	// Topic and Partition are the names that the client uses, for log lines.
+	Topic     string
+	Partition int32
+	Bucket    fetch.Bucket
+	// Ranges selects the records of a Bucket with the zero Rule by their slots. The cache keeps the slice, and nobody changes it.
+	Ranges []keyrange.Range
+	// FailOnDataLoss refuses an offset below the log start unless the deleted offsets are known to have had no record of the bucket.
+	FailOnDataLoss bool
+	Offset         int64
+	LeaderEpoch    int32 // that the client knows; -1: none
+	MaxBytes       int32
+	// Optional allows a response to omit the part while it has no records, which spares a request for the end of the log.
+	Optional bool
 	// Refused is Kafka's code for a part that is not to be read. Then the fields above do not count.
 	Refused int16
 
@@ -30,6 +39,8 @@ type Result struct {
 	Code    int16    // Kafka's; 0: none
 	Records [][]byte // whole batches, in pieces, the marker included; valid until [Fetch.Release]
 	Size    int      // of Records, in bytes
+	// Omit says that the part is to be left out of the response; only an Optional part is.
+	Omit bool
 	// High, LastStable and LogStart are -1 where the leader has not confirmed them in time; there are no records then.
 	High, LastStable, LogStart int64
 
@@ -61,7 +72,7 @@ func (f *Feed) take(fetch *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.Code = p.verify(f.requestBounds(now), fetch.news)
 		return true
 	}
-	b, sub := f.bounds, p.View.Sub(p.Partition)
+	b, sub := f.bounds, p.Bucket.Index
 	if p.Code = b.refuses(p); p.Code != 0 {
 		return true
 	}
@@ -164,7 +175,7 @@ func (f *Feed) passDeleted(fetch *Fetch, p *Part, sub int32, now time.Time) bool
 		return false
 	case verdict == summary.Empty:
 		f.empty[sub].add(stretch{deleted.From, start})
-	case verdict == summary.HasRecords || p.View.FailOnDataLoss:
+	case verdict == summary.HasRecords || p.FailOnDataLoss:
 		p.Code = codeOutOfRange
 		return false
 	case f.readers[sub].unverified != p.Offset+1: // a client without markers repeats the fetch until it gets a record

@@ -26,6 +26,17 @@ const (
 	codecZstd
 )
 
+// Codecs is a set of compression codecs.
+type Codecs uint8
+
+// The codecs of Kafka.
+const (
+	Gzip   Codecs = 1 << codecGzip
+	Snappy Codecs = 1 << codecSnappy
+	LZ4    Codecs = 1 << codecLZ4
+	Zstd   Codecs = 1 << codecZstd
+)
+
 func (c codec) String() string {
 	if names := [...]string{"nothing", "gzip", "snappy", "lz4", "zstd"}; int(c) < len(names) {
 		return names[c]

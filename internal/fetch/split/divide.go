@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // divide notes which records of a batch belong to which share. After an error it is as if the batch had not been there.
@@ -60,7 +60,7 @@ func (s *Splitter) sort(b batch, records []byte) (kept []byte, err error) {
 			kept = records
 			continue
 		}
-		sub := view.Sub(r.key, offset, s.partitions, s.factor)
+		sub := fetch.Rule{Partitions: s.partitions, Factor: s.factor}.Bucket(r.key, offset)
 		if s.part[sub] == 0 {
 			s.parts = append(s.parts, part{of: b, sub: sub, first: offset, last: offset})
 			s.part[sub] = int32(len(s.parts))

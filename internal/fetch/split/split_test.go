@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // TestSharesAreTheInput compares what comes out of a Splitter with what went in, through the decoder of a client.
@@ -70,7 +70,7 @@ func checkSplit(t testing.TB, s *Splitter, set []byte) {
 	for _, b := range in {
 		taken := make([]int, len(out))
 		for i, r := range b.parsed {
-			sub := view.Sub(r.Key, b.FirstOffset+int64(r.OffsetDelta), s.partitions, s.factor)
+			sub := fetch.Rule{Partitions: s.partitions, Factor: s.factor}.Bucket(r.Key, b.FirstOffset+int64(r.OffsetDelta))
 			require.NotEmpty(t, out[sub], "a record is missing")
 			require.Equal(t, b.RecordBatch, out[sub][0].RecordBatch, "the header has changed")
 			require.Contains(t, []int16{0, b.codec}, out[sub][0].codec)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // MaxBytes bounds the byte form of an [Image], since each change writes all of it. That is room for about 100,000 virtual partitions.
@@ -19,25 +19,6 @@ type Image struct {
 
 // Follows tells whether a record makes the image before obsolete.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
-
-// KeyOf returns the key of a real partition of a view.
-func KeyOf(v *view.View, partition int32, committed bool) Key {
-	return Key{Log: Log{Topic: v.Topic, TopicID: v.TopicID, Partition: partition}, Rule: v.RuleOf(partition), Committed: committed}
-}
-
-// Shown returns a function that tells whether one of the views divides a real partition as a key says.
-func Shown(views *view.Image) func(Key) bool {
-	byTopic := make(map[string][]*view.View)
-	for i := range views.Views {
-		v := &views.Views[i]
-		byTopic[v.Topic] = append(byTopic[v.Topic], v)
-	}
-	return func(k Key) bool {
-		return slices.ContainsFunc(byTopic[k.Topic], func(v *view.View) bool {
-			return k.Partition < v.RealPartitions() && KeyOf(v, k.Partition, k.Committed) == k
-		})
-	}
-}
 
 func compareKeys(a, b *Key) int {
 	level := func(k *Key) int {
@@ -65,7 +46,7 @@ func (im *Image) Of(k Key) *Summary {
 // With returns the next image, which also knows the news and has only keys that are shown; the image itself if that changes nothing.
 // A summary of a later leader epoch replaces the present one, and one of an earlier epoch is ignored. At [MaxBytes] summaries are
 // left out, those without news first; dropped counts them.
-func (im *Image) With(news []*Summary, shown func(Key) bool) (next *Image, dropped int) {
+func (im *Image) With(news []*Summary, shown func(fetch.Log, fetch.Rule) bool) (next *Image, dropped int) {
 	next = &Image{Sequence: im.Sequence + 1, Summaries: slices.Clone(im.Summaries)}
 	for _, s := range news {
 		switch i, ok := next.search(s.Key); {
@@ -78,7 +59,7 @@ func (im *Image) With(news []*Summary, shown func(Key) bool) (next *Image, dropp
 			next.Summaries[i].Merge(s)
 		}
 	}
-	next.Summaries = slices.DeleteFunc(next.Summaries, func(s *Summary) bool { return !shown(s.Key) })
+	next.Summaries = slices.DeleteFunc(next.Summaries, func(s *Summary) bool { return !shown(s.Log, s.Rule) })
 	excess := len(Append(nil, next)) - MaxBytes
 	for _, changed := range []bool{false, true} {
 		next.Summaries = slices.DeleteFunc(next.Summaries, func(s *Summary) bool {

@@ -3,20 +3,13 @@ package summary
 import (
 	"slices"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
-
-// Log names a real partition.
-type Log struct {
-	Topic     string
-	TopicID   [16]byte
-	Partition int32
-}
 
 // Key names a real partition as one rule divides it, for readers of one isolation level.
 type Key struct {
-	Log
-	Rule      view.Rule
+	fetch.Log
+	Rule      fetch.Rule
 	Committed bool // read_committed: aborted records do not count
 }
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
-var key = Key{Log: Log{Topic: "orders", TopicID: [16]byte{1, 15: 2}, Partition: 3}, Rule: view.Rule{Partitions: 4, Factor: 3}}
+var key = Key{Log: fetch.Log{Topic: "orders", TopicID: [16]byte{1, 15: 2}, Partition: 3}, Rule: fetch.Rule{Partitions: 4, Factor: 3}}
 
-func all(Key) bool { return true }
+func all(fetch.Log, fetch.Rule) bool { return true }
 
 // read notes a span of a log, which has the sub-index of each offset.
 func read(s *Summary, log []int32, span Span) {
@@ -123,9 +123,11 @@ func TestImage(t *testing.T) {
 	im := sample()
 	next, _ := im.With([]*Summary{im.Summaries[0].Clone(), New(key, 6)}, all)
 	require.Same(t, im, next, "no news, and a deposed leader's")
-	next, _ = im.With([]*Summary{New(key, 8)}, func(k Key) bool { return !k.Committed })
+	im.Summaries[1].Partition++
+	next, _ = im.With([]*Summary{New(key, 8)}, func(log fetch.Log, _ fetch.Rule) bool { return log == key.Log })
 	require.True(t, next.Follows(im))
 	require.Equal(t, []*Summary{New(key, 8)}, next.Summaries)
+	im.Summaries[1].Partition--
 	require.Equal(t, sample(), im)
 }
 

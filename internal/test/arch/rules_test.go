@@ -23,6 +23,18 @@ func TestTheKafkaClientDoesNotImportProtocol(t *testing.T) {
 	require.Empty(t, importChain(t, packages(t), "internal/kafka", "protocol"))
 }
 
+func TestTheFetchPathKnowsNoViewAndNoGroup(t *testing.T) {
+	pkgs := packages(t)
+	for _, p := range pkgs {
+		name := strings.TrimPrefix(p.ImportPath, module+"/")
+		if !strings.HasPrefix(name, "internal/fetch") {
+			continue
+		}
+		require.Empty(t, importChain(t, pkgs, name, "internal/view"))
+		require.Empty(t, importChain(t, pkgs, name, "group"))
+	}
+}
+
 func TestForbiddenImportsAreFound(t *testing.T) {
 	pkgs := packages(t)
 	with := func(importer, imported string) []pkg {

@@ -15,13 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/internal/view/advance"
 )
 
-// modelDaemons wires the daemon's packages feed, summary, rest and view as internal/daemon and the gateway do. Shared memory stands for
+// modelDaemons wires the daemon's packages cache, summary, advance and view as internal/daemon and the gateway do. Shared memory stands for
 // the Raft log, and daemon 0 for its leader.
 type modelDaemons struct {
 	t     *testing.T
@@ -42,7 +43,7 @@ type groupPartition struct {
 
 // modelDaemon is the memory of one process.
 type modelDaemon struct {
-	*cache.Feeds
+	*cache.Cache
 	source  *modelSource
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -71,15 +72,15 @@ func (d *modelDaemons) start(daemon int) {
 		defer d.mu.Unlock()
 		return d.summaries
 	}
-	n.Feeds = cache.New(cfg)
+	n.Cache = cache.New(cfg)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	d.nodes[daemon].Store(n)
 	n.running.Go(func() {
 		for round := 1; sleep(n.ctx, 2*time.Second); round++ {
 			if daemon == 0 && round%3 == 0 {
-				n.Refresh(n.ctx, summary.Shown(d.image()))
+				n.Refresh(n.ctx, d.image().Divides())
 			}
-			n.Publish(n.ctx, summary.Shown(d.image()), d.replicate)
+			n.Publish(n.ctx, d.image().Divides(), d.replicate)
 		}
 	})
 	if daemon == 0 {
@@ -89,7 +90,7 @@ func (d *modelDaemons) start(daemon int) {
 			o.Origin = o.Offset
 			d.offsets[k] = o
 		}
-		n.running.Go(func() { d.rester(n).Run(n.ctx) })
+		n.running.Go(func() { d.advancer(n).Run(n.ctx) })
 	}
 }
 
@@ -99,7 +100,7 @@ func (d *modelDaemons) stop(daemon int, inOrder bool) {
 	n.running.Wait()
 	n.Close()
 	if inOrder {
-		require.NoError(d.t, n.Publish(context.Background(), summary.Shown(d.image()), d.replicate))
+		require.NoError(d.t, n.Publish(context.Background(), d.image().Divides(), d.replicate))
 	}
 }
 
@@ -134,7 +135,7 @@ func (d *modelDaemons) replicate(ctx context.Context, news []*summary.Summary) e
 	if !travel(ctx, -4) {
 		return ctx.Err()
 	}
-	shown := summary.Shown(d.image())
+	shown := d.image().Divides()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next, _ := d.summaries.With(news, shown)
@@ -145,7 +146,7 @@ func (d *modelDaemons) replicate(ctx context.Context, news []*summary.Summary) e
 	return err
 }
 
-func (d *modelDaemons) rester(n *modelDaemon) *advance.Rester {
+func (d *modelDaemons) advancer(n *modelDaemon) *advance.Advancer {
 	return advance.New(advance.Config{
 		Views: d.image, Offsets: d.stored, Source: n.source, Cached: n.Cached, Search: n.Search,
 		Refresh: func(context.Context, []string) error { n.source.refresh(); return nil },
@@ -154,7 +155,7 @@ func (d *modelDaemons) rester(n *modelDaemon) *advance.Rester {
 			for i := 1; i < daemonCount; i++ {
 				var seen []cache.Seen
 				for _, p := range places {
-					seen = append(seen, d.nodes[i].Load().Cached(views.Named(p.View), p.Partition, p.Offset))
+					seen = append(seen, d.nodes[i].Load().Cached(views.Named(p.View).Bucket(p.Partition), p.Offset))
 				}
 				answers = append(answers, seen)
 			}
@@ -221,9 +222,11 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	n, v := d.nodes[r.daemon].Load(), d.image().Named(r.view)
 	parts := make([]cache.Part, len(r.partitions))
 	for i, p := range r.partitions {
-		parts[i] = cache.Part{View: v, Partition: p.partition, Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes}
+		parts[i] = cache.Part{
+			Bucket: v.Bucket(p.partition), FailOnDataLoss: v.FailOnDataLoss, Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes,
+		}
 		// The gateway compares the client's epoch with its Metadata first.
-		switch known := n.source.LeaderEpoch(summary.Log{Partition: v.Real(p.partition)}); {
+		switch known := n.source.LeaderEpoch(fetch.Log{Partition: v.Real(p.partition)}); {
 		case p.epoch < 0 || known < 0 || p.epoch == known:
 		case p.epoch < known:
 			parts[i].Refused = codeFencedEpoch

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
 // modelSource is one daemon's connection to the model of Kafka. Requests and responses take time, and it learns of a new leader only when
@@ -49,7 +49,7 @@ func (s *modelSource) refresh() (epochs []int32) {
 	return epochs
 }
 
-func (s *modelSource) LeaderEpoch(log summary.Log) int32 {
+func (s *modelSource) LeaderEpoch(log fetch.Log) int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if epoch, ok := s.epochs[log.Partition]; ok {
@@ -63,7 +63,7 @@ func (s *modelSource) LeaderEpoch(log summary.Log) int32 {
 func (s *modelSource) atLeader(ctx context.Context, partition int32, message int64, wait time.Duration, answer func(*modelLog) bool) (code int16) {
 	message = message<<8 | int64(partition)
 	for {
-		epoch := s.LeaderEpoch(summary.Log{Partition: partition})
+		epoch := s.LeaderEpoch(fetch.Log{Partition: partition})
 		if !travel(ctx, message) {
 			return codeNotLeader
 		}
@@ -99,22 +99,22 @@ func (s *modelSource) await(ctx context.Context, l *modelLog, epoch int32, wait 
 	}
 }
 
-func (s *modelSource) Fetch(ctx context.Context, q cache.Question) (a cache.Answer) {
+func (s *modelSource) Fetch(ctx context.Context, q cache.FetchRequest) (a cache.FetchResponse) {
 	code := s.atLeader(ctx, q.Partition, q.Offset<<1|int64(isolation(q.Committed)), q.Wait, func(l *modelLog) bool {
 		r := l.fetch(q.Offset, q.Committed, q.MaxBytes)
-		a = cache.Answer{Code: r.code, Epoch: l.epoch, High: r.high, LastStable: r.stable, LogStart: r.start, Records: r.records}
+		a = cache.FetchResponse{Code: r.code, Epoch: l.epoch, High: r.high, LastStable: r.stable, LogStart: r.start, Records: r.records}
 		for _, t := range r.aborted {
 			a.Aborted = append(a.Aborted, split.Aborted{ProducerID: t.producer, FirstOffset: t.first})
 		}
 		return r.code != 0 || r.records != nil
 	})
 	if code != 0 {
-		return cache.Answer{Code: code}
+		return cache.FetchResponse{Code: code}
 	}
 	return a
 }
 
-func (s *modelSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.Answer) {
+func (s *modelSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.FetchResponse) {
 	a.Code = s.atLeader(ctx, q.Partition, -1-int64(isolation(q.LastStable)), 0, func(l *modelLog) bool {
 		a.Epoch, a.High, a.LastStable, a.LogStart = l.epoch, l.end, -1, -1
 		if q.LastStable {
@@ -128,7 +128,7 @@ func (s *modelSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cach
 	return a
 }
 
-func (s *modelSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch int32) (e cache.EpochEnd) {
+func (s *modelSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) (e cache.EpochEnd) {
 	e.Code = s.atLeader(ctx, log.Partition, -3, 0, func(l *modelLog) bool {
 		end := l.epochEnd(batchEpoch)
 		e.Epoch, e.BatchEpoch, e.End = l.epoch, end.epoch, end.offset
@@ -136,3 +136,5 @@ func (s *modelSource) EpochEnd(ctx context.Context, log summary.Log, batchEpoch 
 	})
 	return e
 }
+
+func (s *modelSource) MayCompact(fetch.Log) bool { return true }

@@ -6,23 +6,23 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // logOf returns the real partition of a place; the zero value if there is none.
-func logOf(im *view.Image, p Place) summary.Log {
+func logOf(im *view.Image, p Place) fetch.Log {
 	v := im.Named(p.View)
 	if v == nil || v.ID != p.ID || !v.Has(p.Partition) {
-		return summary.Log{}
+		return fetch.Log{}
 	}
-	return summary.Log{Topic: v.Topic, TopicID: v.TopicID, Partition: v.Real(p.Partition)}
+	return v.Bucket(p.Partition).Log
 }
 
 // bounds asks the present leaders for the bounds of the logs behind places. Logs without an answer are missing.
-func (r *Rester) bounds(ctx context.Context, im *view.Image, places []Place) map[summary.Log]cache.Answer {
-	logs, topics := make(map[summary.Log]struct{}), make(map[string]struct{})
+func (r *Advancer) bounds(ctx context.Context, im *view.Image, places []Place) map[fetch.Log]cache.FetchResponse {
+	logs, topics := make(map[fetch.Log]struct{}), make(map[string]struct{})
 	for _, p := range places {
 		if log := logOf(im, p); log.Topic != "" {
 			logs[log], topics[log.Topic] = struct{}{}, struct{}{}
@@ -39,7 +39,7 @@ func (r *Rester) bounds(ctx context.Context, im *view.Image, places []Place) map
 	}
 	ctx, cancel = context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	all := make(map[summary.Log]cache.Answer, len(logs))
+	all := make(map[fetch.Log]cache.FetchResponse, len(logs))
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for log := range logs { // all at once, so that the source can batch them
@@ -57,14 +57,14 @@ func (r *Rester) bounds(ctx context.Context, im *view.Image, places []Place) map
 
 // epochOf names the batches of one epoch in the log of a leader.
 type epochOf struct {
-	summary.Log
+	fetch.Log
 	leader, batch int32
 }
 
 // checkEpochs compares the leader epochs of offsets with the present logs. It takes back advances over offsets that a new leader has
 // truncated: its log may have records of the virtual partition there, and only some clients check the epoch of a committed offset.
 // The other offsets are returned.
-func (r *Rester) checkEpochs(ctx context.Context, im *view.Image, logs map[summary.Log]cache.Answer, offsets []Stored) (moves []Move, checked []candidate) {
+func (r *Advancer) checkEpochs(ctx context.Context, im *view.Image, logs map[fetch.Log]cache.FetchResponse, offsets []Stored) (moves []Move, checked []candidate) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	before := r.epochs

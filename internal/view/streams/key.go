@@ -3,7 +3,7 @@ package streams
 import (
 	"encoding/binary"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // Kind says how the records of an internal topic find their partition in the copy. It holds for the whole topic: the bytes of one key
@@ -51,4 +51,6 @@ func (k Kind) recordKey(key []byte) ([]byte, bool) {
 }
 
 // defaultPartition returns the partition that Kafka's default partitioner gives to a key that is not null.
-func defaultPartition(key []byte, partitions int32) int32 { return view.Sub(key, 0, 1, partitions) }
+func defaultPartition(key []byte, partitions int32) int32 {
+	return fetch.Rule{Partitions: 1, Factor: partitions}.Bucket(key, 0)
+}

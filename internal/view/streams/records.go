@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 const (
@@ -25,7 +25,7 @@ func (t *Topic) place(r *kgo.Record) (int32, bool) {
 		return r.Partition, true
 	}
 	key, ok := t.Kind.recordKey(r.Key)
-	return view.Sub(key, r.Offset, 1, t.Partitions), ok
+	return fetch.Rule{Partitions: 1, Factor: t.Partitions}.Bucket(key, r.Offset), ok
 }
 
 // copy copies the records of a topic, those of each key in order, and reads them back.

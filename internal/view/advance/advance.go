@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -55,7 +55,7 @@ type Move struct {
 	Epoch int32 // of the batch before To; -1: not known
 }
 
-// Config says what a [Rester] works with. The context that functions get ends with that of Run.
+// Config says what a [Advancer] works with. The context that functions get ends with that of Run.
 type Config struct {
 	Views func() *view.Image
 	// Offsets returns what groups have committed for views; nil on a node that does not lead.
@@ -63,17 +63,17 @@ type Config struct {
 	Source  cache.Source
 	// Refresh asks Kafka for the leaders of topics, for Source.
 	Refresh func(ctx context.Context, topics []string) error
-	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [cache.Feeds].
-	Cached func(v *view.View, partition int32, offset int64) cache.Seen
-	Search func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (cache.Seen, int)
+	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [cache.Cache].
+	Cached func(b fetch.Bucket, offset int64) cache.Seen
+	Search func(ctx context.Context, b fetch.Bucket, offset int64, reads int) (cache.Seen, int)
 	// Ask returns what the other daemons know: for each of them the answers in the order of the places.
 	Ask func(ctx context.Context, places []Place) [][]cache.Seen
 	// Move moves committed offsets on, unless somebody has committed meanwhile.
 	Move func([]Move)
 }
 
-// Rester moves offsets on.
-type Rester struct {
+// Advancer moves offsets on.
+type Advancer struct {
 	cfg Config
 	// before has the offsets of the round before, with the leader epoch under which each was moved; -1: it was not.
 	before map[Committed]int32
@@ -82,11 +82,11 @@ type Rester struct {
 	turn   int
 }
 
-// New returns a Rester.
-func New(cfg Config) *Rester { return &Rester{cfg: cfg} }
+// New returns a Advancer.
+func New(cfg Config) *Advancer { return &Advancer{cfg: cfg} }
 
 // Run works until ctx ends.
-func (r *Rester) Run(ctx context.Context) {
+func (r *Advancer) Run(ctx context.Context) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
@@ -100,7 +100,7 @@ func (r *Rester) Run(ctx context.Context) {
 }
 
 // Round looks at the offsets that no client has changed since the round before. Run calls it.
-func (r *Rester) Round(ctx context.Context) {
+func (r *Advancer) Round(ctx context.Context) {
 	im := r.cfg.Views()
 	var offsets []Stored
 	if len(im.Views) > 0 {
@@ -133,7 +133,7 @@ func (r *Rester) Round(ctx context.Context) {
 }
 
 // advance returns the moves over offsets without a record of the virtual partition.
-func (r *Rester) advance(ctx context.Context, im *view.Image, logs map[summary.Log]cache.Answer, offsets []candidate) (moves []Move) {
+func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.Log]cache.FetchResponse, offsets []candidate) (moves []Move) {
 	known, groups := make(map[Place]cache.Seen), make(map[Place][]candidate)
 	var places, from []Place
 	var epochs []int32
@@ -192,7 +192,7 @@ func (r *Rester) advance(ctx context.Context, im *view.Image, logs map[summary.L
 
 // see finds out how far there is no record behind each place, in the log of the given leader epoch: from what the daemons have read for
 // consumers, else from Kafka.
-func (r *Rester) see(ctx context.Context, im *view.Image, places []Place, epochs []int32) []cache.Seen {
+func (r *Advancer) see(ctx context.Context, im *view.Image, places []Place, epochs []int32) []cache.Seen {
 	all := make([]cache.Seen, len(places))
 	take := func(i int, seen cache.Seen) {
 		if seen.Epoch == epochs[i] && seen.Better(all[i]) {
@@ -204,7 +204,7 @@ func (r *Rester) see(ctx context.Context, im *view.Image, places []Place, epochs
 	var asked []Place
 	for i, p := range places {
 		all[i] = cache.Unseen(p.Offset)
-		if take(i, r.cfg.Cached(im.Named(p.View), p.Partition, p.Offset)); unknown(i) {
+		if take(i, r.cfg.Cached(im.Named(p.View).Bucket(p.Partition), p.Offset)); unknown(i) {
 			open, asked = append(open, i), append(asked, p)
 		}
 	}
@@ -223,7 +223,7 @@ func (r *Rester) see(ctx context.Context, im *view.Image, places []Place, epochs
 	for j := range open {
 		if i := open[(j+r.turn)%len(open)]; unknown(i) && reads > 0 && ctx.Err() == nil {
 			var seen cache.Seen
-			seen, reads = r.cfg.Search(ctx, im.Named(places[i].View), places[i].Partition, places[i].Offset, reads)
+			seen, reads = r.cfg.Search(ctx, im.Named(places[i].View).Bucket(places[i].Partition), places[i].Offset, reads)
 			take(i, seen)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -16,7 +16,7 @@ import (
 // offset 50 on.
 type world struct {
 	cache.Source
-	*Rester
+	*Advancer
 	t        *testing.T
 	stored   map[string]*Stored // by group, all for partition 1
 	records  []int64
@@ -30,11 +30,11 @@ type world struct {
 	moved    int
 }
 
-func (w *world) Bounds(context.Context, cache.BoundsRequest) cache.Answer {
-	return cache.Answer{Epoch: w.epoch, High: w.end}
+func (w *world) Bounds(context.Context, cache.BoundsRequest) cache.FetchResponse {
+	return cache.FetchResponse{Epoch: w.epoch, High: w.end}
 }
 
-func (w *world) EpochEnd(context.Context, summary.Log, int32) cache.EpochEnd {
+func (w *world) EpochEnd(context.Context, fetch.Log, int32) cache.EpochEnd {
 	return cache.EpochEnd{Epoch: w.epoch, BatchEpoch: 3, End: w.epochEnd}
 }
 
@@ -56,7 +56,7 @@ func newWorld(t *testing.T, committed map[string]int64, records ...int64) *world
 		w.commit(g, offset, -1)
 	}
 	im := (&view.Image{}).With(view.View{Name: "v", ID: [16]byte{1}, Topic: "t", TopicID: [16]byte{2}, Partitions: 1, Factor: 4})
-	w.Rester = New(Config{
+	w.Advancer = New(Config{
 		Views: func() *view.Image { return im },
 		Offsets: func([]view.View) (all []Stored) {
 			for _, o := range w.stored {
@@ -68,7 +68,7 @@ func newWorld(t *testing.T, committed map[string]int64, records ...int64) *world
 		},
 		Source:  w,
 		Refresh: func(context.Context, []string) error { return nil },
-		Cached:  func(_ *view.View, _ int32, offset int64) cache.Seen { return cache.Unseen(offset) },
+		Cached:  func(_ fetch.Bucket, offset int64) cache.Seen { return cache.Unseen(offset) },
 		Ask: func(_ context.Context, places []Place) [][]cache.Seen {
 			out := make([]cache.Seen, len(places))
 			for i, p := range places {
@@ -78,7 +78,7 @@ func newWorld(t *testing.T, committed map[string]int64, records ...int64) *world
 			}
 			return [][]cache.Seen{out, nil}
 		},
-		Search: func(_ context.Context, _ *view.View, _ int32, offset int64, reads int) (cache.Seen, int) {
+		Search: func(_ context.Context, _ fetch.Bucket, offset int64, reads int) (cache.Seen, int) {
 			defer w.searches()
 			w.searched = append(w.searched, offset)
 			return w.next(offset), reads - 1

@@ -7,7 +7,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -15,22 +14,15 @@ import (
 
 // advanceOffsets brings the lag of groups that read views to rest, while this daemon leads.
 func (p *process) advanceOffsets() {
-	source := kafka.NewViewSource(p.directory)
-	defer source.Close()
 	advance.New(advance.Config{
 		Views:   p.directory.Views,
 		Offsets: p.viewOffsets,
-		Source:  source,
+		Source:  p.source,
 		Refresh: func(ctx context.Context, topics []string) error { return p.directory.AskTopics(ctx, topics, nil) },
-		Cached:  p.look,
-		Search: func(ctx context.Context, v *view.View, partition int32, offset int64, reads int) (cache.Seen, int) {
-			if s := p.server.Load(); s != nil {
-				return s.ViewFeeds().Search(ctx, v, partition, offset, reads)
-			}
-			return cache.Unseen(offset), reads
-		},
-		Ask:  p.askWhoReads,
-		Move: p.moveOffsets,
+		Cached:  p.cache.Cached,
+		Search:  p.cache.Search,
+		Ask:     p.askWhoReads,
+		Move:    p.moveOffsets,
 	}).Run(p.ctx)
 }
 
@@ -51,20 +43,13 @@ func (p *process) viewOffsets(views []view.View) []advance.Stored {
 	return all
 }
 
-func (p *process) look(v *view.View, partition int32, offset int64) cache.Seen {
-	if s := p.server.Load(); s != nil {
-		return s.ViewFeeds().Cached(v, partition, offset)
-	}
-	return cache.Unseen(offset)
-}
-
 // lookAll answers another daemon.
 func (p *process) lookAll(places []advance.Place) []cache.Seen {
 	all, views := make([]cache.Seen, len(places)), p.directory.Views()
 	for i, at := range places {
 		all[i] = cache.Unseen(at.Offset)
 		if v := views.WithID(at.ID); v != nil && v.Has(at.Partition) {
-			all[i] = p.look(v, at.Partition, at.Offset)
+			all[i] = p.cache.Cached(v.Bucket(at.Partition), at.Offset)
 		}
 	}
 	return all

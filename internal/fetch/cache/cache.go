@@ -10,15 +10,15 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// Config configures [Feeds].
+// Config configures [Cache].
 type Config struct {
 	Source Source
-	// Replicated returns the newest replicated summaries without blocking; see [Feeds.Publish]. nil: there are none.
+	// Replicated returns the newest replicated summaries without blocking; see [Cache.Publish]. nil: there are none.
 	Replicated func() *summary.Image
 	// CacheBytes bounds the records that are kept. 256 MiB.
 	CacheBytes int64
@@ -27,8 +27,8 @@ type Config struct {
 	Log       *zap.Logger
 }
 
-// Feeds has the feeds of all views.
-type Feeds struct {
+// Cache has the feeds of all views.
+type Cache struct {
 	cfg       Config
 	room      *room
 	summaries summaries
@@ -45,16 +45,16 @@ type Feeds struct {
 
 	mu        sync.Mutex // taken before a feed's
 	feeds     map[summary.Key]*Feed
-	splitters map[view.Rule][]*split.Splitter
+	splitters map[fetch.Rule][]*split.Splitter
 
 	leaf    sync.Mutex // guards closed and warned; its holder takes no other lock
 	closed  bool
-	warned  map[[16]byte]time.Time // by view id
+	warned  map[string]time.Time // by topic
 	running sync.WaitGroup
 }
 
 // New returns feeds that read from a source. They read nothing before the first fetch.
-func New(cfg Config) *Feeds {
+func New(cfg Config) *Cache {
 	if cfg.CacheBytes == 0 {
 		cfg.CacheBytes = 256 << 20
 	}
@@ -65,17 +65,17 @@ func New(cfg Config) *Feeds {
 		none := new(summary.Image)
 		cfg.Replicated = func() *summary.Image { return none }
 	}
-	f := &Feeds{
+	f := &Cache{
 		cfg: cfg, room: newRoom(cfg.CacheBytes), splits: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		summaries: summaries{source: cfg.Source, replicated: cfg.Replicated, logs: make(map[summary.Key]*local)},
-		feeds:     make(map[summary.Key]*Feed), splitters: make(map[view.Rule][]*split.Splitter), warned: make(map[[16]byte]time.Time),
+		feeds:     make(map[summary.Key]*Feed), splitters: make(map[fetch.Rule][]*split.Splitter), warned: make(map[string]time.Time),
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
 
 // feed returns the feed of a key. Views of one topic with the same rule share it.
-func (f *Feeds) feed(k summary.Key) *Feed {
+func (f *Cache) feed(k summary.Key) *Feed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	found := f.feeds[k]
@@ -101,12 +101,12 @@ type Stats struct {
 }
 
 // Stats returns them.
-func (f *Feeds) Stats() Stats {
+func (f *Cache) Stats() Stats {
 	return Stats{Read: f.read.Load(), Served: f.served.Load(), Held: f.room.held(), Broken: f.broken.Load(), Unverified: f.unverified.Load()}
 }
 
 // Close ends all reads. Fetches get an error from then on.
-func (f *Feeds) Close() {
+func (f *Cache) Close() {
 	f.leaf.Lock()
 	f.closed = true
 	f.leaf.Unlock()
@@ -123,7 +123,7 @@ func (f *Feeds) Close() {
 }
 
 // start runs a function in the background until Close; false after that.
-func (f *Feeds) start(run func(context.Context)) bool {
+func (f *Cache) start(run func(context.Context)) bool {
 	f.leaf.Lock()
 	defer f.leaf.Unlock()
 	if !f.closed {
@@ -133,7 +133,7 @@ func (f *Feeds) start(run func(context.Context)) bool {
 }
 
 // splitter waits for its turn to divide batches.
-func (f *Feeds) splitter(rule view.Rule) *split.Splitter {
+func (f *Cache) splitter(rule fetch.Rule) *split.Splitter {
 	f.splits <- struct{}{}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +144,7 @@ func (f *Feeds) splitter(rule view.Rule) *split.Splitter {
 	return split.New(rule.Partitions, rule.Factor)
 }
 
-func (f *Feeds) giveSplitter(rule view.Rule, s *split.Splitter) {
+func (f *Cache) giveSplitter(rule fetch.Rule, s *split.Splitter) {
 	s.Begin(nil, nil, 0) // lets go of the records
 	f.mu.Lock()
 	f.splitters[rule] = append(f.splitters[rule], s)
@@ -153,7 +153,7 @@ func (f *Feeds) giveSplitter(rule view.Rule, s *split.Splitter) {
 }
 
 // refused tells of a batch that cannot be divided.
-func (f *Feeds) refused(of *Feed, err error) {
+func (f *Cache) refused(of *Feed, err error) {
 	f.broken.Add(1)
 	f.cfg.Log.Error("records of a topic cannot be divided among the partitions of its view: consumers of the view stand still here",
 		zap.String("topic", of.key.Topic), zap.Int32("partition", of.key.Partition), zap.Error(err))
@@ -163,17 +163,21 @@ func (f *Feeds) refused(of *Feed, err error) {
 const warnPause = 5 * time.Minute
 
 // passedUnverified tells of a reader that goes on at the log start and may have lost records.
-func (f *Feeds) passedUnverified(p *Part, deleted summary.Span) {
+func (f *Cache) passedUnverified(p *Part, deleted summary.Span) {
 	f.unverified.Add(1)
 	f.leaf.Lock()
-	maps.DeleteFunc(f.warned, func(_ [16]byte, at time.Time) bool { return time.Since(at) >= warnPause })
-	_, warned := f.warned[p.View.ID]
+	maps.DeleteFunc(f.warned, func(_ string, at time.Time) bool { return time.Since(at) >= warnPause })
+	_, warned := f.warned[p.Topic]
 	if !warned {
-		f.warned[p.View.ID] = time.Now()
+		f.warned[p.Topic] = time.Now()
 	}
 	f.leaf.Unlock()
 	if !warned {
 		f.cfg.Log.Warn("a consumer of a view goes on at the log start; it is not known whether the deleted offsets had records for it",
-			zap.String("view", p.View.Name), zap.Int32("partition", p.Partition), zap.Int64("offset", deleted.From), zap.Int64("log_start", deleted.To))
+			zap.String("view", p.Topic), zap.Int32("partition", p.Partition), zap.Int64("offset", deleted.From), zap.Int64("log_start", deleted.To))
 	}
+}
+
+func keyOf(b fetch.Bucket, committed bool) summary.Key {
+	return summary.Key{Log: b.Log, Rule: b.Rule, Committed: committed}
 }
