@@ -29,7 +29,7 @@ const (
 var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 15 * time.Second, Count: 4}
 
 // newClient builds the daemon's own client. It dials nothing until it is asked something.
-func newClient(seeds []string, cfg *DirectoryConfig, log *zap.Logger) (*kgo.Client, error) {
+func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(SoftwareName),
@@ -42,15 +42,11 @@ func newClient(seeds []string, cfg *DirectoryConfig, log *zap.Logger) (*kgo.Clie
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(25*time.Millisecond<<min(tries, 10), 500*time.Millisecond) }),
 		kgo.WithLogger(clientLog{log.Named("kafka")}),
 	}
-	login, err := cfg.Security.ClientOptions()
+	login, err := security.ClientOptions()
 	if err != nil {
 		return nil, err
 	}
-	opts = append(opts, login...)
-	if cfg.Dial != nil {
-		opts = append(opts, kgo.Dialer(cfg.Dial))
-	}
-	client, err := kgo.NewClient(opts...)
+	client, err := kgo.NewClient(append(opts, login...)...)
 	if err != nil {
 		return nil, fmt.Errorf("the client for Kafka: %w", err)
 	}

@@ -39,8 +39,6 @@ type DirectoryConfig struct {
 	Ports Ports
 	// Security is for the daemon's own client.
 	Security Security
-	// Dial, if not nil, opens the connections of the daemon's own client, in place of TCP and of the TLS of Security.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
 	// answers lead to a refresh at once.
 	Refresh time.Duration
@@ -121,7 +119,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	client, err := newClient(cfg.Seeds, &cfg, log)
+	client, err := newClient(cfg.Seeds, cfg.Security, log)
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func (p *Prober) watch(ctx context.Context, b Broker) {
 		began := time.Now()
 		var err error
 		if client == nil {
-			client, err = newClient([]string{b.Addr}, &p.directory.cfg, zap.NewNop())
+			client, err = newClient([]string{b.Addr}, p.directory.cfg.Security, zap.NewNop())
 		}
 		if err == nil {
 			err = probe(ctx, client)

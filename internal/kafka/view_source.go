@@ -46,7 +46,7 @@ func (s *ViewSource) take() (*kgo.Client, error) {
 		s.free = s.free[:n-1]
 		return c, nil
 	}
-	return newClient(s.dir.cfg.Seeds, &s.dir.cfg, s.dir.log)
+	return newClient(s.dir.cfg.Seeds, s.dir.cfg.Security, s.dir.log)
 }
 
 func (s *ViewSource) give(c *kgo.Client) {
