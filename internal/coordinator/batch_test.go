@@ -3,13 +3,14 @@ package coordinator
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestEachCommandOfALongBatchIsAppliedOnceAndInOrder(t *testing.T) {
 	for _, size := range []int{answerEvery - 1, answerEvery, answerEvery + 1, 3 * answerEvery} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
+		subtest(t, fmt.Sprint(size), func(t *testing.T) {
 			w := newWorld(t).lead()
 			require.Zero(t, commitCode(t, w.commit("g", "", -1, 0))) // the topic has its record before the batch
 			w.log.set(func() { w.log.manual = true })
@@ -17,7 +18,7 @@ func TestEachCommandOfALongBatchIsAppliedOnceAndInOrder(t *testing.T) {
 			for offset := range int64(size) {
 				replies = append(replies, w.commit("g", "", -1, offset))
 			}
-			w.settle()
+			synctest.Wait()
 			w.log.deliver(size)
 			for _, r := range replies {
 				require.Zero(t, commitCode(t, r))

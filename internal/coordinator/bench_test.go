@@ -277,7 +277,7 @@ func rangeCommit(b *testing.B, loop *Loop, name string) *kmsg.OffsetCommitReques
 		select {
 		case resp := <-to:
 			return resp
-		case <-time.After(patience):
+		case <-time.After(time.Minute):
 			b.Fatal("no answer")
 			return nil
 		}

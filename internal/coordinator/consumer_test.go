@@ -9,6 +9,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 func (w *world) consumerBeat(epoch int32, topics ...string) reply {
@@ -19,14 +20,16 @@ func (w *world) consumerBeat(epoch int32, topics ...string) reply {
 
 // GROUP_ID_NOT_FOUND ends a Java consumer, and the next leader may have the group.
 func TestDeposedLeaderEndsNoConsumer(t *testing.T) {
-	w := newWorld(t).lead()
-	w.log.set(func() { w.log.manual = true })
-	for want, proof := range map[image.Code]error{image.GroupIDNotFound: nil, image.NotCoordinator: errNotLeader} {
-		r := w.consumerBeat(5)
-		unanswered(t, w, r)
-		w.log.confirm(proof)
-		require.EqualValues(t, want, get[*kmsg.ConsumerGroupHeartbeatResponse](t, r).ErrorCode)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t).lead()
+		w.log.set(func() { w.log.manual = true })
+		for want, proof := range map[image.Code]error{image.GroupIDNotFound: nil, image.NotCoordinator: errNotLeader} {
+			r := w.consumerBeat(5)
+			unanswered(t, r)
+			w.log.confirm(proof)
+			require.EqualValues(t, want, get[*kmsg.ConsumerGroupHeartbeatResponse](t, r).ErrorCode)
+		}
+	})
 }
 
 // deletedTopicWorld has a member of the consumer protocol that holds orders and has committed to it.
@@ -63,45 +66,53 @@ func assignedIDs(t *testing.T, r reply) (ids []image.TopicID) {
 }
 
 func TestDeletedTopicLeavesTheAssignmentBeforeItsOffsetsAreDropped(t *testing.T) {
-	w, epoch := deletedTopicWorld(t)
-	w.replaceOrders()
-	require.Eventually(t, func() bool {
-		drain(w.topics.done)
-		w.clock.advance(time.Second)
-		resp := get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(epoch))
-		return resp.Assignment != nil && len(resp.Assignment.Topics) == 0
-	}, patience, time.Millisecond)
-	_, held := loopGroups{w.loop}.AllTopics()
-	require.Len(t, held, 1)
+	bubble.Run(t, func(t *testing.T) {
+		w, epoch := deletedTopicWorld(t)
+		w.replaceOrders()
+		bubble.Await(t, "an empty assignment", func() bool {
+			drain(w.topics.done)
+			w.clock.advance(time.Second)
+			resp := get[*kmsg.ConsumerGroupHeartbeatResponse](t, w.consumerBeat(epoch))
+			return resp.Assignment != nil && len(resp.Assignment.Topics) == 0
+		})
+		_, held := loopGroups{w.loop}.AllTopics()
+		require.Len(t, held, 1)
+	})
 }
 
 func TestJoiningMemberIsNotGivenADeletedTopic(t *testing.T) {
-	w, _ := deletedTopicWorld(t)
-	w.replaceOrders()
-	require.Empty(t, assignedIDs(t, w.consumerBeat(0, "orders")))
+	bubble.Run(t, func(t *testing.T) {
+		w, _ := deletedTopicWorld(t)
+		w.replaceOrders()
+		require.Empty(t, assignedIDs(t, w.consumerBeat(0, "orders")))
+	})
 }
 
 func TestTopicThatAnotherBrokerKnowsStaysAssigned(t *testing.T) {
-	w, _ := deletedTopicWorld(t)
-	w.replaceOrders()
-	w.topics.set(func() { clear(w.topics.gone) })
-	require.Equal(t, []image.TopicID{orders.ID}, assignedIDs(t, w.consumerBeat(0, "orders")))
+	bubble.Run(t, func(t *testing.T) {
+		w, _ := deletedTopicWorld(t)
+		w.replaceOrders()
+		w.topics.set(func() { clear(w.topics.gone) })
+		require.Equal(t, []image.TopicID{orders.ID}, assignedIDs(t, w.consumerBeat(0, "orders")))
+	})
 }
 
 // A topic that has stopped matching is not followed, so the image keeps its id.
 func TestTopicThatMatchesAgainIsAssignedUnderItsNewID(t *testing.T) {
-	w, epoch := deletedTopicWorld(t)
-	const regex = "ord.*"
-	matches := func(change func(*kmsg.ConsumerGroupHeartbeatRequest), topics ...string) reply {
-		req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: epoch, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
-		change(req)
-		topicregex.Note{Regex: regex, Topics: topics}.Put(&req.UnknownTags)
-		return w.send(req, 1)
-	}
-	epoch = get[*kmsg.ConsumerGroupHeartbeatResponse](t, matches(func(req *kmsg.ConsumerGroupHeartbeatRequest) {
-		req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(regex)
-	})).MemberEpoch
-	successor := Topic{Name: "orders", ID: image.TopicID{99}, Partitions: 1}
-	w.replaceOrders(successor)
-	require.Equal(t, []image.TopicID{successor.ID}, assignedIDs(t, matches(func(*kmsg.ConsumerGroupHeartbeatRequest) {}, "orders")))
+	bubble.Run(t, func(t *testing.T) {
+		w, epoch := deletedTopicWorld(t)
+		const regex = "ord.*"
+		matches := func(change func(*kmsg.ConsumerGroupHeartbeatRequest), topics ...string) reply {
+			req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: epoch, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+			change(req)
+			topicregex.Note{Regex: regex, Topics: topics}.Put(&req.UnknownTags)
+			return w.send(req, 1)
+		}
+		epoch = get[*kmsg.ConsumerGroupHeartbeatResponse](t, matches(func(req *kmsg.ConsumerGroupHeartbeatRequest) {
+			req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(regex)
+		})).MemberEpoch
+		successor := Topic{Name: "orders", ID: image.TopicID{99}, Partitions: 1}
+		w.replaceOrders(successor)
+		require.Equal(t, []image.TopicID{successor.ID}, assignedIDs(t, matches(func(*kmsg.ConsumerGroupHeartbeatRequest) {}, "orders")))
+	})
 }

@@ -3,10 +3,13 @@ package coordinator
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // outcome is how a request ended that another node could serve.
@@ -26,7 +29,7 @@ func (e elsewhere) get(t *testing.T) outcome {
 	select {
 	case o := <-e:
 		return o
-	case <-time.After(10 * time.Second):
+	case <-time.After(bubble.Timeout):
 		t.Fatal("no answer")
 		panic("unreachable")
 	}
@@ -60,7 +63,7 @@ func TestDeclined(t *testing.T) {
 		return w.ask(commitRequest("g", id, generation, "orders", 0, 7), 8, 1)
 	}
 
-	t.Run("a follower does not even acknowledge heartbeats", func(t *testing.T) {
+	subtest(t, "a follower does not even acknowledge heartbeats", func(t *testing.T) {
 		w := newWorld(t)
 		e := w.ask(&kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}, 3, 0)
 		o := e.get(t)
@@ -69,7 +72,7 @@ func TestDeclined(t *testing.T) {
 		untouched(t, w.ask(joinRequest("g", ""), 3, 0))
 		untouched(t, w.ask(&kmsg.ListGroupsRequest{}, 4, 0))
 	})
-	t.Run("a request of another term", func(t *testing.T) {
+	subtest(t, "a request of another term", func(t *testing.T) {
 		w := newWorld(t)
 		w.loop.Lead(4)
 		untouched(t, w.ask(&kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}, 3, 3))
@@ -79,33 +82,33 @@ func TestDeclined(t *testing.T) {
 		w.loop.Lead(6)
 		untouched(t, w.ask(&kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}, 3, 4))
 	})
-	t.Run("what was under way when leadership ended", func(t *testing.T) {
+	subtest(t, "what was under way when leadership ended", func(t *testing.T) {
 		w := newWorld(t).lead()
 		id, generation := w.member("g")
 		require.Zero(t, commitCode(t, w.commit("g", id, generation, 1)))
-		w.settle()
+		synctest.Wait()
 		w.log.set(func() { w.log.manual = true })
 		under := commit(w, id, generation)
-		w.log.await(t, "the commit", func() bool { return len(w.log.queue) == 1 })
+		w.log.requireState(t, "the commit", func() bool { return len(w.log.queue) == 1 })
 		read := w.ask(&kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, 5, 1)
 		parked := w.ask(joinRequest("g", id), 3, 1)
-		w.settle()
+		synctest.Wait()
 		w.loop.Resign(2)
 		unknown(t, under)
 		unknown(t, parked)
 		untouched(t, read)
 	})
-	t.Run("commits that are known not to be in the log", func(t *testing.T) {
+	subtest(t, "commits that are known not to be in the log", func(t *testing.T) {
 		w := newWorld(t).lead()
 		id, generation := w.member("g")
 		require.Zero(t, commitCode(t, w.commit("g", id, generation, 1)))
-		w.settle()
+		synctest.Wait()
 		w.log.set(func() { w.log.refuse = errNotLeader })
 		untouched(t, commit(w, id, generation))
 		w.log.set(func() { w.log.refuse, w.log.manual = nil, true })
 		for _, maybe := range []bool{false, true} {
 			e := commit(w, id, generation)
-			w.log.await(t, "the commit", func() bool { return len(w.log.queue) == 1 })
+			w.log.requireState(t, "the commit", func() bool { return len(w.log.queue) == 1 })
 			w.log.fail(1, errNotLeader, maybe)
 			if maybe {
 				unknown(t, e)
@@ -115,15 +118,15 @@ func TestDeclined(t *testing.T) {
 		}
 		w.log.deliver(1)
 		e := commit(w, id, generation)
-		w.log.await(t, "the commit", func() bool { return len(w.log.queue) == 1 })
+		w.log.requireState(t, "the commit", func() bool { return len(w.log.queue) == 1 })
 		w.log.fail(1, errors.New("slow"), false)
 		answered(t, e) // this node leads: the client tries again by itself
 		e = w.ask(&kmsg.LeaveGroupRequest{Group: "g", MemberID: id}, 2, 1)
-		w.log.await(t, "the empty group", func() bool { return len(w.log.queue) == 1 })
+		w.log.requireState(t, "the empty group", func() bool { return len(w.log.queue) == 1 })
 		w.log.fail(1, errNotLeader, false)
 		untouched(t, e)
 	})
-	t.Run("a loop that is closed", func(t *testing.T) {
+	subtest(t, "a loop that is closed", func(t *testing.T) {
 		w := newWorld(t).lead()
 		w.loop.Close()
 		untouched(t, w.ask(&kmsg.HeartbeatRequest{Group: "g", MemberID: "m"}, 3, 1))

@@ -1,9 +1,13 @@
 package coordinator
 
 import (
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // modelClock moves only when told.
@@ -11,7 +15,6 @@ type modelClock struct {
 	mu     sync.Mutex
 	now    time.Time
 	timers []*modelTimer
-	set    chan struct{} // a token for each new timer
 }
 
 type modelTimer struct {
@@ -20,7 +23,7 @@ type modelTimer struct {
 }
 
 func newModelClock() *modelClock {
-	return &modelClock{now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), set: make(chan struct{}, 1024)}
+	return &modelClock{now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 }
 
 func (c *modelClock) Now() time.Time {
@@ -35,32 +38,16 @@ func (c *modelClock) NewTimer(d time.Duration) (fired <-chan time.Time, stop fun
 	t := &modelTimer{at: c.now.Add(d), fired: make(chan time.Time, 1)}
 	c.timers = append(c.timers, t)
 	c.fire()
-	select {
-	case c.set <- struct{}{}:
-	default:
-	}
 	return t.fired, func() bool { return c.drop(t) }
 }
 
-// await waits until someone has set a timer that is to fire after exactly d.
-func (c *modelClock) await(t testing.TB, d time.Duration) {
+// requireTimer checks that a timer is set to fire after exactly d.
+func (c *modelClock) requireTimer(t testing.TB, d time.Duration) {
 	t.Helper()
-	limit := time.After(patience)
-	for {
-		c.mu.Lock()
-		for _, timer := range c.timers {
-			if timer.at.Equal(c.now.Add(d)) {
-				c.mu.Unlock()
-				return
-			}
-		}
-		c.mu.Unlock()
-		select {
-		case <-c.set:
-		case <-limit:
-			t.Fatalf("nobody waits for %s", d)
-		}
-	}
+	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	require.True(t, slices.ContainsFunc(c.timers, func(timer *modelTimer) bool { return timer.at.Equal(c.now.Add(d)) }), "no timer of %s is set", d)
 }
 
 func (c *modelClock) drop(t *modelTimer) bool {
@@ -87,9 +74,13 @@ func (c *modelClock) fire() {
 	c.timers = rest
 }
 
+// advance moves the clock while all goroutines are idle, so that no timer is computed from the old time and set at the new one. It
+// returns when the expired timers have had their effects.
 func (c *modelClock) advance(d time.Duration) {
+	synctest.Wait()
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
 	c.fire()
+	c.mu.Unlock()
+	synctest.Wait()
 }

@@ -3,7 +3,9 @@ package coordinator
 import (
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
 )
 
 // modelLog is a log in memory. Commands are committed at once, or when the test says so.
@@ -18,7 +20,6 @@ type modelLog struct {
 	history  [][]byte
 	confirms []func(error)
 	proofs   int
-	grown    chan struct{} // a token for each change
 }
 
 type command struct {
@@ -36,15 +37,7 @@ func (l *modelLog) Propose(ref uint64, cmd []byte) error {
 	if !l.manual {
 		l.commit(1)
 	}
-	l.changed()
 	return nil
-}
-
-func (l *modelLog) changed() {
-	select {
-	case l.grown <- struct{}{}:
-	default:
-	}
 }
 
 // commit delivers the first n commands as one batch; the lock is held.
@@ -86,7 +79,6 @@ func (l *modelLog) Confirm(done func(error)) {
 	l.proofs++
 	if l.manual {
 		l.confirms = append(l.confirms, done)
-		l.changed()
 		return
 	}
 	done(nil)
@@ -101,23 +93,13 @@ func (l *modelLog) confirm(err error) {
 	l.confirms = nil
 }
 
-// await waits until the log is as the test wants it.
-func (l *modelLog) await(t *testing.T, what string, ok func() bool) {
+// requireState checks the log once all goroutines are idle.
+func (l *modelLog) requireState(t *testing.T, want string, ok func() bool) {
 	t.Helper()
-	limit := time.After(patience)
-	for {
-		l.mu.Lock()
-		done := ok()
-		l.mu.Unlock()
-		if done {
-			return
-		}
-		select {
-		case <-l.grown:
-		case <-limit:
-			t.Fatalf("the log never had %s", what)
-		}
-	}
+	synctest.Wait()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	require.True(t, ok(), "the log does not have %s", want)
 }
 
 func (l *modelLog) set(f func()) {

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -9,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
@@ -32,56 +34,65 @@ func (w *world) asked() (partitions []int32) {
 
 // TestEndsOfLogs: Kafka is asked only beyond what is known, and not again at once where it did not tell.
 func TestEndsOfLogs(t *testing.T) {
-	w := newWorld(t)
-	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10, 1: 20, 2: 30} })
-	require.Equal(t, []int64{-1, -1}, w.ends(5, 5), "only the leader asks")
-	require.Empty(t, w.asked())
-	w.lead().settle()
-	require.Equal(t, []int64{10, 20}, w.ends(5, 20))
-	require.Equal(t, []int32{0, 1}, w.asked())
-	require.Equal(t, []int64{10, 20, 30}, w.ends(10, 7, 8))
-	require.Equal(t, []int32{2}, w.asked(), "the others reach no further than what is known")
-	w.kafka.set(func() { w.kafka.ends[0] = 12 })
-	require.Equal(t, []int64{12, 20}, w.ends(11, -1))
-	require.Equal(t, []int32{0}, w.asked())
-	require.Equal(t, []int64{12, 20}, w.ends(13, 20), "beyond the end, and the machine is told where that is")
-	require.Equal(t, []int32{0}, w.asked())
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10, 1: 20, 2: 30} })
+		require.Equal(t, []int64{-1, -1}, w.ends(5, 5), "only the leader asks")
+		require.Empty(t, w.asked())
+		w.lead()
+		synctest.Wait()
+		require.Equal(t, []int64{10, 20}, w.ends(5, 20))
+		require.Equal(t, []int32{0, 1}, w.asked())
+		require.Equal(t, []int64{10, 20, 30}, w.ends(10, 7, 8))
+		require.Equal(t, []int32{2}, w.asked(), "the others reach no further than what is known")
+		w.kafka.set(func() { w.kafka.ends[0] = 12 })
+		require.Equal(t, []int64{12, 20}, w.ends(11, -1))
+		require.Equal(t, []int32{0}, w.asked())
+		require.Equal(t, []int64{12, 20}, w.ends(13, 20), "beyond the end, and the machine is told where that is")
+		require.Equal(t, []int32{0}, w.asked())
 
-	w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[1] = true, 25 })
-	require.Equal(t, []int64{-1, 25}, w.ends(14, 21), "the others are answered")
-	require.Equal(t, []int32{0, 1}, w.asked())
-	require.Equal(t, []int64{-1, 25}, w.ends(14, 21))
-	require.Empty(t, w.asked(), "Kafka is left alone for a moment")
-	require.Equal(t, []int64{12}, w.ends(12), "what was known is still good")
-	w.clock.advance(resolver.EndPause)
-	w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[0] = false, 14 })
-	require.Equal(t, []int64{14}, w.ends(14))
-	require.Equal(t, []int32{0}, w.asked())
-	require.Nil(t, w.ends(), "nothing is wanted")
+		w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[1] = true, 25 })
+		require.Equal(t, []int64{-1, 25}, w.ends(14, 21), "the others are answered")
+		require.Equal(t, []int32{0, 1}, w.asked())
+		require.Equal(t, []int64{-1, 25}, w.ends(14, 21))
+		require.Empty(t, w.asked(), "Kafka is left alone for a moment")
+		require.Equal(t, []int64{12}, w.ends(12), "what was known is still good")
+		w.clock.advance(resolver.EndPause)
+		w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[0] = false, 14 })
+		require.Equal(t, []int64{14}, w.ends(14))
+		require.Equal(t, []int32{0}, w.asked())
+		require.Nil(t, w.ends(), "nothing is wanted")
 
-	w.loop.resolver.ForgetEnds(orders)
-	require.Equal(t, []int64{14}, w.ends(3))
-	require.Equal(t, []int32{0}, w.asked())
+		w.loop.resolver.ForgetEnds(orders)
+		require.Equal(t, []int64{14}, w.ends(3))
+		require.Equal(t, []int32{0}, w.asked())
+	})
 }
 
 func TestAnswerHasTheCachedEnds(t *testing.T) {
-	w := newWorld(t)
-	w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10} })
-	w.lead().settle()
-	w.ends(5)
-	answer, _, ok := w.loop.resolver.Answer(new(protocol.Question))
-	require.True(t, ok)
-	topic := image.RangeTopic{Name: orders.Name, ID: orders.ID, Compact: []image.CompactRange{{End: 7, Count: 1}}}
-	require.True(t, answer.CachedEnds(&topic))
-	require.EqualValues(t, 10, topic.Compact[0].End)
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.kafka.set(func() { w.kafka.ends = map[int32]int64{0: 10} })
+		w.lead()
+		synctest.Wait()
+		w.ends(5)
+		answer, _, ok := w.loop.resolver.Answer(new(protocol.Question))
+		require.True(t, ok)
+		topic := image.RangeTopic{Name: orders.Name, ID: orders.ID, Compact: []image.CompactRange{{End: 7, Count: 1}}}
+		require.True(t, answer.CachedEnds(&topic))
+		require.EqualValues(t, 10, topic.Compact[0].End)
+	})
 }
 
 // TestEndsAreWaitedForOnlySoLong: a commit is not held up by a Kafka that does not answer.
 func TestEndsAreWaitedForOnlySoLong(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.EndTimeout = 20 * time.Millisecond })
-	w.lead().settle()
-	w.kafka.set(func() { w.kafka.hold = make(chan struct{}) })
-	require.Equal(t, []int64{-1}, w.ends(5))
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t, func(c *Config) { c.EndTimeout = 20 * time.Millisecond })
+		w.lead()
+		synctest.Wait()
+		w.kafka.set(func() { w.kafka.hold = make(chan struct{}) })
+		require.Equal(t, []int64{-1}, w.ends(5))
+	})
 }
 
 // makeRangeGroup makes a group a range group with a member for each list of topics, as the log of another leader would.
@@ -107,80 +118,79 @@ func (w *world) apply(r image.Record) {
 	w.log.history = append(w.log.history, cmd)
 	w.loop.Apply(Batch{Index: w.log.index, Commands: [][]byte{cmd}})
 	w.log.mu.Unlock()
-	w.settle()
+	synctest.Wait()
 }
 
 // TestTopicsOfRangeGroupsAreFollowed: what members subscribe to is known to the image soon after it exists, grows, or is
 // another topic, also while nothing is committed to it.
 func TestTopicsOfRangeGroupsAreFollowed(t *testing.T) {
-	w := newWorld(t)
-	w.lead().settle()
-	require.False(t, w.loop.core.assigned.isRange("g"))
-	require.Nil(t, w.loop.core.assigned.subscribed())
-	w.makeRangeGroup("g", 1, []string{"orders", "later"}, []string{"orders"})
-	require.True(t, w.loop.core.assigned.isRange("g"))
-	require.False(t, w.loop.core.assigned.isRange("h"))
-	require.Equal(t, []string{"later", "orders"}, w.loop.core.assigned.subscribed())
-	known := func(name string) Topic {
-		topic, _ := w.loop.core.topics.ByName(name)
-		return topic
-	}
-	follow := func() {
-		w.clock.await(t, 5*time.Second)
-		drain(w.topics.done)
-		w.clock.advance(5 * time.Second)
-		<-w.topics.done
-		w.clock.await(t, 5*time.Second)
-		w.settle()
-	}
-	w.clock.await(t, 5*time.Second)
-	w.settle()
-	require.Equal(t, orders, known("orders"), "at once, as the cache has it")
-	require.Zero(t, known("later"))
-	later := Topic{Name: "later", ID: image.TopicID{8}, Partitions: 2}
-	w.topics.set(func() { w.topics.kafka["later"] = later })
-	follow()
-	require.Equal(t, later, known("later"))
-	grown := orders
-	grown.Partitions = 9
-	w.topics.set(func() { w.topics.kafka["orders"] = grown })
-	follow()
-	require.Equal(t, grown, known("orders"))
-	w.topics.set(func() { w.topics.mute = map[string]bool{"later": true} })
-	again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 1}
-	w.topics.set(func() { w.topics.kafka["orders"] = again })
-	follow()
-	require.Equal(t, again, known("orders"), "one that Kafka does not answer for hides no other")
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.lead()
+		synctest.Wait()
+		require.False(t, w.loop.core.assigned.isRange("g"))
+		require.Nil(t, w.loop.core.assigned.subscribed())
+		w.makeRangeGroup("g", 1, []string{"orders", "later"}, []string{"orders"})
+		require.True(t, w.loop.core.assigned.isRange("g"))
+		require.False(t, w.loop.core.assigned.isRange("h"))
+		require.Equal(t, []string{"later", "orders"}, w.loop.core.assigned.subscribed())
+		known := func(name string) Topic {
+			topic, _ := w.loop.core.topics.ByName(name)
+			return topic
+		}
+		follow := func() { w.round(5 * time.Second) }
+		w.clock.requireTimer(t, 5*time.Second)
+		require.Equal(t, orders, known("orders"), "at once, as the cache has it")
+		require.Zero(t, known("later"))
+		later := Topic{Name: "later", ID: image.TopicID{8}, Partitions: 2}
+		w.topics.set(func() { w.topics.kafka["later"] = later })
+		follow()
+		require.Equal(t, later, known("later"))
+		grown := orders
+		grown.Partitions = 9
+		w.topics.set(func() { w.topics.kafka["orders"] = grown })
+		follow()
+		require.Equal(t, grown, known("orders"))
+		w.topics.set(func() { w.topics.mute = map[string]bool{"later": true} })
+		again := Topic{Name: "orders", ID: image.TopicID{77}, Partitions: 1}
+		w.topics.set(func() { w.topics.kafka["orders"] = again })
+		follow()
+		require.Equal(t, again, known("orders"), "one that Kafka does not answer for hides no other")
 
-	// The end of sharing is the end of the questions.
-	w.apply(&image.RangeUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
-	require.False(t, w.loop.core.assigned.isRange("g"))
-	require.Nil(t, w.loop.core.assigned.subscribed())
+		// The end of sharing is the end of the questions.
+		w.apply(&image.RangeUpdate{Group: "g", Sequence: 2, End: true, Removed: []string{"a", "b"}})
+		require.False(t, w.loop.core.assigned.isRange("g"))
+		require.Nil(t, w.loop.core.assigned.subscribed())
+	})
 }
 
 // TestRangeGroupsAreFoundInTheCopy: a node that starts from its copy reads requests as the one before did.
 func TestRangeGroupsAreFoundInTheCopy(t *testing.T) {
-	w := newWorld(t)
-	w.makeRangeGroup("g", 1, []string{"orders"})
-	kept := make(copyOf)
-	kept.collect(w.loop)
-	other := newWorld(t)
-	require.NoError(t, other.loop.Load(1, kept.next()))
-	require.True(t, other.loop.core.assigned.isRange("g"))
-	require.Equal(t, []string{"orders"}, other.loop.core.assigned.subscribed())
-	require.NoError(t, other.loop.Load(2, make(copyOf).next()))
-	require.False(t, other.loop.core.assigned.isRange("g"))
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.makeRangeGroup("g", 1, []string{"orders"})
+		kept := make(copyOf)
+		kept.collect(w.loop)
+		other := newWorld(t)
+		require.NoError(t, other.loop.Load(1, kept.next()))
+		require.True(t, other.loop.core.assigned.isRange("g"))
+		require.Equal(t, []string{"orders"}, other.loop.core.assigned.subscribed())
+		require.NoError(t, other.loop.Load(2, make(copyOf).next()))
+		require.False(t, other.loop.core.assigned.isRange("g"))
+	})
 }
 
 // TestRangeGauges: what an operator is to be warned of.
 func TestRangeGauges(t *testing.T) {
-	w := newWorld(t)
-	w.makeRangeGroup("g", 1, []string{"orders"}, []string{"orders"})
-	w.loop.RefreshMetrics(t.Context())
-	values := gather(t, w)
-	require.InDelta(t, 1, values["coordinatord_shared_groups"], 0)
-	require.InDelta(t, 2, values["coordinatord_shared_workers"], 0)
-	require.Zero(t, values["coordinatord_shared_drains"])
+	bubble.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.makeRangeGroup("g", 1, []string{"orders"}, []string{"orders"})
+		w.loop.RefreshMetrics(t.Context())
+		values := gather(t, w)
+		require.InDelta(t, 1, values["coordinatord_shared_groups"], 0)
+		require.InDelta(t, 2, values["coordinatord_shared_workers"], 0)
+		require.Zero(t, values["coordinatord_shared_drains"])
+	})
 }
 
 func gather(t *testing.T, w *world) map[string]float64 {

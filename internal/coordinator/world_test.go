@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,21 +16,20 @@ import (
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
 
-// patience bounds every wait of the tests; nothing is expected to take that long.
-const patience = time.Minute
-
 var (
 	errNotLeader = raftstore.ErrNotLeader
 	errTooLarge  = raftstore.ErrTooLarge
 )
 
-// world is a loop with everything around it.
+// world is a loop with models of the log, of Kafka and of the clock. It lives in a bubble, so synctest.Wait returns once the loop
+// and the resolver have done all that they can.
 type world struct {
 	t      testing.TB
 	loop   *Loop
@@ -67,7 +67,7 @@ func newWorld(t testing.TB, edit ...func(*Config)) *world {
 		f(&cfg)
 	}
 	w.loop = New(cfg)
-	w.log = &modelLog{loop: w.loop, grown: make(chan struct{}, 1)}
+	w.log = &modelLog{loop: w.loop}
 	w.loop.Attach(w.log)
 	t.Cleanup(w.loop.Close)
 	return w
@@ -78,12 +78,10 @@ func (w *world) lead() *world {
 	return w
 }
 
-// settle waits until the loop has handled everything that it has been given, and what came of it.
-func (w *world) settle() {
-	w.t.Helper()
-	for range 8 {
-		require.NoError(w.t, w.loop.call(func(time.Time) {}))
-	}
+// subtest runs f as a subtest with a bubble of its own.
+func subtest(t *testing.T, name string, f func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { bubble.Run(t, f) })
 }
 
 // reply is where an answer goes.
@@ -107,15 +105,15 @@ func get[R kmsg.Response](t testing.TB, r reply) R {
 		out, ok := resp.(R)
 		require.True(t, ok, "%T", resp)
 		return out
-	case <-time.After(patience):
+	case <-time.After(bubble.Timeout):
 		t.Fatal("no answer")
 		panic("unreachable")
 	}
 }
 
-func unanswered(t testing.TB, w *world, r reply) {
+func unanswered(t testing.TB, r reply) {
 	t.Helper()
-	w.settle()
+	synctest.Wait()
 	select {
 	case resp := <-r:
 		t.Fatalf("answered too early: %+v", resp)
@@ -134,7 +132,6 @@ func joinRequest(name, member string) *kmsg.JoinGroupRequest {
 func (w *world) member(name string) (id string, generation int32) {
 	w.t.Helper()
 	pending := w.send(joinRequest(name, ""), 3)
-	w.settle()
 	w.clock.advance(time.Millisecond)
 	j := get[*kmsg.JoinGroupResponse](w.t, pending)
 	require.Zero(w.t, j.ErrorCode)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // writePair writes a self-signed certificate with a serial number, and its key.
@@ -33,33 +35,35 @@ func writePair(t *testing.T, p *PeerTLS, serial int64, at time.Time) {
 
 // TestPeerTLSFiles: a renewed certificate is used without a restart, and files that are wrong are refused with the setting's name.
 func TestPeerTLSFiles(t *testing.T) {
-	dir := t.TempDir()
-	p := PeerTLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "cert")}
-	_, err := p.open(zap.NewNop(), false)
-	require.ErrorContains(t, err, "--peer-tls-ca")
-	begun := time.Now().Add(-time.Hour)
-	writePair(t, &p, 1, begun)
-	c, err := p.open(zap.NewNop(), false)
-	require.NoError(t, err)
-	serial := func() int64 { return c().Certificates[0].Leaf.SerialNumber.Int64() }
-	require.Equal(t, int64(1), serial())
-	writePair(t, &p, 2, begun.Add(time.Minute))
-	require.Eventually(t, func() bool { return serial() == 2 }, time.Minute, 10*time.Millisecond)
+	bubble.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		p := PeerTLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "cert")}
+		_, err := p.open(zap.NewNop(), false)
+		require.ErrorContains(t, err, "--peer-tls-ca")
+		begun := time.Now().Add(-time.Hour)
+		writePair(t, &p, 1, begun)
+		c, err := p.open(zap.NewNop(), false)
+		require.NoError(t, err)
+		serial := func() int64 { return c().Certificates[0].Leaf.SerialNumber.Int64() }
+		require.Equal(t, int64(1), serial())
+		writePair(t, &p, 2, begun.Add(time.Minute))
+		bubble.Await(t, "the renewed certificate", func() bool { return serial() == 2 })
 
-	require.NoError(t, os.Chmod(p.Key, 0o666))
-	_, err = p.open(zap.NewNop(), false)
-	require.ErrorContains(t, err, "--peer-tls-key: others can write ")
-	_, err = p.open(zap.NewNop(), true)
-	require.NoError(t, err, "a daemon in use goes on with it")
+		require.NoError(t, os.Chmod(p.Key, 0o666))
+		_, err = p.open(zap.NewNop(), false)
+		require.ErrorContains(t, err, "--peer-tls-key: others can write ")
+		_, err = p.open(zap.NewNop(), true)
+		require.NoError(t, err, "a daemon in use goes on with it")
 
-	require.NoError(t, os.WriteFile(p.CA, []byte("no PEM"), 0o600))
-	_, err = p.open(zap.NewNop(), false)
-	require.ErrorContains(t, err, "no certificate in PEM")
-	none, err := (&PeerTLS{}).open(zap.NewNop(), false)
-	require.NoError(t, err)
-	require.Nil(t, none)
-	half := PeerTLS{Cert: "c", CA: "a"}
-	var wrong *ConfigError
-	require.ErrorAs(t, half.validate(), &wrong)
-	require.Equal(t, []string{"peer-tls-key"}, wrong.Keys)
+		require.NoError(t, os.WriteFile(p.CA, []byte("no PEM"), 0o600))
+		_, err = p.open(zap.NewNop(), false)
+		require.ErrorContains(t, err, "no certificate in PEM")
+		none, err := (&PeerTLS{}).open(zap.NewNop(), false)
+		require.NoError(t, err)
+		require.Nil(t, none)
+		half := PeerTLS{Cert: "c", CA: "a"}
+		var wrong *ConfigError
+		require.ErrorAs(t, half.validate(), &wrong)
+		require.Equal(t, []string{"peer-tls-key"}, wrong.Keys)
+	})
 }

@@ -12,11 +12,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
 
@@ -178,16 +179,10 @@ func TestPprof(t *testing.T) {
 	require.Contains(t, w.Body.String(), "goroutine")
 }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	return ln
-}
-
 // Serve finds out by itself that it is on loopback, refuses a large body, and ends.
 func TestServe(t *testing.T) {
-	ln := listen(t)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
 	s := Serve(ln, &fakeSource{}, Options{}, zap.NewNop())
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + ln.Addr().String() + "/v1/cluster")
@@ -205,69 +200,72 @@ func TestServe(t *testing.T) {
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusForbidden, resp.StatusCode)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	s.Close(ctx)
-	_, err = client.Get("http://" + ln.Addr().String() + "/livez")
-	require.Error(t, err)
+	s.Close(t.Context())
+	_, err = ln.Accept()
+	require.ErrorIs(t, err, net.ErrClosed)
 }
 
 // A header that is too large is refused, and garbage is no danger.
 func TestBadBytes(t *testing.T) {
-	ln := listen(t)
-	s := Serve(ln, &fakeSource{}, Options{}, zap.NewNop())
-	defer s.Close(t.Context())
-	for input, want := range map[string]string{
-		"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", maxHeaderBytes+8<<10) + "\r\n\r\n": "431",
-		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n":                                                   "400",
-		"GET /livez HTTP/1.1\r\n\r\n": "400", // no host
-	} {
-		conn, err := net.Dial("tcp", ln.Addr().String())
+	bubble.Run(t, func(t *testing.T) {
+		network := new(bubble.Network)
+		ln, err := network.Listen(t.Context(), "tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		_, err = io.WriteString(conn, input)
-		require.NoError(t, err)
-		line, err := bufio.NewReader(conn).ReadString('\n')
-		require.NoError(t, err)
-		require.Contains(t, line, want)
-		require.NoError(t, conn.Close())
-	}
+		s := Serve(ln, &fakeSource{}, Options{}, zap.NewNop())
+		defer s.Close(t.Context())
+		for input, want := range map[string]string{
+			"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", maxHeaderBytes+8<<10) + "\r\n\r\n": "431",
+			"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n":                                                   "400",
+			"GET /livez HTTP/1.1\r\n\r\n": "400", // no host
+		} {
+			conn, err := network.DialContext(t.Context(), "tcp", ln.Addr().String())
+			require.NoError(t, err)
+			_, err = io.WriteString(conn, input)
+			require.NoError(t, err)
+			line, err := bufio.NewReader(conn).ReadString('\n')
+			require.NoError(t, err)
+			require.Contains(t, line, want)
+			require.NoError(t, conn.Close())
+		}
+	})
 }
 
 // More connections than the bound wait, and get their turn when another one ends.
 func TestConnectionLimit(t *testing.T) {
-	inner := listen(t)
-	ln := limit(inner, 1)
-	accepted := make(chan net.Conn)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			accepted <- c
-		}
-	}()
-	var clients []net.Conn
-	for range 2 {
-		c, err := net.Dial("tcp", inner.Addr().String())
+	bubble.Run(t, func(t *testing.T) {
+		network := new(bubble.Network)
+		inner, err := network.Listen(t.Context(), "tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		clients = append(clients, c)
-	}
-	first := <-accepted
-	select {
-	case <-accepted:
-		t.Fatal("the second connection was taken while the first one was open")
-	case <-time.After(50 * time.Millisecond):
-	}
-	require.NoError(t, first.Close())
-	second := <-accepted
-	require.NoError(t, second.Close())
-	_ = second.Close() // a second close frees nothing twice
-	require.NoError(t, ln.Close())
-	<-done
-	for _, c := range clients {
-		require.NoError(t, c.Close())
-	}
+		ln := limit(inner, 1)
+		accepted := make(chan net.Conn, 2)
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for {
+				c, err := ln.Accept()
+				if err != nil {
+					return
+				}
+				accepted <- c
+			}
+		}()
+		var clients []net.Conn
+		for range 2 {
+			c, err := network.DialContext(t.Context(), "tcp", inner.Addr().String())
+			require.NoError(t, err)
+			clients = append(clients, c)
+		}
+		first := <-accepted
+		synctest.Wait()
+		require.Empty(t, accepted, "the second connection was accepted while the first one was open")
+		require.NoError(t, first.Close())
+		second := <-accepted
+		require.NoError(t, second.Close())
+		_ = second.Close() // a second close frees nothing twice
+		require.NoError(t, ln.Close())
+		<-done
+		for _, c := range clients {
+			require.NoError(t, c.Close())
+		}
+	})
 }

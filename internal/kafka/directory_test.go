@@ -5,14 +5,17 @@ import (
 	"net"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
 
@@ -21,18 +24,43 @@ func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
 // testPorts gives ports to the broker ids 0-31.
 var testPorts = Ports{Host: "gateway.test", First: 19193, Last: 19224}
 
-func newCluster(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
-	t.Helper()
-	c, err := kfake.NewCluster(opts...)
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	return c
+// cluster is a fake Kafka on an in-memory network, for use within a bubble.
+type cluster struct {
+	*kfake.Cluster
+	network *bubble.Network
 }
 
-// newDirectory starts a directory for a cluster and waits until the cluster is known.
-func newDirectory(t *testing.T, seeds []string, edit func(*DirectoryConfig)) *Directory {
+func newCluster(t *testing.T, opts ...kfake.Opt) cluster {
 	t.Helper()
-	cfg := DirectoryConfig{Seeds: seeds, Ports: testPorts}
+	n := new(bubble.Network)
+	listen := func(network, addr string) (net.Listener, error) { return n.Listen(t.Context(), network, addr) }
+	c, err := kfake.NewCluster(append(opts, kfake.ListenFn(listen))...)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return cluster{c, n}
+}
+
+func (c cluster) config() DirectoryConfig {
+	return DirectoryConfig{Seeds: c.ListenAddrs(), Ports: testPorts, Security: Security{}.WithDial(c.network.DialContext)}
+}
+
+func (c cluster) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.ListenAddrs()...), kgo.Dialer(c.network.DialContext))...)
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+// noKafka is a configuration whose only seed refuses connections.
+func noKafka() DirectoryConfig {
+	return DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts, Security: Security{}.WithDial(new(bubble.Network).DialContext)}
+}
+
+// newDirectory starts a directory for a cluster and waits until its first refresh has ended.
+func newDirectory(t *testing.T, c cluster, edit func(*DirectoryConfig)) *Directory {
+	t.Helper()
+	cfg := c.config()
 	if edit != nil {
 		edit(&cfg)
 	}
@@ -42,78 +70,73 @@ func newDirectory(t *testing.T, seeds []string, edit func(*DirectoryConfig)) *Di
 	t.Cleanup(d.Close)
 	_, err = d.Cluster(testContext(t))
 	require.NoError(t, err)
+	synctest.Wait()
 	return d
 }
 
 // idleDirectory is a directory that is never started.
 func idleDirectory(t testing.TB, ports Ports) *Directory {
 	t.Helper()
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports}, zap.NewNop())
+	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: ports, Security: noKafka().Security}, zap.NewNop())
 	require.NoError(t, err)
 	t.Cleanup(d.Close)
 	return d
 }
 
-// testContext bounds everything that a test waits for.
+// testContext bounds the waits of a test in virtual time.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), bubble.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// eventually waits for a look at the cluster after which ok holds.
-func eventually(t *testing.T, d *Directory, ok func() bool) {
+// refreshUntil requests refreshes until ok holds.
+func refreshUntil(t *testing.T, d *Directory, ok func() bool) {
 	t.Helper()
-	ctx := testContext(t)
-	for {
-		d.mu.Lock()
-		news := d.news
-		d.mu.Unlock()
+	bubble.Await(t, "a refresh with the expected result", func() bool {
 		if ok() {
-			return
+			return true
 		}
 		d.RefreshSoon()
-		select {
-		case <-news:
-		case <-ctx.Done():
-			t.Fatalf("it never came true; the latest look: %v", d.Err())
-		}
-	}
+		return false
+	})
 }
 
 func TestDirectoryFollowsBrokers(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"))
-	d := newDirectory(t, c.ListenAddrs()[:1], nil)
-	require.Equal(t, "abc", d.Table().ClusterID())
-	require.Equal(t, []int32{0, 1, 2}, d.Table().IDs())
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"))
+		d := newDirectory(t, c, func(cfg *DirectoryConfig) { cfg.Seeds = cfg.Seeds[:1] })
+		require.Equal(t, "abc", d.Table().ClusterID())
+		require.Equal(t, []int32{0, 1, 2}, d.Table().IDs())
 
-	// A broker comes, with a gap in the ids.
-	id, port, err := c.AddNode(7, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 4 })
-	addr, ok := d.Table().Upstream(id)
-	require.True(t, ok)
-	require.Equal(t, strconv.Itoa(port), portOf(t, addr))
-	host, advertised, ok := d.Table().Advertised(7)
-	require.True(t, ok)
-	require.Equal(t, "gateway.test", host)
-	require.Equal(t, testPorts.First+7, advertised)
+		// A broker comes, with a gap in the ids.
+		id, port, err := c.AddNode(7, 0)
+		require.NoError(t, err)
+		refreshUntil(t, d, func() bool { return len(d.Table().IDs()) == 4 })
+		addr, ok := d.Table().Upstream(id)
+		require.True(t, ok)
+		require.Equal(t, strconv.Itoa(port), portOf(t, addr))
+		host, advertised, ok := d.Table().Advertised(7)
+		require.True(t, ok)
+		require.Equal(t, "gateway.test", host)
+		require.Equal(t, testPorts.First+7, advertised)
 
-	// It goes: no longer named, its last address kept for the connections of its port.
-	require.NoError(t, c.RemoveNode(7))
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 3 })
-	was, ok := d.Table().Upstream(7)
-	require.True(t, ok)
-	require.Equal(t, addr, was)
+		// It goes: no longer named, its last address kept for the connections of its port.
+		require.NoError(t, c.RemoveNode(7))
+		refreshUntil(t, d, func() bool { return len(d.Table().IDs()) == 3 })
+		was, ok := d.Table().Upstream(7)
+		require.True(t, ok)
+		require.Equal(t, addr, was)
 
-	// It comes back elsewhere: the id is what counts.
-	_, moved, err := c.AddNode(7, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return len(d.Table().IDs()) == 4 })
-	addr, err = d.Wait(testContext(t), 7)
-	require.NoError(t, err)
-	require.Equal(t, strconv.Itoa(moved), portOf(t, addr))
+		// It comes back elsewhere: the id is what counts.
+		_, moved, err := c.AddNode(7, 0)
+		require.NoError(t, err)
+		refreshUntil(t, d, func() bool { return len(d.Table().IDs()) == 4 })
+		addr, err = d.Wait(testContext(t), 7)
+		require.NoError(t, err)
+		require.Equal(t, strconv.Itoa(moved), portOf(t, addr))
+	})
 }
 
 func portOf(t *testing.T, addr string) string {
@@ -143,93 +166,108 @@ func TestDirectoryConfigRefused(t *testing.T) {
 
 // TestDirectoryOutlivesKafka stops the whole cluster: what was known stays in use.
 func TestDirectoryOutlivesKafka(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(2))
-	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Refresh = 10 * time.Millisecond })
-	before := d.Table()
-	c.Close()
-	eventually(t, d, func() bool { return d.Err() != nil })
-	require.Equal(t, before.IDs(), d.Table().IDs())
-	addr, err := d.Wait(testContext(t), 1)
-	require.NoError(t, err)
-	was, _ := before.Upstream(1)
-	require.Equal(t, was, addr)
-	_, ok := d.Table().Coordinator("g")
-	require.True(t, ok)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(2))
+		d := newDirectory(t, c, func(c *DirectoryConfig) { c.Refresh = 10 * time.Millisecond })
+		before := d.Table()
+		c.Close()
+		refreshUntil(t, d, func() bool { return d.Err() != nil })
+		require.Equal(t, before.IDs(), d.Table().IDs())
+		addr, err := d.Wait(testContext(t), 1)
+		require.NoError(t, err)
+		was, _ := before.Upstream(1)
+		require.Equal(t, was, addr)
+		_, ok := d.Table().Coordinator("g")
+		require.True(t, ok)
+	})
 }
 
 func TestDirectoryWait(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1))
-	d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Hold = 10 * time.Second })
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(1))
+		d := newDirectory(t, c, func(c *DirectoryConfig) { c.Hold = 10 * time.Second })
 
-	_, err := d.Wait(testContext(t), 99)
-	require.ErrorIs(t, err, ErrNoPort)
+		_, err := d.Wait(testContext(t), 99)
+		require.ErrorIs(t, err, ErrNoPort)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err = d.Wait(ctx, 3)
-	require.ErrorIs(t, err, ErrUnknownBroker)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, err = d.Wait(ctx, 3)
+		require.ErrorIs(t, err, ErrUnknownBroker)
 
-	// One that comes while somebody waits.
-	type answer struct {
-		addr string
-		err  error
-	}
-	answers := make(chan answer, 1)
-	go func() {
-		addr, err := d.Wait(t.Context(), 3)
-		answers <- answer{addr, err}
-	}()
-	_, port, err := c.AddNode(3, 0)
-	require.NoError(t, err)
-	d.RefreshSoon()
-	got := <-answers
-	require.NoError(t, got.err)
-	require.Equal(t, strconv.Itoa(port), portOf(t, got.addr))
+		// One that comes while somebody waits.
+		type answer struct {
+			addr string
+			err  error
+		}
+		answers := make(chan answer, 1)
+		go func() {
+			addr, err := d.Wait(t.Context(), 3)
+			answers <- answer{addr, err}
+		}()
+		synctest.Wait()
+		require.Empty(t, answers)
+		_, port, err := c.AddNode(3, 0)
+		require.NoError(t, err)
+		d.RefreshSoon()
+		got := <-answers
+		require.NoError(t, got.err)
+		require.Equal(t, strconv.Itoa(port), portOf(t, got.addr))
 
-	// Close ends the waiting.
-	go func() {
-		addr, err := d.Wait(t.Context(), 4)
-		answers <- answer{addr, err}
-	}()
-	d.Close()
-	require.ErrorIs(t, (<-answers).err, ErrUnknownBroker)
+		// Close ends the waiting.
+		go func() {
+			addr, err := d.Wait(t.Context(), 4)
+			answers <- answer{addr, err}
+		}()
+		synctest.Wait()
+		require.Empty(t, answers)
+		d.Close()
+		require.ErrorIs(t, (<-answers).err, ErrUnknownBroker)
+	})
 }
 
 func TestDirectoryHoldEnds(t *testing.T) {
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts, Hold: 20 * time.Millisecond}, zap.NewNop())
-	require.NoError(t, err)
-	d.Start(t.Context())
-	defer d.Close()
-	_, err = d.Wait(t.Context(), 1)
-	require.ErrorIs(t, err, ErrUnknownBroker)
+	bubble.Run(t, func(t *testing.T) {
+		cfg := noKafka()
+		cfg.Hold = 20 * time.Millisecond
+		d, err := NewDirectory(cfg, zap.NewNop())
+		require.NoError(t, err)
+		d.Start(t.Context())
+		defer d.Close()
+		_, err = d.Wait(t.Context(), 1)
+		require.ErrorIs(t, err, ErrUnknownBroker)
+	})
 }
 
 func TestDirectoryRefusesAnotherCluster(t *testing.T) {
-	one, two := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("one")), newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("two"))
-	d := newDirectory(t, one.ListenAddrs(), nil)
-	kept := d.Snapshot()
+	bubble.Run(t, func(t *testing.T) {
+		one, two := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("one")), newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("two"))
+		d := newDirectory(t, one, nil)
+		kept := d.Snapshot()
 
-	other, err := NewDirectory(DirectoryConfig{Seeds: two.ListenAddrs(), Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	defer other.Close()
-	require.NoError(t, other.Restore(kept))
-	other.Start(t.Context())
-	_, err = other.Cluster(testContext(t))
-	mismatch := (*ClusterMismatchError)(nil)
-	require.ErrorAs(t, err, &mismatch)
-	require.EqualError(t, mismatch, `the brokers belong to the Kafka cluster "two", but the state is of "one"`)
-	require.Equal(t, "one", other.Table().ClusterID())
+		other, err := NewDirectory(two.config(), zap.NewNop())
+		require.NoError(t, err)
+		defer other.Close()
+		require.NoError(t, other.Restore(kept))
+		other.Start(t.Context())
+		_, err = other.Cluster(testContext(t))
+		mismatch := (*ClusterMismatchError)(nil)
+		require.ErrorAs(t, err, &mismatch)
+		require.EqualError(t, mismatch, `the brokers belong to the Kafka cluster "two", but the state is of "one"`)
+		require.Equal(t, "one", other.Table().ClusterID())
+	})
 }
 
 // TestDirectoryHalfDeadSeed has a seed that accepts and never answers beside one that works.
 func TestDirectoryHalfDeadSeed(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(1))
-	dead, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer dead.Close()
-	d := newDirectory(t, []string{dead.Addr().String(), c.ListenAddrs()[0]}, nil)
-	require.Equal(t, []int32{0}, d.Table().IDs())
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(1))
+		dead, err := c.network.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer dead.Close()
+		d := newDirectory(t, c, func(cfg *DirectoryConfig) { cfg.Seeds = []string{dead.Addr().String(), cfg.Seeds[0]} })
+		require.Equal(t, []int32{0}, d.Table().IDs())
+	})
 }
 
 func TestDirectoryIgnoresAnswersWithoutBrokers(t *testing.T) {
@@ -246,38 +284,35 @@ func TestDirectoryIgnoresAnswersWithoutBrokers(t *testing.T) {
 }
 
 func TestClusterSaysWhatWentWrong(t *testing.T) {
-	d, err := NewDirectory(DirectoryConfig{Seeds: []string{"127.0.0.1:1"}, Ports: testPorts}, zap.NewNop())
-	require.NoError(t, err)
-	d.Start(t.Context())
-	defer d.Close()
-	eventually(t, d, func() bool { return d.Err() != nil })
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	_, err = d.Cluster(ctx)
-	require.ErrorContains(t, err, "no answer from Kafka")
-	require.ErrorContains(t, err, "connection refused")
+	bubble.Run(t, func(t *testing.T) {
+		d, err := NewDirectory(noKafka(), zap.NewNop())
+		require.NoError(t, err)
+		d.Start(t.Context())
+		defer d.Close()
+		refreshUntil(t, d, func() bool { return d.Err() != nil })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err = d.Cluster(ctx)
+		require.ErrorContains(t, err, "no answer from Kafka")
+		require.ErrorContains(t, err, "connection refused")
+	})
 }
 
 // TestDirectoryMovedBroker follows a broker that moved as soon as a dial of its old address failed.
 func TestDirectoryMovedBroker(t *testing.T) {
-	c := newCluster(t, kfake.NumBrokers(2))
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	old, ok := d.Table().Upstream(1)
-	require.True(t, ok)
-	require.NoError(t, c.RemoveNode(1))
-	_, port, err := c.AddNode(1, 0)
-	require.NoError(t, err)
-	d.mu.Lock()
-	news := d.news
-	d.mu.Unlock()
-	d.Failed(old)
-	select {
-	case <-news:
-	case <-testContext(t).Done():
-		t.Fatal("a failed dial does not lead to a look")
-	}
-	addr, err := d.Wait(testContext(t), 1)
-	require.NoError(t, err)
-	require.Equal(t, strconv.Itoa(port), portOf(t, addr))
-	require.NotEqual(t, old, addr)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(2))
+		d := newDirectory(t, c, nil)
+		old, ok := d.Table().Upstream(1)
+		require.True(t, ok)
+		require.NoError(t, c.RemoveNode(1))
+		_, port, err := c.AddNode(1, 0)
+		require.NoError(t, err)
+		d.Failed(old)
+		bubble.Advance(DefaultHold) // far less than the regular interval
+		addr, err := d.Wait(testContext(t), 1)
+		require.NoError(t, err)
+		require.Equal(t, strconv.Itoa(port), portOf(t, addr))
+		require.NotEqual(t, old, addr)
+	})
 }

@@ -11,54 +11,54 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 func TestKeySearchSparesKafka(t *testing.T) {
-	ctx := testContext(t)
-	c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "keys"))
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	require.NoError(t, d.AskTopics(ctx, []string{"keys"}, nil))
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
-	require.NoError(t, err)
-	defer producer.Close()
-	records := make([]*kgo.Record, 4000)
-	for i := range records {
-		records[i] = &kgo.Record{Topic: "keys", Partition: 1, Value: make([]byte, 500)}
-	}
-	records[5].Key = []byte("stuck")
-	require.NoError(t, producer.ProduceSync(ctx, records...).FirstErr())
-	var fetches atomic.Int32
-	var denied atomic.Bool
-	c.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		fetches.Add(1)
-		resp := req.ResponseKind().(*kmsg.FetchResponse)
-		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		return resp, nil, denied.Load()
+	bubble.Run(t, func(t *testing.T) {
+		ctx := testContext(t)
+		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "keys"))
+		d := newDirectory(t, c, nil)
+		require.NoError(t, d.AskTopics(ctx, []string{"keys"}, nil))
+		producer := c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
+		records := make([]*kgo.Record, 4000)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: "keys", Partition: 1, Value: make([]byte, 500)}
+		}
+		records[5].Key = []byte("stuck")
+		require.NoError(t, producer.ProduceSync(ctx, records...).FirstErr())
+		var fetches atomic.Int32
+		var denied atomic.Bool
+		c.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			fetches.Add(1)
+			resp := req.ResponseKind().(*kmsg.FetchResponse)
+			resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			return resp, nil, denied.Load()
+		})
+
+		var f KeyFinder
+		var now time.Time
+		places, err := f.Find(ctx, now, d, "keys", []byte("stuck"), map[int32]int64{1: 5})
+		require.NoError(t, err)
+		require.EqualValues(t, 5, places[0].Offset)
+		require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
+
+		for _, reads := range []bool{true, false, true} {
+			now = now.Add(searchKept * 2 / 3)
+			_, err = f.Find(ctx, now, d, "keys", []byte{}, nil)
+			require.Error(t, err, "a null key is not the empty key")
+			require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
+		}
+
+		id, _, _ := d.LookupName("keys")
+		spent := keySearch{view: &view.View{Topic: "keys", TopicID: id, Partitions: 2, Factor: 1}, key: []byte("stuck"), read: searchBytes}
+		spent.run(ctx, d, nil)
+		require.ErrorIs(t, spent.err, errSearchLimit)
+
+		denied.Store(true)
+		_, err = f.Find(ctx, now, d, "keys", []byte("other"), nil)
+		require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 	})
-
-	var f KeyFinder
-	var now time.Time
-	places, err := f.Find(ctx, now, d, "keys", []byte("stuck"), map[int32]int64{1: 5})
-	require.NoError(t, err)
-	require.EqualValues(t, 5, places[0].Offset)
-	require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
-
-	for _, reads := range []bool{true, false, true} {
-		now = now.Add(searchKept * 2 / 3)
-		_, err = f.Find(ctx, now, d, "keys", []byte{}, nil)
-		require.Error(t, err, "a null key is not the empty key")
-		require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
-	}
-
-	id, _, _ := d.LookupName("keys")
-	spent := keySearch{view: &view.View{Topic: "keys", TopicID: id, Partitions: 2, Factor: 1}, key: []byte("stuck"), read: searchBytes}
-	spent.run(ctx, d, nil)
-	require.ErrorIs(t, spent.err, errSearchLimit)
-
-	denied.Store(true)
-	_, err = f.Find(ctx, now, d, "keys", []byte("other"), nil)
-	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 }

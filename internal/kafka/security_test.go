@@ -8,25 +8,30 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 func TestSecurityLogsIn(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(2), kfake.EnableSASL(),
-		kfake.Superuser("PLAIN", "daemon", "secret"), kfake.Superuser("SCRAM-SHA-256", "daemon", "secret"), kfake.Superuser("SCRAM-SHA-512", "daemon", "secret"))
-	for _, mechanism := range []string{"PLAIN", "scram-sha-256", "SCRAM-SHA-512"} {
-		security := Security{Protocol: "SASL_PLAINTEXT", Mechanism: mechanism, Username: "daemon", Password: "secret"}
-		require.True(t, security.SASL())
-		d := newDirectory(t, c.ListenAddrs(), func(c *DirectoryConfig) { c.Security = security })
-		require.Equal(t, []int32{0, 1}, d.Table().IDs())
-	}
-	wrong := Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: "daemon", Password: "guess"}
-	d, err := NewDirectory(DirectoryConfig{Seeds: c.ListenAddrs(), Ports: testPorts, Security: wrong}, zap.NewNop())
-	require.NoError(t, err)
-	d.Start(t.Context())
-	defer d.Close()
-	eventually(t, d, func() bool { return d.Err() != nil })
-	require.NotContains(t, d.Err().Error(), "guess")
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(2), kfake.EnableSASL(),
+			kfake.Superuser("PLAIN", "daemon", "secret"), kfake.Superuser("SCRAM-SHA-256", "daemon", "secret"), kfake.Superuser("SCRAM-SHA-512", "daemon", "secret"))
+		for _, mechanism := range []string{"PLAIN", "scram-sha-256", "SCRAM-SHA-512"} {
+			security := Security{Protocol: "SASL_PLAINTEXT", Mechanism: mechanism, Username: "daemon", Password: "secret"}
+			require.True(t, security.SASL())
+			d := newDirectory(t, c, func(cfg *DirectoryConfig) { cfg.Security = security.WithDial(c.network.DialContext) })
+			require.Equal(t, []int32{0, 1}, d.Table().IDs())
+		}
+		wrong := Security{Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", Username: "daemon", Password: "guess"}
+		cfg := c.config()
+		cfg.Security = wrong.WithDial(c.network.DialContext)
+		d, err := NewDirectory(cfg, zap.NewNop())
+		require.NoError(t, err)
+		d.Start(t.Context())
+		defer d.Close()
+		refreshUntil(t, d, func() bool { return d.Err() != nil })
+		require.NotContains(t, d.Err().Error(), "guess")
+	})
 }
 
 func TestSecurityRefused(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // brokerVersions is an ApiVersions answer of version 4 with keys, features and a tag.
@@ -39,34 +41,35 @@ func TestAPIVersionsChange(t *testing.T) {
 
 // TestAPIVersionsAreAskedOnce looks at the cluster again and again: between the intervals only a new broker is asked.
 func TestAPIVersionsAreAskedOnce(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(2))
-	var mu sync.Mutex
-	asked := map[int32]int{}
-	c.ControlKey(int16(kmsg.ApiVersions), func(kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		mu.Lock()
-		defer mu.Unlock()
-		asked[c.CurrentNode()]++
-		return nil, nil, false
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, kfake.NumBrokers(2))
+		var mu sync.Mutex
+		asked := map[int32]int{}
+		c.ControlKey(int16(kmsg.ApiVersions), func(kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			mu.Lock()
+			defer mu.Unlock()
+			asked[c.CurrentNode()]++
+			return nil, nil, false
+		})
+		count := func(id int32) int {
+			mu.Lock()
+			defer mu.Unlock()
+			return asked[id]
+		}
+		d := newDirectory(t, c, nil)
+		refreshUntil(t, d, func() bool { return len(d.versions.all(nil)) == 2 })
+		before := [2]int{count(0), count(1)}
+		_, _, err := c.AddNode(5, 0)
+		require.NoError(t, err)
+		refreshUntil(t, d, func() bool { return d.versions.get(5) != nil })
+		require.Positive(t, count(5))
+		for range 3 {
+			d.RefreshSoon()
+			bubble.Advance(refreshSpacing)
+		}
+		// Connections begin with the same question, so there may be one more for a connection, not one for each look.
+		require.LessOrEqual(t, count(0)+count(1), before[0]+before[1]+2)
+		require.LessOrEqual(t, count(5), 2)
 	})
-	count := func(id int32) int {
-		mu.Lock()
-		defer mu.Unlock()
-		return asked[id]
-	}
-	d := newDirectory(t, c.ListenAddrs(), nil)
-	eventually(t, d, func() bool { return len(d.versions.all(nil)) == 2 })
-	before := [2]int{count(0), count(1)}
-	_, _, err := c.AddNode(5, 0)
-	require.NoError(t, err)
-	eventually(t, d, func() bool { return d.versions.get(5) != nil })
-	require.Positive(t, count(5))
-	for range 3 {
-		looked := false
-		eventually(t, d, func() bool { was := looked; looked = true; return was })
-	}
-	// Connections begin with the same question, so there may be one more for a connection, not one for each look.
-	require.LessOrEqual(t, count(0)+count(1), before[0]+before[1]+2)
-	require.LessOrEqual(t, count(5), 2)
 }
