@@ -14,7 +14,8 @@ import (
 // faults lets things happen to the workers under a steady feed, and judges all of it.
 func (s *show) faults(ctx context.Context) error {
 	s.watch(s.rangeTrace)
-	each := s.report.ranged.perSecond() / float64(s.cfg.Workers)
+	// On a busy machine there may have been no time at which all workers had records.
+	each := max(s.report.ranged.perSecond(), s.report.ranged.overallPerSecond()) / float64(s.cfg.Workers)
 	perSecond := load * each * float64(s.cfg.Workers-1)
 	stop := s.feed.steady(perSecond)
 	s.cleanup(func() { _ = stop(context.Background()) })
@@ -131,17 +132,19 @@ func (s *show) killing(ctx context.Context) error {
 	t := s.rangeTrace
 	victim := s.members[s.workers()[1]]
 	name := victim.name
+	// A slow commit must not make a duplicate look unexplained, so the kill waits until the earlier records are committed.
+	committedBy, written := t.now(), int64(t.tally().written)
 	// The worker may be handing all its ranges to the new worker.
-	if err := s.poll(ctx, name+" has something to keep", func(ctx context.Context) bool {
+	if err := s.poll(ctx, name+" owns a range, and the earlier records are committed", func(ctx context.Context) bool {
 		shared, err := s.host.view(ctx)
-		return err == nil && shared != nil && slices.ContainsFunc(shared.Partitions[0].Ranges, func(r httpapi.Range) bool {
+		return err == nil && shared != nil && shared.Partitions[0].LowWatermark >= written && slices.ContainsFunc(shared.Partitions[0].Ranges, func(r httpapi.Range) bool {
 			return r.Worker == name && r.State == "owned"
 		})
 	}); err != nil {
 		return err
 	}
 	s.enter("the worker %s is killed: it neither gives back nor leaves", name)
-	at, had := victim.kill()
+	at, had := victim.kill(committedBy)
 	s.mu.Lock()
 	s.gone[name] = "killed"
 	s.mu.Unlock()

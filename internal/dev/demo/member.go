@@ -57,10 +57,11 @@ func (m *member) leave() error {
 }
 
 // kill ends the worker as kill -9 does: what it runs does not count, and nothing that it says is heard any more. It
-// returns the moment, and the ranges that the worker had.
-func (m *member) kill() (event, []worker.RangeStatus) {
+// returns the moment, and the ranges that the worker had. All records that were written before committedBy are known to be
+// committed.
+func (m *member) kill(committedBy time.Duration) (event, []worker.RangeStatus) {
 	ranges := m.client.Status().Ranges
-	e := m.t.kill(m.name, uncommitted)
+	e := m.t.kill(m.name, uncommitted+m.t.now()-committedBy)
 	m.net.cut()
 	m.cancel()
 	return e, ranges

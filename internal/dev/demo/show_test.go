@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
 // short is a demo of a few seconds; how fast things are is of no matter then.
 func short(t *testing.T, out io.Writer) Config {
 	return Config{
-		Dir: t.TempDir(), Workers: 3, Handler: 2 * time.Millisecond, Seed: 7, Out: out,
+		Dir: t.TempDir(), Workers: 3, Handler: 5 * time.Millisecond, Seed: 7, Out: out,
 		Sizes: Sizes{
 			Plain: 50, Backlog: 100, Calm: 1500 * time.Millisecond, Hang: time.Second, Moved: 300 * time.Millisecond,
 			Session: 5 * time.Second, Limit: 3 * time.Minute,

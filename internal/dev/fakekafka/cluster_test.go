@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -57,7 +56,7 @@ func startProcess(t *testing.T, dir string) (addr string, kill func()) {
 
 func testClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr)}, opts...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ProducerLinger(0)}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
@@ -68,11 +67,9 @@ func consume(t *testing.T, addr, topic string, n int) map[int32][]string {
 	t.Helper()
 	client := testClient(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
 	got := make(map[int32][]string)
 	for seen := 0; seen < n; {
-		fetches := client.PollFetches(ctx)
+		fetches := client.PollFetches(t.Context())
 		require.NoError(t, fetches.Err0())
 		fetches.EachRecord(func(r *kgo.Record) {
 			require.Equal(t, int64(len(got[r.Partition])), r.Offset, "offsets have no gap")
@@ -93,9 +90,7 @@ func TestKeepsAcknowledgedRecordsOverKill(t *testing.T) {
 		client := testClient(t, addr, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for i := range 30 {
 			r := &kgo.Record{Topic: "orders", Partition: int32(i % 3), Value: fmt.Appendf(nil, "%d-%d", round, i)}
-			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-			require.NoError(t, client.ProduceSync(ctx, r).FirstErr())
-			cancel()
+			require.NoError(t, client.ProduceSync(t.Context(), r).FirstErr())
 			want[r.Partition] = append(want[r.Partition], string(r.Value))
 			total++
 		}

@@ -377,12 +377,14 @@ func TestJudgeFindsWhatIsPlanted(t *testing.T) {
 			return false
 		},
 	}
+	for seed := range uint64(300) {
+		require.NoError(t, playedWell(seed).Judge().Err(), "seed %d", seed)
+	}
 	for name, plant := range plants {
 		t.Run(name, func(t *testing.T) {
 			planted := 0
 			for seed := range uint64(300) {
 				e := playedWell(seed)
-				require.NoError(t, e.Judge().Err(), "seed %d", seed)
 				if plant(e, rand.New(rand.NewPCG(seed, 2))) {
 					planted++
 					require.Error(t, e.Judge().Err(), "seed %d", seed)
