@@ -24,7 +24,8 @@ var logBucket = []byte("log")
 
 // boltLog is raft.LogStore on a bbolt file: one key per index, no gaps, every append synced before it returns.
 type boltLog struct {
-	db *bbolt.DB
+	db           *bbolt.DB
+	truncateStep uint64 // entries per transaction: truncateEntries, or fewer in tests
 
 	mu          sync.Mutex // one writer at a time; guards buf and the writing of first and last
 	buf         []byte
@@ -39,7 +40,7 @@ func openBoltLog(path string) (*boltLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &boltLog{db: db}
+	l := &boltLog{db: db, truncateStep: truncateEntries}
 	_, err = guardFaults(func() (struct{}, error) { return struct{}{}, l.readBounds() })
 	if err != nil {
 		_ = db.Close()
@@ -197,7 +198,7 @@ func (l *boltLog) deleteSome(lo, hi uint64) (done bool, err error) {
 	}
 	n := uint64(0)
 	err = l.db.Update(func(tx *bbolt.Tx) error {
-		n, err = deleteKeys(tx.Bucket(logBucket), lo, hi, fromHead)
+		n, err = l.deleteKeys(tx.Bucket(logBucket), lo, hi, fromHead)
 		return err
 	})
 	if err != nil {
@@ -214,11 +215,11 @@ func (l *boltLog) deleteSome(lo, hi uint64) (done bool, err error) {
 	return n == hi-lo+1, nil
 }
 
-// deleteKeys deletes up to truncateEntries keys of lo..hi, upwards or downwards, and returns how many.
-func deleteKeys(b *bbolt.Bucket, lo, hi uint64, upwards bool) (n uint64, err error) {
+// deleteKeys deletes up to truncateStep keys of lo..hi, upwards or downwards, and returns how many.
+func (l *boltLog) deleteKeys(b *bbolt.Bucket, lo, hi uint64, upwards bool) (n uint64, err error) {
 	c := b.Cursor()
 	bytes := 0
-	for n < truncateEntries && bytes < truncateBytes && n <= hi-lo {
+	for n < l.truncateStep && bytes < truncateBytes && n <= hi-lo {
 		index := lo + n
 		if !upwards {
 			index = hi - n

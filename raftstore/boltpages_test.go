@@ -49,28 +49,37 @@ func variedBolt(t *testing.T, path string) {
 // that nobody can guard: then this test ends with it.
 func TestWhatIsWrongIsFoundBeforeBoltDoes(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	whole := filepath.Join(dir, "whole")
-	variedBolt(t, whole)
-	require.NoError(t, checkBolt(whole))
-	good, err := os.ReadFile(whole)
+	path := filepath.Join(t.TempDir(), "db")
+	variedBolt(t, path)
+	require.NoError(t, checkBolt(path))
+	good, err := os.ReadFile(path)
 	require.NoError(t, err)
 
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	defer file.Close()
+	write := func(at int, b byte) {
+		_, err := file.WriteAt([]byte{b}, int64(at))
+		require.NoError(t, err)
+	}
+	var flipped []int
 	random := rand.New(rand.NewPCG(1, 2))
 	page := os.Getpagesize()
 	refused := 0
 	const tries = 1500
 	for try := range tries {
-		b := append([]byte(nil), good...)
+		for _, at := range flipped {
+			write(at, good[at])
+		}
+		flipped = flipped[:0]
 		for range 1 + random.IntN(3) {
-			at := random.IntN(len(b))
+			at := random.IntN(len(good))
 			if try%2 == 0 { // the heads and the first elements are what matters
 				at = at/page*page + random.IntN(200)
 			}
-			b[at] ^= byte(1 + random.IntN(255))
+			write(at, good[at]^byte(1+random.IntN(255)))
+			flipped = append(flipped, at)
 		}
-		path := filepath.Join(dir, "damaged")
-		require.NoError(t, os.WriteFile(path, b, 0o600))
 		if checkBolt(path) != nil {
 			refused++
 			continue
@@ -81,4 +90,5 @@ func TestWhatIsWrongIsFoundBeforeBoltDoes(t *testing.T) {
 	}
 	t.Logf("%d bytes; %d of %d damaged files were refused", len(good), refused, tries)
 	require.Greater(t, refused, tries/10)
+	require.Less(t, refused, tries*9/10)
 }

@@ -27,8 +27,8 @@ func fill(t *testing.T) *filled {
 	f.cfg.LogStore, f.cfg.TrailingLogs = LogStoreBBolt, 3
 	s, m := open(t, f.cfg)
 	put := func(round int) {
-		for i := range 30 {
-			m.mustDo(t, s, fmt.Sprintf("key%d=%d %s", i, round, strings.Repeat("v", 900)))
+		for i := range 8 {
+			m.mustDo(t, s, fmt.Sprintf("key%d=%d %s", i, round, strings.Repeat("v", 3400)))
 		}
 	}
 	put(1)

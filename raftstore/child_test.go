@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // childEnv carries a childSpec to a process of this test binary.
@@ -26,14 +28,14 @@ const childEnv = "RAFTSTORE_TEST_CHILD"
 // childSpec is what a child process does: open the directory, propose from several callers at once, and print "ack caller
 // n" for each command that was applied. It kills itself when a crash point is reached for the given time.
 type childSpec struct {
-	Config  Config `json:"-"`
-	Plain   plainConfig
-	Point   string // empty: none
-	Hit     int64
-	Callers int
-	Size    int // bytes of each value
-	Follow  bool
-	Limit   uint64 // largest file, in bytes; 0: no limit
+	Config   Config `json:"-"`
+	Plain    plainConfig
+	Point    string // empty: none
+	Hit      int64
+	Callers  int
+	Size     int    // bytes of each value
+	AfterAck bool   // Point counts only after the first acknowledgement
+	Limit    uint64 // largest file, in bytes; 0: no limit
 	// Founders are what a first start finds out of the others; nil: the directory must not be empty.
 	Founders map[uint64]string
 }
@@ -58,6 +60,7 @@ func (p *plainConfig) config() Config {
 	return Config{
 		NodeID: p.NodeID, Dir: p.Dir, LogStore: p.LogStore, Peers: p.Peers, HeartbeatTimeout: p.HeartbeatTimeout,
 		SnapshotInterval: p.SnapshotInterval, WriteBehind: p.WriteBehind, SnapshotThreshold: p.SnapshotThreshold, TrailingLogs: p.TrailingLogs,
+		ProposeTimeout: never, StallTimeout: never,
 	}
 }
 
@@ -69,11 +72,18 @@ func runChild(spec string) int {
 		return 1
 	}
 	c.Config = c.Plain.config()
-	hits := atomic.Int64{}
+	var hits atomic.Int64
+	var acked atomic.Bool
 	crashHook = func(point string) {
-		if point == c.Point && hits.Add(1) == c.Hit {
+		if point == c.Point && (!c.AfterAck || acked.Load()) && hits.Add(1) == c.Hit {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
+		}
+	}
+	if c.Point == "log-truncating" {
+		c.Config.wrapLog = func(l closableLog) closableLog {
+			l.(*boltLog).truncateStep = 6 // so that a short log takes several steps
+			return l
 		}
 	}
 	c.Config.Fatal = func(err error) {
@@ -87,7 +97,7 @@ func runChild(spec string) int {
 		}
 	}
 	if len(c.Config.Peers) > 1 {
-		port, err := listen(&c.Config)
+		port, err := listen(new(bubble.Network), &c.Config)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 2
@@ -108,9 +118,6 @@ func runChild(spec string) int {
 		return 2
 	}
 	fmt.Println("open")
-	if c.Follow {
-		select {}
-	}
 	m.mu.Lock()
 	for m.leading == 0 {
 		m.changed.Wait()
@@ -134,6 +141,7 @@ func runChild(spec string) int {
 				out.Lock()
 				fmt.Printf("ack %d %d\n", i, n)
 				out.Unlock()
+				acked.Store(true)
 			}
 		})
 	}
@@ -172,7 +180,7 @@ func startChild(t *testing.T, spec childSpec) *child {
 	require.NoError(t, err)
 	c.out = bufio.NewScanner(out)
 	require.NoError(t, c.cmd.Start())
-	late := time.AfterFunc(2*patience, func() { _ = c.cmd.Process.Kill() })
+	late := time.AfterFunc(2*waitTimeout, func() { _ = c.cmd.Process.Kill() })
 	t.Cleanup(func() {
 		late.Stop()
 		_ = c.cmd.Process.Kill()
@@ -210,7 +218,7 @@ func checkAcked(t *testing.T, cfg Config, acked map[int]int) {
 	for i, n := range acked {
 		require.GreaterOrEqual(t, counterOf(state["caller"+strconv.Itoa(i)]), n, "caller %d", i)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, s.Close(ctx))
 }

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // node is one voter of a cluster in this process.
@@ -27,10 +27,11 @@ type node struct {
 	lastIndex uint64 // of its log when it was last stopped by kill
 }
 
-// cluster is three voters on loopback.
+// cluster is three voters in a bubble. They have the default timeouts, which only the test itself can make expire.
 type cluster struct {
-	t     *testing.T
-	nodes []*node
+	t       *testing.T
+	network *bubble.Network
+	nodes   []*node
 
 	wrapLayer func(raft.StreamLayer) raft.StreamLayer // nil: the network has no faults
 
@@ -40,8 +41,8 @@ type cluster struct {
 }
 
 // listen opens the port of a node, for as long as its store is open.
-func listen(cfg *Config) (*peer.Port, error) {
-	p := peer.Config{NodeID: cfg.NodeID, Logger: cfg.Logger}
+func listen(network *bubble.Network, cfg *Config) (*peer.Port, error) {
+	p := peer.Config{NodeID: cfg.NodeID, Logger: cfg.Logger, Network: network}
 	for _, v := range cfg.Peers {
 		if v.ID == cfg.NodeID {
 			p.Listen, p.Advertise = v.Addr, v.Addr
@@ -79,31 +80,16 @@ func (c *cluster) census(f Founding) (map[uint64]string, error) {
 	}
 }
 
-// freeAddrs reserves ports until the test ends: nodes are stopped and started again on them.
-func freeAddrs(t *testing.T, n int) (addrs []string) {
-	t.Helper()
-	ports, err := realkafka.ReservePorts(n)
-	require.NoError(t, err)
-	t.Cleanup(ports.Release)
-	for _, p := range ports.Numbers {
-		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", p))
-	}
-	return addrs
-}
-
-// heartbeat is the time-out of the clusters: so long that a busy machine is not taken for a dead leader.
-const heartbeat = 3 * time.Second
+func peerAt(id uint64) Peer { return Peer{ID: id, Addr: fmt.Sprintf("host%d:9190", id)} }
 
 func newCluster(t *testing.T, change func(c *Config)) *cluster {
-	c := &cluster{t: t, empty: map[uint64]Standing{}}
+	c := &cluster{t: t, network: &bubble.Network{Latency: time.Millisecond}, empty: map[uint64]Standing{}}
 	c.changed.L = &c.mu
-	var peers []Peer
-	for i, a := range freeAddrs(t, 3) {
-		peers = append(peers, Peer{ID: uint64(i + 1), Addr: a})
-	}
+	peers := []Peer{peerAt(1), peerAt(2), peerAt(3)}
 	for _, p := range peers {
 		cfg := testConfig(t, t.TempDir())
-		cfg.NodeID, cfg.Peers, cfg.Found, cfg.HeartbeatTimeout = p.ID, peers, c.census, heartbeat
+		cfg.NodeID, cfg.Peers, cfg.Found = p.ID, peers, c.census
+		cfg.ProposeTimeout, cfg.StallTimeout = defaultProposeTimeout, defaultStallTimeout
 		cfg.Logger = cfg.Logger.With(zap.Uint64("node", p.ID))
 		if change != nil {
 			change(&cfg)
@@ -124,7 +110,7 @@ func (c *cluster) start(nodes ...*node) {
 	for _, n := range nodes {
 		wg.Go(func() {
 			var err error
-			if n.port, err = listen(&n.cfg); err != nil {
+			if n.port, err = listen(c.network, &n.cfg); err != nil {
 				c.t.Error(err)
 				return
 			}
@@ -176,7 +162,7 @@ func (c *cluster) stop(n *node) {
 func (c *cluster) leader() *node {
 	c.t.Helper()
 	var found *node
-	require.Eventually(c.t, func() bool {
+	bubble.Await(c.t, "a leader", func() bool {
 		for _, n := range c.nodes {
 			if n.s == nil {
 				continue
@@ -189,22 +175,17 @@ func (c *cluster) leader() *node {
 			}
 		}
 		return found != nil
-	}, patience, 5*time.Millisecond)
+	})
 	return found
 }
 
 // do proposes until a leader has committed the command, the way a client would.
 func (c *cluster) do(cmd string) {
 	c.t.Helper()
-	deadline := time.Now().Add(patience)
-	for time.Now().Before(deadline) {
+	bubble.Await(c.t, "the commit of "+cmd, func() bool {
 		n := c.leader()
-		if n.m.do(c.t, n.s, cmd).err == nil {
-			return
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	c.t.Fatalf("%q was never committed", cmd)
+		return n.m.do(c.t, n.s, cmd).err == nil
+	})
 }
 
 // converge waits until every running node has the state of the leader.
@@ -215,11 +196,11 @@ func (c *cluster) converge() map[string][]byte {
 		if n.s == nil {
 			continue
 		}
-		require.Eventually(c.t, func() bool {
+		bubble.Await(c.t, "the state of the leader", func() bool {
 			n.m.mu.Lock()
 			defer n.m.mu.Unlock()
 			return string(n.m.values[chainKey]) == string(want[chainKey])
-		}, patience, 5*time.Millisecond)
+		})
 		require.Equal(c.t, want, n.m.state())
 	}
 	return want
@@ -236,147 +217,154 @@ func (c *cluster) compact(leader *node) uint64 {
 }
 
 func TestClusterCommitsAndHandsOver(t *testing.T) {
-	c := newCluster(t, nil)
-	c.start(c.nodes...)
-	for i := range 20 {
-		c.do(fmt.Sprintf("a%d=1", i))
-	}
-	c.converge()
-	first := c.leader()
-	for _, n := range c.nodes {
-		if n != first {
-			require.ErrorIs(t, n.m.propose(n.s, "x=1", nil), ErrNotLeader)
-			require.Equal(t, first.cfg.NodeID, n.s.Status().LeaderID)
+	t.Parallel()
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		for i := range 20 {
+			c.do(fmt.Sprintf("a%d=1", i))
 		}
-	}
-	confirmed := make(chan error, 10)
-	for range 10 {
-		first.s.Confirm(func(err error) { confirmed <- err })
-	}
-	for range 10 {
-		require.NoError(t, <-confirmed)
-	}
-	c.stop(first)
-	c.do("b=1")
-	require.NotEqual(t, first, c.leader())
-	c.start(first)
-	want := c.converge()
-	require.Contains(t, want, "b")
-	require.Len(t, want, 22)
-	for _, n := range c.nodes {
-		c.stop(n)
-	}
-	c.start(c.nodes...)
-	c.do("c=1")
-	require.Equal(t, []byte("1"), c.converge()["c"])
+		c.converge()
+		first := c.leader()
+		for _, n := range c.nodes {
+			if n != first {
+				require.ErrorIs(t, n.m.propose(n.s, "x=1", nil), ErrNotLeader)
+				require.Equal(t, first.cfg.NodeID, n.s.Status().LeaderID)
+			}
+		}
+		confirmed := make(chan error, 10)
+		for range 10 {
+			first.s.Confirm(func(err error) { confirmed <- err })
+		}
+		for range 10 {
+			require.NoError(t, <-confirmed)
+		}
+		c.stop(first)
+		c.do("b=1")
+		require.NotEqual(t, first, c.leader())
+		c.start(first)
+		want := c.converge()
+		require.Contains(t, want, "b")
+		require.Len(t, want, 22)
+		for _, n := range c.nodes {
+			c.stop(n)
+		}
+		c.start(c.nodes...)
+		c.do("c=1")
+		require.Equal(t, []byte("1"), c.converge()["c"])
+	})
 }
 
 // TestClusterWithoutMajority: a leader that lost the others says so within a bound, and what it had under way is unknown.
 func TestClusterWithoutMajority(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.ProposeTimeout = time.Second })
-	c.start(c.nodes...)
-	c.do("a=1")
-	leader := c.leader()
-	for _, n := range c.nodes {
-		if n != leader {
-			c.stop(n)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, func(c *Config) { c.ProposeTimeout = time.Second })
+		c.start(c.nodes...)
+		c.do("a=1")
+		leader := c.leader()
+		for _, n := range c.nodes {
+			if n != leader {
+				c.stop(n)
+			}
 		}
-	}
-	o := leader.m.do(t, leader.s, "b=1")
-	require.Error(t, o.err)
-	leader.m.await(t, "resignation", func() bool { return leader.m.leading == 0 })
-	require.ErrorIs(t, leader.m.propose(leader.s, "c=1", nil), ErrNotLeader)
-	done := make(chan error, 1)
-	leader.s.Confirm(func(err error) { done <- err })
-	require.ErrorIs(t, <-done, ErrNotLeader)
-	for _, n := range c.nodes {
-		if n != leader {
-			c.start(n)
+		o := leader.m.do(t, leader.s, "b=1")
+		require.Error(t, o.err)
+		leader.m.await(t, "resignation", func() bool { return leader.m.leading == 0 })
+		require.ErrorIs(t, leader.m.propose(leader.s, "c=1", nil), ErrNotLeader)
+		done := make(chan error, 1)
+		leader.s.Confirm(func(err error) { done <- err })
+		require.ErrorIs(t, <-done, ErrNotLeader)
+		for _, n := range c.nodes {
+			if n != leader {
+				c.start(n)
+			}
 		}
-	}
-	c.do("d=1")
-	require.Contains(t, c.converge(), "d")
+		c.do("d=1")
+		require.Contains(t, c.converge(), "d")
+	})
 }
 
 // TestClusterStalledDisk: heartbeats go on without the disk, so the others would wait for ever; the process must end.
 func TestClusterStalledDisk(t *testing.T) {
 	t.Parallel()
-	disks := map[uint64]*faultyLog{}
-	fatal := make(chan error, 1000)
-	c := newCluster(t, func(c *Config) {
-		disks[c.NodeID] = newFaultyLog()
-		c.wrapLog, c.StallTimeout, c.ProposeTimeout = disks[c.NodeID].wrap, time.Second, time.Second
-		c.Fatal = func(err error) { fatal <- err }
+	bubble.Run(t, func(t *testing.T) {
+		disks := map[uint64]*faultyLog{}
+		fatal := make(chan error, 1000)
+		c := newCluster(t, func(c *Config) {
+			disks[c.NodeID] = newFaultyLog()
+			c.wrapLog, c.StallTimeout, c.ProposeTimeout = disks[c.NodeID].wrap, time.Second, time.Second
+			c.Fatal = func(err error) { fatal <- err }
+		})
+		c.start(c.nodes...)
+		c.do("a=1")
+		leader := c.leader()
+		disk := disks[leader.cfg.NodeID]
+		t.Cleanup(func() { disk.set(false, nil) })
+		disk.set(true, nil)
+		o := leader.m.do(t, leader.s, "b=1")
+		require.ErrorIs(t, o.err, ErrTimeout)
+		select {
+		case err := <-fatal:
+			require.ErrorIs(t, err, errStalled)
+		case <-time.After(waitTimeout):
+			t.Fatal("the leader holds on to a dead disk")
+		}
+		// The hook has returned, which it does not in production. The disk comes back, and Raft hands over what it was asked to.
+		disk.set(false, nil)
+		leader.m.await(t, "resignation", func() bool { return leader.m.leading == 0 })
+		c.do("c=1")
+		want := c.converge()
+		require.Contains(t, want, "c")
+		require.Contains(t, want, "b", "what was unknown turned out to be committed")
 	})
-	c.start(c.nodes...)
-	c.do("a=1")
-	leader := c.leader()
-	disk := disks[leader.cfg.NodeID]
-	t.Cleanup(func() { disk.set(false, nil) })
-	disk.set(true, nil)
-	o := leader.m.do(t, leader.s, "b=1")
-	require.ErrorIs(t, o.err, ErrTimeout)
-	select {
-	case err := <-fatal:
-		require.ErrorIs(t, err, errStalled)
-	case <-time.After(patience):
-		t.Fatal("the leader holds on to a dead disk")
-	}
-	// The hook has returned, which it does not in production. The disk comes back, and Raft hands over what it was asked to.
-	disk.set(false, nil)
-	leader.m.await(t, "resignation", func() bool { return leader.m.leading == 0 })
-	c.do("c=1")
-	want := c.converge()
-	require.Contains(t, want, "c")
-	require.Contains(t, want, "b", "what was unknown turned out to be committed")
 }
 
 // TestClusterInstallsSnapshot: a follower that was away for longer than the log reaches back is given a snapshot, also
 // when it dies in the middle of it.
 func TestClusterInstallsSnapshot(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.TrailingLogs = 2 })
-	c.start(c.nodes...)
-	c.do("a=1")
-	c.converge()
-	leader := c.leader()
-	var away *node
-	for _, n := range c.nodes {
-		if n != leader {
-			away = n
-		}
-	}
-	more := func(round int) {
-		for i := range 10 {
-			c.do(fmt.Sprintf("r%dk%d=1", round, i))
-		}
-		require.NoError(t, c.leader().s.raft.Snapshot().Error())
-	}
-	for round, point := range []string{"snapshot-installed", "snapshot-loaded", "state-committed"} {
-		c.stop(away)
-		more(round)
-		installed := c.leader().s.Status().Snapshot
-		child := startChild(t, childSpec{Config: away.cfg, Point: point, Hit: 1, Follow: true})
-		child.read(unlimited)
-		require.ErrorContains(t, child.cmd.Wait(), "killed", "the point %s was not reached: %s", point, child.stderr.String())
-		// The log that the snapshot replaced is still there, and what follows the snapshot must not be appended to it. The
-		// same leader would send its snapshot again, having heard no answer; another one goes on from where the node is.
-		require.NoError(t, c.leader().s.Transfer(t.Context(), 0))
-		c.start(away)
-		require.Equal(t, installed, away.m.loads[0], "what was installed before the crash counts")
-		c.do("after=1")
+	bubble.Run(t, func(t *testing.T) {
+		crash := newCrasher(t)
+		c := newCluster(t, func(c *Config) { c.TrailingLogs = 2 })
+		c.start(c.nodes...)
+		c.do("a=1")
 		c.converge()
-	}
-	c.stop(away)
-	more(3)
-	c.start(away)
-	want := c.converge()
-	require.Greater(t, len(away.m.loads), 1, "at boot, and the snapshot")
-	c.stop(away)
-	c.start(away)
-	require.GreaterOrEqual(t, away.m.loads[0], away.s.Status().Snapshot)
-	require.Equal(t, want, c.converge())
+		leader := c.leader()
+		var away *node
+		for _, n := range c.nodes {
+			if n != leader {
+				away = n
+			}
+		}
+		more := func(round int) {
+			for i := range 10 {
+				c.do(fmt.Sprintf("r%dk%d=1", round, i))
+			}
+			require.NoError(t, c.leader().s.raft.Snapshot().Error())
+		}
+		for round, point := range []string{"snapshot-installed", "snapshot-loaded", "state-committed"} {
+			c.stop(away)
+			more(round)
+			installed := c.leader().s.Status().Snapshot
+			crash.at(point, c, away)
+			// The log that the snapshot replaced is still there, and what follows the snapshot must not be appended to it. The
+			// same leader would send its snapshot again, having heard no answer; another one goes on from where the node is.
+			require.NoError(t, c.leader().s.Transfer(t.Context(), 0))
+			c.start(away)
+			require.Equal(t, installed, away.m.loads[0], "what was installed before the crash counts")
+			c.do("after=1")
+			c.converge()
+		}
+		c.stop(away)
+		more(3)
+		c.start(away)
+		want := c.converge()
+		require.Greater(t, len(away.m.loads), 1, "at boot, and the snapshot")
+		c.stop(away)
+		c.start(away)
+		require.GreaterOrEqual(t, away.m.loads[0], away.s.Status().Snapshot)
+		require.Equal(t, want, c.converge())
+	})
 }
 
 // TestRestoreRefusesDamage: a state is not given up for a snapshot that turns out to be damaged at its end.

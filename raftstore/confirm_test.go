@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // confirm asks a node to prove that it leads.
@@ -17,20 +19,22 @@ func (n *node) confirm() error {
 // before it knows.
 func TestConfirmNeedsAMajority(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, nil)
-	c.start(c.nodes...)
-	c.do("a=1")
-	leader, a, b := c.split()
-	require.NoError(t, leader.confirm())
-	require.ErrorIs(t, a.confirm(), ErrNotLeader)
-	c.kill(a)
-	require.NoError(t, leader.confirm(), "two of three are enough")
-	c.kill(b)
-	for leader.leads() {
-		require.Error(t, leader.confirm())
-	}
-	require.ErrorIs(t, leader.confirm(), ErrNotLeader)
-	c.start(a)
-	c.do("b=1")
-	require.NoError(t, c.leader().confirm())
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		c.do("a=1")
+		leader, a, b := c.split()
+		require.NoError(t, leader.confirm())
+		require.ErrorIs(t, a.confirm(), ErrNotLeader)
+		c.kill(a)
+		require.NoError(t, leader.confirm(), "two of three are enough")
+		c.kill(b)
+		for leader.leads() {
+			require.Error(t, leader.confirm())
+		}
+		require.ErrorIs(t, leader.confirm(), ErrNotLeader)
+		c.start(a)
+		c.do("b=1")
+		require.NoError(t, c.leader().confirm())
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // A copy of the directory at a step is what a kill there leaves. The test is not parallel, because it sets crashHook.
@@ -84,20 +86,22 @@ func TestConversionKeepsALogThatEndsBeforeTheSnapshot(t *testing.T) {
 
 func TestClusterOfMixedLogStores(t *testing.T) {
 	t.Parallel()
-	stores := []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL}
-	c := newCluster(t, func(c *Config) { c.LogStore = stores[c.NodeID-1] })
-	c.start(c.nodes...)
-	for _, n := range c.nodes {
-		c.do("before " + n.cfg.LogStore + "=1")
-		c.stop(n)
-		c.do("without " + n.cfg.LogStore + "=1")
-		n.cfg.LogStore = stores[n.cfg.NodeID%3]
-		_, err := ConvertLog(n.cfg.Dir, n.cfg.LogStore)
-		require.NoError(t, err)
-		c.start(n)
-		c.converge()
-	}
-	for _, store := range stores {
-		require.Contains(t, c.converge(), "without "+store)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		stores := []string{LogStoreSegments, LogStoreBBolt, LogStoreWAL}
+		c := newCluster(t, func(c *Config) { c.LogStore = stores[c.NodeID-1] })
+		c.start(c.nodes...)
+		for _, n := range c.nodes {
+			c.do("before " + n.cfg.LogStore + "=1")
+			c.stop(n)
+			c.do("without " + n.cfg.LogStore + "=1")
+			n.cfg.LogStore = stores[n.cfg.NodeID%3]
+			_, err := ConvertLog(n.cfg.Dir, n.cfg.LogStore)
+			require.NoError(t, err)
+			c.start(n)
+			c.converge()
+		}
+		for _, store := range stores {
+			require.Contains(t, c.converge(), "without "+store)
+		}
+	})
 }

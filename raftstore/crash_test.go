@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -38,9 +39,6 @@ func TestCrashBetweenSteps(t *testing.T) {
 			if point == "log-truncating" || point == "bolt-created" {
 				cfg.LogStore = LogStoreBBolt
 			}
-			if point == "log-truncating" {
-				cfg.SnapshotThreshold = 3 * truncateEntries
-			}
 			acked := map[int]int{}
 			hits := []int64{1, 2, 5}
 			if point == "meta-written" || point == "meta-renamed" || point == "directory-created" || point == "shard-created" || point == "term-written" {
@@ -68,6 +66,8 @@ func TestCrashBetweenSteps(t *testing.T) {
 	}
 }
 
+var killSeed = flag.Uint64("kill-seed", 1, "seeds the value sizes and the moments of the kills in TestKill")
+
 // TestKill kills a process at random moments under load.
 func TestKill(t *testing.T) {
 	logStores(t, func(t *testing.T, kind string) {
@@ -77,9 +77,7 @@ func TestKill(t *testing.T) {
 		if testing.Short() {
 			rounds = 3
 		}
-		seed := uint64(time.Now().UnixNano())
-		t.Logf("seed %d", seed)
-		rnd := rand.New(rand.NewPCG(seed, 1))
+		rnd := rand.New(rand.NewPCG(*killSeed, 1))
 		acked := map[int]int{}
 		for range rounds {
 			c := startChild(t, childSpec{Config: cfg, Size: rnd.IntN(2000)})
@@ -101,8 +99,8 @@ func TestCopyAndTailEqualReplay(t *testing.T) {
 		t.Parallel()
 		cfg := hurried(t, kind)
 		cfg.TrailingLogs = 1 << 40 // keep everything
-		for _, point := range []string{"", "state-committed", "snapshot-streamed", "snapshot-persisted"} {
-			c := startChild(t, childSpec{Config: cfg, Point: point, Hit: 3})
+		for _, point := range []string{"state-committed", "snapshot-streamed", "snapshot-persisted", ""} {
+			c := startChild(t, childSpec{Config: cfg, Point: point, Hit: 3, AfterAck: true})
 			if point == "" {
 				c.read(300)
 				c.kill(t)

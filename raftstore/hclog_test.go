@@ -8,6 +8,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // What a lone voter does to become its own leader is written for debugging; what goes wrong is written as it is.
@@ -37,17 +39,19 @@ func TestRaftLinesOfALoneVoter(t *testing.T) {
 // A lone voter's start writes what Raft says of its election for debugging only.
 func TestLoneStartIsQuiet(t *testing.T) {
 	t.Parallel()
-	core, seen := observer.New(zapcore.DebugLevel)
-	cfg := testConfig(t, t.TempDir())
-	cfg.Logger = zap.New(core)
-	s, m := open(t, cfg)
-	shut(t, s, m)
+	bubble.Run(t, func(t *testing.T) {
+		core, seen := observer.New(zapcore.DebugLevel)
+		cfg := testConfig(t, t.TempDir())
+		cfg.Logger = zap.New(core)
+		s, m := open(t, cfg)
+		shut(t, s, m)
 
-	said := seen.Filter(func(e observer.LoggedEntry) bool { return e.LoggerName == "raft" })
-	require.NotZero(t, said.FilterMessage("heartbeat timeout reached, starting election").Len(), "Raft words it differently now")
-	for _, e := range said.All() {
-		require.Equal(t, zapcore.DebugLevel, e.Level, e.Message)
-	}
+		said := seen.Filter(func(e observer.LoggedEntry) bool { return e.LoggerName == "raft" })
+		require.NotZero(t, said.FilterMessage("heartbeat timeout reached, starting election").Len(), "Raft words it differently now")
+		for _, e := range said.All() {
+			require.Equal(t, zapcore.DebugLevel, e.Level, e.Message)
+		}
+	})
 }
 
 // A node that does not answer fills no log: the first line counts, later ones are for debugging for a while.

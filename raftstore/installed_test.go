@@ -2,52 +2,55 @@ package raftstore
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // TestSnapshotInPlaceOfGivenUpEntries: a node comes back with entries that nobody else has, and the others' log begins after them. It
 // must follow again.
 func TestSnapshotInPlaceOfGivenUpEntries(t *testing.T) {
 	t.Parallel()
-	fatal := make(chan error, 1)
-	c := newCluster(t, func(c *Config) {
-		c.TrailingLogs = 1
-		c.Fatal = func(err error) {
-			select {
-			case fatal <- err:
-			default:
+	bubble.Run(t, func(t *testing.T) {
+		fatal := make(chan error, 1)
+		c := newCluster(t, func(c *Config) {
+			c.TrailingLogs = 1
+			c.Fatal = func(err error) {
+				select {
+				case fatal <- err:
+				default:
+				}
 			}
-		}
+		})
+		old := c.diverge()
+		c.start(old)
+		bubble.Await(t, "the fatal error", func() bool { return len(fatal) > 0 })
+		require.ErrorIs(t, <-fatal, errLeftBehind)
+		c.stop(old)
+		c.start(old)
+		c.do("c=1")
+		c.converge()
+		require.Empty(t, fatal)
 	})
-	old := c.diverge()
-	c.start(old)
-	require.Eventually(t, func() bool { return len(fatal) > 0 }, patience, 5*time.Millisecond)
-	require.ErrorIs(t, <-fatal, errLeftBehind)
-	c.stop(old)
-	c.start(old)
-	c.do("c=1")
-	c.converge()
-	require.Empty(t, fatal)
 }
 
 // TestKilledBeforeGivenUpEntriesAreRemoved: the same node dies after it has stored the snapshot, and before it has emptied its log.
 // It must not keep the entries that the snapshot has replaced, which it could pass on as a leader.
 func TestKilledBeforeGivenUpEntriesAreRemoved(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-	old := c.diverge()
-	child := startChild(t, childSpec{Config: old.cfg, Point: "snapshot-installed", Hit: 1, Follow: true})
-	child.read(unlimited)
-	require.ErrorContains(t, child.cmd.Wait(), "killed", child.stderr.String())
-	c.start(old)
-	c.do("c=1")
-	c.converge()
-	first, err := old.s.files.log.FirstIndex()
-	require.NoError(t, err)
-	require.Greater(t, first, old.s.Status().Snapshot)
+	bubble.Run(t, func(t *testing.T) {
+		crash := newCrasher(t)
+		c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+		old := c.diverge()
+		crash.at("snapshot-installed", c, old)
+		c.start(old)
+		c.do("c=1")
+		c.converge()
+		first, err := old.s.files.log.FirstIndex()
+		require.NoError(t, err)
+		require.Greater(t, first, old.s.Status().Snapshot)
+	})
 }
 
 // diverge starts the cluster and returns a stopped node with uncommitted entries, among which the leader's snapshot ends.

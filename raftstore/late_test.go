@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // installSnapshotType is the first byte of an InstallSnapshot request in Raft's network transport.
@@ -53,7 +55,7 @@ func (c *delayedConn) Close() error {
 
 // deliver sends the request and waits for the response.
 func (c *delayedConn) deliver(t *testing.T) {
-	require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(waitTimeout)))
 	_, err := c.Conn.Write(c.request)
 	require.NoError(t, err)
 	_, err = c.Read(make([]byte, 1))
@@ -65,29 +67,31 @@ func (c *delayedConn) deliver(t *testing.T) {
 // a command. Then the leader dies, and the first copy arrives.
 func TestLateSnapshotKeepsAcknowledgedEntries(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-	armed, held := new(atomic.Bool), make(chan *delayedConn, 1)
-	c.wrapLayer = func(l raft.StreamLayer) raft.StreamLayer { return delayingLayer{l, armed, held} }
-	c.start(c.nodes...)
-	c.do("a=1")
-	c.converge()
-	leader, a, b := c.split()
-	c.kill(a)
-	c.compact(leader)
-	armed.Store(true)
-	c.start(a)
-	late := <-held
-	c.converge()
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+		armed, held := new(atomic.Bool), make(chan *delayedConn, 1)
+		c.wrapLayer = func(l raft.StreamLayer) raft.StreamLayer { return delayingLayer{l, armed, held} }
+		c.start(c.nodes...)
+		c.do("a=1")
+		c.converge()
+		leader, a, b := c.split()
+		c.kill(a)
+		c.compact(leader)
+		armed.Store(true)
+		c.start(a)
+		late := <-held
+		c.converge()
 
-	c.kill(b)
-	c.do("acknowledged=1")
-	c.kill(leader)
-	late.deliver(t)
+		c.kill(b)
+		c.do("acknowledged=1")
+		c.kill(leader)
+		late.deliver(t)
 
-	c.kill(a)
-	c.start(a, b)
-	c.do("c=1")
-	require.Contains(t, c.converge(), "acknowledged")
+		c.kill(a)
+		c.start(a, b)
+		c.do("c=1")
+		require.Contains(t, c.converge(), "acknowledged")
+	})
 }
 
 // TestRepeatedAppendEntries: a follower's log begins after an installed snapshot, and the leader repeats entries from before that
@@ -95,43 +99,45 @@ func TestLateSnapshotKeepsAcknowledgedEntries(t *testing.T) {
 // leader would fall back to the snapshot, which the follower has, and then to these entries again, for ever.
 func TestRepeatedAppendEntries(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-	c.start(c.nodes...)
-	c.do("a=1")
-	c.converge()
-	leader, follower, complete := c.split()
-	c.kill(follower)
-	snapshot := c.compact(leader)
-	c.start(follower)
-	c.converge()
-
-	repeat := func(previous uint64) {
-		t.Helper()
-		req := raft.AppendEntriesRequest{RPCHeader: leader.s.clusterTransport.heartbeats.header, Term: leader.s.Status().Term, PrevLogEntry: previous}
-		for i := max(previous, 1); i <= complete.s.raft.LastIndex(); i++ {
-			entry := new(raft.Log)
-			require.NoError(t, complete.s.files.log.GetLog(i, entry))
-			if i == previous {
-				req.PrevLogTerm = entry.Term
-			} else {
-				req.Entries = append(req.Entries, entry)
-			}
-		}
-		var resp raft.AppendEntriesResponse
-		require.NoError(t, leader.s.clusterTransport.AppendEntries(serverID(follower.cfg.NodeID), "", &req, &resp))
-		require.True(t, resp.Success, "entries after %d, with a snapshot at %d", previous, snapshot)
-		first, err := follower.s.files.log.FirstIndex()
-		require.NoError(t, err)
-		require.Contains(t, []uint64{0, snapshot + 1}, first, "entries after %d, with a snapshot at %d", previous, snapshot)
-	}
-	for _, cmd := range []string{"b=1", "c=1"} { // the follower's log is empty in the first round
-		for _, previous := range []uint64{0, snapshot - 1, snapshot} {
-			repeat(previous)
-		}
-		c.do(cmd)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+		c.start(c.nodes...)
+		c.do("a=1")
 		c.converge()
-	}
-	require.Len(t, follower.m.loads, 2, "at the start, and one snapshot")
+		leader, follower, complete := c.split()
+		c.kill(follower)
+		snapshot := c.compact(leader)
+		c.start(follower)
+		c.converge()
+
+		repeat := func(previous uint64) {
+			t.Helper()
+			req := raft.AppendEntriesRequest{RPCHeader: leader.s.clusterTransport.heartbeats.header, Term: leader.s.Status().Term, PrevLogEntry: previous}
+			for i := max(previous, 1); i <= complete.s.raft.LastIndex(); i++ {
+				entry := new(raft.Log)
+				require.NoError(t, complete.s.files.log.GetLog(i, entry))
+				if i == previous {
+					req.PrevLogTerm = entry.Term
+				} else {
+					req.Entries = append(req.Entries, entry)
+				}
+			}
+			var resp raft.AppendEntriesResponse
+			require.NoError(t, leader.s.clusterTransport.AppendEntries(serverID(follower.cfg.NodeID), "", &req, &resp))
+			require.True(t, resp.Success, "entries after %d, with a snapshot at %d", previous, snapshot)
+			first, err := follower.s.files.log.FirstIndex()
+			require.NoError(t, err)
+			require.Contains(t, []uint64{0, snapshot + 1}, first, "entries after %d, with a snapshot at %d", previous, snapshot)
+		}
+		for _, cmd := range []string{"b=1", "c=1"} { // the follower's log is empty in the first round
+			for _, previous := range []uint64{0, snapshot - 1, snapshot} {
+				repeat(previous)
+			}
+			c.do(cmd)
+			c.converge()
+		}
+		require.Len(t, follower.m.loads, 2, "at the start, and one snapshot")
+	})
 }
 
 // TestOwnSnapshotIsOvertaken: a follower is still writing a snapshot of its own when it installs a newer one.

@@ -6,9 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // observed counts what the metrics would show.
@@ -41,7 +44,7 @@ func TestSnapshotsUnderLoad(t *testing.T) {
 		}
 		var wg sync.WaitGroup
 		total := atomic.Int64{}
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(waitTimeout)
 		for i := range 8 {
 			wg.Go(func() {
 				for n := 0; ; n++ {
@@ -79,54 +82,60 @@ func TestSnapshotsUnderLoad(t *testing.T) {
 
 // TestSnapshotByBytes: large entries force a snapshot long before their number does, and fewer of them are kept behind it.
 func TestSnapshotByBytes(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	cfg.SnapshotBytes, cfg.TrailingLogs = 1<<20, 1000
-	s, m := open(t, cfg)
-	require.Eventually(t, func() bool {
-		m.mustDo(t, s, "k="+strings.Repeat("v", 100_000))
-		first, err := s.files.log.FirstIndex()
-		require.NoError(t, err)
-		return s.Status().Snapshot > 0 && first > 1
-	}, patience, time.Millisecond)
-	first, _ := s.files.log.FirstIndex()
-	last, _ := s.files.log.LastIndex()
-	require.Less(t, last-first, uint64(100))
+	bubble.Run(t, func(t *testing.T) {
+		cfg := testConfig(t, t.TempDir())
+		cfg.SnapshotBytes, cfg.TrailingLogs = 1<<20, 1000
+		s, m := open(t, cfg)
+		bubble.Await(t, "a truncation", func() bool {
+			m.mustDo(t, s, "k="+strings.Repeat("v", 50_000))
+			first, err := s.files.log.FirstIndex()
+			require.NoError(t, err)
+			return s.Status().Snapshot > 0 && first > 1
+		})
+		first, _ := s.files.log.FirstIndex()
+		last, _ := s.files.log.LastIndex()
+		require.Less(t, last-first, uint64(100))
+	})
 }
 
 // TestNothingChangedWritesNothing: an idle daemon leaves the disk alone.
 func TestNothingChangedWritesNothing(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	seen := &observed{}
-	cfg.Observer = seen
-	s, m := open(t, cfg)
-	m.mustDo(t, s, "k=1")
-	s.fsm.collect()
-	require.Eventually(t, func() bool { return !s.materials.busy() }, patience, time.Millisecond)
-	written := seen.materialised.Load()
-	require.Equal(t, int64(2), written, "the value and the chain")
-	for range 3 {
+	bubble.Run(t, func(t *testing.T) {
+		cfg := testConfig(t, t.TempDir())
+		seen := &observed{}
+		cfg.Observer = seen
+		s, m := open(t, cfg)
+		m.mustDo(t, s, "k=1")
 		s.fsm.collect()
-	}
-	require.Eventually(t, func() bool { return !s.materials.busy() }, patience, time.Millisecond)
-	require.Equal(t, written, seen.materialised.Load())
-	require.Equal(t, m.index, s.Status().Materialised)
+		synctest.Wait()
+		written := seen.materialised.Load()
+		require.Equal(t, int64(2), written, "the value and the chain")
+		for range 3 {
+			s.fsm.collect()
+		}
+		synctest.Wait()
+		require.Equal(t, written, seen.materialised.Load())
+		require.Equal(t, m.index, s.Status().Materialised)
+	})
 }
 
 // TestKilledOftenStillTruncates: a process that never lives long enough for a snapshot of its own takes one at the start.
 func TestKilledOftenStillTruncates(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	cfg.SnapshotThreshold, cfg.TrailingLogs = 20, 5
-	for range 3 {
-		s, m := open(t, cfg)
-		for range 15 {
-			m.mustDo(t, s, "k=v")
+	bubble.Run(t, func(t *testing.T) {
+		cfg := testConfig(t, t.TempDir())
+		cfg.SnapshotThreshold, cfg.TrailingLogs = 20, 5
+		for range 3 {
+			s, m := open(t, cfg)
+			for range 15 {
+				m.mustDo(t, s, "k=v")
+			}
+			shut(t, s, m)
 		}
-		shut(t, s, m)
-	}
-	s, _ := open(t, cfg)
-	require.Eventually(t, func() bool {
-		first, err := s.files.log.FirstIndex()
-		require.NoError(t, err)
-		return s.Status().Snapshot > 20 && first > 20
-	}, patience, time.Millisecond)
+		s, _ := open(t, cfg)
+		bubble.Await(t, "a truncation", func() bool {
+			first, err := s.files.log.FirstIndex()
+			require.NoError(t, err)
+			return s.Status().Snapshot > 20 && first > 20
+		})
+	})
 }

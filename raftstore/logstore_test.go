@@ -167,27 +167,23 @@ func TestLogStoreReadsWhileWriting(t *testing.T) {
 }
 
 // TestTruncationLetsAppendsThrough removes many entries while others are appended: no append waits for the whole.
+// It is not parallel, because it sets crashHook.
 func TestTruncationLetsAppendsThrough(t *testing.T) {
 	log, err := openBoltLog(filepath.Join(t.TempDir(), "log.db"))
 	require.NoError(t, err)
 	defer log.Close()
-	const n = 20 * truncateEntries
+	const steps = 5
+	const n = steps * truncateEntries
 	require.NoError(t, log.StoreLogs(entries(1, n, 200)))
-	done := make(chan error, 1)
-	go func() { done <- log.DeleteRange(1, n-1) }()
-	appended := 0
-	for next := uint64(n + 1); ; next++ {
-		select {
-		case err := <-done:
-			require.NoError(t, err)
-			requireBounds(t, log, n, next-1)
-			require.Greater(t, appended, 3, "appends got through between the steps of the truncation")
-			return
-		default:
-		}
-		require.NoError(t, log.StoreLogs(entries(next, next, 200)))
-		appended++
+	last := uint64(n)
+	crashHook = func(string) { // between two steps
+		last++
+		require.NoError(t, log.StoreLogs(entries(last, last, 200)))
 	}
+	defer func() { crashHook = nil }()
+	require.NoError(t, log.DeleteRange(1, n-1))
+	requireBounds(t, log, n, last)
+	require.EqualValues(t, steps-1, last-n)
 }
 
 func TestBoltLogNoticesDamage(t *testing.T) {

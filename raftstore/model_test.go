@@ -18,10 +18,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// patience bounds every wait of the tests; nothing is expected to take that long.
-const patience = 2 * time.Minute
+// waitTimeout bounds every wait of the tests; nothing is expected to take that long.
+const waitTimeout = bubble.Timeout
+
+// never is for intervals and timeouts that are not the subject of a test.
+const never = time.Hour
 
 // outcome is how a command ended.
 type outcome struct {
@@ -220,13 +225,13 @@ func (m *model) complaints() []error {
 // await waits until the condition holds; it is looked at whenever the model changes.
 func (m *model) await(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	late := time.AfterFunc(patience, func() {
+	late := time.AfterFunc(waitTimeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.changed.Broadcast()
 	})
 	defer late.Stop()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for !cond() {
@@ -268,7 +273,7 @@ func (m *model) do(t testing.TB, s *Store, cmd string) outcome {
 	select {
 	case o := <-done:
 		return o
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("no answer to %q", cmd)
 		return outcome{}
 	}
@@ -289,7 +294,7 @@ func testConfig(t testing.TB, dir string) Config {
 		log = zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel))
 	}
 	return Config{
-		NodeID: 1, Dir: dir, Logger: log, SnapshotInterval: time.Hour, WriteBehind: time.Hour,
+		NodeID: 1, Dir: dir, Logger: log, SnapshotInterval: never, WriteBehind: never, ProposeTimeout: never, StallTimeout: never,
 		Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	}
 }
@@ -309,7 +314,7 @@ func open(t testing.TB, cfg Config) (*Store, *model) {
 
 func shut(t testing.TB, s *Store, m *model) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	err := s.Close(ctx)
 	if ctx.Err() != nil {

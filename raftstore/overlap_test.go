@@ -9,38 +9,42 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // With one follower down, an entry that the leader has not synced is on a single disk, although Raft takes it for committed.
 func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	t.Parallel()
-	disks := map[uint64]*faultyLog{1: newFaultyLog(), 2: newFaultyLog(), 3: newFaultyLog()}
-	c := newCluster(t, func(c *Config) {
-		c.wrapLog, c.StallTimeout, c.ProposeTimeout = disks[c.NodeID].wrap, time.Hour, time.Hour
+	bubble.Run(t, func(t *testing.T) {
+		disks := map[uint64]*faultyLog{1: newFaultyLog(), 2: newFaultyLog(), 3: newFaultyLog()}
+		c := newCluster(t, func(c *Config) {
+			c.wrapLog, c.StallTimeout, c.ProposeTimeout = disks[c.NodeID].wrap, time.Hour, time.Hour
+		})
+		c.start(c.nodes...)
+		c.do("a=1")
+		c.converge()
+		leader, follower, third := c.split()
+		c.stop(third)
+		disk := disks[leader.cfg.NodeID]
+		disk.set(true, nil)
+		defer disk.set(false, nil)
+		index, done := leader.s.raft.LastIndex()+1, make(chan outcome, 1)
+		require.NoError(t, leader.m.propose(leader.s, "b=1", func(o outcome) { done <- o }))
+		bubble.Await(t, "the follower to have the entry", func() bool { return leader.s.raft.CommitIndex() == index })
+
+		// Raft repeats its commit index several times between two heartbeats.
+		for range 6 {
+			contact := follower.s.raft.LastContact()
+			bubble.Await(t, "a request of the leader", func() bool { return follower.s.raft.LastContact().After(contact) })
+		}
+		require.Less(t, follower.s.raft.CommitIndex(), index)
+		require.Empty(t, done)
+
+		disk.set(false, nil)
+		require.NoError(t, (<-done).err)
+		require.Contains(t, c.converge(), "b")
 	})
-	c.start(c.nodes...)
-	c.do("a=1")
-	c.converge()
-	leader, follower, third := c.split()
-	c.stop(third)
-	disk := disks[leader.cfg.NodeID]
-	disk.set(true, nil)
-	defer disk.set(false, nil)
-	index, done := leader.s.raft.LastIndex()+1, make(chan outcome, 1)
-	require.NoError(t, leader.m.propose(leader.s, "b=1", func(o outcome) { done <- o }))
-	require.Eventually(t, func() bool { return leader.s.raft.CommitIndex() == index }, patience, time.Millisecond, "the follower has the entry")
-
-	// Raft repeats its commit index several times between two heartbeats.
-	for range 6 {
-		contact := follower.s.raft.LastContact()
-		require.Eventually(t, func() bool { return follower.s.raft.LastContact().After(contact) }, patience, time.Millisecond)
-	}
-	require.Less(t, follower.s.raft.CommitIndex(), index)
-	require.Empty(t, done)
-
-	disk.set(false, nil)
-	require.NoError(t, (<-done).err)
-	require.Contains(t, c.converge(), "b")
 }
 
 // gatedLog ends each write with what it is sent.

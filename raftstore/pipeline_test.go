@@ -12,7 +12,7 @@ import (
 // TestPipelineEndsWithItsReader: Raft takes no answer after one that is no success, and whoever still sends must not wait for
 // ever: that follower would get nothing any more, and the store would not close.
 func TestPipelineEndsWithItsReader(t *testing.T) {
-	follower, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, patience, io.Discard)
+	follower, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, waitTimeout, io.Discard)
 	require.NoError(t, err)
 	defer follower.Close()
 	stop := make(chan struct{})
@@ -27,7 +27,7 @@ func TestPipelineEndsWithItsReader(t *testing.T) {
 			}
 		}
 	}()
-	own, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, patience, io.Discard)
+	own, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, waitTimeout, io.Discard)
 	require.NoError(t, err)
 	defer own.Close()
 	p, err := (&clusterTransport{log: &overlappedLog{}, NetworkTransport: own}).AppendEntriesPipeline("1", follower.LocalAddr())
@@ -45,7 +45,7 @@ func TestPipelineEndsWithItsReader(t *testing.T) {
 	require.False(t, (<-p.Consumer()).Response().Success)
 	select {
 	case <-ended:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("a request waits for a place that nobody makes")
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // replace gives a follower an empty directory, by the procedure of docs/cluster.md, and returns when it votes and is up to date.
@@ -22,7 +24,7 @@ func (c *cluster) replace(n *node) {
 	require.NoError(c.t, leader.s.AddLearner(ctx, id, n.cfg.advertised()))
 	c.do(fmt.Sprintf("learner=%d", id))
 	c.converge()
-	require.Eventually(c.t, func() bool { return leader.s.Promote(ctx, id) == nil }, patience, cPause)
+	bubble.Await(c.t, "the promotion", func() bool { return leader.s.Promote(ctx, id) == nil })
 	c.do(fmt.Sprintf("voter=%d", id))
 	c.converge()
 }
@@ -30,12 +32,12 @@ func (c *cluster) replace(n *node) {
 // lead transfers leadership to a node.
 func (c *cluster) lead(n *node) {
 	c.t.Helper()
-	require.Eventually(c.t, func() bool {
+	bubble.Await(c.t, "the transfer", func() bool {
 		if leader := c.leader(); leader != n {
 			_ = leader.s.Transfer(c.t.Context(), n.cfg.NodeID) // refused until the node has answered
 		}
 		return !slices.ContainsFunc(c.nodes, func(other *node) bool { return other.leads() != (other == n) })
-	}, patience, cPause)
+	})
 }
 
 // restart starts a node anew from its materialised copy.
@@ -72,25 +74,27 @@ func TestRestartedLeaderPassesOnItsSnapshot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-			c.start(c.nodes...)
-			leader, a, b := c.split()
-			c.do("a=1")
-			c.converge()
-			c.kill(a)
-			c.compact(leader)
-			c.start(a)
-			c.converge()
-			c.kill(b)
-			c.do("c=1")
-			c.converge()
-			c.stop(a)
-			c.kill(leader)
-			damageSnapshots(t, a, damage)
+			bubble.Run(t, func(t *testing.T) {
+				c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+				c.start(c.nodes...)
+				leader, a, b := c.split()
+				c.do("a=1")
+				c.converge()
+				c.kill(a)
+				c.compact(leader)
+				c.start(a)
+				c.converge()
+				c.kill(b)
+				c.do("c=1")
+				c.converge()
+				c.stop(a)
+				c.kill(leader)
+				damageSnapshots(t, a, damage)
 
-			c.start(a, b)
-			c.do("d=1")
-			require.Contains(t, c.converge(), "c")
+				c.start(a, b)
+				c.do("d=1")
+				require.Contains(t, c.converge(), "c")
+			})
 		})
 	}
 }
@@ -98,12 +102,14 @@ func TestRestartedLeaderPassesOnItsSnapshot(t *testing.T) {
 // TestSnapshotDamagedWhileLeading: the leader takes a new snapshot when it cannot send the one that it has.
 func TestSnapshotDamagedWhileLeading(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-	c.start(c.nodes...)
-	leader, follower, _ := c.split()
-	c.compact(leader)
-	damageSnapshots(t, leader, flipLastByte)
-	c.replace(follower)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+		c.start(c.nodes...)
+		leader, follower, _ := c.split()
+		c.compact(leader)
+		damageSnapshots(t, leader, flipLastByte)
+		c.replace(follower)
+	})
 }
 
 // TestChaos restarts and replaces nodes, moves leadership and cuts logs short in a seeded order. In the end each node must be able
@@ -113,41 +119,43 @@ func TestChaos(t *testing.T) {
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			dice := rand.New(rand.NewPCG(seed, 0))
-			c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
-			c.start(c.nodes...)
-			c.compact(c.leader())
-			const steps = 10
-			for step := range steps {
-				c.do(fmt.Sprintf("step%d=1", step))
-				leader, a, b := c.split()
-				follower := []*node{a, b}[dice.IntN(2)]
-				switch dice.IntN(5) {
-				case 0:
-					c.restart(c.nodes[dice.IntN(3)])
-				case 1:
-					c.replace(follower)
-				case 2:
-					c.lead(follower)
-				case 3:
-					c.kill(follower)
-					c.compact(leader)
-					c.start(follower)
-				case 4:
-					require.NoError(t, follower.s.TakeSnapshot(t.Context()))
+			bubble.Run(t, func(t *testing.T) {
+				dice := rand.New(rand.NewPCG(seed, 0))
+				c := newCluster(t, func(c *Config) { c.TrailingLogs = 1 })
+				c.start(c.nodes...)
+				c.compact(c.leader())
+				const steps = 10
+				for step := range steps {
+					c.do(fmt.Sprintf("step%d=1", step))
+					leader, a, b := c.split()
+					follower := []*node{a, b}[dice.IntN(2)]
+					switch dice.IntN(5) {
+					case 0:
+						c.restart(c.nodes[dice.IntN(3)])
+					case 1:
+						c.replace(follower)
+					case 2:
+						c.lead(follower)
+					case 3:
+						c.kill(follower)
+						c.compact(leader)
+						c.start(follower)
+					case 4:
+						require.NoError(t, follower.s.TakeSnapshot(t.Context()))
+					}
+					c.converge()
 				}
-				c.converge()
-			}
-			c.compact(c.leader())
-			for i, n := range c.nodes {
-				c.restart(n)
-				c.lead(n)
-				c.replace(c.nodes[(i+1)%3])
-			}
-			state := c.converge()
-			for step := range steps {
-				require.Contains(t, state, fmt.Sprint("step", step))
-			}
+				c.compact(c.leader())
+				for i, n := range c.nodes {
+					c.restart(n)
+					c.lead(n)
+					c.replace(c.nodes[(i+1)%3])
+				}
+				state := c.converge()
+				for step := range steps {
+					require.Contains(t, state, fmt.Sprint("step", step))
+				}
+			})
 		})
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // halfSealed returns a log of ten entries whose files were changed by f, which is given the only segment.
@@ -92,23 +94,25 @@ func TestWALMissesEntries(t *testing.T) {
 func TestRestartAfterAConflict(t *testing.T) {
 	t.Parallel()
 	logStores(t, func(t *testing.T, kind string) {
-		c := newCluster(t, func(c *Config) { c.LogStore, c.ProposeTimeout, c.HeartbeatTimeout = kind, time.Second, time.Second })
-		c.start(c.nodes...)
-		c.do("a=1")
-		c.converge()
-		old, second, third := c.split()
-		c.stop(second)
-		c.stop(third)
-		require.Error(t, old.m.do(t, old.s, "b=1").err, "no majority")
-		c.stop(old)
-		c.start(second, third)
-		c.do("c=1")
-		c.start(old)
-		c.do("d=1")
-		c.converge()
-		c.stop(old)
-		require.NoError(t, os.Remove(filepath.Join(shardDir(old.cfg.Dir, 0), "state.db")), "so that the whole log is read")
-		c.start(old)
-		c.converge()
+		bubble.Run(t, func(t *testing.T) {
+			c := newCluster(t, func(c *Config) { c.LogStore = kind })
+			c.start(c.nodes...)
+			c.do("a=1")
+			c.converge()
+			old, second, third := c.split()
+			c.stop(second)
+			c.stop(third)
+			require.Error(t, old.m.do(t, old.s, "b=1").err, "no majority")
+			c.stop(old)
+			c.start(second, third)
+			c.do("c=1")
+			c.start(old)
+			c.do("d=1")
+			c.converge()
+			c.stop(old)
+			require.NoError(t, os.Remove(filepath.Join(shardDir(old.cfg.Dir, 0), "state.db")), "so that the whole log is read")
+			c.start(old)
+			c.converge()
+		})
 	})
 }

@@ -5,9 +5,10 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 // wipe empties a stopped node's directory, as a lost disk does.
@@ -48,92 +49,96 @@ func (c *cluster) split() (leader, a, b *node) {
 // leader dies. The wiped one and the one that was away are a majority of three, and lack the entry: they must not elect.
 func TestWipedVoterElectsNobody(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, func(c *Config) { c.HeartbeatTimeout = 500 * time.Millisecond }) // it stands for election again and again
-	c.start(c.nodes...)
-	c.do("before=1")
-	c.converge()
-	leader, wiped, away := c.split()
-	c.kill(away)
-	c.do("entry=1") // on the leader and on wiped
-	c.kill(wiped)
-	wipe(t, wiped)
-	c.start(wiped)
-	require.True(t, wiped.s.Identity().Voteless)
-	c.kill(leader)
-	c.start(away)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		c.do("before=1")
+		c.converge()
+		leader, wiped, away := c.split()
+		c.kill(away)
+		c.do("entry=1") // on the leader and on wiped
+		c.kill(wiped)
+		wipe(t, wiped)
+		c.start(wiped)
+		require.True(t, wiped.s.Identity().Voteless)
+		c.kill(leader)
+		c.start(away)
 
-	// The node that was away has a vote, and asks several times for the other one.
-	require.Eventually(t, func() bool {
-		return wiped.s.Status().VotesWithheld >= 3 || away.s.Status().LeaderID != 0
-	}, patience, 10*time.Millisecond)
-	for _, n := range []*node{wiped, away} {
-		require.Zero(t, n.m.leading)
-		require.Zero(t, n.s.Status().LeaderID)
-	}
+		// The node that was away has a vote, and asks several times for the other one.
+		bubble.Await(t, "several elections", func() bool {
+			return wiped.s.Status().VotesWithheld >= 3 || away.s.Status().LeaderID != 0
+		})
+		for _, n := range []*node{wiped, away} {
+			require.Zero(t, n.m.leading)
+			require.Zero(t, n.s.Status().LeaderID)
+		}
 
-	// The leader comes back: what was acknowledged is there, and the wiped one gets it too, but no vote.
-	c.start(leader)
-	c.do("after=1")
-	require.Contains(t, c.converge(), "entry")
-	require.True(t, wiped.s.Status().Voteless)
-	c.stop(wiped)
-	c.start(wiped)
-	require.True(t, wiped.s.Status().Voteless, "a restart gives no vote")
+		// The leader comes back: what was acknowledged is there, and the wiped one gets it too, but no vote.
+		c.start(leader)
+		c.do("after=1")
+		require.Contains(t, c.converge(), "entry")
+		require.True(t, wiped.s.Status().Voteless)
+		c.stop(wiped)
+		c.start(wiped)
+		require.True(t, wiped.s.Status().Voteless, "a restart gives no vote")
 
-	// Removed and added again as a learner, it may be promoted.
-	current := c.leader()
-	ctx := t.Context()
-	id := wiped.cfg.NodeID
-	require.ErrorIs(t, current.s.AddLearner(ctx, id, wiped.cfg.advertised()), ErrRefused)
-	require.NoError(t, current.s.Remove(ctx, id))
-	require.NoError(t, current.s.AddLearner(ctx, id, wiped.cfg.advertised()))
-	require.Eventually(t, func() bool { return !wiped.s.Status().Voteless }, patience, 5*time.Millisecond)
-	require.Eventually(t, func() bool { return current.s.Promote(ctx, id) == nil }, patience, 20*time.Millisecond)
-	c.kill(current)
-	c.do("later=1")
-	require.Contains(t, c.converge(), "entry")
+		// Removed and added again as a learner, it may be promoted.
+		current := c.leader()
+		ctx := t.Context()
+		id := wiped.cfg.NodeID
+		require.ErrorIs(t, current.s.AddLearner(ctx, id, wiped.cfg.advertised()), ErrRefused)
+		require.NoError(t, current.s.Remove(ctx, id))
+		require.NoError(t, current.s.AddLearner(ctx, id, wiped.cfg.advertised()))
+		bubble.Await(t, "the node to be a learner", func() bool { return !wiped.s.Status().Voteless })
+		bubble.Await(t, "the promotion", func() bool { return current.s.Promote(ctx, id) == nil })
+		c.kill(current)
+		c.do("later=1")
+		require.Contains(t, c.converge(), "entry")
+	})
 }
 
 // TestLearnerBecomesVoter: a node joins with an empty directory, is refused a vote while it lags, gets one, and leadership
 // can be transferred to it.
 func TestLearnerBecomesVoter(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, nil)
-	c.start(c.nodes...)
-	c.do("a=1")
-	leader, other, gone := c.split()
-	ctx := t.Context()
-	require.ErrorIs(t, other.s.Remove(ctx, gone.cfg.NodeID), ErrNotLeader)
-	require.ErrorIs(t, leader.s.Remove(ctx, leader.cfg.NodeID), ErrRefused)
-	require.ErrorIs(t, leader.s.Promote(ctx, other.cfg.NodeID), ErrRefused, "it is a voter already")
-	require.ErrorIs(t, leader.s.Promote(ctx, 9), ErrRefused, "it is no member")
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.start(c.nodes...)
+		c.do("a=1")
+		leader, other, gone := c.split()
+		ctx := t.Context()
+		require.ErrorIs(t, other.s.Remove(ctx, gone.cfg.NodeID), ErrNotLeader)
+		require.ErrorIs(t, leader.s.Remove(ctx, leader.cfg.NodeID), ErrRefused)
+		require.ErrorIs(t, leader.s.Promote(ctx, other.cfg.NodeID), ErrRefused, "it is a voter already")
+		require.ErrorIs(t, leader.s.Promote(ctx, 9), ErrRefused, "it is no member")
 
-	// Of three voters one dies: another one may go only while a majority of what is left answers.
-	c.kill(gone)
-	require.Eventually(t, func() bool {
-		m, _ := find(leader.s.Members(), gone.cfg.NodeID)
-		return !m.Alive
-	}, patience, 10*time.Millisecond)
-	require.ErrorIs(t, leader.s.Remove(ctx, other.cfg.NodeID), ErrRefused)
-	require.ErrorIs(t, leader.s.Transfer(ctx, gone.cfg.NodeID), ErrRefused)
-	require.NoError(t, leader.s.Remove(ctx, gone.cfg.NodeID))
+		// Of three voters one dies: another one may go only while a majority of what is left answers.
+		c.kill(gone)
+		bubble.Await(t, "the timeout of the node", func() bool {
+			m, _ := find(leader.s.Members(), gone.cfg.NodeID)
+			return !m.Alive
+		})
+		require.ErrorIs(t, leader.s.Remove(ctx, other.cfg.NodeID), ErrRefused)
+		require.ErrorIs(t, leader.s.Transfer(ctx, gone.cfg.NodeID), ErrRefused)
+		require.NoError(t, leader.s.Remove(ctx, gone.cfg.NodeID))
 
-	joining := &node{cfg: testConfig(t, t.TempDir())}
-	joining.cfg.NodeID, joining.cfg.Join = 4, true
-	joining.cfg.Peers = []Peer{{4, freeAddrs(t, 1)[0]}}
-	c.nodes = append(c.nodes, joining)
-	addr := joining.cfg.Peers[0].Addr
-	require.NoError(t, leader.s.AddLearner(ctx, 4, addr))
-	require.ErrorIs(t, leader.s.Promote(ctx, 4), ErrRefused, "it does not answer yet")
-	require.ErrorIs(t, leader.s.AddLearner(ctx, 5, addr), ErrRefused, "the address is taken")
-	c.start(joining)
-	require.Eventually(t, func() bool { return !joining.s.Status().Voteless }, patience, cPause)
-	require.Eventually(t, func() bool { return leader.s.Promote(ctx, 4) == nil }, patience, cPause)
-	require.NoError(t, leader.s.Transfer(ctx, 4))
-	joining.m.await(t, "leadership", func() bool { return joining.m.leading != 0 })
-	c.do("b=1")
-	require.Contains(t, c.converge(), "b")
-	require.Zero(t, joining.s.Status().Spurious, "it was asked to lead")
+		joining := &node{cfg: testConfig(t, t.TempDir())}
+		joining.cfg.NodeID, joining.cfg.Join = 4, true
+		joining.cfg.Peers = []Peer{peerAt(4)}
+		c.nodes = append(c.nodes, joining)
+		addr := joining.cfg.Peers[0].Addr
+		require.NoError(t, leader.s.AddLearner(ctx, 4, addr))
+		require.ErrorIs(t, leader.s.Promote(ctx, 4), ErrRefused, "it does not answer yet")
+		require.ErrorIs(t, leader.s.AddLearner(ctx, 5, addr), ErrRefused, "the address is taken")
+		c.start(joining)
+		bubble.Await(t, "the node to be a learner", func() bool { return !joining.s.Status().Voteless })
+		bubble.Await(t, "the promotion", func() bool { return leader.s.Promote(ctx, 4) == nil })
+		require.NoError(t, leader.s.Transfer(ctx, 4))
+		joining.m.await(t, "leadership", func() bool { return joining.m.leading != 0 })
+		c.do("b=1")
+		require.Contains(t, c.converge(), "b")
+		require.Zero(t, joining.s.Status().Spurious, "it was asked to lead")
+	})
 }
 
 // TestFoundingDecides is the table of the rule of the first start.
@@ -176,18 +181,14 @@ func TestFoundingDecides(t *testing.T) {
 // others may have begun with it.
 func TestFirstStartIsRepeated(t *testing.T) {
 	for _, point := range []string{"founders-written", "term-written"} {
-		var peers []Peer
-		for i, a := range freeAddrs(t, 3) {
-			peers = append(peers, Peer{ID: uint64(i + 1), Addr: a})
-		}
 		cfg := testConfig(t, t.TempDir())
-		cfg.Peers = peers
+		cfg.Peers = []Peer{peerAt(1), peerAt(2), peerAt(3)}
 		child := startChild(t, childSpec{Config: cfg, Point: point, Hit: 1, Founders: map[uint64]string{2: "two", 3: "three"}})
 		child.read(unlimited)
 		require.ErrorContains(t, child.cmd.Wait(), "killed", child.stderr.String())
 
 		cfg.Found = func(Founding) (map[uint64]string, error) { return nil, errors.New("it asks") }
-		port, err := listen(&cfg)
+		port, err := listen(new(bubble.Network), &cfg)
 		require.NoError(t, err)
 		s, m := open(t, cfg)
 		st := s.Standing()
@@ -198,9 +199,6 @@ func TestFirstStartIsRepeated(t *testing.T) {
 		require.NoError(t, port.Close())
 	}
 }
-
-// cPause is between looks at a cluster.
-const cPause = 20 * time.Millisecond
 
 func keys(m map[string][]byte) (k []string) {
 	for key := range m {
