@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,13 +17,22 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
 
 func TestMain(m *testing.M) { leak.VerifyTestMain(m) }
 
-// patience bounds every wait; nothing is expected to take that long.
-const patience = 20 * time.Second
+// network is that of the running test. The tests of this package are not parallel.
+var network Network
+
+// inBubble runs a test in virtual time, on a network of its own.
+func inBubble(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	network = new(bubble.Network)
+	defer func() { network = nil }()
+	bubble.Run(t, f)
+}
 
 type testPort struct {
 	*Port
@@ -33,7 +43,7 @@ type testPort struct {
 func port(t *testing.T, id uint64, change func(*Config)) testPort {
 	t.Helper()
 	core, logs := observer.New(zapcore.WarnLevel)
-	cfg := Config{NodeID: id, Listen: "127.0.0.1:0", Logger: zap.New(core)}
+	cfg := Config{NodeID: id, Listen: "127.0.0.1:0", Logger: zap.New(core), Network: network}
 	if change != nil {
 		change(&cfg)
 	}
@@ -50,7 +60,7 @@ func port(t *testing.T, id uint64, change func(*Config)) testPort {
 // awaitLog waits for the one line that says why a connection was refused.
 func (p testPort) awaitLog(t *testing.T, words ...string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return p.logs.Len() > 0 }, patience, 5*time.Millisecond)
+	synctest.Wait()
 	entries := p.logs.TakeAll()
 	require.Len(t, entries, 1, "one line")
 	text := entries[0].Message
@@ -65,6 +75,7 @@ func (p testPort) awaitLog(t *testing.T, words ...string) {
 	require.NotContains(t, text, "\n")
 }
 
+// TestHandshakeAndEcho is the test on real sockets.
 func TestHandshakeAndEcho(t *testing.T) {
 	a, b := port(t, 1, nil), port(t, 2, func(c *Config) { c.ClusterID = func() string { return "kafka" } })
 	c, err := a.Dial(t.Context(), Admin, b.Addr().String(), 2)
@@ -111,16 +122,18 @@ func TestHandshakeRefuses(t *testing.T) {
 		"an operator is no relay": {0, 2, Relay, "", StatusNode, "a daemon has a node id of at least 1"},
 	} {
 		t.Run(title, func(t *testing.T) {
-			p := port(t, 2, name("kafka"))
-			d := Dialer{NodeID: c.from, ClusterID: c.mine}
-			_, err := d.Dial(t.Context(), c.kind, p.Addr().String(), c.to)
-			refused, ok := errors.AsType[*RefusedError](err)
-			require.True(t, ok, "%v", err)
-			require.Equal(t, c.status, refused.Status)
-			require.Equal(t, uint64(2), refused.Node)
-			require.Contains(t, err.Error(), c.says)
-			require.Equal(t, c.status == StatusNotReady, refused.Temporary())
-			p.awaitLog(t, c.says)
+			inBubble(t, func(t *testing.T) {
+				p := port(t, 2, name("kafka"))
+				d := Dialer{Network: network, NodeID: c.from, ClusterID: c.mine}
+				_, err := d.Dial(t.Context(), c.kind, p.Addr().String(), c.to)
+				refused, ok := errors.AsType[*RefusedError](err)
+				require.True(t, ok, "%v", err)
+				require.Equal(t, c.status, refused.Status)
+				require.Equal(t, uint64(2), refused.Node)
+				require.Contains(t, err.Error(), c.says)
+				require.Equal(t, c.status == StatusNotReady, refused.Temporary())
+				p.awaitLog(t, c.says)
+			})
 		})
 	}
 }
@@ -128,7 +141,7 @@ func TestHandshakeRefuses(t *testing.T) {
 // answering is a listener that answers every connection with the same bytes.
 func answering(t *testing.T, b []byte) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := network.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
@@ -138,7 +151,7 @@ func answering(t *testing.T, b []byte) string {
 				return
 			}
 			_, _ = c.Write(b)
-			_ = c.(*net.TCPConn).CloseWrite()
+			_ = c.(*bubble.Conn).CloseWrite()
 			_, _ = io.Copy(io.Discard, c)
 			_ = c.Close()
 		}
@@ -162,10 +175,12 @@ func TestDialRefuses(t *testing.T) {
 		"long sentence": {append([]byte("CDPR\x01\x02\x00\x00\x00\x00\x00\x00\x00\x02\x00\xff\xff"), make([]byte, 70_000)...), "65535 bytes"},
 	} {
 		t.Run(title, func(t *testing.T) {
-			d := Dialer{NodeID: 1, ClusterID: "kafka"}
-			_, err := d.Dial(t.Context(), Admin, answering(t, c.answer), 2)
-			require.ErrorContains(t, err, c.says)
-			require.NotContains(t, err.Error(), "\n")
+			inBubble(t, func(t *testing.T) {
+				d := Dialer{Network: network, NodeID: 1, ClusterID: "kafka"}
+				_, err := d.Dial(t.Context(), Admin, answering(t, c.answer), 2)
+				require.ErrorContains(t, err, c.says)
+				require.NotContains(t, err.Error(), "\n")
+			})
 		})
 	}
 }
@@ -187,136 +202,148 @@ func TestStrangers(t *testing.T) {
 		"a cut name":      {string((&hello{low: 1, high: 1, kind: Admin, from: 1, cluster: "kafka"}).bytes()[:helloHead+2]), "in the middle of the handshake"},
 	} {
 		t.Run(title, func(t *testing.T) {
-			p := port(t, 2, nil)
-			conn, err := net.Dial("tcp", p.Addr().String())
-			require.NoError(t, err)
-			defer conn.Close()
-			_, err = io.Copy(conn, strings.NewReader(c.says))
-			require.NoError(t, err)
-			_ = conn.(*net.TCPConn).CloseWrite() // it may be closed already
-			require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
-			_, err = io.ReadAll(conn)
-			timeout, ok := errors.AsType[net.Error](err)
-			require.False(t, ok && timeout.Timeout(), "the connection is closed")
-			p.awaitLog(t, c.words)
+			inBubble(t, func(t *testing.T) {
+				p := port(t, 2, nil)
+				conn, err := network.DialContext(t.Context(), "tcp", p.Addr().String())
+				require.NoError(t, err)
+				defer conn.Close()
+				_, err = io.Copy(conn, strings.NewReader(c.says))
+				require.NoError(t, err)
+				_ = conn.(*bubble.Conn).CloseWrite() // it may be closed already
+				require.NoError(t, conn.SetReadDeadline(time.Now().Add(bubble.Timeout)))
+				_, err = io.ReadAll(conn)
+				timeout, ok := errors.AsType[net.Error](err)
+				require.False(t, ok && timeout.Timeout(), "the connection is closed")
+				p.awaitLog(t, c.words)
+			})
 		})
 	}
 }
 
 // TestHalfOpen: connections that say nothing hold nobody up, and end with the port.
 func TestHalfOpen(t *testing.T) {
-	p := port(t, 2, nil)
-	for range maxOpening / 2 {
-		conn, err := net.Dial("tcp", p.Addr().String())
+	inBubble(t, func(t *testing.T) {
+		p := port(t, 2, nil)
+		for range maxOpening / 2 {
+			conn, err := network.DialContext(t.Context(), "tcp", p.Addr().String())
+			require.NoError(t, err)
+			defer conn.Close()
+		}
+		begun := time.Now()
+		c, err := (&Dialer{Network: network, NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
 		require.NoError(t, err)
-		defer conn.Close()
-	}
-	begun := time.Now()
-	c, err := (&Dialer{NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
-	require.NoError(t, err)
-	require.NoError(t, c.Close())
-	require.NoError(t, p.Close())
-	require.Less(t, time.Since(begun), handshakeTimeout, "the end does not wait for them")
+		require.NoError(t, c.Close())
+		require.NoError(t, p.Close())
+		require.Zero(t, time.Since(begun), "the end does not wait for them")
+	})
 }
 
 // TestFloodOfStrangers: the log does not fill.
 func TestFloodOfStrangers(t *testing.T) {
-	p := port(t, 2, nil)
-	for range 50 {
-		conn, err := net.Dial("tcp", p.Addr().String())
-		require.NoError(t, err)
-		_, _ = conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
-		_, _ = io.ReadAll(conn)
-		_ = conn.Close()
-	}
-	p.awaitLog(t, "looks like an HTTP client")
+	inBubble(t, func(t *testing.T) {
+		p := port(t, 2, nil)
+		for range 50 {
+			conn, err := network.DialContext(t.Context(), "tcp", p.Addr().String())
+			require.NoError(t, err)
+			_, _ = conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
+			_, _ = io.ReadAll(conn)
+			_ = conn.Close()
+		}
+		p.awaitLog(t, "looks like an HTTP client")
+	})
 }
 
 func TestCloseEndsHandlers(t *testing.T) {
-	p := port(t, 2, nil)
-	c, err := (&Dialer{NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
-	require.NoError(t, err)
-	defer c.Close()
-	require.NoError(t, p.Close())
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
-	_, err = c.Read(make([]byte, 1))
-	require.Error(t, err)
-	_, err = (&Dialer{NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
-	require.Error(t, err)
+	inBubble(t, func(t *testing.T) {
+		p := port(t, 2, nil)
+		c, err := (&Dialer{Network: network, NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
+		require.NoError(t, err)
+		defer c.Close()
+		require.NoError(t, p.Close())
+		require.NoError(t, c.SetReadDeadline(time.Now().Add(bubble.Timeout)))
+		_, err = c.Read(make([]byte, 1))
+		require.Error(t, err)
+		_, err = (&Dialer{Network: network, NodeID: 1}).Dial(t.Context(), Admin, p.Addr().String(), 2)
+		require.Error(t, err)
+	})
 }
 
 // TestStreamLayer: Raft's connections pass, by id, at the second of two addresses, and end with the layer.
 func TestStreamLayer(t *testing.T) {
-	a, b := port(t, 1, nil), port(t, 2, func(c *Config) { c.Advertise = "elsewhere:9190" })
-	layer := b.StreamLayer()
-	require.Equal(t, "elsewhere:9190", layer.Addr().String())
-	accepted := make(chan net.Conn, 1)
-	go func() {
-		c, err := layer.Accept()
-		if err == nil {
-			accepted <- c
-		}
-	}()
-	wrong := port(t, 3, nil)
-	target := raft.ServerAddress("2@" + wrong.Addr().String() + "," + b.Addr().String())
-	c, err := a.StreamLayer().Dial(target, patience)
-	require.NoError(t, err)
-	defer c.Close()
-	a.awaitLog(t, "looks for node 2, and this is node 3")
-	in := <-accepted
-	_, err = c.Write([]byte("x"))
-	require.NoError(t, err)
-	buf := make([]byte, 1)
-	_, err = in.Read(buf)
-	require.NoError(t, err)
-	require.NoError(t, layer.Close())
-	_, err = layer.Accept()
-	require.ErrorIs(t, err, net.ErrClosed)
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
-	_, err = c.Read(buf)
-	require.Error(t, err, "the layer closes what it accepted")
-	_, err = a.StreamLayer().Dial("x@y", time.Second)
-	require.ErrorContains(t, err, "not a node address")
+	inBubble(t, func(t *testing.T) {
+		a, b := port(t, 1, nil), port(t, 2, func(c *Config) { c.Advertise = "elsewhere:9190" })
+		layer := b.StreamLayer()
+		require.Equal(t, "elsewhere:9190", layer.Addr().String())
+		accepted := make(chan net.Conn, 1)
+		go func() {
+			c, err := layer.Accept()
+			if err == nil {
+				accepted <- c
+			}
+		}()
+		wrong := port(t, 3, nil)
+		target := raft.ServerAddress("2@" + wrong.Addr().String() + "," + b.Addr().String())
+		c, err := a.StreamLayer().Dial(target, bubble.Timeout)
+		require.NoError(t, err)
+		defer c.Close()
+		a.awaitLog(t, "looks for node 2, and this is node 3")
+		in := <-accepted
+		_, err = c.Write([]byte("x"))
+		require.NoError(t, err)
+		buf := make([]byte, 1)
+		_, err = in.Read(buf)
+		require.NoError(t, err)
+		require.NoError(t, layer.Close())
+		_, err = layer.Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
+		require.NoError(t, c.SetReadDeadline(time.Now().Add(bubble.Timeout)))
+		_, err = c.Read(buf)
+		require.Error(t, err, "the layer closes what it accepted")
+		_, err = a.StreamLayer().Dial("x@y", time.Second)
+		require.ErrorContains(t, err, "not a node address")
+	})
 }
 
 // TestTLS: with it nobody without a certificate of the authority is listened to.
 func TestTLS(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
-	with := func(c *tls.Config) func(*Config) {
-		return func(p *Config) { p.TLS = func() *tls.Config { return c } }
-	}
-	b := port(t, 2, with(ca.config(t)))
-	a := port(t, 1, with(ca.config(t)))
-	c, err := a.Dial(t.Context(), Admin, b.Addr().String(), 2)
-	require.NoError(t, err)
-	_, err = c.Write([]byte("x"))
-	require.NoError(t, err)
-	_, err = io.ReadFull(c, make([]byte, 1))
-	require.NoError(t, err)
-	require.NoError(t, c.Close())
+	inBubble(t, func(t *testing.T) {
+		ca, other := newAuthority(t), newAuthority(t)
+		with := func(c *tls.Config) func(*Config) {
+			return func(p *Config) { p.TLS = func() *tls.Config { return c } }
+		}
+		b := port(t, 2, with(ca.config(t)))
+		a := port(t, 1, with(ca.config(t)))
+		c, err := a.Dial(t.Context(), Admin, b.Addr().String(), 2)
+		require.NoError(t, err)
+		_, err = c.Write([]byte("x"))
+		require.NoError(t, err)
+		_, err = io.ReadFull(c, make([]byte, 1))
+		require.NoError(t, err)
+		require.NoError(t, c.Close())
 
-	stranger := Dialer{NodeID: 1, TLS: other.config(t)}
-	_, err = stranger.Dial(t.Context(), Admin, b.Addr().String(), 2)
-	require.ErrorContains(t, err, "certificate")
-	b.awaitLog(t, "certificate")
+		stranger := Dialer{Network: network, NodeID: 1, TLS: other.config(t)}
+		_, err = stranger.Dial(t.Context(), Admin, b.Addr().String(), 2)
+		require.ErrorContains(t, err, "certificate")
+		b.awaitLog(t, "certificate")
 
-	none := Dialer{NodeID: 1, TLS: &tls.Config{RootCAs: ca.pool}}
-	conn, err := none.Dial(t.Context(), Admin, b.Addr().String(), 2)
-	if err == nil { // with TLS 1.3 the refusal comes with the first read
-		_, err = conn.Read(make([]byte, 1))
-		_ = conn.Close()
-	}
-	require.ErrorContains(t, err, "certificate")
-	b.awaitLog(t, "certificate")
+		none := Dialer{Network: network, NodeID: 1, TLS: &tls.Config{RootCAs: ca.pool}}
+		conn, err := none.Dial(t.Context(), Admin, b.Addr().String(), 2)
+		if err == nil { // with TLS 1.3 the refusal comes with the first read
+			_, err = conn.Read(make([]byte, 1))
+			_ = conn.Close()
+		}
+		require.ErrorContains(t, err, "certificate")
+		b.awaitLog(t, "certificate")
 
-	_, err = (&Dialer{NodeID: 1}).Dial(t.Context(), Admin, b.Addr().String(), 2)
-	require.ErrorContains(t, err, "does not answer as a daemon's")
-	b.awaitLog(t, "speaks without TLS")
+		_, err = (&Dialer{Network: network, NodeID: 1}).Dial(t.Context(), Admin, b.Addr().String(), 2)
+		require.ErrorContains(t, err, "does not answer as a daemon's")
+		b.awaitLog(t, "speaks without TLS")
 
-	plain := port(t, 3, nil)
-	_, err = a.Dial(t.Context(), Admin, plain.Addr().String(), 3)
-	require.ErrorContains(t, err, "the TLS handshake with")
-	plain.awaitLog(t, "wants TLS")
+		plain := port(t, 3, nil)
+		_, err = a.Dial(t.Context(), Admin, plain.Addr().String(), 3)
+		require.ErrorContains(t, err, "the TLS handshake with")
+		plain.awaitLog(t, "wants TLS")
+	})
 }
 
 // FuzzHandshake: no input makes a reader allocate by what it claims, or panic.

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
 func probeOf(t *testing.T, other testPort) *Probe {
@@ -17,29 +19,33 @@ func probeOf(t *testing.T, other testPort) *Probe {
 }
 
 func TestAProbeSeesAnEndAndAReturnAtTheNextCall(t *testing.T) {
-	other := port(t, 2, nil)
-	probe := probeOf(t, other)
-	require.Zero(t, probe.Refused(t.Context()), "a node that is not ready has not ended")
-	other.Handle(Ping, Echo)
-	require.Zero(t, probe.Refused(t.Context()))
+	inBubble(t, func(t *testing.T) {
+		other := port(t, 2, nil)
+		probe := probeOf(t, other)
+		require.Zero(t, probe.Refused(t.Context()), "a node that is not ready has not ended")
+		other.Handle(Ping, Echo)
+		require.Zero(t, probe.Refused(t.Context()))
 
-	require.NoError(t, other.Close())
-	since := probe.Refused(t.Context())
-	require.NotZero(t, since)
-	require.Equal(t, since, probe.Refused(t.Context()))
+		require.NoError(t, other.Close())
+		since := probe.Refused(t.Context())
+		require.NotZero(t, since)
+		require.Equal(t, since, probe.Refused(t.Context()))
 
-	port(t, 2, func(c *Config) { c.Listen = other.Addr().String() }).Handle(Ping, Echo)
-	require.Zero(t, probe.Refused(t.Context()))
+		port(t, 2, func(c *Config) { c.Listen = other.Addr().String() }).Handle(Ping, Echo)
+		require.Zero(t, probe.Refused(t.Context()))
+	})
 }
 
 func TestASilentNodeIsWaitedForOnce(t *testing.T) {
-	probe := port(t, 1, nil).Probe(2, nil) // without Run no ping ends
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.Zero(t, probe.Refused(over))
+	inBubble(t, func(t *testing.T) {
+		probe := port(t, 1, nil).Probe(2, nil) // without Run no ping ends
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.Zero(t, probe.Refused(over))
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	require.Zero(t, probe.Refused(ctx))
-	require.NoError(t, ctx.Err())
+		ctx, cancel := context.WithTimeout(t.Context(), bubble.Timeout)
+		defer cancel()
+		require.Zero(t, probe.Refused(ctx))
+		require.NoError(t, ctx.Err())
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/wire"
 )
@@ -45,7 +46,7 @@ func (p *prompt) run() {
 // benchmark sends requests over 16 connections of a follower with 8 in flight on each, through real sockets to a leader that
 // does nothing: what relaying costs.
 func benchmark(b *testing.B, msg kmsg.Request, version int16) {
-	r := newRig(b, 2)
+	r := newRigOn(b, peer.TCP, 2)
 	p := &prompt{wake: make(chan struct{}, 1)}
 	var running sync.WaitGroup
 	running.Go(p.run)

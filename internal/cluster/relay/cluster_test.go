@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -98,17 +99,17 @@ func newCluster(t testing.TB) *cluster {
 	if testing.Verbose() {
 		log = zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel))
 	}
-	c := &cluster{t: t}
+	c, network := &cluster{t: t}, &bubble.Network{Latency: 5 * time.Millisecond}
 	var peers []raftstore.Peer
 	for id := uint64(1); id <= 3; id++ {
-		m := &member{id: id, commits: make(map[string]int), gate: newGate(t, "")}
+		m := &member{id: id, commits: make(map[string]int), gate: newGate(t, network, "")}
 		peers = append(peers, raftstore.Peer{ID: id, Addr: m.gate.addr()})
 		c.members = append(c.members, m)
 	}
 	var opening sync.WaitGroup
 	for _, m := range c.members {
 		log := log.With(zap.Uint64("on", m.id))
-		port, err := peer.Listen(t.Context(), peer.Config{NodeID: m.id, Listen: "127.0.0.1:0", Advertise: m.gate.addr(), Logger: log})
+		port, err := peer.Listen(t.Context(), peer.Config{NodeID: m.id, Listen: "127.0.0.1:0", Advertise: m.gate.addr(), Logger: log, Network: network})
 		require.NoError(t, err)
 		m.port = port
 		m.gate.lead(port.Addr().String())
@@ -117,7 +118,7 @@ func newCluster(t testing.TB) *cluster {
 		m.loop = coordinator.New(coordinator.Config{
 			Group: groups, Topics: orders{}, Offsets: orders{}, Logger: log, Metrics: coordinator.NewMetrics(prometheus.NewRegistry()),
 		})
-		m.router = NewRouter(RouterConfig{Coordinator: m.loop, Timeout: patience / 2, Logger: log, Metrics: NewMetrics(prometheus.NewRegistry())})
+		m.router = NewRouter(RouterConfig{Coordinator: m.loop, Timeout: waitTimeout / 2, Logger: log, Metrics: NewMetrics(prometheus.NewRegistry())})
 		m.server = NewServer(ServerConfig{NodeID: m.id, Coordinator: m.loop, Members: func() (all []Member) {
 			for _, p := range peers {
 				all = append(all, Member{ID: p.ID, Addrs: []string{p.Addr}})
@@ -156,7 +157,7 @@ func (c *cluster) close() {
 	var closing sync.WaitGroup
 	for _, m := range c.members {
 		closing.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 			defer cancel()
 			if err := m.store.Close(ctx); err != nil {
 				c.t.Error(err)
@@ -175,7 +176,7 @@ func (c *cluster) close() {
 // leader waits until one of the members leads whose index is not in without.
 func (c *cluster) leader(without ...int) (at int) {
 	c.t.Helper()
-	require.Eventually(c.t, func() bool {
+	bubble.Await(c.t, "a leader", func() bool {
 		for i, m := range c.members {
 			to := m.router.current.Load()
 			if to != nil && to.link == nil && !slices.Contains(without, i) {
@@ -184,7 +185,7 @@ func (c *cluster) leader(without ...int) (at int) {
 			}
 		}
 		return false
-	}, patience, time.Millisecond)
+	})
 	return at
 }
 
@@ -202,14 +203,10 @@ func (c *cluster) freeze(at int, frozen bool) {
 	}
 }
 
-// transfer hands leadership over. On a busy machine that may take several tries, or an election comes first.
+// transfer hands leadership over. It is refused until the other nodes have responded to a new leader.
 func (c *cluster) transfer() {
 	c.t.Helper()
 	before := c.leader()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	for c.leader() == before {
-		_ = c.members[before].store.Transfer(ctx, 0)
-		require.NoError(c.t, ctx.Err())
-	}
+	bubble.Await(c.t, "the transfer", func() bool { return c.members[before].store.Transfer(c.t.Context(), 0) == nil })
+	c.leader(before)
 }

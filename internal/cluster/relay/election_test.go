@@ -5,11 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -64,47 +64,49 @@ func TestParkedSyncOutlivesTheLeader(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t)
-			leader := c.leader()
-			a, b := c.client((leader+1)%3), c.client((leader+2)%3)
-			defer a.ended()
-			defer b.ended()
-			one, joinedOne := a.enter("g")
-			require.EqualValues(t, 1, decoded[*kmsg.JoinGroupResponse](t, joinedOne).Generation)
-			decoded[*kmsg.SyncGroupResponse](t, a.sync("g", one, 1, one))
-			two, joinedTwo := b.enter("g")
-			require.Eventually(t, func() bool {
-				return decoded[*kmsg.HeartbeatResponse](t, a.beat("g", one, 1)).ErrorCode == 27
-			}, patience, time.Millisecond)
-			second := decoded[*kmsg.JoinGroupResponse](t, a.join("g", one))
-			require.EqualValues(t, 2, second.Generation)
-			require.EqualValues(t, 2, decoded[*kmsg.JoinGroupResponse](t, joinedTwo).Generation)
+			bubble.Run(t, func(t *testing.T) {
+				c := newCluster(t)
+				leader := c.leader()
+				a, b := c.client((leader+1)%3), c.client((leader+2)%3)
+				defer a.ended()
+				defer b.ended()
+				one, joinedOne := a.enter("g")
+				require.EqualValues(t, 1, decoded[*kmsg.JoinGroupResponse](t, joinedOne).Generation)
+				decoded[*kmsg.SyncGroupResponse](t, a.sync("g", one, 1, one))
+				two, joinedTwo := b.enter("g")
+				bubble.Await(t, "REBALANCE_IN_PROGRESS", func() bool {
+					return decoded[*kmsg.HeartbeatResponse](t, a.beat("g", one, 1)).ErrorCode == 27
+				})
+				second := decoded[*kmsg.JoinGroupResponse](t, a.join("g", one))
+				require.EqualValues(t, 2, second.Generation)
+				require.EqualValues(t, 2, decoded[*kmsg.JoinGroupResponse](t, joinedTwo).Generation)
 
-			parked := b.sync("g", two, 2)
-			parked.none(t)
-			lose(c, leader)
-			parked.none(t)
-			mine := decoded[*kmsg.SyncGroupResponse](t, a.sync("g", one, 2, one, two))
-			require.Zero(t, mine.ErrorCode)
-			require.Equal(t, "for "+one, string(mine.MemberAssignment))
-			theirs := decoded[*kmsg.SyncGroupResponse](t, parked)
-			require.Zero(t, theirs.ErrorCode)
-			require.Equal(t, "for "+two, string(theirs.MemberAssignment))
-			require.Zero(t, decoded[*kmsg.HeartbeatResponse](t, b.beat("g", two, 2)).ErrorCode)
+				parked := b.sync("g", two, 2)
+				parked.none(t)
+				lose(c, leader)
+				parked.none(t)
+				mine := decoded[*kmsg.SyncGroupResponse](t, a.sync("g", one, 2, one, two))
+				require.Zero(t, mine.ErrorCode)
+				require.Equal(t, "for "+one, string(mine.MemberAssignment))
+				theirs := decoded[*kmsg.SyncGroupResponse](t, parked)
+				require.Zero(t, theirs.ErrorCode)
+				require.Equal(t, "for "+two, string(theirs.MemberAssignment))
+				require.Zero(t, decoded[*kmsg.HeartbeatResponse](t, b.beat("g", two, 2)).ErrorCode)
 
-			// A join that waits for the other member is answered under a third leader, one generation later.
-			rejoined := a.join("g", one)
-			rejoined.none(t)
-			if name == "handed over" {
-				c.transfer()
-			}
-			require.Eventually(t, func() bool {
-				return decoded[*kmsg.HeartbeatResponse](t, b.beat("g", two, 2)).ErrorCode == 27
-			}, patience, time.Millisecond)
-			require.EqualValues(t, 3, decoded[*kmsg.JoinGroupResponse](t, b.join("g", two)).Generation)
-			third := decoded[*kmsg.JoinGroupResponse](t, rejoined)
-			require.Zero(t, third.ErrorCode)
-			require.EqualValues(t, 3, third.Generation)
+				// A join that waits for the other member is answered under a third leader, one generation later.
+				rejoined := a.join("g", one)
+				rejoined.none(t)
+				if name == "handed over" {
+					c.transfer()
+				}
+				bubble.Await(t, "REBALANCE_IN_PROGRESS", func() bool {
+					return decoded[*kmsg.HeartbeatResponse](t, b.beat("g", two, 2)).ErrorCode == 27
+				})
+				require.EqualValues(t, 3, decoded[*kmsg.JoinGroupResponse](t, b.join("g", two)).Generation)
+				third := decoded[*kmsg.JoinGroupResponse](t, rejoined)
+				require.Zero(t, third.ErrorCode)
+				require.EqualValues(t, 3, third.Generation)
+			})
 		})
 	}
 }
@@ -145,60 +147,62 @@ func (c *client) committer(name string, stop *atomic.Bool) (acknowledged []int64
 // is applied twice, and they take effect in their order.
 func TestCommitsAcrossLeaders(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
-	c.leader()
-	var stop atomic.Bool
-	var committing sync.WaitGroup
-	defer committing.Wait()
-	defer stop.Store(true)
-	const groups = 12
-	acknowledged, refused := make([][]int64, groups), make([]int, groups)
-	for i := range groups {
-		committing.Go(func() {
-			cl := c.client(i % 3)
-			defer cl.ended()
-			acknowledged[i], refused[i] = cl.committer(fmt.Sprint("g", i), &stop)
-		})
-	}
-	progress := func() {
-		sum := func() (n int) {
-			m := c.members[c.leader()]
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			return len(m.commits)
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.leader()
+		var stop atomic.Bool
+		var committing sync.WaitGroup
+		defer committing.Wait()
+		defer stop.Store(true)
+		const groups = 12
+		acknowledged, refused := make([][]int64, groups), make([]int, groups)
+		for i := range groups {
+			committing.Go(func() {
+				cl := c.client(i % 3)
+				defer cl.ended()
+				acknowledged[i], refused[i] = cl.committer(fmt.Sprint("g", i), &stop)
+			})
 		}
-		before := sum()
-		require.Eventually(t, func() bool { return sum() > before+200 }, patience, time.Millisecond)
-	}
-	for range 3 {
-		progress()
-		c.transfer()
-		progress()
-		leader := c.leader()
-		c.freeze(leader, true)
-		c.leader(leader)
-		progress()
-		c.freeze(leader, false)
-		require.Eventually(t, func() bool { return c.members[leader].router.current.Load() != nil }, patience, time.Millisecond)
-	}
-	stop.Store(true)
-	committing.Wait()
-	leader := c.members[c.leader()]
-	for i := range groups {
-		name := fmt.Sprint("g", i)
-		require.NotEmpty(t, acknowledged[i])
-		last := acknowledged[i][len(acknowledged[i])-1]
-		cl := c.client(i % 3)
-		f := decoded[*kmsg.OffsetFetchResponse](t, cl.send(&kmsg.OffsetFetchRequest{
-			Group: name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
-		}, 7))
-		cl.ended()
-		require.GreaterOrEqual(t, f.Topics[0].Partitions[0].Offset, last, "%s: an older commit came behind the last one", name)
-		t.Logf("%s: %d acknowledged, %d refused", name, len(acknowledged[i]), refused[i])
-	}
-	leader.mu.Lock()
-	defer leader.mu.Unlock()
-	for commit, times := range leader.commits {
-		require.Equal(t, 1, times, commit)
-	}
+		progress := func() {
+			sum := func() (n int) {
+				m := c.members[c.leader()]
+				m.mu.Lock()
+				defer m.mu.Unlock()
+				return len(m.commits)
+			}
+			before := sum()
+			bubble.Await(t, "more commits", func() bool { return sum() > before+200 })
+		}
+		for range 3 {
+			progress()
+			c.transfer()
+			progress()
+			leader := c.leader()
+			c.freeze(leader, true)
+			c.leader(leader)
+			progress()
+			c.freeze(leader, false)
+			bubble.Await(t, "the link to the old leader", func() bool { return c.members[leader].router.current.Load() != nil })
+		}
+		stop.Store(true)
+		committing.Wait()
+		leader := c.members[c.leader()]
+		for i := range groups {
+			name := fmt.Sprint("g", i)
+			require.NotEmpty(t, acknowledged[i])
+			last := acknowledged[i][len(acknowledged[i])-1]
+			cl := c.client(i % 3)
+			f := decoded[*kmsg.OffsetFetchResponse](t, cl.send(&kmsg.OffsetFetchRequest{
+				Group: name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
+			}, 7))
+			cl.ended()
+			require.GreaterOrEqual(t, f.Topics[0].Partitions[0].Offset, last, "%s: an older commit came behind the last one", name)
+			t.Logf("%s: %d acknowledged, %d refused", name, len(acknowledged[i]), refused[i])
+		}
+		leader.mu.Lock()
+		defer leader.mu.Unlock()
+		for commit, times := range leader.commits {
+			require.Equal(t, 1, times, commit)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
@@ -17,13 +18,17 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait; nothing is expected to take that long.
-const patience = time.Minute
+// waitTimeout bounds every wait; nothing is expected to take that long.
+const waitTimeout = time.Minute
+
+// quietTime exceeds the retry delays of routers and servers, and is less than the timeout of a silent link.
+const quietTime = time.Second
 
 // calls is a coordinator that leaves the answers to the test.
 type calls chan coordinator.Call
@@ -35,19 +40,20 @@ func (c calls) take(t testing.TB) coordinator.Call {
 	select {
 	case call := <-c:
 		return call
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no request reached the coordinator")
 		panic("unreachable")
 	}
 }
 
-// none checks that nothing reaches the coordinator for a moment.
+// none checks that no request reaches the coordinator within quietTime.
 func (c calls) none(t testing.TB) {
 	t.Helper()
+	bubble.Advance(quietTime)
 	select {
 	case call := <-c:
 		t.Fatalf("%s reached the coordinator", kmsg.NameForKey(call.Msg.Key()))
-	case <-time.After(50 * time.Millisecond):
+	default:
 	}
 }
 
@@ -69,29 +75,36 @@ type node struct {
 
 // rig is a cluster whose nodes reach one another through proxies.
 type rig struct {
-	t     testing.TB
-	nodes []*node
-	gates []*gate // in front of the nodes' ports
+	t       testing.TB
+	nodes   []*node
+	network peer.Network
+	gates   []*gate // in front of the nodes' ports
 }
 
+// newRig starts n nodes in a bubble.
 func newRig(t testing.TB, n int, change ...func(*RouterConfig)) *rig {
 	t.Helper()
-	r := &rig{t: t}
+	return newRigOn(t, new(bubble.Network), n, change...)
+}
+
+func newRigOn(t testing.TB, network peer.Network, n int, change ...func(*RouterConfig)) *rig {
+	t.Helper()
+	r := &rig{t: t, network: network}
 	for i := range n {
 		core, lines := observer.New(zap.DebugLevel)
 		log := zap.New(core)
 		id := uint64(i + 1)
-		port, err := peer.Listen(t.Context(), peer.Config{NodeID: id, Listen: "127.0.0.1:0", Logger: log})
+		port, err := peer.Listen(t.Context(), peer.Config{NodeID: id, Listen: "127.0.0.1:0", Logger: log, Network: network})
 		require.NoError(t, err)
 		nd := &node{id: id, port: port, calls: make(calls, 1000), lines: lines}
-		cfg := RouterConfig{Coordinator: nd.calls, Timeout: patience, Logger: log, Metrics: NewMetrics(prometheus.NewRegistry())}
+		cfg := RouterConfig{Coordinator: nd.calls, Timeout: waitTimeout, Logger: log, Metrics: NewMetrics(prometheus.NewRegistry())}
 		for _, f := range change {
 			f(&cfg)
 		}
 		nd.router = NewRouter(cfg)
 		nd.server = NewServer(ServerConfig{NodeID: id, Coordinator: nd.calls, Members: r.members, Dial: port.Dial, Logger: log})
 		port.Handle(peer.Relay, nd.router.Serve)
-		g := newGate(t, port.Addr().String())
+		g := newGate(t, network, port.Addr().String())
 		r.nodes, r.gates = append(r.nodes, nd), append(r.gates, g)
 	}
 	t.Cleanup(func() {
@@ -121,10 +134,10 @@ func (r *rig) lead(id int, term uint64) {
 		}
 	}
 	for _, n := range r.nodes {
-		require.Eventually(r.t, func() bool {
+		bubble.Await(r.t, "the end of the old link", func() bool {
 			to := n.router.current.Load()
 			return to == nil || to.link != nil && to.link.ctx.Err() != nil || int(n.id) == id
-		}, patience, time.Millisecond)
+		})
 	}
 	n := r.nodes[id-1]
 	n.router.Lead(term)
@@ -185,7 +198,7 @@ func get(t testing.TB, a answer) kmsg.Response {
 	select {
 	case resp := <-a:
 		return resp
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no answer")
 		panic("unreachable")
 	}
@@ -193,10 +206,11 @@ func get(t testing.TB, a answer) kmsg.Response {
 
 func (a answer) none(t testing.TB) {
 	t.Helper()
+	bubble.Advance(quietTime)
 	select {
 	case resp := <-a:
 		t.Fatalf("answered: %+v", resp)
-	case <-time.After(50 * time.Millisecond):
+	default:
 	}
 }
 
@@ -228,10 +242,11 @@ func codeOf(t testing.TB, resp kmsg.Response) int16 {
 	return 0
 }
 
-// gate is a TCP proxy in front of a node's port that can stand still, for everybody or for what one node has dialled.
+// gate is a proxy in front of a node's port that can stand still, for everybody or for what one node has dialled.
 type gate struct {
-	ln net.Listener
-	wg sync.WaitGroup
+	network peer.Network
+	ln      net.Listener
+	wg      sync.WaitGroup
 
 	mu     sync.Mutex
 	moved  sync.Cond // what pass looks at has changed
@@ -243,11 +258,11 @@ type gate struct {
 
 const everybody = 0 // in gate.frozen
 
-func newGate(t testing.TB, target string) *gate {
+func newGate(t testing.TB, network peer.Network, target string) *gate {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := network.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	g := &gate{ln: ln, target: target, frozen: make(map[uint64]bool), conns: make(map[net.Conn]struct{})}
+	g := &gate{network: network, ln: ln, target: target, frozen: make(map[uint64]bool), conns: make(map[net.Conn]struct{})}
 	g.moved.L = &g.mu
 	g.wg.Go(func() {
 		for {
@@ -283,7 +298,7 @@ func (g *gate) join(in net.Conn) {
 	if !ok {
 		return
 	}
-	out, err := net.Dial("tcp", target)
+	out, err := g.network.DialContext(context.Background(), "tcp", target)
 	if err != nil {
 		return
 	}
