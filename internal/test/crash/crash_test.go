@@ -15,6 +15,7 @@ import (
 
 var (
 	kills    = flag.Int("kills", 10, "how often the daemon is killed in TestAcknowledgedCommitsSurviveKill9")
+	seed     = flag.Uint64("kill-seed", 1, "seeds the moments of the kills")
 	logStore = flag.String("raft-log-store", "segments", "segments, bbolt or wal")
 )
 
@@ -38,11 +39,12 @@ func TestAcknowledgedCommitsSurviveKill9(t *testing.T) {
 	c := startDev(t)
 	burst := lab.NewBurst(c.Addrs(), topic, partitions)
 	served(t, burst)
+	random := rand.New(rand.NewPCG(*seed, 0))
 	for kill := range *kills {
 		// The kill comes after a random number of acknowledged commits, or after a while on a slow disk.
-		enough := burst.Commits() + 200 + rand.Int64N(4000)
+		enough := burst.Commits() + 200 + random.Int64N(4000)
 		for deadline := time.Now().Add(5 * time.Second); burst.Commits() < enough && time.Now().Before(deadline); {
-			time.Sleep(rand.N(2 * time.Millisecond)) // lands anywhere in what the daemon does
+			lab.Pause(t.Context(), time.Millisecond)
 		}
 		_, err := lab.Trial{Cluster: c, Load: burst}.Inject(t.Context(), lab.AllKilled)
 		require.NoError(t, err, "kill %d", kill+1)
