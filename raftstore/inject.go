@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// injectedLog makes a disk as bad as a file says, for tests of whole daemons. The file is `fault` in the data directory:
-// "slow 100ms" holds each append back, "fail" fails it, "clock -1h" has the system clock jump while one is under way, if the
-// daemon has the tag clocks, too.
+// injectedLog injects disk faults, for tests of whole daemons. The file `fault` in the data directory selects one: "slow 100ms"
+// delays each append, and "fail" fails it.
 type injectedLog struct {
 	closableLog
 	file string
@@ -32,23 +31,14 @@ func (l *injectedLog) StoreLogs(logs []*raft.Log) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return l.closableLog.StoreLogs(logs)
 	}
-	how, much, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
-	if how == "fail" {
+	fault, argument, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	if fault == "fail" {
 		return errors.New("sync: input/output error")
 	}
-	d, err := time.ParseDuration(much)
-	if err != nil {
-		return err
+	delay, err := time.ParseDuration(argument)
+	if fault != "slow" || err != nil {
+		return fmt.Errorf("%s has the unknown fault %q", l.file, text)
 	}
-	switch how {
-	case "slow":
-		time.Sleep(d)
-	case "clock":
-		if err := setClock(d); err != nil {
-			return err
-		}
-	default:
-		return fmt.Errorf("%s says %q", l.file, text)
-	}
+	time.Sleep(delay)
 	return l.closableLog.StoreLogs(logs)
 }

@@ -29,13 +29,6 @@ func Build(ctx context.Context, dir string, tags ...string) (string, error) {
 	name := strings.Join(append([]string{"coordinatord"}, tags...), "-")
 	linked := filepath.Join(shared, name)
 	args := append([]string{"build", "-o", linked}, buildFlags(tags)...)
-	if slices.Contains(tags, clocksTag) {
-		overlay, err := jumpingClock(ctx, dir)
-		if err != nil {
-			return "", err
-		}
-		args = append(args, "-overlay", overlay)
-	}
 	cmd := exec.CommandContext(ctx, "go", append(args, "./cmd/coordinatord")...)
 	cmd.Dir = root // The caller may be in another module of the repository.
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -86,7 +86,6 @@ var catalogue = []Fault{
 	{"sync fails", hooked, failSync},
 	{"disk full", needs{}, fillDisk},
 	{"log damaged and restored", needs{}, damageAndRestore},
-	{"clocks jump", needs{tags: []string{FaultsTag, clocksTag}}, jumpClocks},
 	{"directory lost", needs{}, loseDirectory},
 	NodeReplaced,
 }
@@ -161,16 +160,4 @@ func (in *incident) partition(ctx context.Context, routes [][2]int) error {
 	defer in.net.heal()
 	Pause(ctx, 2*briefly)
 	return ctx.Err()
-}
-
-// jumpClocks sets the clocks of the leader and of a follower ahead, behind, and right again.
-func jumpClocks(ctx context.Context, in *incident) error {
-	for _, by := range []string{"1h", "-1h", "0"} {
-		for _, n := range []*Node{in.leader, in.followers[0]} {
-			if err := hook(ctx, "clock "+by, n); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -24,7 +24,7 @@ func TestFaultsByName(t *testing.T) {
 }
 
 func TestAFaultThatWouldDoNothingIsRefused(t *testing.T) {
-	faults, err := Faults("cut off|slow|clocks")
+	faults, err := Faults("cut off|slow")
 	require.NoError(t, err)
 	for _, f := range faults {
 		_, err := Trial{Cluster: &Cluster{}}.Inject(t.Context(), f)

@@ -113,12 +113,14 @@ const (
 	OpRecreate                 // a topic is deleted, and created again after Arg milliseconds
 	OpAdmin                    // an operator asks, resets offsets or deletes; Arg: what
 	OpCalm                     // for Arg milliseconds nothing goes wrong, and at the end what can move must have moved
+	OpClock                    // the wall clock of the coordinator jumps to Arg milliseconds ahead of virtual time
 	opKinds
 )
 
 var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
+	"clock",
 }
 
 func (k OpKind) String() string { return opNames[k] }

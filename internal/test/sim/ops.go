@@ -49,6 +49,8 @@ func (w *world) do(op Op) {
 	case OpCalm:
 		w.calm = w.now + ms
 		w.heal()
+	case OpClock:
+		w.wallClockError = ms
 	case opKinds:
 	}
 }

@@ -250,6 +250,8 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = ms(0, 2*time.Second)
 	case OpCalm:
 		op.Arg = ms(time.Second, 5*time.Second)
+	case OpClock:
+		op.Arg = int64(d.below(3)-1) * time.Hour.Milliseconds()
 	case OpLeave, OpCrash:
 		op.Arg = int64(d.below(2))
 	case OpReset:

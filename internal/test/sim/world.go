@@ -37,6 +37,8 @@ type world struct {
 	still     int      // steps since time has passed
 	failure   *Failure
 	trace     func(format string, args ...any) // told what happens; nil: nobody asks
+
+	wallClockError time.Duration // by which the coordinator's wall clock is ahead
 }
 
 // hang is a handler that takes long.
@@ -59,12 +61,6 @@ func (f *Failure) Error() string {
 
 // tooStill is how many steps at one instant can only be a circle.
 const tooStill = 20_000
-
-// dawn is when virtual time begins.
-var dawn = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func (w *world) time() time.Time                 { return dawn.Add(w.now) }
-func (w *world) since(t time.Time) time.Duration { return t.Sub(dawn) }
 
 func (w *world) at(at time.Duration, do func())   { w.queue.add(max(at, w.now), do) }
 func (w *world) after(d time.Duration, do func()) { w.at(w.now+d, do) }
