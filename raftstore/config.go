@@ -34,7 +34,7 @@ type Config struct {
 	Shard     uint32 // 0
 	Dir       string // --data-dir
 	ClusterID string // Kafka's cluster.id, recorded in the directory; a mismatch refuses to open. Empty: not known yet (see Store.SetClusterID)
-	LogStore  string // --raft-log-store: "segments", "bbolt" or "wal"; empty: the directory's, and "segments" for a new one
+	LogStore  string // --raft-log-store: "segments", "bbolt" or "wal" (deprecated); empty: the directory's, and "segments" for a new one
 
 	// StreamLayer carries what the nodes of a cluster say to one another; nil: this node is alone, and nothing is dialled. It
 	// is asked to dial addresses of the form id@host:port, or id@host:port,host:port, to be tried in turn. Its Addr is what

@@ -11,7 +11,7 @@ import (
 const (
 	LogStoreSegments = "segments"
 	LogStoreBBolt    = "bbolt"
-	LogStoreWAL      = "wal"
+	LogStoreWAL      = "wal" // deprecated, but still supported; see ConvertLog
 )
 
 // logLayouts has, for each log store, its file or directory in the shard's, and the format of the data directory. An older store

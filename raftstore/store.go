@@ -144,6 +144,9 @@ func (s *Store) start() error {
 	}
 	// Raft counts from where it started: a process that is often killed would never truncate its log.
 	s.behind = b.lag >= s.cfg.SnapshotThreshold
+	if s.cfg.LogStore == LogStoreWAL {
+		s.log.Warn("the log store wal is deprecated; stop this daemon and run coordinatord convert-log --to segments", zap.String("directory", s.cfg.Dir))
+	}
 	s.run()
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
@@ -114,5 +116,15 @@ func TestRestartAfterAConflict(t *testing.T) {
 			c.start(old)
 			c.converge()
 		})
+	})
+}
+
+func TestOnlyWALIsDeprecated(t *testing.T) {
+	logStores(t, func(t *testing.T, kind string) {
+		core, seen := observer.New(zap.WarnLevel)
+		cfg := testConfig(t, t.TempDir())
+		cfg.LogStore, cfg.Logger = kind, zap.New(core)
+		openAndClose(t, cfg)
+		require.Equal(t, kind == LogStoreWAL, seen.FilterMessageSnippet("convert-log --to segments").Len() == 1)
 	})
 }

@@ -28,6 +28,9 @@ command again to finish. The nodes of a cluster may have different log stores.`,
 			if err := raftstore.CheckLogStore(to); err != nil {
 				return usagef("--to: %v", err)
 			}
+			if to == raftstore.LogStoreWAL {
+				_, _ = fmt.Fprintln(a.stderr, "warning: the log store wal is deprecated; use --to segments")
+			}
 			done, err := raftstore.ConvertLog(dir, to)
 			switch {
 			case err != nil:
@@ -44,7 +47,7 @@ command again to finish. The nodes of a cluster may have different log stores.`,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&dir, "data-dir", "", "the daemon's data directory")
-	fs.StringVar(&to, "to", "", "the log store: segments, bbolt or wal")
+	fs.StringVar(&to, "to", "", "the log store: segments, bbolt or wal (deprecated)")
 	_ = fs.SetAnnotation("to", commandLineOnly, []string{"yes"})
 	registerOutput(cmd, &output)
 	return cmd

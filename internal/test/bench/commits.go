@@ -136,7 +136,7 @@ func commits(ctx context.Context, e *env) error {
 	}
 	sides := []side{{"Kafka", []string{e.kafka}}}
 	for _, s := range []struct{ name, store, parent string }{
-		{"default", "", e.dir}, {"bbolt", "bbolt", e.dir}, {"raft-wal", "wal", e.dir}, {"no disk", "", inMemory},
+		{"default", "", e.dir}, {"bbolt", "bbolt", e.dir}, {"no disk", "", inMemory},
 	} {
 		d, err := e.startDaemons(ctx, s.parent, lab.Options{Mode: lab.Single, Bin: e.bin, Args: []string{"--raft-log-store=" + s.store}})
 		if err != nil {
