@@ -3,7 +3,7 @@ package group
 import "github.com/coordinatord/coordinatord/group/internal/kind"
 
 // Config holds the settings of the group coordinator; docs/settings.md lists them under Kafka's own names. All kinds of group read it, so
-// it is declared below them.
+// it is declared in package kind.
 type Config = kind.Config
 
 // DefaultConfig returns Kafka's defaults.
@@ -12,7 +12,7 @@ func DefaultConfig() Config { return kind.DefaultConfig() }
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).
 const NewMemberJoinTimeout = kind.NewMemberJoinTimeout
 
-// DrainPolicy says what happens to a range that is not given back in time.
+// DrainPolicy decides the owner of a range that is not released in time.
 type DrainPolicy = kind.DrainPolicy
 
 // The drain policies.

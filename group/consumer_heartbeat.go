@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// consumerHeartbeat takes a ConsumerGroupHeartbeat (key 68).
+// consumerHeartbeat handles a ConsumerGroupHeartbeat (key 68).
 func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	if refusal := checkHeartbeat(h); refusal != nil {
 		m.reign.RefuseHeartbeat(h, refusal)
@@ -23,7 +23,7 @@ func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	}
 }
 
-// redispatch takes a request that a group has put off. A heartbeat waits for no topic again, or later ones would overtake it.
+// redispatch handles a request that a group has deferred. A heartbeat does not wait for a topic again, or later ones would overtake it.
 func (m *Machine) redispatch(ev event.Event) {
 	if h, ok := ev.(*event.ConsumerHeartbeat); ok {
 		m.deliverHeartbeat(h)
@@ -37,7 +37,7 @@ func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 	switch {
 	case g != nil:
 	case h.Epoch == event.EpochJoin || m.image.Group(h.Group) != nil:
-		g = m.wake(h.Group)
+		g = m.load(h.Group)
 	case h.Epoch > 0:
 		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Consumer group %s not found.", h.Group))
 		return
@@ -48,13 +48,13 @@ func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 	if !g.Kind.ConsumerHeartbeat(h) {
 		g.upgradeFor(h)
 	}
-	m.sleepIfIdle(g)
+	m.unloadIfIdle(g)
 }
 
 type sender struct{ group, member string }
 
-// awaitTopics parks a heartbeat while news of one of its topics is on the way to the image, so that a first answer has partitions.
-// Later heartbeats of the member wait behind it.
+// awaitTopics parks a heartbeat while a TopicUpsert of one of its topics is pending, so that the first response has partitions. Later
+// heartbeats of the member wait behind it.
 func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat) bool {
 	from, topics := sender{h.Group, h.MemberID}, h.Topics
 	if name, ok := m.awaited[from]; ok {
@@ -72,7 +72,7 @@ func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat) bool {
 	return false
 }
 
-// upserted takes up the heartbeats that waited for a topic, or refuses them with a code other than None.
+// upserted resumes the heartbeats that waited for a topic, or refuses them if code is not None.
 func (m *Machine) upserted(name string, code image.Code) {
 	waiting := m.upserting[name]
 	delete(m.upserting, name)
@@ -88,7 +88,7 @@ func (m *Machine) upserted(name string, code image.Code) {
 	}
 }
 
-// checkHeartbeat returns the refusal of a request that is wrong whatever its group, or nil. Order and messages are Kafka's.
+// checkHeartbeat validates a request without regard to its group, and returns the error response or nil. Order and messages are Kafka's.
 func checkHeartbeat(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	joins, message := h.Epoch == event.EpochJoin, ""

@@ -17,8 +17,8 @@ type deleteCall struct {
 	open   int
 }
 
-// answer takes the code for one group and, with the last one, answers the request.
-func (c *deleteCall) answer(m *Machine, entry int, code image.Code) {
+// respond records the code of one group, and sends the response after the last one.
+func (c *deleteCall) respond(m *Machine, entry int, code image.Code) {
 	c.groups[entry].Code = code
 	if c.open--; c.open == 0 {
 		m.reign.Parked--
@@ -30,7 +30,7 @@ func (c *deleteCall) answer(m *Machine, entry int, code image.Code) {
 func (m *Machine) deleteGroups(d *event.DeleteGroups) {
 	call := &deleteCall{req: d.Req, groups: uniqueGroups(d.Groups)}
 	m.reign.Parked++
-	call.open = len(call.groups) + 1 // one for this function, so that the answer comes last
+	call.open = len(call.groups) + 1 // one for this function, so that the response comes last
 	for i := range call.groups {
 		m.deleteOne(call, i)
 	}
@@ -96,26 +96,26 @@ func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	m.proposeOffsetDelete(d.Req, &image.OffsetDelete{Group: im.Name, Topics: topics}, codes)
 }
 
-// deleteOne decides about one group of a DeleteGroups, or waits in the group's queue.
+// deleteOne handles one group of a DeleteGroups, or queues it while the group is busy.
 func (m *Machine) deleteOne(call *deleteCall, entry int) {
 	name := call.groups[entry].Group
-	answer := func(code image.Code) { call.answer(m, entry, code) }
+	respond := func(code image.Code) { call.respond(m, entry, code) }
 	switch g, im := m.enter(name), m.image.Group(name); {
 	case g != nil && g.Busy:
-		g.Queue = append(g.Queue, kind.Queued{Retry: func() { m.deleteOne(call, entry) }, Refuse: answer})
+		g.Queue = append(g.Queue, kind.Queued{Retry: func() { m.deleteOne(call, entry) }, Refuse: respond})
 	case im == nil:
-		answer(image.GroupIDNotFound)
+		respond(image.GroupIDNotFound)
 	case m.stateOf(im) != kind.StateEmpty:
-		answer(image.NonEmptyGroup)
+		respond(image.NonEmptyGroup)
 	default:
 		if g == nil {
-			g = m.wake(name)
+			g = m.load(name)
 		}
-		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: answer, Abandoned: answer, Landed: func(o image.Outcome) {
+		g.ProposeAlone(&image.GroupDelete{Group: g.Name}, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) {
 			if o.Code == image.None {
 				m.reign.Notice(event.Notice{Kind: event.GroupDeleted, Group: g.Name, Reason: "on request", Count: o.Removed})
 			}
-			answer(o.Code)
+			respond(o.Code)
 			if g.Image == nil {
 				g.revokeTickets()
 			}
@@ -123,25 +123,26 @@ func (m *Machine) deleteOne(call *deleteCall, entry int) {
 	}
 }
 
-// revokeTickets forgets the member ids that a deleted group has issued.
-func (g *awakeGroup) revokeTickets() {
+// revokeTickets forgets the pending members of a deleted group.
+func (g *loadedGroup) revokeTickets() {
 	for _, id := range slices.Sorted(maps.Keys(g.Tickets)) {
 		g.UseTicket(g.Tickets[id])
 	}
 }
 
-// proposeOffsetDelete parks an OffsetDelete until its record lands. The codes are those of all its partitions; nil if none is refused.
+// proposeOffsetDelete parks an OffsetDelete until its record is committed. The codes are those of all its partitions; nil if none is
+// refused.
 func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, codes []image.Code) {
 	m.reign.Parked++
-	answer := func(result event.DeleteOffsetsResult) {
+	respond := func(result event.DeleteOffsetsResult) {
 		m.reign.Parked--
 		m.reign.Reply(req, result)
 	}
-	refuse := func(code image.Code) { answer(event.DeleteOffsetsResult{Code: code}) }
+	refuse := func(code image.Code) { respond(event.DeleteOffsetsResult{Code: code}) }
 	m.reign.Propose(r, &kind.Waiter{Failed: refuse, Abandoned: refuse, Landed: func(o image.Outcome) {
 		if o.Removed > 0 {
 			m.reign.Notice(event.Notice{Kind: event.OffsetsDeleted, Group: r.Group, Count: o.Removed})
 		}
-		answer(event.DeleteOffsetsResult{Code: o.Code, Partitions: codes})
+		respond(event.DeleteOffsetsResult{Code: o.Code, Partitions: codes})
 	}})
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// describe answers DescribeGroups (key 15). A group that is named again and again is described again and again, as in Kafka,
-// but not without end: a few bytes of a request must not become a large group each.
+// describe answers DescribeGroups (key 15). As in Kafka, a group is described each time that it is named, but only up to repeatedItems: a
+// small request must not cause a huge response.
 func (m *Machine) describe(names []string, version int16) event.DescribeResult {
 	r := event.DescribeResult{Groups: make([]event.DescribedGroup, len(names))}
-	again := repeats{room: repeatedItems}
+	repeated := repeats{budget: repeatedItems}
 	for i, name := range names {
-		twice := again.named(name)
-		if twice && again.room < 0 {
+		twice := repeated.named(name)
+		if twice && repeated.budget < 0 {
 			r.Groups[i] = event.DescribedGroup{Group: name, Code: image.UnknownServerError, State: kind.StateDead}
 			continue
 		}
 		r.Groups[i] = m.described(name, version)
 		if twice {
-			again.room -= len(r.Groups[i].Members)
+			repeated.budget -= len(r.Groups[i].Members)
 		}
 	}
 	return r
@@ -44,13 +44,13 @@ func (m *Machine) describeConsumers(d *event.DescribeConsumers) {
 // reportsMissing is the version of DescribeGroups from which a missing group is an error (KIP-1043).
 const reportsMissing = 6
 
-// repeatedItems is how many members or offsets an answer may hold because groups are named more than once.
+// repeatedItems is how many members or offsets a response may hold because groups are named more than once.
 const repeatedItems = 1 << 16
 
-// repeats notices what a request names more than once.
+// repeats tracks the groups that a request names more than once.
 type repeats struct {
-	seen map[string]struct{}
-	room int
+	seen   map[string]struct{}
+	budget int
 }
 
 func (r *repeats) named(name string) (before bool) {

@@ -5,13 +5,13 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// Image returns the durable half of the machine.
+// Image returns the replicated state of the machine.
 func (m *Machine) Image() *image.State { return m.image }
 
-// Apply is [image.State.Apply]: for records that have no place in a log.
+// Apply is [image.State.Apply], for records without a log index.
 func (m *Machine) Apply(r image.Record) image.Outcome { return m.image.Apply(r) }
 
-// ApplyAt is [image.State.ApplyAt]: it remembers a record that stands in the log entry with this index.
+// ApplyAt is [image.State.ApplyAt]: it applies a record of the log entry with this index.
 func (m *Machine) ApplyAt(index uint64, r image.Record) image.Outcome {
 	return m.image.ApplyAt(index, r)
 }
@@ -24,7 +24,7 @@ func (m *Machine) Hash() uint64 { return m.image.Hash() }
 
 // stateOf returns the state of a group as clients see it.
 func (m *Machine) stateOf(im *image.Group) kind.State {
-	if g := m.awake[im.Name]; g != nil && !g.outdated() {
+	if g := m.loaded[im.Name]; g != nil && !g.outdated() {
 		return g.State
 	}
 	return kind.StateOf(im.Phase)
@@ -32,13 +32,13 @@ func (m *Machine) stateOf(im *image.Group) kind.State {
 
 // protocolTypeOf returns the protocol type of a group as clients see it.
 func (m *Machine) protocolTypeOf(im *image.Group) string {
-	if g := m.awake[im.Name]; g != nil && !g.outdated() {
+	if g := m.loaded[im.Name]; g != nil && !g.outdated() {
 		return g.ProtocolType
 	}
 	return im.ProtocolType
 }
 
-// Stats counts what the image and the volatile half hold, for metrics.
+// Stats has counts of the image and the volatile state, for metrics.
 type Stats struct {
 	Groups, Members, Offsets, Parked int
 	GroupsByState                    map[string]int

@@ -9,10 +9,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// sweepStep is how many groups one tick looks at, so that a sweep never holds up the loop.
+// sweepStep is how many groups one tick checks, so that a sweep never blocks the loop.
 const sweepStep = 128
 
-// expireOffsets looks at the next groups of the sweep (KIP-211), or begins one.
+// expireOffsets checks the next groups for expired offsets (KIP-211), and starts a sweep if none is running.
 func (m *Machine) expireOffsets() {
 	if len(m.sweeps) == 0 {
 		for _, im := range m.image.Groups() {
@@ -35,8 +35,8 @@ func (m *Machine) expireOffsets() {
 	m.reign.Timers.Arm(&m.sweep, m.reign.Now+max(m.reign.Config.RetentionCheckInterval, kind.RetryDelay))
 }
 
-// expired lists the offsets of a group that have expired by now, with their number and the newest of their commit times:
-// a commit that is still on its way to the log is newer, and the removal that comes behind it there must leave it.
+// expired lists the expired offsets of a group, with their number and their newest commit time. A pending commit is newer than that, so a
+// deletion that follows it in the log leaves it.
 func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int, newest int64) {
 	if len(im.Topics) == 0 {
 		return nil, 0, 0
@@ -44,7 +44,7 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 	since := int64(-1) // -1: each offset counts from its own commit
 	var topicsInUse image.Subscribed
 	switch state := m.stateOf(im); {
-	case state == kind.StateEmpty && im.ProtocolType == "": // assigned by hand, or by an admin
+	case state == kind.StateEmpty && im.ProtocolType == "": // a consumer with manual assignment, or an admin
 	case state == kind.StateEmpty:
 		since = im.StateTime
 	case state == kind.StateStable && im.ProtocolType == consumerproto.Type:
@@ -87,7 +87,7 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 	return out, count, newest
 }
 
-// expiredPartitions lists the partitions of one topic that have expired under each id that they are held by.
+// expiredPartitions lists the partitions of one topic name whose offsets have expired under every topic id.
 func expiredPartitions(same []*image.Offsets, isExpired func(*image.Offsets, image.Offset) bool) []int32 {
 	var set []int32
 	for _, o := range same {
@@ -109,12 +109,11 @@ func expiredPartitions(same []*image.Offsets, isExpired func(*image.Offsets, ima
 	})
 }
 
-// sweepGroup asks to remove the offsets of a group that have expired, and the group if then nothing is left of it. A busy
-// group is left to the next sweep.
+// sweepGroup proposes to delete the expired offsets of a group, and the group if it is then empty. A busy group is left to the next sweep.
 func (m *Machine) sweepGroup(im *image.Group) {
 	g := m.enter(im.Name)
 	if g == nil && len(im.Members) > 0 {
-		g = m.wake(im.Name) // a record that was reported as failed brought members, whose sessions have to run
+		g = m.load(im.Name) // a record that was reported as failed has added members, whose sessions must start
 	}
 	if g != nil && g.Busy {
 		return
@@ -125,12 +124,12 @@ func (m *Machine) sweepGroup(im *image.Group) {
 		return
 	}
 	if g == nil {
-		g = m.wake(im.Name)
+		g = m.load(im.Name)
 	}
 	g.proposeExpiry(&image.OffsetDelete{Group: im.Name, Topics: topics, Expired: true, Before: newest, DropEmpty: empty})
 }
 
-func (g *awakeGroup) proposeExpiry(r *image.OffsetDelete) {
+func (g *loadedGroup) proposeExpiry(r *image.OffsetDelete) {
 	g.ProposeAlone(r, &kind.Waiter{Landed: func(o image.Outcome) {
 		if o.Removed > 0 {
 			g.Notice(event.Notice{Kind: event.OffsetsExpired, Group: g.Name, Count: o.Removed})

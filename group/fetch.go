@@ -9,11 +9,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// fetch answers OffsetFetch (key 9) from the image. A group that does not exist has no offsets, which is no error. Like
-// [Machine.describe] it does not list everything of the same group without end.
+// fetch answers OffsetFetch (key 9) from the image. A missing group has no offsets, which is not an error. Like [Machine.describe], it
+// limits the response for groups that are named repeatedly.
 func (m *Machine) fetch(f *event.Fetch) {
 	r := event.FetchResult{Groups: make([]event.FetchedGroup, len(f.Groups))}
-	again := repeats{room: repeatedItems}
+	repeated := repeats{budget: repeatedItems}
 	for i := range f.Groups {
 		from := &f.Groups[i]
 		to := &r.Groups[i]
@@ -27,8 +27,8 @@ func (m *Machine) fetch(f *event.Fetch) {
 			to.Topics = m.fetchTopics(im, from.Topics, from.IDs)
 			m.completeFetched(im, to.Topics, from.Progress)
 		case im != nil:
-			twice := again.named(from.Group)
-			if twice && again.room < 0 {
+			twice := repeated.named(from.Group)
+			if twice && repeated.budget < 0 {
 				to.Code = image.UnknownServerError
 				continue
 			}
@@ -36,7 +36,7 @@ func (m *Machine) fetch(f *event.Fetch) {
 			m.completeFetched(im, to.Topics, from.Progress)
 			for j := range to.Topics {
 				if twice {
-					again.room -= len(to.Topics[j].Partitions)
+					repeated.budget -= len(to.Topics[j].Partitions)
 				}
 			}
 		}
@@ -47,8 +47,8 @@ func (m *Machine) fetch(f *event.Fetch) {
 	m.reign.Reply(f.Req, r)
 }
 
-// fetchTopics lists the partitions that were asked for. Where Kafka's id for a topic is given, an offset of another topic of
-// that name does not count, whatever the image still says.
+// fetchTopics lists the requested partitions. If Kafka's current id of a topic is given, offsets under another id are ignored, even if the
+// image still has the old id.
 func (m *Machine) fetchTopics(im *image.Group, sets []image.PartitionSet, ids []image.TopicID) []event.FetchedTopic {
 	out := make([]event.FetchedTopic, len(sets))
 	for i := range sets {
@@ -62,7 +62,7 @@ func (m *Machine) fetchTopics(im *image.Group, sets []image.PartitionSet, ids []
 		known := t != nil && t.Known
 		switch {
 		case i < len(ids) && ids[i] != (image.TopicID{}) && (!known || t.ID != ids[i]):
-			// The image has yet to hear of this id: of a topic that it does not know, or of one that was created anew.
+			// The image does not have this id yet: the topic is new or was recreated.
 			to.ID = ids[i]
 			held = slices.Concat(withID(held, image.TopicID{}), withID(held, to.ID))
 		case known:
@@ -77,7 +77,7 @@ func (m *Machine) fetchTopics(im *image.Group, sets []image.PartitionSet, ids []
 	return out
 }
 
-// withID keeps what is held under the topic's own id: a topic that was created anew does not inherit.
+// withID keeps the offsets stored under one topic id: a recreated topic inherits none.
 func withID(held []*image.Offsets, id image.TopicID) []*image.Offsets {
 	for i, o := range held {
 		if o.ID == id {
@@ -87,8 +87,7 @@ func withID(held []*image.Offsets, id image.TopicID) []*image.Offsets {
 	return nil
 }
 
-// fetched is the offset of a partition. When Kafka has not told which of several ids is the topic's, the last one
-// committed counts.
+// fetched returns the offset of a partition. If the topic's current id is unknown, the latest commit under any id counts.
 func fetched(held []*image.Offsets, partition int32) event.FetchedPartition {
 	r := event.FetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1}
 	latest := int64(-1 << 63)
@@ -137,7 +136,7 @@ func (m *Machine) fetchAll(im *image.Group) []event.FetchedTopic {
 	return out
 }
 
-// completeFetched adds what the kind of a group, which may be nil, knows beyond the offsets of the image.
+// completeFetched lets the kind of a group, which may be nil, add to the offsets of the image.
 func (m *Machine) completeFetched(im *image.Group, topics []event.FetchedTopic, progress bool) {
 	if im == nil {
 		return

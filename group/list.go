@@ -32,8 +32,7 @@ func (m *Machine) list(l *event.List) {
 	m.reign.Reply(l.Req, r)
 }
 
-// matches tells whether a filter of states lets a state through; values that nothing has match nothing. States are
-// trimmed, types are not, as in Kafka.
+// matches reports whether a state passes a filter; unknown values match nothing. As in Kafka, states are trimmed and types are not.
 func matches(filter []string, value string) bool {
 	return len(filter) == 0 ||
 		slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })

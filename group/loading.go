@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// answerLoading answers a request before this node leads. Java has no branch for COORDINATOR_LOAD_IN_PROGRESS in its
-// SyncGroup and Heartbeat handlers and would fail; what it gets instead makes it try again.
+// answerLoading answers a request while this node is not the leader. Java's SyncGroup and Heartbeat handlers fail on
+// COORDINATOR_LOAD_IN_PROGRESS, so these requests get codes that make it retry.
 func (m *Machine) answerLoading(ev event.Event) {
 	const code = image.CoordinatorLoadInProgress
 	switch ev := ev.(type) {
@@ -69,7 +69,7 @@ func (m *Machine) answerLoading(ev event.Event) {
 	}
 }
 
-// noGroup is the code for a request that needs a group id.
+// noGroup returns INVALID_GROUP_ID for an empty group id, and otherwise the given code.
 func noGroup(id string, otherwise image.Code) image.Code {
 	if id == "" {
 		return image.InvalidGroupID

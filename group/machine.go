@@ -13,25 +13,25 @@ import (
 // Machine is the coordinator of all groups of a shard. It is not safe for concurrent use: one goroutine owns it.
 type Machine struct {
 	leading bool
-	epoch   time.Time // when the reign began
-	awake   map[string]*awakeGroup
-	order   []*awakeGroup // so that they can be walked without the order of a map
-	entered *awakeGroup   // the awake group of the last event, or nil: pipelined commits and rebalances come in runs
+	epoch   time.Time // when this node became leader
+	loaded  map[string]*loadedGroup
+	order   []*loadedGroup // for iteration in a deterministic order
+	entered *loadedGroup   // the loaded group of the last event, or nil: consecutive events often have the same group
 	image   *image.State
 	reign   kind.Reign
 
-	upserting map[string][]*event.ConsumerHeartbeat // topics with a TopicUpsert in flight, and what waits for it
+	upserting map[string][]*event.ConsumerHeartbeat // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string                     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
-	sweeps    []string // groups that the current sweep has yet to look at
+	sweeps    []string // groups that the current sweep has yet to check
 	unchecked int      // steps since the invariants were last checked, under their build tag
 }
 
-// New returns a machine with an empty image that does not lead.
+// New returns a machine with an empty image. It is not the leader until Lead.
 func New(cfg Config) *Machine {
-	m := &Machine{awake: make(map[string]*awakeGroup), upserting: make(map[string][]*event.ConsumerHeartbeat), awaited: make(map[sender]string)}
+	m := &Machine{loaded: make(map[string]*loadedGroup), upserting: make(map[string][]*event.ConsumerHeartbeat), awaited: make(map[sender]string)}
 	m.image = image.New(func(name string, im *image.Group) {
-		if g := m.awake[name]; g != nil {
+		if g := m.loaded[name]; g != nil {
 			g.Image = im
 		}
 	})
@@ -40,9 +40,9 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Lead begins leadership with a clean volatile half: every known member gets a full session from now.
-// Before it, and after Resign, Step answers every request as a coordinator does that is loading
-// (docs: Heartbeat 0, SyncGroup 27, others 14).
+// Lead starts leadership with fresh volatile state: every known member gets a full session from now. Before Lead and after Resign, Step
+// answers like a loading coordinator: NONE to Heartbeat, REBALANCE_IN_PROGRESS to SyncGroup, and COORDINATOR_LOAD_IN_PROGRESS to the
+// others.
 func (m *Machine) Lead(now time.Time) event.Effects {
 	m.begin()
 	if m.leading {
@@ -52,7 +52,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
-			m.wake(im.Name)
+			m.load(im.Name)
 		}
 	}
 	if plant.StagedLost {
@@ -61,7 +61,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	return m.end()
 }
 
-// Resign ends leadership: parked requests are answered with NotCoordinator, proposals in flight are forgotten.
+// Resign ends leadership: parked requests are answered with NotCoordinator, and pending proposals are forgotten.
 func (m *Machine) Resign() event.Effects {
 	m.begin()
 	if m.leading {
@@ -70,8 +70,8 @@ func (m *Machine) Resign() event.Effects {
 	return m.end()
 }
 
-// Step decides. It changes volatile state only. Heartbeat and Committed may be given as pointers too, which costs the
-// caller no allocation; they are not kept.
+// Step handles one event, and changes volatile state only. Heartbeat and Committed may also be passed as pointers, which saves the caller
+// an allocation; they are not retained.
 func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 	m.begin()
 	if m.leading {
@@ -84,7 +84,7 @@ func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 	return m.end()
 }
 
-// dispatch hands an event to its verb.
+// dispatch passes an event to its handler.
 func (m *Machine) dispatch(ev event.Event) {
 	switch ev := ev.(type) {
 	case *event.Heartbeat:
@@ -92,13 +92,13 @@ func (m *Machine) dispatch(ev event.Event) {
 	case *event.Commit:
 		m.commit(ev)
 	case *event.Committed:
-		m.landed(ev)
+		m.committed(ev)
 	case *event.ConsumerHeartbeat:
 		m.consumerHeartbeat(ev)
 	case event.Heartbeat:
 		m.heartbeat(&ev)
 	case event.Committed:
-		m.landed(&ev)
+		m.committed(&ev)
 	case event.ProposalFailed:
 		m.failed(ev.Token, ev.Err)
 	case event.Join:
@@ -134,13 +134,13 @@ func (m *Machine) dispatch(ev event.Event) {
 	case event.TxnsEnded:
 		m.txnsEnded(ev.Decisions)
 	case event.Rest:
-		m.rest(&ev)
+		m.advanceOffsets(&ev)
 	case event.Tick:
 		m.tick()
 	}
 }
 
-// NextDeadline says when Step(now, Tick{}) is next worth calling.
+// NextDeadline returns when Step(now, Tick{}) is next due.
 func (m *Machine) NextDeadline() (time.Time, bool) {
 	d := m.reign.Timers.Next()
 	if d == nil {
@@ -164,21 +164,20 @@ func (m *Machine) resign() {
 			q.Refuse(image.NotCoordinator)
 		}
 	}
-	clear(m.awake)
+	clear(m.loaded)
 	clear(m.upserting)
 	m.reign.Timers.Reset()
 	m.order, m.entered, m.sweeps, m.leading, m.reign.Parked = nil, nil, nil, false, 0
 }
 
-// tick lets the deadlines that have come take effect, in their order. Deadlines that these arm for the same instant wait for
-// the next tick.
+// tick fires the expired deadlines in order. Deadlines that they arm for the same instant wait for the next tick.
 func (m *Machine) tick() {
 	for _, d := range m.reign.Timers.TakeOverdue(m.reign.Now) {
 		m.fire(d)
 	}
 }
 
-// fire lets one deadline take effect, or keeps it until its group is no longer busy.
+// fire runs one deadline, or defers it until its group is no longer busy.
 func (m *Machine) fire(d *kind.Deadline) {
 	switch {
 	case !d.Overdue():
@@ -189,7 +188,7 @@ func (m *Machine) fire(d *kind.Deadline) {
 	default:
 		if g := m.enter(d.Group.Name); g != nil { // a change of kind disarms the deadlines of the old kind
 			d.Fire()
-			m.sleepIfIdle(g)
+			m.unloadIfIdle(g)
 		}
 	}
 }
@@ -202,7 +201,7 @@ func (m *Machine) begin() {
 	empty(&fx.Asks)
 }
 
-// empty drops the elements of a list and keeps its memory. Most steps leave one element or none, for which clear costs more.
+// empty truncates a list and keeps its memory. Most steps leave one element or none, for which clear costs more.
 func empty[T any](list *[]T) {
 	var zero T
 	for n := len(*list); n > 0; n-- {

@@ -5,9 +5,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// The requests of members: what is the same for all kinds is checked here, and a sleeping group is answered for.
+// This file has the checks of members' requests that are common to all kinds, and the responses for groups that are not loaded.
 
-// join takes a JoinGroup (key 11).
+// join handles a JoinGroup (key 11).
 func (m *Machine) join(j event.Join) {
 	if j.Group == "" {
 		m.reign.RefuseJoin(&j, image.InvalidGroupID, j.MemberID)
@@ -25,7 +25,7 @@ func (m *Machine) join(j event.Join) {
 	switch {
 	case g != nil:
 	case m.image.Group(j.Group) != nil:
-		g = m.wake(j.Group)
+		g = m.load(j.Group)
 	case j.MemberID == "":
 		g = m.create(j.Group)
 	default:
@@ -35,10 +35,10 @@ func (m *Machine) join(j event.Join) {
 	if !g.Kind.Join(&j) {
 		g.convertFor(&j)
 	}
-	m.sleepIfIdle(g)
+	m.unloadIfIdle(g)
 }
 
-// sync takes a SyncGroup (key 14).
+// sync handles a SyncGroup (key 14).
 func (m *Machine) sync(s event.Sync) {
 	switch g := m.enter(s.Group); {
 	case s.Version >= 5 && (s.ProtocolType == nil || s.ProtocolName == nil):
@@ -59,13 +59,13 @@ func (m *Machine) heartbeat(h *event.Heartbeat) {
 		code = g.Kind.Heartbeat(h.MemberID, h.InstanceID, h.Generation)
 	}
 	if code == image.None {
-		m.reign.Reply(h.Req, event.HeartbeatResult{}) // a constant becomes an interface value at no cost
+		m.reign.Reply(h.Req, event.HeartbeatResult{}) // converting a constant to an interface does not allocate
 		return
 	}
 	m.reign.Reply(h.Req, event.HeartbeatResult{Code: code})
 }
 
-// leave takes a LeaveGroup (key 13).
+// leave handles a LeaveGroup (key 13).
 func (m *Machine) leave(l event.Leave) {
 	if l.Group == "" {
 		m.reign.Reply(l.Req, event.LeaveResult{Code: image.InvalidGroupID})
@@ -73,7 +73,7 @@ func (m *Machine) leave(l event.Leave) {
 	}
 	if g := m.enter(l.Group); g != nil {
 		g.Kind.Leave(&l)
-		m.sleepIfIdle(g)
+		m.unloadIfIdle(g)
 		return
 	}
 	r := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
@@ -83,7 +83,7 @@ func (m *Machine) leave(l event.Leave) {
 	m.reign.Reply(l.Req, r)
 }
 
-// commit takes an OffsetCommit (key 8).
+// commit handles an OffsetCommit (key 8).
 func (m *Machine) commit(c *event.Commit) {
 	if g := m.enter(c.Group); g != nil {
 		g.Kind.Commit(c)

@@ -6,18 +6,18 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// replicate answers when each record has landed or failed.
+// replicate proposes the records, and responds when each has been committed or has failed.
 func (m *Machine) replicate(ev *event.Replicate) {
 	req, codes, open := ev.Req, make([]image.Code, len(ev.Records)), len(ev.Records)
 	m.reign.Parked++
 	for i, r := range ev.Records {
-		answer := func(code image.Code) {
+		respond := func(code image.Code) {
 			codes[i] = code
 			if open--; open == 0 {
 				m.reign.Parked--
 				m.reign.Reply(req, &event.CommitResult{Partitions: codes})
 			}
 		}
-		m.reign.Propose(r, &kind.Waiter{Failed: answer, Abandoned: answer, Landed: func(o image.Outcome) { answer(o.Code) }})
+		m.reign.Propose(r, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(o image.Outcome) { respond(o.Code) }})
 	}
 }

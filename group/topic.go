@@ -8,14 +8,14 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// topicSeen asks to remember what Kafka tells of a topic, if it is news.
+// topicSeen proposes a topic's id and partition count, if they differ from the image.
 func (m *Machine) topicSeen(s *event.TopicSeen) {
 	t := m.image.Topic(s.Name)
 	if _, inFlight := m.upserting[s.Name]; inFlight || t != nil && t.Known && t.ID == s.ID && t.Partitions == s.Partitions {
 		return
 	}
 	if s.Partitions == 0 && (!t.Exists() || t.ID != s.ID) {
-		return // the name may have passed to another topic since Kafka was asked
+		return // the topic may have been recreated since the lookup
 	}
 	name := strings.Clone(s.Name)
 	m.upserting[name] = nil
@@ -25,7 +25,7 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 	})
 }
 
-// topicGone asks to drop what groups hold of a topic that Kafka no longer has.
+// topicGone proposes to drop the offsets of a deleted topic in all groups.
 func (m *Machine) topicGone(e *event.TopicGone) {
 	name := strings.Clone(e.Name)
 	m.reign.Propose(&image.TopicDrop{Name: name, ID: e.ID}, &kind.Waiter{Landed: func(o image.Outcome) {
@@ -38,16 +38,16 @@ func (m *Machine) topicGone(e *event.TopicGone) {
 	}})
 }
 
-// offsetsListed takes Kafka's answers to the asks of a group.
+// offsetsListed passes the results of a group's ListOffsets lookups to its kind.
 func (m *Machine) offsetsListed(e *event.OffsetsListed) {
 	if g := m.enter(e.Group); g != nil {
 		g.eachKind(func(k kind.Kind) { k.OffsetsListed(e.Answers) })
-		m.sleepIfIdle(g)
+		m.unloadIfIdle(g)
 	}
 }
 
-// rest asks to move committed offsets of views on. Nobody waits for the outcome: it shows in the offsets.
-func (m *Machine) rest(ev *event.Rest) {
+// advanceOffsets proposes to advance committed offsets of views. No request waits for the outcome.
+func (m *Machine) advanceOffsets(ev *event.Rest) {
 	for _, r := range ev.Records {
 		if m.image.Group(r.Group) != nil {
 			m.reign.Propose(r, nil)

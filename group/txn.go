@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// txnCommit takes a TxnOffsetCommit (key 28).
+// txnCommit handles a TxnOffsetCommit (key 28).
 func (m *Machine) txnCommit(c *event.TxnCommit) {
 	switch g := m.enter(c.Group); {
 	case c.Group == "":
@@ -20,7 +20,7 @@ func (m *Machine) txnCommit(c *event.TxnCommit) {
 	}
 }
 
-// txnsEnded proposes verdicts. Offsets that are dropped for want of one are reported, since their records may be repeated.
+// txnsEnded proposes verdicts. Offsets that are dropped for an unknown outcome are reported, since their records may be repeated.
 func (m *Machine) txnsEnded(decisions []image.Decision) {
 	if len(decisions) == 0 {
 		return
@@ -44,7 +44,7 @@ func (m *Machine) appendDropped(notices []event.Notice, t image.Txn) []event.Not
 			if s := &im.Staged[i]; s.Txn == t {
 				notices = append(notices, event.Notice{
 					Kind: event.StagedDropped, Group: im.Name, Count: len(s.Partitions),
-					Reason: "Kafka cannot tell how a transaction of " + t.TransactionalID + " ended; its records may be processed again",
+					Reason: "cannot determine the outcome of a transaction of " + t.TransactionalID + "; its records may be processed again",
 				})
 			}
 		}
@@ -64,7 +64,7 @@ func hideUnstable(im *image.Group, topics []event.FetchedTopic) {
 	}
 }
 
-// plantStagedLost has a new leader give up all staged offsets.
+// plantStagedLost is a planted fault: a new leader drops all staged offsets.
 func (m *Machine) plantStagedLost() {
 	var decisions []image.Decision
 	for _, t := range m.image.Transactions() {

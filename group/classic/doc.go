@@ -7,6 +7,6 @@
 // Behaviour follows Apache Kafka 4.x. One deviation, on purpose: a generation is committed before JoinGroup is answered, so that
 // a generation number is never handed out twice (docs/divergences.md).
 //
-// To read the package: group.go, join.go, rebalance.go, sync.go, then land.go (the handling of committed and failed records). The
+// To read the package: group.go, join.go, rebalance.go, sync.go, then outcome.go (the handling of committed and failed records). The
 // scripts in ../testdata are the protocol by example. Package group is the only caller.
 package classic

@@ -11,10 +11,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// The requests of classic members. JoinGroup does what a heartbeat does for the others, SyncGroup fetches the assignment, and
-// Heartbeat says when to join again. The generation is the member epoch, and nobody leads.
+// This file handles the requests of classic members. JoinGroup has the role of ConsumerGroupHeartbeat, SyncGroup fetches the assignment,
+// and Heartbeat signals when to rejoin. The generation is the member epoch, and there is no group leader.
 
-// Join takes a JoinGroup (key 11). A range member is not taken: it needs a range group.
+// Join handles a JoinGroup (key 11). It returns false for a range member, which needs a range group.
 func (g *Group) Join(j *event.Join) bool {
 	g.refresh()
 	switch {
@@ -24,11 +24,11 @@ func (g *Group) Join(j *event.Join) bool {
 		g.EnqueueJoin(j)
 	case len(g.Members) == 0:
 		g.makeClassicFor(j)
-	case !g.hasRoom(j.MemberID, j.InstanceID):
+	case !g.hasCapacity(j.MemberID, j.InstanceID):
 		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
 	case !g.supports(j):
 		g.RefuseJoin(j, image.InconsistentGroupProtocol, "")
-	case j.MemberID == "" && j.InstanceID == nil && j.Version >= 4: // KIP-394; any id is let in, so none is remembered
+	case j.MemberID == "" && j.InstanceID == nil && j.Version >= 4: // KIP-394; any id is admitted, so none is stored
 		g.Reply(j.Req, kind.RefusedJoin(image.MemberIDRequired, consumerproto.ShortID(j.FreshID)))
 	default:
 		g.admit(j)
@@ -60,11 +60,11 @@ func (g *Group) admit(j *event.Join) {
 	}
 	to.Assignor = before.Assignor // a replacement alone is no reason for a rebalance
 	mb := g.update(&before, &to, func() kind.Owned { return kind.OwnedByName(j.Subscription.Owned) })
-	g.Timers.Disarm(&mb.limit)
-	g.demand(mb, dutySync)
+	g.Timers.Disarm(&mb.rebalanceEnd)
+	g.demand(mb, actionSync)
 	protocolType := consumerproto.Type
-	g.answer(nil, j.Req, *j, event.JoinResult{
-		Generation: mb.now.Epoch, ProtocolType: &protocolType, ProtocolName: &mb.Protocols[0].Name, MemberID: id,
+	g.respond(nil, j.Req, *j, event.JoinResult{
+		Generation: mb.state.Epoch, ProtocolType: &protocolType, ProtocolName: &mb.Protocols[0].Name, MemberID: id,
 	})
 }
 
@@ -74,39 +74,39 @@ func (g *Group) findClassic(id string, instance *string, generation int32) (*mem
 	switch mb, code := g.Find(id, instance); {
 	case code != image.None:
 		return nil, code
-	case !mb.now.Classic():
+	case !mb.state.Classic():
 		return nil, image.UnknownMemberID
-	case generation == mb.now.Epoch:
+	case generation == mb.state.Epoch:
 		return mb, image.None
-	case generation == mb.toldEpoch:
-		return nil, image.RebalanceInProgress // the answer to its join is on its way
+	case generation == mb.committedEpoch:
+		return nil, image.RebalanceInProgress // its JoinGroup response is still in transit
 	}
 	return nil, image.IllegalGeneration
 }
 
-// Sync takes a SyncGroup (key 14).
+// Sync handles a SyncGroup (key 14).
 func (g *Group) Sync(s *event.Sync) {
 	mb, code := g.findClassic(s.MemberID, s.InstanceID, s.Generation)
 	result := event.SyncResult{Code: code}
 	switch {
 	case code != image.None:
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
-	case mb.duty != dutySync && mb.OffersInstead(s.ProtocolName, mb.Protocols[0].Name):
+	case mb.action != actionSync && mb.OffersInstead(s.ProtocolName, mb.Protocols[0].Name):
 		result.Code = image.RebalanceInProgress
-		g.demand(mb, dutyJoin)
+		g.demand(mb, actionJoin)
 	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.Protocols[0].Name:
 		result.Code = image.InconsistentGroupProtocol
-	case mb.now.Epoch < g.TargetEpoch && len(mb.now.Revoking) == 0:
+	case mb.state.Epoch < g.TargetEpoch && len(mb.state.Revoking) == 0:
 		result.Code = image.RebalanceInProgress
-		g.demand(mb, dutyJoin)
+		g.demand(mb, actionJoin)
 	default:
-		result = event.SyncResult{ProtocolType: s.ProtocolType, ProtocolName: s.ProtocolName, Assignment: mb.now.ClassicAssignment(mb.now.Assigned)}
+		result = event.SyncResult{ProtocolType: s.ProtocolType, ProtocolName: s.ProtocolName, Assignment: mb.state.ClassicAssignment(mb.state.Assigned)}
 		g.Renew(&mb.Member)
-		if mb.duty == dutySync {
-			g.Timers.Disarm(&mb.limit)
+		if mb.action == actionSync {
+			g.Timers.Disarm(&mb.rebalanceEnd)
 		}
 	}
-	g.answer(mb, s.Req, *s, result)
+	g.respond(mb, s.Req, *s, result)
 }
 
 // Heartbeat answers key 12.
@@ -117,10 +117,10 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return code
 	}
 	g.Renew(&mb.Member)
-	if g.classics == len(g.Members) { // no ConsumerGroupHeartbeat will come to do this
-		g.advance("")
+	if g.classics == len(g.Members) { // no ConsumerGroupHeartbeat will trigger this
+		g.bumpEpoch("")
 		g.retarget()
-		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never came
+		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never joined
 			g.next.left = true
 			g.next.changes++
 		}
@@ -129,21 +129,21 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 	if !g.mustRejoin(mb) {
 		return image.None
 	}
-	g.demand(mb, dutyJoin)
+	g.demand(mb, actionJoin)
 	return image.RebalanceInProgress
 }
 
 func (g *Group) mustRejoin(mb *member) bool {
-	m := &mb.now
-	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.limit.Armed() && mb.duty == dutyJoin {
+	m := &mb.state
+	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.rebalanceEnd.Armed() && mb.action == actionJoin {
 		return true
 	}
 	return !plant.NoRejoinHint && !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
-		return g.owner(p) == nil && !g.dead(p) && m.Subscribes(p.Topic)
+		return g.owner(p) == nil && !g.deleted(p) && m.Subscribes(p.Topic)
 	})
 }
 
-// Leave takes a LeaveGroup (key 13), by which an operator removes members of either protocol.
+// Leave handles a LeaveGroup (key 13), by which an operator removes members of either protocol.
 func (g *Group) Leave(l *event.Leave) {
 	g.refresh()
 	result, before := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}, len(g.Members)
@@ -160,7 +160,7 @@ func (g *Group) Leave(l *event.Leave) {
 	if len(g.Members) < before {
 		g.afterLeaves()
 	}
-	g.answer(nil, l.Req, *l, result)
+	g.respond(nil, l.Req, *l, result)
 }
 
 // Vouch renews the session of a member whose join waits for a conversion.

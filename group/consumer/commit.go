@@ -11,7 +11,7 @@ import (
 
 // Commits are checked against the image, not the working copy: clients know committed state only. They renew no session.
 
-// Commit takes an OffsetCommit (key 8).
+// Commit handles an OffsetCommit (key 8).
 func (g *Group) Commit(c *event.Commit) {
 	if len(g.Image.Members) == 0 {
 		g.CommitWithoutMembers(g.Image, c)
@@ -31,7 +31,7 @@ func (g *Group) Commit(c *event.Commit) {
 	g.CommitOffsets(g.Name, c, guard)
 }
 
-// TxnCommit takes a TxnOffsetCommit (key 28).
+// TxnCommit handles a TxnOffsetCommit (key 28).
 func (g *Group) TxnCommit(c *event.TxnCommit) {
 	if len(g.Image.Members) == 0 || c.Anonymous() {
 		g.StageWithoutMembers(g.Image, c)
@@ -46,8 +46,8 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	g.StageOffsets(c, guard)
 }
 
-// keepHeldIDs gives the topics of a commit the ids under which the member holds them. A member that still holds a deleted topic
-// commits its position in that one by name, and the next owner would skip as many records of the recreated topic.
+// keepHeldIDs sets the topic ids of a commit to those of the member's assignment. A member that still holds a deleted topic commits by
+// name, and the next owner would otherwise skip that many records of the recreated topic.
 func (g *Group) keepHeldIDs(memberID string, topics []image.OffsetTopic) {
 	m := g.Image.Consumer(memberID)
 	for i := range topics {
@@ -61,5 +61,5 @@ func (g *Group) keepHeldIDs(memberID string, topics []image.OffsetTopic) {
 	}
 }
 
-// Fetched adds nothing: the image has all there is to say of the offsets.
+// Fetched adds nothing to the offsets of the image.
 func (*Group) Fetched([]event.FetchedTopic, bool) {}

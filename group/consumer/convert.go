@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// Upgrade takes the first heartbeat of a member to a group that is classic, or has no image: the group becomes a consumer group, and
-// then gets the heartbeat again.
+// Upgrade handles the first heartbeat of a member to a group that is classic, or has no image: the group becomes a consumer group, and then
+// gets the heartbeat again.
 func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 	if g.Busy {
 		g.EnqueueHeartbeat(h)
@@ -36,7 +36,7 @@ func Upgrade(g *kind.Group, h *event.ConsumerHeartbeat) {
 	g.ConvertFor(r, h)
 }
 
-// takeOver puts the members of a classic group into the record that converts it, or says in Kafka's words why it cannot.
+// takeOver puts the members of a classic group into the record that converts it, or returns Kafka's message for why it cannot.
 func takeOver(g *kind.Group, r *image.ConsumerUpdate) string {
 	im := g.Image
 	switch policy := g.Config.Consumer.Migration; {
@@ -78,7 +78,7 @@ func takeOver(g *kind.Group, r *image.ConsumerUpdate) string {
 	if r.TopicsHash = g.Durable.TopicsHash(topics); !claims.cover(topics) {
 		r.TopicsHash++ // the next heartbeat raises the epoch, even if it only replaces a static member
 	}
-	// What a cooperative generation gives to nobody is with its former owner, until that member joins without it.
+	// A partition that a cooperative generation leaves unassigned stays with its former owner, until that member rejoins without it.
 	for i := range r.Members {
 		r.Members[i].Revoking = claims.take(consumerproto.ReadOwned(r.Members[i].Member.Protocols[0].Metadata))
 	}
@@ -105,7 +105,7 @@ func (c claims) take(sets []image.PartitionSet) image.Grants {
 	return list
 }
 
-// cover tells whether all partitions of the topics are taken.
+// cover reports whether all partitions of the topics are taken.
 func (c claims) cover(topics []string) bool {
 	for _, name := range topics {
 		t := c.topics.Topic(name)
@@ -118,7 +118,7 @@ func (c claims) cover(topics []string) bool {
 	return true
 }
 
-// downgradeTo returns the protocol under which the members can go on as a classic group; "" if they cannot, or may not.
+// downgradeTo returns the protocol under which the members can continue as a classic group; "" if they cannot, or may not.
 func (g *Group) downgradeTo() string {
 	policy := g.Config.Consumer.Migration
 	if g.classics == 0 || g.classics < len(g.Members) || g.classics > g.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
@@ -127,7 +127,7 @@ func (g *Group) downgradeTo() string {
 	return g.offered.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
 }
 
-// makeClassicFor takes a JoinGroup to an empty group, which begins anew as a classic one and keeps its offsets.
+// makeClassicFor handles a JoinGroup to an empty group, which becomes a classic group and keeps its offsets.
 func (g *Group) makeClassicFor(j *event.Join) {
 	switch {
 	case g.Busy || g.next.changes > 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// Describe fills in the committed state. Subscriptions and assignments are also given in the classic form, for operators' views.
+// Describe fills in the committed state. Subscriptions and assignments are also given in the classic form, for operators' tools.
 func (g *Group) Describe(d *event.DescribedGroup) {
 	c, reconciling := g.Image.Consumers, 0
 	d.Protocol, d.Consumer = g.Image.Protocol, &event.ConsumerDescription{AssignmentEpoch: c.TargetEpoch}

@@ -19,7 +19,7 @@ type Group struct {
 	active   bool   // between Begin and Retire
 	sequence uint64 // of the image on which the working copy is based
 
-	// Indexes of the members, kept by count.
+	// Indexes of the members, maintained by count.
 	owners      map[ownedPartition]*member
 	subscribers map[string]int // by topic
 	votes       map[string]int // by assignor
@@ -27,16 +27,16 @@ type Group struct {
 	classics    int
 	reconciling int // members that have not reached the target
 
-	assignor     string             // for which the group epoch stands
-	topicChanges uint64             // the image's, plus one, when TopicsHash was last checked; 0: the subscribed topics have changed
-	config       *event.GroupConfig // as the last heartbeat brought it
+	assignor     string             // the assignor of the current group epoch
+	topicChanges uint64             // the image's counter plus one, when TopicsHash was last checked; 0: the subscribed topics have changed
+	config       *event.GroupConfig // from the last heartbeat
 	targetAt     time.Duration      // when the targets were last computed; negative: the next time is not delayed
 
 	next   batch
 	flight *batch // nil: no ConsumerUpdate of this value is in flight
 
 	failedSequence uint64        // of the last record that was reported as failed
-	retry          kind.Deadline // ends the doubt about that record if no request does
+	retry          kind.Deadline // resolves the outcome of that record if no request does
 }
 
 // partition is a partition as classic members name it.
@@ -48,7 +48,7 @@ type partition struct {
 // ownedPartition has the topic id too: a recreated topic does not wait for the owners of the deleted one.
 type ownedPartition struct {
 	partition
-	id image.TopicID // zero: the image did not know the topic when a classic member brought it along
+	id image.TopicID // zero: the image did not have the topic when a classic member was converted
 }
 
 func keyOf(p image.Grant) ownedPartition {
@@ -63,7 +63,7 @@ func New(base *kind.Group) *Group {
 	}
 }
 
-// Begin seats the members of the image, each with a full session.
+// Begin loads the members of the image, each with a full session.
 func (g *Group) Begin(from *kind.Legacy) {
 	g.active = true
 	g.retry = g.NewDeadline(func() {
@@ -77,7 +77,7 @@ func (g *Group) Begin(from *kind.Legacy) {
 	}
 }
 
-// load makes the working copy what the image says. Sessions go on. With resend, each member is told its assignment again.
+// load resets the working copy to the image. Sessions keep running. With resend, each member gets its assignment again.
 func (g *Group) load(resend bool) {
 	im := g.Image
 	for _, mb := range g.Members {
@@ -95,21 +95,21 @@ func (g *Group) load(resend bool) {
 			mb = g.newMember()
 		}
 		mb.unwritten, mb.inFlight, mb.resend = false, false, resend
-		g.seat(mb, &im.Consumers.Members[i])
+		g.add(mb, &im.Consumers.Members[i])
 	}
-	g.show()
+	g.publish()
 }
 
-// refresh catches up with a record that was reported as failed, and committed all the same. While changes are on their way, their
-// record finds that out by being stale.
+// refresh catches up with a record that was reported as failed but was committed. If changes are pending, their record detects that
+// instead, by being stale.
 func (g *Group) refresh() {
 	if g.sequence != g.Image.Sequence && g.flight == nil && g.next.changes == 0 {
 		g.load(true)
 	}
 }
 
-// show updates what lists and metrics see.
-func (g *Group) show() {
+// publish updates the state that ListGroups and metrics report.
+func (g *Group) publish() {
 	g.State, g.Generation, g.ProtocolType = stateOf(g.ConsumerEpochs, len(g.Members), g.reconciling), min(g.Epoch, g.Image.Generation), consumerproto.Type
 }
 
@@ -139,10 +139,10 @@ func (g *Group) Retire() kind.Legacy {
 	g.Timers.Disarm(&g.retry)
 	legacy := kind.Legacy{Members: make(map[string]kind.FormerMember, len(g.Members)), Why: "the last member of the consumer protocol has left"}
 	for _, mb := range g.Members {
-		legacy.Members[mb.ID] = kind.FormerMember{Generation: mb.toldEpoch, SessionEnd: mb.Expiry.Due()}
+		legacy.Members[mb.ID] = kind.FormerMember{Generation: mb.committedEpoch, SessionEnd: mb.Expiry.Due()}
 		g.disarm(mb)
 	}
-	for _, a := range g.takeNext().answers {
+	for _, a := range g.takeNext().responses {
 		g.Parked--
 		legacy.Requests = append(legacy.Requests, a.request)
 	}
@@ -150,9 +150,9 @@ func (g *Group) Retire() kind.Legacy {
 }
 
 // Resign answers all parked requests with NotCoordinator.
-func (g *Group) Resign() { g.refuse(g.takeNext().answers, image.NotCoordinator) }
+func (g *Group) Resign() { g.refuse(g.takeNext().responses, image.NotCoordinator) }
 
-// Idle tells whether the group is empty, and the image says so.
+// Idle reports whether the group is empty and has no pending change.
 func (g *Group) Idle() bool {
 	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.retry.Armed()
 }
@@ -160,10 +160,10 @@ func (g *Group) Idle() bool {
 // TicketGone changes nothing: no member waits for another to join.
 func (*Group) TicketGone(bool) {}
 
-// TopicLost changes nothing: the next heartbeat looks at the topics.
+// TopicLost changes nothing: the next heartbeat checks the topics.
 func (*Group) TopicLost(string) {}
 
-// OffsetsListed changes nothing: a consumer group asks Kafka for no offsets.
+// OffsetsListed changes nothing: a consumer group looks up no offsets.
 func (*Group) OffsetsListed([]event.ListedOffset) {}
 
 // Check returns which of the invariants I6, I11 and I18 of package group is broken, if any.
@@ -173,12 +173,12 @@ func (g *Group) Check() error {
 		if !mb.Expiry.Armed() {
 			return fmt.Errorf("I11: no deadline for %s", mb.ID)
 		}
-		for _, p := range slices.Concat(mb.now.Assigned, mb.now.Revoking) {
+		for _, p := range slices.Concat(mb.state.Assigned, mb.state.Revoking) {
 			if held++; g.owners[keyOf(p)] != mb {
 				return fmt.Errorf("I18: %s is not the only owner of %s-%d", mb.ID, p.Topic, p.Partition)
 			}
 		}
-		if !mb.now.Reconciled(g.TargetEpoch) {
+		if !mb.state.Reconciled(g.TargetEpoch) {
 			reconciling++
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// ConsumerHeartbeat takes a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
 func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if g.mustQueue() {
 		g.EnqueueHeartbeat(h)
@@ -19,7 +19,7 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
 		g.NoticeRefusal(h, refusal)
-		g.answer(nil, h.Req, h, refusal)
+		g.respond(nil, h.Req, h, refusal)
 		return true
 	}
 	switch h.Epoch {
@@ -27,45 +27,45 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.leave(mb, event.MemberLeft, kind.Reason(""))
 		g.afterLeaves()
 	case event.EpochAway:
-		away := mb.now
+		away := mb.state
 		away.Away, away.Revoking = true, nil
 		g.put(&away)
 	default:
-		g.beat(h, mb)
+		g.joinOrRenew(h, mb)
 		return true
 	}
-	g.answer(nil, h.Req, h, &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
+	g.respond(nil, h.Req, h, &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
 	return true
 }
 
 // check returns the refusal of a heartbeat, in Kafka's order, or nil. The member may be nil.
 func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
-	if h.Epoch >= 0 && !g.hasRoom(h.MemberID, h.InstanceID) {
+	if h.Epoch >= 0 && !g.hasCapacity(h.MemberID, h.InstanceID) {
 		return kind.GroupFull(g.Config.Consumer.MaxSize)
 	}
-	sender := kind.Sender{Known: mb != nil && !mb.now.Classic()}
+	sender := kind.Sender{Known: mb != nil && !mb.state.Classic()}
 	if owner := g.Static(h.InstanceID); owner != nil {
-		sender.Owner, sender.Replaceable = owner.ID, owner.now.Away || owner.now.Classic()
+		sender.Owner, sender.Replaceable = owner.ID, owner.state.Away || owner.state.Classic()
 	}
 	if refusal := g.CheckSender(h, sender); refusal != nil || h.Epoch < 0 {
 		return refusal
 	}
 	if h.Epoch > 0 {
-		if refusal := kind.CheckEpoch(h, &mb.now); refusal != nil {
+		if refusal := kind.CheckEpoch(h, &mb.state); refusal != nil {
 			return refusal
 		}
 	}
 	return kind.BadRegex(h)
 }
 
-// beat takes the heartbeat of a member that joins, for which mb may be nil, or stays.
-func (g *Group) beat(h *event.ConsumerHeartbeat, mb *member) {
+// joinOrRenew handles the heartbeat of a joining member, for which mb may be nil, or of a current member.
+func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
 	changes := g.next.changes
 	var before image.ConsumerMember
 	if h.Epoch == event.EpochJoin {
 		before = g.predecessor(h.MemberID, h.InstanceID, "")
 	} else {
-		before = mb.now
+		before = mb.state
 	}
 	to := before
 	g.Amend(&to, h)
@@ -73,14 +73,14 @@ func (g *Group) beat(h *event.ConsumerHeartbeat, mb *member) {
 	mb = g.update(&before, &to, func() kind.Owned { return kind.OwnedByID(h.Owned) })
 	mb.reported.Note(h.Owned)
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.now.Epoch, Regex: mb.now.Regex, Interval: g.HeartbeatInterval(h, !mb.now.Reconciled(g.Epoch)),
+		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
 	}
 	changed := g.next.changes != changes
-	if mb.resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.now.Assigned) {
-		result.Assignment, mb.resend = kind.ByTopicID(mb.now.Assigned), false
+	if mb.resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.state.Assigned) {
+		result.Assignment, mb.resend = kind.ByTopicID(mb.state.Assigned), false
 	}
 	if changed {
-		mb = nil // a description that follows the answer shows the new group epoch
+		mb = nil // a description that follows the response shows the new group epoch
 	}
-	g.answer(mb, h.Req, h, result)
+	g.respond(mb, h.Req, h, result)
 }

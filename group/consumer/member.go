@@ -11,34 +11,34 @@ import (
 // member is a member in the working copy.
 type member struct {
 	kind.Member
-	now       image.ConsumerMember
-	toldEpoch int32 // the epoch of the last record that has landed
-	unwritten bool  // the next record has the member
-	inFlight  bool  // the record in flight has the member
-	resend    bool  // the client may not know its assignment
-	reported  kind.Reported
+	state          image.ConsumerMember
+	committedEpoch int32 // the epoch of the last committed record
+	unwritten      bool  // the next record has the member
+	inFlight       bool  // the record in flight has the member
+	resend         bool  // the client may not know its assignment
+	reported       kind.Reported
 
-	limit kind.Deadline // the end of the rebalance timeout
-	duty  string        // what the member has to do by then
+	rebalanceEnd kind.Deadline // the end of the rebalance timeout
+	action       string        // the action that the member must complete by then
 }
 
-// The duties of a member, as the log names them.
+// The actions that a rebalance requires of a member, as the log names them.
 const (
-	dutyRevoke = "give up partitions"
-	dutyJoin   = "join again"
-	dutySync   = "sync"
+	actionRevoke = "revoke partitions"
+	actionJoin   = "join again"
+	actionSync   = "sync"
 )
 
 func (g *Group) newMember() *member {
 	mb := new(member)
-	mb.Expiry = g.NewDeadline(func() { g.expel(mb, "session timed out") })
-	mb.limit = g.NewDeadline(func() { g.expel(mb, "did not "+mb.duty+" within the rebalance timeout") })
+	mb.Expiry = g.NewDeadline(func() { g.expire(mb, "session timed out") })
+	mb.rebalanceEnd = g.NewDeadline(func() { g.expire(mb, "did not "+mb.action+" within the rebalance timeout") })
 	return mb
 }
 
-// seat adds a member to the roster and the indexes, and starts the deadlines that do not run yet.
-func (g *Group) seat(mb *member, as *image.ConsumerMember) {
-	mb.now, mb.toldEpoch = *as, as.Epoch
+// add adds a member to the roster and the indexes, and arms its deadlines if they are not running.
+func (g *Group) add(mb *member, as *image.ConsumerMember) {
+	mb.state, mb.committedEpoch = *as, as.Epoch
 	mb.Load(&as.Member)
 	g.Enrol(mb, &mb.Member)
 	g.count(mb, 1)
@@ -48,9 +48,9 @@ func (g *Group) seat(mb *member, as *image.ConsumerMember) {
 	g.watchRevocation(mb)
 }
 
-// count adds a member to the indexes with by 1, and takes it out with -1.
+// count adds a member to the indexes if by is 1, and removes it if by is -1.
 func (g *Group) count(mb *member, by int) {
-	m := &mb.now
+	m := &mb.state
 	for _, list := range []image.Grants{m.Assigned, m.Revoking} {
 		for _, p := range list {
 			if by > 0 {
@@ -85,47 +85,47 @@ func (g *Group) put(to *image.ConsumerMember) *member {
 	switch {
 	case mb == nil:
 		mb = g.newMember()
-		g.seat(mb, to)
-	case mb.now.Equal(to):
+		g.add(mb, to)
+	case mb.state.Equal(to):
 		return mb
 	default:
-		if mb.now.Classic() != to.Classic() || !to.Classic() && mb.now.Epoch != to.Epoch {
-			g.Timers.Disarm(&mb.limit)
+		if mb.state.Classic() != to.Classic() || !to.Classic() && mb.state.Epoch != to.Epoch {
+			g.Timers.Disarm(&mb.rebalanceEnd)
 		}
 		g.count(mb, -1)
 		g.Unindex(mb, &mb.Member)
-		mb.now = *to
-		mb.Load(&mb.now.Member)
+		mb.state = *to
+		mb.Load(&mb.state.Member)
 		g.Index(mb, &mb.Member)
 		g.count(mb, 1)
 		g.watchRevocation(mb)
 	}
-	g.touch(mb)
+	g.markDirty(mb)
 	return mb
 }
 
-// predecessor returns the state from which a joining member goes on: its own, that of the static member whose place it takes, or
-// none. A member that is replaced is removed, and the caller puts its successor.
+// predecessor returns the state that a joining member starts from: its own, that of the static member that it replaces, or none. A replaced
+// member is removed, and the caller stores the new one with put.
 func (g *Group) predecessor(id string, instance *string, reason string) image.ConsumerMember {
 	mb, old := g.ByID[id], g.Static(instance)
-	if old != nil && (old != mb || old.now.Away) {
+	if old != nil && (old != mb || old.state.Away) {
 		if mb != nil && mb != old {
 			g.leave(mb, event.MemberLeft, "joins under another instance id")
 		}
 		g.remove(old)
 		g.notice(event.MemberReplaced, id, "in place of "+old.ID)
-		m := old.now
+		m := old.state
 		m.Epoch, m.Previous, m.Revoking = 0, 0, nil
 		return m
 	}
 	if mb != nil {
-		return mb.now
+		return mb.state
 	}
 	g.notice(event.MemberJoined, id, kind.Reason(reason))
 	return image.ConsumerMember{}
 }
 
-func (g *Group) hasRoom(id string, instance *string) bool {
+func (g *Group) hasCapacity(id string, instance *string) bool {
 	return len(g.Members) < g.Config.Consumer.MaxSize || g.ByID[id] != nil || g.Static(instance) != nil
 }
 
@@ -151,14 +151,14 @@ func (g *Group) afterLeaves() {
 	if g.downgradeTo() != "" {
 		return
 	}
-	g.advance("a member has left")
+	g.bumpEpoch("a member has left")
 	if len(g.Members) == 0 {
 		g.TargetEpoch, g.targetAt = g.Epoch, -1
 		g.notice(event.GroupEmptied, "", "")
 	}
 }
 
-func (g *Group) expel(mb *member, why string) {
+func (g *Group) expire(mb *member, why string) {
 	if g.refresh(); g.ByID[mb.ID] == mb {
 		g.leave(mb, event.MemberExpired, why)
 		g.afterLeaves()
@@ -168,23 +168,23 @@ func (g *Group) expel(mb *member, why string) {
 
 func (g *Group) disarm(mb *member) {
 	g.Timers.Disarm(&mb.Expiry)
-	g.Timers.Disarm(&mb.limit)
+	g.Timers.Disarm(&mb.rebalanceEnd)
 }
 
-// demand gives a member its rebalance timeout for a duty, unless the timeout for that duty runs already.
-func (g *Group) demand(mb *member, duty string) {
-	if !mb.limit.Armed() || mb.duty != duty {
-		mb.duty = duty
-		g.Timers.Arm(&mb.limit, g.Now+mb.Rebalance)
+// demand starts a member's rebalance timeout for an action, unless it is already running for that action.
+func (g *Group) demand(mb *member, action string) {
+	if !mb.rebalanceEnd.Armed() || mb.action != action {
+		mb.action = action
+		g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	}
 }
 
 func (g *Group) watchRevocation(mb *member) {
 	switch {
-	case mb.now.Classic():
-	case len(mb.now.Revoking) > 0:
-		g.demand(mb, dutyRevoke)
+	case mb.state.Classic():
+	case len(mb.state.Revoking) > 0:
+		g.demand(mb, actionRevoke)
 	default:
-		g.Timers.Disarm(&mb.limit)
+		g.Timers.Disarm(&mb.rebalanceEnd)
 	}
 }

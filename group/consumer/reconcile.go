@@ -7,21 +7,21 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// update stores what a member has said of itself, brings epoch and targets up to date, and moves the member towards its target.
-// The report of owned partitions is built only if it is needed.
+// update stores a member's subscription, updates the group epoch and the targets, and moves the member towards its target. The report of
+// owned partitions is built only if it is needed.
 func (g *Group) update(before, to *image.ConsumerMember, report func() kind.Owned) *member {
 	reason := ""
 	if !before.SameSubscription(&to.Profile) {
 		reason = "the subscription of " + to.Member.MemberID + " is new"
 	}
 	mb := g.put(to)
-	g.advance(reason)
+	g.bumpEpoch(reason)
 	g.retarget()
 	// The assignment interval delays a new target, but not the loss of a deleted topic.
-	if reason != "" || !mb.now.Reconciled(g.TargetEpoch) || g.TargetEpoch != g.Epoch && slices.ContainsFunc(mb.now.Assigned, g.dead) {
+	if reason != "" || !mb.state.Reconciled(g.TargetEpoch) || g.TargetEpoch != g.Epoch && slices.ContainsFunc(mb.state.Assigned, g.deleted) {
 		next := g.reconcile(mb, report())
-		if !next.Classic() && len(mb.now.Revoking) > 0 && next.Revoking.Find(mb.now.Revoking[0].Topic, mb.now.Revoking[0].Partition) == nil {
-			g.Timers.Disarm(&mb.limit) // a further revocation gets a timeout of its own
+		if !next.Classic() && len(mb.state.Revoking) > 0 && next.Revoking.Find(mb.state.Revoking[0].Topic, mb.state.Revoking[0].Partition) == nil {
+			g.Timers.Disarm(&mb.rebalanceEnd) // a further revocation gets a timeout of its own
 		}
 		g.put(&next)
 	}
@@ -38,19 +38,20 @@ func (g *Group) owner(p image.Grant) *member {
 	return g.owners[keyOf(p)]
 }
 
-// dead tells whether a partition has the id of a deleted topic.
-func (g *Group) dead(p image.Grant) bool {
+// deleted reports whether a partition has the id of a deleted topic.
+func (g *Group) deleted(p image.Grant) bool {
 	t := g.Durable.Topic(p.Topic)
 	return p.ID != (image.TopicID{}) && (!t.Exists() || t.ID != p.ID)
 }
 
-// reconcile takes a member one step towards its target. It first gives up what it loses, in its old epoch; only then it enters the
-// target's epoch, and gets those partitions of the target that are free.
+// reconcile moves a member one step towards its target. It first revokes the partitions that it loses, in its old epoch. Only then does it
+// enter the target's epoch and get the target's free partitions.
 func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
-	m, targetEpoch := mb.now, g.TargetEpoch
+	m, targetEpoch := mb.state, g.TargetEpoch
 	mayHave := func(p image.Grant) bool {
-		// A client cannot resolve the id of a deleted topic. If it has not reported that id yet, it has nothing to give up, and stays silent.
-		return owned.MayHave(p) && (owned != nil || !g.dead(p) || !mb.reported.Lacks(p.ID))
+		// A client cannot resolve the id of a deleted topic. If it has never reported that id, it has nothing to revoke, and sends no
+		// report.
+		return owned.MayHave(p) && (owned != nil || !g.deleted(p) || !mb.reported.Lacks(p.ID))
 	}
 	revoking := slices.ContainsFunc(m.Revoking, mayHave)
 	var kept, lost image.Grants
@@ -60,7 +61,7 @@ func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
 			p.ID = target.ID
 		}
 		// A newer target waits for the revocation under way; a subscription or a deletion does not.
-		if m.Subscribes(p.Topic) && !g.dead(p) && (revoking || target != nil && target.ID == p.ID) {
+		if m.Subscribes(p.Topic) && !g.deleted(p) && (revoking || target != nil && target.ID == p.ID) {
 			kept = append(kept, p)
 		} else {
 			lost = append(lost, p)
@@ -70,7 +71,7 @@ func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
 		lost = append(lost, m.Revoking...)
 		slices.SortFunc(lost, image.CompareGrants)
 	}
-	// A member in epoch 0 has just taken the place of a static one, and consumes nothing yet.
+	// A member in epoch 0 has just replaced a static one, and consumes nothing yet.
 	if m.Epoch > 0 && slices.ContainsFunc(lost, mayHave) {
 		m.Assigned, m.Revoking = kept, lost
 		return m
@@ -82,7 +83,7 @@ func (g *Group) reconcile(mb *member, owned kind.Owned) image.ConsumerMember {
 	for _, p := range m.Target {
 		if old := kept.Find(p.Topic, p.Partition); old != nil {
 			m.Assigned = append(m.Assigned, *old)
-		} else if owner := g.owner(p); m.Subscribes(p.Topic) && !g.dead(p) && (owner == nil || owner == mb) {
+		} else if owner := g.owner(p); m.Subscribes(p.Topic) && !g.deleted(p) && (owner == nil || owner == mb) {
 			p.Epoch = targetEpoch
 			m.Assigned = append(m.Assigned, p)
 		}

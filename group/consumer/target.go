@@ -11,8 +11,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// advance raises the group epoch, once, if the caller has a reason or the assignor or the topics have changed.
-func (g *Group) advance(reason string) {
+// bumpEpoch raises the group epoch, once, if the caller has a reason or the assignor or the topics have changed.
+func (g *Group) bumpEpoch(reason string) {
 	because := func(changed bool, why string) {
 		if changed && reason == "" {
 			reason = why
@@ -59,9 +59,9 @@ func (g *Group) retarget() {
 		}
 	}
 	for i, mb := range g.Members {
-		if !slices.Equal(mb.now.Target, targets[i]) {
-			mb.now.Target = targets[i]
-			g.touch(mb)
+		if !slices.Equal(mb.state.Target, targets[i]) {
+			mb.state.Target = targets[i]
+			g.markDirty(mb)
 		}
 	}
 	g.TargetEpoch, g.targetAt, g.reconciling = g.Epoch, g.Now, len(g.Members)
@@ -69,7 +69,7 @@ func (g *Group) retarget() {
 	g.notice(event.AssignmentStored, "", "")
 }
 
-// assignorInput numbers the members from 1 in the order of the roster. The former targets count as held, so that they stick.
+// assignorInput numbers the members from 1 in the order of the roster. The former targets count as held, which makes the assignment sticky.
 func (g *Group) assignorInput() (*assignment.Input, []*image.Topic) {
 	in := &assignment.Input{MaxOwners: 1}
 	var topics []*image.Topic
@@ -91,13 +91,13 @@ func (g *Group) assignorInput() (*assignment.Input, []*image.Topic) {
 		if mb.Instance != nil {
 			w.Name = "instance " + *mb.Instance // sorts first, as in Kafka's range assignor
 		}
-		for _, name := range mb.now.Topics() {
+		for _, name := range mb.state.Topics() {
 			if at, ok := places[name]; ok {
 				w.Topics = append(w.Topics, at.topic)
 			}
 		}
 		whole := []assignment.Piece{{Range: keyrange.Whole(), Worker: w.Worker}}
-		for _, p := range mb.now.Target {
+		for _, p := range mb.state.Target {
 			if at, ok := places[p.Topic]; ok && p.Partition >= 0 && p.Partition < topics[at.topic].Partitions {
 				in.Partitions[at.firstPartition+int(p.Partition)].Now = whole
 			}

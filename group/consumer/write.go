@@ -8,23 +8,23 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// batch is the decisions that share one ConsumerUpdate, and the answers that wait for it.
+// batch holds the decisions that share one ConsumerUpdate, and the responses that wait for it.
 type batch struct {
-	changes int // 0: there is nothing to write
-	members []*member
-	removed []string
-	left    bool // a member has left, and the group epoch does not stand for that yet
-	answers []answer
+	changes   int // 0: there is nothing to write
+	members   []*member
+	removed   []string
+	left      bool // a member has left, and the group epoch has not been raised for that yet
+	responses []response
 }
 
-type answer struct {
+type response struct {
 	req     event.ReqID
-	request event.Event // decided anew if the record is stale
+	request event.Event // decided again if the record is stale
 	result  event.Result
 }
 
-// touch lets the next record store a member.
-func (g *Group) touch(mb *member) {
+// markDirty includes a member in the next record.
+func (g *Group) markDirty(mb *member) {
 	g.next.changes++
 	if !mb.unwritten {
 		mb.unwritten = true
@@ -38,22 +38,22 @@ func (g *Group) takeNext() batch {
 	return b
 }
 
-// mustQueue tells whether a request has to wait undecided: for a conversion or deletion, or behind others that wait. Requests keep
-// their order, or else the repeated join of a static member would be fenced by its first one.
+// mustQueue reports whether a request must be queued: for a conversion or deletion, or behind queued requests. Requests keep their order,
+// or else the repeated join of a static member would be fenced by its first one.
 func (g *Group) mustQueue() bool { return g.Busy && (g.flight == nil || len(g.Queue) > 0) }
 
-// answer replies as soon as the state that the result shows is committed: that of one member, or of the whole group if about is nil.
-func (g *Group) answer(about *member, req event.ReqID, request event.Event, result event.Result) {
+// respond sends a response once the state that it shows is committed: that of the member about, or of the whole group if about is nil.
+func (g *Group) respond(about *member, req event.ReqID, request event.Event, result event.Result) {
 	if g.inDoubt() {
 		g.endDoubt()
 		about = nil
 	}
-	switch a := (answer{req, request, result}); {
+	switch a := (response{req, request, result}); {
 	case g.next.changes > 0 && (about == nil || about.unwritten):
-		g.next.answers = append(g.next.answers, a)
+		g.next.responses = append(g.next.responses, a)
 		g.Parked++
 	case g.flight != nil && (about == nil || about.inFlight):
-		g.flight.answers = append(g.flight.answers, a)
+		g.flight.responses = append(g.flight.responses, a)
 		g.Parked++
 	default:
 		g.Reply(req, result)
@@ -61,20 +61,20 @@ func (g *Group) answer(about *member, req event.ReqID, request event.Event, resu
 	g.Proceed()
 }
 
-// inDoubt tells whether a record that was reported as failed may still take effect, and so contradict an answer given now.
+// inDoubt reports whether a record that was reported as failed may still take effect, and so contradict a response sent now.
 func (g *Group) inDoubt() bool { return g.sequence < g.failedSequence }
 
-// endDoubt sees to a record of the same sequence as the failed one, even an empty one: only one of the two can take effect.
+// endDoubt forces a record, even an empty one, with the sequence number of the failed one: only one of the two can take effect.
 func (g *Group) endDoubt() {
 	if g.inDoubt() && g.flight == nil {
 		g.next.changes++
 	}
 }
 
-// Proceed proposes one record for all that was decided since the last one.
+// Proceed proposes one record for all decisions since the last one.
 func (g *Group) Proceed() {
 	if g.Busy || g.next.changes == 0 {
-		g.show()
+		g.publish()
 		return
 	}
 	protocol := ""
@@ -82,32 +82,32 @@ func (g *Group) Proceed() {
 		protocol = g.downgradeTo()
 	}
 	if protocol == "" && g.next.left {
-		g.advance("") // a join has called off the downgrade
+		g.bumpEpoch("") // a join has cancelled the downgrade
 	}
-	g.show()
+	g.publish()
 	b := g.takeNext()
 	r := &image.ConsumerUpdate{
 		Group: g.Name, Sequence: g.sequence + 1, Time: g.Wall, ConsumerEpochs: g.ConsumerEpochs, Protocol: g.assignor, Removed: b.removed,
 	}
 	if protocol != "" {
 		r.End, r.Protocol, r.Rebalance = true, protocol, b.left || g.State != kind.StateStable ||
-			slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Protocols[0].Name != protocol }) // as its join was answered
+			slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Protocols[0].Name != protocol }) // the protocol of its JoinGroup response
 	}
 	b.members = slices.DeleteFunc(b.members, func(mb *member) bool { return g.ByID[mb.ID] != mb })
 	for _, mb := range b.members {
 		mb.unwritten, mb.inFlight = false, true
-		r.Members = append(r.Members, mb.now)
+		r.Members = append(r.Members, mb.state)
 	}
 	g.flight = &b
 	g.ProposeAlone(r, &kind.Waiter{
-		Landed:    func(o image.Outcome) { g.landed(r, o) },
+		Landed:    func(o image.Outcome) { g.committed(r, o) },
 		Failed:    func(code image.Code) { g.failed(r, code) },
-		Abandoned: func(code image.Code) { g.refuse(b.answers, code) },
+		Abandoned: func(code image.Code) { g.refuse(b.responses, code) },
 	})
 }
 
-func (g *Group) landed(r *image.ConsumerUpdate, o image.Outcome) {
-	if o.Stale && !g.active { // the next kind has later requests already, which these must not undo
+func (g *Group) committed(r *image.ConsumerUpdate, o image.Outcome) {
+	if o.Stale && !g.active { // the next kind has handled later requests, which these must not undo
 		g.refuse(g.rollBack(), image.CoordinatorNotAvailable)
 		return
 	}
@@ -121,9 +121,9 @@ func (g *Group) landed(r *image.ConsumerUpdate, o image.Outcome) {
 	b := g.flight
 	g.flight, g.sequence = nil, r.Sequence
 	for i, mb := range b.members {
-		mb.inFlight, mb.toldEpoch = false, r.Members[i].Epoch
+		mb.inFlight, mb.committedEpoch = false, r.Members[i].Epoch
 	}
-	for _, a := range b.answers {
+	for _, a := range b.responses {
 		g.Parked--
 		g.Reply(a.req, a.result)
 	}
@@ -137,18 +137,18 @@ func (g *Group) failed(r *image.ConsumerUpdate, code image.Code) {
 	}
 }
 
-// rollBack gives up the record in flight and all that was decided on top of it, and returns the answers that waited.
-func (g *Group) rollBack() []answer {
-	answers := slices.Concat(g.flight.answers, g.takeNext().answers)
+// rollBack discards the pending record and all decisions based on it, and returns the responses that waited.
+func (g *Group) rollBack() []response {
+	responses := slices.Concat(g.flight.responses, g.takeNext().responses)
 	g.flight = nil
 	if g.active {
 		g.load(true)
 	}
-	return answers
+	return responses
 }
 
-func (g *Group) refuse(answers []answer, code image.Code) {
-	for _, a := range answers {
+func (g *Group) refuse(responses []response, code image.Code) {
+	for _, a := range responses {
 		g.Parked--
 		g.Fail(a.request, code)
 	}

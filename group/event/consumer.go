@@ -26,11 +26,11 @@ type RegexMatch struct {
 	Topics []string
 }
 
-// GroupConfig is what Kafka's group configs set for one group. A negative value leaves the daemon's setting.
+// GroupConfig holds Kafka's group configs of one group. A negative value selects the daemon's setting.
 type GroupConfig struct{ SessionTimeout, HeartbeatInterval, AssignmentInterval time.Duration }
 
-// ConsumerHeartbeat is a ConsumerGroupHeartbeat request (key 68, KIP-848), unchecked. A nil pointer or slice is a null field, which
-// means "as before". The machine keeps the event until it has answered. TopicSeen events for the topics that it names go first.
+// ConsumerHeartbeat is a ConsumerGroupHeartbeat request (key 68, KIP-848), not yet validated. A nil pointer or slice is a null field, which
+// means unchanged. The machine keeps the event until it has answered. TopicSeen events for the topics that it names must precede it.
 type ConsumerHeartbeat struct {
 	Req              ReqID
 	Version          int16
@@ -41,7 +41,7 @@ type ConsumerHeartbeat struct {
 	InstanceID       *string
 	Rack             *string
 	Client           image.Client
-	RebalanceTimeout int32 // milliseconds; -1: as before
+	RebalanceTimeout int32 // milliseconds; -1: unchanged
 	Topics           []string
 	Regex            *string
 	RegexBad         string      // Kafka's message if Regex does not compile
@@ -51,7 +51,7 @@ type ConsumerHeartbeat struct {
 	Config           *GroupConfig // nil: the group has none
 }
 
-// Full tells whether the request has all fields, by which a client asks for its assignment.
+// Full reports whether the request has all fields, by which a client requests its assignment.
 func (h *ConsumerHeartbeat) Full() bool {
 	return h.RebalanceTimeout != -1 && (h.Topics != nil || h.Regex != nil) && h.Owned != nil
 }
@@ -63,32 +63,32 @@ type ConsumerHeartbeatResult struct {
 	MemberID   string
 	Epoch      int32
 	Interval   time.Duration
-	Assignment []TopicPartitions // nil: as before
-	Regex      string            // the member's, for whoever resolves it; not part of Kafka's answer
+	Assignment []TopicPartitions // nil: unchanged
+	Regex      string            // the member's regex, for the gateway that resolves it; not part of Kafka's response
 }
 
-// DescribeConsumers is a ConsumerGroupDescribe request (key 69). The answer is a [DescribeResult] whose groups have Consumer set,
+// DescribeConsumers is a ConsumerGroupDescribe request (key 69). The response is a [DescribeResult] whose groups have Consumer set,
 // or an error.
 type DescribeConsumers struct {
 	Req    ReqID
 	Groups []string
 }
 
-// ConsumerDescription is what a consumer group has beyond a [DescribedGroup], whose Generation is the group epoch and whose
+// ConsumerDescription has the fields that a consumer group adds to a [DescribedGroup], whose Generation is the group epoch and whose
 // Protocol is the assignor.
 type ConsumerDescription struct {
 	AssignmentEpoch int32
 	Members         []DescribedConsumer // parallel to DescribedGroup.Members
 }
 
-// DescribedConsumer is what a member of a consumer group has beyond a [DescribedMember].
+// DescribedConsumer has the fields that a member of a consumer group adds to a [DescribedMember].
 type DescribedConsumer struct {
-	Classic    bool // it speaks JoinGroup and SyncGroup
+	Classic    bool // the member uses JoinGroup and SyncGroup
 	Epoch      int32
 	Rack       string // "": none
 	Topics     []string
 	Regex      string
-	Assignment []TopicPartitions // with those that it has yet to give up
+	Assignment []TopicPartitions // includes partitions that it has yet to revoke
 	Target     []TopicPartitions
 }
 

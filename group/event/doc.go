@@ -1,3 +1,3 @@
-// Package event holds what goes into the group machine and what comes out: events (event.go), results (result.go), notices
-// (notice.go) and the [Effects] of a step. What range groups add to them is in ranges.go. All are plain values.
+// Package event holds the inputs and outputs of the group state machine: events (event.go), results (result.go), notices (notice.go) and
+// the [Effects] of a step. ranges.go has the additions for range groups. All are plain values.
 package event

@@ -2,18 +2,18 @@ package event
 
 import "github.com/coordinatord/coordinatord/group/image"
 
-// Effects is what a step asks for, in order. The slices belong to the machine and are valid until its next call.
+// Effects holds the outputs of a step, in order. The slices belong to the machine and are valid until its next call.
 type Effects struct {
 	Replies   []Reply
 	Proposals []Proposal
 	Notices   []Notice
-	Asks      []Ask // offsets to be asked for at Kafka; answered with OffsetsListed
+	Asks      []Ask // ListOffsets lookups; their results come as OffsetsListed
 }
 
-// Token names a proposal of the machine until its outcome is told with [Committed] or [ProposalFailed].
+// Token identifies a proposal until [Committed] or [ProposalFailed] reports its outcome.
 type Token uint64
 
-// Proposal asks for a record to be replicated. Proposals reach the log in the order in which they were returned.
+// Proposal is a record to replicate. Proposals reach the log in the order in which they were returned.
 type Proposal struct {
 	Token  Token
 	Record image.Record

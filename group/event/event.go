@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// ReqID names a request that waits for its answer. The caller chooses it, never reuses it and never uses zero.
+// ReqID identifies a request that awaits its response. The caller chooses it, never reuses it and never uses zero.
 type ReqID uint64
 
 // Event is an input of [Machine.Step].
@@ -83,8 +83,8 @@ type Commit struct {
 
 	// Ranges are the frames of the partitions, topics one after another; nil: there are none.
 	Ranges []PartitionRanges
-	// Ends are the ends of the logs, likewise, as far as they are needed: for a commit with frames and for one of a range
-	// group. Nil: none was asked for.
+	// Ends are the log end offsets, in the same order. Only commits with frames and commits of range groups need them. Nil: none was looked
+	// up.
 	Ends []int64
 	// Room is ignored.
 	//
@@ -106,7 +106,7 @@ type FetchGroup struct {
 	MemberEpoch int32   // v9+, -1: none
 	All         bool    // the request's topics are null: all partitions that have an offset
 	Topics      []image.PartitionSet
-	// IDs are those that Kafka gives for the topics at present, parallel to Topics; zero: it has not told. Nil: as the image says.
+	// IDs are Kafka's current ids of the topics, parallel to Topics; zero: unknown. Nil: use the ids of the image.
 	IDs      []image.TopicID
 	Progress bool // the request asks for frames: FetchedPartition.Progress is wanted
 }
@@ -145,32 +145,32 @@ type DeleteGroups struct {
 	Groups []string
 }
 
-// TopicSeen tells the id and the partition count that Kafka gives for a topic that groups use. With no partitions it tells that Kafka
-// calls this id unknown: members lose the topic, and its offsets stay until [TopicGone].
+// TopicSeen reports the id and partition count of a topic that groups use. Zero partitions mean that Kafka reports this id as unknown:
+// members lose the topic, and its offsets stay until [TopicGone].
 type TopicSeen struct {
 	Name       string
 	ID         image.TopicID
 	Partitions int32
 }
 
-// TopicGone tells that the topic with this id no longer exists: its offsets are dropped in all groups. The caller has
-// made sure (docs/divergences.md): this cannot be taken back.
+// TopicGone reports that the topic with this id was deleted: its offsets are dropped in all groups. That cannot be undone, so the caller
+// must have confirmed the deletion (docs/divergences.md).
 type TopicGone struct {
 	Name string
 	ID   image.TopicID
 }
 
-// Tick lets deadlines that have passed take effect.
+// Tick fires the expired deadlines.
 type Tick struct{}
 
-// Committed tells the outcome of a proposal, after Apply has returned it.
+// Committed reports the outcome of a proposal, after Apply has returned it.
 type Committed struct {
 	Token   Token
 	Outcome image.Outcome
 }
 
-// ProposalFailed tells that a proposal was not, or may not have been, committed. Err is the code for the client:
-// CoordinatorNotAvailable when it was never sent or timed out, NotCoordinator when leadership was lost.
+// ProposalFailed reports that a proposal was not, or may not have been, committed. Err is the code for the client: CoordinatorNotAvailable
+// when it was never sent or timed out, NotCoordinator when leadership was lost.
 type ProposalFailed struct {
 	Token Token
 	Err   image.Code
@@ -192,7 +192,7 @@ func (Tick) event()           {}
 func (Committed) event()      {}
 func (ProposalFailed) event() {}
 
-// Rest has committed offsets moved on. It has no reply.
+// Rest advances committed offsets of views. It has no response.
 type Rest struct{ Records []*image.OffsetRest }
 
 func (Rest) event() {}

@@ -1,6 +1,6 @@
 package event
 
-// Notice tells what happened to a group, for logs and metrics; the machine itself never logs.
+// Notice reports a change or a problem in a group, for logs and metrics; the machine itself never logs.
 type Notice struct {
 	Kind       NoticeKind
 	Group      string
@@ -10,7 +10,7 @@ type Notice struct {
 	Count      int // members of a generation, offsets expired; 0 when it has no meaning
 }
 
-// NoticeKind names what happened. It is the text of the log line and the label of the metric.
+// NoticeKind is the type of a notice. It is the text of the log line and the label of the metric.
 type NoticeKind string
 
 // The kinds of [Notice].

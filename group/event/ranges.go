@@ -8,20 +8,19 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// OffersRanges tells whether the join is that of a range member, even if its frame cannot be read.
+// OffersRanges reports whether the join is that of a range member, even if its frame cannot be read.
 func (j *Join) OffersRanges() bool { return j.Range != nil || j.RangeBad != "" }
 
-// Subscription is what a consumer says in the metadata of its protocols (ConsumerProtocolSubscription). Where the
-// protocols of a member differ, it is that of the first one.
+// Subscription is the decoded metadata of a consumer's protocols (ConsumerProtocolSubscription). Where the protocols of a member differ, it
+// is that of the first one.
 type Subscription struct {
 	Topics []string
-	// Owned are the partitions that the member still holds, from a cooperative assignor (v1+); an eager one gives up all
-	// that it had when it joins, and lists nothing.
+	// Owned are the partitions that a cooperative member still holds (v1+). An eager member revokes all before it joins, and lists none.
 	Owned       []image.PartitionSet
-	Cooperative bool // all protocols that it offers are cooperative: it keeps what it holds while it joins
+	Cooperative bool // all its protocols are cooperative: it keeps its partitions while it joins
 }
 
-// HeldRange is a range that a member says it holds.
+// HeldRange is a range that a member reports as its own.
 type HeldRange struct {
 	Topic     string
 	Partition int32
@@ -29,7 +28,7 @@ type HeldRange struct {
 	Lease     keyrange.Lease
 }
 
-// RangeSubscription is what a range member says of itself when it joins (docs/protocol.md, Subscription).
+// RangeSubscription is the frame in the JoinGroup of a range member (docs/protocol.md, Subscription).
 type RangeSubscription struct {
 	Applied  keyrange.Lease // the epoch of the last assignment that it has applied; 0: none
 	Reset    keyrange.Reset
@@ -71,7 +70,7 @@ func (c *Commit) expand(fine []image.RangePartition) {
 	}
 }
 
-// Ask asks for an offset of a partition at Kafka; the answer comes as [OffsetsListed].
+// Ask is a ListOffsets lookup of one partition. The result comes as [OffsetsListed].
 type Ask struct {
 	Group     string
 	Topic     string
@@ -80,21 +79,21 @@ type Ask struct {
 	At        int64 // Unix milliseconds, or AskEarliest, or AskLatest
 }
 
-// What Ask.At may be instead of a time.
+// The special values of Ask.At.
 const (
 	AskLatest   = int64(-1) // the high watermark
 	AskEarliest = int64(-2) // the log start
 )
 
-// ListedOffset is the answer to an Ask.
+// ListedOffset is the result of an Ask.
 type ListedOffset struct {
 	Ask
-	Offset      int64      // -1: no record is that young; then the caller has put the high watermark here
-	LeaderEpoch int32      // -1: not told
-	Code        image.Code // None, or why there is no answer: it is asked again later
+	Offset      int64      // the high watermark if no record is as recent as At
+	LeaderEpoch int32      // -1: unknown
+	Code        image.Code // None, or the error of the lookup, which is then retried
 }
 
-// OffsetsListed answers Asks of one group, in any order and number.
+// OffsetsListed has results for Asks of one group, in any order and number.
 type OffsetsListed struct {
 	Group   string
 	Answers []ListedOffset
@@ -102,7 +101,7 @@ type OffsetsListed struct {
 
 func (OffsetsListed) event() {}
 
-// RangeState is what goes on with a range.
+// RangeState is the ownership state of a range.
 type RangeState string
 
 // The states of a range.
@@ -123,11 +122,11 @@ type DescribedRange struct {
 	State    RangeState
 	Since    int64  // Unix milliseconds when the state began; 0: not known
 	Until    int64  // -1: none
-	Target   string // the worker that it is to go to, if another one; "" otherwise
-	Reason   string // why it is where it is, if it waits for something: for people
+	Target   string // the next owner, if that is another worker; "" otherwise
+	Reason   string // why the range is waiting, for display
 }
 
-// DescribedWorker is a worker and how far it is.
+// DescribedWorker is a worker as an operator sees it.
 type DescribedWorker struct {
 	Worker   string
 	MemberID string
@@ -140,15 +139,15 @@ type DescribedPartition struct {
 	Topic     string
 	ID        image.TopicID
 	Partition int32
-	Low, High keyrange.Position // least and greatest of the frontier
-	LowSince  int64             // Unix milliseconds since when Low is where it is
+	Low, High keyrange.Position // lowest and highest position of the frontier
+	LowSince  int64             // Unix milliseconds when Low last changed
 	Steps     []keyrange.Step
 	Ranges    []DescribedRange
-	LogStart  int64 // as last heard; -1: not yet
+	LogStart  int64 // as last looked up; -1: unknown
 	LogEnd    int64 // likewise
 }
 
-// Lowest returns the least offset of the steps that meet r; -1 if there is none.
+// Lowest returns the lowest offset of the steps that overlap r; -1 if there is none.
 func (p *DescribedPartition) Lowest(r keyrange.Range) int64 {
 	least := int64(-1)
 	after, _ := slices.BinarySearchFunc(p.Steps, r.Lo, func(s keyrange.Step, slot uint32) int {

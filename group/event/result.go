@@ -8,10 +8,10 @@ type Reply struct {
 	Result Result
 }
 
-// Result is the answer to a request, before it is put into the layout of a version.
+// Result is the response to a request, independent of the API version.
 type Result interface{ result() }
 
-// JoinMember is a member as the leader sees it.
+// JoinMember is a member as the group leader sees it.
 type JoinMember struct {
 	MemberID   string
 	InstanceID *string
@@ -27,7 +27,7 @@ type JoinResult struct {
 	Leader         string
 	SkipAssignment bool // KIP-814
 	MemberID       string
-	Members        []JoinMember // for the leader only
+	Members        []JoinMember // for the group leader only
 }
 
 // SyncResult answers [Sync].
@@ -42,7 +42,7 @@ type SyncResult struct {
 // HeartbeatResult answers [Heartbeat].
 type HeartbeatResult struct{ Code image.Code }
 
-// LeaveMemberResult is the answer for one entry of a [Leave], in the request's order.
+// LeaveMemberResult is the response for one entry of a [Leave], in the request's order.
 type LeaveMemberResult struct {
 	MemberID   string
 	InstanceID *string
@@ -55,9 +55,9 @@ type LeaveResult struct {
 	Members []LeaveMemberResult
 }
 
-// CommitResult answers [Commit]. Code applies to every partition of the event, unless it is None and Partitions is not
-// nil: then Partitions holds a code for each partition, in the event's order, topics one after another. Answers that are
-// alike share one value: it must not be changed.
+// CommitResult answers [Commit]. Code applies to every partition of the event, unless it is None and Partitions is not nil: then Partitions
+// holds a code for each partition, in the event's order, topics one after another. Equal results share one value, which must not be
+// changed.
 type CommitResult struct {
 	Code       image.Code
 	Partitions []image.Code
@@ -72,18 +72,18 @@ type FetchedPartition struct {
 	Offset      int64
 	Metadata    string
 	Code        image.Code
-	Progress    *DescribedPartition // if it was asked for and the group is a range group
-	Workers     []DescribedWorker   // likewise, those that hold something of the partition
+	Progress    *DescribedPartition // if it was requested and the group is a range group
+	Workers     []DescribedWorker   // likewise: the workers with ranges in the partition
 }
 
-// FetchedTopic is one topic of an answer to [Fetch].
+// FetchedTopic is one topic of a response to [Fetch].
 type FetchedTopic struct {
 	Topic      string
 	ID         image.TopicID
 	Partitions []FetchedPartition
 }
 
-// FetchedGroup is the answer for one group, in the request's order. On an error Topics is empty.
+// FetchedGroup is the response for one group, in the request's order. On an error Topics is empty.
 type FetchedGroup struct {
 	Group  string
 	Code   image.Code
@@ -108,12 +108,12 @@ type DescribedMember struct {
 	Assignment []byte
 	Shared     *image.RangeAssignment // in a range group, in place of Assignment
 
-	Heard  int64  // Unix milliseconds when it was last heard of, or given a full session
-	Silent bool   // it has sent nothing since, for half its session, though it should have
-	Idle   string // in a range group: why it has nothing of any partition
+	Heard  int64  // Unix milliseconds when its session was last renewed
+	Silent bool   // it has sent no request for half its session timeout
+	Idle   string // in a range group: why it has no assignment
 }
 
-// DescribedGroup is one group of an answer to [Describe].
+// DescribedGroup is one group of a response to [Describe].
 type DescribedGroup struct {
 	Group        string
 	Code         image.Code
@@ -121,10 +121,10 @@ type DescribedGroup struct {
 	State        string
 	ProtocolType string
 	Protocol     string
-	Generation   int32  // not on the wire; for the operator's view
+	Generation   int32  // not on the wire; for operators
 	Leader       string // likewise
 	Members      []DescribedMember
-	Shared       *RangeDescription    // of a range group; for the operator's view
+	Shared       *RangeDescription    // of a range group; for operators
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
 	Consumer     *ConsumerDescription // of a consumer group, which DescribeGroups must not show to clients
 }
@@ -132,13 +132,13 @@ type DescribedGroup struct {
 // DescribeResult answers [Describe], in the request's order.
 type DescribeResult struct{ Groups []DescribedGroup }
 
-// ListedGroup is one group of an answer to [List].
+// ListedGroup is one group of a response to [List].
 type ListedGroup struct {
 	Group        string
 	ProtocolType string
 	State        string
 	Type         string
-	IsRange      bool // Kafka's protocol has no word for it
+	IsRange      bool // Kafka's protocol has no such group type
 }
 
 // ListResult answers [List], sorted by name. On an error Groups is empty.
@@ -147,7 +147,7 @@ type ListResult struct {
 	Groups []ListedGroup
 }
 
-// DeletedGroup is the answer for one group of [DeleteGroups].
+// DeletedGroup is the response for one group of [DeleteGroups].
 type DeletedGroup struct {
 	Group string
 	Code  image.Code

@@ -6,12 +6,11 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/build"
 )
 
-// Apply is [State.ApplyAt] with an index one above the last: for records that have no place in a log, as those of the
-// materialised copy.
+// Apply is [State.ApplyAt] with the next index. It is for records without a log index, such as those of the materialised copy.
 func (st *State) Apply(r Record) Outcome { return st.ApplyAt(st.index+1, r) }
 
-// ApplyAt remembers a record that stands in the entry of the log with this index. It is total, deterministic, and the same
-// on every node. It keeps nothing of the record's memory. Several records may stand in one entry.
+// ApplyAt applies a record of the log entry with this index. It is total, deterministic, and the same on every node. It retains none of the
+// record's memory. An entry may hold several records.
 func (st *State) ApplyAt(index uint64, r Record) Outcome {
 	st.index = max(st.index, index)
 	var o Outcome
@@ -43,7 +42,7 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 	case *RangeCommit:
 		o = st.applyRangeCommit(r)
 	case *OffsetRest:
-		o = st.applyRest(r)
+		o = st.applyAdvance(r)
 	case *TxnStage:
 		o = st.applyTxnStage(r)
 	case *TxnEnd:
@@ -73,11 +72,11 @@ func (st *State) applyMeta(r *GroupMeta) Outcome {
 		im.Consumers = nil
 	}
 	st.setMeta(im, r)
-	st.touch(im)
+	st.markDirty(im)
 	return Outcome{}
 }
 
-// setMeta copies a GroupMeta into an image. What a member still has as before is not copied again.
+// setMeta copies a GroupMeta into an image. Unchanged fields of members keep their memory.
 func (st *State) setMeta(im *Group, r *GroupMeta) {
 	members := make([]MemberImage, len(r.Members))
 	for i := range r.Members {
@@ -143,7 +142,7 @@ func (st *State) applyImage(r *GroupImage) {
 	}
 }
 
-// guard tells whether a commit is still what its group would accept.
+// guard checks a commit's member and generation against the group, which may be nil.
 func (im *Group) guard(d *Guard) Code {
 	if im == nil {
 		if d.Simple {
@@ -158,7 +157,7 @@ func (im *Group) guard(d *Guard) Code {
 		return None
 	}
 	if len(im.Members) == 0 && (d.MemberID != "" || d.InstanceID != nil || d.Generation != im.Generation) {
-		return UnknownMemberID // but a member of a group that forms its first generation may commit in the one before
+		return UnknownMemberID // while the first generation forms, its members may still commit with the generation before
 	}
 	if d.MemberID != "" || d.InstanceID != nil {
 		i := im.MemberIndex(d.MemberID)
@@ -198,15 +197,15 @@ func (st *State) applyCommit(r *OffsetCommit) Outcome {
 			refused = true
 		}
 	}
-	st.touch(im)
+	st.markDirty(im)
 	if refused {
 		return Outcome{Partitions: negativeCodes(r.Topics)}
 	}
 	return Outcome{}
 }
 
-// putTopic stores the partitions of one topic and tells whether all have a number that a partition can have. A rewind takes
-// frontiers that are left from when the group was a range group to the offset, whatever they say.
+// putTopic stores the offsets of one topic, and reports whether all partition numbers are valid. With rewind, frontiers left from an
+// earlier range group are reset to the offset, even if they are ahead.
 func (st *State) putTopic(im *Group, t *OffsetTopic, commitTime, expire int64, rewind bool) bool {
 	top := int32(-1)
 	for i := range t.Partitions {
@@ -239,7 +238,7 @@ func (st *State) putTopic(im *Group, t *OffsetTopic, commitTime, expire int64, r
 	return valid
 }
 
-// supersede removes what was committed before the topic's id was known.
+// supersede removes the offsets that were committed before the topic's id was known.
 func (st *State) supersede(im *Group, t *OffsetTopic) {
 	at, ok := im.TopicIndex(t.Name, TopicID{})
 	if !ok {
@@ -269,7 +268,7 @@ func negativeCodes(topics []OffsetTopic) []Code {
 	return codes
 }
 
-// offsetsOf returns a group's offsets of a topic, new if need be.
+// offsetsOf returns a group's offsets of a topic, and creates them if they are missing.
 func (st *State) offsetsOf(im *Group, name string, id TopicID) *Offsets {
 	at, ok := im.TopicIndex(name, id)
 	if ok {
@@ -282,14 +281,14 @@ func (st *State) offsetsOf(im *Group, name string, id TopicID) *Offsets {
 	return o
 }
 
-// dropIfNone lets go of a topic of a group when no offset is left in it.
+// dropIfNone removes a topic from a group if it has no offset left.
 func (st *State) dropIfNone(im *Group, o *Offsets) {
 	if o.count > 0 {
 		return
 	}
 	at, _ := im.TopicIndex(o.Topic.Name, o.ID)
 	im.Topics = slices.Delete(im.Topics, at, at+1)
-	st.unhold(o.Topic, o.ID)
+	st.release(o.Topic, o.ID)
 }
 
 func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
@@ -316,7 +315,7 @@ func (st *State) applyOffsetDelete(r *OffsetDelete) Outcome {
 	}
 	st.offsets -= removed
 	if removed > 0 {
-		st.touch(im)
+		st.markDirty(im)
 	}
 	if removed > 0 && !r.Expired {
 		st.markDeleted(im.Name)
@@ -341,7 +340,7 @@ func (st *State) applyTopicUpsert(r *TopicUpsert) {
 	}
 }
 
-// adoptID moves what a group committed before the topic's id was known to that id.
+// adoptID moves the offsets that a group committed before the topic's id was known to that id.
 func (st *State) adoptID(im *Group, t *Topic) {
 	at, ok := im.TopicIndex(t.Name, TopicID{})
 	if !ok {
@@ -361,7 +360,7 @@ func (st *State) adoptID(im *Group, t *Topic) {
 	})
 	from.count = 0
 	st.dropIfNone(im, from)
-	st.touch(im)
+	st.markDirty(im)
 }
 
 func (st *State) applyTopicDrop(r *TopicDrop) Outcome {
@@ -374,7 +373,7 @@ func (st *State) applyTopicDrop(r *TopicDrop) Outcome {
 			o.count = 0
 			st.dropIfNone(im, o)
 			im.dropFrontiers(r.Name, r.ID)
-			st.touch(im)
+			st.markDirty(im)
 		}
 	}
 	st.offsets -= removed

@@ -52,7 +52,7 @@ func EqualProtocols(a, b []Protocol) bool {
 
 func equalBytes(a, b []byte) bool { return string(a) == string(b) } // which copies nothing
 
-// CloneProtocols copies names and bytes, so that nothing of the caller's buffer is held.
+// CloneProtocols copies names and bytes, so that the caller's buffer is not retained.
 func CloneProtocols(list []Protocol) []Protocol {
 	if len(list) == 0 {
 		return nil

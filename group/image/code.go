@@ -5,7 +5,7 @@ import "strconv"
 // Code is a Kafka error code, as it goes on the wire.
 type Code int16
 
-// The codes that a group coordinator answers with.
+// The error codes of a group coordinator.
 const (
 	UnknownServerError        Code = -1
 	None                      Code = 0

@@ -8,14 +8,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// ErrRecordFormat tells that a record was written by a newer release. A node must stop rather than skip it: it would no
-// longer agree with the others.
+// ErrRecordFormat means that a record was written by a newer release. A node must stop rather than skip it: it would no longer agree with
+// the others.
 var ErrRecordFormat = codec.ErrFormat
 
-// reader adds the fields of group records to the common ones. Fields stand in the order of the functions that append them.
+// reader adds the fields of group records to the common ones. Fields are in the order of the functions that append them.
 type reader struct{ codec.Reader }
 
-// AppendRecord appends the byte form of rec to dst.
+// AppendRecord appends the encoding of rec to dst.
 func AppendRecord(dst []byte, rec Record) []byte {
 	switch r := rec.(type) {
 	case *OffsetCommit:
@@ -65,18 +65,17 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		}
 		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
 	}
-	panic(fmt.Sprintf("no byte form for %T", rec))
+	panic(fmt.Sprintf("cannot encode %T", rec))
 }
 
-// DecodeRecord is the inverse of [AppendRecord]; the record shares no memory with b. An error wraps [ErrRecordFormat] for
-// a format or kind that this release does not know, and is about damaged bytes otherwise.
+// DecodeRecord is the inverse of [AppendRecord]; the record shares no memory with b. An error wraps [ErrRecordFormat] for a format or kind
+// that this release does not know, and otherwise means damaged bytes.
 func DecodeRecord(b []byte) (Record, error) {
 	var d Decoder
 	return d.decode(b, nil)
 }
 
-// Decoder decodes many records. It keeps the names it has seen, so that they are not allocated again. It is for one
-// goroutine.
+// Decoder decodes many records, and interns their names to save allocations. It is not safe for concurrent use.
 type Decoder struct{ names codec.Interner }
 
 // Decode is [DecodeRecord], except that strings may be shared with records decoded before.
@@ -89,7 +88,7 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	}
 	kind := r.Byte()
 	if r.Err != nil {
-		return nil, fmt.Errorf("a record of %d bytes: %w", len(b), r.Err)
+		return nil, fmt.Errorf("cannot decode a record of %d bytes: %w", len(b), r.Err)
 	}
 	if view.ConcernsGroups(b) {
 		return decodeViews(b)
@@ -143,13 +142,12 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		r.Err = codec.ErrTrailing
 	}
 	if r.Err != nil {
-		return nil, fmt.Errorf("a record of kind %d and %d bytes: %w", kind, len(b), r.Err)
+		return nil, fmt.Errorf("cannot decode a record of kind %d and %d bytes: %w", kind, len(b), r.Err)
 	}
 	return rec, nil
 }
 
-// AppendKey appends the byte form of a key of the materialised copy: its kind and its name. Byte order is the order of
-// keys.
+// AppendKey appends the encoding of a key of the materialised copy: its kind and its name. Byte order is the order of keys.
 func AppendKey(dst []byte, key Key) []byte {
 	return append(append(dst, byte(key.Kind)), key.Name...)
 }
@@ -157,7 +155,7 @@ func AppendKey(dst []byte, key Key) []byte {
 // DecodeKey is the inverse of [AppendKey].
 func DecodeKey(b []byte) (Key, error) {
 	if len(b) == 0 {
-		return Key{}, fmt.Errorf("a key: %w", codec.ErrShort)
+		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
 	case KindGroup, KindTopic, KindLink:

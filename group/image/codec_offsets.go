@@ -7,9 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-// Offsets are most of what the log holds, so they are packed: a partition is written as its distance to the one before
-// plus one, a leader epoch as its distance to the one before, and both are a single byte in the ordinary case. The
-// distances are taken without a bound, so every int32 has a form.
+// Offsets make up most of the log, so they are delta-encoded: a partition against the previous one plus one, a leader epoch against the
+// previous one. Both usually take a single byte. The deltas have 64 bits, so every int32 can be encoded.
 
 const (
 	minTopicBytes     = 3 // name, flags, count
@@ -17,7 +16,7 @@ const (
 	minStoredBytes    = 6 // the same, commit time, expire time
 )
 
-// packer keeps what the distances are taken from; its zero value begins a topic.
+// packer holds the bases of the deltas; its zero value starts a topic.
 type packer struct {
 	next  int64 // the partition that is expected
 	epoch int64
@@ -43,7 +42,7 @@ func (p *packer) read(r *reader, o *OffsetPartition) {
 	o.Metadata = r.Name()
 }
 
-// near reads an int32 that is written as its distance to base.
+// near reads an int32 that is encoded as a delta to base.
 func (r *reader) near(base int64) int32 {
 	d := r.Varint()
 	if d < math.MinInt32-base || d > math.MaxInt32-base {
@@ -204,7 +203,7 @@ func appendGroupImage(dst []byte, g *GroupImage) []byte {
 		for j := range t.Partitions {
 			o := &t.Partitions[j]
 			dst = p.append(dst, &o.OffsetPartition)
-			dst = codec.AppendVarint(dst, o.CommitTime-last) // wraps, and unwraps alike
+			dst = codec.AppendVarint(dst, o.CommitTime-last) // may overflow, which decoding undoes
 			last = o.CommitTime
 			dst = codec.AppendVarint(dst, o.ExpireTime+1) // -1, the ordinary case, is a single zero
 		}

@@ -10,9 +10,9 @@ import (
 // The flag bits of a partition of a RangeCommit, above the two of its form.
 const (
 	formMask     = 3
-	flagEndKnown = 4 // the end of the log follows, as the distance to the last offset
+	flagEndKnown = 4 // the log end offset follows, as a delta to the last offset
 	flagMetadata = 8
-	flagApplied  = 16 // of the plain form: the newest lease that is meant follows
+	flagApplied  = 16 // of the plain form: the member's applied lease follows
 )
 
 // The flag bits of a range of the fine form.
@@ -96,7 +96,7 @@ func appendRangePartition(dst []byte, p *RangePartition, slots *rangeCoder) []by
 		dst = places.append(dst, p.Position)
 	}
 	if flags&flagEndKnown != 0 {
-		dst = codec.AppendVarint(dst, p.End-places.last.Offset) // wraps, and unwraps alike
+		dst = codec.AppendVarint(dst, p.End-places.last.Offset) // may overflow, which decoding undoes
 	}
 	if flags&flagMetadata != 0 {
 		dst = codec.AppendString(dst, p.Metadata)
@@ -126,7 +126,7 @@ func appendEntry(dst []byte, e *keyrange.CommitRange, slots *rangeCoder, places 
 	if flags&flagEpoch != 0 {
 		return places.append(dst, e.Position)
 	}
-	dst = codec.AppendVarint(dst, e.Position.Offset-places.last.Offset) // wraps, and unwraps alike
+	dst = codec.AppendVarint(dst, e.Position.Offset-places.last.Offset) // may overflow, which decoding undoes
 	places.last.Offset = e.Position.Offset
 	return dst
 }

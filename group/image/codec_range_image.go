@@ -51,7 +51,7 @@ func appendRangeImage(dst []byte, s *RangeImage) []byte {
 			dst = p.Frontier.Append(dst)
 			dst = p.Owners.Append(dst)
 			dst = appendDrains(dst, p.Drains)
-			dst = codec.AppendVarint(dst, p.LowSince-time) // wraps, and unwraps alike
+			dst = codec.AppendVarint(dst, p.LowSince-time) // may overflow, which decoding undoes
 			time = p.LowSince
 			dst = codec.AppendVarint(dst, p.PlainAt+1)
 		}
@@ -76,7 +76,7 @@ func appendDrains(dst []byte, drains []DrainImage) []byte {
 		dst = slots.append(dst, d.Range)
 		dst = binary.AppendUvarint(dst, uint64(d.Worker))
 		dst = slots.appendLease(dst, d.Lease)
-		dst = codec.AppendVarint(dst, d.Since-time) // wraps, and unwraps alike
+		dst = codec.AppendVarint(dst, d.Since-time) // may overflow, which decoding undoes
 		time = d.Since
 		dst = codec.AppendVarint(dst, d.Until+1)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Ranges are written as the distance of their first slot to the slot after the range before (the first: to slot 0), and the
-// distance from their first slot to their last. Leases, offsets and times are distances to the one before.
+// A range is encoded as the delta from the slot after the previous range (or slot 0) to its first slot, and the delta from its first slot
+// to its last. Leases, offsets and times are deltas to the previous value.
 
 // The flag bits of a RangeUpdate record.
 const (
@@ -174,7 +174,7 @@ func (r *reader) uint32() uint32 {
 	return uint32(v)
 }
 
-// rangeCoder keeps what the distances of ranges are taken from; its zero value begins anew.
+// rangeCoder holds the bases of the deltas of ranges and leases; its zero value starts a list.
 type rangeCoder struct {
 	next  uint32
 	lease keyrange.Lease
@@ -182,7 +182,7 @@ type rangeCoder struct {
 
 func (p *rangeCoder) append(dst []byte, r keyrange.Range) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Lo-p.next))
-	dst = binary.AppendUvarint(dst, uint64(r.Hi-r.Lo)) // both wrap, and unwrap alike, so that each range has a form
+	dst = binary.AppendUvarint(dst, uint64(r.Hi-r.Lo)) // both may overflow, which decoding undoes, so every range can be encoded
 	p.next = r.Hi + 1
 	return dst
 }
@@ -195,7 +195,7 @@ func (p *rangeCoder) read(r *reader) keyrange.Range {
 }
 
 func (p *rangeCoder) appendLease(dst []byte, lease keyrange.Lease) []byte {
-	dst = codec.AppendVarint(dst, int64(lease-p.lease)) // wraps, and unwraps alike
+	dst = codec.AppendVarint(dst, int64(lease-p.lease)) // may overflow, which decoding undoes
 	p.lease = lease
 	return dst
 }
@@ -205,11 +205,11 @@ func (p *rangeCoder) readLease(r *reader) keyrange.Lease {
 	return p.lease
 }
 
-// positions keeps what the distances of positions are taken from; its zero value begins anew.
+// positions holds the base of the deltas of positions; its zero value starts a list.
 type positions struct{ last keyrange.Position }
 
 func (p *positions) append(dst []byte, at keyrange.Position) []byte {
-	dst = codec.AppendVarint(dst, at.Offset-p.last.Offset) // wraps, and unwraps alike
+	dst = codec.AppendVarint(dst, at.Offset-p.last.Offset) // may overflow, which decoding undoes
 	dst = codec.AppendVarint(dst, int64(at.LeaderEpoch)-int64(p.last.LeaderEpoch))
 	p.last = at
 	return dst

@@ -9,10 +9,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// IsConsumer tells whether the group, which may be nil, is a consumer group (KIP-848).
+// IsConsumer reports whether the group, which may be nil, is a consumer group (KIP-848).
 func (im *Group) IsConsumer() bool { return im != nil && im.Consumers != nil && im.Consumers.Active }
 
-// TopicsHash sums up the ids and sizes of those of the named topics that exist; 0 if none does.
+// TopicsHash hashes the ids and sizes of those of the named topics that exist; 0 if none does.
 func (st *State) TopicsHash(names []string) uint64 {
 	sum, h := uint64(0), hasher{fnv.New64a()}
 	for _, name := range names {
@@ -64,7 +64,7 @@ func (st *State) applyConsumerUpdate(r *ConsumerUpdate) Outcome {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	im := st.imageOf(r.Group)
-	st.touch(im)
+	st.markDirty(im)
 	before := len(im.Members)
 	if r.Begin {
 		im.beginConsumers()
@@ -132,7 +132,7 @@ func (im *Group) putConsumers(members []ConsumerMember) {
 		}
 		like := new(ConsumerMember)
 		if len(c.Members) > 0 {
-			like = &c.Members[0] // most members subscribe alike
+			like = &c.Members[0] // most members have the same subscription
 		}
 		m := members[i].clone(like)
 		c.Members = append(c.Members, m)
@@ -143,7 +143,7 @@ func (im *Group) putConsumers(members []ConsumerMember) {
 	}
 }
 
-// clone copies a member out of a record, and shares memory with another one where they are alike.
+// clone copies a member out of a record, and shares memory with like where they are equal.
 func (m *ConsumerMember) clone(like *ConsumerMember) ConsumerMember {
 	to := *m
 	to.Member = cloneWithoutAssignment(&m.Member, &like.Member)

@@ -18,7 +18,7 @@ func (m *ConsumerMember) stale() Code {
 	return StaleMemberEpoch
 }
 
-// heldSince tells whether the member has held a partition in this epoch and ever since.
+// heldSince reports whether the member has held a partition in this epoch and ever since.
 func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) bool {
 	p := m.Assigned.Find(topic, partition)
 	if p == nil {
@@ -27,8 +27,8 @@ func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) b
 	return p != nil && p.Epoch <= epoch && !plant.StrictEpoch
 }
 
-// GuardConsumer checks a commit of a member of a consumer group. An older epoch is good for partitions that the member has held
-// ever since (KIP-1251).
+// GuardConsumer checks a commit of a member of a consumer group. An older epoch is accepted for partitions that the member has held ever
+// since (KIP-1251).
 func (im *Group) GuardConsumer(d *Guard, topics []OffsetTopic) Code {
 	m := im.Consumer(d.MemberID)
 	switch {
@@ -49,7 +49,7 @@ func (im *Group) GuardConsumer(d *Guard, topics []OffsetTopic) Code {
 	return None
 }
 
-// guardOffsets checks a commit to a group that may be nil, and is no range group.
+// guardOffsets checks a commit to a group that may be nil, and is not a range group.
 func (im *Group) guardOffsets(d *Guard, topics []OffsetTopic) Code {
 	if im.IsConsumer() && !d.Simple {
 		return im.GuardConsumer(d, topics)
@@ -70,7 +70,7 @@ func (r *RangeCommit) partitions() []OffsetTopic {
 	return topics
 }
 
-// GuardFetch checks the member that an OffsetFetch names. Only consumer groups do; the group may be nil.
+// GuardFetch checks the member that an OffsetFetch names. Only consumer groups check it; the group may be nil.
 func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
 	if !im.IsConsumer() || memberID == nil && epoch < 0 {
 		return None

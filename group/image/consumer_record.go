@@ -43,7 +43,7 @@ func (list Grants) Sets() []PartitionSet {
 	return sets
 }
 
-// Profile is what a member has said of itself in its heartbeats. Lists are sorted; empty strings stand for none.
+// Profile holds the subscription and settings from a member's heartbeats. Lists are sorted; empty strings stand for none.
 type Profile struct {
 	Names    []string
 	Regex    string
@@ -61,7 +61,7 @@ func (p *Profile) Topics() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Names, p.Matched))))
 }
 
-// Subscribes tells whether a topic is among [Profile.Topics].
+// Subscribes reports whether a topic is among [Profile.Topics].
 func (p *Profile) Subscribes(topic string) bool {
 	_, named := slices.BinarySearch(p.Names, topic)
 	_, matched := slices.BinarySearch(p.Matched, topic)
@@ -91,13 +91,13 @@ type ConsumerMember struct {
 	Member MemberImage // without an assignment; only classic members have protocols
 	Profile
 	Epoch    int32
-	Previous int32 // the epoch before, which a client still uses if an answer was lost
+	Previous int32 // the previous epoch, which a client still uses if a response was lost
 	Target   Grants
 	Assigned Grants
-	Revoking Grants // no longer assigned, and not yet given up
+	Revoking Grants // no longer assigned, and not yet revoked
 }
 
-// Classic tells whether the member speaks JoinGroup and SyncGroup.
+// Classic reports whether the member uses JoinGroup and SyncGroup.
 func (m *ConsumerMember) Classic() bool { return len(m.Member.Protocols) > 0 }
 
 // Held returns the partitions that no other member may have.
@@ -108,7 +108,7 @@ func (m *ConsumerMember) Held() Grants {
 	return slices.SortedFunc(slices.Values(slices.Concat(m.Assigned, m.Revoking)), CompareGrants)
 }
 
-// Reconciled tells whether the member has its target of this epoch and nothing else.
+// Reconciled reports whether the member has its target of this epoch and nothing else.
 func (m *ConsumerMember) Reconciled(targetEpoch int32) bool {
 	return !m.Away && m.Epoch == targetEpoch && len(m.Revoking) == 0 && len(m.Assigned) == len(m.Target)
 }
@@ -127,11 +127,11 @@ func (m *ConsumerMember) Equal(o *ConsumerMember) bool {
 type ConsumerEpochs struct {
 	Epoch       int32  // the group epoch
 	TargetEpoch int32  // the group epoch for which the targets were computed
-	TopicsHash  uint64 // of the subscribed topics, as Epoch stands for them
+	TopicsHash  uint64 // of the subscribed topics at Epoch
 }
 
-// Consumers is the durable half of a consumer group beyond that of a classic one. After a conversion to classic it stays, not
-// active and without members, for as long as the group owes a rebalance.
+// Consumers is the replicated state that a consumer group adds to a classic one. After a conversion to classic it stays, inactive and
+// without members, until the group has rebalanced.
 type Consumers struct {
 	ConsumerEpochs
 	Active  bool
@@ -146,11 +146,11 @@ type ConsumerUpdate struct {
 	ConsumerEpochs
 	Begin     bool   // the group, which need not exist, becomes a consumer group of Members
 	End       bool   // afterwards the group becomes a classic one, Stable in the generation Epoch
-	Rebalance bool   // with End: the classic group owes a rebalance
+	Rebalance bool   // with End: the classic group must rebalance
 	Protocol  string // the assignor; with End, the classic protocol
 
-	Removed []string         // members that go, before Members come
-	Members []ConsumerMember // new, or in place of the member of the same id
+	Removed []string         // member ids, removed before Members are stored
+	Members []ConsumerMember // new members, or replacements for those with the same id
 }
 
 func (*ConsumerUpdate) record() {}

@@ -1,5 +1,4 @@
-// Package image is what every node remembers of groups: the records that replicas agree on, their byte form, and the [State]
-// that applying them builds.
+// Package image is the replicated state of groups: the records of the Raft log, their encoding, and the [State] that applying them builds.
 //
 // [State.ApplyAt] runs on every node in the order of the log. It is total and deterministic, and reads nothing but the record and
 // the state. A record was decided on an older state, so it is checked again: its guard or sequence may have become stale, and the
@@ -7,6 +6,6 @@
 //
 // The exported fields of the state are for reading. Only records change them.
 //
-// To read the package: record.go and range_record.go (the records), state.go and group.go (what they change), apply.go. The files
-// range_*.go hold who owns which key range and how far it is processed; codec*.go the bytes (docs/format.md).
+// To read the package: record.go and range_record.go (the records), state.go and group.go (the state), apply.go. The files range_*.go hold
+// the ownership and progress of key ranges, and codec*.go the encoding (docs/format.md).
 package image

@@ -2,7 +2,7 @@ package image
 
 import "slices"
 
-// Group is the durable half of a group. Only records change it.
+// Group is the replicated state of a group. Only records change it.
 type Group struct {
 	Name         string
 	Sequence     uint64 // of the last GroupMeta, RangeUpdate or ConsumerUpdate
@@ -15,20 +15,20 @@ type Group struct {
 	Members      []MemberImage
 	Topics       []*Offsets // sorted by name and id
 	Ranges       *Ranges    // nil: the group never was a range group
-	Consumers    *Consumers // nil: the group is no consumer group
+	Consumers    *Consumers // nil: the group is not a consumer group
 	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
 
-	index map[string]int // of Members by id; nil while they are few
-	place int            // in State.order
+	index map[string]int // of Members by id; nil for a small group
+	place int            // index in State.order
 	dirty bool           // listed in State.dirty
 
 	changed uint64 // State.changes at the last change
 }
 
-// IsRange tells whether the group, which may be nil, is a range group.
+// IsRange reports whether the group, which may be nil, is a range group.
 func (im *Group) IsRange() bool { return im != nil && im.Ranges != nil && im.Ranges.active }
 
-// OwesRebalance tells whether a classic group still has the assignment with which it ceased to be of another kind.
+// OwesRebalance reports whether a classic group still has the assignment from its conversion, and so must rebalance.
 func (im *Group) OwesRebalance() bool {
 	return im.Phase == PhaseStable && (im.Consumers != nil || im.Ranges != nil && im.Ranges.Generation == im.Generation)
 }
@@ -41,8 +41,8 @@ func (im *Group) NextSequence() uint64 {
 	return im.Sequence + 1
 }
 
-// few is how many members are looked for one after another.
-const few = 8
+// maxLinearSearch is the largest number of members that is searched without an index.
+const maxLinearSearch = 8
 
 // MemberIndex returns the index of a member, or -1.
 func (im *Group) MemberIndex(id string) int {
@@ -67,7 +67,7 @@ func (im *Group) InstanceIndex(id string) int {
 
 func (im *Group) setMembers(members []MemberImage) {
 	im.Members, im.index = members, nil
-	if len(members) > few {
+	if len(members) > maxLinearSearch {
 		im.index = make(map[string]int, len(members))
 		for i := range members {
 			im.index[members[i].MemberID] = i
@@ -85,7 +85,7 @@ func (im *Group) addMember(mi MemberImage) {
 	im.index[mi.MemberID] = len(im.Members) - 1
 }
 
-// replaceMember puts a member, who may have another id, in the place of one that is there.
+// replaceMember replaces the member at index i; the new one may have another id.
 func (im *Group) replaceMember(i int, mi MemberImage) {
 	if im.index != nil {
 		delete(im.index, im.Members[i].MemberID)
@@ -94,7 +94,7 @@ func (im *Group) replaceMember(i int, mi MemberImage) {
 	im.Members[i] = mi
 }
 
-// fill writes the whole group into r, whose slices are used again.
+// fill writes the whole group into r, whose slices are reused.
 func (im *Group) fill(r *GroupImage) {
 	r.Meta = GroupMeta{
 		Group: im.Name, Sequence: im.Sequence, Phase: im.Phase, Generation: im.Generation,
@@ -122,7 +122,7 @@ func (im *Group) fill(r *GroupImage) {
 	r.Shared, r.Staged, r.Consumers = im.Ranges.image(), im.Staged, im.Consumers
 }
 
-// Refusal is what a member is told that the image no longer has: whether it may come back, or has been replaced.
+// Refusal returns the error code for a member that is no longer in the image: FencedInstanceID if it was replaced, else UnknownMemberID.
 func (im *Group) Refusal(instance *string) Code {
 	if im != nil && instance != nil && im.InstanceIndex(*instance) >= 0 {
 		return FencedInstanceID

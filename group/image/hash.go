@@ -5,7 +5,7 @@ import (
 	"hash"
 )
 
-// hasher writes values so that no two sequences of them read alike.
+// hasher writes values with their lengths, so that different sequences give different bytes.
 type hasher struct{ hash.Hash64 }
 
 func (h hasher) number(n int64) {

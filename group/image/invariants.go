@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// The invariants of the state. Those of the leader's volatile half are in package group.
+// The invariants of the state. Those of the leader's volatile state are in package group.
 //
-//	I1  A group is found under its name, and stands in order at its place.
+//	I1  A group is found under its name, and at its index in State.order.
 //	I2  The counts of members and offsets are those of the groups.
 //	I3  A group has members if and only if its phase is not PhaseEmpty; their ids differ; its leader is one of them, but a
 //	    range group or consumer group has none.
 //	I4  Offsets are sorted by topic and id, none is counted twice, and each topic knows how many groups hold it.
 //	I13 Partitions with a frontier are sorted, and each has an offset among the group's: the low watermark.
-//	I14 In a classic group nothing is held, nothing drains, and each frontier that is left says more than an offset.
+//	I14 In a classic group nothing is held, nothing drains, and each frontier that is left has several steps.
 //	I15 In a range group workers have distinct numbers, each held range belongs to one of them under a lease that the clock has
-//	    passed, and each draining range is still held by the worker that has to give it back.
+//	    passed, and each draining range is still held by the worker that has to release it.
 //	I16 The staging list has each group with staged offsets once, and no other. No list of staged offsets is empty.
-//	I17 A consumer group is no range group, and has the state of each of its members.
+//	I17 A consumer group is not a range group, and has the state of each of its members.
 
-// mustHold panics when an invariant is broken. A check looks at the whole state, so a large one is not checked each time.
+// mustHold panics when an invariant is broken. A check reads the whole state, so a large one is not checked each time.
 func (st *State) mustHold() {
 	if st.unchecked++; st.unchecked < (len(st.order)+st.members+st.offsets)/256 {
 		return

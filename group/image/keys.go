@@ -6,7 +6,7 @@ type Key struct {
 	Name string
 }
 
-// KeyKind tells groups, topics and links apart.
+// KeyKind distinguishes groups, topics and links.
 type KeyKind uint8
 
 // The kinds of [Key].

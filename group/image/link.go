@@ -13,7 +13,8 @@ type Link struct {
 	Sequence uint64
 	// Mirrored says that Kafka's group is a copy of this one. Otherwise Kafka's group may be in use.
 	Mirrored bool
-	// Deleted says that a client has deleted the group, or offsets of it, and that Kafka has yet to follow. Expiry does not set it.
+	// Deleted says that a client has deleted the group, or offsets of it, and that the deletion is not mirrored yet. Expiry does not set
+	// it.
 	Deleted bool
 	// Drop makes the record remove the link.
 	Drop bool
@@ -28,11 +29,11 @@ type LinkedTopic struct {
 	Partitions []LinkedPartition // ascending
 }
 
-// LinkedPartition has the offsets that Kafka can have for a partition unless somebody else commits there.
+// LinkedPartition has the offsets that Kafka can have for a partition unless another client commits there.
 type LinkedPartition struct {
 	Partition int32
-	Seen      int64 // what Kafka had last; -1: nothing
-	Sent      int64 // what the mirror has written, or is about to; -1: the offset is not the mirror's
+	Seen      int64 // the offset last read from Kafka; -1: none
+	Sent      int64 // the offset that the mirror has written, or is about to; -1: the offset is not the mirror's
 }
 
 // OffsetAdopt creates a group with the offsets that Kafka has for it, and its [Link]. It is stale if either exists.
@@ -60,7 +61,7 @@ func (st *State) Changed(since uint64) (names []string, next uint64) {
 			names = append(names, im.Name)
 		}
 	}
-	for name, l := range st.links { // the order is not seen: the result is a set
+	for name, l := range st.links { // the order does not matter: the result is a set
 		if since == 0 || l.Deleted {
 			names = append(names, name)
 		}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Offsets are those of one group in one topic under one id. Partitions are a slice by number, because nearly all of a
-// topic's partitions are committed and 24 bytes in a slice cost a third of what a map costs. A number that does not fit
-// the ones before it goes to a sorted list instead, so that one strange request cannot claim gigabytes.
+// Offsets are the committed offsets of one group in one topic under one id. They are a slice indexed by partition, because nearly all
+// partitions are committed and 24 bytes in a slice cost a third of a map entry. A partition number far beyond the others goes to a sorted
+// list instead, so that one malformed request cannot allocate gigabytes.
 type Offsets struct {
 	Topic  *Topic
 	ID     TopicID
@@ -38,7 +38,7 @@ type sparseOffset struct {
 	Offset
 }
 
-// extra is what few offsets have.
+// extra holds the fields that few offsets have.
 type extra struct {
 	metadata string
 	expire   int64
@@ -84,7 +84,7 @@ func (im *Group) OffsetsNamed(name string) []*Offsets {
 	return im.Topics[low:high]
 }
 
-// at returns the place of a partition, or nil if nothing was ever committed there.
+// at returns the entry of a partition, or nil if nothing was ever committed there.
 func (o *Offsets) at(partition int32) *Offset {
 	if partition < 0 {
 		return nil
@@ -110,7 +110,7 @@ func (o *Offsets) findSparse(partition int32) (int, bool) {
 	return slices.BinarySearchFunc(o.sparse, partition, func(s sparseOffset, p int32) int { return cmp.Compare(s.partition, p) })
 }
 
-// grow makes the dense slice span so many partitions, if those are not too many for what is in it and what is coming.
+// grow extends the dense slice to a length, unless that is too long for the offsets that it has and those that are coming.
 func (o *Offsets) grow(to, coming int) {
 	if to <= len(o.dense) || to > 2*(o.count+coming)+slack {
 		return
@@ -132,7 +132,7 @@ func (o *Offsets) grow(to, coming int) {
 	}
 }
 
-// put stores an offset and tells whether the partition had none.
+// put stores an offset and reports whether the partition had none.
 func (o *Offsets) put(p *OffsetPartition, commitTime, expire int64) bool {
 	place := o.at(p.Partition)
 	if place == nil {
@@ -152,7 +152,7 @@ func (o *Offsets) put(p *OffsetPartition, commitTime, expire int64) bool {
 	return added
 }
 
-// setExtra stores metadata and expiry; the string is copied, unless it is the one that is there.
+// setExtra stores metadata and expiry; the string is copied, unless it is unchanged.
 func (o *Offsets) setExtra(place *Offset, metadata string, expire int64) {
 	if metadata == "" && expire < 0 {
 		o.dropExtra(place)
@@ -190,7 +190,7 @@ func (o *Offsets) Extra(p Offset) (metadata string, expire int64) {
 	return e.metadata, e.expire
 }
 
-// remove takes an offset out and tells whether there was one.
+// remove deletes an offset and reports whether there was one.
 func (o *Offsets) remove(partition int32) bool {
 	place := o.at(partition)
 	if place == nil || place.slot == absent {

@@ -5,7 +5,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// plantCap is what two planted faults do at the cap: merge the last steps to the offset of the one before (dropped step), or
+// plantCap implements two planted faults at the limit of steps: it merges the last step to the offset of the one before (dropped step), or
 // to the higher of the two (merge to the higher offset).
 func plantCap(f *keyrange.Frontier, limit int) {
 	for f.Len() > limit {

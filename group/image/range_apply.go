@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// applyRangeUpdate changes a range group, converts a group to one, or makes it classic again. The index is that of the record's
-// entry in the log, of which its lease is made.
+// applyRangeUpdate changes a range group, converts a group to one, or makes it classic again. The index is that of the record's entry in
+// the log, from which its lease is derived.
 func (st *State) applyRangeUpdate(index uint64, r *RangeUpdate) Outcome {
 	sequence, active := uint64(0), false
 	if im := st.groups[r.Group]; im != nil {
@@ -19,7 +19,7 @@ func (st *State) applyRangeUpdate(index uint64, r *RangeUpdate) Outcome {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	im := st.imageOf(r.Group)
-	st.touch(im)
+	st.markDirty(im)
 	im.Sequence = r.Sequence
 	before := len(im.Members)
 	if !active {
@@ -72,8 +72,8 @@ func (im *Group) beginRanges(r *RangeUpdate) {
 	}
 }
 
-// endRanges makes a range group a classic one. What was held and what was draining is forgotten, as is each frontier that
-// says no more than the offset does. The clock and the numbers of workers go on, so that nothing is ever given twice.
+// endRanges makes a range group a classic one. It drops ownership, drains, and every frontier with a single step. The clock and the worker
+// numbers are kept, so that no lease or number is ever reused.
 func (im *Group) endRanges(r *RangeUpdate) {
 	s := im.Ranges
 	s.deactivate()
@@ -102,7 +102,7 @@ func (s *Ranges) deactivate() {
 	}
 }
 
-// removeMembers takes members out; what they hold becomes free.
+// removeMembers removes members and frees their ranges.
 func (s *Ranges) removeMembers(ids []string) {
 	im := s.im
 	gone := make(map[int]struct{}, len(ids))
@@ -127,8 +127,8 @@ func (s *Ranges) removeMembers(ids []string) {
 	s.index()
 }
 
-// putMember takes in a member: a new one, or one in the place of what is there under its id or under the id that it replaces. No
-// worker had a number from unused on before this record.
+// putMember adds a member, or replaces the one with its id or with the id in Replaces. Worker numbers from unused on had never been used
+// before this record.
 func (s *Ranges) putMember(from *RangeMember, unused keyrange.Worker) {
 	im := s.im
 	at, replaced := im.MemberIndex(from.Member.MemberID), -1
@@ -166,8 +166,8 @@ func (s *Ranges) putMember(from *RangeMember, unused keyrange.Worker) {
 	s.Generation = max(s.Generation, from.Generation)
 }
 
-// numberWorkers gives the workers of a member their numbers: those of the same worker-id keep what they had, a worker that names
-// a number that none ever had gets that one, and others get the next. The workers that are no more lose what they hold.
+// numberWorkers numbers the workers of a member. A known worker-id keeps its number, a worker that names a never-used number gets it, and
+// the others get the next free one. Workers that are gone lose their ranges.
 func (s *Ranges) numberWorkers(member int, from, old []WorkerImage, unused keyrange.Worker) []WorkerImage {
 	to, gone := make([]WorkerImage, len(from)), slices.Clone(old)
 	for i := range from {
@@ -194,7 +194,7 @@ func (s *Ranges) numberWorkers(member int, from, old []WorkerImage, unused keyra
 // maxChosen bounds the numbers that a record may choose for workers, so that it cannot use them up.
 const maxChosen keyrange.Worker = 1<<31 - 1
 
-// unusedNumber returns a number that no worker ever had: the wanted one, if it is one, or the next.
+// unusedNumber returns a number that no worker ever had: wanted if it qualifies, or the next.
 func (s *Ranges) unusedNumber(wanted, unused keyrange.Worker) keyrange.Worker {
 	if _, used := s.Holders[wanted]; !used && wanted >= unused && wanted <= maxChosen {
 		s.NextWorker = max(s.NextWorker, wanted+1)
@@ -209,7 +209,7 @@ func (s *Ranges) unusedNumber(wanted, unused keyrange.Worker) keyrange.Worker {
 	}
 }
 
-// evict frees all that some workers hold.
+// evict frees all ranges of the workers.
 func (s *Ranges) evict(workers []WorkerImage) {
 	for _, p := range s.Partitions {
 		for i := range workers {
@@ -221,7 +221,7 @@ func (s *Ranges) evict(workers []WorkerImage) {
 	}
 }
 
-// cloneWithoutAssignment is [cloneMember] without an assignment: what a member of a range group holds is in the partitions.
+// cloneWithoutAssignment is [cloneMember] without an assignment: a range group stores assignments in the partitions.
 func cloneWithoutAssignment(from, old *MemberImage) MemberImage {
 	bare := *from
 	bare.Assignment = nil

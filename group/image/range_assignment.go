@@ -5,8 +5,8 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// AssignmentOf returns all that a member of a range group holds by the image; nil if it is no member. What is draining is
-// shown as the member was told; a range that is to stay is shown so from when it has its new lease.
+// AssignmentOf returns the assignment of a member of a range group; nil if there is no such member. A returning range is shown as draining
+// until it has its new lease.
 func AssignmentOf(im *Group, memberID string, maxSteps int, readCommitted bool) *RangeAssignment {
 	if !im.IsRange() {
 		return nil
@@ -45,7 +45,7 @@ func AssignmentOf(im *Group, memberID string, maxSteps int, readCommitted bool) 
 	return a
 }
 
-// outdated tells whether a partition is of a topic that was deleted or created anew.
+// outdated reports whether a partition is of a topic that was deleted or recreated.
 func (im *Group) outdated(p *PartitionImage) bool {
 	i, ok := im.TopicIndex(p.Topic, p.ID)
 	if !ok {
@@ -54,7 +54,7 @@ func (im *Group) outdated(p *PartitionImage) bool {
 	return im.Topics[i].Topic.Disowns(p.ID)
 }
 
-// assigned lists what a member's workers hold of the partition. A plain member holds all of it or nothing.
+// assigned lists the ranges of a member's workers in the partition. A plain member holds the whole partition or nothing.
 func (p *PartitionImage) assigned(mb *RangeMember, places map[keyrange.Worker]int) []AssignedRange {
 	if mb.Plain {
 		lease, whole := p.WholeOf(mb)
@@ -81,7 +81,7 @@ func (p *PartitionImage) assigned(mb *RangeMember, places map[keyrange.Worker]in
 	return out
 }
 
-// WholeOf tells whether a member's workers hold all of the partition, and the newest of the leases.
+// WholeOf reports whether a member's workers hold all of the partition, and returns the newest of their leases.
 func (p *PartitionImage) WholeOf(mb *RangeMember) (lease keyrange.Lease, whole bool) {
 	for _, owner := range p.Owners.All() {
 		if !mb.Has(owner.Worker) {
@@ -92,7 +92,7 @@ func (p *PartitionImage) WholeOf(mb *RangeMember) (lease keyrange.Lease, whole b
 	return lease, true
 }
 
-// Has tells whether a worker is one of the member's.
+// Has reports whether a worker is one of the member's.
 func (mb *RangeMember) Has(w keyrange.Worker) bool {
 	for i := range mb.Workers {
 		if mb.Workers[i].Number == w {
@@ -102,7 +102,7 @@ func (mb *RangeMember) Has(w keyrange.Worker) bool {
 	return false
 }
 
-// worker returns the number of a worker-id of the member; 0 if it has none such.
+// worker returns the number of a worker-id of the member; 0 if it has no such worker.
 func (mb *RangeMember) worker(id string) keyrange.Worker {
 	for i := range mb.Workers {
 		if mb.Workers[i].ID == id {
@@ -118,8 +118,8 @@ func (p *PartitionImage) cutByDrains(r keyrange.Range) []AssignedRange {
 		return []AssignedRange{{Range: r, Until: -1}}
 	}
 	var out []AssignedRange
-	from := uint64(r.Lo) // of what is not in out; one beyond the last slot in the end
-	quiet := func(to uint64) {
+	from := uint64(r.Lo) // the first slot that is not in out yet; finally one beyond the last slot
+	addOwned := func(to uint64) {
 		if from < to {
 			out = append(out, AssignedRange{Range: keyrange.Range{Lo: uint32(from), Hi: uint32(to - 1)}, Until: -1})
 		}
@@ -130,11 +130,11 @@ func (p *PartitionImage) cutByDrains(r keyrange.Range) []AssignedRange {
 		if in.Empty() {
 			continue
 		}
-		quiet(uint64(in.Lo))
+		addOwned(uint64(in.Lo))
 		out = append(out, AssignedRange{Range: in, Draining: true, Until: d.Until})
 		from = uint64(in.Hi) + 1
 	}
-	quiet(uint64(r.Hi) + 1)
+	addOwned(uint64(r.Hi) + 1)
 	return out
 }
 
@@ -156,23 +156,23 @@ type AssignedRange struct {
 	Worker   int // index of RangeAssignment.Workers
 	Lease    keyrange.Lease
 	Draining bool
-	Until    int64 // with Draining: the offset up to which to go on; -1: stop at once
+	Until    int64 // with Draining: the offset up to which to continue; -1: stop at once
 	Steps    []keyrange.Step
 }
 
-// AssignedPartition is what a member holds of a partition. A plain member holds all of it: one range.
+// AssignedPartition has a member's ranges in one partition. A plain member has one range, the whole partition.
 type AssignedPartition struct {
 	Partition int32
 	Ranges    []AssignedRange
 }
 
-// AssignedTopic is what a member holds of a topic.
+// AssignedTopic has a member's ranges in one topic.
 type AssignedTopic struct {
 	Topic      string
 	Partitions []AssignedPartition
 }
 
-// RangeAssignment is all that a member of a range group holds.
+// RangeAssignment is the assignment of a member of a range group.
 type RangeAssignment struct {
 	Range         bool // the member is a range member: a frame goes with the assignment
 	Epoch         keyrange.Lease

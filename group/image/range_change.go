@@ -2,8 +2,8 @@ package image
 
 import "github.com/coordinatord/coordinatord/keyrange"
 
-// applyChange makes one change of a range group and tells whether it gave the lease to anything. A change that no longer
-// fits what is there does nothing.
+// applyChange applies one change of a range group, and reports whether it used the lease. A change that no longer matches the state has no
+// effect.
 func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, now int64) bool {
 	id := st.PresentID(c.Topic, c.ID)
 	if c.Kind == ChangeOpen {
@@ -97,7 +97,7 @@ func (st *State) adoptPartition(im *Group, topic string, partition int32, id Top
 	st.dropIfNone(im, from)
 }
 
-// grant gives what is free of r to a worker that is there.
+// grant gives the free parts of r to a worker, if the worker exists.
 func (s *Ranges) grant(p *PartitionImage, r keyrange.Range, to keyrange.Owner) bool {
 	if _, ok := s.Holders[to.Worker]; !ok {
 		return false
@@ -118,7 +118,7 @@ func (s *Ranges) grant(p *PartitionImage, r keyrange.Range, to keyrange.Owner) b
 	return granted
 }
 
-// relet puts what is held under a new lease and ends its drains.
+// relet puts the pieces under a new lease and ends their drains.
 func (p *PartitionImage) relet(held []piece, lease keyrange.Lease) bool {
 	relet := false
 	for _, at := range held {
@@ -131,7 +131,7 @@ func (p *PartitionImage) relet(held []piece, lease keyrange.Lease) bool {
 	return relet
 }
 
-// free takes what is held, at the committed frontier.
+// free takes the pieces from their owner, at the committed frontier.
 func (p *PartitionImage) free(held []piece) {
 	for _, at := range held {
 		if p.Owners.Release(at.r, at.owner) == nil {
@@ -140,7 +140,7 @@ func (p *PartitionImage) free(held []piece) {
 	}
 }
 
-// carve gives a range a lease of its own. It goes on draining if it was.
+// carve gives a range a lease of its own. A draining range keeps draining.
 func (p *PartitionImage) carve(c *RangeChange, lease keyrange.Lease) bool {
 	_, owner := p.Owners.At(c.Range.Lo)
 	if owner.Free() || owner.Worker != c.Worker || c.Lease != 0 && c.Lease != owner.Lease {

@@ -5,8 +5,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// applyRangeCommit raises the frontiers of a range group, and frees what is given back with it. What is refused is
-// refused alone.
+// applyRangeCommit raises the frontiers of a range group, and frees the released ranges. A refused range does not affect the others.
 func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 	im := st.groups[r.Group]
 	if !im.IsRange() {
@@ -26,27 +25,28 @@ func (st *State) applyRangeCommit(r *RangeCommit) Outcome {
 			c.commitPartitions(t.Partitions)
 		}
 	}
-	if c.taken {
-		st.touch(im)
+	if c.accepted {
+		st.markDirty(im)
 	}
 	return Outcome{Partitions: c.out.codes, Refused: c.out.ranges}
 }
 
 // rangeCommitter applies the partitions of one commit in their order.
 type rangeCommitter struct {
-	st     *State
-	im     *Group
-	mb     *RangeMember
-	record *RangeCommit
-	out    refusals
-	next   int // see findNear
-	taken  bool
+	st       *State
+	im       *Group
+	mb       *RangeMember
+	record   *RangeCommit
+	out      refusals
+	next     int // see findNear
+	accepted bool
 
 	topic   string
 	id      TopicID
-	offsets *Offsets // of the topic, once a partition is taken
+	offsets *Offsets // of the topic, once a partition is accepted
 }
 
+// commitPartitions applies the general form, which followers decode from the log. It must have the same effect as commitCompact.
 func (c *rangeCommitter) commitPartitions(partitions []RangePartition) {
 	for i := range partitions {
 		from := &partitions[i]
@@ -57,38 +57,39 @@ func (c *rangeCommitter) commitPartitions(partitions []RangePartition) {
 	}
 }
 
+// commitCompact applies the compact form, which only the leader sees. It must have the same effect as commitPartitions, or replicas diverge.
 func (c *rangeCommitter) commitCompact(rest []CompactRange) {
 	for ; len(rest) > 0; rest = rest[rest[0].Count:] {
-		first, taken := &rest[0], false
+		first, accepted := &rest[0], false
 		p := c.im.Ranges.findNear(&c.next, c.topic, &c.id, first.Partition)
 		if p == nil {
 			p = &unopenedPartition
 		}
 		for i := range int(first.Count) {
 			e := &rest[i].CommitRange
-			took, code := p.commitEntry(c.mb, e, first.End)
-			taken = taken || took
-			followEntry(c.im, p, e, i, took, code, &c.out)
+			raised, code := p.commitEntry(c.mb, e, first.End)
+			accepted = accepted || raised
+			afterEntry(c.im, p, e, i, raised, code, &c.out)
 		}
-		if taken {
-			followPartition(c.im, c.mb, p, c.record.MaxSteps)
+		if accepted {
+			afterPartition(c.im, c.mb, p, c.record.MaxSteps)
 			c.st.putLowWatermark(c.offsetsOf(p), p, c.record.CommitTime, "")
 		}
 		c.out.at++
 	}
 }
 
-// offsetsOf returns the offsets of the topic of a partition that was taken.
+// offsetsOf returns the offsets of the topic of a partition that was accepted.
 func (c *rangeCommitter) offsetsOf(p *PartitionImage) *Offsets {
 	if c.offsets == nil {
-		c.takeTopic(p)
+		c.acceptTopic(p)
 	}
 	return c.offsets
 }
 
-func (c *rangeCommitter) takeTopic(p *PartitionImage) {
+func (c *rangeCommitter) acceptTopic(p *PartitionImage) {
 	// The image's own name is quicker to compare with that of the other partitions.
-	c.topic, c.offsets, c.taken = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
+	c.topic, c.offsets, c.accepted = p.Topic, c.st.offsetsOf(c.im, p.Topic, p.ID), true
 }
 
 // plainMetadata returns the metadata to be stored: only the plain form has any.
@@ -99,42 +100,42 @@ func (c *RangePartition) plainMetadata() string {
 	return c.Metadata
 }
 
-// commitRanges commits one partition, nil if it has no frontier, and tells whether any of it was taken. If so, the caller stores
-// the low watermark.
+// commitRanges commits one partition, nil if it has no frontier, and reports whether any of it was accepted. If so, the caller stores the
+// low watermark.
 func commitRanges(im *Group, mb *RangeMember, p *PartitionImage, c *RangePartition, maxSteps int, out *refusals) bool {
 	if p == nil {
 		p = &unopenedPartition
 	}
-	taken := false
+	accepted := false
 	switch c.Form {
 	case CommitFine:
 		for i := range c.Entries {
-			took, code := p.commitEntry(mb, &c.Entries[i], c.End)
-			taken = taken || took
-			followEntry(im, p, &c.Entries[i], i, took, code, out)
+			raised, code := p.commitEntry(mb, &c.Entries[i], c.End)
+			accepted = accepted || raised
+			afterEntry(im, p, &c.Entries[i], i, raised, code, out)
 		}
 	case CommitCoarse:
 		code := p.commitCoarse(mb, c)
-		if taken = code == None; !taken {
+		if accepted = code == None; !accepted {
 			out.add(0, code)
 		}
 	case CommitPlain:
 		code := p.commitPlain(mb, c)
-		if taken = code == None; !taken {
+		if accepted = code == None; !accepted {
 			out.partition(code)
 		}
 	default:
 		out.partition(InvalidRequest)
 	}
-	if taken {
-		followPartition(im, mb, p, maxSteps)
+	if accepted {
+		afterPartition(im, mb, p, maxSteps)
 	}
-	return taken
+	return accepted
 }
 
-// followEntry does what follows from the outcome of commitEntry for a partition's range i.
-func followEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, took bool, code Code, out *refusals) {
-	if took && e.Reset && im.Staged != nil {
+// afterEntry handles the outcome of commitEntry for range i of a partition.
+func afterEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, raised bool, code Code, out *refusals) {
+	if raised && e.Reset && im.Staged != nil {
 		im.lowerStaged(p, e.Range, e.Position)
 	}
 	if code != None {
@@ -142,8 +143,8 @@ func followEntry(im *Group, p *PartitionImage, e *keyrange.CommitRange, i int, t
 	}
 }
 
-// followPartition does what follows once any of a partition was taken.
-func followPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int) {
+// afterPartition updates staged offsets and caps the frontier, once any range of a partition was accepted.
+func afterPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int) {
 	if plant.DroppedStep || plant.MergeHigher {
 		plantCap(&p.Frontier, maxSteps)
 	}
@@ -153,7 +154,7 @@ func followPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int
 	p.Frontier.Cap(maxSteps)
 }
 
-// unopenedPartition stands for a partition without a frontier: nobody holds any of it, so it is never written to.
+// unopenedPartition stands for a partition without a frontier: it has no owner, so it is never written to.
 var unopenedPartition PartitionImage
 
 // guard finds the member that commits.
@@ -174,14 +175,14 @@ func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
 	case i < 0:
 		return nil, UnknownMemberID
 	case d.Generation < s.Members[i].Generation && ProfileOf(s.im.Members[i].Protocols) != nil:
-		// A consumer group has let an older epoch pass (KIP-1251), and was converted before the commit is applied.
+		// A consumer group accepted an older epoch (KIP-1251), and was converted before the commit was applied.
 	case s.Members[i].Generation != d.Generation:
 		return nil, IllegalGeneration
 	}
 	return &s.Members[i], None
 }
 
-// commitEntry commits a range of the fine form, and tells whether the raise was taken: a release may be refused alone.
+// commitEntry commits a range of the fine form, and reports whether the raise was accepted: a release may be refused alone.
 func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, end int64) (bool, Code) {
 	in, owner := p.Owners.At(e.Range.Lo)
 	switch {
@@ -191,11 +192,11 @@ func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, e
 	case plant.ReleaseAfterReturn && e.Release && in.Covers(e.Range) && mb.Has(owner.Worker):
 	case owner.Free() || owner.Lease != e.Lease || !in.Covers(e.Range) || !mb.Has(owner.Worker):
 		if p.partlyOf(mb, e.Range) {
-			return false, RebalanceInProgress // it is the member's, under a lease that it has yet to learn
+			return false, RebalanceInProgress // the member holds the range under a lease that it does not know yet
 		}
 		return false, IllegalGeneration
 	}
-	if code := p.bound(e.Position, end); code != None {
+	if code := p.checkOffset(e.Position, end); code != None {
 		return false, code
 	}
 	if e.Reset {
@@ -207,10 +208,10 @@ func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, e
 		return true, None
 	}
 	if p.returningIn(e.Range) && !plant.ReleaseAfterReturn {
-		return true, RebalanceInProgress // it stays with its owner, who has yet to learn that
+		return true, RebalanceInProgress // the range stays with its owner, which does not know that yet
 	}
 	if in.Lo < e.Range.Lo && e.Range.Hi < in.Hi && p.Owners.Len() >= MaxPieces {
-		return true, RebalanceInProgress // it would leave one more piece
+		return true, RebalanceInProgress // the release would split the range in two
 	}
 	if err := p.Owners.Release(e.Range, owner); err != nil {
 		return true, IllegalGeneration
@@ -219,11 +220,11 @@ func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, e
 	return true, None
 }
 
-// MaxPieces is how many ranges of a partition may be held, beyond which none is given back out of the middle of another: a
-// frame would have no room for what is left.
+// MaxPieces limits the held ranges of a partition. At the limit no range may be released from the middle of another, because the remaining
+// ranges would not fit into a frame.
 const MaxPieces = 256
 
-// partlyOf tells whether any of r is held by the member.
+// partlyOf reports whether any of r is held by the member.
 func (p *PartitionImage) partlyOf(mb *RangeMember, r keyrange.Range) bool {
 	for _, owner := range p.Owners.In(r) {
 		if mb.Has(owner.Worker) {
@@ -233,8 +234,8 @@ func (p *PartitionImage) partlyOf(mb *RangeMember, r keyrange.Range) bool {
 	return false
 }
 
-// bound tells why an offset cannot be one up to which all is processed.
-func (p *PartitionImage) bound(at keyrange.Position, end int64) Code {
+// checkOffset validates a committed offset against the log end offset, which is negative if unknown.
+func (p *PartitionImage) checkOffset(at keyrange.Position, end int64) Code {
 	switch {
 	case at.Offset < 0 || end >= 0 && at.Offset > end:
 		return OffsetOutOfRange
@@ -246,13 +247,14 @@ func (p *PartitionImage) bound(at keyrange.Position, end int64) Code {
 	return None
 }
 
-// commitCoarse raises what a worker holds under leases that it knew. What it was granted meanwhile is not skipped.
+// commitCoarse raises the ranges that a worker holds under leases that it has applied. Ranges granted since are left alone, so their
+// records are not skipped.
 func (p *PartitionImage) commitCoarse(mb *RangeMember, c *RangePartition) Code {
 	w := mb.worker(c.Worker)
 	if w == 0 {
 		return IllegalGeneration
 	}
-	if code := p.bound(c.Position, c.End); code != None {
+	if code := p.checkOffset(c.Position, c.End); code != None {
 		return code
 	}
 	covered := false
@@ -268,8 +270,8 @@ func (p *PartitionImage) commitCoarse(mb *RangeMember, c *RangePartition) Code {
 	return None
 }
 
-// commitPlain commits one offset for all that the member holds of the partition. Of a plain member that is all of it, and
-// a commit below its last one takes all of it back: a rewind.
+// commitPlain commits one offset for all of the member's ranges in the partition. A plain member has the whole partition, and a commit
+// below its last one rewinds the whole frontier.
 func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 	if c.Partition < 0 {
 		return UnknownTopicOrPartition
@@ -283,7 +285,7 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 			return RebalanceInProgress
 		}
 	}
-	if code := p.bound(c.Position, c.End); code != None {
+	if code := p.checkOffset(c.Position, c.End); code != None {
 		return code
 	}
 	if mb.Plain {
@@ -303,7 +305,7 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 	return None
 }
 
-// moveWhole takes a plain member's offset of the whole partition.
+// moveWhole applies a plain member's offset to the whole partition.
 func (p *PartitionImage) moveWhole(to keyrange.Position) {
 	last := p.PlainAt
 	if last < 0 {
@@ -317,8 +319,8 @@ func (p *PartitionImage) moveWhole(to keyrange.Position) {
 	p.PlainAt = to.Offset
 }
 
-// applyStrayCommit takes a commit that was decided on while the group was a range group, or that creates a group: its plain
-// partitions go the classic way, and nobody holds a range.
+// applyStrayCommit applies a range commit to a group that is missing or no longer a range group. Its plain partitions are stored as classic
+// offsets, and its ranges are refused.
 func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 	if code := im.guardOffsets(&r.Guard, r.partitions()); code != None {
 		return Outcome{Code: code, Stale: true}
@@ -352,17 +354,17 @@ func (st *State) applyStrayCommit(im *Group, r *RangeCommit) Outcome {
 			}
 		}
 	}
-	st.touch(im)
+	st.markDirty(im)
 	return Outcome{Partitions: out.codes, Refused: out.ranges}
 }
 
-// applyCommitToRanges takes a classic commit that found its group a range group: each partition is committed as a plain one.
+// applyCommitToRanges applies a classic commit to a group that has become a range group: each partition is committed in the plain form.
 func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
 	mb, code := im.Ranges.guard(&r.Guard)
 	if code != None {
 		return Outcome{Code: code, Stale: true}
 	}
-	at, taken := 0, false
+	at, accepted := 0, false
 	total := 0
 	for i := range r.Topics {
 		total += len(r.Topics[i].Partitions)
@@ -381,15 +383,15 @@ func (st *State) applyCommitToRanges(im *Group, r *OffsetCommit) Outcome {
 			at++
 			if p := im.Ranges.Partition(t.Name, id, c.Partition); commitRanges(im, mb, p, &c, maxClassicSteps, &out) {
 				st.storeLowWatermark(im, p, r.CommitTime, c.Metadata)
-				taken = true
+				accepted = true
 			}
 		}
 	}
-	if taken {
-		st.touch(im)
+	if accepted {
+		st.markDirty(im)
 	}
 	return Outcome{Partitions: out.codes}
 }
 
-// maxClassicSteps is beyond what a plain commit could leave of steps.
+// maxClassicSteps is in effect no limit: a plain commit never merges steps.
 const maxClassicSteps = 1<<31 - 1

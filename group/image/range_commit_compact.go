@@ -52,7 +52,7 @@ const (
 	maxEntryBytes     = 1 + 5 + 5 + 10 + 10 + 5 // flags, lo, hi, lease, offset, epoch
 )
 
-// appendCompact appends what appendRangePartitions does for the expanded partitions, in half the time: it makes room once.
+// appendCompact appends the same bytes as appendRangePartitions for the expanded partitions, in half the time: it grows dst once.
 func appendCompact(dst []byte, t *RangeTopic, slots *rangeCoder) []byte {
 	dst = binary.AppendUvarint(dst, uint64(t.partitionCount()))
 	dst = slices.Grow(dst, len(t.Compact)*(maxPartitionBytes+maxEntryBytes))
@@ -64,7 +64,7 @@ func appendCompact(dst []byte, t *RangeTopic, slots *rangeCoder) []byte {
 		b[at] = byte(CommitFine) | flagIf(first.End != EndUnknown, flagEndKnown)
 		at = putUvarint(b, at+1, uint64(first.Count))
 		slot, last := uint32(0), keyrange.Position{}
-		for i := range first.Count { // all distances wrap, and unwrap alike
+		for i := range first.Count { // deltas may overflow, which decoding undoes
 			e := &rest[i]
 			b[at] = flagIf(e.Release, flagRelease) | flagIf(e.Reset, flagReset) | flagIf(e.Lease != lease, flagLease) |
 				flagIf(e.Position.LeaderEpoch != last.LeaderEpoch, flagEpoch)

@@ -7,11 +7,11 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// startDrain marks what a worker holds within r under the lease (0: any) as to be given back. What is draining already
-// keeps the time since when, and is no longer returning.
+// startDrain marks a worker's ranges within r, under the lease (0: any), as draining. A range that is already draining keeps its start
+// time, and is no longer returning.
 func (p *PartitionImage) startDrain(r keyrange.Range, w keyrange.Worker, lease keyrange.Lease, since, until int64) {
 	for _, piece := range p.held(r, w, lease) {
-		from := uint64(piece.r.Lo) // of what is not draining; one beyond the last slot in the end
+		from := uint64(piece.r.Lo) // the first slot not yet visited; finally one beyond the last slot
 		var fresh []DrainImage
 		add := func(to uint64) {
 			if from < to {
@@ -32,7 +32,7 @@ func (p *PartitionImage) startDrain(r keyrange.Range, w keyrange.Worker, lease k
 	}
 }
 
-// editDrains lets change work on what is draining within r, cut to r; what change says no to is draining no more.
+// editDrains calls change for each drain that overlaps r, cut to r. If change returns false, that part stops draining.
 func (p *PartitionImage) editDrains(r keyrange.Range, change func(*DrainImage) bool) {
 	if !p.drainsIn(r) {
 		return
@@ -63,7 +63,7 @@ func (p *PartitionImage) editDrains(r keyrange.Range, change func(*DrainImage) b
 	p.setDrains(out)
 }
 
-// insertDrains adds drains that overlap none.
+// insertDrains adds drains that overlap no existing one.
 func (p *PartitionImage) insertDrains(fresh []DrainImage) {
 	if len(fresh) == 0 {
 		return
@@ -84,12 +84,12 @@ func (p *PartitionImage) setDrains(drains []DrainImage) {
 	p.Drains = drains
 }
 
-// endDrains ends what is draining within r.
+// endDrains ends the drains within r.
 func (p *PartitionImage) endDrains(r keyrange.Range) {
 	p.editDrains(r, func(*DrainImage) bool { return false })
 }
 
-// drainsIn tells whether anything of r is draining.
+// drainsIn reports whether any part of r is draining.
 func (p *PartitionImage) drainsIn(r keyrange.Range) bool {
 	for i := range p.Drains {
 		if !p.Drains[i].Range.Overlap(r).Empty() {
@@ -99,7 +99,7 @@ func (p *PartitionImage) drainsIn(r keyrange.Range) bool {
 	return false
 }
 
-// returningIn tells whether anything of r is to stay with its owner.
+// returningIn reports whether any part of r is returning to its owner.
 func (p *PartitionImage) returningIn(r keyrange.Range) bool {
 	for i := range p.Drains {
 		if p.Drains[i].Returning && !p.Drains[i].Range.Overlap(r).Empty() {
@@ -109,10 +109,10 @@ func (p *PartitionImage) returningIn(r keyrange.Range) bool {
 	return false
 }
 
-// appendDrain adds a drain behind the others; neighbours that say the same become one.
+// appendDrain appends a drain, and merges it with an adjacent equal one.
 func appendDrain(drains []DrainImage, d DrainImage) []DrainImage {
 	if n := len(drains); n > 0 {
-		if last := &drains[n-1]; last.Range.Hi+1 == d.Range.Lo && last.sameBut(&d) {
+		if last := &drains[n-1]; last.Range.Hi+1 == d.Range.Lo && last.equalExceptRange(&d) {
 			last.Range.Hi = d.Range.Hi
 			return drains
 		}
@@ -120,20 +120,20 @@ func appendDrain(drains []DrainImage, d DrainImage) []DrainImage {
 	return append(drains, d)
 }
 
-// sameBut tells whether two drains differ in their range alone.
-func (d *DrainImage) sameBut(o *DrainImage) bool {
+// equalExceptRange reports whether two drains differ in their range alone.
+func (d *DrainImage) equalExceptRange(o *DrainImage) bool {
 	a := *d
 	a.Range = o.Range
 	return a == *o
 }
 
-// piece is a part of what a worker holds under one lease.
+// piece is a range that a worker holds under one lease.
 type piece struct {
 	r     keyrange.Range
 	owner keyrange.Owner
 }
 
-// held lists what a worker holds within r, under the lease or, if that is 0, under any.
+// held lists a worker's ranges within r, under the lease or, if that is 0, under any.
 func (p *PartitionImage) held(r keyrange.Range, w keyrange.Worker, lease keyrange.Lease) []piece {
 	var out []piece
 	for in, owner := range p.Owners.In(r) {

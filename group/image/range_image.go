@@ -8,20 +8,20 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Ranges is the durable half of a range group beyond that of a classic one. It stays when the group becomes classic
-// again, not active: with the frontiers that say more than an offset, and with what must never be given twice.
+// Ranges is the replicated state that a range group adds to a classic one. When the group becomes classic again it stays, inactive, with
+// the frontiers of several steps and the counters that must never repeat.
 type Ranges struct {
 	im         *Group
 	active     bool
 	Generation int32           // the highest generation given to a member so far
 	clock      keyrange.Lease  // the newest lease that was given
 	NextWorker keyrange.Worker // the lowest number that no worker ever had; 0 is as good as 1
-	Members    []RangeMember   // parallel to image.members, which has what RangeMember.Member says
+	Members    []RangeMember   // parallel to Group.Members, which holds the fields of RangeMember.Member
 	Holders    map[keyrange.Worker]Holder
 	Partitions []*PartitionImage // by topic, id and partition
 }
 
-// Holder says where a worker is: indexes of Ranges.Members and of the member's Workers.
+// Holder locates a worker: indexes of Ranges.Members and of the member's Workers.
 type Holder struct{ Member, Worker int32 }
 
 // Epoch returns the group's epoch as frames carry it: the newest lease that was given.
@@ -86,7 +86,7 @@ func comparePartition(p *PartitionImage, topic string, id TopicID, partition int
 // Member returns a member of an active group, or nil. It is valid until the next record is applied.
 func (s *Ranges) Member(id string) *RangeMember { return s.MemberAt(s.im.MemberIndex(id)) }
 
-// MemberAt returns a member by the index that image.member gives for its id; nil for -1.
+// MemberAt returns a member by the index that [Group.MemberIndex] returns for its id; nil for -1.
 func (s *Ranges) MemberAt(i int) *RangeMember {
 	if i < 0 || i >= len(s.Members) {
 		return nil
@@ -94,7 +94,7 @@ func (s *Ranges) MemberAt(i int) *RangeMember {
 	return &s.Members[i]
 }
 
-// index builds holders anew.
+// index rebuilds Holders.
 func (s *Ranges) index() {
 	s.Holders = make(map[keyrange.Worker]Holder, len(s.Members))
 	for i := range s.Members {

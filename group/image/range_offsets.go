@@ -6,10 +6,10 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Each partition with a frontier has an offset among the group's ordinary ones, which is the low watermark. So all that
-// knows offsets only (OffsetFetch, expiry, deletion, a plain client) needs to know nothing of frontiers.
+// Each partition with a frontier also has an ordinary committed offset, its low watermark. So OffsetFetch, expiry, deletion and plain
+// clients need not know about frontiers.
 
-// PresentID returns the id of a topic that a record names: its own, or else the one that Kafka has told.
+// PresentID returns the id of a topic that a record names: its own, or else the image's id for that name.
 func (st *State) PresentID(topic string, id TopicID) TopicID {
 	if id == (TopicID{}) {
 		if known := st.topics[topic]; known != nil && known.Known {
@@ -67,7 +67,7 @@ func (s *Ranges) insert(p *PartitionImage) {
 	s.Partitions = slices.Insert(s.Partitions, i, p)
 }
 
-// dropFrontier forgets the frontier of a partition, and with it who holds what of it. Its offset stays.
+// dropFrontier removes the frontier and ownership of a partition. Its offset stays.
 func (im *Group) dropFrontier(topic string, id TopicID, partition int32) {
 	if im.Ranges == nil {
 		return
@@ -98,9 +98,9 @@ func (im *Group) moveFrontier(topic string, partition int32, id TopicID) {
 	}
 }
 
-// raiseLeftFrontier takes a plain commit of a classic group to a partition that had key ranges before: ranges that are ahead stay ahead,
-// and a commit below the last one takes all of them back (a rewind). It reports no code, as a classic commit is taken
-// whatever it says. A frontier that says no more than the offset is forgotten.
+// raiseLeftFrontier applies a classic commit to a frontier that is left from an earlier range group. Ranges that are ahead stay ahead, and
+// a commit below the last one rewinds all of them. It returns no code, since a classic commit is not validated. A frontier with a single
+// step is dropped.
 func (s *Ranges) raiseLeftFrontier(topic string, id TopicID, at *OffsetPartition, commitTime int64, rewind bool) {
 	i, ok := s.search(topic, id, at.Partition)
 	if !ok {

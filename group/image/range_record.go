@@ -11,27 +11,27 @@ type WorkerImage struct {
 
 // RangeMember is a member of a range group.
 type RangeMember struct {
-	Member      MemberImage // Assignment is empty: what it holds is in the partitions
+	Member      MemberImage // Assignment is empty: the partitions store the ownership
 	Plain       bool
-	Cooperative bool // a plain member that keeps what it holds while it joins
+	Cooperative bool // a plain member that keeps its partitions while it joins
 	Topics      []string
 	Generation  int32          // its generation
-	Applied     keyrange.Lease // the group's epoch when its last sync was answered, with what was granted then
+	Applied     keyrange.Lease // the group's epoch at its last SyncGroup response, including that response's grants
 	Reset       keyrange.Reset
 	ResetAge    int64 // milliseconds
 	Workers     []WorkerImage
-	Replaces    string // the id of the static member in whose place it comes; its workers of the same id keep their numbers and ranges
+	Replaces    string // the id of the static member that it replaces; its workers of the same id keep their numbers and ranges
 }
 
-// ChangeKind says what happens to a range.
+// ChangeKind is the type of a [RangeChange].
 type ChangeKind uint8
 
-// The kinds of RangeChange. Each that names a worker and a lease takes effect only where the range is held so.
+// The kinds of RangeChange. One that names a worker and a lease affects only the slots held by that worker under that lease.
 const (
 	ChangeOpen   ChangeKind = iota + 1 // the partition gets a frontier at Position, if it has none
-	ChangeGrant                        // what is free of the range goes to Worker under a new lease
-	ChangeDrain                        // Worker is told to give it back; Until
-	ChangeReturn                       // Worker keeps what is draining of it: no RELEASE of Lease is taken any more
+	ChangeGrant                        // the free parts of the range go to Worker under a new lease
+	ChangeDrain                        // Worker must release the range, after processing up to Until
+	ChangeReturn                       // the drain is cancelled: a release under Lease is no longer accepted
 	ChangeRelet                        // Worker's leases in the range, all of it held by it, become one new lease; it is not draining any more
 	ChangeFree                         // the range is taken from Worker, at the committed frontier
 	ChangeCarve                        // the range keeps its owner and gets a lease of its own
@@ -48,13 +48,13 @@ type RangeChange struct {
 	Partition int32
 	Range     keyrange.Range
 	Worker    keyrange.Worker
-	Lease     keyrange.Lease // the lease that is meant; 0: whichever Worker has
-	Until     int64          // of ChangeDrain: the offset up to which Worker goes on; -1: it stops at once
+	Lease     keyrange.Lease // the lease to match; 0: any lease of Worker
+	Until     int64          // of ChangeDrain: the offset up to which Worker continues; -1: it stops at once
 	Position  keyrange.Position
 }
 
-// RangeUpdate changes a range group, or converts a group to one. It takes effect as a whole, after the image's sequence was
-// found to be one less than its own. All leases that it gives are one and the same: the index of its entry in the log.
+// RangeUpdate changes a range group, or converts a group to one. It is atomic, and applies only if its sequence follows the image's. All
+// ranges that it grants get one lease: the index of its log entry.
 type RangeUpdate struct {
 	Group        string
 	Sequence     uint64 // one more than the image's; otherwise the record is stale
@@ -63,16 +63,15 @@ type RangeUpdate struct {
 	ProtocolType string // of a group that is created with it
 	// Begin turns a classic group, or one that does not exist, into a range group: Members then holds all members.
 	Begin bool
-	// End turns a range group into a classic one that is Stable in Generation with the members that are left, under
-	// Protocol and Leader, and with Assignments, which stand for what they held; or into an Empty one if none are left.
-	// The frontiers stay where they say more than the offset.
+	// End turns a range group into a classic one. With members left, that is Stable in Generation, with Protocol, Leader and Assignments;
+	// otherwise it is Empty. Frontiers with several steps are kept.
 	End         bool
 	Protocol    string
 	Leader      string
 	Assignments []Assignment
 
-	Removed []string      // members that go, before Members come: what they hold becomes free
-	Members []RangeMember // new, or in place of what is there of the same id
+	Removed []string      // member ids, removed before Members are stored; their ranges become free
+	Members []RangeMember // new members, or replacements for those with the same id
 	Applied []string      // members whose Applied becomes this record's lease clock, after Changes
 	Changes []RangeChange
 }
@@ -83,10 +82,10 @@ type RangePartition struct {
 	Form      CommitForm
 	Entries   []keyrange.CommitRange // fine
 	Worker    string                 // coarse
-	Applied   keyrange.Lease         // coarse and plain: newer leases are not meant; 0 in the plain form: it does not say
+	Applied   keyrange.Lease         // coarse and plain: ranges with newer leases are left alone; 0 in the plain form: not given
 	Position  keyrange.Position      // plain and coarse
 	Metadata  string                 // plain
-	End       int64                  // the end of the log as it was known; EndUnknown refuses what is above the frontier
+	End       int64                  // the known log end offset; EndUnknown refuses offsets above the frontier
 }
 
 // RangeTopic is one topic of a RangeCommit.
@@ -94,7 +93,7 @@ type RangeTopic struct {
 	Name       string
 	ID         TopicID
 	Partitions []RangePartition
-	// Compact, if not nil, stands for Partitions. Only a RangeCommit that is a record of its own may have it, and a decoded one has not.
+	// Compact, if not nil, replaces Partitions. It is never set in a TxnStage, or in a decoded record.
 	Compact []CompactRange
 }
 
@@ -107,7 +106,7 @@ type RangeCommit struct {
 	Topics     []RangeTopic
 }
 
-// DrainImage is a range whose owner was told to give it back.
+// DrainImage is a range that its owner must release.
 type DrainImage struct {
 	Range     keyrange.Range
 	Worker    keyrange.Worker
@@ -117,7 +116,7 @@ type DrainImage struct {
 	Returning bool
 }
 
-// PartitionImage is the durable state of one partition of a range group: its frontier, who holds it, and what is draining.
+// PartitionImage is the durable state of one partition of a range group: its frontier, ownership and drains.
 type PartitionImage struct {
 	Topic     string
 	ID        TopicID
@@ -129,14 +128,14 @@ type PartitionImage struct {
 	PlainAt   int64        // the last commit of the plain member that holds it; -1: none yet
 }
 
-// RangeImage is what the image of a group holds beyond that of a classic one. A classic group that was a range group keeps
-// the partitions whose frontier says more than an offset, with Active false.
+// RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,
+// with Active false.
 type RangeImage struct {
 	Active     bool
 	Generation int32
 	Clock      keyrange.Lease // the newest lease that was given
 	NextWorker keyrange.Worker
-	Members    []RangeMember     // in the order of joining; parallel to GroupMeta.Members, without what that says
+	Members    []RangeMember     // in the order of joining; parallel to GroupMeta.Members, without the fields stored there
 	Partitions []*PartitionImage // by topic, id and partition
 }
 
@@ -146,7 +145,7 @@ func (*RangeCommit) record() {}
 // RangeProtocol is the protocol by which a range member is known.
 const RangeProtocol = "keyrange"
 
-// CommitForm says how a partition of a commit is meant.
+// CommitForm is the form of one partition of a commit.
 type CommitForm uint8
 
 // The forms of a commit.
@@ -156,10 +155,10 @@ const (
 	CommitCoarse                   // a worker and an offset
 )
 
-// EndUnknown stands for the end of a log of which Kafka could not be asked.
+// EndUnknown stands for a log end offset that could not be looked up.
 const EndUnknown = int64(-1)
 
-// RefusedRange is a range of a commit that was not taken.
+// RefusedRange is a range of a commit that was refused.
 type RefusedRange struct {
 	Index int // of PartitionRanges.Entries; 0 in the coarse form
 	Code  Code

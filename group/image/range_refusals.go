@@ -2,7 +2,7 @@ package image
 
 import "slices"
 
-// refusals collects what a commit is refused, and costs nothing as long as that is nothing.
+// refusals collects the refused partitions and ranges of a commit. It allocates only when there are any.
 type refusals struct {
 	topics []RangeTopic
 	total  int // of partitions; 0: to be counted
@@ -23,7 +23,7 @@ func (f *refusals) partition(code Code) {
 func (f *refusals) add(index int, code Code) {
 	onPartition := code
 	if code == IllegalGeneration {
-		onPartition = RebalanceInProgress // the other would make clients give up all that they hold
+		onPartition = RebalanceInProgress // IllegalGeneration would make clients drop their whole assignment
 	}
 	f.partition(onPartition)
 	if f.ranges == nil {

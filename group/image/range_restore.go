@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// image returns what the copy and snapshots keep; nil of nothing. It shares memory with s.
+// image returns the form that the materialised copy and snapshots store; nil for nil. It shares memory with s.
 func (s *Ranges) image() *RangeImage {
 	if s == nil {
 		return nil
@@ -16,8 +16,8 @@ func (s *Ranges) image() *RangeImage {
 	}
 }
 
-// restoreRanges rebuilds the key ranges of a group whose members and offsets are there. It takes nothing that could not
-// have been written: what does not fit is left out, so that any image keeps the invariants.
+// restoreRanges rebuilds the key ranges of a group whose members and offsets are restored. It skips inconsistent parts, so that the
+// invariants hold for any input.
 func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 	s := &Ranges{im: im, Generation: r.Generation, clock: min(r.Clock, keyrange.MaxLease), NextWorker: r.NextWorker}
 	im.Ranges = s
@@ -79,7 +79,7 @@ func (s *Ranges) restoreMembers(from []RangeMember) {
 	}
 }
 
-// restoreOwners takes over who holds what of a partition, as far as there are such workers, and what of it is draining.
+// restoreOwners restores the ownership and drains of a partition, for the workers that exist.
 func (s *Ranges) restoreOwners(p, from *PartitionImage) {
 	p.Owners = from.Owners.Clone()
 	var unknown []WorkerImage

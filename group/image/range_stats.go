@@ -15,7 +15,7 @@ func (st *State) RangeGroups(f func(name string, topics []string)) {
 	}
 }
 
-// RangeTopics returns what RangeGroups says of one group; isRange is false if the group is none, or does not exist.
+// RangeTopics returns the subscribed topics of one group; isRange is false if it is missing or not a range group.
 func (st *State) RangeTopics(name string) (topics []string, isRange bool) {
 	im := st.groups[name]
 	if !im.IsRange() {
@@ -33,7 +33,7 @@ func (s *Ranges) subscriptions() []string {
 	return slices.Compact(topics)
 }
 
-// RangeStats sums up the range groups, for metrics. Each bound has the most that there is of any partition.
+// RangeStats summarises the range groups, for metrics. The maxima are over all partitions.
 type RangeStats struct {
 	Groups, Workers, Partitions int
 
@@ -41,9 +41,9 @@ type RangeStats struct {
 	OldestDrain int64 // Unix milliseconds when the oldest of them began; 0: there is none
 	MostSteps   int   // steps of a frontier
 	MostRanges  int   // ranges of a partition that are held
-	WidestGap   int64 // spread: offsets between the least and the greatest of a frontier
-	// OldestLow is since when a low watermark has stood while other slots of its partition are further, in Unix
-	// milliseconds; 0: none does.
+	WidestGap   int64 // between the lowest and the highest offset of a frontier
+	// OldestLow is the earliest time, in Unix milliseconds, since which a low watermark has not moved while other slots of its partition
+	// are ahead; 0: there is none.
 	OldestLow int64
 }
 

@@ -5,12 +5,11 @@ import "github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 // PartitionSet names partitions of a topic.
 type PartitionSet = consumerproto.PartitionSet
 
-// Record is what replicas agree on. Apply reads nothing but the record and the image, so every setting and time that
-// matters travels inside. Times are Unix milliseconds.
+// Record is a command of the Raft log. Apply reads only the record and the image, so a record carries every setting and time that it needs.
+// Times are Unix milliseconds.
 type Record interface{ record() }
 
-// Guard says what a record was decided on. Apply compares it with the image and refuses the record when the image has
-// moved on.
+// Guard is the precondition of a record. Apply refuses the record if the image no longer meets it.
 type Guard struct {
 	Generation int32
 	MemberID   string  // "" together with a nil InstanceID: not checked
@@ -75,7 +74,7 @@ type GroupMeta struct {
 // GroupDelete removes a group and its offsets if it has no members.
 type GroupDelete struct{ Group string }
 
-// TopicUpsert remembers the id and the size of a topic that groups use.
+// TopicUpsert stores the id and the size of a topic that groups use.
 type TopicUpsert struct {
 	Name       string
 	ID         TopicID
@@ -107,13 +106,13 @@ type StoredTopic struct {
 type GroupImage struct {
 	Meta   GroupMeta // Sequence is the image's own
 	Topics []StoredTopic
-	Shared *RangeImage // nil: the group never was a range group, or nothing is left of that
+	Shared *RangeImage // nil: the group has no state of a range group
 	Staged []Staged
 
-	Consumers *Consumers // nil: the group is no consumer group
+	Consumers *Consumers // nil: the group is not a consumer group
 }
 
-// Outcome is what Apply says of a record. For a record with partitions, Partitions is nil when all have the code Code.
+// Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.
 type Outcome struct {
 	Code       Code
 	Stale      bool // refused by its guard or sequence: the image was not changed
@@ -133,7 +132,7 @@ func (*GroupImage) record()   {}
 // TopicID is Kafka's topic id (KIP-516); the zero value means unknown.
 type TopicID [16]byte
 
-// Client says who sent a request. Host has Kafka's form, a slash and the address without a port: "/127.0.0.1".
+// Client identifies the sender of a request. Host has Kafka's form, a slash and the address without a port: "/127.0.0.1".
 type Client struct {
 	ID   string
 	Host string
@@ -145,7 +144,7 @@ type Protocol struct {
 	Metadata []byte
 }
 
-// Assignment is what the leader of a generation gives to one member.
+// Assignment is the group leader's assignment for one member.
 type Assignment struct {
 	MemberID string
 	Bytes    []byte
@@ -159,9 +158,9 @@ type OffsetPartition struct {
 	Metadata    string // a null is given as ""
 }
 
-// OffsetTopic is one topic of a commit. The topic and its partitions exist: the caller has asked.
+// OffsetTopic is one topic of a commit. The caller has checked that the topic and its partitions exist.
 type OffsetTopic struct {
 	Name       string
-	ID         TopicID // zero when Kafka has not told an id
+	ID         TopicID // zero if the id is unknown
 	Partitions []OffsetPartition
 }

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// State is the durable state of all groups of a shard. It is not safe for concurrent use.
+// State is the replicated state of all groups of a shard. It is not safe for concurrent use.
 type State struct {
 	groups map[string]*Group
-	order  []*Group // so that the groups can be walked without the order of a map
+	order  []*Group // for iteration in a deterministic order
 	topics map[string]*Topic
 	names  []*Topic // all topics, likewise
 
-	index        uint64 // of the newest log entry that was applied; leases are made of it
+	index        uint64 // of the last applied log entry; leases are derived from it
 	members      int
 	offsets      int
 	withoutID    int // topics of groups that are held under the zero id
@@ -48,7 +48,7 @@ func (st *State) Group(name string) *Group { return st.groups[name] }
 // Groups lists all groups. The list is valid until the next record is applied.
 func (st *State) Groups() []*Group { return st.order }
 
-// Topic returns the topic of this name, or nil if Kafka has not told of it and no group has offsets of it.
+// Topic returns the topic of this name, or nil if no TopicUpsert has stored it and no group has offsets of it.
 func (st *State) Topic(name string) *Topic { return st.topics[name] }
 
 // TopicChanges grows with each record about topics.
@@ -57,7 +57,7 @@ func (st *State) TopicChanges() uint64 { return st.topicChanges }
 // Size counts groups, their members and their offsets, in constant time.
 func (st *State) Size() (groups, members, offsets int) { return len(st.order), st.members, st.offsets }
 
-// imageOf returns a group, new if need be.
+// imageOf returns a group, and creates it if it is missing.
 func (st *State) imageOf(name string) *Group {
 	im := st.groups[name]
 	if im == nil {
@@ -77,11 +77,11 @@ func (st *State) dropImage(im *Group) int {
 	removed := 0
 	for _, o := range im.Topics {
 		removed += o.count
-		st.unhold(o.Topic, o.ID)
+		st.release(o.Topic, o.ID)
 	}
 	st.offsets -= removed
 	st.members -= len(im.Members)
-	st.touch(im)
+	st.markDirty(im)
 	delete(st.groups, im.Name)
 	last := len(st.order) - 1
 	st.order[last].place = im.place
@@ -96,15 +96,15 @@ func (st *State) dropImage(im *Group) int {
 func (st *State) MarkAllDirty() {
 	st.dirtyLinks = append(st.dirtyLinks, st.linkNames()...)
 	for _, im := range st.order {
-		st.touch(im)
+		st.markDirty(im)
 	}
 	for _, t := range st.names {
 		st.dirtyTopics = append(st.dirtyTopics, t.Name)
 	}
 }
 
-// touch marks a group for the materialised copy.
-func (st *State) touch(im *Group) {
+// markDirty marks a group for the materialised copy.
+func (st *State) markDirty(im *Group) {
 	st.changes++
 	im.changed = st.changes
 	if !im.dirty {
@@ -113,9 +113,9 @@ func (st *State) touch(im *Group) {
 	}
 }
 
-// TakeDirty calls f for every group and topic that changed since the last call, with the record that rebuilds it, in the
-// order of their keys; a nil record means it is gone. The records may share memory with the image: encode them at once.
-// What a GroupImage record brought is not a change: it comes from the copy.
+// TakeDirty calls f for every group and topic that changed since the last call, with the record that rebuilds it, in the order of their
+// keys; a nil record means it is gone. The records may share memory with the image: encode them at once. Restoring a GroupImage is not a
+// change, since that record comes from the materialised copy.
 func (st *State) TakeDirty(f func(key Key, r Record)) {
 	slices.Sort(st.dirty)
 	for _, name := range slices.Compact(st.dirty) {
@@ -144,7 +144,7 @@ func (st *State) TakeDirty(f func(key Key, r Record)) {
 	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
 }
 
-// Hash sums up the image: two machines that hold the same durable state have the same hash, however they came by it.
+// Hash returns a hash of the image. Equal replicated states have equal hashes, whichever records built them.
 func (st *State) Hash() uint64 {
 	h := hasher{fnv.New64a()}
 	groups := slices.Clone(st.order)

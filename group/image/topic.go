@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Topic is a topic's name, held once for all groups, and what Kafka has told of it.
+// Topic is a topic's name, stored once for all groups, with its id and partition count.
 type Topic struct {
 	Name       string
 	place      int // index in State.names
 	Known      bool
 	ID         TopicID
-	Partitions int32    // 0: Kafka calls the topic unknown, and its offsets wait for the confirmation
+	Partitions int32    // 0: Kafka reports the topic as unknown, and its offsets stay until the deletion is confirmed
 	held       []heldID // the ids under which groups hold offsets
 }
 
@@ -20,10 +20,10 @@ type heldID struct {
 	groups int
 }
 
-// Exists tells whether Kafka has a topic of this name, as far as the image knows. The topic may be nil.
+// Exists reports whether Kafka has a topic of this name, as far as the image knows. The topic may be nil.
 func (t *Topic) Exists() bool { return t != nil && t.Known && t.Partitions > 0 }
 
-// Disowns tells whether the name is known to stand for this id no longer: the topic was deleted, or created anew. It may be nil.
+// Disowns reports whether the topic with this id is known to have been deleted or recreated. t may be nil.
 func (t *Topic) Disowns(id TopicID) bool {
 	return t != nil && t.Known && (t.ID != id || t.Partitions == 0)
 }
@@ -37,8 +37,8 @@ func (st *State) Topics(f func(name string, id TopicID, partitions int32)) {
 	}
 }
 
-// HeldTopics calls f for every topic and id under which groups hold offsets, by name, whether Kafka still gives that id
-// for the name or not. The zero id stands for offsets whose topic had no id when they were committed.
+// HeldTopics calls f for every topic and id under which groups hold offsets, by name, even if the topic no longer has that id. The zero id
+// stands for offsets whose topic had no id when they were committed.
 func (st *State) HeldTopics(f func(name string, id TopicID)) {
 	for _, t := range st.sortedTopics() {
 		for _, h := range t.held {
@@ -64,7 +64,7 @@ func (st *State) sortedTopics() []*Topic {
 	return sorted
 }
 
-// topicNamed returns the topic of this name, new if need be.
+// topicNamed returns the topic of this name, and creates it if it is missing.
 func (st *State) topicNamed(name string) *Topic {
 	t := st.topics[name]
 	if t == nil {
@@ -88,8 +88,8 @@ func (st *State) hold(t *Topic, id TopicID) {
 	t.held[i].groups++
 }
 
-// unhold counts one less, and forgets the topic when nothing holds it.
-func (st *State) unhold(t *Topic, id TopicID) {
+// release undoes hold, and forgets the topic when it is no longer referenced.
+func (st *State) release(t *Topic, id TopicID) {
 	if id == (TopicID{}) {
 		st.withoutID--
 	}

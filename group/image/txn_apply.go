@@ -33,7 +33,7 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 			case mb != nil:
 				code = im.checkStage(im.Ranges.Partition(name, id, p.Partition), mb, p, c.MaxSteps)
 			case p.Form != CommitPlain:
-				code = IllegalGeneration // the group has ceased to be a range group
+				code = IllegalGeneration // the group is no longer a range group
 			}
 			if code != None {
 				return Outcome{Code: code}
@@ -46,7 +46,7 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 	staged.Txn.TransactionalID = strings.Clone(r.Txn.TransactionalID)
 	im = st.imageOf(c.Group)
 	st.addStaged(im, staged)
-	st.touch(im)
+	st.markDirty(im)
 	return Outcome{}
 }
 
@@ -91,7 +91,7 @@ func (im *Group) checkStage(p *PartitionImage, mb *RangeMember, c *RangePartitio
 	return code.InTransaction()
 }
 
-// mayExceed tells whether verdicts on the staged ranges of a partition could take a frontier beyond a number of steps.
+// mayExceed reports whether verdicts on the staged ranges of a partition could take a frontier beyond a number of steps.
 func (im *Group) mayExceed(of *PartitionImage, f *keyrange.Frontier, steps int) bool {
 	var starts []uint32
 	for p := range im.UndecidedOf(of.Topic, of.Partition) {
@@ -109,7 +109,7 @@ func (im *Group) mayExceed(of *PartitionImage, f *keyrange.Frontier, steps int) 
 	return len(slices.Compact(starts)) > steps
 }
 
-// InTransaction returns the code to send in a TxnOffsetCommit, where Java takes REBALANCE_IN_PROGRESS and STALE_MEMBER_EPOCH as fatal.
+// InTransaction returns the code to send in a TxnOffsetCommit, where Java treats REBALANCE_IN_PROGRESS and STALE_MEMBER_EPOCH as fatal.
 func (c Code) InTransaction() Code {
 	if c == RebalanceInProgress || c == StaleMemberEpoch {
 		return IllegalGeneration
@@ -151,7 +151,7 @@ func (st *State) applyTxnEnd(r *TxnEnd) {
 	}
 }
 
-// commitStaged makes staged offsets count. They overtake the undecided ones that were staged earlier.
+// commitStaged commits staged offsets. They override the undecided ones that were staged earlier.
 func (st *State) commitStaged(im *Group, s *Staged, earlier []Staged) {
 	var whole partitionSet
 	for i := range s.Partitions {

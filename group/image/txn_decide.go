@@ -15,7 +15,7 @@ type Marker struct {
 	Commit        bool
 }
 
-// Decide returns the verdicts that markers give on staged transactions; they belong into one [TxnEnd].
+// Decide returns the verdicts that markers give on staged transactions; they belong in one [TxnEnd].
 //
 // markersOf lists the markers of a transaction's producer in its partition, ascending, with none missing from its floor on.
 // staged has to be all of [State.Transactions], taken after those markers were read: when Kafka has skipped a marker, only a newer
@@ -73,7 +73,7 @@ func (t Txn) after(other Txn) bool {
 	return cmp.Or(cmp.Compare(t.ProducerEpoch, other.ProducerEpoch), cmp.Compare(t.Floor, other.Floor), cmp.Compare(t.Start, other.Start)) > 0
 }
 
-// succeeds tells whether t is a later transaction of the same producer. Within an epoch, start and floor have to agree on that.
+// succeeds reports whether t is a later transaction of the same producer. Within an epoch, start and floor have to agree on that.
 func (t Txn) succeeds(other Txn) bool {
 	return t.ProducerID == other.ProducerID && (t.ProducerEpoch > other.ProducerEpoch ||
 		t.ProducerEpoch == other.ProducerEpoch && t.Start > other.Start && t.Floor >= other.Floor)

@@ -6,26 +6,26 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Txn names a transaction of Kafka's as it was found open, and says where its marker will be written.
+// Txn identifies a Kafka transaction that was verified as open, and locates its future marker.
 type Txn struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
 	EpochGrows      bool  // transaction.version 2: the marker has a higher epoch
 	Partition       int32 // of __consumer_offsets
-	Floor           int64 // the end of that partition while the transaction was open; markers below belong to earlier ones. Or NoFloor.
-	Start           int64 // Kafka's start time in Unix milliseconds, which tells transactions of one epoch apart; 0 with EpochGrows and a floor
+	Floor           int64 // the end offset of that partition while the transaction was open; earlier markers belong to earlier transactions. Or NoFloor.
+	Start           int64 // Kafka's start time in Unix milliseconds, which distinguishes transactions of one epoch; 0 with EpochGrows and a floor
 }
 
 // NoFloor returns the floor of offsets that no marker decides. It is negative and grows with index, the last log index that the leader
 // has applied when it stages them. So a verdict never names offsets that were staged after Kafka was asked for it.
 func NoFloor(index uint64) int64 { return math.MinInt64 + int64(index&math.MaxInt64) }
 
-// HasFloor tells whether a marker may decide the transaction.
+// HasFloor reports whether a marker may decide the transaction.
 func (t Txn) HasFloor() bool { return t.Floor >= 0 }
 
-// TxnStage stores offsets that count only if their transaction commits. It is taken or refused as a whole. A Simple guard passes in
-// any classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.
+// TxnStage stores offsets that count only if their transaction commits. It is accepted or refused as a whole. A Simple guard passes in any
+// classic group, with members too. Range members use the fine form, without Release and Reset; all others the plain form.
 type TxnStage struct {
 	Txn    Txn
 	Commit RangeCommit
@@ -38,7 +38,7 @@ type Verdict uint8
 const (
 	TxnAborted Verdict = iota
 	TxnCommitted
-	TxnUnknown // Kafka can no longer tell; dropping the offsets may repeat records, and loses none
+	TxnUnknown // Kafka no longer has the outcome; dropping the offsets may repeat records, but loses none
 )
 
 // String returns the word that logs and metrics use.
@@ -46,7 +46,7 @@ func (v Verdict) String() string {
 	return [...]string{"aborted", "committed", "unknown"}[min(v, TxnUnknown)]
 }
 
-// Decision is the verdict on all that was staged under exactly this Txn.
+// Decision is the verdict on all offsets staged under exactly this Txn.
 type Decision struct {
 	Txn     Txn
 	Verdict Verdict
@@ -55,7 +55,7 @@ type Decision struct {
 // TxnEnd decides staged offsets in all groups. Neither the order of decisions nor their repetition changes the result.
 type TxnEnd struct{ Decisions []Decision }
 
-// Staged is what one TxnStage has left in a group.
+// Staged holds the offsets of one TxnStage in a group.
 type Staged struct {
 	Txn        Txn
 	Time       int64 // Unix milliseconds; the commit time of the offsets
@@ -69,7 +69,7 @@ type StagedPartition struct {
 	ID    TopicID
 	OffsetPartition
 	Ranges []StagedRange
-	// Overtaken: a commit that was received later counts already, and wins as it does in Kafka.
+	// Overtaken is set if a commit that was received later has already taken effect. That one wins, as in Kafka.
 	Overtaken bool
 }
 

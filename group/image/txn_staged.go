@@ -39,8 +39,8 @@ func (im *Group) Unstable() func(topic string, partition int32) bool {
 	return set.has
 }
 
-// Undecided tells whether the position of any slot of r awaits a verdict. Such a slot is granted to nobody, since a new owner is
-// told where to begin.
+// Undecided reports whether the position of any slot of r awaits a verdict. Such a slot is not granted, since a grant includes the start
+// offset.
 func (im *Group) Undecided(topic string, partition int32, r keyrange.Range) bool {
 	for p := range im.UndecidedOf(topic, partition) {
 		if len(p.Ranges) == 0 || slices.ContainsFunc(p.Ranges, func(s StagedRange) bool { return !s.Range.Overlap(r).Empty() }) {
@@ -50,7 +50,7 @@ func (im *Group) Undecided(topic string, partition int32, r keyrange.Range) bool
 	return false
 }
 
-// UndecidedOf lists what is staged for a partition and would count if its transaction committed. Callers must not change it.
+// UndecidedOf lists the staged offsets of a partition that would take effect if its transaction committed. Callers must not change it.
 func (im *Group) UndecidedOf(topic string, partition int32) iter.Seq[*StagedPartition] {
 	return func(yield func(*StagedPartition) bool) {
 		for p := range stagedPartitions(im.Staged) {
@@ -153,7 +153,7 @@ func (st *State) keepStaged(im *Group, list []Staged) {
 		st.staging = slices.Delete(st.staging, at, at+1)
 	}
 	st.stagedChanges++
-	st.touch(im)
+	st.markDirty(im)
 }
 
 // unstage removes staged partitions without a verdict.
@@ -192,7 +192,7 @@ func (st *State) adoptStaged(t *Topic) {
 		for p := range stagedPartitions(im.Staged) {
 			if p.ID == (TopicID{}) && p.Topic == t.Name {
 				p.ID = t.ID
-				st.touch(im)
+				st.markDirty(im)
 			}
 		}
 	}
@@ -207,7 +207,7 @@ func overtake(list []Staged, committed partitionSet) {
 	}
 }
 
-// overtakeOffsets lets a plain commit win over what was staged before.
+// overtakeOffsets lets a plain commit override the offsets that were staged before it.
 func (im *Group) overtakeOffsets(topics ...OffsetTopic) {
 	var set partitionSet
 	for i := range topics {
@@ -218,7 +218,7 @@ func (im *Group) overtakeOffsets(topics ...OffsetTopic) {
 	overtake(im.Staged, set)
 }
 
-// maxSplitRanges bounds how many ranges resets make of a staged partition. Beyond it a staged range is lowered as a whole.
+// maxSplitRanges bounds how many ranges resets may split a staged partition into. Beyond it a staged range is lowered as a whole.
 const maxSplitRanges = 4 * MaxPieces
 
 // lowerStaged keeps a later verdict from raising any slot of r above the position.

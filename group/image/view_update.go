@@ -2,14 +2,14 @@ package image
 
 import "github.com/coordinatord/coordinatord/internal/view"
 
-// ViewUpdate says that a view was renumbered after its topic has grown, or was bound to a topic that was created anew. After renumbering
-// its records lie in other partitions, and the offsets of groups go along.
+// ViewUpdate says that a view was renumbered after its topic grew, or was bound to a recreated topic. Renumbering moves records to other
+// partitions, and the offsets of groups with them.
 type ViewUpdate struct {
 	Name       string
 	From, ID   TopicID // of the view, before and now
 	Size       int32   // how many partitions the view has now
 	Partitions int32   // how many the topic had when the view got the id From
-	Starts     []int64 // of the logs of the partitions that the topic has now; nil: it is another topic
+	Starts     []int64 // log start offsets of the topic's current partitions; nil: the topic was recreated
 
 	growths []view.Growth // of the view before
 }
@@ -19,13 +19,13 @@ type ViewGrowth struct {
 	Name        string
 	ID          TopicID
 	First, Size int32   // the new partitions are those from First up to Size
-	Starts      []int64 // of the logs of the new real partitions, which the new partitions show in turns; at least one
+	Starts      []int64 // log start offsets of the new real partitions, which the new partitions map to round-robin; at least one
 }
 
 func (*ViewUpdate) record() {}
 func (*ViewGrowth) record() {}
 
-// decodeViews returns what a record of the views is to groups.
+// decodeViews decodes a record of views into its effect on groups.
 func decodeViews(b []byte) (Record, error) {
 	im, err := view.Decode(b)
 	if err != nil {
@@ -40,7 +40,7 @@ func decodeViews(b []byte) (Record, error) {
 }
 
 // applyViewGrowth commits the log start in the new partitions for each group that reads the view. Producers write there before a consumer
-// hears of them, so that one with auto.offset.reset=latest would skip records.
+// discovers them, so that one with auto.offset.reset=latest would skip records.
 func (st *State) applyViewGrowth(r *ViewGrowth) {
 	for _, im := range st.order {
 		commitTime, reads := im.lastRead(r.Name, r.ID)
@@ -56,12 +56,13 @@ func (st *State) applyViewGrowth(r *ViewGrowth) {
 				st.offsets++
 			}
 		}
-		st.touch(im)
+		st.markDirty(im)
 	}
 }
 
-// lastRead tells whether a group has offsets of a topic, also in an open transaction, or members that subscribe to it. The time is that of
-// the last of these commits, if any: a later one would keep the offsets of a stopped group from expiring, and make the mirror take it for active.
+// lastRead reports whether a group has offsets of a topic, also in an open transaction, or members that subscribe to it. The time is that
+// of the last of these commits, if any: a later one would keep the offsets of a stopped group from expiring, and make the mirror treat it
+// as active.
 func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool) {
 	if at, ok := im.TopicIndex(name, id); ok {
 		reads = true
@@ -81,9 +82,9 @@ func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool
 	return im.StateTime, !subscribed.Unknown && subscribed.Has(name)
 }
 
-// applyViewUpdate has each group go on in the new partitions of a view where it can have missed nothing; what it has committed of a topic that
-// was deleted says nothing about the next one of the name, and goes. No such group had members when the record was proposed, and one that has
-// formed since has not been told an offset yet: its generation comes later in the log.
+// applyViewUpdate moves each group to offsets in the view's new partitions that skip no record, or drops its offsets if the topic was
+// recreated. No such group had members when the record was proposed. One that has formed since has not fetched an offset yet, because its
+// generation comes later in the log.
 func (st *State) applyViewUpdate(r *ViewUpdate) Outcome {
 	st.unstageTopic(r.Name, r.From)
 	carried := 0
@@ -108,12 +109,12 @@ func (st *State) carryOver(im *Group, from *Offsets, r *ViewUpdate) int {
 	from.count = 0
 	st.dropIfNone(im, from)
 	im.dropFrontiers(r.Name, r.From)
-	st.touch(im)
+	st.markDirty(im)
 	return count
 }
 
-// divideOffsets gives a group offsets in the partitions that a view has after it is renumbered. The records of a real partition are spread
-// anew, so each of its virtual partitions gets the least of their offsets, unless its rule stays the same.
+// divideOffsets gives a group offsets in the partitions that a view has after it is renumbered. The records of a real partition are
+// redistributed, so each of its virtual partitions gets the lowest of their offsets, unless its rule stays the same.
 func (st *State) divideOffsets(im *Group, from *Offsets, r *ViewUpdate) {
 	now := view.View{Partitions: int32(len(r.Starts)), Factor: r.Size / int32(len(r.Starts))}
 	before := view.View{Partitions: r.Partitions, Factor: now.Factor, Growths: r.growths}
@@ -129,7 +130,7 @@ func (st *State) divideOffsets(im *Group, from *Offsets, r *ViewUpdate) {
 	to.grow(int(r.Size), int(r.Size))
 	for partition, b := range begins {
 		if b.Offset < 0 {
-			continue // as before, nothing is committed that concerns it
+			continue // none of its source partitions had an offset
 		}
 		next := OffsetPartition{Partition: int32(partition), LeaderEpoch: -1, Offset: r.Starts[now.Real(int32(partition))]}
 		if p, ok := from.Get(b.From); ok && p.Offset >= next.Offset {

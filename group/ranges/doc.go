@@ -2,7 +2,7 @@
 // of slots, and each member rebalances on its own. The ownership and the frontier of each partition are durable, in package image.
 //
 // To read the package, start with group.go, whose Proceed drives everything. Requests wait in join.go, sync.go and leave.go until
-// compose.go builds one record from them, and land.go answers them once it is committed. plan.go computes the target assignment,
+// compose.go builds one record from them, and outcome.go answers them once it is committed. plan.go computes the target assignment,
 // reconcile.go each member's next step towards it, and handover.go how a partition passes to a plain member. begin.go and end.go build
 // the records that convert a group. Package group is the only caller.
 package ranges

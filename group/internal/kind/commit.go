@@ -7,8 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// CommitWithoutMembers takes a commit to a group that is Empty, or missing (im is nil). Only a commit without a generation is
-// taken, whatever member it names: that of an admin, or of a consumer that assigns itself.
+// CommitWithoutMembers handles a commit to a group that is Empty, or missing (im is nil). It accepts only a commit without a generation,
+// with any member id: that of an admin, or of a consumer with manual assignment.
 func (r *Reign) CommitWithoutMembers(im *image.Group, c *event.Commit) {
 	switch {
 	case c.Generation < 0 && im == nil:
@@ -42,7 +42,7 @@ func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) 
 	r.AwaitCommit(r.Propose(record, nil), group, c, codes)
 }
 
-// AwaitCommit parks a commit until its flight lands. The codes are those of all its partitions; nil if all were proposed.
+// AwaitCommit parks a commit until its proposal is committed or fails. The codes are those of all its partitions; nil if all were proposed.
 func (r *Reign) AwaitCommit(f *Flight, group string, c *event.Commit, codes []image.Code) {
 	f.commit, f.req, f.version, f.name, f.codes = true, c.Req, c.Version, group, codes
 	r.Parked++
@@ -87,7 +87,7 @@ func (r *Reign) refuseCommit(f *Flight, code image.Code) {
 	}
 }
 
-// CommitResult is the answer to a commit whose partitions all have one code.
+// CommitResult is the response to a commit whose partitions all have one code.
 func CommitResult(code image.Code) *event.CommitResult {
 	if code == image.None {
 		return committed
@@ -95,7 +95,7 @@ func CommitResult(code image.Code) *event.CommitResult {
 	return &event.CommitResult{Code: code}
 }
 
-// mergeCodes puts the outcome of the partitions that were proposed into the places that are not refused already.
+// mergeCodes fills the codes of the partitions that were not refused beforehand with the outcomes of the proposal.
 func mergeCodes(codes, proposed []image.Code) {
 	i := 0
 	for at := range codes {
@@ -108,7 +108,7 @@ func mergeCodes(codes, proposed []image.Code) {
 	}
 }
 
-// committed is the answer that nearly all commits get. It is shared and never written to.
+// committed is the response that nearly all commits get. It is shared and never written to.
 var committed = &event.CommitResult{}
 
 func (r *Reign) anyTooLarge(topics []image.OffsetTopic) bool {
@@ -122,7 +122,7 @@ func (r *Reign) anyTooLarge(topics []image.OffsetTopic) bool {
 	return false
 }
 
-// MetadataTooLarge tells whether metadata exceeds the limit, which Kafka counts in UTF-16 code units.
+// MetadataTooLarge reports whether metadata exceeds the limit, which Kafka counts in UTF-16 code units.
 func (r *Reign) MetadataTooLarge(metadata string) bool {
 	limit := r.Config.OffsetMetadataMaxBytes
 	if len(metadata) <= limit { // a string has at least as many bytes as units
@@ -141,8 +141,8 @@ func (r *Reign) MetadataTooLarge(metadata string) bool {
 // metadataPrefix begins a metadata string that holds a frame.
 const metadataPrefix = "KR1:"
 
-// noticeRefused reports ranges that only a faulty client commits: under leases that it never had, or beyond the log. Stale ranges
-// come with every move, and are not reported.
+// noticeRefused reports ranges that only a faulty client commits: under leases that it never had, or beyond the log. Stale ranges occur in
+// every handover, and are not reported.
 func (r *Reign) noticeRefused(group string, refused [][]image.RefusedRange) {
 	count, code := 0, image.None
 	for _, list := range refused {
@@ -158,7 +158,7 @@ func (r *Reign) noticeRefused(group string, refused [][]image.RefusedRange) {
 	}
 }
 
-// spread puts what the proposed partitions were refused into the places of all partitions.
+// spread maps the refused ranges of the proposed partitions to their positions among all partitions.
 func spread(codes []image.Code, proposed [][]image.RefusedRange) [][]image.RefusedRange {
 	if proposed == nil {
 		return nil
@@ -176,8 +176,8 @@ func spread(codes []image.Code, proposed [][]image.RefusedRange) [][]image.Refus
 	return out
 }
 
-// withoutRefused copies the partitions of a plain commit that can be stored, and gives the codes of all. It refuses metadata that
-// is too large, and tagged frames, since nobody holds a range. A frame in the metadata string is the client's own text.
+// withoutRefused copies the partitions of a plain commit that can be stored, and returns the codes of all. It refuses metadata that is too
+// large, and tagged frames, since no member holds a range. A frame in the metadata string is the client's own text.
 func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes []image.Code) {
 	at, bad := 0, 0
 	for i := range c.Topics {
@@ -204,7 +204,7 @@ func (r *Reign) withoutRefused(c *event.Commit) (kept []image.OffsetTopic, codes
 	if bad > 0 {
 		r.Notice(event.Notice{
 			Kind: event.RequestRefused, Group: c.Group, Generation: c.Generation, Member: c.MemberID,
-			Reason: "commit: key ranges, but this is no range group", Count: bad,
+			Reason: "commit: key ranges, but the group is not a range group", Count: bad,
 		})
 	}
 	return kept, codes

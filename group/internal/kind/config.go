@@ -6,13 +6,13 @@ import (
 	"github.com/coordinatord/coordinatord/assignment"
 )
 
-// DrainPolicy says what happens to a range that is not given back in time.
+// DrainPolicy decides the owner of a range that is not released in time.
 type DrainPolicy string
 
 // The drain policies.
 const (
-	DrainWait  DrainPolicy = "wait"  // it stays with its owner, and only it is withheld
-	DrainSteal DrainPolicy = "steal" // it is taken at the committed frontier: duplicates and a short overlap are possible
+	DrainWait  DrainPolicy = "wait"  // the range stays with its owner; other ranges still move
+	DrainSteal DrainPolicy = "steal" // the range is reassigned at the committed frontier: duplicates and a short overlap are possible
 )
 
 // PlainJoin says how a plain member gets a partition that range members share.
@@ -21,13 +21,13 @@ type PlainJoin string
 // The policies of plain joins.
 const (
 	PlainAlign  PlainJoin = "align"  // all ranges are first brought to one offset: nothing is repeated
-	PlainLW     PlainJoin = "lw"     // at once, from the low watermark: what is above it is repeated
+	PlainLW     PlainJoin = "lw"     // at once, from the low watermark: records above it are repeated
 	PlainReject PlainJoin = "reject" // a plain member cannot join a range group
 	PlainTake   PlainJoin = "take"   // as align, and plain members may take the last partition of range members
 )
 
-// Config holds the settings of the group coordinator under Kafka's own names. What Apply needs of them travels in records: it
-// reads none. All nodes of a cluster run with the same, which package cluster sees to.
+// Config holds the settings of the group coordinator under Kafka's own names. Apply reads none: records carry the values that it needs.
+// Package cluster ensures that all nodes have the same settings.
 type Config struct {
 	MinSessionTimeout      time.Duration // group.min.session.timeout.ms, default 6000
 	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms, default 1800000
@@ -39,7 +39,7 @@ type Config struct {
 	OffsetCommitTimeout    time.Duration // offsets.commit.timeout.ms, default 5000
 
 	// The settings of range groups.
-	Assign          assignment.Func // decides who should hold what; nil: range members are refused
+	Assign          assignment.Func // computes the target assignment; nil: range members are refused
 	DrainTimeout    time.Duration   // group.keyrange.drain.timeout.ms, default 60000
 	DrainPolicy     DrainPolicy     // group.keyrange.drain.policy, default wait
 	PlainJoin       PlainJoin       // group.keyrange.plain.join, default align
@@ -50,11 +50,11 @@ type Config struct {
 	ReadCommitted   bool            // group.keyrange.isolation=read_committed; default read_uncommitted
 	HotSlotPerMille int             // group.keyrange.hot.slot.permille, default 300: of its worker's time, beyond which a slot gets a range of its own; 0: never
 	RebalancePause  time.Duration   // group.keyrange.rebalance.pause.ms, default 3000: least time between two decisions that take ranges from live workers
-	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often the ends of the logs are asked for
+	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often log start and end offsets are looked up
 
 	Consumer ConsumerConfig
 
-	// IsView tells whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
+	// IsView reports whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
 	IsView func(topic string) bool
 }
 

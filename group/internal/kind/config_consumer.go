@@ -17,10 +17,10 @@ const (
 type ConsumerConfig struct {
 	SessionTimeout     time.Duration   // session.timeout.ms
 	HeartbeatInterval  time.Duration   // heartbeat.interval.ms
-	AssignmentInterval time.Duration   // assignment.interval.ms: least time between two targets
+	AssignmentInterval time.Duration   // assignment.interval.ms: minimum time between two target assignments
 	MaxSize            int             // max.size
 	Migration          MigrationPolicy // migration.policy
-	RebalanceInterval  time.Duration   // rebalance.heartbeat.interval.ms: for members that give or await partitions; 0: the usual one
+	RebalanceInterval  time.Duration   // rebalance.heartbeat.interval.ms: for members that revoke or await partitions; 0: the usual one
 	StaticRejoin       bool            // static.rejoin.enable: a static member may join again under its own member id
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// What consumer groups and range groups have in common when they take a ConsumerGroupHeartbeat. The messages are Kafka's.
+// This file has the handling of ConsumerGroupHeartbeat that consumer groups and range groups share. The error messages are Kafka's.
 
 // The server-side assignors.
 const (
@@ -41,7 +41,7 @@ func (r *Reign) NoticeRefusal(h *event.ConsumerHeartbeat, refusal *event.Consume
 	})
 }
 
-// GroupFull refuses a member for which there is no room.
+// GroupFull refuses a member because the group has its maximum size.
 func GroupFull(maxSize int) *event.ConsumerHeartbeatResult {
 	return HeartbeatError(image.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", maxSize)
 }
@@ -54,7 +54,7 @@ func BadRegex(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
 	return &event.ConsumerHeartbeatResult{Code: image.InvalidRegularExpression, Message: h.RegexBad}
 }
 
-// Sender is what a group knows of the ids in a heartbeat.
+// Sender is the result of looking up the member id and instance id of a heartbeat.
 type Sender struct {
 	Known       bool   // the member id is that of a consumer-protocol member
 	Owner       string // the member that has the instance id; "": none
@@ -80,8 +80,8 @@ func (r *Reign) CheckSender(h *event.ConsumerHeartbeat, s Sender) *event.Consume
 	return nil
 }
 
-// CheckEpoch returns the refusal of a heartbeat with a positive epoch that is not the member's, or nil. The epoch before passes if
-// the member owns only what it is assigned: the answer with the new epoch was lost.
+// CheckEpoch returns the refusal of a heartbeat with a positive epoch that is not the member's, or nil. The previous epoch is accepted if
+// the member owns only assigned partitions: the response with the new epoch was lost.
 func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.ConsumerHeartbeatResult {
 	epoch, than := m.Epoch, "smaller"
 	if m.Away {
@@ -99,7 +99,7 @@ func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.Cons
 		"coordinator (%d). The member must abandon all its partitions and rejoin.", than, h.Epoch, epoch)
 }
 
-// Owned is the set of partitions that a member reports, by topic id or by name. Nil: the member has not said.
+// Owned is the set of partitions that a member reports, by topic id or by name. Nil: the request has no report.
 type Owned map[image.Grant]struct{}
 
 // OwnedByID returns the report of a heartbeat.
@@ -127,14 +127,14 @@ func OwnedByName(sets []image.PartitionSet) Owned {
 	return o
 }
 
-// MayHave tells whether the member may still consume a partition.
+// MayHave reports whether the member may still consume a partition.
 func (o Owned) MayHave(p image.Grant) bool {
 	_, byID := o[image.Grant{ID: p.ID, Partition: p.Partition}]
 	_, byName := o[image.Grant{Topic: p.Topic, Partition: p.Partition}]
 	return o == nil && !plant.NullReleases || byID || byName
 }
 
-// Within tells whether a report, which is not nil, names only partitions of the list.
+// Within reports whether a report, which is not nil, names only partitions of the list.
 func (o Owned) Within(list image.Grants) bool {
 	found := 0
 	for _, p := range list {
@@ -145,13 +145,13 @@ func (o Owned) Within(list image.Grants) bool {
 	return found == len(o)
 }
 
-// Reported has the topic ids of the last report of a member, which stands until the next one. Only the leader knows it.
+// Reported has the topic ids of a member's last report of owned partitions. It is volatile state of the leader.
 type Reported struct {
 	known bool
 	ids   []image.TopicID
 }
 
-// Note takes the owned partitions of a heartbeat, which are nil if it has no report.
+// Note records the owned partitions of a heartbeat, which are nil if it has no report.
 func (r *Reported) Note(owned []event.TopicPartitions) {
 	if owned == nil {
 		return
@@ -164,10 +164,10 @@ func (r *Reported) Note(owned []event.TopicPartitions) {
 	}
 }
 
-// Lacks tells whether there is a report, and it has no partition of the topic.
+// Lacks reports whether there is a report, and it has no partition of the topic.
 func (r *Reported) Lacks(id image.TopicID) bool { return r.known && !slices.Contains(r.ids, id) }
 
-// ByTopicID returns partitions as answers carry them; never nil.
+// ByTopicID returns partitions in the form of a response; never nil.
 func ByTopicID(list image.Grants) []event.TopicPartitions {
 	topics := []event.TopicPartitions{}
 	for i, p := range list {
@@ -193,7 +193,7 @@ func SortedNames(old, names []string) []string {
 	return slices.Compact(out)
 }
 
-// Amend takes the fields of a heartbeat that are not null into a member.
+// Amend copies the non-null fields of a heartbeat into a member.
 func (r *Reign) Amend(m *image.ConsumerMember, h *event.ConsumerHeartbeat) {
 	mi := &m.Member
 	if h.Epoch == event.EpochJoin {
@@ -261,7 +261,7 @@ func (g *Group) EnqueueHeartbeat(h *event.ConsumerHeartbeat) {
 	g.enqueue(h)
 }
 
-// ConvertFor proposes a record that changes the kind of the group, and takes the request again when the record has landed.
+// ConvertFor proposes a record that changes the kind of the group, and dispatches the request again once the record is committed.
 func (g *Group) ConvertFor(record image.Record, request event.Event) {
 	g.Parked++
 	failed := func(code image.Code) {

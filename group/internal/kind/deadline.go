@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Deadline is a timer that is data: an instant on the clock of the reign, and what happens then. Renewing it later than its
-// place in the heap leaves it there; it moves when it comes to the front. So a heartbeat costs one store.
+// Deadline is a timer as plain data: an instant on the leader's clock, and an action. Postponing it leaves its heap position unchanged
+// until it reaches the front, so a heartbeat costs one store.
 type Deadline struct {
-	at  time.Duration // its place in the heap; never later than due
+	at  time.Duration // its key in the heap; never later than due
 	due time.Duration // when it takes effect
 	seq uint64        // breaks ties in the order of arming
-	pos int           // index in the heap plus one; 0: not armed; overdue: has come, and waits to take effect
+	pos int           // index in the heap plus one; 0: not armed; overdue: expired, but not yet fired
 
 	Group  *Group // the deadline waits while this group is busy; nil: none
 	Action func()
@@ -20,10 +20,10 @@ type Deadline struct {
 // Due returns the instant for which the deadline was last armed.
 func (d *Deadline) Due() time.Duration { return d.due }
 
-// Armed tells whether the deadline has yet to take effect.
+// Armed reports whether the deadline has yet to take effect.
 func (d *Deadline) Armed() bool { return d.pos != 0 }
 
-// Overdue tells whether the deadline has come, and was neither fired, renewed nor disarmed since.
+// Overdue reports whether the deadline has expired, and was neither fired, renewed nor disarmed since.
 func (d *Deadline) Overdue() bool { return d.pos == overdue }
 
 // Fire runs the action if the deadline is still overdue.
@@ -34,7 +34,7 @@ func (d *Deadline) Fire() {
 	}
 }
 
-// TakeOverdue takes the deadlines that have come by now out of the heap, earliest first.
+// TakeOverdue removes the expired deadlines from the heap and returns them, earliest first.
 func (h *Deadlines) TakeOverdue(now time.Duration) []*Deadline {
 	var due []*Deadline
 	for d := h.expired(now); d != nil; d = h.expired(now) {
@@ -47,7 +47,7 @@ func (h *Deadlines) TakeOverdue(now time.Duration) []*Deadline {
 // Len counts the deadlines in the heap.
 func (h *Deadlines) Len() int { return len(h.heap) }
 
-// overdue is the place of a deadline that has come and can still be called off.
+// overdue is the pos of a deadline that has expired and can still be cancelled.
 const overdue = -1
 
 // Deadlines is a binary heap, ordered by at and then by seq.
@@ -109,7 +109,7 @@ func (h *Deadlines) Arm(d *Deadline, due time.Duration) {
 	}
 }
 
-// Disarm calls d off.
+// Disarm cancels d.
 func (h *Deadlines) Disarm(d *Deadline) {
 	if d.pos <= 0 {
 		d.pos = 0
@@ -128,7 +128,7 @@ func (h *Deadlines) Disarm(d *Deadline) {
 	}
 }
 
-// Next returns the earliest deadline with its place brought up to date, or nil.
+// Next returns the earliest deadline with its heap position brought up to date, or nil.
 func (h *Deadlines) Next() *Deadline {
 	for len(h.heap) > 0 {
 		d := h.heap[0]
@@ -141,7 +141,7 @@ func (h *Deadlines) Next() *Deadline {
 	return nil
 }
 
-// expired takes out and returns the earliest deadline that has come by now, or nil.
+// expired removes and returns the earliest expired deadline, or nil.
 func (h *Deadlines) expired(now time.Duration) *Deadline {
 	d := h.Next()
 	if d == nil || d.due > now {

@@ -1,3 +1,3 @@
-// Package kind is the floor that all kinds of group stand on while this node leads: the interface [Kind], the [Reign] with its
-// clock, deadlines and flights, and the part of a [Group] that outlives a change of kind. It knows no kind by name.
+// Package kind holds the leader's state that all kinds of group share: the interface [Kind], the leader state [Reign] with its clock,
+// deadlines and pending proposals, and the part of a [Group] that survives a change of kind. It imports no kind.
 package kind

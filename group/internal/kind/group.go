@@ -8,15 +8,15 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Group is the volatile half of a group, as far as it outlives a change of kind. It exists on the leader while the group is awake:
-// as long as there is something to know that the image does not say.
+// Group is the part of a group's volatile state that survives a change of kind. It exists on the leader while the group is loaded, that is,
+// while the group has state beyond its image.
 type Group struct {
 	*Reign
-	Kind  Kind         // nil: the group has gone to sleep, and this value is no longer in use
+	Kind  Kind         // nil: the group was unloaded, and this value is no longer in use
 	Image *image.Group // nil: nothing is committed
 	Name  string
 
-	// What clients see. The kind keeps these up to date; they run ahead of the image while a rebalance is prepared.
+	// The state that clients see. The kind updates it; it runs ahead of the image while a rebalance is prepared.
 	ProtocolType string
 	Generation   int32
 	State        State
@@ -25,7 +25,7 @@ type Group struct {
 	Queue   []Queued    // requests that wait for that record, in order
 	Overdue []*Deadline // deadlines that wait for it
 
-	Tickets map[string]*Ticket // by member id
+	Tickets map[string]*Ticket // the pending members, by member id
 }
 
 // Queued is a request that waits until its group is no longer busy. One of its functions is called, once.
@@ -35,13 +35,13 @@ type Queued struct {
 	Join   bool
 }
 
-// Ticket is a member id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
+// Ticket is a pending member: an id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
 type Ticket struct {
 	ID     string
 	expiry Deadline
 }
 
-// NewGroup returns the volatile half of a group, without a kind yet.
+// NewGroup returns the volatile state of a group, without a kind yet.
 func (r *Reign) NewGroup(name string) Group {
 	g := Group{Reign: r, Name: strings.Clone(name), Image: r.Durable.Group(name), Tickets: make(map[string]*Ticket)}
 	if im := g.Image; im != nil {
@@ -50,7 +50,7 @@ func (r *Reign) NewGroup(name string) Group {
 	return g
 }
 
-// ProposeAlone asks for a record that changes the group's structure. The group is busy until the record has landed or failed.
+// ProposeAlone proposes a record that changes the group's structure. The group is busy until the record is committed or fails.
 func (g *Group) ProposeAlone(record image.Record, w *Waiter) {
 	g.Busy = true
 	g.Propose(record, w).Group = g
@@ -107,13 +107,13 @@ func (g *Group) AddTicket(id string, within time.Duration) {
 	g.Timers.Arm(&t.expiry, g.Now+within)
 }
 
-// UseTicket takes an issued id out.
+// UseTicket removes a pending member.
 func (g *Group) UseTicket(t *Ticket) {
 	g.Timers.Disarm(&t.expiry)
 	delete(g.Tickets, t.ID)
 }
 
-// NoticeFenced reports a request that was refused because another process has taken its member's place. Other codes are no news.
+// NoticeFenced reports a request that was refused because another process has replaced its static member. It ignores other codes.
 func (g *Group) NoticeFenced(code image.Code, generation int32, memberID, request string) {
 	if code == image.FencedInstanceID {
 		g.Notice(event.Notice{Kind: event.MemberFenced, Group: g.Name, Generation: generation, Member: memberID, Reason: request})

@@ -7,12 +7,12 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Kind is one sort of group: what it does with a request while this node leads. A value serves one group from Begin until Retire
-// or Resign. Before Begin it answers Describe and Fetched from the image alone.
+// Kind handles the requests of one kind of group on the leader. A value serves one group from Begin until Retire or Resign. Before Begin it
+// answers Describe and Fetched from the image alone.
 type Kind interface {
-	// Begin builds the volatile state from the image. The legacy is nil unless the group was awake as another kind.
+	// Begin builds the volatile state from the image. from is nil unless the group was loaded as another kind.
 	Begin(from *Legacy)
-	// Retire gives up the group to another kind, or to sleep: it disarms all deadlines, and answers or passes on what is parked.
+	// Retire ends this kind, for a conversion or to unload the group. It disarms all deadlines, and answers or hands over parked requests.
 	Retire() Legacy
 	// Resign answers all parked requests with NotCoordinator.
 	Resign()
@@ -27,12 +27,12 @@ type Kind interface {
 	Leave(l *event.Leave)
 	Commit(c *event.Commit)
 	TxnCommit(c *event.TxnCommit)
-	// Has tells whether a member is in the group as the leader sees it, which may be ahead of the image.
+	// Has reports whether a member is in the group as the leader sees it, which may be ahead of the image.
 	Has(memberID string) bool
-	// Vouch renews the session of a member whose join waits for a conversion, or says why there is no such member.
+	// Vouch renews the session of a member whose join waits for a conversion, or returns the error code for an unknown or fenced member.
 	Vouch(memberID string, instance *string) image.Code
 
-	// Describe and Fetched add what the kind knows to an answer that was made from the image. They change nothing.
+	// Describe and Fetched complete a response that was built from the image. They change no state.
 	Describe(d *event.DescribedGroup)
 	Fetched(topics []event.FetchedTopic, progress bool)
 
@@ -40,26 +40,26 @@ type Kind interface {
 	TicketGone(expired bool)
 	// TopicLost reports that the offsets of a deleted topic were dropped.
 	TopicLost(topic string)
-	// OffsetsListed takes Kafka's answers to the kind's asks.
+	// OffsetsListed handles the results of the kind's ListOffsets lookups.
 	OffsetsListed(answers []event.ListedOffset)
-	// Proceed takes up what waited for the group's proposal to land.
+	// Proceed resumes the work that waited for the group's proposal.
 	Proceed()
 
-	// Idle tells whether the kind holds nothing that the image does not say.
+	// Idle reports whether the kind has no state beyond the image.
 	Idle() bool
 	// Check returns which invariant is broken, if any.
 	Check() error
 }
 
-// Legacy is what a retiring kind leaves to the next one, beyond the image.
+// Legacy is the handover state: the volatile state that a retiring kind passes to the next one.
 type Legacy struct {
 	Members  map[string]FormerMember // by id; a member that is missing gets a full session
 	Requests []event.Event           // unanswered; dispatched again when the next kind has begun
-	Why      string                  // the group changes its kind; for the log
+	Why      string                  // the reason for the conversion, for the log
 }
 
 // FormerMember is a member as the retiring kind knew it.
 type FormerMember struct {
 	Generation int32         // which the client uses until its next join
-	SessionEnd time.Duration // on the clock of the reign; 0: its session was not running
+	SessionEnd time.Duration // on the leader's clock; 0: its session was not running
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Member is what the leader knows of a member in every kind of group.
+// Member is the volatile state of a member that all kinds of group share.
 type Member struct {
 	Expiry    Deadline // the end of its session
 	Session   time.Duration
@@ -21,26 +21,26 @@ type Member struct {
 	Protocols []image.Protocol
 }
 
-// Load takes over what the image says of the member, and shares its memory.
+// Load sets the member from its image, and shares the image's memory.
 func (mb *Member) Load(mi *image.MemberImage) {
 	mb.ID, mb.Instance, mb.Client = mi.MemberID, mi.InstanceID, mi.Client
 	mb.Refresh(mi)
 }
 
-// Refresh takes over from the image what a later join of the member may change.
+// Refresh copies from the image the fields that a later join may change.
 func (mb *Member) Refresh(mi *image.MemberImage) {
 	mb.Protocols = mi.Protocols
 	mb.Session = time.Duration(mi.SessionTimeout) * time.Millisecond
 	mb.Rebalance = time.Duration(mi.RebalanceTimeout) * time.Millisecond
 }
 
-// OffersInstead tells whether a SyncGroup names one of the member's protocols other than the expected one. That is no fault of a
-// client whose join was answered before a conversion: each kind of group chooses the protocol in its own way.
+// OffersInstead reports whether a SyncGroup names one of the member's protocols other than the expected one. That is valid for a client
+// whose join was answered before a conversion: each kind of group chooses the protocol in its own way.
 func (mb *Member) OffersInstead(named *string, expected string) bool {
 	return named != nil && *named != expected && slices.ContainsFunc(mb.Protocols, func(p image.Protocol) bool { return p.Name == *named })
 }
 
-// Renew gives a member a full session from now, be that later or sooner than what it had.
+// Renew gives a member a full session from now, even if that shortens its current one.
 func (r *Reign) Renew(mb *Member) { r.Timers.Arm(&mb.Expiry, r.Now+mb.Session) }
 
 // AnswerSync answers the parked SyncGroup of a member, if there is one.
@@ -71,7 +71,7 @@ func Reason(given string) string {
 	return strings.Clone(given)
 }
 
-// Milliseconds is a timeout as records hold it, cut to 32 bits.
+// Milliseconds is a timeout as records hold it, clamped to 32 bits.
 func Milliseconds(d time.Duration) int32 {
 	return int32(min(max(d.Milliseconds(), -1<<31), 1<<31-1))
 }

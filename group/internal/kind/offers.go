@@ -5,7 +5,7 @@ import "github.com/coordinatord/coordinatord/group/image"
 // Offers counts, by name, how often the members of a group offer a protocol.
 type Offers map[string]int
 
-// Count adds a member's list with by 1, and takes it out with -1.
+// Count adds a member's protocols if by is 1, and removes them if by is -1.
 func (o Offers) Count(list []image.Protocol, by int) {
 	for i := range list {
 		name := list[i].Name

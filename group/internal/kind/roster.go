@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Roster finds the members of a group, whose type is the kind's own.
+// Roster indexes the members of a group. Each kind has its own member type M.
 type Roster[M any] struct {
 	Members    []*M // in the order of joining
 	ByID       map[string]*M
@@ -18,13 +18,13 @@ func NewRoster[M any]() Roster[M] {
 	return Roster[M]{ByID: make(map[string]*M), ByInstance: make(map[string]*M)}
 }
 
-// Enrol adds a member; as is its common part.
+// Enrol adds a member; as is its embedded [Member].
 func (r *Roster[M]) Enrol(mb *M, as *Member) {
 	r.Members = append(r.Members, mb)
 	r.Index(mb, as)
 }
 
-// Has tells whether there is a member of this id.
+// Has reports whether there is a member of this id.
 func (r *Roster[M]) Has(id string) bool { return r.ByID[id] != nil }
 
 // Static returns the member of an instance id; nil if either is missing.
@@ -35,7 +35,7 @@ func (r *Roster[M]) Static(instance *string) *M {
 	return r.ByInstance[*instance]
 }
 
-// Index makes a member of Members found by its ids.
+// Index adds the ids of a member of Members to the maps.
 func (r *Roster[M]) Index(mb *M, as *Member) {
 	r.ByID[as.ID] = mb
 	if as.Instance != nil {
@@ -43,7 +43,7 @@ func (r *Roster[M]) Index(mb *M, as *Member) {
 	}
 }
 
-// Unindex forgets the ids of a member that the caller takes out of Members.
+// Unindex removes the ids of a member from the maps. The caller removes it from Members.
 func (r *Roster[M]) Unindex(mb *M, as *Member) {
 	delete(r.ByID, as.ID)
 	if as.Instance != nil && r.ByInstance[*as.Instance] == mb {

@@ -26,7 +26,7 @@ const (
 // StateCount is the number of states.
 const StateCount = int(StateReconciling) + 1
 
-// StateDead is what DescribeGroups says of a group that is missing.
+// StateDead is the state that DescribeGroups reports for a missing group.
 const StateDead = "Dead"
 
 // String returns the name that the state has on the wire.
@@ -49,7 +49,7 @@ func (s State) String() string {
 	}
 }
 
-// MayFollow tells whether a classic group may go from the state before to s.
+// MayFollow reports whether a classic group may go from the state before to s.
 func (s State) MayFollow(before State) bool {
 	switch s {
 	case StateEmpty, StateCompleting:
@@ -63,7 +63,7 @@ func (s State) MayFollow(before State) bool {
 	return false
 }
 
-// StateOf is the state in which a group of this durable phase begins a leadership.
+// StateOf returns the state in which a new leader loads a group of this stored phase.
 func StateOf(p image.Phase) State {
 	switch p {
 	case image.PhaseCompleting:

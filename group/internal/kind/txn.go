@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// StageWithoutMembers takes a TxnOffsetCommit to a group that is Empty, or missing (im is nil).
+// StageWithoutMembers handles a TxnOffsetCommit to a group that is Empty, or missing (im is nil).
 func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 	switch {
 	case c.Generation < 0:
@@ -35,7 +35,7 @@ func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 		partitions := make([]image.RangePartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			partitions[i] = image.RangePartition{
-				Partition: p.Partition, Metadata: p.Metadata, End: max(p.Offset, 0), // a classic commit is not held to the end of the log
+				Partition: p.Partition, Metadata: p.Metadata, End: max(p.Offset, 0), // a classic commit is not checked against the log end offset
 				Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch},
 			}
 		}

@@ -18,7 +18,7 @@ var kinds = []string{"group/classic", "group/consumer", "group/ranges"}
 // judges are test harnesses that check each kind by its own rules. The daemon does not link them.
 var judges = []string{"group/internal/grouptest", "internal/test/groupsim"}
 
-const door = "group/become.go"
+const door = "group/kinds.go"
 
 // TestOnlyTheDoorKnowsTheKinds holds whatever the table of allowed imports says.
 func TestOnlyTheDoorKnowsTheKinds(t *testing.T) {

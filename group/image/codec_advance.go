@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-// minRestBytes is the least that a partition takes.
-const minRestBytes = 4
+// minAdvanceBytes is the minimum encoded size of a partition.
+const minAdvanceBytes = 4
 
 func appendOffsetRest(dst []byte, o *OffsetRest) []byte {
 	dst = binary.AppendUvarint(codec.AppendString(dst, o.Group), uint64(len(o.Topics)))
@@ -34,7 +34,7 @@ func readOffsetRest(r *reader, set bool) *OffsetRest {
 	for i := range o.Topics {
 		t := &o.Topics[i]
 		t.Name, t.ID = readTopic(r)
-		if n := r.Count(minRestBytes); n > 0 {
+		if n := r.Count(minAdvanceBytes); n > 0 {
 			t.Partitions = make([]RestedPartition, n)
 		}
 		next := int64(0)

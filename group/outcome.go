@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// landed takes the outcome of a proposal.
-func (m *Machine) landed(c *event.Committed) {
+// committed handles the outcome of a committed proposal.
+func (m *Machine) committed(c *event.Committed) {
 	f := m.reign.Flights.Land(c.Token)
 	if f.Group == nil {
 		m.reign.Landed(&f, &c.Outcome)
@@ -16,8 +16,8 @@ func (m *Machine) landed(c *event.Committed) {
 	m.unblock(f.Group, func() { m.reign.Landed(&f, &c.Outcome) })
 }
 
-// failed takes the failure of a proposal. The record may still be committed later: it then advances the image's sequence, and
-// the next proposal is made from there.
+// failed handles a failed proposal. The record may still be committed later: it then advances the image's sequence number, and the next
+// proposal starts from there.
 func (m *Machine) failed(token event.Token, code image.Code) {
 	f := m.reign.Flights.Land(token)
 	if f.Group == nil {
@@ -27,17 +27,17 @@ func (m *Machine) failed(token event.Token, code image.Code) {
 	m.unblock(f.Group, func() { m.reign.Failed(&f, code) })
 }
 
-// unblock ends the flight that kept a group busy: the group becomes the kind that the record may have made it, answer replies to
-// the record's own requests, and the queue is taken up in order. The group is looked up after each of these, since it may have
-// gone to sleep, or been deleted and created again.
-func (m *Machine) unblock(busy *kind.Group, answer func()) {
+// unblock ends the proposal that kept a group busy. It converts the group if the record changed its kind, calls respond for the record's
+// own requests, and retries the queue in order. The group is looked up after each step, since it may have been unloaded, or deleted and
+// recreated.
+func (m *Machine) unblock(busy *kind.Group, respond func()) {
 	busy.Busy = false
 	m.enter(busy.Name)
-	answer()
-	if g := m.awake[busy.Name]; g != nil {
+	respond()
+	if g := m.loaded[busy.Name]; g != nil {
 		queue, overdue := g.Queue, g.Overdue
 		g.Queue, g.Overdue = nil, nil
-		m.sleepIfIdle(g)
+		m.unloadIfIdle(g)
 		for _, q := range queue {
 			q.Retry()
 		}
@@ -45,8 +45,8 @@ func (m *Machine) unblock(busy *kind.Group, answer func()) {
 			m.fire(d)
 		}
 	}
-	if g := m.awake[busy.Name]; g != nil {
+	if g := m.loaded[busy.Name]; g != nil {
 		g.eachKind(kind.Kind.Proceed)
-		m.sleepIfIdle(g)
+		m.unloadIfIdle(g)
 	}
 }

@@ -1,8 +1,8 @@
 package image
 
-// OffsetRest moves committed offsets of a group on, over what the logs hold for others. An offset that is not at From any more stays as it
-// is: somebody has committed meanwhile. Who consumes a view commits the offset behind the last record of its own, so without this its
-// lag would grow with the records of others, and never come back to 0.
+// OffsetRest advances a group's committed offsets of views past the records of other virtual partitions. A consumer commits the offset
+// after its own last record, so its lag would otherwise never return to 0. An offset that is no longer at From is left alone, because a
+// client has committed meanwhile.
 type OffsetRest struct {
 	Group  string
 	Topics []RestedTopic
@@ -17,7 +17,7 @@ type RestedTopic struct {
 	Partitions []RestedPartition
 }
 
-// RestedPartition says that there is nothing for a partition from the offset From up to To.
+// RestedPartition advances one partition, which has no record from the offset From up to To.
 type RestedPartition struct {
 	Partition   int32
 	From, To    int64
@@ -26,7 +26,7 @@ type RestedPartition struct {
 
 func (*OffsetRest) record() {}
 
-func (st *State) applyRest(r *OffsetRest) Outcome {
+func (st *State) applyAdvance(r *OffsetRest) Outcome {
 	im := st.groups[r.Group]
 	if im == nil || im.IsRange() {
 		return Outcome{Code: GroupIDNotFound, Stale: true}
@@ -57,7 +57,7 @@ func (st *State) applyRest(r *OffsetRest) Outcome {
 		}
 	}
 	if moved {
-		st.touch(im)
+		st.markDirty(im)
 	}
 	return Outcome{Stale: !moved}
 }

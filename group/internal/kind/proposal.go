@@ -5,10 +5,10 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Flight is a proposal whose outcome is awaited.
+// Flight is a pending proposal: a record that is being replicated. It "lands" when it is committed or fails.
 type Flight struct {
 	Waiter *Waiter // nil: none
-	Group  *Group  // that is busy until the flight lands; nil: none
+	Group  *Group  // is busy while the proposal is pending; nil: none
 
 	// A commit is answered from these fields: a Waiter would cost each commit an allocation.
 	name    string       // of the group
@@ -16,19 +16,19 @@ type Flight struct {
 	req     event.ReqID
 	version int16
 	commit  bool
-	ByEpoch bool // the sender speaks the consumer protocol, which has its own code for an outdated commit
+	ByEpoch bool // the sender uses the consumer protocol, which has its own code for an outdated commit
 
-	open bool // false: landed, or never there
+	open bool // the proposal is pending
 }
 
-// Waiter goes on from a proposal. At most one of its functions is called; each may be nil.
+// Waiter holds the callbacks of a proposal. At most one of them is called; each may be nil.
 type Waiter struct {
-	Landed    func(image.Outcome) // the record was applied, though perhaps as stale
+	Landed    func(image.Outcome) // the record was committed and applied, though perhaps rejected as stale
 	Failed    func(image.Code)    // the record was not committed in time, and may be later
-	Abandoned func(image.Code)    // the reign ends: answer, and propose nothing
+	Abandoned func(image.Code)    // leadership has ended: respond, and propose nothing
 }
 
-// Landed answers what waited for a flight whose record was applied.
+// Landed completes a proposal whose record was committed and applied.
 func (r *Reign) Landed(f *Flight, o *image.Outcome) {
 	if f.commit {
 		r.commitLanded(f, o)
@@ -38,7 +38,7 @@ func (r *Reign) Landed(f *Flight, o *image.Outcome) {
 	}
 }
 
-// Failed answers what waited for a flight that failed.
+// Failed completes a proposal that failed.
 func (r *Reign) Failed(f *Flight, code image.Code) {
 	r.refuseCommit(f, code)
 	if w := f.Waiter; w != nil && w.Failed != nil {
@@ -46,7 +46,7 @@ func (r *Reign) Failed(f *Flight, code image.Code) {
 	}
 }
 
-// AbandonFlights answers what waits for any flight with NotCoordinator, and forgets them all.
+// AbandonFlights fails all pending proposals with NotCoordinator, and forgets them.
 func (r *Reign) AbandonFlights() {
 	r.Flights.Each(func(f *Flight) {
 		r.refuseCommit(f, image.NotCoordinator)
@@ -60,14 +60,14 @@ func (r *Reign) AbandonFlights() {
 // NewFlights returns an empty table, whose first token is 1.
 func NewFlights() Flights { return Flights{first: 1, next: 1} }
 
-// Flights finds a flight by its token. Tokens are given in sequence and land nearly in order, so a ring does.
+// Flights holds the pending proposals by token. Tokens are sequential and complete nearly in order, so a ring buffer suffices.
 type Flights struct {
 	ring  []Flight    // its length is a power of two
-	first event.Token // the oldest that has not landed
+	first event.Token // the oldest pending token
 	next  event.Token
 }
 
-// add returns the place of a new flight and its token.
+// add returns the entry of a new proposal and its token.
 func (f *Flights) add() (*Flight, event.Token) {
 	if int(f.next-f.first) == len(f.ring) {
 		f.grow()
@@ -89,8 +89,7 @@ func (f *Flights) grow() {
 	f.ring = bigger
 }
 
-// Land takes out the flight with this token. A token that is unknown, because it was forgotten or has landed, gives a
-// flight that nothing waits for.
+// Land removes and returns the proposal with this token. An unknown token, which was forgotten or has completed, gives the zero Flight.
 func (f *Flights) Land(t event.Token) Flight {
 	if t < f.first || t >= f.next {
 		return Flight{}
@@ -104,7 +103,7 @@ func (f *Flights) Land(t event.Token) Flight {
 	return landed
 }
 
-// Each calls fn for all flights, oldest first.
+// Each calls fn for all pending proposals, oldest first.
 func (f *Flights) Each(fn func(*Flight)) {
 	for t := f.first; t < f.next; t++ {
 		if place := f.at(t); place.open {
@@ -113,7 +112,7 @@ func (f *Flights) Each(fn func(*Flight)) {
 	}
 }
 
-// forget lets all flights land unseen.
+// forget drops all pending proposals without calling their waiters.
 func (f *Flights) forget() {
 	for t := f.first; t < f.next; t++ {
 		*f.at(t) = Flight{}

@@ -7,21 +7,21 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Reign is what all groups share while this node leads.
+// Reign is the leader state: the clock, timers and pending proposals that all groups share during one term of leadership.
 type Reign struct {
-	Now     time.Duration // since the reign began; it never goes back
+	Now     time.Duration // since this node became leader; it never decreases
 	Wall    int64         // Unix milliseconds of the last step
-	Effects event.Effects // of the step under way
+	Effects event.Effects // of the current step
 	Timers  Deadlines
 	Flights Flights
-	Parked  int // requests that wait for their answer
+	Parked  int // requests that wait for their response
 
 	Durable  *image.State
-	Dispatch func(event.Event) // takes a request that has waited as if it had just come
+	Dispatch func(event.Event) // handles a deferred request like a new one
 	Config   Config
 }
 
-// RetryDelay is the least time before a proposal that failed is made again without a client asking.
+// RetryDelay is the minimum time before a failed proposal is retried without a client's request.
 const RetryDelay = time.Second
 
 // Reply answers a request.
@@ -46,7 +46,7 @@ func (r *Reign) Fail(request event.Event, code image.Code) {
 // Notice reports to logs and metrics.
 func (r *Reign) Notice(n event.Notice) { r.Effects.Notices = append(r.Effects.Notices, n) }
 
-// Propose asks for a record to be replicated. The waiter may be nil. The flight is valid until the next proposal.
+// Propose submits a record for replication. The waiter may be nil. The returned pointer is valid until the next proposal.
 func (r *Reign) Propose(record image.Record, w *Waiter) *Flight {
 	f, token := r.Flights.add()
 	f.Waiter = w
@@ -64,7 +64,7 @@ func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
 	r.Reply(j.Req, RefusedJoin(code, memberID))
 }
 
-// RefusedJoin is the answer to a JoinGroup that failed.
+// RefusedJoin is the response to a JoinGroup that failed.
 func RefusedJoin(code image.Code, memberID string) event.JoinResult {
 	return event.JoinResult{Code: code, Generation: -1, MemberID: memberID}
 }

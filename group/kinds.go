@@ -1,0 +1,179 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/group/classic"
+	"github.com/coordinatord/coordinatord/group/consumer"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/ranges"
+)
+
+// This file loads and unloads groups, and converts them between kinds. No other file of the package names the kinds.
+
+// loadedGroup is the leader's volatile state of a group.
+type loadedGroup struct {
+	kind.Group
+	id        kindID    // of the loaded kind
+	successor kind.Kind // prepares a conversion to a range group; nil if there is none
+	place     int       // index in Machine.order
+}
+
+// kindID names a kind of group.
+type kindID uint8
+
+const (
+	classicKind kindID = iota
+	rangeKind
+	consumerKind
+)
+
+// kindOf returns the kind of an image, which may be nil.
+func kindOf(im *image.Group) kindID {
+	switch {
+	case im.IsRange():
+		return rangeKind
+	case im.IsConsumer():
+		return consumerKind
+	}
+	return classicKind
+}
+
+// newKind returns the kind that matches the group's image.
+func newKind(g *kind.Group) kind.Kind {
+	switch kindOf(g.Image) {
+	case rangeKind:
+		return ranges.New(g)
+	case consumerKind:
+		return consumer.New(g)
+	case classicKind:
+	}
+	return classic.New(g)
+}
+
+// outdated reports whether the image has another kind than the loaded one.
+func (g *loadedGroup) outdated() bool { return g.id != kindOf(g.Image) }
+
+// enter returns a loaded group for an event, converted to the kind of its image; nil if the group is unloaded or missing. The image may
+// change its kind at any time: a record that was reported as failed can still be committed.
+func (m *Machine) enter(name string) *loadedGroup {
+	g := m.entered
+	if g == nil || g.Name != name {
+		g = m.loaded[name]
+		m.entered = g
+	}
+	if g != nil && g.outdated() {
+		return m.switchKind(g)
+	}
+	return g
+}
+
+// switchKind replaces the loaded kind with that of the image. It returns the group, or nil if the group was then unloaded.
+func (m *Machine) switchKind(g *loadedGroup) *loadedGroup {
+	legacy := g.Kind.Retire()
+	if g.id = kindOf(g.Image); g.id == rangeKind && g.successor != nil {
+		g.Kind, g.successor = g.successor, nil
+	} else {
+		g.Kind = newKind(&g.Group)
+	}
+	g.Kind.Begin(&legacy)
+	later := len(g.Queue)
+	for _, ev := range legacy.Requests {
+		m.redispatch(ev)
+	}
+	g.Queue = slices.Concat(g.Queue[later:], g.Queue[:later]) // earlier requests stay ahead
+	m.unloadIfIdle(g)
+	return m.loaded[g.Name]
+}
+
+// convertFor handles a join that needs a range group. The successor proposes the record that converts the group, and takes over in
+// switchKind when the image has changed.
+func (g *loadedGroup) convertFor(j *event.Join) {
+	if g.successor == nil {
+		g.successor = ranges.New(&g.Group)
+	}
+	g.successor.Join(j)
+}
+
+// upgradeFor handles a heartbeat that needs a consumer group.
+func (g *loadedGroup) upgradeFor(h *event.ConsumerHeartbeat) { consumer.Upgrade(&g.Group, h) }
+
+// eachKind calls f for the loaded kind and for its successor.
+func (g *loadedGroup) eachKind(f func(kind.Kind)) {
+	f(g.Kind)
+	if g.successor != nil {
+		f(g.successor)
+	}
+}
+
+// reader returns the kind that completes descriptions and fetched offsets of a group; nil if the image is enough. Unlike enter it has no
+// side effects.
+func (m *Machine) reader(im *image.Group) kind.Kind {
+	if g := m.loaded[im.Name]; g != nil && !g.outdated() {
+		return g.Kind
+	}
+	if len(im.Members) == 0 && !im.IsConsumer() {
+		return nil
+	}
+	unloaded := m.reign.NewGroup(im.Name)
+	return newKind(&unloaded)
+}
+
+// create loads a group that has no image yet, as a classic group.
+func (m *Machine) create(name string) *loadedGroup {
+	g := m.addLoaded(name)
+	first := classic.New(&g.Group)
+	g.Kind = first
+	first.Create()
+	return g
+}
+
+// load builds the volatile state of a group from its image.
+func (m *Machine) load(name string) *loadedGroup {
+	g := m.addLoaded(name)
+	g.Kind, g.id = newKind(&g.Group), kindOf(g.Image)
+	g.Kind.Begin(nil)
+	g.Kind.Proceed()
+	return g
+}
+
+func (m *Machine) addLoaded(name string) *loadedGroup {
+	g := &loadedGroup{Group: m.reign.NewGroup(name), place: len(m.order)}
+	m.loaded[g.Name] = g
+	m.order = append(m.order, g)
+	return g
+}
+
+// idle reports whether the volatile state adds nothing to the image.
+func (g *loadedGroup) idle() bool {
+	return !g.Busy && g.successor == nil && len(g.Tickets) == 0 && len(g.Queue) == 0 && g.Kind.Idle()
+}
+
+// unloadIfIdle drops a successor without waiting requests, and the volatile state of an idle group.
+func (m *Machine) unloadIfIdle(g *loadedGroup) {
+	if g.successor != nil && g.successor.Idle() {
+		g.successor.Retire()
+		g.successor = nil
+	}
+	if g.Kind == nil || !g.idle() {
+		return
+	}
+	g.Kind.Retire()
+	g.Kind, m.entered = nil, nil
+	delete(m.loaded, g.Name)
+	last := len(m.order) - 1
+	m.order[last].place = g.place
+	m.order[g.place] = m.order[last]
+	m.order[last] = nil
+	m.order = m.order[:last]
+}
+
+// markKind sets the type of a listed group, which need not be loaded.
+func markKind(listed *event.ListedGroup, im *image.Group) {
+	listed.Type, listed.IsRange = "classic", im.IsRange()
+	if im.IsConsumer() {
+		listed.Type = "consumer"
+	}
+}
