@@ -66,9 +66,9 @@ func TestCloseWhileAnAnswerIsRead(t *testing.T) {
 			defer close(closed)
 			l.Close()
 		}()
-		require.Equal(t, int32(-1), l.answering())
+		require.Equal(t, int32(-1), l.connectedBroker())
 		<-closed
-		require.Equal(t, int32(-1), l.answering())
+		require.Equal(t, int32(-1), l.connectedBroker())
 		require.Zero(t, l.srv.StandIns())
 		require.NoError(t, other.Close())
 	}

@@ -10,10 +10,11 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Rights says how it is decided what clients may do to groups. Kafka decides on everything else by itself.
+// Rights configures the enforcement of Kafka's ACLs on the group APIs that the daemon serves. Kafka authorizes all other requests
+// itself.
 type Rights struct {
 	Mode RightsMode
-	// Cache is how long it is believed that a client has a right. 0: Kafka is asked each time.
+	// Cache is how long a granted permission is cached. 0: every request is checked with Kafka.
 	Cache time.Duration
 }
 
@@ -22,12 +23,12 @@ type RightsMode string
 
 // The modes.
 const (
-	RightsOff   RightsMode = "off"   // Kafka is not asked: everybody may do everything
-	RightsLog   RightsMode = "log"   // everybody may do everything, and the log has what Kafka would refuse
+	RightsOff   RightsMode = "off"   // ACLs are not checked
+	RightsLog   RightsMode = "log"   // all requests are served, and those that Kafka would deny are logged
 	RightsKafka RightsMode = "kafka" // Kafka's ACLs are enforced
 )
 
-// authorize checks a client's rights. Requests for which everything is known cost no allocation and no lock that connections share.
+// authorize checks a client's permissions. A request whose permissions are all cached costs no allocation and no shared lock.
 func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if u.srv.cfg.Rights.Mode == RightsOff {
 		return wire.Permission{}, nil
@@ -35,7 +36,7 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if u.loggedOut() {
 		return wire.Permission{}, errLostLogin
 	}
-	if u.covered(req.Msg) {
+	if u.allowedByCache(req.Msg) {
 		return wire.Permission{}, nil
 	}
 	msg := req.Msg
@@ -52,9 +53,9 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	if err != nil {
 		return wire.Permission{}, err
 	}
-	if d.Rest != nil {
-		// Whoever serves the request may take it from its bytes, on another node too.
-		req.Body = d.Rest.AppendTo(nil)
+	if d.Remaining != nil {
+		// The request may be decoded again from its bytes, also on another node.
+		req.Body = d.Remaining.AppendTo(nil)
 		if req.Msg, err = wire.Decode(msg.Key(), msg.GetVersion(), req.Body); err != nil {
 			return wire.Permission{}, err
 		}
@@ -62,13 +63,13 @@ func (u *upstream) authorize(req *wire.Request) (wire.Permission, error) {
 	return wire.Permission{Resp: d.Resp, Finish: d.Finish}, nil
 }
 
-// covered says whether a commit or a heartbeat takes only rights that the client is known to have.
-func (u *upstream) covered(msg kmsg.Request) bool {
-	if u.owed.Load() > 0 {
+// allowedByCache reports whether a commit or a heartbeat needs only permissions that are cached as granted.
+func (u *upstream) allowedByCache(msg kmsg.Request) bool {
+	if u.probeCount.Load() > 0 {
 		u.collectProbes()
 	}
 	now := u.srv.clock()
-	if u.login == nil && u.srv.anonymous.unguarded(now) {
+	if u.login == nil && u.srv.anonymous.noAuthorizer(now) {
 		return true
 	}
 	switch r := msg.(type) {
@@ -104,9 +105,9 @@ func (u *upstream) commits(r *kmsg.OffsetCommitRequest, now int64) bool {
 
 const commitTopicIDs = 10 // the first version of OffsetCommit that has them
 
-// mayRead reports whether the client has a cached right to read a resource, and renews the right before it expires.
+// mayRead reports whether READ on a resource is cached as granted, and renews the entry before it expires.
 func (u *upstream) mayRead(kind acl.Kind, name string, now int64) bool {
-	g := u.grants[right{kind, acl.Read, name}]
+	g := u.grants[permission{kind, acl.Read, name}]
 	if g == nil || g.verdict(now, u.srv.cfg.Rights.Cache) != acl.Allowed {
 		return false
 	}
@@ -124,7 +125,7 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}
-	if u.covered(req) {
+	if u.allowedByCache(req) {
 		return resp, nil
 	}
 	d, err := acl.Decide(req, clientAuthorizer{u, clientID})
@@ -135,13 +136,13 @@ func (u *upstream) permitLookup(clientID string, req *kmsg.FindCoordinatorReques
 		return d.Finish(resp)
 	}
 	if req.Version < 4 || len(req.CoordinatorKeys) == 1 {
-		// Whoever looks for the coordinator of one group joins it next: by then Kafka has answered.
+		// A client that looks up one group usually joins it next, so READ is probed ahead of the join.
 		name := req.CoordinatorKey
 		if req.Version >= 4 {
 			name = req.CoordinatorKeys[0]
 		}
 		now := u.srv.clock()
-		if g := u.grant(right{acl.Group, acl.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == acl.Unknown {
+		if g := u.grant(permission{acl.Group, acl.Read, name}); g.verdict(now, u.srv.cfg.Rights.Cache) == acl.Unknown {
 			u.renew(now, g)
 		}
 	}
@@ -163,7 +164,7 @@ func (a clientAuthorizer) Authorize(kind acl.Kind, op acl.Operation, names []str
 	}
 	for i, v := range verdicts {
 		if v == acl.Denied && kind != acl.Cluster {
-			u.srv.complaints.logMissing(u.who(a.clientID), right{kind, op, names[i]})
+			u.srv.denialLog.logMissing(u.clientName(a.clientID), permission{kind, op, names[i]})
 		}
 		verdicts[i] = acl.Allowed
 	}
@@ -177,19 +178,19 @@ func (u *upstream) verdicts(kind acl.Kind, op acl.Operation, names []string) ([]
 	var open []*grant
 	now := u.srv.clock()
 	for i, name := range names {
-		g := u.grant(right{kind, op, name})
+		g := u.grant(permission{kind, op, name})
 		grants[i] = g
 		if g.verdict(now, cache) == acl.Unknown {
 			open = append(open, g)
 		}
 	}
 	if open != nil {
-		if err := u.askRights(open); err != nil {
+		if err := u.probeAndWait(open); err != nil {
 			return nil, err
 		}
 	}
 	if open = slices.DeleteFunc(open, func(g *grant) bool { return !g.awaitsFetch() }); len(open) > 0 {
-		if err := u.askRights(open); err != nil {
+		if err := u.probeAndWait(open); err != nil {
 			return nil, err
 		}
 	}
@@ -205,7 +206,7 @@ func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
 	u := a.u
 	name, _, ok := u.srv.dir.known.LookupID(id)
 	if !ok {
-		ctx, done := u.dialling()
+		ctx, done := u.dialContext()
 		defer done()
 		if err := u.srv.dir.known.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", acl.Unknown

@@ -9,55 +9,55 @@ import (
 	"go.uber.org/zap"
 )
 
-// complaints logs requests that Kafka would refuse: once for each client and right, and at a bounded rate, so that no client can
-// fill the disk.
-type complaints struct {
+// denialLog logs requests that Kafka would deny: once for each client and permission, and at a bounded rate, so that no client can fill
+// the disk.
+type denialLog struct {
 	log *zap.Logger
 
 	mu     sync.Mutex
-	logged map[complaint]struct{}
+	logged map[denial]struct{}
 	left   int       // how many more lines may be written in this period
 	end    time.Time // of the period
 }
 
-type complaint struct {
-	who string
-	right
+type denial struct {
+	clientName string
+	permission
 }
 
 const (
-	complaintPeriod = 10 * time.Second
-	complaintsEach  = 100 // in a period
-	maxComplaints   = 10_000
+	denialLogPeriod  = 10 * time.Second
+	denialsPerPeriod = 100 // in a period
+	maxLoggedDenials = 10_000
 )
 
-// logMissing logs a right that a client lacks although it is served.
-func (c *complaints) logMissing(who string, r right) {
-	if c.due(complaint{who, r}, time.Now()) {
+// logMissing logs a permission that a client lacks although it is served.
+func (c *denialLog) logMissing(clientName string, r permission) {
+	if c.due(denial{clientName, r}, time.Now()) {
 		c.log.Warn("Kafka would refuse this; --group-authorization log lets it through",
-			zap.String("client", who), zap.Stringer("lacks", r.op), zap.Stringer("on", r.kind), zap.String("name", r.name))
+			zap.String("client", clientName), zap.Stringer("lacks", r.op), zap.Stringer("on", r.kind), zap.String("name", r.name))
 	}
 }
 
-func (c *complaints) due(of complaint, now time.Time) bool {
+func (c *denialLog) due(of denial, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !now.Before(c.end) {
-		c.left, c.end = complaintsEach, now.Add(complaintPeriod)
+		c.left, c.end = denialsPerPeriod, now.Add(denialLogPeriod)
 	}
 	if _, logged := c.logged[of]; logged || c.left == 0 {
 		return false
 	}
-	if c.logged == nil || len(c.logged) >= maxComplaints {
-		c.logged = make(map[complaint]struct{})
+	if c.logged == nil || len(c.logged) >= maxLoggedDenials {
+		c.logged = make(map[denial]struct{})
 	}
 	c.logged[of] = struct{}{}
 	c.left--
 	return true
 }
 
-// who names the client of an upstream: its user, if the login says so in the open, or else its client id.
-func (u *upstream) who(clientID string) string {
+// clientName identifies the client in the log: by its user if the SASL mechanism reveals that, or else by its client id.
+func (u *upstream) clientName(clientID string) string {
 	if u.login == nil {
 		return "User:ANONYMOUS"
 	}
@@ -69,7 +69,7 @@ func (u *upstream) who(clientID string) string {
 	return "client id " + clientID
 }
 
-// maxUser bounds what is kept of a user's name.
+// maxUser bounds the stored length of a user name, in bytes.
 const maxUser = 255
 
 // userIn returns the name in the first message of a login by PLAIN (RFC 4616: authorisation, name and password, with a zero byte in

@@ -13,50 +13,50 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// The rights of a client with a login are probed on its own broker connection, between its requests. The answer to a background
-// probe stays in the socket until either goroutine of the connection reads there.
+// The permissions of a client with a login are probed on its own broker connection, between its requests. The response to a background
+// probe stays in the socket until either goroutine of the connection reads it.
 
-// rightsPatience is how long a request waits for a verdict that is not cached.
-const rightsPatience = 5 * time.Second
+// probeTimeout is how long a request waits for a verdict that is not cached.
+const probeTimeout = 5 * time.Second
 
-// askRights probes rights of one kind and waits for the verdicts. Unanswered rights stay unknown. An error means that the client
-// has to log in again.
-func (u *upstream) askRights(grants []*grant) error {
+// probeAndWait probes permissions of one kind and waits for the verdicts. Those without a response stay unknown. An error means that the
+// client has to log in again.
+func (u *upstream) probeAndWait(grants []*grant) error {
 	if u.login == nil {
-		u.srv.anonymous.ask(grants)
+		u.srv.anonymous.probe(grants)
 		return nil
 	}
-	if u.lost.IsZero() {
-		if err := u.settle(); err != nil {
+	if u.loginLostAt.IsZero() {
+		if err := u.awaitIdle(); err != nil {
 			return err
 		}
 		u.collectProbes()
 		if !u.isOpen() {
-			u.lose()
+			u.markLoginLost()
 		}
 	}
-	if !u.lost.IsZero() {
-		return u.away(grants)
+	if !u.loginLostAt.IsZero() {
+		return u.whileLoggedOut(grants)
 	}
 	if err := u.probe(grants, u.srv.clock()); err != nil {
 		return err
 	}
-	u.alone = true
-	defer func() { u.alone = false }()
-	for a := u.due(); a != nil; a = u.due() {
-		if err := u.readProbe(a, rightsPatience); errors.Is(err, os.ErrDeadlineExceeded) {
-			return nil // the answer may still come
+	u.readsInline = true
+	defer func() { u.readsInline = false }()
+	for a := u.nextProbe(); a != nil; a = u.nextProbe() {
+		if err := u.readProbe(a, probeTimeout); errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil // the response may still arrive
 		} else if err != nil {
-			u.lose()
-			return u.away(grants)
+			u.markLoginLost()
+			return u.whileLoggedOut(grants)
 		}
 	}
 	return nil
 }
 
-// away handles a client whose login was lost with its broker connection. Cached rights count while Kafka is away. If the client
-// lacks a right and the broker takes connections again, the client has to log in again.
-func (u *upstream) away(grants []*grant) error {
+// whileLoggedOut handles a client whose login was lost with its broker connection. Cached permissions count while Kafka is down. If one
+// is missing and the broker accepts connections again, the client has to log in again.
+func (u *upstream) whileLoggedOut(grants []*grant) error {
 	for _, g := range grants {
 		if g.state.Load()&1 == 0 {
 			return u.demandLogin()
@@ -65,35 +65,35 @@ func (u *upstream) away(grants []*grant) error {
 	return nil
 }
 
-// renew probes rights of one kind again without waiting for the answer.
+// renew probes permissions of one kind again without waiting for the response.
 func (u *upstream) renew(now int64, grants ...*grant) {
 	switch {
 	case u.login == nil:
 		u.srv.anonymous.renew(grants...)
-	case u.lost.IsZero():
+	case u.loginLostAt.IsZero():
 		if u.pending.Load() == 0 && !u.isOpen() {
-			u.lose()
+			u.markLoginLost()
 			return
 		}
-		// If this fails, so does the flush that follows, unless the client has nothing to lose.
+		// A failed write also fails the next flush, unless the client has no request in flight.
 		_ = u.probe(grants, now)
 	}
 }
 
 // probe sends the probes about grants of one kind.
 func (u *upstream) probe(grants []*grant, now int64) error {
-	alone := u.pending.Load() == 0 && u.wr.Buffered() == 0
+	idle := u.pending.Load() == 0 && u.wr.Buffered() == 0
 	var err error
 	for _, a := range u.srv.probes(grants, u.broker) {
 		u.corr++
 		a.corr, a.after, a.at = u.corr, u.sent, now
 		for _, g := range a.grants {
-			g.asked.Store(now)
+			g.probedAt.Store(now)
 		}
 		u.mu.Lock()
 		u.openProbes = append(u.openProbes, a)
 		u.mu.Unlock()
-		u.owed.Add(1)
+		u.probeCount.Add(1)
 		if err == nil {
 			err = u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, a.probe.Req, a.corr))
 		}
@@ -101,31 +101,31 @@ func (u *upstream) probe(grants []*grant, now int64) error {
 	if err == nil {
 		err = u.wr.Flush()
 	}
-	if err != nil && alone {
-		u.lose()
+	if err != nil && idle {
+		u.markLoginLost()
 		return nil
 	}
 	return err
 }
 
-// due returns the probe that the broker answers next; nil if the next response is not a probe's.
-func (u *upstream) due() *asked {
-	if u.owed.Load() == 0 {
+// nextProbe returns the probe to which the broker's next response belongs; nil if it belongs to a client's request.
+func (u *upstream) nextProbe() *pendingProbe {
+	if u.probeCount.Load() == 0 {
 		return nil
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.openProbes) > 0 && u.openProbes[0].after == u.got.Load() {
+	if len(u.openProbes) > 0 && u.openProbes[0].after == u.received.Load() {
 		return &u.openProbes[0]
 	}
 	return nil
 }
 
-// readProbe reads the answer to the probe that is due. If the answer does not begin within patience, it can still be read later. A
-// patience of 0 sets no limit.
-func (u *upstream) readProbe(a *asked, patience time.Duration) error {
+// readProbe reads the response to the next probe. If the response does not begin within timeout, it can still be read later. A timeout
+// of 0 sets no limit.
+func (u *upstream) readProbe(a *pendingProbe, timeout time.Duration) error {
 	s := wire.Slot{Key: a.probe.Req.Key(), Version: a.probe.Req.GetVersion(), Corr: a.corr}
-	size, err := u.begin(s, patience)
+	size, err := u.awaitResponseStart(s, timeout)
 	if err != nil {
 		return err
 	}
@@ -151,41 +151,41 @@ func (u *upstream) readProbe(a *asked, patience time.Duration) error {
 	u.mu.Lock()
 	u.openProbes = u.openProbes[1:]
 	u.mu.Unlock()
-	u.owed.Add(-1)
+	u.probeCount.Add(-1)
 	return nil
 }
 
-// collectProbes takes the answers to probes that have come. It does not wait for others.
+// collectProbes reads the probe responses that have arrived. It does not wait for others.
 func (u *upstream) collectProbes() {
-	if u.login == nil || !u.lost.IsZero() || u.pending.Load() > 0 {
-		return // Receive reads them before the client's own answers
+	if u.login == nil || !u.loginLostAt.IsZero() || u.pending.Load() > 0 {
+		return // Receive reads them before the client's responses
 	}
-	u.alone = true
-	defer func() { u.alone = false }()
+	u.readsInline = true
+	defer func() { u.readsInline = false }()
 	_, encrypted := u.nc.(*tls.Conn)
-	sees := u.poll != nil && !encrypted
-	for a := u.due(); a != nil; a = u.due() {
-		patience := blindPatience
-		if sees {
+	canPoll := u.poll != nil && !encrypted
+	for a := u.nextProbe(); a != nil; a = u.nextProbe() {
+		timeout := blindReadTimeout
+		if canPoll {
 			open, data := u.peekBroker()
 			if open && !data {
 				return
 			}
-			patience = u.srv.wire.ProgressTimeout
+			timeout = u.srv.wire.ProgressTimeout
 		}
-		if err := u.readProbe(a, patience); err != nil {
-			if sees || !errors.Is(err, os.ErrDeadlineExceeded) {
-				u.lose()
+		if err := u.readProbe(a, timeout); err != nil {
+			if canPoll || !errors.Is(err, os.ErrDeadlineExceeded) {
+				u.markLoginLost()
 			}
 			return
 		}
 	}
 }
 
-// blindPatience is how long an answer is waited for where the socket does not tell whether there is one.
-const blindPatience = time.Millisecond
+// blindReadTimeout is the wait for a probe response on a connection that cannot be polled, such as one with TLS.
+const blindReadTimeout = time.Millisecond
 
-// peekBroker says whether the socket to the broker is open, and whether something has come on it. Nothing is pending.
+// peekBroker reports whether the broker connection is open, and whether it has unread bytes. No client request may be in flight.
 func (u *upstream) peekBroker() (open, data bool) {
 	if u.rd.Buffered() > 0 {
 		return true, true
@@ -193,40 +193,40 @@ func (u *upstream) peekBroker() (open, data bool) {
 	return u.poll()
 }
 
-// lose notes that the connection on which the client had logged in has ended.
-func (u *upstream) lose() {
-	u.lost = time.Now()
+// markLoginLost records that the connection on which the client had logged in has closed.
+func (u *upstream) markLoginLost() {
+	u.loginLostAt = time.Now()
 	if u.nc != nil {
 		u.wr.Release()
-		u.wr = wire.NewWriter(u.nc, u.srv.cfg.UpstreamWriteTimeout) // the old one fails from now on, also where there is nothing to send
+		u.wr = wire.NewWriter(u.nc, u.srv.cfg.UpstreamWriteTimeout) // the old writer's error is sticky, and would fail even an empty flush
 	}
-	u.forgetAsked()
+	u.forgetProbes()
 }
 
-func (u *upstream) forgetAsked() {
+func (u *upstream) forgetProbes() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i := range u.openProbes {
 		for _, g := range u.openProbes[i].grants {
-			g.asked.Store(0)
+			g.probedAt.Store(0)
 		}
 	}
 	u.openProbes = nil
-	u.owed.Store(0)
+	u.probeCount.Store(0)
 }
 
 // reachableSince reports whether Kafka has been reachable since a broker connection ended. It dials in the background, and a later call
 // sees the result.
 func (s *Server) reachableSince(addr string, since time.Time) bool {
 	if s.dir.known.Err() == nil && !s.dir.known.Table().HasAddress(addr) {
-		return true // Kafka goes on without this broker
+		return true // the broker has left the cluster
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reached[addr].After(since) {
 		return true
 	}
-	if s.redialling[addr] || !s.dials.due(addr) {
+	if s.redialling[addr] || !s.dials.mayDial(addr) {
 		return false
 	}
 	s.redialling[addr] = true
@@ -243,6 +243,8 @@ func (s *Server) reachableSince(addr string, since time.Time) bool {
 	return false
 }
 
-// loggedOut reports whether the client has to log in again: its broker connection has ended, and Kafka is reachable. While Kafka
-// is away, cached rights count.
-func (u *upstream) loggedOut() bool { return !u.lost.IsZero() && u.srv.reachableSince(u.peer, u.lost) }
+// loggedOut reports whether the client has to log in again: its broker connection has closed, and Kafka is reachable. While Kafka is
+// down, cached permissions count.
+func (u *upstream) loggedOut() bool {
+	return !u.loginLostAt.IsZero() && u.srv.reachableSince(u.peer, u.loginLostAt)
+}

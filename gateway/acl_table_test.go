@@ -39,7 +39,7 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 			require.NoError(t, err, name)
 			answer := d.Resp
 			if d.Finish != nil {
-				require.Nil(t, d.Rest, "%s version %d: something of a refused request is served", name, version)
+				require.Nil(t, d.Remaining, "%s version %d: something of a refused request is served", name, version)
 				answer, err = d.Finish(answerTo(req))
 				require.NoError(t, err, name)
 			}
@@ -101,10 +101,10 @@ func answerTo(req kmsg.Request) kmsg.Response {
 // TestKnownRightsCostNothing: a commit or heartbeat whose rights are known takes no memory.
 func TestKnownRightsCostNothing(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	for _, r := range []right{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
+	for _, r := range []permission{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
 		l.grant(r).record(acl.Allowed, l.srv.clock())
 	}
-	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {toldAt: l.srv.clock()}}
+	l.subscribers = map[memberKey]*subscriber{{"g", "m"}: {notedAt: l.srv.clock()}}
 	short := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
 	for _, msg := range []kmsg.Request{short, &kmsg.HeartbeatRequest{Group: "g"}, &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}} {
 		req := &wire.Request{Msg: msg}
@@ -119,9 +119,9 @@ func TestKnownRightsCostNothing(t *testing.T) {
 // The topics of a fine commit have no partitions, which must neither hide a topic nor cost the permitted ones their frames.
 func TestFineCommitLosesTheTopicsWithoutARight(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
-	l.grant(right{acl.Group, acl.Read, "g"}).record(acl.Allowed, l.srv.clock())
-	l.grant(right{acl.Topic, acl.Read, "open"}).record(acl.Allowed, l.srv.clock())
-	l.grant(right{acl.Topic, acl.Read, "secret"}).record(acl.Denied, l.srv.clock())
+	l.grant(permission{acl.Group, acl.Read, "g"}).record(acl.Allowed, l.srv.clock())
+	l.grant(permission{acl.Topic, acl.Read, "open"}).record(acl.Allowed, l.srv.clock())
+	l.grant(permission{acl.Topic, acl.Read, "secret"}).record(acl.Denied, l.srv.clock())
 	commit := func(topics ...string) *wire.Request {
 		msg := &kmsg.OffsetCommitRequest{Version: 8, Group: "g"}
 		for _, name := range topics {
@@ -134,7 +134,7 @@ func TestFineCommitLosesTheTopicsWithoutARight(t *testing.T) {
 		require.NoError(t, err)
 		return &wire.Request{Msg: fine.(*wire.FineCommit), Body: body}
 	}
-	require.True(t, l.covered(commit("open").Msg))
+	require.True(t, l.allowedByCache(commit("open").Msg))
 
 	p, err := l.Permit(commit("secret"))
 	require.NoError(t, err)

@@ -9,21 +9,22 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// addSpares lists the spares that are not listed as an alias already. The admin clients of Java and franz-go learn the brokers from
-// responses without topics, and so see none.
-func addSpares(table *kafka.Table, resp *kmsg.MetadataResponse) {
+// addStandbyAliases adds the aliases of Kafka's only broker at the other daemons, unless they are listed already. The admin clients of
+// Java and franz-go learn the brokers from responses without topics, and so see none.
+func addStandbyAliases(table *kafka.Table, resp *kmsg.MetadataResponse) {
 	if len(resp.Topics) == 0 || len(resp.Brokers) == 0 {
 		return
 	}
 	rack := resp.Brokers[0].Rack // as an alias has it: franz-go drops its connections to a broker whose rack changes
-	for _, spare := range table.Spares() {
-		if !slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == spare.ID }) {
-			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: spare.ID, Host: spare.Host, Port: spare.Port, Rack: rack})
+	for _, standby := range table.Spares() {
+		if !slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == standby.ID }) {
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: standby.ID, Host: standby.Host, Port: standby.Port, Rack: rack})
 		}
 	}
 }
 
-// addAliases puts the aliases and spares that the client needs into a Metadata or FindCoordinator response.
+// addAliases puts the aliases that the client needs into a Metadata or FindCoordinator response. An alias is a second broker id for a
+// broker's port at another daemon (ADR 22).
 func (u *upstream) addAliases(resp kmsg.Response) {
 	table := u.srv.dir.known.Table()
 	if u.traits.Load().aliases {
@@ -31,7 +32,7 @@ func (u *upstream) addAliases(resp kmsg.Response) {
 	}
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
 		if u.traits.Load().standbyAliases {
-			addSpares(table, metadata)
+			addStandbyAliases(table, metadata)
 		}
 		addDetours(table, metadata)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewAddPartitions refuses a transaction that is to write to a view. Nothing else of the request is attempted then, as at Kafka.
+// viewAddPartitions refuses to add a view to a transaction. The request's other partitions get OPERATION_NOT_ATTEMPTED, as in Kafka.
 func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {

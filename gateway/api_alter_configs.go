@@ -42,7 +42,7 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	resp, err := u.askRemaining(h.ClientID, req, forward)
+	resp, err := u.forwardRemaining(h.ClientID, req, forward)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
@@ -57,9 +57,9 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// noteAltered sees the answer to a request that may have altered group configs.
+// noteAltered has the group configs read again if the response shows that one was altered.
 func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
-	// The answers of AlterConfigs and IncrementalAlterConfigs differ only in the first flexible version.
+	// The responses of AlterConfigs and IncrementalAlterConfigs differ only in the first flexible version.
 	version := s.Version
 	if s.Key == int16(kmsg.IncrementalAlterConfigs) {
 		version++

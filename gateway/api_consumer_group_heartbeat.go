@@ -14,16 +14,16 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// A regex stands for the topics that its member may describe, and only the daemon with the member's login can find these out. So the
-// gateway resolves regexes and adds the result to heartbeats, as a note. Most heartbeats do not repeat the regex: the gateway
-// learns it from the answer to a note.
+// A subscription regex matches only the topics that its member may describe, and only the daemon that has the member's login can check
+// that. So the gateway resolves regexes and adds the result to heartbeats in a tagged field, the note. Most heartbeats do not repeat the
+// regex: the gateway learns it from the response to a heartbeat with a note.
 
 const (
 	keyConsumerHeartbeat = int16(kmsg.ConsumerGroupHeartbeat)
 	keyConsumerDescribe  = int16(kmsg.ConsumerGroupDescribe)
 
-	// noteEvery is the longest time between two notes of a member, which may have changed its regex over another connection.
-	noteEvery = time.Minute
+	// noteInterval is the longest time between two notes of a member, which may have changed its regex over another connection.
+	noteInterval = time.Minute
 	// maxSubscribers bounds the members that are remembered for one connection. A client has one.
 	maxSubscribers = 10_000
 )
@@ -44,17 +44,17 @@ func (u *upstream) checkOffered(key int16) error {
 
 type memberKey struct{ group, member string }
 
-// subscriber is what a connection knows of a member's subscription by regex.
+// subscriber is a connection's state of one member's regex subscription.
 type subscriber struct {
 	regex   string           // "": none
 	list    *kafka.TopicList // in which matches were found
-	matches []*grant         // the right to describe each matching topic
-	told    topicregex.Note  // the last note that the coordinator has accepted
-	toldAt  int64            // by the server's clock; 0: never
+	matches []*grant         // DESCRIBE on each matching topic
+	noted   topicregex.Note  // the last note that the coordinator has accepted
+	notedAt int64            // by the server's clock; 0: never
 }
 
-// resolveRegex adds a note to a permitted heartbeat if the coordinator or the gateway has something to learn. It waits for Kafka only
-// if the request brings a regex that is new to the connection.
+// resolveRegex adds a note to an authorized heartbeat if the matching topics have changed or the regex may have. It waits for Kafka only
+// if the request has a regex that is new to the connection.
 func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartbeatRequest) (wire.Permission, error) {
 	if msg.UnknownTags.Len() > 0 { // a client must not write its own note
 		msg.UnknownTags = kmsg.Tags{}
@@ -75,20 +75,21 @@ func (u *upstream) resolveRegex(req *wire.Request, msg *kmsg.ConsumerGroupHeartb
 	}
 	note, err := u.match(s, first)
 	now := u.srv.clock()
-	news := note.Regex != "" && (note.Regex != s.told.Regex || !slices.Equal(note.Topics, s.told.Topics))
-	if err != nil || !first && !news && time.Duration(now-s.toldAt) < noteEvery {
+	changed := note.Regex != "" && (note.Regex != s.noted.Regex || !slices.Equal(note.Topics, s.noted.Topics))
+	if err != nil || !first && !changed && time.Duration(now-s.notedAt) < noteInterval {
 		return wire.Permission{}, err
 	}
 	note.Put(&msg.UnknownTags)
 	req.Body = msg.AppendTo(nil)
-	s.told, s.toldAt = note, now
+	s.noted, s.notedAt = note, now
 	return wire.Permission{Finish: u.learnRegex(key, s)}, nil
 }
 
-// learnRegex takes the note out of an answer. After an error the member is forgotten, since the request may have taken effect or not.
+// learnRegex removes the note from the response, and keeps its regex. After an error the member is forgotten, since the request may or
+// may not have taken effect.
 func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) (kmsg.Response, error) {
-	return func(answer kmsg.Response) (kmsg.Response, error) {
-		resp := answer.(*kmsg.ConsumerGroupHeartbeatResponse)
+	return func(msg kmsg.Response) (kmsg.Response, error) {
+		resp := msg.(*kmsg.ConsumerGroupHeartbeatResponse)
 		note, ok := topicregex.Get(&resp.UnknownTags)
 		resp.UnknownTags = kmsg.Tags{}
 		if !ok {
@@ -96,7 +97,7 @@ func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) 
 			return resp, nil
 		}
 		if note.Regex != s.regex {
-			*s = subscriber{regex: note.Regex, toldAt: s.toldAt}
+			*s = subscriber{regex: note.Regex, notedAt: s.notedAt}
 		}
 		if u.subscribers == nil || len(u.subscribers) > maxSubscribers {
 			u.subscribers = make(map[memberKey]*subscriber)
@@ -106,8 +107,8 @@ func (u *upstream) learnRegex(key memberKey, s *subscriber) func(kmsg.Response) 
 	}
 }
 
-// match returns the topics of a member's regex. The note is empty while the topics or one of the rights are unknown: a part of the
-// topics would take partitions from the member.
+// match returns the topics of a member's regex. The note is empty while the topic list or a permission is unknown: an incomplete list
+// would revoke partitions from the member.
 func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if s.regex == "" {
 		return topicregex.Note{}, nil
@@ -119,19 +120,19 @@ func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if list != s.list {
 		s.list, s.matches = list, nil
 		for _, name := range topicregex.Match(s.regex, list.Names) {
-			s.matches = append(s.matches, u.grant(right{acl.Topic, acl.Describe, name}))
+			s.matches = append(s.matches, u.grant(permission{acl.Topic, acl.Describe, name}))
 		}
 	}
-	guarded := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.anonymous.unguarded(u.srv.clock()))
-	if guarded {
-		if err := u.refreshRights(s.matches, wait); err != nil {
+	enforced := u.srv.cfg.Rights.Mode != RightsOff && (u.login != nil || !u.srv.anonymous.noAuthorizer(u.srv.clock()))
+	if enforced {
+		if err := u.refreshGrants(s.matches, wait); err != nil {
 			return topicregex.Note{}, err
 		}
 	}
 	note := topicregex.Note{Regex: s.regex, Topics: make([]string, 0, len(s.matches))}
 	for _, g := range s.matches {
 		switch state := g.state.Load(); {
-		case !guarded || state&1 == 1:
+		case !enforced || state&1 == 1:
 			note.Topics = append(note.Topics, g.name)
 		case state == 0:
 			return topicregex.Note{}, nil
@@ -140,20 +141,20 @@ func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	return note, nil
 }
 
-// refreshRights probes the rights whose verdicts are old, denials too. Without wait, a later call sees the new verdicts.
-func (u *upstream) refreshRights(grants []*grant, wait bool) error {
+// refreshGrants probes the permissions whose verdicts are old, including denials. Without wait, a later call sees the new verdicts.
+func (u *upstream) refreshGrants(grants []*grant, wait bool) error {
 	now, cache := u.srv.clock(), u.srv.cfg.Rights.Cache
 	var due []*grant
 	for _, g := range grants {
-		unasked := g.state.Load() == 0 && g.asked.Load() == 0
-		if wait && g.verdict(now, cache) == acl.Unknown || unasked || g.needsRenewal(now, cache) {
+		neverProbed := g.state.Load() == 0 && g.probedAt.Load() == 0
+		if wait && g.verdict(now, cache) == acl.Unknown || neverProbed || g.needsRenewal(now, cache) {
 			due = append(due, g)
 		}
 	}
 	switch {
 	case due == nil:
 	case wait:
-		return u.askRights(due)
+		return u.probeAndWait(due)
 	default:
 		u.renew(now, due...)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewCreatePartitions refuses to add partitions to a view: records that have been read would lie in others.
+// viewCreatePartitions refuses to add partitions to a view: records that have been consumed would move to other partitions.
 func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -15,13 +15,13 @@ func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdic
 	}
 	req := msg.(*kmsg.CreatePartitionsRequest)
 	views := u.srv.dir.known.Views()
-	askRemaining := *req
-	askRemaining.Topics = nil
+	forwarded := *req
+	forwarded.Topics = nil
 	var refused []kmsg.CreatePartitionsResponseTopic
-	for _, asked := range req.Topics {
-		v := views.Named(asked.Topic)
+	for _, requested := range req.Topics {
+		v := views.Named(requested.Topic)
 		if v == nil {
-			askRemaining.Topics = append(askRemaining.Topics, asked)
+			forwarded.Topics = append(forwarded.Topics, requested)
 			continue
 		}
 		why := refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
@@ -32,11 +32,11 @@ func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdic
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.CreatePartitionsResponse)
+	resp := brokerResp.(*kmsg.CreatePartitionsResponse)
 	resp.Topics = append(resp.Topics, refused...)
 	return wire.Verdict{Resp: resp}, nil
 }

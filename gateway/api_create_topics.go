@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewCreateTopics answers a CreateTopics request that declares views, or takes the name of one. Its other topics go to Kafka first, so
+// viewCreateTopics handles a CreateTopics request that declares a view, or uses the name of one. Its other topics go to Kafka first, so
 // that a view can be declared together with its topic.
 func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	if u.srv.cfg.Views == nil {
@@ -27,23 +27,23 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 	}
 	req := msg.(*kmsg.CreateTopicsRequest)
 	var own []kmsg.CreateTopicsRequestTopic
-	askRemaining := *req
-	askRemaining.Topics = nil
+	forwarded := *req
+	forwarded.Topics = nil
 	for _, t := range req.Topics {
 		if declaresView(&t) || u.srv.dir.known.Views().Named(t.Topic) != nil {
 			own = append(own, t)
 		} else {
-			askRemaining.Topics = append(askRemaining.Topics, t)
+			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}
 	if own == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.CreateTopicsResponse)
+	resp := brokerResp.(*kmsg.CreateTopicsResponse)
 	for i := range own {
 		t, err := u.createView(h.ClientID, req, &own[i])
 		if err != nil {
@@ -62,39 +62,39 @@ func declaresView(t *kmsg.CreateTopicsRequestTopic) bool {
 	return slices.ContainsFunc(t.Configs, isViewConfig)
 }
 
-// Waiting for the broker to hear of a topic that the controller has made.
+// The wait for a new topic's metadata to reach the broker.
 const (
-	awaitPause    = 20 * time.Millisecond
-	awaitPatience = 30 * time.Second // at most, whatever the client allows
+	topicPollInterval = 20 * time.Millisecond
+	maxTopicWait      = 30 * time.Second // also if the client's timeout is longer
 )
 
-// topicBehind returns the topic that a view is to show. If the controller has created the topic and the broker does not know it
-// yet, the call waits up to the client's time-out.
+// topicBehind returns the metadata of a view's source topic. If the controller has created the topic and the broker does not know it
+// yet, the call waits up to the client's timeout.
 func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
-	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, awaitPatience))
+	end := time.Now().Add(min(time.Duration(timeoutMillis)*time.Millisecond, maxTopicWait))
 	for first := true; ; first = false {
-		found, refused, err := u.permitted(clientID, name, operationRead)
+		found, refused, err := u.checkTopicAccess(clientID, name, operationRead)
 		if refused != nil || err != nil || found.ErrorCode != codeUnknownTopic && len(found.Partitions) > 0 {
 			return found, refused, err
 		}
 		if first {
-			asked := kmsg.NewCreateTopicsRequestTopic()
-			asked.Topic, asked.NumPartitions, asked.ReplicationFactor = name, 1, 1
-			free, err := u.askName(clientID, &asked)
+			requested := kmsg.NewCreateTopicsRequestTopic()
+			requested.Topic, requested.NumPartitions, requested.ReplicationFactor = name, 1, 1
+			free, err := u.validateName(clientID, &requested)
 			if err != nil {
 				return nil, nil, err
 			}
-			if free == nil { // The name is free. A refusal, such as a missing right, would prove nothing.
+			if free == nil { // The name is free. An error, such as a missing ACL, would prove nothing.
 				return found, nil, nil
 			}
 		}
-		if !time.Now().Before(end) || !kafka.Sleep(u.srv.ctx, awaitPause) {
+		if !time.Now().Before(end) || !kafka.Sleep(u.srv.ctx, topicPollInterval) {
 			return found, nil, nil
 		}
 	}
 }
 
-// createView makes one view and returns its part of the answer.
+// createView creates or updates one view, and returns its entry of the response.
 func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) (kmsg.CreateTopicsResponseTopic, error) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
@@ -122,16 +122,16 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 	return out, nil
 }
 
-// planView returns the change that a topic of a CreateTopics request declares, after Kafka has said that the client may create a topic
-// of this name and read the one behind it.
+// planView returns the change that a topic of a CreateTopics request declares, after checking with Kafka that the client may create a
+// topic of this name and read the source topic.
 func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*viewChange, *refusal, error) {
 	views := u.srv.dir.known.Views()
 	c, refused := declaredView(t, views.Named(t.Topic))
 	if refused != nil {
 		return nil, refused, nil
 	}
-	// Kafka checks the right before it looks for the name, so a stray topic does not hinder an update.
-	if refused, err := u.askName(clientID, t); err != nil || refused != nil && (c.known == nil || refused.code != kerr.TopicAlreadyExists.Code) {
+	// Kafka checks ACLs before it checks that the name is free, so a real topic with the view's name does not prevent an update.
+	if refused, err := u.validateName(clientID, t); err != nil || refused != nil && (c.known == nil || refused.code != kerr.TopicAlreadyExists.Code) {
 		return nil, refused, err
 	}
 	if views.Named(c.Topic) != nil {
@@ -218,20 +218,20 @@ func boolSetting(c kmsg.CreateTopicsRequestTopicConfig) (bool, *refusal) {
 	return strings.EqualFold(*c.Value, "true"), nil
 }
 
-// askName asks Kafka whether the client could create a topic of the view's name, without creating it.
-func (u *upstream) askName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
+// validateName checks, with a validate-only CreateTopics, whether the client could create a topic of the view's name.
+func (u *upstream) validateName(clientID string, t *kmsg.CreateTopicsRequestTopic) (*refusal, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = true
-	asked := *t
-	asked.Configs = nil
-	req.Topics = append(req.Topics, asked)
-	msg, err := u.question(clientID, req)
+	requested := *t
+	requested.Configs = nil
+	req.Topics = append(req.Topics, requested)
+	msg, err := u.roundTripNewest(clientID, req)
 	if err != nil {
-		return unanswered(err)
+		return refuseOnBrokerError(err)
 	}
 	resp := msg.(*kmsg.CreateTopicsResponse)
 	if len(resp.Topics) != 1 {
-		return errKafkaSilent, nil
+		return errNoResponse, nil
 	}
 	if a := &resp.Topics[0]; a.ErrorCode != 0 {
 		refused := &refusal{code: a.ErrorCode, text: errorText(a.ErrorCode)}

@@ -14,8 +14,8 @@ import (
 type deletions map[string]*kmsg.DeleteGroupsResponseGroup
 
 // mergeDeleteGroups has Kafka delete the share and streams groups among the groups that the daemon has not found.
-func (u *upstream) mergeDeleteGroups(r *wire.Request, answer kmsg.Response) error {
-	resp := answer.(*kmsg.DeleteGroupsResponse)
+func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
+	resp := msg.(*kmsg.DeleteGroupsResponse)
 	missing := deletions{}
 	for i := range resp.Groups {
 		if g := &resp.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code {
@@ -42,7 +42,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, answer kmsg.Response) erro
 	return u.deleteOnKafka(r.ClientID, resp.Version, here)
 }
 
-// redirectDeletions sends the client on to the other brokers that may have the groups.
+// redirectDeletions sets NOT_COORDINATOR for the groups that another broker coordinates, so that the client retries there.
 func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
 	if !u.traits.Load().retriesDeleteGroups || u.broker < 0 || len(u.srv.dir.known.Table().IDs()) < 2 {
 		return nil
@@ -59,14 +59,14 @@ func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
 
 func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletions) error {
 	for _, g := range groups {
-		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker answers
+		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker responds
 	}
 	version = min(version, u.srv.dir.known.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
-	answer, err := u.tryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, writePatience)
-	if answer == nil {
+	msg, err := u.tryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, brokerWriteTimeout)
+	if msg == nil {
 		return err
 	}
-	for _, result := range answer.(*kmsg.DeleteGroupsResponse).Groups {
+	for _, result := range msg.(*kmsg.DeleteGroupsResponse).Groups {
 		if g := groups[result.Group]; g != nil {
 			*g = result
 		}

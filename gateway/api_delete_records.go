@@ -15,19 +15,19 @@ func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, 
 	}
 	req := msg.(*kmsg.DeleteRecordsRequest)
 	views := u.srv.dir.known.Views()
-	askRemaining := *req
-	askRemaining.Topics = nil
+	forwarded := *req
+	forwarded.Topics = nil
 	var refused []kmsg.DeleteRecordsResponseTopic
-	for _, asked := range req.Topics {
-		if views.Named(asked.Topic) == nil {
-			askRemaining.Topics = append(askRemaining.Topics, asked)
+	for _, requested := range req.Topics {
+		if views.Named(requested.Topic) == nil {
+			forwarded.Topics = append(forwarded.Topics, requested)
 			continue
 		}
 		t := kmsg.NewDeleteRecordsResponseTopic()
-		t.Topic = asked.Topic
-		for i := range asked.Partitions {
+		t.Topic = requested.Topic
+		for i := range requested.Partitions {
 			p := kmsg.NewDeleteRecordsResponseTopicPartition()
-			p.Partition, p.LowWatermark, p.ErrorCode = asked.Partitions[i].Partition, -1, kerr.PolicyViolation.Code
+			p.Partition, p.LowWatermark, p.ErrorCode = requested.Partitions[i].Partition, -1, kerr.PolicyViolation.Code
 			t.Partitions = append(t.Partitions, p)
 		}
 		refused = append(refused, t)
@@ -35,11 +35,11 @@ func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, 
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil)
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.DeleteRecordsResponse)
+	resp := brokerResp.(*kmsg.DeleteRecordsResponse)
 	resp.Topics = append(resp.Topics, refused...)
 	return wire.Verdict{Resp: resp}, nil
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDeleteTopics answers a DeleteTopics request that names a view. A view that Kafka has a topic of the same name beside is meant before
-// that topic, which can be named by its id.
+// viewDeleteTopics handles a DeleteTopics request that names a view. If Kafka has a topic of the same name, the name means the view;
+// that topic can be deleted by its id.
 func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -19,13 +19,13 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 	req := msg.(*kmsg.DeleteTopicsRequest)
 	views := u.srv.dir.known.Views()
 	var own []*view.View
-	askRemaining := *req
-	askRemaining.Topics, askRemaining.TopicNames = nil, nil
+	forwarded := *req
+	forwarded.Topics, forwarded.TopicNames = nil, nil
 	for _, name := range req.TopicNames { // up to version 5
 		if v := views.Named(name); v != nil {
 			own = append(own, v)
 		} else {
-			askRemaining.TopicNames = append(askRemaining.TopicNames, name)
+			forwarded.TopicNames = append(forwarded.TopicNames, name)
 		}
 	}
 	for _, t := range req.Topics {
@@ -36,21 +36,21 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 		if v != nil {
 			own = append(own, v)
 		} else {
-			askRemaining.Topics = append(askRemaining.Topics, t)
+			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}
 	if own == nil || u.srv.cfg.Views == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Topics != nil || askRemaining.TopicNames != nil)
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil || forwarded.TopicNames != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.DeleteTopicsResponse)
+	resp := brokerResp.(*kmsg.DeleteTopicsResponse)
 	for _, v := range own {
 		t := kmsg.NewDeleteTopicsResponseTopic()
 		t.Topic, t.TopicID = &v.Name, v.ID
-		_, refused, err := u.permitted(h.ClientID, v.Name, operationDelete)
+		_, refused, err := u.checkTopicAccess(h.ClientID, v.Name, operationDelete)
 		if err != nil {
 			return wire.Verdict{}, err
 		}

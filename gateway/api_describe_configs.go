@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDescribeConfigs answers a DescribeConfigs request that names a view: with the settings of its topic, and those that make it a view.
+// viewDescribeConfigs handles a DescribeConfigs request that names a view. A view has the configs of its topic, and the view.* configs.
 func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -18,12 +18,12 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
 	views := u.srv.dir.known.Views()
-	topics, askRemaining := *req, *req // the topics behind the views are asked for by themselves, each once
-	topics.Resources, askRemaining.Resources = nil, nil
+	topics, forwarded := *req, *req // the views' source topics get a request of their own, without duplicates
+	topics.Resources, forwarded.Resources = nil, nil
 	for _, r := range req.Resources {
 		v := configuredView(views, r.ResourceType, r.ResourceName)
 		if v == nil {
-			askRemaining.Resources = append(askRemaining.Resources, r)
+			forwarded.Resources = append(forwarded.Resources, r)
 			continue
 		}
 		r.ResourceName, r.ConfigNames = v.Topic, nil
@@ -34,11 +34,11 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 	if topics.Resources == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	answer, err := u.askRemaining(h.ClientID, &askRemaining, askRemaining.Resources != nil)
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Resources != nil)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	resp := answer.(*kmsg.DescribeConfigsResponse)
+	resp := brokerResp.(*kmsg.DescribeConfigsResponse)
 	of, err := u.describeTopics(h.ClientID, &topics)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -56,13 +56,13 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// describeTopics returns the settings of the topics behind views; while Kafka does not answer, an error for each.
+// describeTopics returns the configs of the views' source topics, or an error entry for each if the broker does not respond.
 func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
-	answer, err := u.roundTrip(clientID, req)
+	brokerResp, err := u.roundTrip(clientID, req)
 	if err == nil {
-		return answer.(*kmsg.DescribeConfigsResponse).Resources, nil
+		return brokerResp.(*kmsg.DescribeConfigsResponse).Resources, nil
 	}
-	refused, err := unanswered(err)
+	refused, err := refuseOnBrokerError(err)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequ
 	return all, nil
 }
 
-// configuredView returns the view that a resource of a request for settings is; nil: it is none.
+// configuredView returns the view that a config resource names, or nil.
 func configuredView(views *view.Image, kind kmsg.ConfigResourceType, name string) *view.View {
 	if kind != kmsg.ConfigResourceTypeTopic {
 		return nil
@@ -81,7 +81,7 @@ func configuredView(views *view.Image, kind kmsg.ConfigResourceType, name string
 	return views.Named(name)
 }
 
-// describedView turns the answer for a topic into that for a view of it. names are the settings that were asked for; nil: all.
+// describedView turns a topic's entry into that of its view. names are the requested configs; nil: all.
 func describedView(v *view.View, of kmsg.DescribeConfigsResponseResource, names []string) kmsg.DescribeConfigsResponseResource {
 	of.ResourceName = v.Name
 	if of.ErrorCode != 0 {
@@ -94,7 +94,7 @@ func describedView(v *view.View, of kmsg.DescribeConfigsResponseResource, names 
 	return of
 }
 
-// viewConfigs returns the settings that make a topic a view.
+// viewConfigs returns the view.* configs of a view.
 func viewConfigs(v *view.View) []kmsg.DescribeConfigsResponseResourceConfig {
 	setting := func(name, value string, kind kmsg.ConfigType) kmsg.DescribeConfigsResponseResourceConfig {
 		c := kmsg.NewDescribeConfigsResponseResourceConfig()

@@ -2,7 +2,7 @@ package gateway
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// rewriteDescribeQuorum removes the listeners of controllers. Clients show them to people and do not dial them.
+// rewriteDescribeQuorum removes the listeners of controllers. Clients only display them, and do not dial them.
 func (*Directory) rewriteDescribeQuorum(version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if err := decode(resp, version, body); err != nil {

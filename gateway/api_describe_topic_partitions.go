@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDescribePartitions answers a DescribeTopicPartitions request that names a view. The answers come in pages, which a view does
-// not share with its topic, so all pages of the real topics are read and cut anew.
+// viewDescribePartitions handles a DescribeTopicPartitions request that names a view. Responses are paginated, and a view's pages differ
+// from its topic's, so all pages of the real topics are read and paginated again.
 func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -58,7 +58,7 @@ func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verd
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// describePartitions asks the broker for a topic or a view, whole.
+// describePartitions returns all partitions of a topic or a view.
 func (u *upstream) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
 	v := u.srv.dir.known.Views().Named(name)
 	topic := name
@@ -70,9 +70,9 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 	for {
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		req.Version, req.Cursor = version, cursor
-		asked := kmsg.NewDescribeTopicPartitionsRequestTopic()
-		asked.Topic = topic
-		req.Topics = append(req.Topics, asked)
+		requested := kmsg.NewDescribeTopicPartitionsRequestTopic()
+		requested.Topic = topic
+		req.Topics = append(req.Topics, requested)
 		msg, err := u.roundTrip(clientID, req)
 		if err != nil {
 			return out, err

@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// gateEndTxn passes EndTxn on, and answers once the transaction's offsets count or are dropped. After COORDINATOR_NOT_AVAILABLE the
-// client repeats the request, and Kafka repeats its answer.
+// gateEndTxn forwards EndTxn, and responds once the transaction's offsets are committed or dropped. After COORDINATOR_NOT_AVAILABLE the
+// client repeats the request, and Kafka repeats its response.
 func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -15,12 +15,12 @@ func (u *upstream) gateEndTxn(h wire.Header, body []byte) (wire.Verdict, error) 
 	}
 	req := msg.(*kmsg.EndTxnRequest)
 	var verdict wire.Verdict
-	settled := u.srv.cfg.Transactions.EndTxn(u.srv.ctx, req.TransactionalID, req.Commit, u.broker, func() bool {
+	replicated := u.srv.cfg.Transactions.EndTxn(u.srv.ctx, req.TransactionalID, req.Commit, u.broker, func() bool {
 		verdict, err = u.forwardGated(h, req)
 		return err == nil && verdict.Resp.(*kmsg.EndTxnResponse).ErrorCode == codeNone
 	})
-	if !settled {
-		u.noteUnsettled(req.TransactionalID)
+	if !replicated {
+		u.noteTxnRefused(req.TransactionalID)
 		verdict.Resp = &kmsg.EndTxnResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err

@@ -9,16 +9,15 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// The kinds of coordinator that FindCoordinator can ask for (KIP-98, KIP-932).
+// The coordinator types of FindCoordinator (KIP-98, KIP-932).
 const (
 	coordinatorGroup       = int8(0)
 	coordinatorTransaction = int8(1)
 )
 
-// FindCoordinator answers a lookup of group coordinators; whether a group exists does not matter. The answer names a live
-// broker's id with the address that Metadata names for it, or another daemon if this one has long had no leader. A lookup of
-// transaction coordinators is not local: it passes, and its answer is rewritten. Share coordinators, which only brokers need, and
-// unknown kinds are refused.
+// FindCoordinator serves a lookup of group coordinators, whether or not the groups exist. The response names a live broker's id with its
+// advertised address, or another daemon if this one has long had no leader. For transaction coordinators local is false: the request is
+// forwarded, and its response rewritten. Share coordinators, which only brokers need, and unknown types get INVALID_REQUEST.
 func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kmsg.FindCoordinatorResponse, local bool) {
 	kind := req.CoordinatorType
 	if req.Version == 0 {
@@ -67,35 +66,35 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	return resp, true
 }
 
-// A client that asks again so long after an answer does not get through to the coordinator that it was named: librdkafka asks
-// at once when it begins to connect, and then once a second.
+// A client that repeats its lookup within this interval cannot reach the coordinator that it was given: librdkafka sends one when it
+// begins to connect, and then one a second.
 const (
 	stuckAfter = 700 * time.Millisecond
 	stuckUntil = 5 * time.Second
 )
 
-// unstick refuses a lookup by which a client shows that it cannot reach the coordinator, if the id that it was named was at the
-// address of a daemon that is not there. librdkafka may stay with the address that it knew for an id, whatever it is told, and looks
-// for the new one only after this error. Its lookups are of versions below 4.
-func (u *upstream) unstick(resp *kmsg.FindCoordinatorResponse, now time.Time) {
+// forceRediscovery fails a repeated lookup with COORDINATOR_NOT_AVAILABLE if the coordinator's id was last advertised at a daemon that
+// is down. librdkafka may keep the old address of an id despite new metadata, and resolves it again only after this error. Its lookups
+// have versions below 4.
+func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time.Time) {
 	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.known.Table().Reachable(resp.NodeID) {
 		return
 	}
 	if _, ok := u.srv.dir.known.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
 		return // the alias has the same effect, without the delay
 	}
-	switch since := now.Sub(u.named); {
+	switch since := now.Sub(u.coordinatorNamedAt); {
 	case since < stuckAfter:
 	case since > stuckUntil:
-		u.named = now
+		u.coordinatorNamedAt = now
 	default:
-		u.named = time.Time{}
+		u.coordinatorNamedAt = time.Time{}
 		none, message := noCoordinator(codeCoordinatorNotAvailable), errorText(codeCoordinatorNotAvailable)
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = none.code, &message, none.id, none.host, none.port
 	}
 }
 
-// coordinator is one answer of a lookup.
+// coordinator is the result of a lookup for one key.
 type coordinator struct {
 	code int16
 	id   int32
@@ -145,7 +144,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 	return resp.AppendTo(nil), nil
 }
 
-// refuseFindCoordinator answers a look-up of transaction coordinators; those of groups are answered without a broker.
+// refuseFindCoordinator fails a lookup of transaction coordinators. Lookups of groups need no broker.
 func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
@@ -164,7 +163,7 @@ func refuseFindCoordinator(_ *upstream, msg kmsg.Request) (wire.Verdict, error) 
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// findCoordinator answers a lookup of groups itself, and passes a lookup of transactions on.
+// findCoordinator serves a lookup of groups, and forwards a lookup of transactions.
 func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -173,16 +172,16 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	req := msg.(*kmsg.FindCoordinatorRequest)
 	resp, local := u.srv.dir.FindCoordinator(req)
 	if !local {
-		return wire.Verdict{Pass: true, Note: u.unsettledKey(req)}, nil
+		return wire.Verdict{Pass: true, Note: u.detouredKey(req)}, nil
 	}
 	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
 		return wire.Verdict{}, err
 	}
 	if u.srv.dir.known.Table().Isolated() {
-		u.noteStranded(resp)
+		u.noteNoCoordinator(resp)
 	} else {
-		u.unstick(resp, time.Now())
+		u.forceRediscovery(resp, time.Now())
 	}
-	answer, err := u.permitLookup(h.ClientID, req, resp)
-	return wire.Verdict{Resp: answer}, err
+	permitted, err := u.permitLookup(h.ClientID, req, resp)
+	return wire.Verdict{Resp: permitted}, err
 }

@@ -104,7 +104,7 @@ func TestClientsForgetALostAddress(t *testing.T) {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.Version, req.CoordinatorKey, req.CoordinatorKeys = version, "g", []string{"g"}
 			resp, _ := d.FindCoordinator(req)
-			l.unstick(resp, begin.Add(time.Duration(ms)*time.Millisecond))
+			l.forceRediscovery(resp, begin.Add(time.Duration(ms)*time.Millisecond))
 			require.Equal(t, resp.ErrorCode != codeNone, resp.NodeID < 0)
 			codes = append(codes, resp.ErrorCode)
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// gateInitProducerID passes InitProducerId on once the outcome of the id's last transaction, which it overwrites, is no longer needed.
+// gateInitProducerID forwards InitProducerId once the outcome of the id's last transaction, which it overwrites, is no longer needed.
 func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -18,14 +18,14 @@ func (u *upstream) gateInitProducerID(h wire.Header, body []byte) (wire.Verdict,
 	}
 	var verdict wire.Verdict
 	if !u.srv.cfg.Transactions.InitProducerID(u.srv.ctx, *req.TransactionalID, u.broker, func() { verdict, err = u.forwardGated(h, req) }) {
-		u.noteUnsettled(*req.TransactionalID)
+		u.noteTxnRefused(*req.TransactionalID)
 		verdict.Resp = &kmsg.InitProducerIDResponse{Version: h.Version, ErrorCode: codeCoordinatorNotAvailable, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return verdict, err
 }
 
-// refuseInitProducerID answers COORDINATOR_LOAD_IN_PROGRESS, after which Java's transaction manager retries also without a
-// transactional id. NOT_COORDINATOR would send it to look up a null id.
+// refuseInitProducerID responds with COORDINATOR_LOAD_IN_PROGRESS, after which Java's transaction manager retries also without a
+// transactional id. NOT_COORDINATOR would make it look up a null id.
 func refuseInitProducerID(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp := msg.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = codeCoordinatorLoading, -1, -1

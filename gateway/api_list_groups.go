@@ -18,9 +18,8 @@ func (u *upstream) Review(resp kmsg.Response) {
 	}
 }
 
-// keepOwnGroups leaves out of a list of groups those that another port's list has, so that a client that asks every broker and
-// merges the answers sees each group once. Without a broker to stand for the coordinator, and on the bootstrap port, the
-// list is whole.
+// keepOwnGroups keeps only the groups whose coordinator is this port's broker, so that a client that merges the responses of all brokers
+// sees each group once. On the bootstrap port, and while no broker is known, all groups are kept.
 func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 	table := u.srv.dir.known.Table()
 	if u.broker < 0 || len(table.IDs()) == 0 {
@@ -35,19 +34,20 @@ func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 	resp.Groups = kept
 }
 
-// mergeListGroups adds the share and streams groups of the port's broker. If the broker fails, so does only a request for nothing else.
-func (u *upstream) mergeListGroups(r *wire.Request, answer kmsg.Response) error {
-	req, resp := r.Msg.(*kmsg.ListGroupsRequest), answer.(*kmsg.ListGroupsResponse)
+// mergeListGroups adds the share and streams groups of the port's broker. An error of the broker fails the request only if it filters
+// for these types alone.
+func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
+	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
 	types := kafkaGroupTypes
 	if len(req.TypesFilter) > 0 {
 		types = slices.DeleteFunc(slices.Clone(req.TypesFilter), func(name string) bool { return !isKafkaGroupType(name) })
 	}
-	onlyKafkas := len(types) == len(req.TypesFilter)
-	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyKafkas {
+	onlyKafkaTypes := len(types) == len(req.TypesFilter)
+	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyKafkaTypes {
 		return nil
 	}
 	groups, code, err := u.listKafkaGroups(r.ClientID, types, req.StatesFilter)
-	if onlyKafkas {
+	if onlyKafkaTypes {
 		resp.ErrorCode = code
 	}
 	for i := range groups {

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewListOffsets answers a ListOffsets request that names a view. A virtual partition has the offsets of its real one. Kafka
-// refuses a partition that is named twice, so those that share a real partition share a question, as far as they ask for the same.
+// viewListOffsets handles a ListOffsets request that names a view. A virtual partition has the offsets of its real partition. Kafka
+// rejects duplicate partitions, so virtual partitions with the same real partition and timestamp share one query.
 func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -25,7 +25,7 @@ func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, er
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	a := listAsks{}
+	a := offsetQueries{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		v := views.Named(t.Topic)
@@ -38,7 +38,7 @@ func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, er
 			}
 		}
 	}
-	if err := a.ask(u, h.ClientID, req); err != nil {
+	if err := a.send(u, h.ClientID, req); err != nil {
 		if errors.Is(err, errLostLogin) {
 			return wire.Verdict{}, err
 		}
@@ -46,34 +46,34 @@ func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, er
 	}
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, a.answer(&req.Topics[i], views.Named(req.Topics[i].Topic)))
+		resp.Topics = append(resp.Topics, a.responseTopic(&req.Topics[i], views.Named(req.Topics[i].Topic)))
 	}
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// listAsk is one question for an offset of a real partition.
-type listAsk struct {
+// offsetQuery is a timestamp to look up in a real partition.
+type offsetQuery struct {
 	topic     string
 	partition int32
 	at        int64
 }
 
-// listAsks collects questions in as many requests as needed for each of them to name a partition once.
-type listAsks struct {
+// offsetQueries spreads queries over as many requests as it takes for none to name a partition twice.
+type offsetQueries struct {
 	rounds  []map[string][]kmsg.ListOffsetsRequestTopicPartition
-	times   map[listAsk]int // how often the partition was asked for, without the time
-	answers map[listAsk]*kmsg.ListOffsetsResponseTopicPartition
+	times   map[offsetQuery]int // the number of queries for each partition; the key's timestamp is 0
+	results map[offsetQuery]*kmsg.ListOffsetsResponseTopicPartition
 }
 
-func (a *listAsks) add(topic string, p kmsg.ListOffsetsRequestTopicPartition) {
-	if a.answers == nil {
-		a.answers, a.times = map[listAsk]*kmsg.ListOffsetsResponseTopicPartition{}, map[listAsk]int{}
+func (a *offsetQueries) add(topic string, p kmsg.ListOffsetsRequestTopicPartition) {
+	if a.results == nil {
+		a.results, a.times = map[offsetQuery]*kmsg.ListOffsetsResponseTopicPartition{}, map[offsetQuery]int{}
 	}
-	q := listAsk{topic, p.Partition, p.Timestamp}
-	if _, asked := a.answers[q]; asked {
+	q := offsetQuery{topic, p.Partition, p.Timestamp}
+	if _, requested := a.results[q]; requested {
 		return
 	}
-	a.answers[q] = nil
+	a.results[q] = nil
 	q.at = 0
 	round := a.times[q]
 	a.times[q]++
@@ -83,17 +83,17 @@ func (a *listAsks) add(topic string, p kmsg.ListOffsetsRequestTopicPartition) {
 	a.rounds[round][topic] = append(a.rounds[round][topic], p)
 }
 
-func (a *listAsks) ask(u *upstream, clientID string, like *kmsg.ListOffsetsRequest) error {
+func (a *offsetQueries) send(u *upstream, clientID string, like *kmsg.ListOffsetsRequest) error {
 	for _, round := range a.rounds {
 		req := *like
 		req.Topics = nil
-		asked := map[listAsk]int64{}
+		requested := map[offsetQuery]int64{}
 		for name, partitions := range round {
 			t := kmsg.NewListOffsetsRequestTopic()
 			t.Topic, t.Partitions = name, partitions
 			req.Topics = append(req.Topics, t)
 			for i := range partitions {
-				asked[listAsk{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
+				requested[offsetQuery{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
 			}
 		}
 		msg, err := u.roundTrip(clientID, &req)
@@ -105,8 +105,8 @@ func (a *listAsks) ask(u *upstream, clientID string, like *kmsg.ListOffsetsReque
 			t := &resp.Topics[i]
 			for j := range t.Partitions {
 				p := &t.Partitions[j]
-				if at, ok := asked[listAsk{t.Topic, p.Partition, 0}]; ok {
-					a.answers[listAsk{t.Topic, p.Partition, at}] = p
+				if at, ok := requested[offsetQuery{t.Topic, p.Partition, 0}]; ok {
+					a.results[offsetQuery{t.Topic, p.Partition, at}] = p
 				}
 			}
 		}
@@ -114,21 +114,21 @@ func (a *listAsks) ask(u *upstream, clientID string, like *kmsg.ListOffsetsReque
 	return nil
 }
 
-// answer puts the answers together for one topic of the request; v is nil for a real one.
-func (a *listAsks) answer(asked *kmsg.ListOffsetsRequestTopic, v *view.View) kmsg.ListOffsetsResponseTopic {
+// responseTopic returns the response entry for one topic of the request; v is nil for a real topic.
+func (a *offsetQueries) responseTopic(requested *kmsg.ListOffsetsRequestTopic, v *view.View) kmsg.ListOffsetsResponseTopic {
 	t := kmsg.NewListOffsetsResponseTopic()
-	t.Topic = asked.Topic
-	for i := range asked.Partitions {
-		q := listAsk{asked.Topic, asked.Partitions[i].Partition, asked.Partitions[i].Timestamp}
+	t.Topic = requested.Topic
+	for i := range requested.Partitions {
+		q := offsetQuery{requested.Topic, requested.Partitions[i].Partition, requested.Partitions[i].Timestamp}
 		if v != nil {
 			q.topic, q.partition = v.Topic, v.Real(q.partition)
 		}
 		p := kmsg.NewListOffsetsResponseTopicPartition()
 		p.ErrorCode, p.Timestamp, p.Offset, p.LeaderEpoch = codeUnknownTopic, -1, -1, -1
-		if found := a.answers[q]; found != nil && (v == nil || v.Has(asked.Partitions[i].Partition)) {
+		if found := a.results[q]; found != nil && (v == nil || v.Has(requested.Partitions[i].Partition)) {
 			p = *found
 		}
-		p.Partition = asked.Partitions[i].Partition
+		p.Partition = requested.Partitions[i].Partition
 		t.Partitions = append(t.Partitions, p)
 	}
 	return t

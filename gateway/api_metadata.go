@@ -22,7 +22,7 @@ func (d *Directory) rewriteMetadata(version int16, body []byte) ([]byte, error) 
 	return d.decodeMetadata(table, version, body)
 }
 
-// spliceMetadata copies the answer with other brokers. False when a broker has no port.
+// spliceMetadata copies the response, with the advertised addresses. It returns false if a broker has no port.
 func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byte) ([]byte, bool, error) {
 	flexible := version >= 9
 	l := brokerList{r: kbin.Reader{Src: body}, flexible: flexible, rack: version >= 1}
@@ -69,7 +69,7 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 	return append(out, l.r.Src...), true, nil
 }
 
-// decodeMetadata decodes the whole answer and leaves out the brokers that have no port.
+// decodeMetadata decodes the whole response and removes the brokers that have no port.
 func (d *Directory) decodeMetadata(table *kafka.Table, version int16, body []byte) ([]byte, error) {
 	resp := kmsg.NewPtrMetadataResponse()
 	if err := decode(resp, version, body); err != nil {
@@ -87,7 +87,7 @@ func (d *Directory) decodeMetadata(table *kafka.Table, version int16, body []byt
 	return resp.AppendTo(nil), nil
 }
 
-// maskLeaders takes the leader from partitions whose leader has no port. Replicas stay: clients need no address of them.
+// maskLeaders sets LEADER_NOT_AVAILABLE for partitions whose leader has no port. Replicas stay: clients do not need their addresses.
 func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -102,11 +102,10 @@ func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 	}
 }
 
-// LocalMetadata answers a Metadata request out of what is known, for the time when no broker can be reached: a consumer
-// that starts then finds the daemon and joins its group. It has the brokers known last, and topics with the leaders known
-// last. False when that would not do: the request asks for all topics or for one that is not known. A topic left out or in
-// error would make consumers take it for deleted and rebalance, so closing the connection, as a broker that is down does,
-// is the better answer then.
+// LocalMetadata builds a Metadata response from the cache, for use while no broker can be reached: a consumer that starts then finds the
+// daemon and joins its group. It has the last known brokers and leaders. ok is false if the request is for all topics or for one that is
+// not cached. Consumers would take a missing or failed topic for deleted and rebalance, so the caller should close the connection, as a
+// broker that is down does.
 func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, ok bool) {
 	table := d.known.Table()
 	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
@@ -140,11 +139,11 @@ func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.Metadat
 	return resp, true
 }
 
-// refuseMetadata answers from the cache while no broker can be reached.
+// refuseMetadata responds from the cache while no broker can be reached.
 func refuseMetadata(u *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	resp, ok := u.srv.dir.LocalMetadata(msg.(*kmsg.MetadataRequest))
 	if !ok {
-		return wire.Verdict{}, fmt.Errorf("metadata: %w", errNothingKnown)
+		return wire.Verdict{}, fmt.Errorf("metadata: %w", errNotCached)
 	}
 	return wire.Verdict{Resp: resp}, nil
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewMetadata answers a Metadata request that names a view: Kafka is asked for the topic, with the client's rights, and the
-// topic's partitions are shown as the view's. Only Kafka's own tools see views in a list of all topics: a consumer that
-// subscribes to a pattern would read a topic twice.
+// viewMetadata handles a Metadata request that names a view. It requests the source topic under the client's login, and derives the
+// view's partitions from the topic's. Only Kafka's own tools see views in a list of all topics: a consumer that subscribes to a pattern
+// would read a topic twice.
 func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -41,21 +41,22 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if v := shown[i]; v != nil {
-			topics = append(topics, u.srv.dir.show(v, resp))
-		} else if kafkas := answered(resp, t.Topic, t.TopicID); kafkas != nil {
-			topics = append(topics, *kafkas)
+			topics = append(topics, u.srv.dir.viewTopic(v, resp))
+		} else if found := findTopic(resp, t.Topic, t.TopicID); found != nil {
+			topics = append(topics, *found)
 		}
 	}
 	resp.Topics = topics
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// toolClient begins the client id of Kafka's own tools. They look for a topic in the list of all before they describe, change or delete it.
+// toolClient is the client id prefix of Kafka's own tools. They look for a topic in the list of all topics before they describe, alter
+// or delete it.
 const toolClient = "adminclient-"
 
-// listTopics answers a request for all topics. Stray topics are left out: a client would take their ids and sizes for those of the views.
-// For Kafka's tools the views are listed, marked as internal, so that programs which choose topics by a pattern leave them out also if they
-// use the client of the tools.
+// listTopics handles a request for all topics. Real topics with a view's name are left out: a client would take their ids and sizes for
+// those of the views. For Kafka's tools the views are listed, marked as internal, so that programs which use the same admin client to
+// select topics by pattern skip them.
 func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
 	tool := strings.HasPrefix(clientID, toolClient)
 	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return u.srv.dir.known.HasStray(&v) }) {
@@ -69,8 +70,8 @@ func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views 
 	var topics []kmsg.MetadataResponseTopic
 	for i := range views.Views {
 		// Without its topic in the list, the client may not see the view.
-		if v := &views.Views[i]; tool && answered(resp, &v.Topic, [16]byte{}) != nil {
-			t := u.srv.dir.show(v, resp)
+		if v := &views.Views[i]; tool && findTopic(resp, &v.Topic, [16]byte{}) != nil {
+			t := u.srv.dir.viewTopic(v, resp)
 			t.IsInternal = true
 			topics = append(topics, t)
 		}
@@ -79,7 +80,8 @@ func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views 
 	return wire.Verdict{Resp: resp}, nil
 }
 
-// requestedView returns the view that a Metadata request names, nil for any other topic. An id counts before a name, as at Kafka.
+// requestedView returns the view that a Metadata request names, nil for any other topic. An id takes precedence over a name, as in
+// Kafka.
 func requestedView(views *view.Image, t *kmsg.MetadataRequestTopic) *view.View {
 	switch {
 	case t.TopicID != ([16]byte{}):
@@ -90,10 +92,10 @@ func requestedView(views *view.Image, t *kmsg.MetadataRequestTopic) *view.View {
 	return nil
 }
 
-// realMetadata returns the request with the topics that the views show in the place of the views, each once.
+// realMetadata returns the request with each view replaced by its source topic, without duplicates.
 func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataRequest {
-	asked := *req
-	asked.Topics = nil
+	forwarded := *req
+	forwarded.Topics = nil
 	type name struct {
 		id   [16]byte
 		name string
@@ -114,14 +116,14 @@ func realMetadata(req *kmsg.MetadataRequest, shown []*view.View) *kmsg.MetadataR
 		}
 		if !seen[n] {
 			seen[n] = true
-			asked.Topics = append(asked.Topics, t)
+			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}
-	return &asked
+	return &forwarded
 }
 
-// metadata asks the broker for Metadata in the client's name and returns the answer with the addresses that clients are told. While
-// no broker lives, the answer is what is known.
+// metadata sends a Metadata request on the client's connection, and returns the response with the advertised addresses. While no broker
+// can be reached, it comes from the cache.
 func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	body, err := u.roundTripBody(clientID, req)
 	if errors.Is(err, errLostLogin) {
@@ -140,8 +142,8 @@ func (u *upstream) metadata(clientID string, req *kmsg.MetadataRequest) (*kmsg.M
 	return resp, decode(resp, req.Version, body)
 }
 
-// answered finds a topic in an answer; nil if it is missing.
-func answered(resp *kmsg.MetadataResponse, name *string, id [16]byte) *kmsg.MetadataResponseTopic {
+// findTopic returns a topic of a response, by id if that is set, or else by name; nil if it is missing.
+func findTopic(resp *kmsg.MetadataResponse, name *string, id [16]byte) *kmsg.MetadataResponseTopic {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if id != ([16]byte{}) && t.TopicID == id || id == ([16]byte{}) && name != nil && t.Topic != nil && *t.Topic == *name {
@@ -151,14 +153,14 @@ func answered(resp *kmsg.MetadataResponse, name *string, id [16]byte) *kmsg.Meta
 	return nil
 }
 
-// show returns a view as a topic, out of an answer that has its topic. The partitions of a view that is stopped have no leader, so
+// viewTopic derives a view's metadata from a response that has its source topic. The partitions of a stopped view have no leader, so
 // that clients wait.
-func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.MetadataResponseTopic {
+func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.TopicID = &v.Name, v.ID
-	topic := answered(resp, &v.Topic, [16]byte{})
+	topic := findTopic(resp, &v.Topic, [16]byte{})
 	if topic == nil {
-		topic = answered(resp, nil, v.TopicID) // asked for by id, and unknown: without its name
+		topic = findTopic(resp, nil, v.TopicID) // an unknown topic that was requested by id has no name
 	}
 	if topic == nil || topic.ErrorCode != codeNone && topic.ErrorCode != codeLeaderNotAvailable {
 		t.ErrorCode = codeUnknownTopic
@@ -169,7 +171,7 @@ func (d *Directory) show(v *view.View, resp *kmsg.MetadataResponse) kmsg.Metadat
 	}
 	t.ErrorCode = topic.ErrorCode
 	t.AuthorizedOperations = topic.AuthorizedOperations &^ operationWrite
-	if topic.AuthorizedOperations < 0 { // not asked for
+	if topic.AuthorizedOperations < 0 { // not requested
 		t.AuthorizedOperations = topic.AuthorizedOperations
 	}
 	byNumber := make([]*kmsg.MetadataResponseTopicPartition, v.RealPartitions())

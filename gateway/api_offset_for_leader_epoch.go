@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewOffsetForLeaderEpoch answers an OffsetForLeaderEpoch request that names a view, by the epochs of the real partitions.
+// viewOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, with the leader epochs of the real partitions.
 func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -16,8 +16,8 @@ func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Ve
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
 	views := u.srv.dir.known.Views()
-	twin := *req
-	twin.Topics = nil
+	forwarded := *req
+	forwarded.Topics = nil
 	named := false
 	for i := range req.Topics {
 		t := req.Topics[i]
@@ -26,48 +26,48 @@ func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Ve
 			partitions := make([]kmsg.OffsetForLeaderEpochRequestTopicPartition, len(t.Partitions))
 			for j, p := range t.Partitions { // a partition may be named more than once here
 				if p.Partition = v.Real(p.Partition); !v.Has(t.Partitions[j].Partition) {
-					p.Partition = -1 // which is as unknown
+					p.Partition = -1 // so that Kafka responds with UNKNOWN_TOPIC_OR_PARTITION
 				}
 				partitions[j] = p
 			}
 			t.Topic, t.Partitions = v.Topic, partitions
 		}
-		twin.Topics = append(twin.Topics, t)
+		forwarded.Topics = append(forwarded.Topics, t)
 	}
 	if !named {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch answer, err := u.roundTrip(h.ClientID, &twin); {
+	switch brokerResp, err := u.roundTrip(h.ClientID, &forwarded); {
 	case err == nil:
-		return wire.Verdict{Resp: epochsOf(req, &twin, answer.(*kmsg.OffsetForLeaderEpochResponse))}, nil
+		return wire.Verdict{Resp: epochsOf(req, &forwarded, brokerResp.(*kmsg.OffsetForLeaderEpochResponse))}, nil
 	case errors.Is(err, errLostLogin):
 		return wire.Verdict{}, err
 	}
 	return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 }
 
-// epochsOf answers req with what Kafka has answered to twin, the same without views.
-func epochsOf(req, twin *kmsg.OffsetForLeaderEpochRequest, from *kmsg.OffsetForLeaderEpochResponse) kmsg.Response {
-	type question struct {
+// epochsOf builds the response to req from Kafka's response to forwarded, which is req with real partitions in place of virtual ones.
+func epochsOf(req, forwarded *kmsg.OffsetForLeaderEpochRequest, from *kmsg.OffsetForLeaderEpochResponse) kmsg.Response {
+	type query struct {
 		topic     string
 		partition int32
 		epoch     int32
 	}
-	answers := map[question]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
-	asked := map[question][]int32{} // epochs in the order of the questions about a partition
-	for i := range twin.Topics {
-		for _, p := range twin.Topics[i].Partitions {
-			q := question{twin.Topics[i].Topic, p.Partition, 0}
-			asked[q] = append(asked[q], p.LeaderEpoch)
+	results := map[query]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	requested := map[query][]int32{} // each partition's epochs, in request order
+	for i := range forwarded.Topics {
+		for _, p := range forwarded.Topics[i].Partitions {
+			q := query{forwarded.Topics[i].Topic, p.Partition, 0}
+			requested[q] = append(requested[q], p.LeaderEpoch)
 		}
 	}
 	for i := range from.Topics {
 		for _, p := range from.Topics[i].Partitions {
-			q := question{from.Topics[i].Topic, p.Partition, 0}
-			if epochs := asked[q]; len(epochs) > 0 {
-				asked[q] = epochs[1:]
+			q := query{from.Topics[i].Topic, p.Partition, 0}
+			if epochs := requested[q]; len(epochs) > 0 {
+				requested[q] = epochs[1:]
 				q.epoch = epochs[0]
-				answers[q] = p
+				results[q] = p
 			}
 		}
 	}
@@ -75,14 +75,14 @@ func epochsOf(req, twin *kmsg.OffsetForLeaderEpochRequest, from *kmsg.OffsetForL
 	for i := range req.Topics {
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		t.Topic = req.Topics[i].Topic
-		for j, asked := range req.Topics[i].Partitions {
-			of := twin.Topics[i].Partitions[j]
-			p, ok := answers[question{twin.Topics[i].Topic, of.Partition, of.LeaderEpoch}]
+		for j, requested := range req.Topics[i].Partitions {
+			of := forwarded.Topics[i].Partitions[j]
+			p, ok := results[query{forwarded.Topics[i].Topic, of.Partition, of.LeaderEpoch}]
 			if !ok {
 				p = kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 				p.ErrorCode, p.LeaderEpoch, p.EndOffset = codeUnknownTopic, -1, -1
 			}
-			p.Partition = asked.Partition
+			p.Partition = requested.Partition
 			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)

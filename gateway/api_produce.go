@@ -8,12 +8,11 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Views are read only. Producers give up at once when they are told that they have no right to write, and would try for minutes if
-// the topic were unknown.
+// Views are read only. Producers fail at once on an authorization error, but would retry for minutes if the topic were unknown.
 var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 
-// viewProduce changes the answer to a Produce that names a view, which Kafka does not know. So requests, which carry the
-// records, are not looked into.
+// viewProduce replaces Kafka's unknown-topic error for a view in a Produce response. That way the requests, which carry the records,
+// need not be decoded.
 func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
 	views := u.srv.dir.known.Views()
 	if len(views.Views) == 0 {
@@ -41,8 +40,8 @@ func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
 	return resp.AppendTo(nil), nil
 }
 
-// rewriteProduce replaces the endpoints of a Produce answer of version 10 or above. Almost all answers have none and stay
-// as they are: to find that out the topics are walked over without decoding them.
+// rewriteProduce replaces the endpoints of a Produce response of version 10 or above. Almost no response has any, so the topics are
+// skipped without being decoded.
 func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 	if version < 10 {
 		return body, nil

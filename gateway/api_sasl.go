@@ -19,30 +19,30 @@ const maxLoginBytes = 512 << 10
 
 var errNotLoggedIn = errors.New("a request before the client has logged in")
 
-// login follows the SASL exchange between a client and its broker. The broker decides; we only have to know that it has
-// decided, because our own keys never reach it. SaslAuthenticate answers without an error also in the middle of an
-// exchange, so the end of it is told from the mechanism's last message.
+// login tracks the SASL exchange between a client and its broker. The broker authenticates, but the gateway must know the outcome,
+// because group requests never reach the broker. SaslAuthenticate also succeeds in the middle of an exchange, so the end is recognized
+// by the mechanism's last message.
 type login struct {
 	mu        sync.Mutex
-	user      string // who the client says it is, for the log; empty: its mechanism does not say so in the open
-	mechanism string // what the last handshake that the broker has answered agreed on
+	user      string // the claimed user name, for the log; empty if the mechanism does not reveal it
+	mechanism string // agreed in the last handshake that has had a response
 	state     loginState
 	expires   time.Time // when the session ends (KIP-368); zero: never
 
 	accepted   bool // the broker has accepted the client, and has agreed to no other exchange since
-	handshakes int  // those that the broker has not answered
+	handshakes int  // in flight
 }
 
 type loginState uint8
 
 const (
-	loginNone    loginState = iota
-	loginGoing              // a handshake has been sent
-	loginDone               // the broker has accepted the client
-	loginRefused            // the broker has refused it and will close the connection
+	loginNone       loginState = iota
+	loginInProgress            // a handshake has been sent
+	loginDone                  // the broker has accepted the client
+	loginRefused               // the broker has refused it and will close the connection
 )
 
-// permits refuses what an unauthenticated client may not ask: everything but ApiVersions and the exchange itself.
+// permits refuses all requests of an unauthenticated client but ApiVersions and the SASL exchange.
 func (l *login) permits(h wire.Header) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *login) permits(h wire.Header) error {
 	return nil
 }
 
-// begun says whether the broker's side of the connection holds state of a login.
+// begun reports whether a SASL exchange has begun on the broker connection.
 func (l *login) begun() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,25 +85,25 @@ func (l *login) inspect(h wire.Header, body []byte) (wire.Verdict, error) {
 	if !ok {
 		return wire.Verdict{Pass: true}, nil
 	}
-	if !endKnown(req.Mechanism) {
+	if !isPassedMechanism(req.Mechanism) {
 		resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 		resp.ErrorCode, resp.SupportedMechanisms = codeUnsupportedMechanism, passedMechanisms[:]
 		return wire.Verdict{Resp: resp}, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state = loginGoing
+	l.state = loginInProgress
 	l.handshakes++
 	return wire.Verdict{Pass: true, Note: strings.Clone(req.Mechanism)}, nil
 }
 
-// passedMechanisms are those whose end can be told from the bytes, and that work through a gateway at all: a Kerberos
-// ticket is for the host that the client dialled, AWS_MSK_IAM signs that host's name.
+// passedMechanisms are those whose last message can be recognized, and that work through a proxy at all: a Kerberos ticket is for the
+// host that the client dialled, and AWS_MSK_IAM signs that host's name.
 var passedMechanisms = [...]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}
 
-func endKnown(mechanism string) bool { return slices.Contains(passedMechanisms[:], mechanism) }
+func isPassedMechanism(mechanism string) bool { return slices.Contains(passedMechanisms[:], mechanism) }
 
-// learn reads the broker's part of the exchange and returns what the client is told.
+// learn reads the broker's part of the exchange and returns the response for the client.
 func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,10 +115,10 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the broker's SaslAuthenticate response: %w", err)
 	}
 	switch {
-	case l.goesOn(resp.ErrorCode):
+	case l.keepsSession(resp.ErrorCode):
 	case resp.ErrorCode != 0:
 		l.state, l.accepted = loginRefused, false
-	case l.state == loginGoing && l.complete(resp.SASLAuthBytes):
+	case l.state == loginInProgress && l.complete(resp.SASLAuthBytes):
 		l.state, l.expires, l.accepted = loginDone, time.Time{}, true
 		if resp.SessionLifetimeMillis > 0 {
 			l.expires = time.Now().Add(time.Duration(resp.SessionLifetimeMillis) * time.Millisecond)
@@ -127,9 +127,9 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 	return body, nil
 }
 
-// goesOn says whether an error leaves the client logged in as it was: a broker without re-authentication (KIP-368), or one that was asked
-// twice within a second, says no to the exchange and goes on.
-func (l *login) goesOn(code int16) bool {
+// keepsSession reports whether an error leaves the client's session intact. A broker refuses the exchange but keeps the session if
+// re-authentication (KIP-368) is off, or was attempted twice within a second.
+func (l *login) keepsSession(code int16) bool {
 	if code != codeIllegalSASLState || !l.accepted {
 		return false
 	}
@@ -145,9 +145,9 @@ func (l *login) learnHandshake(s wire.Slot, body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the broker's SaslHandshake response: %w", err)
 	}
 	l.handshakes--
-	if !l.goesOn(resp.ErrorCode) {
-		// Only now, and not when the client asked: the broker may still owe answers to an exchange of another mechanism, and
-		// what is in the middle there looks like the end here.
+	if !l.keepsSession(resp.ErrorCode) {
+		// The mechanism changes with the response, not the request: responses of another mechanism's exchange may still be in flight,
+		// and an intermediate message of that one can look like the last message of this one.
 		l.mechanism, _ = s.Note.(string)
 		l.accepted = false
 		if resp.ErrorCode != 0 {
@@ -156,7 +156,7 @@ func (l *login) learnHandshake(s wire.Slot, body []byte) ([]byte, error) {
 	}
 	var can []string
 	for _, m := range resp.SupportedMechanisms {
-		if endKnown(m) {
+		if isPassedMechanism(m) {
 			can = append(can, m)
 		}
 	}
@@ -164,10 +164,9 @@ func (l *login) learnHandshake(s wire.Slot, body []byte) ([]byte, error) {
 	return resp.AppendTo(nil), nil
 }
 
-// complete says whether a broker's message without an error is the last one of a successful exchange. PLAIN has one
-// message (RFC 4616). SCRAM ends with the server's signature, "v=" (RFC 5802, 3); what goes before begins with "r=".
-// OAUTHBEARER succeeds with an empty message; a refusal begins with JSON that says why, also without an error code (RFC
-// 7628, 3.2).
+// complete reports whether a broker's message without an error is the last one of a successful exchange. PLAIN has one message (RFC
+// 4616). SCRAM ends with the server's signature, "v=" (RFC 5802, 3); the earlier message begins with "r=". OAUTHBEARER succeeds with an
+// empty message; a failure begins with a JSON error, also without an error code (RFC 7628, 3.2).
 func (l *login) complete(message []byte) bool {
 	switch l.mechanism {
 	case "PLAIN":
@@ -184,13 +183,13 @@ func (u *upstream) inspectSASL(h wire.Header, body []byte) (wire.Verdict, error)
 	if u.cert.user != "" {
 		return refuseLogin(h, body)
 	}
-	u.grants = nil // the new login may have other rights, and answers under way belong to the old one
+	u.grants = nil // the new login may have other permissions, and probes in flight belong to the old one
 	return u.login.inspect(h, body)
 }
 
 func (u *upstream) editSASL(s wire.Slot, body []byte) ([]byte, error) { return u.login.learn(s, body) }
 
-// refuseLogin answers a client that wants to log in although its certificate has said who it is, as Kafka does on a listener without SASL.
+// refuseLogin rejects SASL from a client that is authenticated by its certificate, as Kafka does on a listener without SASL.
 func refuseLogin(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewShareFetch refuses a ShareFetch that names a view. Kafka would answer UNKNOWN_TOPIC_ID, which clients retry without end.
+// viewShareFetch refuses a ShareFetch that names a view. Kafka would respond with UNKNOWN_TOPIC_ID, which clients retry forever.
 func (u *upstream) viewShareFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {

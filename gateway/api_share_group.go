@@ -46,8 +46,8 @@ func notForShareGroups(v *view.View) *string {
 	return new(fmt.Sprintf("%s is a view, which share groups cannot read: subscribe to its topic", v.Name))
 }
 
-// noteMisdirected redirects the groups that the broker does not coordinate. Kafka checks the client's rights first, so a client
-// cannot redirect a group that it may not describe.
+// noteMisdirected redirects the groups that got NOT_COORDINATOR. Kafka checks ACLs first, so a client cannot redirect a group that it
+// may not describe.
 func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 	msg := kmsg.ResponseForKey(s.Key)
 	if err := decode(msg, s.Version, body); err != nil {
@@ -58,14 +58,14 @@ func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 			u.redirect(group)
 		}
 	}
-	asked, _ := s.Note.(string)
+	requested, _ := s.Note.(string)
 	switch resp := msg.(type) {
 	case *kmsg.ShareGroupHeartbeatResponse:
-		note(asked, resp.ErrorCode)
+		note(requested, resp.ErrorCode)
 	case *kmsg.AlterShareGroupOffsetsResponse:
-		note(asked, resp.ErrorCode)
+		note(requested, resp.ErrorCode)
 	case *kmsg.DeleteShareGroupOffsetsResponse:
-		note(asked, resp.ErrorCode)
+		note(requested, resp.ErrorCode)
 	case *kmsg.ShareGroupDescribeResponse:
 		for i := range resp.Groups {
 			note(resp.Groups[i].GroupID, resp.Groups[i].ErrorCode)

@@ -14,14 +14,13 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// ErrNoVersions says that no broker has said yet which versions it supports. A client that is told of the daemon's own
-// APIs only would take it that Metadata and Fetch do not exist and give up, so it is better not to answer at all.
+// ErrNoVersions means that no broker's API versions are known yet. A client that is offered only the daemon's own APIs would conclude
+// that Metadata and Fetch do not exist and give up, so it is better to send no response.
 var ErrNoVersions = errors.New("no broker has said which API versions it supports")
 
-// EditAPIVersions turns a broker's ApiVersions answer (the body after the header, which is of version 0 in every version)
-// into the one for the client. broker is the id of the port, -1 for the bootstrap port. Features and the daemon's own APIs
-// are alike on every port; passed APIs are as that broker has them. The answer of a broker that did not know the request's
-// version is laid out as version 0 (KIP-511), and so is the result then.
+// EditAPIVersions turns the body of a broker's ApiVersions response into the one for the client. broker is the id of the port, -1 for
+// the bootstrap port. Features and the daemon's own APIs are the same on every port; forwarded APIs have that broker's versions. If the
+// broker did not support the request's version, its response is encoded as version 0 (KIP-511), and so is the result.
 func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker int32) ([]byte, error) {
 	if len(body) < 2 {
 		return nil, errors.New("the ApiVersions answer is shorter than its error code")
@@ -33,7 +32,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
 		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
 	}
-	// The cache keeps what is decoded, and tags would point into the caller's buffer.
+	// The cache keeps the decoded response, whose tags would point into the caller's buffer.
 	resp, err := kafka.DecodeAPIVersions(requestVersion, bytes.Clone(body))
 	if err != nil {
 		return nil, err
@@ -50,8 +49,8 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 	return d.edited(requestVersion, resp).AppendTo(nil), nil
 }
 
-// APIVersions builds an ApiVersions answer (the body after the header) without asking a broker: out of what the port's
-// broker said last, else what all known brokers have in common. ErrNoVersions when none has ever said anything.
+// APIVersions builds the body of an ApiVersions response from the cached versions of the port's broker, or else from those that all
+// known brokers have in common. It returns ErrNoVersions if none are cached.
 func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, error) {
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
 		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
@@ -63,7 +62,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 	return d.edited(requestVersion, resp).AppendTo(nil), nil
 }
 
-// newest returns the newest version of a passed API that clients of a broker's port may use.
+// newest returns the newest version of a forwarded API that clients of a broker's port may use.
 func (d *Directory) newest(key int16, broker int32) (int16, error) {
 	resp := d.known.Versions(broker)
 	if resp == nil {
@@ -80,8 +79,8 @@ func (d *Directory) newest(key int16, broker int32) (int16, error) {
 	return 0, fmt.Errorf("the broker does not know %s requests", kmsg.NameForKey(key))
 }
 
-// UnsupportedAPIVersions returns the answer to an ApiVersions request of a version that is too new: laid out as version 0,
-// with error 35 and the versions of ApiVersions itself, so that the client can ask again (KIP-511).
+// UnsupportedAPIVersions returns the response to an ApiVersions request of a version that is too new: encoded as version 0, with
+// UNSUPPORTED_VERSION and the versions of ApiVersions itself, so that the client can retry (KIP-511).
 func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
 	resp := d.known.Versions(broker)
 	if resp == nil {
@@ -104,7 +103,7 @@ func (d *Directory) unsupported(fromBroker *kmsg.ApiVersionsResponse) []byte {
 	return resp.AppendTo(nil)
 }
 
-// edited returns what clients are told in place of a broker's answer, which stays as it is.
+// edited returns the response for clients. It does not modify fromBroker.
 func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
@@ -141,8 +140,7 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	return resp
 }
 
-// apiVersions answers out of what is known of the port's broker. Only when nothing is known yet a broker is asked, on this
-// connection.
+// apiVersions responds from the cache. Only while that is empty is the request forwarded.
 func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
 	if h.Version < 0 || h.Version > wire.APIVersionsMax {
 		return wire.Verdict{Body: u.srv.dir.UnsupportedAPIVersions(u.broker)}, nil
@@ -152,7 +150,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ApiVersionsRequest)
-	if req.Version >= 3 && (!saneName(req.ClientSoftwareName) || !saneName(req.ClientSoftwareVersion)) {
+	if req.Version >= 3 && (!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)) {
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 		resp.ErrorCode = codeInvalidRequest
 		return wire.Verdict{Resp: resp}, nil
@@ -164,16 +162,16 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 	if resp := u.misdirected(req); resp != nil {
 		return wire.Verdict{Resp: resp}, nil
 	}
-	answer, err := u.srv.dir.APIVersions(h.Version, u.broker)
+	encoded, err := u.srv.dir.APIVersions(h.Version, u.broker)
 	if errors.Is(err, ErrNoVersions) {
 		return wire.Verdict{Pass: true}, nil
 	}
-	return wire.Verdict{Body: answer}, err
+	return wire.Verdict{Body: encoded}, err
 }
 
-// saneName reports whether s is a valid software name or version: letters and digits, with '-' and '.' only between them
+// validSoftwareName reports whether s is a valid software name or version: letters and digits, with '-' and '.' only between them
 // (KIP-511).
-func saneName(s string) bool {
+func validSoftwareName(s string) bool {
 	plain := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
 	if s == "" || !plain(s[0]) || !plain(s[len(s)-1]) {
 		return false
@@ -186,7 +184,7 @@ func saneName(s string) bool {
 	return true
 }
 
-// misdirected answers a client that thinks it talks to another cluster or broker (KIP-1242); nil if it does not.
+// misdirected returns the error response for a client that expects another cluster or broker (KIP-1242), or else nil.
 func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	if req.Version < 5 || req.ClusterID == nil && req.NodeID == -1 {
 		return nil
@@ -206,5 +204,5 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 }
 
 func (u *upstream) editAPIVersions(s wire.Slot, body []byte) ([]byte, error) {
-	return u.srv.dir.EditAPIVersions(s.Version, body, u.answering())
+	return u.srv.dir.EditAPIVersions(s.Version, body, u.connectedBroker())
 }

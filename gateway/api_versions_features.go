@@ -18,17 +18,17 @@ func (d *Directory) hidesFeature(name string) bool {
 	return name == "group.version" || name == "streams.version" || name == "share.version" && !d.passesShareGroups()
 }
 
-// setFeatures puts the features into an answer: the levels that all known brokers support, and the finalized levels that
-// have the highest epoch. They are alike on every port, since clients mix what they hear from all of them. The epoch stays
-// Kafka's own: clients ignore what does not have a higher one than they know. transactionCap is the highest transaction.version.
+// setFeatures puts the features into a response: the levels that all known brokers support, and the finalized levels with the highest
+// epoch. They are the same on every port, since clients merge the responses of all brokers. The epoch stays Kafka's own: clients ignore
+// features unless the epoch has grown. transactionCap is the highest transaction.version.
 func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, transactionCap int16) {
-	answers := d.known.AllVersions()
-	if len(answers) == 0 {
-		answers = []*kmsg.ApiVersionsResponse{fromBroker}
+	responses := d.known.AllVersions()
+	if len(responses) == 0 {
+		responses = []*kmsg.ApiVersionsResponse{fromBroker}
 	}
-	resp.SupportedFeatures = d.commonFeatures(answers, transactionCap)
-	newest := answers[0]
-	for _, a := range answers[1:] {
+	resp.SupportedFeatures = d.commonFeatures(responses, transactionCap)
+	newest := responses[0]
+	for _, a := range responses[1:] {
 		if a.FinalizedFeaturesEpoch > newest.FinalizedFeaturesEpoch {
 			newest = a
 		}
@@ -57,16 +57,16 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 }
 
 // commonFeatures returns the levels of features that every broker supports, in the first one's order.
-func (d *Directory) commonFeatures(answers []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
+func (d *Directory) commonFeatures(responses []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:
-	for _, f := range answers[0].SupportedFeatures {
+	for _, f := range responses[0].SupportedFeatures {
 		if d.hidesFeature(f.Name) || f.Name == featureKeyRange {
 			continue
 		}
-		for _, other := range answers[1:] {
+		for _, other := range responses[1:] {
 			if other.Version < 3 {
-				continue // That answer could not name features.
+				continue // That version has no features.
 			}
 			i := slices.IndexFunc(other.SupportedFeatures, func(o kmsg.ApiVersionsResponseSupportedFeature) bool { return o.Name == f.Name })
 			if i < 0 {

@@ -17,13 +17,13 @@ const (
 	keySASLHandshake   = int16(kmsg.SASLHandshake)
 )
 
-// api is what the gateway does with one API key. The functions are in the key's file, api_<name>.go.
+// api describes the gateway's handling of one API key. The functions are in the key's file, api_<name>.go.
 type api struct {
-	// newest is the newest version that the functions were written for. A broker's newer versions are not offered: they could
-	// carry an address or a view's name in a field that nobody reads.
+	// newest is the newest version that the functions were written for. A broker's newer versions are not offered: they could carry an
+	// address or a view's name in a field that the gateway does not know.
 	newest int16
 
-	// inspect reads a whole request, and answers it or passes it on. Other requests are streamed to the broker.
+	// inspect reads a whole request, and responds to it or forwards it. Other requests are streamed to the broker.
 	inspect   func(u *upstream, h wire.Header, body []byte) (wire.Verdict, error)
 	inspectIf condition
 
@@ -36,16 +36,16 @@ type api struct {
 	edit   func(u *upstream, s wire.Slot, body []byte) ([]byte, error)
 	editIf condition
 
-	// refuse answers while no broker can be reached, mostly with NOT_LEADER_OR_FOLLOWER, after which every client keeps its records
-	// or positions and retries. The answer may share memory with msg. nil: the connection is closed, as a dead broker's would be.
+	// refuse responds while no broker can be reached, mostly with NOT_LEADER_OR_FOLLOWER, after which every client keeps its records or
+	// positions and retries. The response may share memory with msg. nil: the connection is closed, as a dead broker's would be.
 	refuse func(u *upstream, msg kmsg.Request) (wire.Verdict, error)
 
 	// merge adds Kafka's share and streams groups to the daemon's own response, in place.
 	merge func(u *upstream, req *wire.Request, resp kmsg.Response) error
 
 	share       bool // offered only while share groups are passed through
-	directs     bool // clients ask this to find their way after a lost connection, so the answer must not name a dead daemon
-	brokerLocal bool // the request concerns the broker that it is sent to, so no stand-in may answer
+	discovery   bool // clients send this after a lost connection, so the response must not name a dead daemon
+	brokerLocal bool // the request concerns the broker that it is sent to, so it must not go to a fallback broker
 	beforeLogin bool // a client may send the request before it has logged in
 }
 
@@ -67,11 +67,11 @@ func init() {
 		},
 		kmsg.Metadata: {
 			newest: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
-			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editAliases, refuse: refuseMetadata, directs: true,
+			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editAliases, refuse: refuseMetadata, discovery: true,
 		},
 		kmsg.FindCoordinator: {
 			newest: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
-			rewrite: (*Directory).rewriteFindCoordinator, editIf: always, edit: (*upstream).editAliases, refuse: refuseFindCoordinator, directs: true,
+			rewrite: (*Directory).rewriteFindCoordinator, editIf: always, edit: (*upstream).editAliases, refuse: refuseFindCoordinator, discovery: true,
 		},
 		kmsg.DescribeCluster: {newest: 2, rewrite: (*Directory).rewriteDescribeCluster},
 		kmsg.DescribeQuorum:  {newest: 2, rewrite: (*Directory).rewriteDescribeQuorum, addressesFrom: 2},
@@ -103,7 +103,7 @@ func init() {
 		kmsg.DeleteShareGroupOffsets:   {newest: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
 		kmsg.ShareGroupDescribe:        {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
 		kmsg.DescribeShareGroupOffsets: {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
-		// A member has one share session per broker. At a stand-in, these two would disturb the session that it has there.
+		// A member has one share session per broker. At a fallback broker, these two would disturb the session that it has there.
 		kmsg.ShareFetch:       {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
 		kmsg.ShareAcknowledge: {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
 

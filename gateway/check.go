@@ -21,7 +21,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// checkTimeout bounds one dial with its question.
+// checkTimeout bounds one dial with its request.
 const checkTimeout = 5 * time.Second
 
 // Finding is one sentence of Check.
@@ -30,10 +30,9 @@ type Finding struct {
 	Text string
 }
 
-// Check looks at everything that has to be reachable: the seeds, the address of every broker as the brokers name it, and
-// what clients are told instead, which must be the daemon and not a broker. bootstrap is the advertised bootstrap address
-// (host:port); empty skips it. The daemon that is checked must be running, and the result holds for the machine that Check
-// runs on. Problems of the configuration itself are findings, too.
+// Check tests every address that has to be reachable: the seeds, each broker's own address, and the addresses that the daemon
+// advertises, which must lead to the daemon and not to a broker. bootstrap is the advertised bootstrap address (host:port); empty skips
+// it. The daemon must be running, and the result holds for the machine that Check runs on. An invalid configuration is a finding, too.
 func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.Logger) []Finding {
 	c := checker{cfg: &cfg}
 	d, err := NewDirectory(cfg, log)
@@ -43,7 +42,7 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	}
 	defer d.known.Close()
 	for _, seed := range cfg.Seeds {
-		if _, err := askVersions(ctx, cfg.Security, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
+		if _, err := requestVersions(ctx, cfg.Security, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
 			c.bad("The seed %s does not answer as a Kafka broker: %v.", seed, err)
 		} else {
 			c.good("The seed %s answers.", seed)
@@ -88,7 +87,7 @@ func (c *checker) bad(format string, args ...any) {
 
 // broker checks a real broker.
 func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
-	if _, err := askVersions(ctx, d.cfg.Security, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
+	if _, err := requestVersions(ctx, d.cfg.Security, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
 		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
 		return
 	}
@@ -98,7 +97,7 @@ func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
 	}
 }
 
-// tokens asks a broker for the delegation tokens of nobody: without its setting that is an error.
+// tokens describes the delegation tokens of an unused principal, which fails if the broker has tokens disabled.
 func (c *checker) tokens(ctx context.Context, d *Directory, id int32) {
 	req := kmsg.NewPtrDescribeDelegationTokenRequest()
 	req.Owners = []kmsg.DescribeDelegationTokenRequestOwner{{PrincipalType: "User", PrincipalName: kafka.SoftwareName + "-asks"}}
@@ -136,20 +135,20 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// gateway checks an address that clients are told.
+// gateway checks an advertised address.
 func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id int32) {
 	var own *tls.Config
 	var seen handshake
 	if c.cfg.Encrypted {
-		own = c.anyAuthority(addr, what, &seen)
+		own = c.skipCAVerification(addr, what, &seen)
 	}
-	resp, err := askVersions(ctx, c.cfg.Security, addr, own, clusterID, id)
+	resp, err := requestVersions(ctx, c.cfg.Security, addr, own, clusterID, id)
 	switch {
-	case err != nil && seen.askedForCertificate && c.cfg.CheckCertificate != nil:
+	case err != nil && seen.requestedCertificate && c.cfg.CheckCertificate != nil:
 		c.bad("%s does not answer a client with the certificate of --check-tls-cert: %v.", what, err)
-	case err != nil && seen.askedForCertificate && seen.ownCertificate:
+	case err != nil && seen.requestedCertificate && seen.ownCertificate:
 		c.good("%s shows the daemon's certificate and asks for a client's; --check-tls-cert checks its answers too.", what)
-	case err != nil && seen.askedForCertificate:
+	case err != nil && seen.requestedCertificate:
 		c.bad("%s asks for a client certificate, and is not recognized without one: set --check-tls-cert and --check-tls-key (%v).", what, err)
 	case err != nil:
 		c.bad("%s cannot be reached from here: %v.", what, err)
@@ -164,17 +163,17 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 	}
 }
 
-// handshake is what a port showed in its TLS handshake.
-type handshake struct{ ownCertificate, askedForCertificate bool }
+// handshake records a port's behaviour in the TLS handshake.
+type handshake struct{ ownCertificate, requestedCertificate bool }
 
-// anyAuthority is how the daemon's own port is looked at: which authorities clients trust is theirs to know, but the certificate must have
-// the name that they are told.
-func (c *checker) anyAuthority(addr, what string, seen *handshake) *tls.Config {
+// skipCAVerification returns the TLS configuration for checking the daemon's own port. The CAs that clients trust are not known here,
+// but the certificate must be valid for the advertised host.
+func (c *checker) skipCAVerification(addr, what string, seen *handshake) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		InsecureSkipVerify: true, //nolint:gosec // nothing is told to the other side, and nothing that it says is believed but that it answers
+		InsecureSkipVerify: true, //nolint:gosec // no secret is sent, and only reachability is concluded from the response
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			seen.askedForCertificate = true
+			seen.requestedCertificate = true
 			return cmp.Or(c.cfg.CheckCertificate, new(tls.Certificate)), nil
 		},
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -188,7 +187,7 @@ func (c *checker) anyAuthority(addr, what string, seen *handshake) *tls.Config {
 	}
 }
 
-// isGateway tells an answer of the daemon from one of a broker: exactly the daemon's own APIs, and nothing hidden.
+// isGateway reports whether a response is the daemon's and not a broker's: it has exactly the daemon's own APIs, and no hidden one.
 func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 	own := map[int16]wire.Range{}
 	for _, r := range wire.OwnKeys() {
@@ -212,10 +211,10 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 	return len(own) == 0
 }
 
-// askVersions dials an address and asks for its versions, which needs no login. With a cluster id the question says whom it
-// is meant for (KIP-1242), if the other side knows that version.
-func askVersions(ctx context.Context, security Security, addr string, config *tls.Config, clusterID string, id int32) (*kmsg.ApiVersionsResponse, error) {
-	conn, err := dialToAsk(ctx, security, addr, config)
+// requestVersions dials an address and sends ApiVersions, which needs no login. With a cluster id, the request names the expected
+// cluster and broker (KIP-1242), if the server supports that version.
+func requestVersions(ctx context.Context, security Security, addr string, config *tls.Config, clusterID string, id int32) (*kmsg.ApiVersionsResponse, error) {
+	conn, err := dialForCheck(ctx, security, addr, config)
 	if err != nil {
 		return nil, err
 	}
@@ -227,17 +226,17 @@ func askVersions(ctx context.Context, security Security, addr string, config *tl
 		req.ClientSoftwareName, req.ClientSoftwareVersion = kafka.SoftwareName, kafka.SoftwareVersion
 		req.ClusterID, req.NodeID = &clusterID, id
 	}
-	resp, err := exchangeVersions(conn, req)
+	resp, err := roundTripVersions(conn, req)
 	if err == nil && resp.ErrorCode == codeUnsupportedVersion && req.Version > 0 {
 		plain := kmsg.NewPtrApiVersionsRequest()
 		plain.Version = 0
-		return exchangeVersions(conn, plain)
+		return roundTripVersions(conn, plain)
 	}
 	return resp, err
 }
 
-// dialToAsk returns a connection whose deadline is at most checkTimeout away.
-func dialToAsk(ctx context.Context, security Security, addr string, config *tls.Config) (net.Conn, error) {
+// dialForCheck returns a connection whose deadline is at most checkTimeout away.
+func dialForCheck(ctx context.Context, security Security, addr string, config *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	raw, err := kafka.Security(security).Dial(ctx, addr)
@@ -256,7 +255,7 @@ func dialToAsk(ctx context.Context, security Security, addr string, config *tls.
 	return conn, nil
 }
 
-func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
+func roundTripVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	const correlation = '\n' // an HTTP server refuses the request at the end of a line, and would otherwise wait
 	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, req, correlation)
 	if _, err := conn.Write(out); err != nil {
@@ -268,16 +267,16 @@ func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVer
 	case head[0] == recordAlert && head[1] == 3:
 		return nil, errors.New("it speaks TLS: the security protocol is SSL or SASL_SSL")
 	case err != nil:
-		return nil, noAnswer(err)
+		return nil, explainReadError(err)
 	}
 	size := int32(binary.BigEndian.Uint32(head[:4]))
-	const most = 1 << 20 // An answer has a few kilobytes.
+	const most = 1 << 20 // A response has a few kilobytes.
 	if size < 6 || size > most || binary.BigEndian.Uint32(head[4:]) != correlation {
 		return nil, errors.New("the other side does not speak Kafka's protocol in plain text")
 	}
 	body := make([]byte, size-4)
 	if _, err := io.ReadFull(conn, body); err != nil {
-		return nil, noAnswer(err)
+		return nil, explainReadError(err)
 	}
 	version := req.Version
 	if int16(binary.BigEndian.Uint16(body)) == codeUnsupportedVersion {
@@ -286,7 +285,7 @@ func exchangeVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVer
 	return kafka.DecodeAPIVersions(version, body)
 }
 
-func noAnswer(err error) error {
+func explainReadError(err error) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the connection was accepted and closed without an answer")

@@ -18,7 +18,7 @@ const (
 	codeRebootstrapRequired     = int16(129)
 )
 
-// errorText is the text that Kafka gives to an error code.
+// errorText returns Kafka's description of an error code.
 func errorText(code int16) string {
 	if e := kerr.TypedErrorForCode(code); e != nil {
 		return e.Description

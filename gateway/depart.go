@@ -9,27 +9,27 @@ import (
 )
 
 const (
-	// newcomerTime is what a client gets at least that connects to a departing server: enough to ask where the brokers are now.
-	newcomerTime = time.Second
-	// portTime staggers the ports. When a client's first connection ends, the client fetches Metadata over another, and so knows the
-	// new addresses before the rest end.
-	portTime = 250 * time.Millisecond
-	allPorts = 2 * time.Second
-	// memberTime is what a connection with group requests gets: members are told at their next heartbeat, which comes every 3 s, to
-	// look for another coordinator, and go by themselves.
-	memberTime = 4 * time.Second
-	// busyTime is how long a client may ask all the time, so that its connection has no moment at which to end.
-	busyTime = time.Second
-	// departed is how long the server must be without clients before Depart returns. Clients with old addresses come back within
+	// newConnGrace is the least lifetime of a new connection to a departing server: enough to fetch Metadata.
+	newConnGrace = time.Second
+	// portStagger delays the close of each port's connections after the previous port's, up to maxStagger in all. When a client's first
+	// connection closes, the client fetches Metadata over another, and so knows the new addresses before the rest close.
+	portStagger = 250 * time.Millisecond
+	maxStagger  = 2 * time.Second
+	// memberGrace is the delay for a connection with group requests: members get NOT_COORDINATOR at their next heartbeat, which comes
+	// every 3 s, and disconnect by themselves.
+	memberGrace = 4 * time.Second
+	// busyGrace is how long to wait for a moment without a request in flight, before a connection is drained.
+	busyGrace = time.Second
+	// quietPeriod is how long the server must be without clients before Depart returns. Clients with old addresses come back within
 	// their reconnect backoff (Java 50 ms, librdkafka 100 ms, franz-go 250 ms).
-	departed = 500 * time.Millisecond
+	quietPeriod = 500 * time.Millisecond
 )
 
-// Depart has the clients go elsewhere, when they are told other addresses already. Each connection ends at a moment when nothing
-// is asked on it, so that no request fails, if there is one within a second. That makes a client ask for the brokers (Java and
-// librdkafka at once, franz-go up to 5 s after it last did). Members of groups are left the time to go by themselves. New
-// connections are taken meanwhile, as the addresses that a client knows may be old ones. It returns when nobody comes any more,
-// or ctx ends, and tells how many connections are left.
+// Depart moves the clients to other daemons, whose addresses must be advertised already. It closes each connection at a moment without a
+// request in flight, if there is one within a second, so that no request fails. The client then refreshes its metadata (Java and
+// librdkafka at once, franz-go up to 5 s after its last refresh). Group members get time to disconnect by themselves. New connections
+// are still accepted, as a client may know only old addresses. Depart returns when clients have stopped connecting or ctx ends, with the
+// number of connections left.
 func (s *Server) Depart(ctx context.Context) (left int) {
 	s.mu.Lock()
 	s.departing, s.changed = time.Now(), make(chan struct{})
@@ -38,15 +38,15 @@ func (s *Server) Depart(ctx context.Context) (left int) {
 		after := time.Duration(0)
 		if c.Broker() >= 0 {
 			i, _ := slices.BinarySearch(ids, c.Broker())
-			after = min(portTime, allPorts/time.Duration(len(ids)+1)) * time.Duration(i+1)
+			after = min(portStagger, maxStagger/time.Duration(len(ids)+1)) * time.Duration(i+1)
 		}
 		if c.Served() {
-			after = max(after, memberTime)
+			after = max(after, memberGrace)
 		}
-		leave(c, after)
+		closeAfter(c, after)
 	}
 	s.mu.Unlock()
-	quiet := time.NewTimer(departed)
+	quiet := time.NewTimer(quietPeriod)
 	defer quiet.Stop()
 	for {
 		s.mu.Lock()
@@ -55,7 +55,7 @@ func (s *Server) Depart(ctx context.Context) (left int) {
 		s.mu.Unlock()
 		var over <-chan time.Time
 		if left == 0 {
-			quiet.Reset(departed)
+			quiet.Reset(quietPeriod)
 			over = quiet.C
 		}
 		select {
@@ -68,17 +68,17 @@ func (s *Server) Depart(ctx context.Context) (left int) {
 	}
 }
 
-// leave ends a connection after a time.
-func leave(c *wire.Conn, after time.Duration) {
+// closeAfter closes a connection gracefully after a delay.
+func closeAfter(c *wire.Conn, after time.Duration) {
 	time.AfterFunc(after, c.Leave)
-	time.AfterFunc(after+busyTime, c.Drain)
+	time.AfterFunc(after+busyGrace, c.Drain)
 }
 
-// dismissNewcomer lets a client that connects to a departing server ask, and then go. One that comes again and again is disturbed less
-// and less often. The caller holds mu.
-func (s *Server) dismissNewcomer(c *wire.Conn) {
+// limitNewConn schedules the close of a new connection if the server is departing. The delay grows, so a client that keeps reconnecting
+// is disturbed less and less often. The caller holds mu.
+func (s *Server) limitNewConn(c *wire.Conn) {
 	if !s.departing.IsZero() {
-		leave(c, max(newcomerTime, time.Since(s.departing)))
+		closeAfter(c, max(newConnGrace, time.Since(s.departing)))
 	}
 }
 

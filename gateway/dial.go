@@ -18,8 +18,8 @@ const (
 
 var errCutOff = errors.New("this daemon is cut off from it")
 
-// dials opens connections to brokers. An address that has just failed is not tried again for a moment: with thousands of
-// clients behind a port, a broker that is down must not cost each of them a time-out for each request.
+// dials opens connections to brokers, with a backoff for each address that has failed: with thousands of clients behind a port, a broker
+// that is down must not cost each of them a timeout for each request.
 type dials struct {
 	dir     *Directory
 	timeout time.Duration
@@ -56,8 +56,8 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nc, nil
 	}
 	err = fmt.Errorf("broker at %s: %w", addr, err)
-	// The pause lasts at least as long as the failed dial. So a broker that swallows dials blocks a connection, and its group
-	// requests, at most half of the time.
+	// The backoff lasts at least as long as the failed dial. So a broker that drops SYNs blocks a connection, and its group requests, at
+	// most half of the time.
 	wait := min(max(2*f.wait, minBackoff), maxBackoff)
 	wait = max(wait, time.Since(start))
 	if d.failed == nil {
@@ -68,7 +68,7 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return nil, err
 }
 
-// connect opens a connection, encrypted if Kafka asks for that.
+// connect opens a connection, with TLS if that is configured.
 func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
@@ -88,8 +88,8 @@ func (d *dials) connect(ctx context.Context, addr string) (net.Conn, error) {
 	return c, err
 }
 
-// due says whether an address may be dialled now.
-func (d *dials) due(addr string) bool {
+// mayDial reports whether an address is outside its backoff.
+func (d *dials) mayDial(addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return addr != "" && !time.Now().Before(d.failed[addr].until)

@@ -19,21 +19,21 @@ func TestFailedAddressIsLeftAloneForAMoment(t *testing.T) {
 	InBubble(t, func(t *testing.T) {
 		addr := FreeAddr(t)
 		d := newDials(t)
-		require.True(t, d.due(addr))
+		require.True(t, d.mayDial(addr))
 		_, first := d.dial(t.Context(), addr)
 		require.Error(t, first)
 		bubble.Advance(minBackoff - 1)
-		require.False(t, d.due(addr))
+		require.False(t, d.mayDial(addr))
 		_, second := d.dial(t.Context(), addr)
 		require.Same(t, first, second, "the second attempt has dialled")
 		bubble.Advance(1)
-		require.True(t, d.due(addr))
+		require.True(t, d.mayDial(addr))
 
 		Listen(t, addr)
 		nc, err := d.dial(t.Context(), addr)
 		require.NoError(t, err)
 		require.NoError(t, nc.Close())
-		require.True(t, d.due(addr), "a success forgets the failures")
+		require.True(t, d.mayDial(addr), "a success forgets the failures")
 		require.Empty(t, d.failed)
 	})
 }
@@ -61,6 +61,6 @@ func TestClientThatGoesIsNoFailureOfTheBroker(t *testing.T) {
 		cancel()
 		_, err := d.dial(ctx, "127.0.0.1:1")
 		require.Error(t, err)
-		require.True(t, d.due("127.0.0.1:1"))
+		require.True(t, d.mayDial("127.0.0.1:1"))
 	})
 }

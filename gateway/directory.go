@@ -11,10 +11,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Ports says at which addresses clients reach this daemon: Host, and the ports First to Last for the broker ids from FirstID on.
+// Ports are the advertised addresses of this daemon: Host, and the ports First to Last for the broker ids from FirstID on.
 type Ports kafka.Ports
 
-// Validate reports the first thing that is wrong with p.
+// Validate returns an error for the first invalid field.
 func (p Ports) Validate() error {
 	return kafka.Ports(p).Validate()
 }
@@ -29,15 +29,15 @@ func (p Ports) LastID() int32 {
 	return kafka.Ports(p).LastID()
 }
 
-// Security says how the daemon's own client connects and logs in to Kafka.
+// Security configures TLS and SASL for the daemon's own Kafka client.
 type Security kafka.Security
 
-// SASL reports whether Kafka asks for a login.
+// SASL reports whether Kafka requires a SASL login.
 func (s Security) SASL() bool {
 	return kafka.Security(s).SASL()
 }
 
-// ClientOptions returns what another client needs to log in as the daemon's own client does.
+// ClientOptions returns the options with which a franz-go client connects and logs in as the daemon's own client does.
 func (s Security) ClientOptions() ([]kgo.Opt, error) {
 	return kafka.Security(s).ClientOptions()
 }
@@ -46,9 +46,9 @@ func (s Security) ClientOptions() ([]kgo.Opt, error) {
 type DirectoryConfig struct {
 	// Seeds are the addresses (host:port) of real brokers to begin with. At least one.
 	Seeds []string
-	// Ports says what clients are told.
+	// Ports are the advertised addresses.
 	Ports Ports
-	// LeaderHints passes Fetch above version 15 (KIP-951), whose answers must then be buffered and searched for addresses.
+	// LeaderHints offers Fetch above version 15 (KIP-951), whose responses must then be buffered to rewrite the addresses in them.
 	LeaderHints bool
 	// ShareGroups reports whether share groups are passed through now; nil: never. It is called from any goroutine.
 	ShareGroups func() bool
@@ -62,35 +62,35 @@ type DirectoryConfig struct {
 	ConsumerProtocol func() bool
 	// Security is for the daemon's own client.
 	Security Security
-	// Encrypted says that the daemon's own ports speak TLS; [Check] has to know.
+	// Encrypted tells [Check] that the daemon's own ports use TLS.
 	Encrypted bool
-	// Tokens says that clients are logged in with delegation tokens; [Check] asks each broker whether it takes them.
+	// Tokens makes [Check] verify that each broker accepts delegation tokens, with which clients are logged in.
 	Tokens bool
 	// CheckCertificate is the client certificate that [Check] shows to the daemon's ports. May be nil.
 	CheckCertificate *tls.Certificate
 	// ServerCertificate is the daemon's certificate in DER, where its ports demand one of clients. Without a CheckCertificate,
 	// [Check] recognizes the daemon by it.
 	ServerCertificate []byte
-	// Addresses returns the answer to [AskAddresses], which anybody can ask for before a login. May be nil.
+	// Addresses returns the result of [AskAddresses], which any client can request without a login. May be nil.
 	Addresses func() []byte
-	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
-	// answers lead to a refresh at once.
+	// Refresh is the interval between metadata refreshes; 0 means 30 s. A failed dial, or a change that is seen in a response, triggers
+	// a refresh at once.
 	Refresh time.Duration
 	// Hold is how long Wait waits for a broker to become known; 0 means 5 s.
 	Hold time.Duration
-	// OnChange is called after a refresh at which the brokers, what they support or the topics had changed, on the
-	// directory's own goroutine; that is the moment to keep a Snapshot. May be nil.
+	// OnChange is called on the directory's goroutine after a refresh has changed the brokers, their API versions or the topics. That is
+	// the moment to store a Snapshot. May be nil.
 	OnChange func()
 }
 
-// Directory builds the answers that clients get out of what is known of the cluster: rewritten addresses,
-// offered versions, coordinators of groups. All methods are safe for concurrent use.
+// Directory builds responses for clients from the cached cluster metadata: advertised addresses, offered API versions, and group
+// coordinators. All methods are safe for concurrent use.
 type Directory struct {
 	known *kafka.Directory
 	cfg   DirectoryConfig
 }
 
-// NewDirectory returns a directory that knows nothing yet. It dials nothing before Start.
+// NewDirectory returns a directory with an empty cache. It dials nothing before Start.
 func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	known, err := kafka.NewDirectory(kafka.DirectoryConfig{
 		Seeds: cfg.Seeds, Ports: kafka.Ports(cfg.Ports), Security: kafka.Security(cfg.Security),
@@ -102,10 +102,10 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	return &Directory{known: known, cfg: cfg}, nil
 }
 
-// Known returns what is known of the cluster, for the other parts of the daemon.
+// Known returns the cached cluster metadata, for the other parts of the daemon.
 func (d *Directory) Known() *kafka.Directory { return d.known }
 
-// Start begins to refresh what is known, until ctx ends or Close is called. Call it once.
+// Start begins to refresh the metadata, until ctx ends or Close is called. Call it once.
 func (d *Directory) Start(ctx context.Context) {
 	d.known.Start(ctx)
 }

@@ -19,7 +19,7 @@ func isKafkaGroupType(name string) bool {
 	return slices.Contains(kafkaGroupTypes, strings.ToLower(name))
 }
 
-// Permit implements wire.AuthorizingUpstream. Kafka's part of an answer is added last, and Kafka checks the rights to that part itself.
+// Permit implements wire.AuthorizingUpstream. Kafka's groups are merged into a response last, since Kafka has authorized them itself.
 func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 	p, err := u.authorize(req)
 	if err != nil || p.Resp != nil {
@@ -51,10 +51,10 @@ func (u *upstream) hasShareGroups() bool {
 
 // listKafkaGroups returns the groups that the port's broker coordinates, or the error code that says why they are not known.
 func (u *upstream) listKafkaGroups(clientID string, types, states []string) ([]kmsg.ListGroupsResponseGroup, int16, error) {
-	answer, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, readPatience)
-	if answer == nil {
+	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.ListGroupsRequest{Version: listByType, TypesFilter: types, StatesFilter: states}, brokerReadTimeout)
+	if brokerResp == nil {
 		return nil, codeCoordinatorNotAvailable, err
 	}
-	resp := answer.(*kmsg.ListGroupsResponse)
+	resp := brokerResp.(*kmsg.ListGroupsResponse)
 	return resp.Groups, resp.ErrorCode, nil
 }

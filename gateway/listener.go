@@ -28,8 +28,8 @@ func newListener(srv *Server, addr string, broker int32) (*listener, error) {
 	return l, nil
 }
 
-// accept takes clients until close. An error of accept ends nothing: out of descriptors (EMFILE) it waits until some
-// client has gone.
+// accept serves clients until close. It retries after errors: out of file descriptors (EMFILE), it waits until a client has
+// disconnected.
 func (l *listener) accept() {
 	wait := time.Duration(0)
 	for {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peek waits for the first byte of a connection and leaves it there. It returns the connection to go on with.
+// peek waits for the first byte of a connection without consuming it. The caller continues with the returned connection.
 func peek(nc net.Conn) (byte, net.Conn, error) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A lookup does not say which type of group it is for, and a share group is served only by its coordinator in Kafka. So Kafka's
-// NOT_COORDINATOR redirects the group: the lookups that follow are put to Kafka (ADR 25).
+// FindCoordinator does not name the type of its group, and a share group is served only by its coordinator in Kafka. So Kafka's
+// NOT_COORDINATOR redirects the group: its later lookups are forwarded to Kafka (ADR 25).
 
 const findBatched = 4 // the first version of FindCoordinator with several keys
 
@@ -46,12 +46,12 @@ func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[stri
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	answer, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, readPatience)
-	if answer == nil {
+	brokerResp, err := u.tryRoundTrip(clientID, &kmsg.FindCoordinatorRequest{Version: findBatched, CoordinatorKeys: groups}, brokerReadTimeout)
+	if brokerResp == nil {
 		return nil, err
 	}
 	table, found := u.srv.dir.known.Table(), map[string]coordinator{}
-	for _, c := range answer.(*kmsg.FindCoordinatorResponse).Coordinators {
+	for _, c := range brokerResp.(*kmsg.FindCoordinatorResponse).Coordinators {
 		if host, port, ok := table.Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
 			found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// tagNodeEndpoints is the tag of the brokers that Produce and Fetch answers name beside the new leaders of partitions
-// (KIP-951). It belongs to the tags at the very end of the body.
+// tagNodeEndpoints is the tag of the brokers that Produce and Fetch responses list for the new leaders of partitions (KIP-951). It is
+// among the tagged fields at the end of the body.
 const tagNodeEndpoints = 0
 
 // rewriteTrailingEndpoints replaces the endpoints of a Produce or Fetch response; r is positioned at the tagged fields that end body.
@@ -99,8 +99,8 @@ func advertiseEndpoints[E ~endpoint](d *Directory, table *kafka.Table, endpoints
 	return len(all) > 0
 }
 
-// spliceEndpoints rewrites the endpoints among the tags that r stands before, which end the body. The body itself is
-// returned when there are no endpoints; false when an endpoint has no port.
+// spliceEndpoints rewrites the endpoints in the tagged fields that end body, at which r is positioned. It returns body itself if there
+// are no endpoints, and false if an endpoint has no port.
 func (d *Directory) spliceEndpoints(body []byte, r kbin.Reader) ([]byte, bool, error) {
 	head, tags := body[:len(body)-len(r.Src)], r
 	found := false
@@ -169,7 +169,7 @@ func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, e
 	return dst, true, nil
 }
 
-// skipTags is kmsg.SkipTags, but does not make the reader escape to the heap: every Produce answer comes through here.
+// skipTags is kmsg.SkipTags, but does not make the reader escape to the heap: it runs for every Produce response.
 func skipTags(r *kbin.Reader) {
 	for range r.Uvarint() {
 		r.Uvarint()

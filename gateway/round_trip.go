@@ -9,10 +9,9 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// roundTrip asks the broker something on the client's own connection, so that Kafka answers for the client's rights and counts
-// the question among the client's. It is called from Look only and waits for the answer; what the client has asked before is
-// answered first. The request's version must be one that the broker has. The answer has the brokers' own addresses, not those
-// that clients are told.
+// roundTrip sends a request on the client's own broker connection and waits for the response, so that Kafka applies the client's ACLs
+// and quotas. The client's earlier requests complete first. Only the goroutine that reads the client's requests may call it. The broker
+// must support the request's version. The response has the brokers' own addresses, not the advertised ones.
 func (u *upstream) roundTrip(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	body, err := u.roundTripBody(clientID, req)
@@ -25,9 +24,9 @@ func (u *upstream) roundTrip(clientID string, req kmsg.Request) (kmsg.Response, 
 	return resp, nil
 }
 
-// roundTripBody is roundTrip with the answer as its body's bytes.
+// roundTripBody is roundTrip without decoding the response.
 func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, error) {
-	if err := u.settle(); err != nil {
+	if err := u.awaitIdle(); err != nil {
 		return nil, err
 	}
 	h := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}
@@ -39,17 +38,18 @@ func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, err
 		if u.login != nil {
 			return nil, errLostLogin
 		}
-		u.drop() // whatever it was has left the connection in the middle of something
+		u.drop() // the connection may be in the middle of a frame
 		u.pending.Store(0)
 		return nil, err
 	}
-	u.noteAnswered()
+	u.noteResponse()
 	return body, nil
 }
 
+// roundTripRaw writes a request on the open, idle connection and reads the response body. The caller keeps the in-flight count.
 func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error) {
-	u.alone = true
-	defer func() { u.alone = false }()
+	u.readsInline = true
+	defer func() { u.readsInline = false }()
 	u.corr++
 	s := wire.Slot{Key: h.Key, Version: h.Version, Corr: u.corr}
 	if err := u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, u.corr)); err != nil {
@@ -58,7 +58,7 @@ func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error)
 	if err := u.wr.Flush(); err != nil {
 		return nil, err
 	}
-	size, err := u.await(s)
+	size, err := u.awaitResponse(s)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +75,8 @@ func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error)
 
 const sizeLen = 4 // of a length prefix
 
-// settle sends what waits for the broker and returns once the broker owes no answer, so that its connection is free.
-func (u *upstream) settle() error {
+// awaitIdle flushes the broker connection, and waits until no request is in flight on it.
+func (u *upstream) awaitIdle() error {
 	if err := u.Flush(); err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func (u *upstream) settle() error {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.awaited.Store(true)
-	defer u.awaited.Store(false)
+	u.awaitingIdle.Store(true)
+	defer u.awaitingIdle.Store(false)
 	for u.pending.Load() > 0 {
 		if u.closed {
 			return net.ErrClosed
 		}
-		u.settled.Wait()
+		u.idle.Wait()
 	}
 	return nil
 }

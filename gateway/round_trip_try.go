@@ -9,19 +9,19 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// How long tryRoundTrip waits for the broker.
+// Timeouts for tryRoundTrip.
 const (
-	readPatience  = 4 * time.Second  // below the request timeouts of clients, which still get the daemon's part of the answer
-	writePatience = 15 * time.Second // above Kafka's own timeouts for writes of a coordinator
+	brokerReadTimeout  = 4 * time.Second  // below the request timeouts of clients, which still get the daemon's part of the response
+	brokerWriteTimeout = 15 * time.Second // above Kafka's own timeouts for writes of a coordinator
 )
 
-// tryRoundTrip is roundTrip for a request that the daemon answers even while Kafka is away. The response is nil if the broker cannot be
-// reached or does not answer within patience. An error ends the client's connection.
-func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, patience time.Duration) (kmsg.Response, error) {
-	if err := u.settle(); err != nil {
+// tryRoundTrip is roundTrip for a request that the daemon serves even while Kafka is down. The response is nil if the broker cannot be
+// reached or does not respond within timeout. An error closes the client's connection.
+func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
+	if err := u.awaitIdle(); err != nil {
 		return nil, err
 	}
-	if !u.lost.IsZero() {
+	if !u.loginLostAt.IsZero() {
 		return nil, u.demandLogin()
 	}
 	h, unacked := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}, u.unacked
@@ -29,16 +29,16 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, patience time
 	case errors.Is(err, errLostProduce):
 		return nil, err
 	case errors.Is(err, errLostLogin):
-		u.lose()
+		u.markLoginLost()
 		return nil, u.demandLogin()
 	case err != nil:
 		return nil, nil //nolint:nilerr // An unreachable broker is a result here.
 	}
 	nc := u.nc
-	timeout := time.AfterFunc(patience, func() { _ = nc.Close() })
+	timer := time.AfterFunc(timeout, func() { _ = nc.Close() })
 	body, err := u.roundTripRaw(h, req)
-	inTime := timeout.Stop()
-	u.noteAnswered()
+	inTime := timer.Stop()
+	u.noteResponse()
 	switch {
 	case err == nil && inTime:
 		resp := req.ResponseKind()
@@ -50,14 +50,14 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, patience time
 		return nil, errLostProduce
 	case u.login != nil:
 		_ = nc.Close() // it may be in the middle of a response
-		u.lose()
+		u.markLoginLost()
 	default:
 		u.drop()
 	}
 	return nil, nil
 }
 
-// demandLogin returns errLostLogin if the broker at which the client's login was lost takes connections again.
+// demandLogin returns errLostLogin if the broker at which the client's login was lost accepts connections again.
 func (u *upstream) demandLogin() error {
 	if nc, err := u.dialTo(u.peer); err == nil {
 		_ = nc.Close() // the dial only tested the broker

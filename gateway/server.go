@@ -23,16 +23,16 @@ import (
 type Config struct {
 	// Listen is the address of the bootstrap listener; the broker ports are bound on the same host.
 	Listen string
-	// Ports says which port stands for which broker id.
+	// Ports maps broker ids to ports.
 	Ports Ports
-	// SASL says that the brokers' listener asks clients to log in. Then only ApiVersions, SaslHandshake and
-	// SaslAuthenticate are taken before the broker has accepted a client.
+	// SASL means that the brokers' listener requires a login. Then only ApiVersions, SaslHandshake and SaslAuthenticate are accepted
+	// until the broker has authenticated the client.
 	SASL bool
-	// Principal returns the name of Kafka's user for whom a client's certificate stands. Clients do not log in then: the daemon does it
-	// for them, with delegation tokens. It takes SASL, and TLS that demands certificates. nil: clients log in by themselves.
-	// It is a pointer so that Config is comparable.
+	// Principal maps a client's certificate to its Kafka user name. Clients do not log in then: the daemon does it for them, with
+	// delegation tokens. It requires SASL, and TLS with mandatory client certificates. nil: clients log in by themselves. It is a
+	// pointer so that Config is comparable.
 	Principal *func(*x509.Certificate) (user string, err error)
-	// Rights says how it is decided what clients may do to groups. The zero value lets them do everything.
+	// Rights configures ACLs for groups. The zero value enforces none.
 	Rights Rights
 	// Wire holds the bounds of client connections.
 	Wire wire.Config
@@ -43,21 +43,21 @@ type Config struct {
 	UpstreamWriteTimeout time.Duration
 	// MaxEditedBytes bounds the responses that are read whole to change addresses in them. 100 MiB.
 	MaxEditedBytes int32
-	// TLS is how clients' connections are encrypted.
+	// TLS configures the encryption of clients' connections.
 	TLS TLS
 	// Cache serves the records of views. The caller closes it after Shutdown. nil: the server makes one, and closes it.
 	Cache *cache.Cache
 	// ViewCacheBytes bounds the records in the cache that the server makes. 256 MiB.
 	ViewCacheBytes int64
-	// Views makes and deletes views. nil: Kafka is asked to, and refuses.
+	// Views creates, updates and deletes views. nil: such requests are forwarded to Kafka, which rejects them.
 	Views Views
-	// Transactions holds EndTxn and InitProducerId until the verdicts on staged offsets are replicated. nil: both are passed on.
+	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.
 	Transactions TransactionGate
 	// Metrics may be nil.
 	Metrics Metrics
 }
 
-// Metrics counts what happens at the gateway. Its methods allocate nothing and do not block.
+// Metrics counts the gateway's requests, bytes and connections. Its methods must neither allocate nor block.
 type Metrics interface {
 	wire.Metrics
 	// Connections is called with 1 and -1 as a client's connection begins and ends.
@@ -70,8 +70,8 @@ func (noMetrics) Request(int16, int16) {}
 func (noMetrics) Bytes(int, int)       {}
 func (noMetrics) Connections(int)      {}
 
-// Opener is called for each client connection that begins, and gives it what answers the requests of our own keys. ended is
-// called once the connection is over.
+// Opener is called for each new client connection, and returns the handler of the APIs that the daemon serves itself. ended is called
+// once the connection has closed.
 type Opener func() (local wire.Local, ended func())
 
 // Always is the Opener that gives all connections the same Local.
@@ -94,12 +94,12 @@ type Server struct {
 	cache      *cache.Cache
 	closeCache func()
 
-	since      time.Time // when the server was made
-	anonymous  anonymous
-	complaints complaints
-	tokens     tokens
+	since     time.Time // when the server was created
+	anonymous anonymous
+	denialLog denialLog
+	tokens    tokens
 
-	ctx    context.Context // ends when Shutdown gives the connections up
+	ctx    context.Context // ends when Shutdown closes the remaining connections
 	cancel context.CancelFunc
 
 	mu         sync.Mutex
@@ -149,7 +149,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		cfg: cfg, wire: cfg.Wire.Defaults(), dir: dir, open: open, log: log, since: time.Now(),
 		conns: map[*wire.Conn]*upstream{}, reached: map[string]time.Time{}, redialling: map[string]bool{},
 	}
-	s.anonymous.srv, s.complaints.log, s.tokens.srv = s, log, s
+	s.anonymous.srv, s.denialLog.log, s.tokens.srv = s, log, s
 	s.anonymous.probing = make(chan struct{}, 1)
 	s.listen = (&net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
@@ -166,8 +166,8 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	return s, nil
 }
 
-// Anyone who can connect can have a connection closed for cause, as often as they like. Beyond these lines in a period only
-// every hundredth is written, so that nobody fills the disk.
+// Any client can cause a log line with each connection. Beyond linesInFull in a period only every hundredth line is written, so that no
+// client can fill the disk.
 const (
 	linePeriod   = 10 * time.Second
 	linesInFull  = 100
@@ -178,8 +178,8 @@ func limitLines(core zapcore.Core) zapcore.Core {
 	return zapcore.NewSamplerWithOptions(core, linePeriod, linesInFull, linesBetween)
 }
 
-// Bind binds every port, also those of brokers that are not known yet (a client may come straight to a broker's port after
-// our restart). If one cannot be bound, none is. Clients wait until Start.
+// Bind binds every port, including those of brokers that are not known yet: after a restart, a client may connect straight to a broker's
+// port. If one cannot be bound, none is. Clients wait until Start.
 func (s *Server) Bind() error {
 	host, _, err := net.SplitHostPort(s.cfg.Listen)
 	if err != nil {
@@ -219,13 +219,13 @@ func (s *Server) bind(addr string, broker int32) error {
 	}
 	s.listeners = append(s.listeners, l)
 	if host, _, _ := net.SplitHostPort(addr); host == "localhost" {
-		s.bindTwin(l)
+		s.bindOtherLoopback(l)
 	}
 	return nil
 }
 
-// bindTwin binds the other address that localhost has, at the same port: some clients try ::1 first, others know 127.0.0.1 only.
-func (s *Server) bindTwin(l *listener) {
+// bindOtherLoopback binds the other address of localhost, at the same port: some clients try ::1 first, others only 127.0.0.1.
+func (s *Server) bindOtherLoopback(l *listener) {
 	bound, ok := l.ln.Addr().(*net.TCPAddr)
 	if !ok {
 		return
@@ -235,10 +235,10 @@ func (s *Server) bindTwin(l *listener) {
 		host = "127.0.0.1"
 	}
 	addr := net.JoinHostPort(host, strconv.Itoa(bound.Port))
-	switch twin, err := newListener(s, addr, l.broker); {
+	switch other, err := newListener(s, addr, l.broker); {
 	case err == nil:
-		s.listeners = append(s.listeners, twin)
-	case !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.EAFNOSUPPORT): // as machines without IPv6 say
+		s.listeners = append(s.listeners, other)
+	case !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.EAFNOSUPPORT): // the errors of machines without IPv6
 		s.log.Warn("localhost is served at one of its addresses only", zap.String("not at", addr), zap.Error(err))
 	}
 }
@@ -252,14 +252,14 @@ func (s *Server) unbind() {
 // Addr is the address of the bootstrap listener, once bound.
 func (s *Server) Addr() net.Addr { return s.listeners[0].ln.Addr() }
 
-// StandIns counts the client connections that another broker serves because their port's broker cannot be reached. It visits
-// every connection.
+// StandIns counts the client connections that use a fallback broker because their port's broker cannot be reached. It visits every
+// connection.
 func (s *Server) StandIns() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.conns {
 		u.mu.Lock()
-		if u.standIn && !u.closed {
+		if u.fallback && !u.closed {
 			n++
 		}
 		u.mu.Unlock()
@@ -280,12 +280,12 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	setUserTimeout(accepted)
 	nc, err := s.secure(stop, accepted)
 	if err != nil {
-		s.unsecured(stop, accepted, err)
+		s.rejectConn(stop, accepted, err)
 		return
 	}
 	user, err := s.userOf(nc)
 	if err != nil {
-		s.unsecured(stop, accepted, err)
+		s.rejectConn(stop, accepted, err)
 		return
 	}
 	if broker >= 0 {
@@ -296,7 +296,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	up := newUpstream(s, broker)
 	up.socket = accepted
 	if user != "" {
-		up.certify(user)
+		up.setCertUser(user)
 	}
 	c := wire.NewAuthorizedConn(&s.wire, nc, broker, up, local)
 	if !s.add(c, up) {
@@ -314,7 +314,7 @@ func (s *Server) add(c *wire.Conn, up *upstream) bool {
 		return false
 	}
 	s.conns[c] = up
-	s.dismissNewcomer(c)
+	s.limitNewConn(c)
 	s.signalChange()
 	return true
 }
@@ -326,8 +326,8 @@ func (s *Server) remove(c *wire.Conn) {
 	s.signalChange()
 }
 
-// Shutdown stops accepting and reading, lets what was asked be answered until ctx ends, and then closes what is left. It
-// returns ctx's error if something was.
+// Shutdown stops accepting and reading, waits for the responses in flight until ctx ends, and then closes the remaining connections. It
+// returns ctx's error if there were any.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopping = true

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// userTimeout is how long sent bytes may stay unacknowledged before the kernel gives the connection up: a host that has
-// vanished is found out also while something is on its way, when keep-alive does not look.
+// userTimeout is how long sent bytes may stay unacknowledged before the kernel closes the connection. It detects a vanished host while
+// data is in flight, when no keep-alive probes are sent.
 const userTimeout = 60 * time.Second
 
-// setUserTimeout sets TCP_USER_TIMEOUT (RFC 5482). Without it a dead peer is found later, so a failure is no error.
+// setUserTimeout sets TCP_USER_TIMEOUT (RFC 5482). Without it a dead peer is only detected later, so errors are ignored.
 func setUserTimeout(nc net.Conn) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {

@@ -4,5 +4,5 @@ package gateway
 
 import "net"
 
-// setUserTimeout leaves the finding of dead peers to keep-alive where there is no TCP_USER_TIMEOUT.
+// setUserTimeout does nothing where there is no TCP_USER_TIMEOUT: keep-alive detects dead peers.
 func setUserTimeout(net.Conn) {}

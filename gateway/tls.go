@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// TLS is how clients are encrypted on all ports.
+// TLS configures the encryption of clients' connections on all ports.
 type TLS struct {
 	// Config has the certificate. nil: there is no TLS.
 	Config *tls.Config
@@ -24,7 +24,7 @@ type TLS struct {
 	Optional bool
 }
 
-// PlaintextMetrics is implemented by a [Metrics] that counts the clients which come without TLS where it is optional.
+// PlaintextMetrics is implemented by a [Metrics] that counts the clients that connect without TLS where it is optional.
 type PlaintextMetrics interface {
 	// Plaintext is called when such a client's connection begins.
 	Plaintext()
@@ -33,22 +33,21 @@ type PlaintextMetrics interface {
 const (
 	// handshakeTimeout bounds a TLS handshake, and the wait for its first byte.
 	handshakeTimeout = 10 * time.Second
-	// recordHandshake is the first byte of a client that speaks TLS. A Kafka request begins with its length, and this would be one
-	// of at least 352 MiB.
+	// recordHandshake is the first byte of a TLS client. A Kafka request that began with it would have a length of at least 352 MiB.
 	recordHandshake = 0x16
-	// recordAlert is the record type with which a TLS server answers plaintext. No Kafka response is long enough to begin with this
+	// recordAlert is the record type with which a TLS server responds to plaintext. No Kafka response is long enough to begin with this
 	// byte.
 	recordAlert = 0x15
 )
 
 var errPlaintext = errors.New("the client speaks plaintext, and this port asks for TLS: set its security.protocol to SSL or SASL_SSL")
 
-// secure returns the connection of a client, encrypted if that is asked for. It gives up when stop ends.
+// secure performs the TLS handshake with a client, if TLS is configured. It gives up when stop ends.
 func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 	if s.cfg.TLS.Config == nil {
 		return nc, nil
 	}
-	defer context.AfterFunc(stop, func() { _ = nc.Close() })() // it has not been asked anything yet
+	defer context.AfterFunc(stop, func() { _ = nc.Close() })() // no request has been read yet
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, err
 	}
@@ -74,16 +73,17 @@ func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 	return c, nc.SetDeadline(time.Time{})
 }
 
-// unsecured says why a client was not served. One that has just come and gone, as port scanners and health checks do, is no news.
-func (s *Server) unsecured(stop context.Context, nc net.Conn, err error) {
-	_ = nc.Close() // there is nobody to tell
+// rejectConn closes a connection whose handshake or certificate failed, and logs why. Clients that just disconnect, such as port
+// scanners and health checks, are not logged.
+func (s *Server) rejectConn(stop context.Context, nc net.Conn, err error) {
+	_ = nc.Close() // the connection is being dropped
 	if stop.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
 	}
 	s.wire.Log.Warn("a connection was closed", zap.Stringer("from", nc.RemoteAddr()), zap.Error(err))
 }
 
-// encrypt makes a connection to a broker one of TLS. The certificate must be for the name in the address.
+// encrypt starts TLS on a connection to a broker. The certificate must be valid for the host of addr.
 func encrypt(ctx context.Context, nc net.Conn, addr string, config *tls.Config) (net.Conn, error) {
 	c, err := kafka.HandshakeTLS(ctx, nc, addr, config)
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// tokenPatience is how long a broker may take to learn of a token that another one has made, and Kafka to make one.
-	tokenPatience = 5 * time.Second
-	// The pauses between logins with a token that the broker does not know yet.
+	// tokenTimeout bounds the creation of a token, and its propagation to all brokers.
+	tokenTimeout = 5 * time.Second
+	// The backoff between logins with a token that the broker does not know yet.
 	minTokenPause = 50 * time.Millisecond
 	maxTokenPause = 500 * time.Millisecond
 )
@@ -33,9 +33,9 @@ var (
 	errNoSCRAM      = errors.New("the broker's listener takes no delegation tokens: add SCRAM-SHA-256 to its sasl.enabled.mechanisms")
 )
 
-// login opens a connection to a broker on which a user is logged in, and says how long the session lasts; 0: for ever.
+// login opens a broker connection that is authenticated as user, and returns the session's lifetime; 0: unlimited.
 func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, session time.Duration, err error) {
-	end := time.Now().Add(tokenPatience)
+	end := time.Now().Add(tokenTimeout)
 	for pause := minTokenPause; ; pause = min(2*pause, maxTokenPause) {
 		token, err := t.get(user)
 		if err != nil {
@@ -44,20 +44,20 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 		if nc, err = t.srv.dials.dial(ctx, addr); err != nil {
 			return nil, 0, err
 		}
-		long := t.long.Load()
-		if session, err = token.authenticate(ctx, nc, long); err == nil {
+		sha512 := t.sha512.Load()
+		if session, err = token.authenticate(ctx, nc, sha512); err == nil {
 			return nc, session, nil
 		}
 		_ = nc.Close() // the broker does so, too
 		if errors.Is(err, errOtherSCRAM) && time.Now().Before(end) {
-			t.long.Store(!long)
+			t.sha512.Store(!sha512)
 			continue
 		}
 		if !errors.Is(err, errUnknownToken) {
 			return nil, 0, fmt.Errorf("the login of User:%s at %s: %w", user, addr, err)
 		}
-		if time.Since(token.made) > tokenPatience {
-			t.forget(user, token) // somebody has ended it
+		if time.Since(token.created) > tokenTimeout {
+			t.forget(user, token) // it was expired early
 		}
 		select {
 		case <-time.After(pause):
@@ -71,16 +71,16 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 }
 
 // authenticate logs in on a new connection.
-func (t *token) authenticate(ctx context.Context, nc net.Conn, long bool) (session time.Duration, err error) {
-	defer context.AfterFunc(ctx, func() { _ = nc.Close() })() // what waits for it fails
+func (t *token) authenticate(ctx context.Context, nc net.Conn, sha512 bool) (session time.Duration, err error) {
+	defer context.AfterFunc(ctx, func() { _ = nc.Close() })() // interrupts the reads and writes below
 	if err := nc.SetDeadline(time.Now().Add(kafka.RequestTimeout)); err != nil {
 		return 0, err
 	}
-	mechanism, err := t.scram(nc, long)
+	mechanism, err := t.scram(nc, sha512)
 	if err != nil {
 		return 0, err
 	}
-	exchange, message, err := mechanism.Authenticate(ctx, "")
+	conversation, message, err := mechanism.Authenticate(ctx, "")
 	if err != nil {
 		return 0, err
 	}
@@ -88,7 +88,7 @@ func (t *token) authenticate(ctx context.Context, nc net.Conn, long bool) (sessi
 		req := kmsg.NewPtrSASLAuthenticateRequest()
 		req.Version, req.SASLAuthBytes = 1, message
 		var resp kmsg.SASLAuthenticateResponse
-		if err := askAlone(nc, req, &resp); err != nil {
+		if err := roundTripConn(nc, req, &resp); err != nil {
 			return 0, err
 		}
 		switch resp.ErrorCode {
@@ -98,7 +98,7 @@ func (t *token) authenticate(ctx context.Context, nc net.Conn, long bool) (sessi
 		default:
 			return 0, kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if done, message, err = exchange.Challenge(resp.SASLAuthBytes); err != nil {
+		if done, message, err = conversation.Challenge(resp.SASLAuthBytes); err != nil {
 			return 0, fmt.Errorf("the broker's part of SCRAM: %w", err)
 		}
 		session = time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
@@ -106,17 +106,17 @@ func (t *token) authenticate(ctx context.Context, nc net.Conn, long bool) (sessi
 	return session, nc.SetDeadline(time.Time{})
 }
 
-// scram is a mechanism by which the token logs in, once the broker has agreed to it.
-func (t *token) scram(nc net.Conn, long bool) (sasl.Mechanism, error) {
+// scram performs the SASL handshake, and returns the agreed mechanism with the token's credentials.
+func (t *token) scram(nc net.Conn, sha512 bool) (sasl.Mechanism, error) {
 	auth := scram.Auth{User: t.id, Pass: t.secret, IsToken: true}
 	mechanism := auth.AsSha256Mechanism()
-	if long {
+	if sha512 {
 		mechanism = auth.AsSha512Mechanism()
 	}
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, mechanism.Name()
 	var resp kmsg.SASLHandshakeResponse
-	if err := askAlone(nc, req, &resp); err != nil {
+	if err := roundTripConn(nc, req, &resp); err != nil {
 		return nil, err
 	}
 	switch {
@@ -124,14 +124,14 @@ func (t *token) scram(nc net.Conn, long bool) (sasl.Mechanism, error) {
 		return mechanism, nil
 	case resp.ErrorCode != codeUnsupportedMechanism:
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
-	case !long && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-512"), long && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-256"):
+	case !sha512 && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-512"), sha512 && slices.Contains(resp.SupportedMechanisms, "SCRAM-SHA-256"):
 		return nil, errOtherSCRAM
 	}
 	return nil, errNoSCRAM
 }
 
-// askAlone asks something on a connection that nobody else uses.
-func askAlone(nc net.Conn, req kmsg.Request, resp kmsg.Response) error {
+// roundTripConn sends a request and reads its response, on a connection without other requests in flight.
+func roundTripConn(nc net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	const correlation = 1
 	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(kafka.SoftwareName)).AppendRequest(nil, req, correlation)); err != nil {
 		return err

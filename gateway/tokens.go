@@ -14,68 +14,68 @@ import (
 	"go.uber.org/zap"
 )
 
-// tokens are the delegation tokens (KIP-48) with which the daemon logs in clients that have nothing but a certificate: one for each of
-// Kafka's users. They are in memory only. A token is renewed by another one when half its life has passed.
+// tokens caches the delegation tokens (KIP-48) with which the daemon logs in clients that have only a certificate: one for each Kafka
+// user, in memory only. A token is replaced when half its lifetime has passed.
 type tokens struct {
-	srv  *Server
-	long atomic.Bool // brokers want SCRAM-SHA-512
+	srv    *Server
+	sha512 atomic.Bool // the brokers accept only SCRAM-SHA-512
 
-	mu sync.Mutex
-	of map[string]*holder // by user
+	mu     sync.Mutex
+	byUser map[string]*userToken
 }
 
-// maxHolders bounds the users whose tokens are remembered; beyond it all are asked for anew.
-const maxHolders = 10_000
+// maxTokenUsers bounds the users with a cached token. A full cache is cleared.
+const maxTokenUsers = 10_000
 
-// holder is a user with the token.
-type holder struct {
+// userToken is the cache entry of one user.
+type userToken struct {
 	user string
 
-	mu      sync.Mutex // held while Kafka is asked and there is no token that serves
-	token   *token
-	asking  bool      // for the next one, in the background
-	refused error     // Kafka's last word, if that was no token
-	until   time.Time // it counts until then
+	mu       sync.Mutex // held during CreateDelegationToken if there is no valid token
+	token    *token
+	renewing bool      // the next token is being created in the background
+	refused  error     // why the last CreateDelegationToken failed
+	until    time.Time // no new attempt before this time
 }
 
-// token never changes.
+// token is immutable.
 type token struct {
 	id, secret string
-	made       time.Time
-	life       time.Duration
+	created    time.Time
+	lifetime   time.Duration
 }
 
-func (t *token) serves(now time.Time) bool       { return t != nil && now.Sub(t.made) < t.life }
-func (t *token) needsRenewal(now time.Time) bool { return now.Sub(t.made) >= t.life/2 }
+func (t *token) valid(now time.Time) bool        { return t != nil && now.Sub(t.created) < t.lifetime }
+func (t *token) needsRenewal(now time.Time) bool { return now.Sub(t.created) >= t.lifetime/2 }
 
-// get returns a token for a user, and asks Kafka for one if none serves.
+// get returns a valid token for a user, and creates one if needed.
 func (t *tokens) get(user string) (*token, error) {
-	h := t.holder(user)
+	h := t.userToken(user)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
-	if !h.token.serves(now) {
+	if !h.token.valid(now) {
 		if now.Before(h.until) {
 			return nil, h.refused
 		}
-		if h.token, h.refused = t.ask(user); h.refused != nil {
-			h.until = time.Now().Add(deniedFor)
+		if h.token, h.refused = t.create(user); h.refused != nil {
+			h.until = time.Now().Add(denialTTL)
 		}
 		return h.token, h.refused
 	}
-	if h.token.needsRenewal(now) && !h.asking && !now.Before(h.until) {
-		h.asking = true
+	if h.token.needsRenewal(now) && !h.renewing && !now.Before(h.until) {
+		h.renewing = true
 		t.srv.done.Go(func() { t.renew(h) })
 	}
 	return h.token, nil
 }
 
-// renew gets the next token while the last one still serves.
-func (t *tokens) renew(h *holder) {
-	next, err := t.ask(h.user)
+// renew creates the next token while the current one is still valid.
+func (t *tokens) renew(h *userToken) {
+	next, err := t.create(h.user)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.asking = false; err != nil {
+	if h.renewing = false; err != nil {
 		h.until = time.Now().Add(renewalPause)
 		t.srv.log.Warn("a delegation token could not be renewed; the last one serves until it ends", zap.String("user", h.user), zap.Error(err))
 		return
@@ -83,12 +83,12 @@ func (t *tokens) renew(h *holder) {
 	h.token = next
 }
 
-// renewalPause is how long Kafka is left alone after it has not renewed a token.
+// renewalPause is the backoff after a failed renewal.
 const renewalPause = 10 * time.Second
 
-// forget drops a token that the brokers do not take any more.
+// forget drops a token that the brokers no longer accept.
 func (t *tokens) forget(user string, old *token) {
-	h := t.holder(user)
+	h := t.userToken(user)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.token == old {
@@ -96,28 +96,28 @@ func (t *tokens) forget(user string, old *token) {
 	}
 }
 
-func (t *tokens) holder(user string) *holder {
+func (t *tokens) userToken(user string) *userToken {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := t.of[user]
+	h := t.byUser[user]
 	if h == nil {
-		if t.of == nil || len(t.of) >= maxHolders {
-			t.of = make(map[string]*holder)
+		if t.byUser == nil || len(t.byUser) >= maxTokenUsers {
+			t.byUser = make(map[string]*userToken)
 		}
-		h = &holder{user: user}
-		t.of[user] = h
+		h = &userToken{user: user}
+		t.byUser[user] = h
 	}
 	return h
 }
 
-// ask has Kafka make a token that belongs to a user (KIP-373).
-func (t *tokens) ask(user string) (*token, error) {
-	ctx, cancel := context.WithTimeout(t.srv.ctx, tokenPatience)
+// create has Kafka create a token that is owned by user (KIP-373).
+func (t *tokens) create(user string) (*token, error) {
+	ctx, cancel := context.WithTimeout(t.srv.ctx, tokenTimeout)
 	defer cancel()
 	kind := "User"
 	req := kmsg.NewPtrCreateDelegationTokenRequest()
 	req.OwnerPrincipalType, req.OwnerPrincipalName, req.MaxLifetimeMillis = &kind, &user, -1
-	made := time.Now()
+	created := time.Now()
 	resp, err := req.RequestWith(ctx, t.srv.dir.known.Client())
 	if err == nil {
 		err = tokenError(user, resp)
@@ -125,11 +125,11 @@ func (t *tokens) ask(user string) (*token, error) {
 	if err != nil {
 		return nil, fmt.Errorf("no delegation token for User:%s: %w", user, err)
 	}
-	life := time.Duration(resp.ExpiryTimestamp-resp.IssueTimestamp) * time.Millisecond
-	return &token{id: resp.TokenID, secret: base64.StdEncoding.EncodeToString(resp.HMAC), made: made, life: life}, nil
+	lifetime := time.Duration(resp.ExpiryTimestamp-resp.IssueTimestamp) * time.Millisecond
+	return &token{id: resp.TokenID, secret: base64.StdEncoding.EncodeToString(resp.HMAC), created: created, lifetime: lifetime}, nil
 }
 
-// tokenError says what is missing where Kafka has made no token, or one of somebody else.
+// tokenError explains a response without a token, or with a token of another owner.
 func tokenError(user string, resp *kmsg.CreateDelegationTokenResponse) error {
 	switch resp.ErrorCode {
 	case 0:
@@ -140,7 +140,7 @@ func tokenError(user string, resp *kmsg.CreateDelegationTokenResponse) error {
 	default:
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
-	if resp.PrincipalName != user { // a broker that does not know of owners makes one for the daemon's own user
+	if resp.PrincipalName != user { // a broker without KIP-373 creates one for the daemon's own user
 		return errors.New("the brokers cannot make tokens for others: that takes Kafka 3.3 or later")
 	}
 	return nil

@@ -10,23 +10,23 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// TransactionGate orders a producer's requests behind the verdicts on its staged offsets (ADR 23). Its methods are called on the
+// TransactionGate orders a producer's requests after the outcome of its staged offsets (ADR 23). Its methods are called on the
 // goroutines of connections, and may wait until ctx ends. broker is the id of the port's broker, -1 on the bootstrap port.
 type TransactionGate interface {
-	// EndTxn calls forward once, which passes the request to Kafka and reports whether Kafka has answered with success.
-	// It returns false if that answer must not reach the client yet.
+	// EndTxn calls forward once, which sends the request to Kafka and reports whether it succeeded. EndTxn returns false if Kafka's
+	// response must not reach the client yet.
 	EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool
-	// InitProducerID calls forward once, which passes the request to Kafka and waits for the answer. It returns false, without that
+	// InitProducerID calls forward once, which sends the request to Kafka and waits for the response. It returns false, without that
 	// call, if the request must not reach Kafka yet.
 	InitProducerID(ctx context.Context, id string, broker int32, forward func()) bool
 }
 
-// gatedPatience is how long a transaction coordinator may take: longer than the request timeouts of clients.
-const gatedPatience = 2 * time.Minute
+// gatedTimeout is how long a transaction coordinator may take: longer than the request timeouts of clients.
+const gatedTimeout = 2 * time.Minute
 
-// forwardGated returns the broker's answer to a client's request, or the refusal of its API if there is none.
+// forwardGated returns the broker's response to a client's request, or the API's retriable error if there is none.
 func (u *upstream) forwardGated(h wire.Header, req kmsg.Request) (wire.Verdict, error) {
-	resp, err := u.tryRoundTrip(h.ClientID, req, gatedPatience)
+	resp, err := u.tryRoundTrip(h.ClientID, req, gatedTimeout)
 	switch {
 	case resp != nil || err != nil:
 		return wire.Verdict{Resp: resp}, err

@@ -14,71 +14,71 @@ import (
 
 const (
 
-	// checkInterval is the least time between two checks of a broker connection: whether it is still open, and whether a stand-in can
-	// hand back to the port's own broker.
+	// checkInterval is the least time between two checks of a broker connection: whether it is still open, and whether it can return
+	// from a fallback broker to the port's own.
 	checkInterval = 100 * time.Millisecond
 )
 
 // errLostLogin ends a client's connection when its broker connection is lost: only the client can log in again.
 var errLostLogin = errors.New("the broker closed the connection on which the client had logged in")
 
-// errStandIn refuses a broker-local request while another broker stands in.
-var errStandIn = errors.New("the port's broker cannot be reached, and the request concerns it alone")
+// errFallbackBroker refuses a broker-local request while the connection leads to a fallback broker.
+var errFallbackBroker = errors.New("the port's broker cannot be reached, and the request concerns it alone")
 
 // errLostProduce ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
 var errLostProduce = errors.New("the broker closed the connection after requests without an answer (acks=0)")
 
-// upstream joins one client connection to its broker: the wire.Upstream of that connection. The connection to the broker is
-// dialled when the first request needs it and again when a later one finds it gone.
+// upstream is the broker side of one client connection, and implements wire.Upstream. The broker is dialled when the first request needs
+// it, and again when a later one finds the connection closed.
 type upstream struct {
 	srv    *Server
 	broker int32
-	login  *login // nil if the brokers ask for none
-	cert   certified
+	login  *login // nil if the brokers require none
+	cert   certLogin
 
-	nc      net.Conn // to the broker; nil: none. Replaced only while nothing is pending.
-	poll    pollFunc // of nc; may be nil
-	rd      *wire.Reader
-	wr      *wire.Writer
-	standIn bool      // nc leads to another broker than the port's; changes only while nothing is pending
-	checked time.Time // when nc was last known to be open
-	unacked bool      // requests without an answer have been sent since the last answered one
-	named   time.Time // see unstick
-	cutOff  bool      // the last dial was for a broker that this daemon is cut off from
+	nc                 net.Conn // to the broker; nil: none. Replaced only while nothing is pending.
+	poll               pollFunc // of nc; may be nil
+	rd                 *wire.Reader
+	wr                 *wire.Writer
+	fallback           bool      // nc leads to another broker than the port's; changes only while nothing is pending
+	checked            time.Time // when nc was last known to be open
+	unacked            bool      // an acks=0 Produce has been sent since the last request with a response
+	coordinatorNamedAt time.Time // see forceRediscovery
+	cutOff             bool      // the last dial failed with errCutOff
 
-	pending atomic.Int32 // answers that the broker owes
-	client  *wire.Writer // the client's side of Receive
-	alone   bool         // the reading goroutine itself waits for the broker; see exchange
-	corr    int32        // of the last request of our own
+	pending     atomic.Int32 // requests in flight to the broker
+	client      *wire.Writer // the client's side of Receive
+	readsInline bool         // the goroutine that reads the client's requests is reading from the broker; see roundTrip
+	corr        int32        // correlation id of the gateway's own last request
 
-	grants     map[right]*grant    // what the client may do, as far as Kafka was asked
-	topicNames map[[16]byte]string // of topics that the client has named by their ids
-	openProbes []asked             // probes whose answers have not been read; guarded by mu
-	owed       atomic.Int32        // len(openProbes)
-	sent       uint64              // requests of the client that the broker answers
-	got        atomic.Uint64       // its answers to them so far
-	peer       string              // where nc leads
-	lost       time.Time           // when the connection with the client's login was found closed; zero: it is open
+	grants      map[permission]*grant // the client's cached permissions
+	topicNames  map[[16]byte]string   // of topics that the client has named by their ids
+	openProbes  []pendingProbe        // probes in flight; guarded by mu
+	probeCount  atomic.Int32          // len(openProbes)
+	sent        uint64                // forwarded requests that have a response
+	received    atomic.Uint64         // responses to them so far
+	peer        string                // the address of nc's broker
+	loginLostAt time.Time             // when the connection with the client's login was found closed; zero: it is open
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
 	traits atomic.Pointer[clientTraits] // never nil
-	search search
+	lookup coordinatorLookup
 
-	socket   net.Conn    // the client's, below TLS
-	stranded atomic.Bool // see noteStranded
+	socket           net.Conn    // the client's, below TLS
+	needsOtherDaemon atomic.Bool // see noteNoCoordinator
 
-	awaited atomic.Bool // a goroutine waits in settle
-	settled sync.Cond   // signalled when pending reaches 0, and by Close
+	awaitingIdle atomic.Bool // a goroutine waits in awaitIdle
+	idle         sync.Cond   // signalled when pending reaches 0, and by Close
 
 	mu     sync.Mutex
-	cancel context.CancelFunc // of a dial that goes on
+	cancel context.CancelFunc // of the current dial or wait
 	closed bool
 }
 
 func newUpstream(srv *Server, broker int32) *upstream {
 	u := &upstream{srv: srv, broker: broker}
-	u.settled.L = &u.mu
+	u.idle.L = &u.mu
 	u.traits.Store(traitsOf(""))
 	if srv.cfg.SASL {
 		u.login = &login{}
@@ -96,10 +96,10 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	if apiOf(h.Key).share && !u.srv.dir.passesShareGroups() {
 		return 0, fmt.Errorf("api key %d is not served until all daemons pass share groups through", h.Key)
 	}
-	if apiOf(h.Key).directs {
-		u.beginSearch()
+	if apiOf(h.Key).discovery {
+		u.beginLookup()
 	} else if h.Key == keyFetch {
-		u.expectSearch()
+		u.expectLookup()
 	}
 	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
@@ -113,17 +113,17 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	return wire.Forward, nil
 }
 
-// permits checks that the client may send a request in its state of login. A request behind a login waits for the login's
+// permits checks that the client's login state allows a request. A request that is pipelined behind a login waits for the login's
 // outcome, as it does at the broker.
 func (u *upstream) permits(h wire.Header) error {
 	if u.cert.user != "" {
-		return u.admit(h)
+		return u.ensureLogin(h)
 	}
 	err := u.login.permits(h)
 	if !errors.Is(err, errNotLoggedIn) || !u.login.begun() {
 		return err
 	}
-	if err := u.settle(); err != nil {
+	if err := u.awaitIdle(); err != nil {
 		return err
 	}
 	return u.login.permits(h)
@@ -140,10 +140,10 @@ func (u *upstream) Look(h wire.Header, body []byte) (wire.Verdict, error) {
 	return wire.Verdict{Pass: true}, nil
 }
 
-var errNothingKnown = errors.New("nothing is known that would answer it")
+var errNotCached = errors.New("nothing is known that would answer it")
 
-// Refusable implements wire.Upstream. A client with a login gets no answers in the broker's name: only the broker knows what the
-// client may see.
+// Refusable implements wire.Upstream. A client with a login gets no responses on the broker's behalf: only the broker can authorize
+// them.
 func (u *upstream) Refusable(h wire.Header) bool {
 	return u.login == nil && apiOf(h.Key).refuse != nil
 }
@@ -161,7 +161,7 @@ func (u *upstream) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
 		}
 		return v, err
 	}
-	return wire.Verdict{}, fmt.Errorf("api key %d: %w", h.Key, errNothingKnown)
+	return wire.Verdict{}, fmt.Errorf("api key %d: %w", h.Key, errNotCached)
 }
 
 // Send implements wire.Upstream.
@@ -195,7 +195,7 @@ func (u *upstream) Close() {
 		u.cancel()
 	}
 	if u.nc != nil {
-		_ = u.nc.Close() // there is nobody to tell
+		_ = u.nc.Close() // the connection is being dropped
 	}
-	u.settled.Broadcast()
+	u.idle.Broadcast()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Connect implements wire.Upstream.
-func (u *upstream) Connect(h wire.Header, answered bool) error {
+func (u *upstream) Connect(h wire.Header, hasResponse bool) error {
 	if u.nc != nil && u.pending.Load() == 0 {
 		if err := u.check(); err != nil {
 			return err
@@ -27,10 +27,10 @@ func (u *upstream) Connect(h wire.Header, answered bool) error {
 			return err
 		}
 	}
-	if u.standIn && apiOf(h.Key).brokerLocal {
-		return errStandIn
+	if u.fallback && apiOf(h.Key).brokerLocal {
+		return errFallbackBroker
 	}
-	if answered {
+	if hasResponse {
 		u.unacked = false
 		u.sent++
 		u.pending.Add(1)
@@ -40,15 +40,15 @@ func (u *upstream) Connect(h wire.Header, answered bool) error {
 	return nil
 }
 
-// check lets go of a connection that the broker has closed, or that leads to a stand-in when it is time to look for the
-// port's own broker. Nothing is pending on it.
+// check drops a connection that the broker has closed, and returns from a fallback broker if the port's own can be dialled. No request
+// may be in flight.
 func (u *upstream) check() error {
 	now := time.Now()
 	if now.Sub(u.checked) < checkInterval {
 		return nil
 	}
 	u.checked = now
-	u.collectProbes() // or their answers would look like the end
+	u.collectProbes() // or their responses would count as unexpected bytes
 	if !u.isOpen() {
 		if u.login != nil && u.login.begun() {
 			return errLostLogin
@@ -59,7 +59,7 @@ func (u *upstream) check() error {
 		u.drop()
 		return nil
 	}
-	if u.standIn && u.srv.dials.due(u.ownAddr()) {
+	if u.fallback && u.srv.dials.mayDial(u.ownAddr()) {
 		addr := u.ownAddr()
 		if nc, err := u.dialTo(addr); err == nil {
 			u.drop()
@@ -74,18 +74,18 @@ func (u *upstream) ownAddr() string {
 	return addr
 }
 
-// isOpen asks the socket whether the broker has closed it. Bytes that wait there would be an answer that nobody asked for.
+// isOpen polls the broker connection. Unread bytes without a probe in flight would be an unsolicited response, and count as a close.
 func (u *upstream) isOpen() bool {
 	switch c, encrypted := u.nc.(*tls.Conn); {
-	case !u.lost.IsZero():
+	case !u.loginLostAt.IsZero():
 		return false
 	case u.poll == nil:
 		return true
 	case encrypted:
-		return u.owed.Load() > 0 || isOpenEncrypted(c, u.poll)
+		return u.probeCount.Load() > 0 || isOpenEncrypted(c, u.poll)
 	}
 	open, data := u.peekBroker()
-	return open && (!data || u.owed.Load() > 0)
+	return open && (!data || u.probeCount.Load() > 0)
 }
 
 func (u *upstream) drop() {
@@ -93,16 +93,16 @@ func (u *upstream) drop() {
 	u.rd.Release()
 	u.wr.Release()
 	u.mu.Lock()
-	u.nc, u.standIn = nil, false
+	u.nc, u.fallback = nil, false
 	u.mu.Unlock()
 	u.poll, u.rd, u.wr, u.unacked = nil, nil, nil, false
 }
 
-// dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached another
-// one stands in: it has the same Metadata, and what only a leader may do it refuses with Kafka's own errors, in the right
-// form. Not so where the client must log in, which it could not repeat on the way back.
+// dial connects to the port's broker or, on the bootstrap port, to any. While the port's broker cannot be reached, another one is the
+// fallback: it has the same Metadata, and rejects requests for a leader with Kafka's own errors. A client with a login gets no fallback,
+// because the gateway could not repeat the login on the way back.
 func (u *upstream) dial(h wire.Header) error {
-	ctx, done := u.dialling()
+	ctx, done := u.dialContext()
 	defer done()
 	if u.broker < 0 {
 		addr, err := u.srv.dir.known.Bootstrap(ctx)
@@ -125,8 +125,8 @@ func (u *upstream) dial(h wire.Header) error {
 	return nil
 }
 
-// dialling returns a context that ends with the upstream.
-func (u *upstream) dialling() (context.Context, func()) {
+// dialContext returns a context for one dial, which Close cancels.
+func (u *upstream) dialContext() (context.Context, func()) {
 	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.cfg.DialTimeout+kafka.DefaultHold)
 	u.mu.Lock()
 	u.cancel = cancel
@@ -137,7 +137,7 @@ func (u *upstream) dialling() (context.Context, func()) {
 	return ctx, cancel
 }
 
-func (u *upstream) open(ctx context.Context, addr string, standIn bool) error {
+func (u *upstream) open(ctx context.Context, addr string, fallback bool) error {
 	dial := u.srv.dials.dial
 	if u.cert.user != "" {
 		dial = u.logIn
@@ -146,23 +146,23 @@ func (u *upstream) open(ctx context.Context, addr string, standIn bool) error {
 	if err != nil {
 		return err
 	}
-	return u.adopt(nc, addr, standIn)
+	return u.adopt(nc, addr, fallback)
 }
 
 func (u *upstream) dialTo(addr string) (net.Conn, error) {
-	ctx, done := u.dialling()
+	ctx, done := u.dialContext()
 	defer done()
 	return u.srv.dials.dial(ctx, addr)
 }
 
-func (u *upstream) adopt(nc net.Conn, addr string, standIn bool) error {
+func (u *upstream) adopt(nc net.Conn, addr string, fallback bool) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.closed {
 		_ = nc.Close() // never used
 		return net.ErrClosed
 	}
-	u.nc, u.checked, u.standIn, u.peer, u.lost = nc, time.Now(), standIn, addr, time.Time{}
+	u.nc, u.checked, u.fallback, u.peer, u.loginLostAt = nc, time.Now(), fallback, addr, time.Time{}
 	u.poll = pollerOf(nc)
 	u.rd = wire.NewReader(nc, u.flushClient)
 	u.wr = wire.NewWriter(nc, u.srv.cfg.UpstreamWriteTimeout)

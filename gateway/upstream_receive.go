@@ -10,20 +10,20 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// flushClient runs before a wait for the broker: the client gets what was written for it. In an exchange the client's writer
-// belongs to another goroutine.
+// flushClient flushes the client's responses before a wait for the broker. During a roundTrip the client's writer belongs to another
+// goroutine.
 func (u *upstream) flushClient() error {
-	if u.alone {
+	if u.readsInline {
 		return nil
 	}
 	return u.client.Flush()
 }
 
-// Receive implements wire.Upstream. The wait for a response to begin has no bound, as a fetch or a transaction may take
-// its time; its rest must keep coming.
+// Receive implements wire.Upstream. The wait for the start of a response has no timeout, as a fetch or a transaction may take long; the
+// rest is subject to the progress timeout.
 func (u *upstream) Receive(s wire.Slot, w *wire.Writer) error {
 	u.client = w
-	size, err := u.await(s)
+	size, err := u.awaitResponse(s)
 	if err != nil {
 		return err
 	}
@@ -32,23 +32,25 @@ func (u *upstream) Receive(s wire.Slot, w *wire.Writer) error {
 	} else {
 		err = w.Stream(u.rd, int(size)+4)
 	}
-	u.noteAnswered()
+	u.noteResponse()
 	return err
 }
 
-// await waits for the response to s and returns its size; nothing of it is consumed. Answers to questions of our own come before it.
-func (u *upstream) await(s wire.Slot) (size int32, err error) {
-	for a := u.due(); a != nil; a = u.due() {
+// awaitResponse waits for the response to s and returns its size, without consuming it. It first reads the probe responses that precede
+// it.
+func (u *upstream) awaitResponse(s wire.Slot) (size int32, err error) {
+	for a := u.nextProbe(); a != nil; a = u.nextProbe() {
 		if err := u.readProbe(a, 0); err != nil {
 			return 0, err
 		}
 	}
-	return u.begin(s, 0)
+	return u.awaitResponseStart(s, 0)
 }
 
-// begin waits for the start of the response to s and returns its size. A patience of 0 sets no limit.
-func (u *upstream) begin(s wire.Slot, patience time.Duration) (size int32, err error) {
-	u.rd.SetTimeout(patience)
+// awaitResponseStart waits for the header of the next response, checks that it belongs to s, and returns its size. A timeout of 0 sets
+// no limit.
+func (u *upstream) awaitResponseStart(s wire.Slot, timeout time.Duration) (size int32, err error) {
+	u.rd.SetTimeout(timeout)
 	b, err := u.rd.Peek(8)
 	if err != nil {
 		return 0, fmt.Errorf("the broker at %v did not answer: %w", u.nc.RemoteAddr(), err)
@@ -64,29 +66,29 @@ func (u *upstream) begin(s wire.Slot, patience time.Duration) (size int32, err e
 	return size, nil
 }
 
-// noteAnswered notes that the broker owes one answer less.
-func (u *upstream) noteAnswered() {
-	u.got.Add(1)
-	if u.pending.Add(-1) == 0 && u.awaited.Load() {
+// noteResponse records that one request is no longer in flight.
+func (u *upstream) noteResponse() {
+	u.received.Add(1)
+	if u.pending.Add(-1) == 0 && u.awaitingIdle.Load() {
 		u.mu.Lock()
-		u.settled.Broadcast()
+		u.idle.Broadcast()
 		u.mu.Unlock()
 	}
 }
 
-// edits says whether a response is read whole, to be changed or learned from.
+// edits reports whether a response is read whole, to be changed or inspected.
 func (u *upstream) edits(s wire.Slot) bool {
 	a := apiOf(s.Key)
 	return a.hasAddresses(s.Version) || u.meets(a.editIf)
 }
 
-// edit reads a response of size bytes whole and passes on what becomes of it.
+// edit reads a response of size bytes whole, and writes the edited response to w.
 func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 	if size > int(u.srv.cfg.MaxEditedBytes) {
 		return fmt.Errorf("the broker's %s response of %d bytes is larger than %d, and addresses in it must be changed",
 			kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
-	frame, err := u.whole(s, size)
+	frame, err := u.readWhole(s, size)
 	if err != nil {
 		return fmt.Errorf("the broker's response broke off: %w", err)
 	}
@@ -107,9 +109,9 @@ func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 	return w.WriteResponse(s, body) // a copy
 }
 
-// whole consumes a response and returns it without its length prefix. Produce responses are frequent and small, so they are not
+// readWhole consumes a response and returns it without its length prefix. Produce responses are frequent and small, so they are not
 // copied and are valid only until the next read.
-func (u *upstream) whole(s wire.Slot, size int) ([]byte, error) {
+func (u *upstream) readWhole(s wire.Slot, size int) ([]byte, error) {
 	if s.Key == keyProduce && size <= maxInPlace {
 		b, err := u.rd.Peek(4 + size)
 		if err != nil {
@@ -124,9 +126,9 @@ func (u *upstream) whole(s wire.Slot, size int) ([]byte, error) {
 
 const maxInPlace = 32 << 10
 
-// answering is the id of the broker at the other end, -1 if it is not known.
-func (u *upstream) answering() int32 {
-	if u.standIn {
+// connectedBroker returns the id of the broker at the other end, -1 if it is not known.
+func (u *upstream) connectedBroker() int32 {
+	if u.fallback {
 		return -1
 	}
 	return u.broker

@@ -12,18 +12,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// Views changes the views of all daemons. Its errors wrap those of package view; after any other it is not known whether the change was
-// made.
+// Views changes the views of all daemons. Its errors wrap those of package view; after any other error the outcome is unknown.
 type Views interface {
-	// Create makes a view and gives it an id.
+	// Create creates a view and assigns its id.
 	Create(ctx context.Context, v view.View) error
-	// Update makes a view what v says. If v has the view's id, the view keeps its numbers, and grows to as many real partitions as starts
-	// has log starts. If v has no id, the view gets a new one: it is renumbered or, with starts nil, bound to a topic that was created anew.
+	// Update replaces a view with v. If v has the view's id, the view keeps its partition numbers, and grows to as many real partitions
+	// as starts has log start offsets. If v has no id, the view gets a new one: it is renumbered or, with starts nil, bound to a
+	// recreated topic.
 	Update(ctx context.Context, v view.View, starts []int64) error
 	Delete(ctx context.Context, name string) error
 }
 
-// Operations on a topic that Kafka allows to a client, as bits.
+// Bits of a topic's authorized operations.
 const (
 	operationRead   = 1 << 3
 	operationWrite  = 1 << 4
@@ -32,7 +32,7 @@ const (
 
 var operationWords = map[int32]string{operationRead: "read", operationDelete: "delete"}
 
-// refusal is an error of one topic in an answer, with a sentence for the operator.
+// refusal is the error of one topic in a response, with a message for the operator.
 type refusal struct {
 	code int16
 	text string
@@ -42,9 +42,9 @@ func refusef(code *kerr.Error, format string, args ...any) *refusal {
 	return &refusal{code.Code, fmt.Sprintf(format, args...)}
 }
 
-// changeRefusal returns what a client is told of a change that was not made, or perhaps not; nil if it was.
+// changeRefusal maps an error of [Views] to Kafka's error code; nil stays nil.
 func changeRefusal(err error) *refusal {
-	code := kerr.RequestTimedOut // what Kafka says when the outcome is not known
+	code := kerr.RequestTimedOut // Kafka's error for an unknown outcome
 	switch {
 	case err == nil:
 		return nil
@@ -64,18 +64,19 @@ func changeRefusal(err error) *refusal {
 	return refusef(code, "%v", err)
 }
 
-// errKafkaSilent is told of what needs Kafka's word and does not get it.
-var errKafkaSilent = refusef(kerr.RequestTimedOut, "Kafka does not answer: try again when it does")
+// errNoResponse is the error of a topic whose request needed a response from Kafka and got none.
+var errNoResponse = refusef(kerr.RequestTimedOut, "Kafka does not answer: try again when it does")
 
-// unanswered returns what a client is told when Kafka could not be asked. An error closes its connection: the login has gone.
-func unanswered(err error) (*refusal, error) {
+// refuseOnBrokerError maps the error of a roundTrip to errNoResponse. Only a lost login stays an error, which closes the client's
+// connection.
+func refuseOnBrokerError(err error) (*refusal, error) {
 	if errors.Is(err, errLostLogin) {
 		return nil, err
 	}
-	return errKafkaSilent, nil
+	return errNoResponse, nil
 }
 
-// change makes a change of the views that a client waits for so long.
+// change runs a change of the views within the client's timeout.
 func (u *upstream) change(timeoutMillis int32, do func(ctx context.Context) error) *refusal {
 	ctx, closed := u.untilClosed()
 	defer closed()
@@ -84,23 +85,23 @@ func (u *upstream) change(timeoutMillis int32, do func(ctx context.Context) erro
 	return changeRefusal(do(ctx))
 }
 
-// permitted asks Kafka for a topic and whether the client may do something with it, on the client's own connection. The topic's error
-// is UNKNOWN_TOPIC_OR_PARTITION if there is none; Kafka knows the client's rights to its name all the same.
-func (u *upstream) permitted(clientID, name string, operation int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
+// checkTopicAccess returns a topic's metadata if Kafka authorizes the client for the operation. A topic that does not exist has the
+// error UNKNOWN_TOPIC_OR_PARTITION; Kafka applies the ACLs to its name all the same.
+func (u *upstream) checkTopicAccess(clientID, name string, operation int32) (*kmsg.MetadataResponseTopic, *refusal, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation, req.IncludeTopicAuthorizedOperations = false, true
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &name
 	req.Topics = append(req.Topics, t)
-	msg, err := u.question(clientID, req)
+	msg, err := u.roundTripNewest(clientID, req)
 	if err != nil {
-		refused, err := unanswered(err)
+		refused, err := refuseOnBrokerError(err)
 		return nil, refused, err
 	}
-	found := answered(msg.(*kmsg.MetadataResponse), &name, [16]byte{})
+	found := findTopic(msg.(*kmsg.MetadataResponse), &name, [16]byte{})
 	switch {
 	case found == nil:
-		return nil, errKafkaSilent, nil
+		return nil, errNoResponse, nil
 	case found.ErrorCode == kerr.TopicAuthorizationFailed.Code,
 		(found.ErrorCode == 0 || found.ErrorCode == codeUnknownTopic) && found.AuthorizedOperations&operation == 0:
 		return nil, refusef(kerr.TopicAuthorizationFailed, "Kafka does not let you %s the topic %s", operationWords[operation], name), nil
@@ -108,8 +109,8 @@ func (u *upstream) permitted(clientID, name string, operation int32) (*kmsg.Meta
 	return found, nil, nil
 }
 
-// question is roundTrip with the newest version of a request that the broker has.
-func (u *upstream) question(clientID string, req kmsg.Request) (kmsg.Response, error) {
+// roundTripNewest is roundTrip with the newest version of the request that the broker supports.
+func (u *upstream) roundTripNewest(clientID string, req kmsg.Request) (kmsg.Response, error) {
 	version, err := u.srv.dir.newest(req.Key(), u.broker)
 	if err != nil {
 		return nil, err
@@ -118,9 +119,9 @@ func (u *upstream) question(clientID string, req kmsg.Request) (kmsg.Response, e
 	return u.roundTrip(clientID, req)
 }
 
-// askRemaining has Kafka answer a request from which the views have been removed; if nothing remains, the answer is empty. An error
-// closes the connection, as for a request without views.
-func (u *upstream) askRemaining(clientID string, req kmsg.Request, remains bool) (kmsg.Response, error) {
+// forwardRemaining forwards a request from which the views have been removed; if nothing remains, the response is empty. An error closes
+// the connection, as for a request without views.
+func (u *upstream) forwardRemaining(clientID string, req kmsg.Request, remains bool) (kmsg.Response, error) {
 	if !remains {
 		return req.ResponseKind(), nil
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// updatesView tells whether a topic of a CreateTopics request is a view that is to be changed.
+// updatesView reports whether a topic of a CreateTopics request updates a view.
 func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
 	return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool { return c.Name == view.ConfigUpdate })
 }
 
-// viewChange is what a topic of a CreateTopics request comes to.
+// viewChange is the creation or update that a topic of a CreateTopics request declares.
 type viewChange struct {
-	view.View            // as it is to be; without an id if it gets a new one
+	view.View            // the target state; without an id if it gets a new one
 	known     *view.View // the view that is updated; nil: one is created
 	renumber  bool
 	replicas  int16
@@ -50,8 +50,8 @@ func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewCh
 	return c, nil
 }
 
-// follow fits an updated view to its topic as that is now. The view keeps its id and its numbers, unless the topic is another one or it is
-// to be renumbered.
+// follow adapts an updated view to the current state of its topic. The view keeps its id and its partition numbers, unless the topic was
+// recreated or renumbering is requested.
 func (c *viewChange) follow(topicID [16]byte, partitions int32) *refusal {
 	same := !kafka.Recreated(c.known, topicID, partitions)
 	if same {
@@ -81,13 +81,13 @@ func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory)
 	if !c.renumber {
 		return views.Update(ctx, c.View, nil)
 	}
-	// Groups that lack an offset go on where the logs begin.
-	asks := make([]kafka.OffsetAsk, c.Partitions)
-	for i := range asks {
-		asks[i] = kafka.OffsetAsk{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+	// Groups without a committed offset resume at the log start offsets.
+	queries := make([]kafka.OffsetAsk, c.Partitions)
+	for i := range queries {
+		queries[i] = kafka.OffsetAsk{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
 	}
 	starts := make([]int64, c.Partitions)
-	for i, a := range d.ListOffsets(ctx, asks) {
+	for i, a := range d.ListOffsets(ctx, queries) {
 		if a.Err != nil {
 			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, c.Topic, a.Err)
 		}

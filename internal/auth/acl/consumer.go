@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// consumerHeartbeat: one topic that the client may not describe refuses the whole request.
+// consumerHeartbeat denies the whole request if the client may not describe one of its topics.
 func (d decider) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (Decision, error) {
 	code, err := d.group(req.Group)
 	if code == 0 && err == nil {
@@ -20,40 +20,41 @@ func (d decider) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) (Dec
 
 // allTopics returns one error code for topics that are needed together.
 func (d decider) allTopics(names []string) (int16, error) {
-	codes, away, err := d.topics(names)
+	codes, retry, err := d.topics(names)
 	if slices.Contains(codes, codeTopicDenied) {
 		return codeTopicDenied, err
 	}
-	return away, err
+	return retry, err
 }
 
-// consumerDescribe: refused groups come first in the answer. A group is also refused for a topic in the assignments of its members.
+// consumerDescribe puts denied groups first in the response. A group is also denied if its members are assigned a topic that the client
+// may not describe.
 func (d decider) consumerDescribe(req *kmsg.ConsumerGroupDescribeRequest) (Decision, error) {
 	codes, err := d.groups(req.Groups)
 	if err != nil {
 		return Decision{}, err
 	}
 	refused := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	rest := *req
-	rest.Groups = nil
+	remaining := *req
+	remaining.Groups = nil
 	for i, name := range req.Groups {
 		if codes[i] == 0 {
-			rest.Groups = append(rest.Groups, name)
+			remaining.Groups = append(remaining.Groups, name)
 		} else {
 			refused.Groups = append(refused.Groups, refusedConsumerGroup(name, codes[i]))
 		}
 	}
-	if rest.Groups == nil {
+	if remaining.Groups == nil {
 		return Decision{Resp: refused}, nil
 	}
-	var may map[string]int32
+	var allowedOps map[string]int32
 	if req.IncludeAuthorizedOperations {
-		if may, err = d.operations(rest.Groups); err != nil {
+		if allowedOps, err = d.operations(remaining.Groups); err != nil {
 			return Decision{}, err
 		}
 	}
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.ConsumerGroupDescribeResponse)
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range out.Groups {
 			g := &out.Groups[i]
 			switch code, err := d.allTopics(assignedTopics(g)); {
@@ -61,8 +62,8 @@ func (d decider) consumerDescribe(req *kmsg.ConsumerGroupDescribeRequest) (Decis
 				return nil, err
 			case code != 0:
 				*g = refusedConsumerGroup(g.Group, code)
-			case may != nil && g.ErrorCode == 0:
-				g.AuthorizedOperations = may[g.Group]
+			case allowedOps != nil && g.ErrorCode == 0:
+				g.AuthorizedOperations = allowedOps[g.Group]
 			}
 		}
 		out.Groups = append(refused.Groups, out.Groups...)

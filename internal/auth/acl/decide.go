@@ -6,35 +6,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Verdict is what is known of a right.
+// Verdict is the result of checking one permission.
 type Verdict uint8
 
-// Unknown is the verdict while Kafka cannot be asked and has not said anything before.
+// The verdicts. Unknown means that Kafka cannot be reached, and no earlier verdict is cached.
 const (
 	Allowed Verdict = iota
 	Denied
 	Unknown
-	// Hidden is only a [Probe]'s verdict, on READ of a topic that the client may not describe. [HiddenProbes] then tell.
+	// Hidden comes only from a [Probe] for READ on a topic that the client may not describe. [HiddenProbes] resolve it.
 	Hidden
 )
 
-// Authorizer says what the client of a request may do.
+// Authorizer checks the permissions of a request's client.
 type Authorizer interface {
 	// Authorize returns a verdict for each name.
 	Authorize(kind Kind, op Operation, names []string) ([]Verdict, error)
-	// TopicName returns the name of the topic with an id: Denied if there is none, Unknown if nobody can say.
+	// TopicName returns the name of the topic with an id. The verdict is Denied if there is none, and Unknown if Kafka cannot be
+	// reached.
 	TopicName(id [16]byte) (string, Verdict)
 }
 
-// Decision is what becomes of a request. The zero value: it is served as it is.
+// Decision is the result of authorizing a request. The zero value serves it unchanged.
 type Decision struct {
-	Resp   kmsg.Response                              // the answer; there is nothing left to be served
-	Rest   kmsg.Request                               // what is left to be served; nil: everything
-	Finish func(kmsg.Response) (kmsg.Response, error) // makes the client's answer of the one to the rest; nil: it is that
+	Resp      kmsg.Response                              // the complete response; nothing is left to serve
+	Remaining kmsg.Request                               // the authorized part of the request; nil: all of it
+	Finish    func(kmsg.Response) (kmsg.Response, error) // completes the response to Remaining; may be nil
 }
 
-// Decide asks for the rights that a request takes, in Kafka's order. The request is not changed, but shares its parts with what is
-// left of it.
+// Decide checks the permissions that a request needs, in Kafka's order. It does not modify the request, but Remaining shares memory with
+// it.
 func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 	rule, ok := Table[req.Key()]
 	if !ok {
@@ -46,7 +47,7 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 		return d.findCoordinator(r)
 	case *kmsg.SyncGroupRequest:
 		if r.Version >= 5 && (r.ProtocolType == nil || r.Protocol == nil) {
-			return Decision{}, nil // refused for that, before any right is asked for
+			return Decision{}, nil // Kafka rejects this before it checks ACLs
 		}
 		return d.member(r, r.Group)
 	case *kmsg.JoinGroupRequest:
@@ -98,16 +99,16 @@ func (d decider) group(name string) (int16, error) {
 	return codes[0], nil
 }
 
-// topics returns the error code for each topic. away is not 0 if the right to one of them cannot be told: then nothing is served, as
-// clients try a whole request again.
-func (d decider) topics(names []string) (codes []int16, away int16, err error) {
+// topics returns the error code for each topic. retry is not 0 if a verdict is unknown: then nothing is served, as clients retry a whole
+// request.
+func (d decider) topics(names []string) (codes []int16, retry int16, err error) {
 	codes, err = d.codes(Topic, d.rule.Topic, names, codeTopicDenied)
 	for _, code := range codes {
-		if code == d.rule.Away {
-			away = code
+		if code == d.rule.Retry {
+			retry = code
 		}
 	}
-	return codes, away, err
+	return codes, retry, err
 }
 
 func (d decider) codes(kind Kind, op Operation, names []string, denied int16) ([]int16, error) {
@@ -125,13 +126,13 @@ func (d decider) codes(kind Kind, op Operation, names []string, denied int16) ([
 		case Denied:
 			codes[i] = denied
 		case Unknown, Hidden:
-			codes[i] = d.rule.Away
+			codes[i] = d.rule.Retry
 		}
 	}
 	return codes, nil
 }
 
-// member decides on what members of one group ask.
+// member authorizes JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 func (d decider) member(req kmsg.Request, group string) (Decision, error) {
 	code, err := d.group(group)
 	if code == 0 || err != nil {
@@ -151,7 +152,7 @@ func (d decider) member(req kmsg.Request, group string) (Decision, error) {
 	return Decision{Resp: resp}, nil
 }
 
-// findCoordinator leaves the request whole: it is answered from memory, and the refusals are written over that.
+// findCoordinator leaves the request whole: it is served from memory, and denied entries are overwritten afterwards.
 func (d decider) findCoordinator(req *kmsg.FindCoordinatorRequest) (Decision, error) {
 	const ofGroups = 0
 	if req.Version > 0 && req.CoordinatorType != ofGroups {
@@ -162,13 +163,13 @@ func (d decider) findCoordinator(req *kmsg.FindCoordinatorRequest) (Decision, er
 		keys = []string{req.CoordinatorKey}
 	}
 	codes, err := d.groups(keys)
-	if err != nil || served(codes) == len(codes) {
+	if err != nil || countAllowed(codes) == len(codes) {
 		return Decision{}, err
 	}
-	return Decision{Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		resp := answer.(*kmsg.FindCoordinatorResponse)
+	return Decision{Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		resp := partial.(*kmsg.FindCoordinatorResponse)
 		if req.Version < 4 {
-			text := findTexts[codes[0]]
+			text := findCoordinatorMessages[codes[0]]
 			resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = codes[0], &text, -1, "", -1
 			return resp, nil
 		}
@@ -183,14 +184,14 @@ func (d decider) findCoordinator(req *kmsg.FindCoordinatorRequest) (Decision, er
 	}}, nil
 }
 
-// findTexts are what Kafka says beside the codes of FindCoordinator; librdkafka shows it.
-var findTexts = map[int16]string{
+// findCoordinatorMessages are Kafka's messages for these error codes; librdkafka shows them.
+var findCoordinatorMessages = map[int16]string{
 	codeGroupDenied:  "Group authorization failed.",
 	codeNotAvailable: "The coordinator is not available.",
 }
 
-// served counts the codes that are none.
-func served(codes []int16) (n int) {
+// countAllowed counts the codes that are 0.
+func countAllowed(codes []int16) (n int) {
 	for _, code := range codes {
 		if code == 0 {
 			n++

@@ -1,6 +1,6 @@
-// Package acl knows what Kafka checks before it serves a request about groups, and what it answers those who lack a right. It asks
-// an [Authorizer] and does nothing else by itself: no goroutine, clock, randomness or I/O.
+// Package acl applies Kafka's ACL checks to group requests, and builds the error responses that Kafka would send. Verdicts come from
+// an [Authorizer]; the package itself has no goroutine, clock, randomness or I/O.
 //
-// [Table] says for each API which rights it takes. [Decide] takes out of a request what its client may not have, and puts the refusals
-// into the answer where Kafka has them.
+// [Table] lists the permissions that each API needs. [Decide] removes the unauthorized parts of a request, and puts their errors into
+// the response at the positions where Kafka has them.
 package acl

@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// describeGroups: those that are refused come first in the answer.
+// describeGroups puts denied groups first in the response.
 func (d decider) describeGroups(req *kmsg.DescribeGroupsRequest) (Decision, error) {
 	codes, err := d.groups(req.Groups)
 	if err != nil {
 		return Decision{}, err
 	}
 	operations := req.Version >= 3 && req.IncludeAuthorizedOperations
-	if served(codes) == len(codes) && !operations {
+	if countAllowed(codes) == len(codes) && !operations {
 		return Decision{}, nil
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
@@ -30,18 +30,18 @@ func (d decider) describeGroups(req *kmsg.DescribeGroupsRequest) (Decision, erro
 	if left == nil {
 		return Decision{Resp: resp}, nil
 	}
-	var may map[string]int32
+	var allowedOps map[string]int32
 	if operations {
-		if may, err = d.operations(left); err != nil {
+		if allowedOps, err = d.operations(left); err != nil {
 			return Decision{}, err
 		}
 	}
-	rest := *req
-	rest.Groups = left
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.DescribeGroupsResponse)
+	remaining := *req
+	remaining.Groups = left
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.DescribeGroupsResponse)
 		for i := range out.Groups {
-			if bits, ok := may[out.Groups[i].Group]; ok && out.Groups[i].AuthorizedOperations != math.MinInt32 {
+			if bits, ok := allowedOps[out.Groups[i].Group]; ok && out.Groups[i].AuthorizedOperations != math.MinInt32 {
 				out.Groups[i].AuthorizedOperations = bits
 			}
 		}
@@ -50,11 +50,11 @@ func (d decider) describeGroups(req *kmsg.DescribeGroupsRequest) (Decision, erro
 	}}, nil
 }
 
-// operations returns what the client may do to groups that it may describe, a bit for each operation.
+// operations returns the authorized operations, as bits, of groups that the client may describe.
 func (d decider) operations(groups []string) (map[string]int32, error) {
-	may := make(map[string]int32, len(groups))
+	allowedOps := make(map[string]int32, len(groups))
 	for _, name := range groups {
-		may[name] = 1 << Describe
+		allowedOps[name] = 1 << Describe
 	}
 	for _, op := range []Operation{Read, Delete} {
 		verdicts, err := d.authorizer.Authorize(Group, op, groups)
@@ -63,49 +63,49 @@ func (d decider) operations(groups []string) (map[string]int32, error) {
 		}
 		for i, v := range verdicts {
 			if v == Allowed {
-				may[groups[i]] |= 1 << op
+				allowedOps[groups[i]] |= 1 << op
 			}
 		}
 	}
-	return may, nil
+	return allowedOps, nil
 }
 
-// deleteGroups: those that are refused come last in the answer.
+// deleteGroups puts denied groups last in the response.
 func (d decider) deleteGroups(req *kmsg.DeleteGroupsRequest) (Decision, error) {
 	codes, err := d.groups(req.Groups)
-	if err != nil || served(codes) == len(codes) {
+	if err != nil || countAllowed(codes) == len(codes) {
 		return Decision{}, err
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
-	rest := *req
-	rest.Groups = nil
+	remaining := *req
+	remaining.Groups = nil
 	for i, name := range req.Groups {
 		if codes[i] == 0 {
-			rest.Groups = append(rest.Groups, name)
+			remaining.Groups = append(remaining.Groups, name)
 			continue
 		}
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group, g.ErrorCode = name, codes[i]
 		resp.Groups = append(resp.Groups, g)
 	}
-	if rest.Groups == nil {
+	if remaining.Groups == nil {
 		return Decision{Resp: resp}, nil
 	}
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.DeleteGroupsResponse)
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.DeleteGroupsResponse)
 		out.Groups = append(out.Groups, resp.Groups...)
 		return out, nil
 	}}, nil
 }
 
-// listGroups leaves out silently what the client may not describe.
+// listGroups silently omits the groups that the client may not describe.
 func (d decider) listGroups(req *kmsg.ListGroupsRequest) (Decision, error) {
 	all, err := d.authorizer.Authorize(Cluster, d.rule.All, []string{""})
 	if err != nil || all[0] == Allowed {
 		return Decision{}, err
 	}
-	return Decision{Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.ListGroupsResponse)
+	return Decision{Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.ListGroupsResponse)
 		names := make([]string, len(out.Groups))
 		for i := range out.Groups {
 			names[i] = out.Groups[i].Group
@@ -119,9 +119,9 @@ func (d decider) listGroups(req *kmsg.ListGroupsRequest) (Decision, error) {
 			switch codes[i] {
 			case 0:
 				kept = append(kept, out.Groups[i])
-			case d.rule.Away:
+			case d.rule.Retry:
 				resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-				resp.ErrorCode = d.rule.Away
+				resp.ErrorCode = d.rule.Retry
 				return resp, nil
 			}
 		}

@@ -9,14 +9,14 @@ import (
 // topicIDs is the first version of OffsetCommit and OffsetFetch that names topics by their ids.
 const topicIDs = 10
 
-// topicRef is how a request names a topic: by one of both.
+// topicRef identifies a topic by name or by id.
 type topicRef struct {
 	name string
 	id   [16]byte
 }
 
-// refs returns the error code for each topic of a request. An id that no topic has is refused as such, whatever the rights.
-func (d decider) refs(topics []topicRef, byID bool) (codes []int16, away int16, err error) {
+// refs returns the error code for each topic of a request. An unknown id gets UNKNOWN_TOPIC_ID regardless of ACLs.
+func (d decider) refs(topics []topicRef, byID bool) (codes []int16, retry int16, err error) {
 	codes = make([]int16, len(topics))
 	names := make([]string, 0, len(topics))
 	at := make([]int, 0, len(topics))
@@ -30,16 +30,16 @@ func (d decider) refs(topics []topicRef, byID bool) (codes []int16, away int16, 
 				codes[i] = codeUnknownTopicID
 				continue
 			case Unknown, Hidden:
-				return codes, d.rule.Away, nil
+				return codes, d.rule.Retry, nil
 			}
 		}
 		names, at = append(names, name), append(at, i)
 	}
-	asked, away, err := d.topics(names)
-	for i, code := range asked {
+	checked, retry, err := d.topics(names)
+	for i, code := range checked {
 		codes[at[i]] = code
 	}
-	return codes, away, err
+	return codes, retry, err
 }
 
 func (d decider) offsetCommit(req *kmsg.OffsetCommitRequest) (Decision, error) {
@@ -53,13 +53,13 @@ func (d decider) offsetCommit(req *kmsg.OffsetCommitRequest) (Decision, error) {
 	}
 	var codes []int16
 	if code == 0 {
-		if codes, code, err = d.refs(topics, req.Version >= topicIDs); err != nil || code == 0 && served(codes) == len(codes) {
+		if codes, code, err = d.refs(topics, req.Version >= topicIDs); err != nil || code == 0 && countAllowed(codes) == len(codes) {
 			return Decision{}, err
 		}
 	}
 	var refused []kmsg.OffsetCommitResponseTopic
-	rest := *req
-	rest.Topics = nil
+	remaining := *req
+	remaining.Topics = nil
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		of := code
@@ -67,7 +67,7 @@ func (d decider) offsetCommit(req *kmsg.OffsetCommitRequest) (Decision, error) {
 			of = codes[i]
 		}
 		if of == 0 {
-			rest.Topics = append(rest.Topics, *t)
+			remaining.Topics = append(remaining.Topics, *t)
 			continue
 		}
 		out := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -78,25 +78,25 @@ func (d decider) offsetCommit(req *kmsg.OffsetCommitRequest) (Decision, error) {
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	resp.Topics = refused
-	if rest.Topics == nil {
+	if remaining.Topics == nil {
 		return Decision{Resp: resp}, nil
 	}
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.OffsetCommitResponse)
-		out.Topics = weave(topics, refused, out.Topics, func(t *kmsg.OffsetCommitResponseTopic) (topicRef, bool) {
-			return topicRef{t.Topic, t.TopicID}, len(t.Partitions) > 0 && early(t.Partitions[0].ErrorCode)
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.OffsetCommitResponse)
+		out.Topics = mergeRefused(topics, refused, out.Topics, func(t *kmsg.OffsetCommitResponseTopic) (topicRef, bool) {
+			return topicRef{t.Topic, t.TopicID}, len(t.Partitions) > 0 && refusedEarly(t.Partitions[0].ErrorCode)
 		})
 		return out, nil
 	}}, nil
 }
 
-// early says whether a partition was refused before the group was asked.
-func early(code int16) bool { return code == codeUnknownTopic || code == codeUnknownTopicID }
+// refusedEarly reports whether a partition failed before the request reached the group.
+func refusedEarly(code int16) bool { return code == codeUnknownTopic || code == codeUnknownTopicID }
 
-// weave puts refused topics into an answer as Kafka does: everything that was refused before the group was asked comes first, in the
-// order of the request. The answer has such topics of its own, in front.
-func weave[T any](order []topicRef, refused, answer []T, refOf func(*T) (topicRef, bool)) []T {
-	out := make([]T, 0, len(refused)+len(answer))
+// mergeRefused merges denied topics into a response in Kafka's order: all topics that failed before the request reached the group come
+// first, in request order. partial may begin with such topics of its own.
+func mergeRefused[T any](order []topicRef, refused, partial []T, refOf func(*T) (topicRef, bool)) []T {
+	out := make([]T, 0, len(refused)+len(partial))
 	for _, of := range order {
 		if len(refused) > 0 {
 			if ref, _ := refOf(&refused[0]); ref == of {
@@ -104,13 +104,13 @@ func weave[T any](order []topicRef, refused, answer []T, refOf func(*T) (topicRe
 				continue
 			}
 		}
-		if len(answer) > 0 {
-			if ref, first := refOf(&answer[0]); ref == of && first {
-				out, answer = append(out, answer[0]), answer[1:]
+		if len(partial) > 0 {
+			if ref, first := refOf(&partial[0]); ref == of && first {
+				out, partial = append(out, partial[0]), partial[1:]
 			}
 		}
 	}
-	return append(append(out, refused...), answer...)
+	return append(append(out, refused...), partial...)
 }
 
 func (d decider) offsetDelete(req *kmsg.OffsetDeleteRequest) (Decision, error) {
@@ -125,7 +125,7 @@ func (d decider) offsetDelete(req *kmsg.OffsetDeleteRequest) (Decision, error) {
 	}
 	var codes []int16
 	if code == 0 {
-		if codes, code, err = d.refs(topics, false); err != nil || code == 0 && served(codes) == len(codes) {
+		if codes, code, err = d.refs(topics, false); err != nil || code == 0 && countAllowed(codes) == len(codes) {
 			return Decision{}, err
 		}
 	}
@@ -133,12 +133,12 @@ func (d decider) offsetDelete(req *kmsg.OffsetDeleteRequest) (Decision, error) {
 		resp.ErrorCode = code
 		return Decision{Resp: resp}, nil
 	}
-	rest := *req
-	rest.Topics = nil
+	remaining := *req
+	remaining.Topics = nil
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if codes[i] == 0 {
-			rest.Topics = append(rest.Topics, *t)
+			remaining.Topics = append(remaining.Topics, *t)
 			continue
 		}
 		out := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
@@ -147,19 +147,19 @@ func (d decider) offsetDelete(req *kmsg.OffsetDeleteRequest) (Decision, error) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	// Also without a topic that is left: whether the group is there counts more than rights to topics.
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.OffsetDeleteResponse)
+	// Served even if no topic remains: an error of the group takes precedence over denied topics.
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.OffsetDeleteResponse)
 		if out.ErrorCode == 0 {
-			out.Topics = weave(topics, resp.Topics, out.Topics, func(t *kmsg.OffsetDeleteResponseTopic) (topicRef, bool) {
-				return topicRef{name: t.Topic}, len(t.Partitions) > 0 && early(t.Partitions[0].ErrorCode)
+			out.Topics = mergeRefused(topics, resp.Topics, out.Topics, func(t *kmsg.OffsetDeleteResponseTopic) (topicRef, bool) {
+				return topicRef{name: t.Topic}, len(t.Partitions) > 0 && refusedEarly(t.Partitions[0].ErrorCode)
 			})
 		}
 		return out, nil
 	}}, nil
 }
 
-// offsetFetch decides on the versions that ask for one group. They have no ids of topics.
+// offsetFetch authorizes the versions for a single group, which have no topic ids.
 func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
 	many := *req
 	many.Version = 8 // the newest that has names
@@ -173,7 +173,7 @@ func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
 	}
 	many.Groups = []kmsg.OffsetFetchRequestGroup{g}
 	f, err := d.fetchGroup(&many, &g)
-	if err != nil || f.served() {
+	if err != nil || f.unchanged() {
 		return Decision{}, err
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -185,20 +185,20 @@ func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
 		f.refuse(g.Topics, f.code)
 	}
 	for i := range f.refused {
-		resp.Topics = append(resp.Topics, single(&f.refused[i]))
+		resp.Topics = append(resp.Topics, singleGroupTopic(&f.refused[i]))
 	}
 	if f.code != 0 || len(f.left) == 0 && req.Topics != nil {
 		return Decision{Resp: resp}, nil
 	}
-	rest := *req
+	remaining := *req
 	if req.Topics != nil {
-		rest.Topics = nil
+		remaining.Topics = nil
 		for _, i := range f.left {
-			rest.Topics = append(rest.Topics, req.Topics[i])
+			remaining.Topics = append(remaining.Topics, req.Topics[i])
 		}
 	}
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.OffsetFetchResponse)
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.OffsetFetchResponse)
 		if out.ErrorCode != 0 {
 			return out, nil
 		}
@@ -220,7 +220,7 @@ func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
 	}}, nil
 }
 
-func single(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchResponseTopic {
+func singleGroupTopic(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchResponseTopic {
 	out := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 	for i := range t.Partitions {
 		p := kmsg.NewOffsetFetchResponseTopicPartition()
@@ -231,18 +231,18 @@ func single(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchResponseTopic
 	return out
 }
 
-// fetched is what is decided on one group of an OffsetFetch.
-type fetched struct {
+// fetchDecision is the decision on one group of an OffsetFetch.
+type fetchDecision struct {
 	code    int16                                // of the whole group
-	refused []kmsg.OffsetFetchResponseGroupTopic // topics that were named
-	left    []int                                // places of the other ones
-	all     bool                                 // all topics are asked for, and looked at when they are there
+	refused []kmsg.OffsetFetchResponseGroupTopic // requested topics that are denied
+	left    []int                                // indexes of the other requested topics
+	all     bool                                 // all topics are requested, so they are checked in the response
 }
 
-func (f *fetched) served() bool { return f.code == 0 && f.refused == nil && !f.all }
+func (f *fetchDecision) unchanged() bool { return f.code == 0 && f.refused == nil && !f.all }
 
-// refuse answers for topics in place of the group.
-func (f *fetched) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes ...int16) {
+// refuse builds the response entries of the topics whose code is not 0. The last code also applies to all further topics.
+func (f *fetchDecision) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes ...int16) {
 	for i := range topics {
 		code := codes[min(i, len(codes)-1)]
 		if code == 0 {
@@ -259,7 +259,7 @@ func (f *fetched) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes ...in
 	}
 }
 
-func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) (f fetched, err error) {
+func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup) (f fetchDecision, err error) {
 	if f.code, err = d.group(g.Group); err != nil || f.code != 0 {
 		return f, err
 	}
@@ -271,9 +271,9 @@ func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchReq
 	for i := range g.Topics {
 		topics[i] = topicRef{g.Topics[i].Topic, g.Topics[i].TopicID}
 	}
-	codes, away, err := d.refs(topics, req.Version >= topicIDs)
-	if err != nil || away != 0 {
-		f.code = away
+	codes, retry, err := d.refs(topics, req.Version >= topicIDs)
+	if err != nil || retry != 0 {
+		f.code = retry
 		return f, err
 	}
 	if len(codes) > 0 {
@@ -282,14 +282,14 @@ func (d decider) fetchGroup(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchReq
 	return f, nil
 }
 
-// hidden says which topics of an answer the client may not see.
-func (d decider) hidden(topics []topicRef, byID bool) (hidden []bool, away int16, err error) {
-	codes, away, err := d.refs(topics, byID)
+// hidden reports which topics of a response the client may not describe.
+func (d decider) hidden(topics []topicRef, byID bool) (hidden []bool, retry int16, err error) {
+	codes, retry, err := d.refs(topics, byID)
 	hidden = make([]bool, len(topics))
 	for i, code := range codes {
 		hidden[i] = code != 0
 	}
-	return hidden, away, err
+	return hidden, retry, err
 }
 
 func without[T any](all []T, hidden []bool) []T {
@@ -302,12 +302,12 @@ func without[T any](all []T, hidden []bool) []T {
 	return kept
 }
 
-// offsetFetchMany decides on the versions that ask for several groups at once; each is answered at its place.
+// offsetFetchMany authorizes the versions for several groups. The response keeps their order.
 func (d decider) offsetFetchMany(req *kmsg.OffsetFetchRequest) (Decision, error) {
-	decided := make([]fetched, len(req.Groups))
+	decided := make([]fetchDecision, len(req.Groups))
 	whole := true
-	rest := *req
-	rest.Groups = nil
+	remaining := *req
+	remaining.Groups = nil
 	for i := range req.Groups {
 		g := req.Groups[i]
 		f, err := d.fetchGroup(req, &g)
@@ -315,7 +315,7 @@ func (d decider) offsetFetchMany(req *kmsg.OffsetFetchRequest) (Decision, error)
 			return Decision{}, err
 		}
 		decided[i] = f
-		whole = whole && f.served()
+		whole = whole && f.unchanged()
 		if f.code != 0 || f.refused != nil && len(f.left) == 0 {
 			continue
 		}
@@ -326,24 +326,24 @@ func (d decider) offsetFetchMany(req *kmsg.OffsetFetchRequest) (Decision, error)
 				g.Topics = append(g.Topics, named[at])
 			}
 		}
-		rest.Groups = append(rest.Groups, g)
+		remaining.Groups = append(remaining.Groups, g)
 	}
 	if whole {
 		return Decision{}, nil
 	}
-	finish := func(answer kmsg.Response) (kmsg.Response, error) {
-		return d.finishFetch(req, decided, answer.(*kmsg.OffsetFetchResponse))
+	finish := func(partial kmsg.Response) (kmsg.Response, error) {
+		return d.finishFetch(req, decided, partial.(*kmsg.OffsetFetchResponse))
 	}
-	if rest.Groups == nil {
+	if remaining.Groups == nil {
 		resp, err := finish(req.ResponseKind())
 		return Decision{Resp: resp}, err
 	}
-	return Decision{Rest: &rest, Finish: finish}, nil
+	return Decision{Remaining: &remaining, Finish: finish}, nil
 }
 
-func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetched, answer *kmsg.OffsetFetchResponse) (kmsg.Response, error) {
-	left := answer.Groups
-	answer.Groups = make([]kmsg.OffsetFetchResponseGroup, 0, len(req.Groups))
+func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetchDecision, partial *kmsg.OffsetFetchResponse) (kmsg.Response, error) {
+	left := partial.Groups
+	partial.Groups = make([]kmsg.OffsetFetchResponseGroup, 0, len(req.Groups))
 	for i := range decided {
 		f := &decided[i]
 		g := kmsg.NewOffsetFetchResponseGroup()
@@ -356,18 +356,18 @@ func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetched, an
 			for j := range g.Topics {
 				topics[j] = topicRef{g.Topics[j].Topic, g.Topics[j].TopicID}
 			}
-			hidden, away, err := d.hidden(topics, req.Version >= topicIDs)
+			hidden, retry, err := d.hidden(topics, req.Version >= topicIDs)
 			if err != nil {
 				return nil, err
 			}
-			if g.Topics = without(g.Topics, hidden); away != 0 {
-				g.Topics, g.ErrorCode = nil, away
+			if g.Topics = without(g.Topics, hidden); retry != 0 {
+				g.Topics, g.ErrorCode = nil, retry
 			}
 		}
 		if g.ErrorCode == 0 {
 			g.Topics = append(slices.Clip(g.Topics), f.refused...)
 		}
-		answer.Groups = append(answer.Groups, g)
+		partial.Groups = append(partial.Groups, g)
 	}
-	return answer, nil
+	return partial, nil
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Probe is a request by which Kafka says whether its sender has rights, and which changes nothing there. Any broker answers for any
-// group, also for one that Kafka has never heard of.
+// Probe is a request without side effects whose response shows whether its sender has a permission. Any broker authorizes it for any
+// group, including groups that Kafka does not have.
 type Probe struct {
 	Req   kmsg.Request
-	Names []string // of the resources that it asks about
+	Names []string // of the resources that it checks
 
 	op Operation
 }
 
 const (
-	probeMember = "coordinatord" // of no group
+	probeMember = "coordinatord" // a member id that no group has
 	// probeNames bounds the groups or topics of one probe.
 	probeNames = 1000
 )
 
-// Versions of the probes: the first that can say what is wanted, or the newest without another effect.
+// Versions of the probes: the first with the needed fields, or the newest without side effects.
 const (
 	findMany         = 4 // FindCoordinator for several groups (KIP-699)
 	heartbeatVersion = 4
@@ -31,7 +31,7 @@ const (
 	fetchVersion     = 11 // names topics, and is in every Kafka that has metadataVersion
 )
 
-// Probes returns the requests that ask for one right to each of the names. newest is the newest version of an API that the broker has.
+// Probes returns the requests that check one operation on each of the names. newest returns the broker's newest version of an API.
 func Probes(kind Kind, op Operation, names []string, newest func(key int16) int16) []Probe {
 	var probes []Probe
 	add := func(req kmsg.Request, names ...string) { probes = append(probes, Probe{req, names, op}) }
@@ -71,9 +71,9 @@ func Probes(kind Kind, op Operation, names []string, newest func(key int16) int1
 	return probes
 }
 
-// HiddenProbes returns the requests that ask for READ on topics of which Metadata tells nothing: a DENY of DESCRIBE leaves READ in
-// force. They fetch a partition that no topic has, which Kafka looks for only after the right. They are kept for this case, since a
-// Fetch is subject to the client's quota.
+// HiddenProbes returns the requests that check READ on topics that Metadata hides: a DENY of DESCRIBE leaves READ in force. They fetch
+// partition -1, which Kafka looks up only after authorization. They are reserved for this case, since a Fetch counts against the
+// client's quota.
 func HiddenProbes(names []string) (probes []Probe) {
 	for some := range slices.Chunk(names, probeNames) {
 		req := kmsg.NewPtrFetchRequest()
@@ -88,7 +88,7 @@ func HiddenProbes(names []string) (probes []Probe) {
 	return probes
 }
 
-// fetchByName keeps a client that negotiates versions from one that needs topic ids.
+// fetchByName stops a client that negotiates versions from choosing one that needs topic ids.
 type fetchByName struct{ *kmsg.FetchRequest }
 
 func (fetchByName) MaxVersion() int16 { return fetchVersion }
@@ -110,18 +110,19 @@ func groupProbe(op Operation, name string) kmsg.Request {
 	return req
 }
 
-// illegalState is what Kafka answers in the middle of a login: neither yes nor no.
+// illegalState is ILLEGAL_SASL_STATE, Kafka's error in the middle of a login. It says nothing about ACLs.
 const illegalState = int16(34)
 
-// Verdicts reads the answer, for each of the names. Only an explicit no is one: any other error comes after the right.
-func (p *Probe) Verdicts(answer kmsg.Response) []Verdict {
+// Verdicts returns a verdict for each of the names. Only an authorization error is a denial: Kafka checks ACLs before it raises any
+// other error.
+func (p *Probe) Verdicts(partial kmsg.Response) []Verdict {
 	verdicts := make([]Verdict, len(p.Names))
 	one := func(code int16) {
 		for i := range verdicts {
 			verdicts[i] = verdictOf(code)
 		}
 	}
-	switch resp := answer.(type) {
+	switch resp := partial.(type) {
 	case *kmsg.HeartbeatResponse:
 		one(resp.ErrorCode)
 	case *kmsg.EndTxnResponse:
@@ -156,7 +157,7 @@ func (p *Probe) readMetadata(resp *kmsg.MetadataResponse, verdicts []Verdict) {
 	refused := make(map[string]Verdict)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		reported := t.AuthorizedOperations != math.MinInt32 // not of a name that no topic can have
+		reported := t.AuthorizedOperations != math.MinInt32 // not reported for an invalid topic name
 		switch {
 		case t.Topic == nil:
 		case t.ErrorCode == codeTopicDenied && p.op == Read:
@@ -170,7 +171,7 @@ func (p *Probe) readMetadata(resp *kmsg.MetadataResponse, verdicts []Verdict) {
 	}
 }
 
-// readFetch takes only the expected error for a yes. A throttled response has no topics, and must not prolong an earlier yes.
+// readFetch takes only the expected error as Allowed. A throttled response has no topics, and must not extend an earlier verdict.
 func (p *Probe) readFetch(resp *kmsg.FetchResponse, verdicts []Verdict) {
 	codes := make(map[string]int16, len(resp.Topics))
 	for i := range resp.Topics {

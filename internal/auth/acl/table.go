@@ -2,7 +2,7 @@ package acl
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Operation is what somebody may do to a resource, with Kafka's own numbers; 0 is none.
+// Operation is an ACL operation, with Kafka's own numbers; 0 is none.
 type Operation int8
 
 // The operations that matter here. Read, Write and Delete each include Describe.
@@ -30,15 +30,15 @@ const (
 // String returns the kind as a word.
 func (k Kind) String() string { return [...]string{"group", "topic", "cluster", "transactional id"}[k] }
 
-// Rule is what one API takes.
+// Rule lists the permissions that one API needs.
 type Rule struct {
 	Transaction Operation // on the transactional id
 	Group       Operation // on each group that is named, or listed
 	Topic       Operation // on each topic that is named, or listed
-	// All lists every group, whatever the rights to it.
+	// All permits listing every group, regardless of the groups' own ACLs.
 	All Operation // on the cluster
-	// Away is the answer while nobody can say whether the client has the right: an error after which clients try again.
-	Away int16
+	// Retry is the retriable error code for a request whose verdict is unknown.
+	Retry int16
 }
 
 const (
@@ -52,21 +52,21 @@ const (
 	codeUnknownTopicID    = int16(100)
 )
 
-// Table has a row for each API that the daemon answers itself. The rights are asked for from left to right.
+// Table has a row for each API that the daemon serves itself. The permissions are checked from left to right.
 var Table = map[int16]Rule{
-	int16(kmsg.OffsetCommit):    {Group: Read, Topic: Read, Away: codeNotCoordinator},
-	int16(kmsg.OffsetFetch):     {Group: Describe, Topic: Describe, Away: codeNotCoordinator},
-	int16(kmsg.FindCoordinator): {Group: Describe, Away: codeNotAvailable},
-	int16(kmsg.JoinGroup):       {Group: Read, Away: codeNotCoordinator},
-	int16(kmsg.Heartbeat):       {Group: Read, Away: codeNotCoordinator},
-	int16(kmsg.LeaveGroup):      {Group: Read, Away: codeNotCoordinator},
-	int16(kmsg.SyncGroup):       {Group: Read, Away: codeNotCoordinator},
-	int16(kmsg.DescribeGroups):  {Group: Describe, Away: codeNotCoordinator},
-	int16(kmsg.ListGroups):      {Group: Describe, All: Describe, Away: codeLoading},
-	int16(kmsg.TxnOffsetCommit): {Transaction: Write, Group: Read, Topic: Read, Away: codeNotCoordinator},
-	int16(kmsg.DeleteGroups):    {Group: Delete, Away: codeNotCoordinator},
-	int16(kmsg.OffsetDelete):    {Group: Delete, Topic: Read, Away: codeNotCoordinator},
+	int16(kmsg.OffsetCommit):    {Group: Read, Topic: Read, Retry: codeNotCoordinator},
+	int16(kmsg.OffsetFetch):     {Group: Describe, Topic: Describe, Retry: codeNotCoordinator},
+	int16(kmsg.FindCoordinator): {Group: Describe, Retry: codeNotAvailable},
+	int16(kmsg.JoinGroup):       {Group: Read, Retry: codeNotCoordinator},
+	int16(kmsg.Heartbeat):       {Group: Read, Retry: codeNotCoordinator},
+	int16(kmsg.LeaveGroup):      {Group: Read, Retry: codeNotCoordinator},
+	int16(kmsg.SyncGroup):       {Group: Read, Retry: codeNotCoordinator},
+	int16(kmsg.DescribeGroups):  {Group: Describe, Retry: codeNotCoordinator},
+	int16(kmsg.ListGroups):      {Group: Describe, All: Describe, Retry: codeLoading},
+	int16(kmsg.TxnOffsetCommit): {Transaction: Write, Group: Read, Topic: Read, Retry: codeNotCoordinator},
+	int16(kmsg.DeleteGroups):    {Group: Delete, Retry: codeNotCoordinator},
+	int16(kmsg.OffsetDelete):    {Group: Delete, Topic: Read, Retry: codeNotCoordinator},
 
-	int16(kmsg.ConsumerGroupHeartbeat): {Group: Read, Topic: Describe, Away: codeNotCoordinator},
-	int16(kmsg.ConsumerGroupDescribe):  {Group: Describe, Topic: Describe, Away: codeNotCoordinator},
+	int16(kmsg.ConsumerGroupHeartbeat): {Group: Read, Topic: Describe, Retry: codeNotCoordinator},
+	int16(kmsg.ConsumerGroupDescribe):  {Group: Describe, Topic: Describe, Retry: codeNotCoordinator},
 }

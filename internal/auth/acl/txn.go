@@ -35,15 +35,15 @@ func (d decider) txnOffsetCommit(req *kmsg.TxnOffsetCommitRequest) (Decision, er
 		topics[i] = topicRef{req.Topics[i].Topic, req.Topics[i].TopicID}
 	}
 	codes, err := d.txnCodes(req, topics)
-	if err != nil || served(codes) == len(codes) {
+	if err != nil || countAllowed(codes) == len(codes) {
 		return Decision{}, err
 	}
 	refused := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	rest := *req
-	rest.Topics = nil
+	remaining := *req
+	remaining.Topics = nil
 	for i, t := range req.Topics {
 		if codes[i] == 0 {
-			rest.Topics = append(rest.Topics, t)
+			remaining.Topics = append(remaining.Topics, t)
 			continue
 		}
 		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -52,19 +52,19 @@ func (d decider) txnOffsetCommit(req *kmsg.TxnOffsetCommitRequest) (Decision, er
 		}
 		refused.Topics = append(refused.Topics, out)
 	}
-	if rest.Topics == nil {
+	if remaining.Topics == nil {
 		return Decision{Resp: refused}, nil
 	}
-	return Decision{Rest: &rest, Finish: func(answer kmsg.Response) (kmsg.Response, error) {
-		out := answer.(*kmsg.TxnOffsetCommitResponse)
-		out.Topics = weave(topics, refused.Topics, out.Topics, func(t *kmsg.TxnOffsetCommitResponseTopic) (topicRef, bool) {
-			return topicRef{t.Topic, t.TopicID}, len(t.Partitions) > 0 && early(t.Partitions[0].ErrorCode)
+	return Decision{Remaining: &remaining, Finish: func(partial kmsg.Response) (kmsg.Response, error) {
+		out := partial.(*kmsg.TxnOffsetCommitResponse)
+		out.Topics = mergeRefused(topics, refused.Topics, out.Topics, func(t *kmsg.TxnOffsetCommitResponseTopic) (topicRef, bool) {
+			return topicRef{t.Topic, t.TopicID}, len(t.Partitions) > 0 && refusedEarly(t.Partitions[0].ErrorCode)
 		})
 		return out, nil
 	}}, nil
 }
 
-// transactionProbe asks for Write on a transactional id. No producer has the id -1, so no transaction ends.
+// transactionProbe checks WRITE on a transactional id. No producer has the id -1, so no transaction ends.
 func transactionProbe(id string) kmsg.Request {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.Version, req.TransactionalID, req.ProducerID, req.ProducerEpoch = endTxnVersion, id, -1, -1

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// ErrUnused marks a warning: a file was read, and has a block that plays no part.
+// ErrUnused marks a warning: a file was loaded, but one of its blocks is ignored.
 var ErrUnused = errors.New("is not used")
 
 // bundle is the contents of a PEM file.
@@ -21,18 +21,18 @@ type bundle struct {
 	certBlocks []block // parallel to certs
 	keys       []block
 	unused     []error
-	fault      error // of the first block that cannot be read
+	parseErr   error // of the first block that cannot be read
 }
 
 func (b *bundle) ignore(unused *block, why string) {
 	b.unused = append(b.unused, unused.errorf("the %s %w: %s", unused.kind, ErrUnused, why))
 }
 
-// skip notes a block that cannot be read. That is a warning while the rest of the file does its job: a daemon that has run with the file
-// must start with it after an upgrade.
-func (b *bundle) skip(fault error) {
-	b.fault = cmp.Or(b.fault, fault)
-	b.unused = append(b.unused, fmt.Errorf("%w; the block %w", fault, ErrUnused))
+// skip records a block that cannot be parsed. That is only a warning if the rest of the file suffices: a daemon that has run with the
+// file must start with it after an upgrade.
+func (b *bundle) skip(parseErr error) {
+	b.parseErr = cmp.Or(b.parseErr, parseErr)
+	b.unused = append(b.unused, fmt.Errorf("%w; the block %w", parseErr, ErrUnused))
 }
 
 func readBundle(path string) (*bundle, error) {
@@ -43,8 +43,8 @@ func readBundle(path string) (*bundle, error) {
 	out := new(bundle)
 	for _, b := range blocks {
 		switch {
-		case b.fault != nil:
-			out.skip(b.fault)
+		case b.parseErr != nil:
+			out.skip(b.parseErr)
 		case b.commented:
 			out.ignore(&b, "it is commented out")
 		case b.kind == "CERTIFICATE", b.kind == "X509 CERTIFICATE":
@@ -74,8 +74,8 @@ func readCertificates(path string) (*bundle, error) {
 		return nil, err
 	case len(b.certs) > 0:
 		return b, nil
-	case b.fault != nil:
-		return nil, b.fault
+	case b.parseErr != nil:
+		return nil, b.parseErr
 	case len(b.keys) > 0:
 		return nil, fmt.Errorf("%s holds no certificate in PEM, only a private key", path)
 	}
@@ -129,7 +129,7 @@ func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, 
 	case err != nil:
 		return nil, nil, err
 	case len(keys.keys) == 0:
-		return nil, nil, cmp.Or(keys.fault, fmt.Errorf("%s holds no private key in PEM", keyPath))
+		return nil, nil, cmp.Or(keys.parseErr, fmt.Errorf("%s holds no private key in PEM", keyPath))
 	}
 	for _, other := range keys.keys[1:] {
 		keys.ignore(&other, "only the first private key is read")
@@ -140,8 +140,8 @@ func readPair(certPath, keyPath string) (pair *tls.Certificate, unused []error, 
 	}
 	public, _ := key.Public().(interface{ Equal(crypto.PublicKey) bool }) // all keys of the standard library have it
 	leaf := slices.IndexFunc(chain.certs, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
-	if leaf < 0 && chain.fault != nil {
-		return nil, nil, chain.fault
+	if leaf < 0 && chain.parseErr != nil {
+		return nil, nil, chain.parseErr
 	}
 	if leaf < 0 {
 		return nil, nil, fmt.Errorf("no certificate in %s belongs to the key in %s: the private key does not match any public key", certPath, keyPath)

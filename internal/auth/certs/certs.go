@@ -1,5 +1,5 @@
-// Package certs reads certificates, authorities and secrets from files, and again when the files change: who renews a certificate restarts
-// nothing. What cannot be read, or does not fit together because only one file of two has been replaced so far, leaves the old ones in use.
+// Package certs loads certificates, CAs and secrets from files, and reloads them when the files change, so that a renewal needs no
+// restart. The old values stay in use if a file cannot be read, or if only one file of a pair has been replaced so far.
 package certs
 
 import (
@@ -12,52 +12,52 @@ import (
 	"time"
 )
 
-// lookEvery is how often files are looked at when connections begin all the time.
-const lookEvery = time.Second
+// checkInterval is the least time between two checks of a file.
+const checkInterval = time.Second
 
-// state is what tells whether a file has changed. Links are followed, since a mounted secret is replaced by moving a link.
-type state struct {
+// fileState detects the change of a file. Symbolic links are followed, since a mounted secret is replaced by moving a link.
+type fileState struct {
 	size int64
 	at   time.Time
 }
 
-func stateOf(path string) (state, error) {
+func statFile(path string) (fileState, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return state{}, err
+		return fileState{}, err
 	}
-	return state{info.Size(), info.ModTime()}, nil
+	return fileState{info.Size(), info.ModTime()}, nil
 }
 
-// file is what is made of one file or two, and made anew when they change.
+// file is a value that is loaded from one or two files, and reloaded when they change.
 type file[T any] struct {
 	paths []string
 	read  func() (T, error)
-	// told is called once for each change that cannot be read, and then for the one that can. It also gets each [ErrUnused].
-	told func(err error)
+	// report is called with the error of each failed reload, with nil for the next successful one, and with each [ErrUnused].
+	report func(err error)
 
-	mu     sync.Mutex
-	value  T
-	states []state
-	looked time.Time
-	failed bool
+	mu      sync.Mutex
+	value   T
+	states  []fileState
+	checked time.Time
+	failed  bool
 }
 
 // load returns the newest value that could be read.
 func (f *file[T]) load() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now := time.Now(); now.Sub(f.looked) >= lookEvery {
-		f.looked = now
-		f.look()
+	if now := time.Now(); now.Sub(f.checked) >= checkInterval {
+		f.checked = now
+		f.reloadIfChanged()
 	}
 	return f.value
 }
 
-// first reads the files for the first time.
-func (f *file[T]) first() (err error) {
+// loadFirst reads the files for the first time.
+func (f *file[T]) loadFirst() (err error) {
 	for _, path := range f.paths {
-		s, err := stateOf(path)
+		s, err := statFile(path)
 		if err != nil {
 			return err
 		}
@@ -69,20 +69,20 @@ func (f *file[T]) first() (err error) {
 
 // warn reports the unused blocks of files that were read.
 func (f *file[T]) warn(unused []error) {
-	if f.told == nil {
+	if f.report == nil {
 		return
 	}
 	for _, warning := range unused {
-		f.told(warning)
+		f.report(warning)
 	}
 }
 
-// look reads the files again if one has changed since the last attempt.
-func (f *file[T]) look() {
-	states, changed := make([]state, len(f.paths)), false
+// reloadIfChanged reads the files again if one has changed since the last attempt.
+func (f *file[T]) reloadIfChanged() {
+	states, changed := make([]fileState, len(f.paths)), false
 	var err error
 	for i, path := range f.paths {
-		s, failed := stateOf(path)
+		s, failed := statFile(path)
 		err = errors.Join(err, failed)
 		states[i], changed = s, changed || s != f.states[i]
 	}
@@ -97,8 +97,8 @@ func (f *file[T]) look() {
 	if err == nil {
 		f.value = value
 	}
-	if f.told != nil && (err != nil || f.failed) {
-		f.told(err)
+	if f.report != nil && (err != nil || f.failed) {
+		f.report(err)
 	}
 	f.failed = err != nil
 }
@@ -106,12 +106,12 @@ func (f *file[T]) look() {
 // Pair is a certificate with its key.
 type Pair struct{ file[*tls.Certificate] }
 
-// NewPair reads a certificate, with its chain in any order, and its key. A key that others can write is refused, unless lax is set. told,
-// which may be nil, is called when a change of the files cannot be used, with nil when a later one can, and with an [ErrUnused] for each
-// block that plays no part.
-func NewPair(cert, key string, lax bool, told func(error)) (*Pair, error) {
+// NewPair reads a certificate, with its chain in any order, and its key. A key that others can write is refused, unless lax is set.
+// report, which may be nil, is called with the error of a failed reload, with nil after the next successful one, and with an [ErrUnused]
+// for each ignored block.
+func NewPair(cert, key string, lax bool, report func(error)) (*Pair, error) {
 	p := &Pair{}
-	p.paths, p.told = []string{cert, key}, told
+	p.paths, p.report = []string{cert, key}, report
 	p.read = func() (*tls.Certificate, error) {
 		if err := Guarded(key); err != nil && !lax {
 			return nil, err
@@ -120,10 +120,10 @@ func NewPair(cert, key string, lax bool, told func(error)) (*Pair, error) {
 		p.warn(unused)
 		return c, err
 	}
-	return p, p.first()
+	return p, p.loadFirst()
 }
 
-// Exposed tells whether others than its owner can write a file with a secret, and whether others than its owner and its group can read it.
+// Exposed reports whether a file is writable by its group or others, and whether it is readable by others.
 func Exposed(path string) (writable, readable bool) {
 	const write, read = 0o022, 0o004
 	info, err := os.Stat(path)
@@ -133,7 +133,7 @@ func Exposed(path string) (writable, readable bool) {
 	return info.Mode()&write != 0, info.Mode()&read != 0
 }
 
-// Guarded returns an error if others than its owner can write a file with a secret.
+// Guarded returns an error if a file with a secret is writable by its group or others.
 func Guarded(path string) error {
 	if writable, _ := Exposed(path); writable {
 		return fmt.Errorf("others can write %s, so the secret in it may be anybody's: chmod 600 it", path)
@@ -141,10 +141,10 @@ func Guarded(path string) error {
 	return nil
 }
 
-// Certificate returns the newest certificate that fits its key.
+// Certificate returns the newest certificate that matches its key.
 func (p *Pair) Certificate() *tls.Certificate { return p.load() }
 
-// Expires returns when the certificate ends.
+// Expires returns the certificate's NotAfter.
 func (p *Pair) Expires() time.Time {
 	if leaf := p.Certificate().Leaf; leaf != nil {
 		return leaf.NotAfter
@@ -152,20 +152,20 @@ func (p *Pair) Expires() time.Time {
 	return time.Time{}
 }
 
-// Authorities are certificates that others' are verified with.
+// Authorities are trusted CA certificates.
 type Authorities struct{ file[*x509.CertPool] }
 
-// NewAuthorities reads them; told is that of [NewPair].
-func NewAuthorities(path string, told func(error)) (*Authorities, error) {
+// NewAuthorities reads a file of CAs; report is as for [NewPair].
+func NewAuthorities(path string, report func(error)) (*Authorities, error) {
 	a := &Authorities{}
-	a.paths, a.told = []string{path}, told
+	a.paths, a.report = []string{path}, report
 	a.read = func() (*x509.CertPool, error) {
 		pool, unused, err := readPool(path)
 		a.warn(unused)
 		return pool, err
 	}
-	return a, a.first()
+	return a, a.loadFirst()
 }
 
-// Pool returns the newest ones.
+// Pool returns the CAs that were last read successfully.
 func (a *Authorities) Pool() *x509.CertPool { return a.load() }

@@ -44,11 +44,11 @@ func TestACertificateIsReadAgain(t *testing.T) {
 	write("one", "cert", cert)
 	write("one", "key", key)
 	link("one")
-	var told []error
-	p, err := NewPair(filepath.Join(dir, "now", "cert"), filepath.Join(dir, "now", "key"), false, func(err error) { told = append(told, err) })
+	var report []error
+	p, err := NewPair(filepath.Join(dir, "now", "cert"), filepath.Join(dir, "now", "key"), false, func(err error) { report = append(report, err) })
 	require.NoError(t, err)
 	serial := func() int64 {
-		p.looked = time.Time{}
+		p.checked = time.Time{}
 		return p.Certificate().Leaf.SerialNumber.Int64()
 	}
 	require.True(t, p.Expires().After(time.Now()))
@@ -58,18 +58,18 @@ func TestACertificateIsReadAgain(t *testing.T) {
 		before := serial()
 		cert, key = issue()
 		files := map[string][]byte{"cert": append(cert, '\n'), "key": append(key, byte('\n'))}
-		told = nil
+		report = nil
 		write("one", first, append(files[first], longer...))
 		require.Equal(t, before, serial(), "the old pair, until the new one fits together")
 		require.Equal(t, before, serial())
-		require.Len(t, told, 1, "which is told once")
+		require.Len(t, report, 1, "which is told once")
 		delete(files, first)
 		for name, b := range files {
 			write("one", name, append(b, longer...))
 		}
 		require.Equal(t, before+1, serial())
-		require.Len(t, told, 2)
-		require.NoError(t, told[1])
+		require.Len(t, report, 2)
+		require.NoError(t, report[1])
 	}
 
 	before := serial()
@@ -97,7 +97,7 @@ func TestAuthoritiesAreReadAgain(t *testing.T) {
 	before := a.Pool()
 	two, _ := issue()
 	require.NoError(t, os.WriteFile(path, append(one, two...), 0o600))
-	a.looked = time.Time{}
+	a.checked = time.Time{}
 	require.False(t, before.Equal(a.Pool()))
 }
 
@@ -129,6 +129,6 @@ func TestKeysThatOthersCanWrite(t *testing.T) {
 	require.NoError(t, os.WriteFile(cert, append(c, '\n'), 0o600))
 	require.NoError(t, os.WriteFile(key, append(k, '\n'), 0o600))
 	require.NoError(t, os.Chmod(key, 0o666))
-	p.looked = time.Time{}
+	p.checked = time.Time{}
 	require.Equal(t, before, p.Certificate())
 }

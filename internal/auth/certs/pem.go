@@ -21,7 +21,7 @@ type block struct {
 	der       []byte // nil if the block is encrypted or commented out
 	encrypted bool
 	commented bool
-	fault     error // why it cannot be read
+	parseErr  error // why it cannot be read
 }
 
 func (b *block) errorf(format string, args ...any) error {
@@ -84,14 +84,14 @@ func readPEM(path string) ([]block, error) {
 		case strings.HasPrefix(indent, "#"):
 			b.commented = true
 		case indent != "":
-			b.fault = b.errorf("there is text before the BEGIN of the %s: remove it, or the whole block", b.kind)
+			b.parseErr = b.errorf("there is text before the BEGIN of the %s: remove it, or the whole block", b.kind)
 		case !ended:
-			b.fault = b.errorf("the %s has no END line: copy it again", b.kind)
+			b.parseErr = b.errorf("the %s has no END line: copy it again", b.kind)
 		case b.kind == "ENCRYPTED PRIVATE KEY" || strings.Contains(body, "4,ENCRYPTED"):
 			b.encrypted = true
 		default:
 			if b.der, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), "")); err != nil {
-				b.fault = b.errorf("the %s is not valid base64: copy it again", b.kind)
+				b.parseErr = b.errorf("the %s is not valid base64: copy it again", b.kind)
 			}
 		}
 		blocks, text, line = append(blocks, b), rest, b.line+strings.Count(body, "\n")
@@ -107,13 +107,13 @@ func damagedIn(path string, line int, text string) []block {
 		switch {
 		case strings.HasPrefix(strings.TrimSpace(l), "#"):
 		case strings.Contains(l, "B\x00E\x00G\x00I\x00N"):
-			at.fault = at.errorf("this part is in UTF-16: save it as UTF-8")
+			at.parseErr = at.errorf("this part is in UTF-16: save it as UTF-8")
 		case strings.Contains(l, "\x30\x82"): // an ASN.1 sequence of 256 bytes or more
-			at.fault = at.errorf("this part is binary, probably DER: convert it with `openssl x509 -inform DER` before you append it")
+			at.parseErr = at.errorf("this part is binary, probably DER: convert it with `openssl x509 -inform DER` before you append it")
 		case strayLine.MatchString(l):
-			at.fault = at.errorf("a block is damaged: it needs a BEGIN and an END line, each between five plain dashes")
+			at.parseErr = at.errorf("a block is damaged: it needs a BEGIN and an END line, each between five plain dashes")
 		}
-		if at.fault != nil {
+		if at.parseErr != nil {
 			return []block{at}
 		}
 		line++

@@ -95,26 +95,26 @@ func TestACertificateInACommentIsNotTrusted(t *testing.T) {
 	want := x509.NewCertPool()
 	want.AppendCertsFromPEM([]byte(s.ca))
 	for _, disabled := range []string{"#" + other.ca, "# " + strings.ReplaceAll(other.ca, "\n", "\n# ") + "\n", "# paste from -----BEGIN CERTIFICATE----- on\n"} {
-		var told []error
-		a, err := NewAuthorities(save(t, disabled+s.ca), func(err error) { told = append(told, err) })
+		var report []error
+		a, err := NewAuthorities(save(t, disabled+s.ca), func(err error) { report = append(report, err) })
 		require.NoError(t, err)
 		require.True(t, want.Equal(a.Pool()))
-		require.Len(t, told, 1)
-		require.ErrorContains(t, told[0], "line 1")
+		require.Len(t, report, 1)
+		require.ErrorContains(t, report[0], "line 1")
 	}
 }
 
 func TestUnusedBlocksAreReported(t *testing.T) {
 	s := newSample(t)
-	var told []string
-	tell := func(err error) { told = append(told, err.Error()) }
+	var report []string
+	tell := func(err error) { report = append(report, err.Error()) }
 	_, err := NewAuthorities(save(t, s.key+s.ca), tell)
 	require.NoError(t, err)
 	_, err = NewPair(save(t, s.cert), save(t, s.ca+s.cert+s.key), false, tell)
 	require.NoError(t, err)
-	require.Len(t, told, 2)
-	require.Regexp(t, "line 1: .*PRIVATE KEY is not used", told[0])
-	require.Regexp(t, "line 1: .*CERTIFICATE is not used", told[1])
+	require.Len(t, report, 2)
+	require.Regexp(t, "line 1: .*PRIVATE KEY is not used", report[0])
+	require.Regexp(t, "line 1: .*CERTIFICATE is not used", report[1])
 }
 
 func TestNoBlockOfABundleIsSkipped(t *testing.T) {
@@ -139,14 +139,14 @@ func TestNoBlockOfABundleIsSkipped(t *testing.T) {
 			_, err := NewPair(save(t, s.ca+c.text), save(t, s.key), false, nil)
 			require.ErrorContains(t, err, c.want, "it may be the key's certificate")
 			for _, text := range []string{c.text + s.cert, s.cert + c.text} {
-				path, told := save(t, text), []error(nil)
-				tell := func(err error) { told = append(told, err) }
+				path, report := save(t, text), []error(nil)
+				tell := func(err error) { report = append(report, err) }
 				_, err := NewAuthorities(path, tell)
 				require.NoError(t, err, "v0.2.0 starts with this file")
 				_, err = NewPair(path, save(t, s.key), false, tell)
 				require.NoError(t, err)
-				require.Len(t, told, 2)
-				for _, warning := range told {
+				require.Len(t, report, 2)
+				for _, warning := range report {
 					require.ErrorIs(t, warning, ErrUnused)
 					require.ErrorContains(t, warning, c.want)
 					require.ErrorContains(t, warning, path)
@@ -183,11 +183,11 @@ func TestOtherFormatsAreNamedWithTheirConversion(t *testing.T) {
 }
 
 func TestSecondKeyIsNamed(t *testing.T) {
-	s, told := newSample(t), []error(nil)
-	_, err := NewPair(save(t, s.cert), save(t, s.key+newSample(t).key), false, func(err error) { told = append(told, err) })
+	s, report := newSample(t), []error(nil)
+	_, err := NewPair(save(t, s.cert), save(t, s.key+newSample(t).key), false, func(err error) { report = append(report, err) })
 	require.NoError(t, err)
-	require.Len(t, told, 1)
-	require.ErrorContains(t, told[0], "only the first private key")
+	require.Len(t, report, 1)
+	require.ErrorContains(t, report[0], "only the first private key")
 }
 
 func TestUnusableKeys(t *testing.T) {

@@ -12,26 +12,27 @@ const maxSecretBytes = 64 << 10
 // Secret is a password or a token that a file holds.
 type Secret struct{ file[string] }
 
-// NewSecret reads it; lax and told are those of [NewPair].
-func NewSecret(path string, lax bool, told func(error)) (*Secret, error) {
+// NewSecret reads a secret; lax and report are as for [NewPair].
+func NewSecret(path string, lax bool, report func(error)) (*Secret, error) {
 	s := &Secret{}
-	s.paths, s.told = []string{path}, told
+	s.paths, s.report = []string{path}, report
 	s.read = func() (string, error) {
 		if err := Guarded(path); err != nil && !lax {
 			return "", err
 		}
 		return ReadSecret(path)
 	}
-	return s, s.first()
+	return s, s.loadFirst()
 }
 
-// Value returns the newest one that could be read.
+// Value returns the secret that was last read successfully.
 func (s *Secret) Value() string { return s.load() }
 
 // blankEnd leaves spaces in the secret's own line alone: a password may end in one.
 var blankEnd = regexp.MustCompile(`[\r\n]\s*$`)
 
-// ReadSecret returns what a file holds, without a byte order mark, the last newline and blank lines after it. No error has a part of it.
+// ReadSecret returns a file's contents without a byte order mark, the last newline and blank lines after it. No error quotes the
+// contents.
 func ReadSecret(path string) (string, error) {
 	s, err := readFile(path, maxSecretBytes)
 	if err != nil {

@@ -1,3 +1,2 @@
-// Package principal says which of Kafka's users a client's certificate stands for: the same as a broker with ssl.principal.mapping.rules
-// would say. It is pure.
+// Package principal maps a client's certificate to a Kafka user name, as a broker does with ssl.principal.mapping.rules. It does no I/O.
 package principal

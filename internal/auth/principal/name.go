@@ -22,15 +22,15 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-// attributeSET has its suffix for encoding/asn1, which takes a slice with it for a SET.
+// attributeSET is decoded as an ASN.1 SET: encoding/asn1 goes by the suffix of the type's name.
 type attributeSET []attribute
 
-// maxName bounds what is made of a certificate's name, in bytes.
+// maxName bounds the length of a distinguished name, in bytes.
 const maxName = 4096
 
 var errText = errors.New("the certificate's name has line breaks, control characters or letters in an old encoding")
 
-// nameOf writes the DER of a certificate's subject as Java does, and so Kafka: by RFC 2253, with the last attribute first.
+// nameOf formats a DER subject as Java, and so Kafka, does: by RFC 2253, with the last attribute first.
 func nameOf(subject []byte) (string, error) {
 	var sets []attributeSET
 	if rest, err := asn1.Unmarshal(subject, &sets); err != nil || len(rest) > 0 {
@@ -65,7 +65,7 @@ func (a *attribute) write(out *strings.Builder) error {
 	}
 	text := string(a.Value.Bytes)
 	switch {
-	case a.Value.Class != asn1.ClassUniversal, !utf8.ValidString(text), strings.ContainsFunc(text, breaks):
+	case a.Value.Class != asn1.ClassUniversal, !utf8.ValidString(text), strings.ContainsFunc(text, isControlOrNewline):
 		return errText
 	case a.Value.Tag == asn1.TagUTF8String, a.Value.Tag == asn1.TagPrintableString, a.Value.Tag == asn1.TagIA5String, a.Value.Tag == asn1.TagT61String:
 	default:
@@ -82,6 +82,6 @@ func (a *attribute) write(out *strings.Builder) error {
 	return nil
 }
 
-// breaks reports whether r is a control character or ends a line in Java's regular expressions. On names without such
-// characters, Java and Go agree on what a dot and a dollar sign match.
-func breaks(r rune) bool { return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' }
+// isControlOrNewline reports whether r is a control character or ends a line in Java's regular expressions. On names without such
+// characters, Java and Go agree on the meaning of a dot and a dollar sign.
+func isControlOrNewline(r rune) bool { return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' }

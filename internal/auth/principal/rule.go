@@ -8,23 +8,23 @@ import (
 	"strings"
 )
 
-// rule is one of the rules; the zero value is DEFAULT.
+// rule is one mapping rule; the zero value is DEFAULT.
 type rule struct {
-	whole   *regexp.Regexp // the pattern, for all of a name
-	pattern *regexp.Regexp
-	end     *regexp.Regexp // group 1 is where the pattern matches last
-	with    []piece
-	letters func(string) string // what becomes of upper and lower case; nil: nothing
+	whole       *regexp.Regexp // the pattern, anchored at both ends
+	pattern     *regexp.Regexp
+	end         *regexp.Regexp // group 1 is where the pattern matches last
+	replacement []piece
+	convertCase func(string) string // for the suffix L or U; may be nil
 }
 
-// piece is a part of a replacement: text, or what a group has matched.
+// piece is a part of a replacement: literal text, or a capture group.
 type piece struct {
 	text  string
 	group int // -1: text
 }
 
 func newRule(pattern, replacement string) (rule, error) {
-	if err := foreign(pattern); err != nil {
+	if err := checkJavaCompatible(pattern); err != nil {
 		return rule{}, err
 	}
 	p, err := regexp.Compile(pattern)
@@ -40,12 +40,12 @@ func newRule(pattern, replacement string) (rule, error) {
 			return rule{}, fmt.Errorf("the pattern cannot be used: %w", err)
 		}
 	}
-	r.with, err = parseReplacement(replacement, p)
+	r.replacement, err = parseReplacement(replacement, p)
 	return r, err
 }
 
-// foreign refuses what Java's regular expressions, which brokers use, take for something else than Go's.
-func foreign(pattern string) error {
+// checkJavaCompatible refuses syntax that has different meanings in Go's regular expressions and in Java's, which brokers use.
+func checkJavaCompatible(pattern string) error {
 	class := false
 	for i := 0; i < len(pattern); i++ {
 		rest := pattern[i:]
@@ -127,8 +127,8 @@ func parseReplacement(text string, pattern *regexp.Regexp) ([]piece, error) {
 	return out, nil
 }
 
-// apply returns what the rule makes of a name, if it matches all of it. As with Java's replaceAll, each match is replaced, also an empty
-// one at the end: .* becomes two replacements.
+// apply returns the mapped name, if the pattern matches the whole name. As with Java's replaceAll, each match is replaced, including an
+// empty one at the end: .* yields two replacements.
 func (r *rule) apply(name string) (string, bool) {
 	if r.pattern == nil {
 		return name, true
@@ -149,14 +149,14 @@ func (r *rule) apply(name string) (string, bool) {
 		}
 	}
 	out.WriteString(name[at:])
-	if r.letters != nil {
-		return r.letters(out.String()), true
+	if r.convertCase != nil {
+		return r.convertCase(out.String()), true
 	}
 	return out.String(), true
 }
 
 func (r *rule) expand(out *strings.Builder, name string, groups []int) {
-	for _, p := range r.with {
+	for _, p := range r.replacement {
 		if p.group < 0 {
 			out.WriteString(p.text)
 		} else if from, to := groups[2*p.group], groups[2*p.group+1]; from >= 0 {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Default is the rule that takes a certificate's name as it is.
+// Default is the rule that keeps the distinguished name unchanged.
 const Default = "DEFAULT"
 
 // Rules are the ssl.principal.mapping.rules of a broker. The first one that matches a name counts.
@@ -15,8 +15,8 @@ type Rules struct{ rules []rule }
 // spaces are those of Java's regular expressions.
 const spaces = " \t\n\v\f\r"
 
-// Parse reads rules in Kafka's syntax, with commas in between: DEFAULT, or RULE:pattern/replacement/ with L or U behind it for lower or
-// upper case. A slash in a pattern or a replacement has a backslash before it.
+// Parse reads comma-separated rules in Kafka's syntax: DEFAULT, or RULE:pattern/replacement/ with an optional L or U for lower or upper
+// case. A slash in a pattern or a replacement is escaped with a backslash.
 func Parse(text string) (Rules, error) {
 	var out Rules
 	for {
@@ -40,7 +40,7 @@ func Parse(text string) (Rules, error) {
 	return out, nil
 }
 
-// parseRule reads the first rule of a text and returns what follows it.
+// parseRule reads the first rule of text, and returns the remaining text.
 func parseRule(text string) (r rule, rest string, err error) {
 	if rest, ok := strings.CutPrefix(text, Default); ok {
 		return rule{}, rest, nil
@@ -59,9 +59,9 @@ func parseRule(text string) (r rule, rest string, err error) {
 	}
 	switch {
 	case strings.HasPrefix(rest, "L"):
-		r.letters, rest = strings.ToLower, rest[1:]
+		r.convertCase, rest = strings.ToLower, rest[1:]
 	case strings.HasPrefix(rest, "U"):
-		r.letters, rest = strings.ToUpper, rest[1:]
+		r.convertCase, rest = strings.ToUpper, rest[1:]
 	}
 	return r, rest, nil
 }

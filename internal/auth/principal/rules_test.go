@@ -149,7 +149,7 @@ func FuzzNames(f *testing.F) {
 		f.Add(der)
 	}
 	f.Fuzz(func(t *testing.T, der []byte) {
-		if name, err := nameOf(der); err == nil && strings.ContainsFunc(name, breaks) {
+		if name, err := nameOf(der); err == nil && strings.ContainsFunc(name, isControlOrNewline) {
 			t.Fatalf("%q has a line break", name)
 		}
 	})

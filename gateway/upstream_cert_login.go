@@ -13,16 +13,16 @@ import (
 // Clients that have only a certificate do not log in. The daemon logs in for each on its broker connection, so that Kafka sees
 // the client's own user.
 
-// certified is the login state of a client that is known by its certificate.
-type certified struct {
-	user  string    // of Kafka; empty: the client logs in itself, or nobody does
-	again time.Time // when to log in again; zero: never
-	ends  time.Time // when the session expires; zero: never
+// certLogin is the login state of a client that is authenticated by its certificate.
+type certLogin struct {
+	user      string    // the Kafka user; empty: the client is not authenticated by a certificate
+	renewAt   time.Time // when to log in again; zero: never
+	expiresAt time.Time // when the session expires; zero: never
 }
 
 var errNoCertificate = errors.New("the client has shown no certificate")
 
-// userOf returns the user whom a client's certificate stands for; empty: clients log in by themselves.
+// userOf returns the Kafka user of a client's certificate; empty if clients log in by themselves.
 func (s *Server) userOf(nc net.Conn) (string, error) {
 	if s.cfg.Principal == nil {
 		return "", nil
@@ -34,44 +34,44 @@ func (s *Server) userOf(nc net.Conn) (string, error) {
 	return (*s.cfg.Principal)(c.ConnectionState().PeerCertificates[0])
 }
 
-// certify has the upstream log in as a user.
-func (u *upstream) certify(user string) {
+// setCertUser makes the upstream log in as user.
+func (u *upstream) setCertUser(user string) {
 	u.cert.user = user
 	u.login = &login{user: user, state: loginDone, accepted: true}
 }
 
-// admit sees to it that the client is logged in at its broker before it asks for anything but versions.
-func (u *upstream) admit(h wire.Header) error {
+// ensureLogin logs the client in at its broker, or renews its session, before any request but ApiVersions and SASL.
+func (u *upstream) ensureLogin(h wire.Header) error {
 	if apiOf(h.Key).beforeLogin {
 		return nil
 	}
 	if u.nc == nil {
 		return u.dial(h)
 	}
-	if u.cert.again.IsZero() || !u.lost.IsZero() || time.Now().Before(u.cert.again) {
+	if u.cert.renewAt.IsZero() || !u.loginLostAt.IsZero() || time.Now().Before(u.cert.renewAt) {
 		return nil
 	}
 	return u.logInAgain()
 }
 
-// logInAgain puts a new connection in the place of one whose session is about to end. The client notices nothing.
+// logInAgain replaces a broker connection whose session is about to expire. The client does not notice.
 func (u *upstream) logInAgain() error {
-	if err := u.settle(); err != nil {
+	if err := u.awaitIdle(); err != nil {
 		return err
 	}
-	ctx, done := u.dialling()
+	ctx, done := u.dialContext()
 	defer done()
 	old := u.cert
 	nc, err := u.logIn(ctx, u.peer)
 	if err != nil {
-		left := time.Until(old.ends)
+		left := time.Until(old.expiresAt)
 		if left < time.Second {
 			return err
 		}
-		u.cert.again = time.Now().Add(left / 2)
+		u.cert.renewAt = time.Now().Add(left / 2)
 		return nil
 	}
-	u.forgetAsked()
+	u.forgetProbes()
 	u.drop()
 	return u.adopt(nc, u.peer, false)
 }
@@ -83,9 +83,9 @@ func (u *upstream) logIn(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.cert.again, u.cert.ends = time.Time{}, time.Time{}
+	u.cert.renewAt, u.cert.expiresAt = time.Time{}, time.Time{}
 	if session > 0 {
-		u.cert.again, u.cert.ends = begin.Add(session*3/4), begin.Add(session)
+		u.cert.renewAt, u.cert.expiresAt = begin.Add(session*3/4), begin.Add(session)
 	}
 	return nc, nil
 }

@@ -54,7 +54,7 @@ func TestPartsOfACommit(t *testing.T) {
 	req := commitOf("a", "b", "c", "d", "e")
 	d, err := acl.Decide(req, allowing{names: []string{"g", "a", "c", "d"}})
 	require.NoError(t, err)
-	rest := d.Rest.(*kmsg.OffsetCommitRequest)
+	rest := d.Remaining.(*kmsg.OffsetCommitRequest)
 	require.Len(t, rest.Topics, 3)
 	require.Len(t, req.Topics, 5, "the request itself stays whole")
 	resp := &kmsg.OffsetCommitResponse{}
@@ -89,7 +89,7 @@ func TestCommitByTopicID(t *testing.T) {
 	req.Topics[0].TopicID, req.Topics[1].TopicID = [16]byte{'a'}, [16]byte{'b'}
 	d, err := acl.Decide(req, allowing{names: []string{"g", "b"}})
 	require.NoError(t, err)
-	require.Equal(t, [16]byte{'b'}, d.Rest.(*kmsg.OffsetCommitRequest).Topics[0].TopicID)
+	require.Equal(t, [16]byte{'b'}, d.Remaining.(*kmsg.OffsetCommitRequest).Topics[0].TopicID)
 	whole, err := d.Finish(&kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{
 		TopicID: [16]byte{'b'}, Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, 1),
 	}}})
@@ -141,7 +141,7 @@ func TestDeletionOfOffsetsAsksForTheGroup(t *testing.T) {
 	req.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "a", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 3}}}}
 	d, err := acl.Decide(req, allowing{names: []string{"g"}})
 	require.NoError(t, err)
-	require.Empty(t, d.Rest.(*kmsg.OffsetDeleteRequest).Topics)
+	require.Empty(t, d.Remaining.(*kmsg.OffsetDeleteRequest).Topics)
 	missing := kmsg.NewPtrOffsetDeleteResponse()
 	missing.ErrorCode = 69
 	resp, err := d.Finish(missing)

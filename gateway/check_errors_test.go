@@ -43,7 +43,7 @@ func TestCheckSaysHowAnAddressFails(t *testing.T) {
 				}()
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 				defer cancel()
-				_, err := askVersions(ctx, Security{}.On(t), ln.Addr().String(), nil, "", -1)
+				_, err := requestVersions(ctx, Security{}.On(t), ln.Addr().String(), nil, "", -1)
 				require.ErrorContains(t, err, c.want)
 			})
 		})

@@ -22,18 +22,18 @@ func (s *Server) CloseBroker(id int32) (closed int) {
 		u.mu.Unlock()
 		if depends {
 			u.reset()
-			go c.Close() // it also ends a wait for the broker, and TLS may take its time
+			go c.Close() // also ends a wait for the broker; closing TLS may block
 			closed++
 		}
 	}
 	return closed
 }
 
-// reset ends the client's connection as the death of a machine would. franz-go takes an orderly close before the first answer for a
-// missing login, and fails the records that it has buffered.
+// reset closes the client's connection with a TCP reset. franz-go takes an orderly close before the first response for a missing login,
+// and fails the records that it has buffered.
 func (u *upstream) reset() {
 	u.resetAtClose()
-	_ = u.socket.Close() // before TLS can say goodbye
+	_ = u.socket.Close() // before TLS can send close_notify
 }
 
 func (u *upstream) resetAtClose() {
@@ -42,20 +42,20 @@ func (u *upstream) resetAtClose() {
 	}
 }
 
-// DismissMembers ends each connection that has asked for something that needs a leader, once nothing is asked on it. It is for
-// an isolated daemon: a load balancer gives the client's next connection to a daemon that is ready.
+// DismissMembers closes each connection that has sent a request that needs the Raft leader, as soon as it has no request in flight. It
+// is for an isolated daemon: a load balancer sends the client's next connection to a daemon that is ready.
 func (s *Server) DismissMembers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, u := range s.conns {
-		if c.Served() || u.stranded.Load() {
+		if c.Served() || u.needsOtherDaemon.Load() {
 			c.Leave()
 		}
 	}
 }
 
-// detour is the answer of an isolated daemon to the lookup of a group. Every port serves every group, so the lowest broker id does for
-// all, and Metadata has to list few aliases.
+// detour returns a coordinator at another daemon, for a group lookup at an isolated daemon. Every port serves every group, so the lowest
+// broker id is used for all, and Metadata has to list few aliases.
 func detour(t *kafka.Table, group string) coordinator {
 	if ids := t.IDs(); len(ids) > 0 {
 		if b, ok := t.Detour(ids[0], group, time.Now()); ok {
@@ -65,27 +65,27 @@ func detour(t *kafka.Table, group string) coordinator {
 	return noCoordinator(codeCoordinatorNotAvailable)
 }
 
-// noteStranded marks the connection if an isolated daemon could name no other one.
-func (u *upstream) noteStranded(resp *kmsg.FindCoordinatorResponse) {
+// noteNoCoordinator marks the connection for DismissMembers if an isolated daemon could name no other daemon.
+func (u *upstream) noteNoCoordinator(resp *kmsg.FindCoordinatorResponse) {
 	none := func(c kmsg.FindCoordinatorResponseCoordinator) bool {
 		return c.ErrorCode == codeCoordinatorNotAvailable
 	}
 	if resp.ErrorCode == codeCoordinatorNotAvailable || slices.ContainsFunc(resp.Coordinators, none) {
-		u.stranded.Store(true)
+		u.needsOtherDaemon.Store(true)
 	}
 }
 
-// noteUnsettled is told a transactional id whose request was refused for want of a leader. If the daemon is isolated, the id's next
-// lookup names another one. Other producers stay: they need no leader, and the other daemons may be dead.
-func (u *upstream) noteUnsettled(id string) {
+// noteTxnRefused records a transactional id whose request was refused for lack of a Raft leader. If the daemon is isolated, the id's
+// next lookup names another daemon. Other producers stay: they need no leader, and the other daemons may be dead.
+func (u *upstream) noteTxnRefused(id string) {
 	if table := u.srv.dir.known.Table(); table.Isolated() {
 		table.DetourProducer(id)
-		u.stranded.Store(true)
+		u.needsOtherDaemon.Store(true)
 	}
 }
 
-// unsettledKey returns the transactional id of a lookup that must name another daemon, or nil.
-func (u *upstream) unsettledKey(req *kmsg.FindCoordinatorRequest) any {
+// detouredKey returns the transactional id of a lookup that must name another daemon, or nil.
+func (u *upstream) detouredKey(req *kmsg.FindCoordinatorRequest) any {
 	for _, key := range append([]string{req.CoordinatorKey}, req.CoordinatorKeys...) {
 		if u.srv.dir.known.Table().ProducerDetoured(key) {
 			return key
@@ -97,7 +97,7 @@ func (u *upstream) unsettledKey(req *kmsg.FindCoordinatorRequest) any {
 // detourProducer names the port that another daemon has for the transaction coordinator of key.
 func detourProducer(table *kafka.Table, key string, resp *kmsg.FindCoordinatorResponse) {
 	rename := func(id *int32, host *string, port *int32) {
-		if b, ok := table.Detour(*id, key, time.Now()); ok { // no daemon has a port for the id of an error
+		if b, ok := table.Detour(*id, key, time.Now()); ok { // false for the id -1 of an error
 			*id, *host, *port = b.ID, b.Host, b.Port
 		}
 	}

@@ -1,0 +1,65 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// librdkafka sends FindCoordinator on a connection that also carries its fetches, so on an idle topic the response waits behind a long
+// poll. If that takes longer than retry.backoff.ms (100), the change of coordinator fails the commit that is being retried, which starts
+// the next lookup. That cycle can last for many seconds; short polls end it.
+const (
+	lookupWindow          = time.Second // outlasts a poll that is already waiting, by default 500 ms
+	lookupFetchWaitMillis = 40
+)
+
+// coordinatorLookup tracks whether a connection's client may be looking for a new coordinator after a daemon's death.
+type coordinatorLookup struct {
+	since    time.Time // zero: it is not
+	sawAlias bool      // there was an alias at the last Fetch
+}
+
+// beginLookup runs before a Metadata or FindCoordinator request. It checks that the advertised daemons are alive, and shortens polls if
+// one is not.
+func (u *upstream) beginLookup() {
+	known := u.srv.dir.known
+	known.CheckAdvertised()
+	if u.traits.Load().aliases && known.Table().AnyAlias() {
+		u.lookup.since = time.Now()
+	}
+}
+
+// expectLookup shortens polls from the first Fetch after a daemon's death, since the lookup would come too late to shorten the poll
+// before it.
+func (u *upstream) expectLookup() {
+	if !u.traits.Load().lookupsBehindFetches {
+		return
+	}
+	alias := u.srv.dir.known.Table().AnyAlias()
+	if alias && !u.lookup.sawAlias {
+		u.lookup.since = time.Now()
+	}
+	u.lookup.sawAlias = alias
+}
+
+// shortens reports whether a request is a Fetch whose wait must be shortened.
+func (u *upstream) shortens(h wire.Header) bool {
+	return h.Key == keyFetch && !u.lookup.since.IsZero()
+}
+
+// shortenFetch lowers max_wait_ms in the body of a Fetch request, in place. The first Fetch after lookupWindow is the last to be
+// shortened.
+func (u *upstream) shortenFetch(version int16, body []byte) {
+	if time.Since(u.lookup.since) > lookupWindow {
+		u.lookup.since = time.Time{}
+	}
+	at := 0
+	if version < 15 {
+		at = 4 // after replica_id
+	}
+	if len(body) >= at+4 && int32(binary.BigEndian.Uint32(body[at:])) > lookupFetchWaitMillis {
+		binary.BigEndian.PutUint32(body[at:], lookupFetchWaitMillis)
+	}
+}
