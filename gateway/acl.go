@@ -208,7 +208,7 @@ func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
 	if !ok {
 		ctx, done := u.dialContext()
 		defer done()
-		if err := u.srv.dir.known.AskTopics(ctx, nil, [][16]byte{id}); err != nil {
+		if err := u.srv.dir.known.RefreshTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", acl.Unknown
 		}
 		if name, _, ok = u.srv.dir.known.LookupID(id); !ok {

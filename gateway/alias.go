@@ -16,7 +16,7 @@ func addStandbyAliases(table *kafka.Table, resp *kmsg.MetadataResponse) {
 		return
 	}
 	rack := resp.Brokers[0].Rack // as an alias has it: franz-go drops its connections to a broker whose rack changes
-	for _, standby := range table.Spares() {
+	for _, standby := range table.StandbyAliases() {
 		if !slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == standby.ID }) {
 			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: standby.ID, Host: standby.Host, Port: standby.Port, Rack: rack})
 		}
@@ -71,7 +71,7 @@ func nameAliases(table *kafka.Table, resp kmsg.Response) {
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
 	table := u.srv.dir.known.Table()
-	if changes := u.traits.Load().aliases && table.AnyAlias() || u.traits.Load().standbyAliases && table.Spares() != nil || table.Isolated(); !changes {
+	if changes := u.traits.Load().aliases && table.AnyAlias() || u.traits.Load().standbyAliases && table.StandbyAliases() != nil || table.Isolated(); !changes {
 		return body, nil
 	}
 	resp := kmsg.ResponseForKey(s.Key)

@@ -30,13 +30,13 @@ type ClusterMismatchError kafka.ClusterMismatchError
 
 // OffsetAsk asks for an offset of a partition.
 //
-// Deprecated: moved to [kafka.OffsetAsk].
-type OffsetAsk kafka.OffsetAsk
+// Deprecated: moved to [kafka.OffsetRequest].
+type OffsetAsk kafka.OffsetRequest
 
 // OffsetAnswer answers an OffsetAsk.
 //
-// Deprecated: moved to [kafka.OffsetAnswer].
-type OffsetAnswer kafka.OffsetAnswer
+// Deprecated: moved to [kafka.OffsetResponse].
+type OffsetAnswer kafka.OffsetResponse
 
 // AtLatest asks for the high watermark.
 //
@@ -172,9 +172,9 @@ func (d *Directory) Failed(addr string) {
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetAnswer {
-	in := make([]kafka.OffsetAsk, len(asks))
+	in := make([]kafka.OffsetRequest, len(asks))
 	for i, ask := range asks {
-		in[i] = kafka.OffsetAsk(ask)
+		in[i] = kafka.OffsetRequest(ask)
 	}
 	out := make([]OffsetAnswer, len(asks))
 	for i, answer := range d.known.ListOffsets(ctx, in) {
@@ -218,11 +218,11 @@ func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok boo
 	return d.known.LookupID(id)
 }
 
-// AskTopics is [kafka.Directory.AskTopics].
+// AskTopics is [kafka.Directory.RefreshTopics].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) AskTopics(ctx context.Context, names []string, ids [][16]byte) error {
-	return d.known.AskTopics(ctx, names, ids)
+	return d.known.RefreshTopics(ctx, names, ids)
 }
 
 // TopicGone is [kafka.Directory.TopicGone].

@@ -72,7 +72,7 @@ func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory)
 	if c.known == nil {
 		return views.Create(ctx, c.View)
 	}
-	if err := d.AskTopics(ctx, []string{c.Topic}, nil); err != nil {
+	if err := d.RefreshTopics(ctx, []string{c.Topic}, nil); err != nil {
 		return err
 	}
 	if c.ID == c.known.ID {
@@ -82,9 +82,9 @@ func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory)
 		return views.Update(ctx, c.View, nil)
 	}
 	// Groups without a committed offset resume at the log start offsets.
-	queries := make([]kafka.OffsetAsk, c.Partitions)
+	queries := make([]kafka.OffsetRequest, c.Partitions)
 	for i := range queries {
-		queries[i] = kafka.OffsetAsk{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+		queries[i] = kafka.OffsetRequest{Topic: c.Topic, ID: c.TopicID, Partition: int32(i), At: kafka.AtEarliest}
 	}
 	starts := make([]int64, c.Partitions)
 	for i, a := range d.ListOffsets(ctx, queries) {

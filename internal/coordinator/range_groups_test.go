@@ -57,7 +57,7 @@ func TestEndsOfLogs(t *testing.T) {
 		require.Equal(t, []int64{-1, 25}, w.ends(14, 21))
 		require.Empty(t, w.asked(), "Kafka is left alone for a moment")
 		require.Equal(t, []int64{12}, w.ends(12), "what was known is still good")
-		w.clock.advance(resolver.EndPause)
+		w.clock.advance(resolver.LogEndBackoff)
 		w.kafka.set(func() { w.kafka.fails[0], w.kafka.ends[0] = false, 14 })
 		require.Equal(t, []int64{14}, w.ends(14))
 		require.Equal(t, []int32{0}, w.asked())

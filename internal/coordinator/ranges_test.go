@@ -165,7 +165,7 @@ func TestRangesAreJudgedByTheEndOfTheLog(t *testing.T) {
 		require.EqualValues(t, image.CoordinatorLoadInProgress, code)
 		require.Len(t, refused, 1)
 		w.kafka.set(func() { w.kafka.fails[1] = false })
-		w.clock.advance(resolver.EndPause)
+		w.clock.advance(resolver.LogEndBackoff)
 		code, _ = a.commit(1, 20)
 		require.Zero(t, code)
 

@@ -90,13 +90,13 @@ func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 	return all
 }
 
-// Rest has committed offsets moved, see [image.OffsetRest]. It does not wait for that.
-func (l *Loop) Rest(records []*image.OffsetRest) {
-	l.do(func(now time.Time) { l.core.Rest(now, records) })
+// Advance has committed offsets moved, see [image.OffsetRest]. It does not wait for that.
+func (l *Loop) Advance(records []*image.OffsetRest) {
+	l.do(func(now time.Time) { l.core.Advance(now, records) })
 }
 
-// Rest is [Loop.Rest].
-func (c *Core) Rest(now time.Time, records []*image.OffsetRest) {
+// Advance is [Loop.Advance].
+func (c *Core) Advance(now time.Time, records []*image.OffsetRest) {
 	if !c.leading {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func (w *world) advance(group string, partition int32, from, to int64) {
-	w.loop.Rest([]*image.OffsetRest{{Group: group, Set: true, Topics: []image.RestedTopic{{
+	w.loop.Advance([]*image.OffsetRest{{Group: group, Set: true, Topics: []image.RestedTopic{{
 		Name: orders.Name, ID: orders.ID, Partitions: []image.RestedPartition{{Partition: partition, From: from, To: to, LeaderEpoch: 3}},
 	}}}})
 	synctest.Wait()

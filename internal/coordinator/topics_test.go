@@ -61,13 +61,13 @@ func TestGroupsGoOnWhileKafkaIsAway(t *testing.T) {
 		_, offset := fetched(t, w.fetch("g"))
 		require.EqualValues(t, 9, offset)
 
-		w.clock.advance(resolver.AskPause)
+		w.clock.advance(resolver.Backoff)
 		asks := w.topics.asks
 		require.Zero(t, commitCode(t, w.commit("g", id, gen, 3)))
 		require.Equal(t, asks+1, w.topics.asks, "after a while it is")
 		require.EqualValues(t, 15, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 		require.Equal(t, asks+1, w.topics.asks, "not for this one either: the connection's heartbeats wait behind it")
-		w.clock.advance(resolver.AskPauseShort)
+		w.clock.advance(resolver.ShortBackoff)
 		w.topics.set(func() { w.topics.down = nil })
 		require.EqualValues(t, 3, commitCode(t, w.send(commitRequest("g", id, gen, "new", 0, 1), 8)))
 	})
@@ -255,13 +255,13 @@ func TestACommitWaitsForNoQuestionWhileTrustLasts(t *testing.T) {
 			w.topics.set(func() { w.topics.ages = map[string]time.Duration{"orders": age} })
 		}
 		commit := func() { require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8))) }
-		ages(resolver.MinTrust / 2)
+		ages(resolver.MinMaxAge / 2)
 		commit()
 		synctest.Wait()
 		require.Empty(t, w.topics.done)
 		hold := make(chan struct{})
 		w.topics.set(func() { w.topics.hold = hold })
-		ages(resolver.MinTrust)
+		ages(resolver.MinMaxAge)
 		commit()
 		commit() // while the question is under way
 		close(hold)
@@ -357,7 +357,7 @@ func TestNoOffsetIsToldWhileKafkaHasJustFallenSilent(t *testing.T) {
 		w.topics.set(func() { w.topics.down = errKafkaDown })
 		refused, _ = fetched(t, w.fetch("g"))
 		require.EqualValues(t, 14, refused)
-		w.clock.advance(resolver.AskPause)
+		w.clock.advance(resolver.Backoff)
 		refused, offset = fetched(t, w.fetch("g"))
 		require.Zero(t, refused)
 		require.EqualValues(t, -1, offset)

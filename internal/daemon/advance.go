@@ -18,7 +18,7 @@ func (p *process) advanceOffsets() {
 		Views:   p.directory.Views,
 		Offsets: p.viewOffsets,
 		Source:  p.source,
-		Refresh: func(ctx context.Context, topics []string) error { return p.directory.AskTopics(ctx, topics, nil) },
+		Refresh: func(ctx context.Context, topics []string) error { return p.directory.RefreshTopics(ctx, topics, nil) },
 		Cached:  p.cache.Cached,
 		Search:  p.cache.Search,
 		Ask:     p.askWhoReads,
@@ -84,7 +84,7 @@ func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []advan
 }
 
 // moveOffsets has committed offsets moved on.
-func (p *process) moveOffsets(moves []advance.Move) { p.loop.Load().Rest(restRecords(moves)) }
+func (p *process) moveOffsets(moves []advance.Move) { p.loop.Load().Advance(restRecords(moves)) }
 
 // restRecords makes one record for each group. It names views by the ids that they had when the moves were found out: one that was updated
 // meanwhile has other records behind the same offset.

@@ -139,11 +139,11 @@ func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.Topic
 }
 
 // logEnds are high watermarks by partition, keyed by [endOf]. Those that could not be had are missing.
-type logEnds map[kafka.OffsetAsk]int64
+type logEnds map[kafka.OffsetRequest]int64
 
 // endOf asks for the end of a partition. The id says which topic is meant: another one may have the name by now.
-func endOf(topic string, id image.TopicID, partition int32) kafka.OffsetAsk {
-	return kafka.OffsetAsk{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
+func endOf(topic string, id image.TopicID, partition int32) kafka.OffsetRequest {
+	return kafka.OffsetRequest{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
 }
 
 // logEnds asks Kafka where the logs end that the group has offsets of; what it does not tell within the bound is missing.

@@ -44,7 +44,7 @@ func (p *process) addUncommitted(ctx context.Context, g *httpapi.Group) {
 }
 
 // uncommitted asks for the log end of each partition without an offset, in the topics that a group has offsets or assignments of.
-func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (asks []kafka.OffsetAsk) {
+func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (asks []kafka.OffsetRequest) {
 	committed := make(map[string]map[int32]bool)
 	for i := range g.Members {
 		for _, t := range g.Members[i].Assignment {
@@ -58,7 +58,7 @@ func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (asks []kaf
 		committed[o.Topic][o.Partition] = true
 	}
 	topics := slices.Sorted(maps.Keys(committed))
-	if p.directory.AskTopics(ctx, topics, nil) != nil { // a topic may have grown
+	if p.directory.RefreshTopics(ctx, topics, nil) != nil { // a topic may have grown
 		g.LagPartial = true
 	}
 	for _, topic := range topics {

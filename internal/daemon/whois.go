@@ -49,7 +49,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
-	if end := p.directory.ListOffsets(ctx, []kafka.OffsetAsk{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
+	if end := p.directory.ListOffsets(ctx, []kafka.OffsetRequest{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
 		k.LogEnd, k.Lag = known(end.Offset), lag(end.Offset, k.Frontier)
 	}
 	return k, nil
@@ -59,7 +59,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 func (p *process) topic(ctx context.Context, name string) (id image.TopicID, partitions int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
-	askErr := p.directory.AskTopics(ctx, []string{name}, nil)
+	askErr := p.directory.RefreshTopics(ctx, []string{name}, nil)
 	id, partitions, ok := p.directory.LookupName(name)
 	switch {
 	case ok:

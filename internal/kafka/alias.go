@@ -31,8 +31,8 @@ func (t *Table) AnyAlias() bool {
 	return t.advertised.Stale != nil && slices.ContainsFunc(t.ids, t.advertised.Stale)
 }
 
-// Spares returns all aliases of Kafka's only broker. With more brokers there are none, because clients then know several daemons anyway.
-func (t *Table) Spares() []Broker {
+// StandbyAliases returns all aliases of Kafka's only broker. With more brokers there are none, because clients then know several daemons anyway.
+func (t *Table) StandbyAliases() []Broker {
 	if len(t.ids) != 1 {
 		return nil
 	}

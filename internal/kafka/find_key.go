@@ -136,10 +136,10 @@ func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]i
 	}
 }
 
-func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetAnswer {
-	asks := make([]OffsetAsk, s.view.RealPartitions())
+func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetResponse {
+	asks := make([]OffsetRequest, s.view.RealPartitions())
 	for p := range s.view.RealPartitions() {
-		asks[p] = OffsetAsk{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
+		asks[p] = OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
 	}
 	return d.ListOffsets(ctx, asks)
 }

@@ -20,7 +20,7 @@ func TestKeySearchSparesKafka(t *testing.T) {
 		ctx := testContext(t)
 		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "keys"))
 		d := newDirectory(t, c, nil)
-		require.NoError(t, d.AskTopics(ctx, []string{"keys"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"keys"}, nil))
 		producer := c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
 		records := make([]*kgo.Record, 4000)
 		for i := range records {

@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What [OffsetAsk].At may be instead of a time.
+// What [OffsetRequest].At may be instead of a time.
 const (
 	AtLatest   = int64(-1) // the high watermark
 	AtEarliest = int64(-2) // the log start
 )
 
-// OffsetAsk asks for an offset of a partition.
-type OffsetAsk struct {
+// OffsetRequest asks for an offset of a partition.
+type OffsetRequest struct {
 	Topic     string
 	ID        [16]byte // the topic that is meant; zero: whichever has the name
 	Partition int32
@@ -27,8 +27,8 @@ type OffsetAsk struct {
 	Fenced    bool  // send the known leader epoch, so that a broker of another epoch refuses
 }
 
-// OffsetAnswer answers an [OffsetAsk].
-type OffsetAnswer struct {
+// OffsetResponse answers an [OffsetRequest].
+type OffsetResponse struct {
 	Offset      int64 // the high watermark where no record is young enough
 	LeaderEpoch int32 // -1: not told
 	Err         error // why there is no answer, a *kerr.Error where Kafka said so; nil: there is one
@@ -37,9 +37,9 @@ type OffsetAnswer struct {
 // ListOffsets asks the leaders of partitions, and returns answers in the order of asks. Questions to one broker that are
 // asked at one time share a request, and one broker's silence holds up only those who asked for its partitions, until ctx
 // ends. Where a leader is not where it was known to be, the topic is asked for again, once.
-func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetAnswer {
+func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetRequest) []OffsetResponse {
 	asks = d.realOffsets(asks)
-	out := make([]OffsetAnswer, len(asks))
+	out := make([]OffsetResponse, len(asks))
 	d.offsets.list(ctx, asks, out, indexes(len(asks)))
 	var again []int
 	for i := range out {
@@ -47,11 +47,11 @@ func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetA
 			again = append(again, i)
 		}
 	}
-	if again != nil && ctx.Err() == nil && d.AskTopics(ctx, namesOf(asks, again), nil) == nil {
+	if again != nil && ctx.Err() == nil && d.RefreshTopics(ctx, namesOf(asks, again), nil) == nil {
 		d.offsets.list(ctx, asks, out, again)
 	}
 	// Nothing is as young as was asked for: such a partition begins at its end.
-	latest := make([]OffsetAsk, len(asks))
+	latest := make([]OffsetRequest, len(asks))
 	var young []int
 	for i := range out {
 		if out[i].Err == nil && out[i].Offset < 0 && asks[i].At >= 0 {
@@ -71,7 +71,7 @@ func indexes(n int) []int {
 	return which
 }
 
-func namesOf(asks []OffsetAsk, which []int) []string {
+func namesOf(asks []OffsetRequest, which []int) []string {
 	seen := make(map[string]bool)
 	var names []string
 	for _, i := range which {
@@ -114,8 +114,8 @@ type offsetQueue struct {
 
 // offsetQuestion is what several callers ask one broker.
 type offsetQuestion struct {
-	answers map[OffsetAsk]OffsetAnswer // the keys have no ID: brokers are asked by name
-	done    chan struct{}              // closed when the answers are final
+	answers map[OffsetRequest]OffsetResponse // the keys have no ID: brokers are asked by name
+	done    chan struct{}                    // closed when the answers are final
 }
 
 func (a *offsetAsker) init(d *Directory) {
@@ -132,7 +132,7 @@ func (a *offsetAsker) close() {
 }
 
 // list asks for some of asks and puts the answers into their places of out.
-func (a *offsetAsker) list(ctx context.Context, asks []OffsetAsk, out []OffsetAnswer, which []int) {
+func (a *offsetAsker) list(ctx context.Context, asks []OffsetRequest, out []OffsetResponse, which []int) {
 	type part struct {
 		question *offsetQuestion
 		which    []int
@@ -141,7 +141,7 @@ func (a *offsetAsker) list(ctx context.Context, asks []OffsetAsk, out []OffsetAn
 	for _, i := range which {
 		leader, err := a.leader(&asks[i])
 		if err != nil {
-			out[i] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: err}
+			out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			continue
 		}
 		p := byLeader[leader]
@@ -166,24 +166,24 @@ func (a *offsetAsker) list(ctx context.Context, asks []OffsetAsk, out []OffsetAn
 		}
 		for _, i := range p.which {
 			if err != nil {
-				out[i] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: err}
+				out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 				continue
 			}
 			out[i] = p.question.answers[asks[i].key()]
 			if _, now := a.leader(&asks[i]); errors.Is(now, kerr.UnknownTopicID) {
-				out[i] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: now} // the name passed on while it was asked for
+				out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: now} // the name passed on while it was asked for
 			}
 		}
 	}
 }
 
-func (q OffsetAsk) key() OffsetAsk {
+func (q OffsetRequest) key() OffsetRequest {
 	q.ID = [16]byte{}
 	return q
 }
 
 // leader returns the broker that leads the partition, as far as it is known.
-func (a *offsetAsker) leader(q *OffsetAsk) (int32, error) {
+func (a *offsetAsker) leader(q *OffsetRequest) (int32, error) {
 	c := &a.d.topics
 	c.mu.RLock()
 	t, ok := c.byName[q.Topic]
@@ -200,7 +200,7 @@ func (a *offsetAsker) leader(q *OffsetAsk) (int32, error) {
 }
 
 // join adds to the question that waits for a broker, and sets one going when none is under way; nil after close.
-func (a *offsetAsker) join(broker int32, asks []OffsetAsk, which []int) *offsetQuestion {
+func (a *offsetAsker) join(broker int32, asks []OffsetRequest, which []int) *offsetQuestion {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -212,7 +212,7 @@ func (a *offsetAsker) join(broker int32, asks []OffsetAsk, which []int) *offsetQ
 		a.queues[broker] = q
 	}
 	if q.waiting == nil {
-		q.waiting = &offsetQuestion{answers: make(map[OffsetAsk]OffsetAnswer, len(which)), done: make(chan struct{})}
+		q.waiting = &offsetQuestion{answers: make(map[OffsetRequest]OffsetResponse, len(which)), done: make(chan struct{})}
 	}
 	question := q.waiting
 	for _, i := range which {
@@ -221,7 +221,7 @@ func (a *offsetAsker) join(broker int32, asks []OffsetAsk, which []int) *offsetQ
 			continue
 		}
 		k.Topic = strings.Clone(k.Topic) // it may point into a request, which the question can outlive
-		question.answers[k] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: errNoAnswer}
+		question.answers[k] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: errNoAnswer}
 	}
 	if !q.asking {
 		q.asking = true
@@ -256,12 +256,12 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 		topic string
 		n     int32
 	}
-	open := make([]OffsetAsk, 0, len(question.answers))
+	open := make([]OffsetRequest, 0, len(question.answers))
 	for q := range question.answers {
 		open = append(open, q)
 	}
 	for len(open) > 0 {
-		var now, later []OffsetAsk
+		var now, later []OffsetRequest
 		named := make(map[partition]bool, len(open))
 		for _, q := range open {
 			p := partition{q.Topic, q.Partition}
@@ -275,12 +275,12 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 		err := a.request(broker, now, question.answers)
 		for _, q := range now {
 			if err != nil {
-				question.answers[q] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: err}
+				question.answers[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			}
 		}
 		if open = later; err != nil {
 			for _, q := range later { // it would not answer these either, and others wait
-				question.answers[q] = OffsetAnswer{Offset: -1, LeaderEpoch: -1, Err: err}
+				question.answers[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			}
 			return
 		}
@@ -290,7 +290,7 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 // offsetsPerAsk bounds the partitions of one request.
 const offsetsPerAsk = 10_000
 
-func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[OffsetAsk]OffsetAnswer) error {
+func (a *offsetAsker) request(broker int32, asks []OffsetRequest, answers map[OffsetRequest]OffsetResponse) error {
 	ctx, cancel := context.WithTimeout(a.d.shutdown, RequestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -299,7 +299,7 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 		req.IsolationLevel = 1
 	}
 	at := make(map[string]int)
-	asked := make(map[OffsetAsk]OffsetAsk, len(asks)) // by topic and partition
+	asked := make(map[OffsetRequest]OffsetRequest, len(asks)) // by topic and partition
 	for _, q := range asks {
 		i, ok := at[q.Topic]
 		if !ok {
@@ -317,7 +317,7 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 			}
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
-		asked[OffsetAsk{Topic: q.Topic, Partition: q.Partition}] = q
+		asked[OffsetRequest{Topic: q.Topic, Partition: q.Partition}] = q
 	}
 	resp, err := req.RequestWith(ctx, a.d.client.Broker(int(broker)))
 	if err != nil {
@@ -330,11 +330,11 @@ func (a *offsetAsker) request(broker int32, asks []OffsetAsk, answers map[Offset
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			q, ok := asked[OffsetAsk{Topic: t.Topic, Partition: p.Partition}]
+			q, ok := asked[OffsetRequest{Topic: t.Topic, Partition: p.Partition}]
 			if !ok {
 				continue // not asked for
 			}
-			ans := OffsetAnswer{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)}
+			ans := OffsetResponse{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)}
 			if ans.Err == nil && ans.Offset < 0 && q.At < 0 {
 				ans.Err = errNoAnswer // an end or a beginning is never negative
 			}

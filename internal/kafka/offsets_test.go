@@ -41,14 +41,14 @@ func TestListOffsets(t *testing.T) {
 		_, err := kadm.NewClient(c.client(t)).DeleteRecords(ctx, kadm.Offsets{"a": {5: {Topic: "a", Partition: 5, At: 2}}})
 		require.NoError(t, err)
 
-		var asks []OffsetAsk
+		var asks []OffsetRequest
 		for p := range int32(6) {
-			asks = append(asks, OffsetAsk{Topic: "a", Partition: p, At: AtLatest}, OffsetAsk{Topic: "a", Partition: p, At: AtEarliest})
+			asks = append(asks, OffsetRequest{Topic: "a", Partition: p, At: AtLatest}, OffsetRequest{Topic: "a", Partition: p, At: AtEarliest})
 		}
 		asks = append(asks,
-			OffsetAsk{Topic: "a", Partition: 4, At: from.Add(1500 * time.Millisecond).UnixMilli()},
-			OffsetAsk{Topic: "a", Partition: 4, At: from.Add(time.Minute).UnixMilli()}, // younger than everything: the end
-			OffsetAsk{Topic: "a", Partition: 0, At: from.UnixMilli()},                  // there is no record at all
+			OffsetRequest{Topic: "a", Partition: 4, At: from.Add(1500 * time.Millisecond).UnixMilli()},
+			OffsetRequest{Topic: "a", Partition: 4, At: from.Add(time.Minute).UnixMilli()}, // younger than everything: the end
+			OffsetRequest{Topic: "a", Partition: 0, At: from.UnixMilli()},                  // there is no record at all
 		)
 		got := d.ListOffsets(ctx, asks)
 		for i, want := range []int64{0, 0, 1, 0, 2, 0, 3, 0, 4, 0, 5, 2, 2, 4, 0} {
@@ -60,7 +60,7 @@ func TestListOffsets(t *testing.T) {
 		// One question tells each what is wrong with it.
 		id, _, ok := d.LookupName("a")
 		require.True(t, ok)
-		bad := d.ListOffsets(ctx, []OffsetAsk{
+		bad := d.ListOffsets(ctx, []OffsetRequest{
 			{Topic: "a", Partition: 6, At: AtLatest},
 			{Topic: "a", Partition: -1, At: AtLatest},
 			{Topic: "nothing", At: AtLatest},
@@ -89,7 +89,7 @@ func TestListOffsetsFollowsTheLeader(t *testing.T) {
 		d := newDirectory(t, c, nil)
 		write(t, c, "a", 0, 3, time.Now())
 		ctx := testContext(t)
-		ask := []OffsetAsk{{Topic: "a", At: AtLatest}}
+		ask := []OffsetRequest{{Topic: "a", At: AtLatest}}
 		require.EqualValues(t, 3, d.ListOffsets(ctx, ask)[0].Offset)
 		for node := range int32(3) {
 			require.NoError(t, c.MoveTopicPartition("a", 0, node))
@@ -111,7 +111,7 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		}
 		d := newDirectory(t, c, nil)
 		ctx := testContext(t)
-		require.NoError(t, d.AskTopics(ctx, []string{"a"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"a"}, nil))
 		release, held := make(chan struct{}), make(chan struct{})
 		var asked atomic.Int32
 		var once sync.Once
@@ -129,7 +129,7 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		var running sync.WaitGroup
 		call := func(partition int32) {
 			running.Go(func() {
-				if got := d.ListOffsets(ctx, []OffsetAsk{{Topic: "a", Partition: partition, At: AtLatest}})[0]; got.Err != nil {
+				if got := d.ListOffsets(ctx, []OffsetRequest{{Topic: "a", Partition: partition, At: AtLatest}})[0]; got.Err != nil {
 					t.Error(got.Err)
 				}
 			})
@@ -142,9 +142,9 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		synctest.Wait() // all callers have joined the next batch
 		short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 		defer cancel()
-		mixed := d.ListOffsets(short, []OffsetAsk{{Topic: "a", Partition: 1, At: AtLatest}, {Topic: "a", Partition: 0, At: AtLatest}})
+		mixed := d.ListOffsets(short, []OffsetRequest{{Topic: "a", Partition: 1, At: AtLatest}, {Topic: "a", Partition: 0, At: AtLatest}})
 		require.ErrorIs(t, mixed[0].Err, context.DeadlineExceeded)
-		require.NoError(t, d.ListOffsets(ctx, []OffsetAsk{{Topic: "a", Partition: 0, At: AtLatest}})[0].Err)
+		require.NoError(t, d.ListOffsets(ctx, []OffsetRequest{{Topic: "a", Partition: 0, At: AtLatest}})[0].Err)
 		require.EqualValues(t, 1, asked.Load())
 		close(release)
 		running.Wait()
@@ -156,7 +156,7 @@ func TestListOffsetsWhenKafkaIsAway(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 		d := newDirectory(t, c, nil)
-		ask := []OffsetAsk{{Topic: "a", At: AtLatest}}
+		ask := []OffsetRequest{{Topic: "a", At: AtLatest}}
 		require.NoError(t, d.ListOffsets(testContext(t), ask)[0].Err)
 		c.Close()
 		ctx, cancel := context.WithTimeout(testContext(t), time.Second)

@@ -27,10 +27,10 @@ type topicAsk struct {
 	done  chan struct{} // closed when the maps are final
 }
 
-// AskTopics asks Kafka for topics by name and by id, and afterwards the cache has those that exist, as they are now. Calls
+// RefreshTopics asks Kafka for topics by name and by id, and afterwards the cache has those that exist, as they are now. Calls
 // at one time share a question. An error means that Kafka could not be asked, which says nothing about the topics. Asking
 // creates no topic. Of a view its topic is asked for.
-func (d *Directory) AskTopics(ctx context.Context, names []string, ids [][16]byte) error {
+func (d *Directory) RefreshTopics(ctx context.Context, names []string, ids [][16]byte) error {
 	names, ids = d.realTopics(names, ids)
 	return d.topics.askKafka(ctx, names, ids)
 }

@@ -41,8 +41,8 @@ func TestTopicsAreAsked(t *testing.T) {
 
 		_, _, ok := d.LookupName("orders")
 		require.False(t, ok, "nobody asked yet")
-		require.NoError(t, d.AskTopics(ctx, nil, nil))
-		require.NoError(t, d.AskTopics(ctx, []string{"orders", "nothing"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, nil, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"orders", "nothing"}, nil))
 		require.False(t, last.Load().AllowAutoTopicCreation)
 		id, partitions, ok := d.LookupName("orders")
 		require.True(t, ok)
@@ -58,7 +58,7 @@ func TestTopicsAreAsked(t *testing.T) {
 
 		// By id, mixed with names and with one that nobody has.
 		other := c.TopicInfo("payments").TopicID
-		require.NoError(t, d.AskTopics(ctx, []string{"orders"}, [][16]byte{other, {1, 2, 3}}))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"orders"}, [][16]byte{other, {1, 2, 3}}))
 		name, _, ok = d.LookupID(other)
 		require.True(t, ok)
 		require.Equal(t, "payments", name)
@@ -67,7 +67,7 @@ func TestTopicsAreAsked(t *testing.T) {
 
 		// What was unknown is asked for again.
 		require.NoError(t, c.CreateTopic("nothing", 2, nil))
-		require.NoError(t, d.AskTopics(ctx, []string{"nothing"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"nothing"}, nil))
 		_, partitions, ok = d.LookupName("nothing")
 		require.True(t, ok)
 		require.Equal(t, int32(2), partitions)
@@ -80,7 +80,7 @@ func TestFreshName(t *testing.T) {
 		d := newDirectory(t, c, nil)
 		ctx := testContext(t)
 		require.True(t, d.FreshName("orders", 0), "nothing is known that could be old")
-		require.NoError(t, d.AskTopics(ctx, []string{"orders"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"orders"}, nil))
 		require.True(t, d.FreshName("orders", time.Hour))
 		bubble.Advance(time.Millisecond)
 		require.False(t, d.FreshName("orders", 0))
@@ -101,7 +101,7 @@ func TestTopicsAreRefreshed(t *testing.T) {
 			c.Refresh, c.OnChange = 10*time.Millisecond, func() { changes.Add(1) }
 		})
 		ctx := testContext(t)
-		require.NoError(t, d.AskTopics(ctx, []string{"grows", "goes", "returns"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"grows", "goes", "returns"}, nil))
 		goes, _, _ := d.LookupName("goes")
 		returns, _, _ := d.LookupName("returns")
 
@@ -165,7 +165,7 @@ func TestTopicsShareAQuestion(t *testing.T) {
 		var callers sync.WaitGroup
 		ask := func(name string) {
 			callers.Go(func() {
-				if err := d.AskTopics(ctx, []string{name}, nil); err != nil {
+				if err := d.RefreshTopics(ctx, []string{name}, nil); err != nil {
 					t.Error(err)
 				}
 			})
@@ -175,7 +175,7 @@ func TestTopicsShareAQuestion(t *testing.T) {
 		// One that gives up does not disturb the others.
 		gone, cancel := context.WithCancel(ctx)
 		cancel()
-		require.ErrorIs(t, d.AskTopics(gone, []string{"a"}, nil), context.Canceled)
+		require.ErrorIs(t, d.RefreshTopics(gone, []string{"a"}, nil), context.Canceled)
 		ask("b")
 		for i := range 50 {
 			ask(fmt.Sprintf("nothing-%d", i))
@@ -193,13 +193,13 @@ func TestTopicsWhenKafkaIsAway(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 		d := newDirectory(t, c, nil)
-		require.NoError(t, d.AskTopics(testContext(t), []string{"a"}, nil))
+		require.NoError(t, d.RefreshTopics(testContext(t), []string{"a"}, nil))
 		c.Close()
-		require.Error(t, d.AskTopics(testContext(t), []string{"b"}, nil))
+		require.Error(t, d.RefreshTopics(testContext(t), []string{"b"}, nil))
 		_, _, ok := d.LookupName("a")
 		require.True(t, ok, "what is known stays")
 		d.Close()
-		require.ErrorIs(t, d.AskTopics(testContext(t), []string{"b"}, nil), errClosed)
+		require.ErrorIs(t, d.RefreshTopics(testContext(t), []string{"b"}, nil), errClosed)
 	})
 }
 
@@ -221,7 +221,7 @@ func TestTopicsWithoutIDs(t *testing.T) {
 			return resp, nil, true
 		})
 		d := newDirectory(t, c, nil)
-		require.NoError(t, d.AskTopics(testContext(t), []string{"a"}, nil))
+		require.NoError(t, d.RefreshTopics(testContext(t), []string{"a"}, nil))
 		id, partitions, ok := d.LookupName("a")
 		require.True(t, ok)
 		require.Zero(t, id)
@@ -323,18 +323,18 @@ func TestTopicsThatMayNotBeDescribed(t *testing.T) {
 		d := newDirectory(t, c, nil)
 		ctx := testContext(t)
 		forbidden.Store(true)
-		require.ErrorIs(t, d.AskTopics(ctx, []string{"open", "secret"}, nil), kerr.TopicAuthorizationFailed)
-		require.ErrorIs(t, d.AskTopics(ctx, nil, [][16]byte{open, secret}), kerr.TopicAuthorizationFailed)
-		require.NoError(t, d.AskTopics(ctx, []string{"open"}, [][16]byte{open}), "others are not in the way")
+		require.ErrorIs(t, d.RefreshTopics(ctx, []string{"open", "secret"}, nil), kerr.TopicAuthorizationFailed)
+		require.ErrorIs(t, d.RefreshTopics(ctx, nil, [][16]byte{open, secret}), kerr.TopicAuthorizationFailed)
+		require.NoError(t, d.RefreshTopics(ctx, []string{"open"}, [][16]byte{open}), "others are not in the way")
 		_, _, ok := d.LookupID(secret)
 		require.False(t, ok)
 		_, err := d.TopicGone(ctx, secret)
 		require.Error(t, err, "a topic that may not be seen is not gone")
 
 		forbidden.Store(false)
-		require.NoError(t, d.AskTopics(ctx, []string{"secret"}, nil))
+		require.NoError(t, d.RefreshTopics(ctx, []string{"secret"}, nil))
 		forbidden.Store(true)
-		require.Error(t, d.AskTopics(ctx, []string{"secret"}, nil))
+		require.Error(t, d.RefreshTopics(ctx, []string{"secret"}, nil))
 		_, _, ok = d.LookupName("secret")
 		require.True(t, ok, "what is known stays")
 	})
@@ -346,7 +346,7 @@ func TestTopicsOfImpossibleNames(t *testing.T) {
 		d := newDirectory(t, c, nil)
 		count, _ := countMetadata(c)
 		bad := []string{"", ".", "..", "a/b", "größe", strings.Repeat("x", 250), "a\x00"}
-		require.NoError(t, d.AskTopics(testContext(t), bad, [][16]byte{{}}))
+		require.NoError(t, d.RefreshTopics(testContext(t), bad, [][16]byte{{}}))
 		require.Zero(t, count.Load())
 		for _, name := range bad {
 			_, _, ok := d.LookupName(name)

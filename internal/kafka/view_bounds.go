@@ -32,7 +32,7 @@ func (s *ViewSource) metadataDue(topic string) bool { return !s.dir.FreshName(to
 func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.FetchResponse) {
 	if s.metadataDue(q.Topic) {
 		wait, cancel := context.WithTimeout(ctx, metadataWait)
-		_ = s.dir.AskTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
+		_ = s.dir.RefreshTopics(wait, []string{q.Topic}, nil) // a late response is cached all the same
 		cancel()
 	}
 	s.atLeader(ctx, q.Topic, func() int16 {
@@ -44,10 +44,10 @@ func (s *ViewSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache
 
 func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.FetchResponse {
 	a := cache.FetchResponse{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
-	var asks []OffsetAsk
+	var asks []OffsetRequest
 	var into []*int64
 	add := func(bound *int64, at int64, committed bool) {
-		asks = append(asks, OffsetAsk{Topic: q.Topic, ID: q.TopicID, Partition: q.Partition, At: at, Committed: committed, Fenced: true})
+		asks = append(asks, OffsetRequest{Topic: q.Topic, ID: q.TopicID, Partition: q.Partition, At: at, Committed: committed, Fenced: true})
 		into = append(into, bound)
 	}
 	add(&a.High, AtLatest, false)
@@ -57,7 +57,7 @@ func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.F
 	if q.LogStart {
 		add(&a.LogStart, AtEarliest, false)
 	}
-	answers := make([]OffsetAnswer, len(asks))
+	answers := make([]OffsetResponse, len(asks))
 	s.dir.offsets.list(ctx, asks, answers, indexes(len(asks)))
 	for i, answer := range answers {
 		if answer.Err != nil {

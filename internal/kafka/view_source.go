@@ -109,7 +109,7 @@ func (s *ViewSource) Fetch(ctx context.Context, q cache.FetchRequest) (a cache.F
 func (s *ViewSource) atLeader(ctx context.Context, topic string, request func() int16) {
 	code := request()
 	for end := time.Now().Add(leaderWait); code != 0 && retriable(code) && ctx.Err() == nil; {
-		if s.dir.AskTopics(ctx, []string{topic}, nil) == nil {
+		if s.dir.RefreshTopics(ctx, []string{topic}, nil) == nil {
 			code = request()
 		}
 		if code != codeNotLeader || !time.Now().Before(end) || !Sleep(ctx, leaderPause) {

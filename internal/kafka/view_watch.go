@@ -49,11 +49,11 @@ func (d *Directory) checkViews(ctx context.Context, _ bool) error {
 
 // checkStrays finds out which stray topics have records. Where Kafka does not say, what was known stays.
 func (d *Directory) checkStrays(ctx context.Context, names []string) {
-	var asks []OffsetAsk
+	var asks []OffsetRequest
 	for _, name := range names {
 		t, _ := d.topics.named(name)
 		for p := range int32(len(t.leaders)) {
-			asks = append(asks, OffsetAsk{Topic: name, ID: t.id, Partition: p, At: AtEarliest})
+			asks = append(asks, OffsetRequest{Topic: name, ID: t.id, Partition: p, At: AtEarliest})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
@@ -63,7 +63,7 @@ func (d *Directory) checkStrays(ctx context.Context, names []string) {
 	for i := range latest {
 		latest[i].At = AtLatest
 	}
-	ends, starts := make([]OffsetAnswer, len(asks)), make([]OffsetAnswer, len(asks))
+	ends, starts := make([]OffsetResponse, len(asks)), make([]OffsetResponse, len(asks))
 	d.offsets.list(ctx, latest, ends, indexes(len(asks)))
 	d.offsets.list(ctx, asks, starts, indexes(len(asks)))
 	before, written := *d.viewWatch.written.Load(), map[[16]byte]bool{}
@@ -129,9 +129,9 @@ const growthPatience = 2 * time.Second
 func (d *Directory) NewLogStarts(ctx context.Context, v *view.View, partitions int32) []int64 {
 	ctx, cancel := context.WithTimeout(ctx, growthPatience)
 	defer cancel()
-	var asks []OffsetAsk
+	var asks []OffsetRequest
 	for p := v.RealPartitions(); p < partitions; p++ {
-		asks = append(asks, OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: p, At: AtEarliest})
+		asks = append(asks, OffsetRequest{Topic: v.Topic, ID: v.TopicID, Partition: p, At: AtEarliest})
 	}
 	starts := make([]int64, partitions)
 	for i, a := range d.ListOffsets(ctx, asks) {

@@ -91,7 +91,7 @@ func (d *Directory) realTopics(names []string, ids [][16]byte) ([]string, [][16]
 
 // realOffsets replaces the virtual partitions in questions for offsets by the real ones. A view's partition has the offsets of
 // its real one.
-func (d *Directory) realOffsets(asks []OffsetAsk) []OffsetAsk {
+func (d *Directory) realOffsets(asks []OffsetRequest) []OffsetRequest {
 	views := d.Views()
 	if len(views.Views) == 0 {
 		return asks

@@ -68,7 +68,7 @@ func (b *Bridge) Adopted(group string) {
 // Offsets implements [coordinator.Adopter].
 func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
 	// A request that waits for Kafka holds up its connection, so after a timeout the next requests fail at once.
-	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < resolver.AskPauseShort {
+	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < resolver.ShortBackoff {
 		return nil, b.postpone(names[0], errKafkaSilent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)
@@ -109,7 +109,7 @@ func (b *Bridge) adoptable(ctx context.Context, g *Group, use coordinator.Use) (
 			return nil, err
 		}
 	}
-	if err := b.cfg.Directory.AskTopics(ctx, g.Offsets.Topics(), nil); err != nil {
+	if err := b.cfg.Directory.RefreshTopics(ctx, g.Offsets.Topics(), nil); err != nil {
 		return nil, fmt.Errorf("the group's topics: %w", err)
 	}
 	// A broker may not know a topic yet, so its offsets stay. The daemon drops them later if the topic is really gone.

@@ -68,7 +68,7 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 	}
 	// Older brokers take commits by name, so a cached id could put offsets into a topic that was created anew.
 	d := m.cfg.Directory
-	if err := d.AskTopics(ctx, j.want.Topics(), nil); err != nil {
+	if err := d.RefreshTopics(ctx, j.want.Topics(), nil); err != nil {
 		return fmt.Errorf("the group's topics: %w", err)
 	}
 	j.want.keepPresent(m.topicID)
@@ -83,9 +83,9 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 			continue
 		}
 		partitions = max(partitions, v.RealPartitions()) // the view or the broker may be behind
-		asks, starts := make([]kafka.OffsetAsk, partitions), make([]int64, partitions)
+		asks, starts := make([]kafka.OffsetRequest, partitions), make([]int64, partitions)
 		for i := range asks {
-			asks[i] = kafka.OffsetAsk{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
+			asks[i] = kafka.OffsetRequest{Topic: v.Topic, ID: v.TopicID, Partition: int32(i), At: kafka.AtEarliest}
 		}
 		for i, start := range d.ListOffsets(ctx, asks) {
 			if start.Err != nil {

@@ -10,8 +10,8 @@ import (
 
 // How long requests do not wait for Kafka after it has failed to answer.
 const (
-	AskPause      = 5 * time.Second // requests whose topics the image knows
-	AskPauseShort = time.Second     // other requests, which get a retriable error
+	Backoff      = 5 * time.Second // requests whose topics the image knows
+	ShortBackoff = time.Second     // other requests, which get a retriable error
 )
 
 // Answer answers a request's question from the cache, else from Kafka, else from the image: while Kafka is away, a topic that
@@ -58,8 +58,8 @@ func (r *Resolver) askMissing(q *protocol.Question) bool {
 	if names == nil && ids == nil {
 		return true
 	}
-	if now := r.cfg.Clock.Now(); r.asked.failed.Within(AskPause, now) {
-		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.Within(AskPauseShort, now) || n == nil && i == nil {
+	if now := r.cfg.Clock.Now(); r.asked.failed.Within(Backoff, now) {
+		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.Within(ShortBackoff, now) || n == nil && i == nil {
 			return false
 		}
 	}

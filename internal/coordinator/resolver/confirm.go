@@ -27,9 +27,9 @@ const (
 	// skips records.
 	fetchConfirmTimeout = time.Second
 
-	// MinTrust is how long a commit believes a cached topic: less than it takes to delete a topic and create it anew. Where
+	// MinMaxAge is how long a commit believes a cached topic: less than it takes to delete a topic and create it anew. Where
 	// Kafka is slow the time grows, up to maxTrust, so that commits wait for Kafka at most a twentieth of the time.
-	MinTrust   = 50 * time.Millisecond
+	MinMaxAge  = 50 * time.Millisecond
 	maxTrust   = time.Second
 	trustShare = 20
 )
@@ -58,7 +58,7 @@ func (a *askState) unanswered(now time.Time) {
 
 // away says that Kafka has not answered for some time, or not at all.
 func (a *askState) away(now time.Time) bool {
-	return !a.everAnswered.Load() || a.silent.IsSet() && !a.silent.Within(AskPause, now)
+	return !a.everAnswered.Load() || a.silent.IsSet() && !a.silent.Within(Backoff, now)
 }
 
 // topicQuestion is a question that Kafka did not answer.
@@ -69,7 +69,7 @@ type topicQuestion struct {
 
 // trust returns for how long a commit believes what Kafka has told of a topic.
 func (a *askState) trust() time.Duration {
-	return min(max(trustShare*time.Duration(a.took.Load()), MinTrust), maxTrust)
+	return min(max(trustShare*time.Duration(a.took.Load()), MinMaxAge), maxTrust)
 }
 
 // renewals are topics with commits whose trust is half used up. They are confirmed in the background, so that no commit waits.
@@ -130,7 +130,7 @@ func (r *Resolver) renewTopics() {
 		case <-r.renewals.wake:
 		}
 		if names := r.renewals.all(); len(names) > 0 {
-			if !r.asked.failed.Within(AskPause, r.cfg.Clock.Now()) {
+			if !r.asked.failed.Within(Backoff, r.cfg.Clock.Now()) {
 				_ = r.askTopics(r.cfg.AskTimeout, names, nil)
 			}
 			r.renewals.remove(names)
@@ -212,7 +212,7 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 		return r.confirmHeld(held, names, ids)
 	case protocol.ToStore:
 		names, ids := q.Stale(r.known, r.isFresh)
-		if (names != nil || ids != nil) && !r.asked.failed.Within(AskPause+r.cfg.AskTimeout, r.cfg.Clock.Now()) {
+		if (names != nil || ids != nil) && !r.asked.failed.Within(Backoff+r.cfg.AskTimeout, r.cfg.Clock.Now()) {
 			_ = r.askTopics(commitConfirmTimeout, names, ids)
 		}
 	case protocol.ToDelete:
@@ -233,7 +233,7 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 	}
 	now := r.cfg.Clock.Now()
 	away := r.asked.away(now)
-	if !r.cfg.Groups.Leading() || away && r.asked.failed.Within(AskPauseShort, now) {
+	if !r.cfg.Groups.Leading() || away && r.asked.failed.Within(ShortBackoff, now) {
 		return true
 	}
 	if err := r.askTopics(fetchConfirmTimeout, names, ids); err != nil {

@@ -122,9 +122,9 @@ func (e *logEnds) forget(name string, id image.TopicID) {
 	e.mu.Unlock()
 }
 
-// EndPause is how long Kafka is not asked again for an end that it did not tell, so that the heartbeats of a connection do
+// LogEndBackoff is how long Kafka is not asked again for an end that it did not tell, so that the heartbeats of a connection do
 // not wait behind one commit after another.
-const EndPause = 2 * time.Second
+const LogEndBackoff = 2 * time.Second
 
 // FindEnds is the Ends of a [protocol.Answer]. A remembered end will do for an offset at or below it. For the others the leader
 // asks Kafka and waits at most EndTimeout. The machine refuses a partition whose end stays unknown with a retriable code.
@@ -143,7 +143,7 @@ func (r *Resolver) FindEnds(groupName string, topics []image.OffsetTopic, offset
 			}
 			if end < offsets[n] {
 				end = image.EndUnknown
-				if p == nil || !p.failed.Within(EndPause, r.cfg.Clock.Now()) {
+				if p == nil || !p.failed.Within(LogEndBackoff, r.cfg.Clock.Now()) {
 					places = append(places, n)
 					asks = append(asks, event.Ask{Group: groupName, Topic: t.Name, ID: t.ID, Partition: partition, At: event.AskLatest})
 				}

@@ -84,7 +84,7 @@ func (c *Timing) setDefaults() {
 		c.TopicFollow = 5 * time.Second
 	}
 	if c.AskAgain == 0 {
-		c.AskAgain = AskPause
+		c.AskAgain = Backoff
 	}
 	if c.TopicCheck == 0 {
 		c.TopicCheck = 30 * time.Second

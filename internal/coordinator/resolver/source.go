@@ -38,7 +38,7 @@ func (s Source) Ask(ctx context.Context, names []string, ids []image.TopicID) er
 	for i, id := range ids {
 		plain[i] = id
 	}
-	return s.Directory.AskTopics(ctx, names, plain)
+	return s.Directory.RefreshTopics(ctx, names, plain)
 }
 
 // Gone implements [Topics].
@@ -48,9 +48,9 @@ func (s Source) Gone(ctx context.Context, id image.TopicID) (bool, error) {
 
 // List implements [Offsets].
 func (s Source) List(ctx context.Context, asks []event.Ask) []event.ListedOffset {
-	plain := make([]kafka.OffsetAsk, len(asks))
+	plain := make([]kafka.OffsetRequest, len(asks))
 	for i, a := range asks {
-		plain[i] = kafka.OffsetAsk{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
+		plain[i] = kafka.OffsetRequest{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
 	}
 	out := make([]event.ListedOffset, len(asks))
 	for i, a := range s.Directory.ListOffsets(ctx, plain) {

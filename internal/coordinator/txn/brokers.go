@@ -75,7 +75,7 @@ func (b *Brokers) Partitions(ctx context.Context) (int32, error) {
 	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
 		return n, nil
 	}
-	if err := b.dir.AskTopics(ctx, []string{OffsetsTopic}, nil); err != nil {
+	if err := b.dir.RefreshTopics(ctx, []string{OffsetsTopic}, nil); err != nil {
 		return 0, needsRead(err)
 	}
 	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
@@ -90,7 +90,7 @@ func (b *Brokers) Partitions(ctx context.Context) (int32, error) {
 
 // End implements [Kafka]. Concurrent calls share requests.
 func (b *Brokers) End(ctx context.Context, partition int32) (int64, error) {
-	a := b.dir.ListOffsets(ctx, []kafka.OffsetAsk{{Topic: OffsetsTopic, Partition: partition, At: kafka.AtLatest, Fenced: true}})[0]
+	a := b.dir.ListOffsets(ctx, []kafka.OffsetRequest{{Topic: OffsetsTopic, Partition: partition, At: kafka.AtLatest, Fenced: true}})[0]
 	return a.Offset, needsRead(a.Err)
 }
 
