@@ -185,7 +185,7 @@ func (s *Server) KnownRights() []byte {
 	})
 	out, err := json.Marshal(stored)
 	if err != nil {
-		panic(fmt.Sprintf("the known rights are plain data, but: %v", err))
+		panic(fmt.Sprintf("cannot encode the cached permissions: %v", err))
 	}
 	return out
 }
@@ -200,16 +200,16 @@ func (s *Server) RestoreRights(data []byte) error {
 	}
 	var stored storedPermissions
 	if err := json.Unmarshal(data, &stored); err != nil {
-		return fmt.Errorf("the stored rights are damaged: %w", err)
+		return fmt.Errorf("cannot read the stored permissions: %w", err)
 	}
 	if stored.Format != permissionsFormat {
-		return fmt.Errorf("the stored rights have the format %d, this program knows %d", stored.Format, permissionsFormat)
+		return fmt.Errorf("cannot read the stored permissions: they have format %d, and this release supports format %d", stored.Format, permissionsFormat)
 	}
 	known := make(map[permission]*grant, len(stored.Allowed))
 	for _, k := range stored.Allowed {
 		r, err := k.permission()
 		if err != nil {
-			return fmt.Errorf("the stored rights are damaged: %w", err)
+			return fmt.Errorf("cannot read the stored permissions: %w", err)
 		}
 		g := &grant{permission: r}
 		g.state.Store(expiredState | 1)
@@ -225,7 +225,7 @@ func (s *Server) RestoreRights(data []byte) error {
 // expiredState is the grant.state of a verdict from an earlier run, dated so that it counts as expired.
 const expiredState = -int64(1<<61) << 1
 
-var errUnknownPermission = errors.New("a right that nobody asks for")
+var errUnknownPermission = errors.New("unknown operation or resource type")
 
 func (k storedPermission) permission() (permission, error) {
 	for _, kind := range []acl.Kind{acl.Group, acl.Topic, acl.Cluster} {

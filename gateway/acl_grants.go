@@ -34,8 +34,8 @@ type grant struct {
 // clock is the time since the server was made, in nanoseconds, and never 0.
 func (s *Server) clock() int64 { return int64(time.Since(s.since)) + 1 }
 
-// record stores a verdict under the time of its probe, since the answer may have waited in the socket. Unknown keeps the old
-// verdict.
+// record stores a verdict under the time at which its probe was sent, since the response may have waited in the socket. Unknown keeps
+// the old verdict.
 func (g *grant) record(v acl.Verdict, at int64) {
 	switch v {
 	case acl.Allowed:

@@ -135,7 +135,7 @@ func (u *upstream) readProbe(a *pendingProbe, timeout time.Duration) error {
 	u.rd.Discard(sizeLen)
 	frame, err := u.rd.ReadFull(nil, int(size))
 	if err != nil {
-		return fmt.Errorf("the broker's response broke off: %w", err)
+		return fmt.Errorf("cannot read the broker's response: %w", err)
 	}
 	body, err := wire.SplitResponse(s, frame)
 	if err != nil {
@@ -143,7 +143,7 @@ func (u *upstream) readProbe(a *pendingProbe, timeout time.Duration) error {
 	}
 	resp := a.probe.Req.ResponseKind()
 	if err := decode(resp, s.Version, body); err != nil {
-		return fmt.Errorf("the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
+		return fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	for i, v := range a.probe.Verdicts(resp) {
 		a.grants[i].record(v, a.at)

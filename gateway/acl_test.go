@@ -357,9 +357,9 @@ func TestRestoreRightsRefusesWhatItDoesNotKnow(t *testing.T) {
 		g := newGuard(t)
 		s := newGuardedStand(t, g, false, gateway.RightsKafka)
 		for text, want := range map[string]string{
-			``:             "damaged",
+			``:             "cannot read the stored permissions",
 			`{"format":2}`: "format 2",
-			`{"format":1,"allowed":[{"kind":"group","operation":"WRITE","name":"g"}]}`: "nobody asks for",
+			`{"format":1,"allowed":[{"kind":"group","operation":"WRITE","name":"g"}]}`: "unknown operation",
 		} {
 			require.ErrorContains(t, s.srv.RestoreRights([]byte(text)), want)
 		}

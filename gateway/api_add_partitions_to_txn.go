@@ -46,7 +46,7 @@ func refuseAddPartitionsToTxn(_ *upstream, msg kmsg.Request) (wire.Verdict, erro
 	resp := msg.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version > 3 {
-		return wire.Verdict{}, errors.New("the form of this request that brokers use among themselves")
+		return wire.Verdict{}, errors.New("no broker can be reached for an inter-broker AddPartitionsToTxn request")
 	}
 	for i := range req.Topics {
 		t := kmsg.NewAddPartitionsToTxnResponseTopic()

@@ -144,7 +144,7 @@ func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, t
 	case topic.ErrorCode == codeUnknownTopic || len(topic.Partitions) == 0:
 		return nil, refusef(kerr.InvalidConfig, "%s: there is no topic %s", view.ConfigOf, c.Topic), nil
 	case topic.IsInternal:
-		return nil, refusef(kerr.InvalidConfig, "%s: the topic %s is Kafka's own", view.ConfigOf, c.Topic), nil
+		return nil, refusef(kerr.InvalidConfig, "%s: %s is an internal topic of Kafka", view.ConfigOf, c.Topic), nil
 	}
 	c.replicas = int16(len(topic.Partitions[0].Replicas))
 	if c.known == nil {
@@ -183,13 +183,13 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewChan
 		switch c.Name {
 		case view.ConfigOf:
 			if !kafka.LegalTopic(value) {
-				return nil, refusef(kerr.InvalidConfig, "%s: %q is no name of a topic", c.Name, value)
+				return nil, refusef(kerr.InvalidConfig, "%s: %q is not a valid topic name", c.Name, value)
 			}
 			v.Topic = value
 		case view.ConfigFactor:
 			n, err := strconv.ParseInt(value, 10, 32)
 			if err != nil {
-				return nil, refusef(kerr.InvalidConfig, "%s: %q is no number that a view could have", c.Name, value)
+				return nil, refusef(kerr.InvalidConfig, "%s: %q is not a 32-bit integer", c.Name, value)
 			}
 			v.Factor = int32(n)
 		case view.ConfigFailOnDataLoss:

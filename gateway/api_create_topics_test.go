@@ -236,15 +236,15 @@ func TestDeclarationsThatCannotBe(t *testing.T) {
 			"factor 0":         {"v", -1, declaration("orders", "0"), kerr.InvalidConfig, "the factor 0 is below 2"},
 			"factor 1":         {"v", -1, declaration("orders", "1"), kerr.InvalidConfig, "the factor 1 is below 2"},
 			"factor 100000":    {"v", -1, declaration("orders", "100000"), kerr.InvalidConfig, "3 partitions times 100000 are 300000, and a view has at most 10000"},
-			"no number":        {"v", -1, declaration("orders", "many"), kerr.InvalidConfig, `view.factor: "many" is no number`},
+			"no number":        {"v", -1, declaration("orders", "many"), kerr.InvalidConfig, `view.factor: "many" is not a 32-bit integer`},
 			"no boolean":       {"v", -1, vague, kerr.InvalidConfig, "view.fail.on.data.loss must be true or false"},
 			"no factor":        {"v", -1, only, kerr.InvalidConfig, "a view needs both settings"},
 			"another setting":  {"v", -1, more, kerr.InvalidConfig, "a view has no setting retention.ms"},
 			"other partitions": {"v", 7, declaration("orders", "2"), kerr.InvalidPartitions, "has 6, not 7"},
 			"of a view":        {"v", -1, declaration("orders.x4", "2"), kerr.InvalidConfig, "view.of: orders.x4 is a view itself"},
 			"of nothing":       {"v", -1, declaration("ghost", "2"), kerr.InvalidConfig, "view.of: there is no topic ghost"},
-			"of Kafka's own":   {"v", -1, declaration("__consumer_offsets", "2"), kerr.InvalidConfig, "view.of: the topic __consumer_offsets is Kafka's own"},
-			"of no name":       {"v", -1, declaration("a b", "2"), kerr.InvalidConfig, `view.of: "a b" is no name of a topic`},
+			"of Kafka's own":   {"v", -1, declaration("__consumer_offsets", "2"), kerr.InvalidConfig, "view.of: __consumer_offsets is an internal topic"},
+			"of no name":       {"v", -1, declaration("a b", "2"), kerr.InvalidConfig, `view.of: "a b" is not a valid topic name`},
 			"name of a topic":  {"other", -1, declaration("orders", "2"), kerr.TopicAlreadyExists, ""},
 			"name of a view":   {"orders.x4", -1, declaration("orders", "2"), kerr.TopicAlreadyExists, "it shows orders"},
 			"topic on a view":  {"orders.x4", 1, nil, kerr.TopicAlreadyExists, "it shows orders"},
@@ -282,7 +282,7 @@ func TestNothingIsHalfDoneWithoutKafka(t *testing.T) {
 		c := dialRaw(t, s.port(0))
 		c.ask(0, kmsg.NewPtrApiVersionsRequest()) // as clients begin
 		s.cluster.Close()
-		const silent = "Kafka does not answer: try again when it does"
+		const silent = "Kafka does not respond: try again later"
 		for name, configs := range map[string]map[string]*string{"orders.x3": declaration("orders", "3"), "orders.x2": {view.ConfigUpdate: new("true")}} {
 			req := kmsg.NewPtrCreateTopicsRequest()
 			req.Version, req.TimeoutMillis = 7, 10_000

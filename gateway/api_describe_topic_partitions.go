@@ -79,7 +79,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		}
 		resp := msg.(*kmsg.DescribeTopicPartitionsResponse)
 		if len(resp.Topics) != 1 {
-			return out, errors.New("the broker describes another topic than it was asked for")
+			return out, errors.New("the broker's DescribeTopicPartitions response does not have exactly the requested topic")
 		}
 		page := resp.Topics[0]
 		page.Partitions = slices.Concat(out.Partitions, page.Partitions)

@@ -48,7 +48,7 @@ func (l *login) permits(h wire.Header) error {
 	defer l.mu.Unlock()
 	if apiOf(h.Key).beforeLogin {
 		if l.state != loginDone && h.Size > maxLoginBytes {
-			return fmt.Errorf("a request of %d bytes before the client has logged in; at most %d are taken", h.Size, maxLoginBytes)
+			return fmt.Errorf("a request of %d bytes before the client has logged in exceeds the limit of %d", h.Size, maxLoginBytes)
 		}
 		return nil
 	}
@@ -112,7 +112,7 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 	}
 	var resp kmsg.SASLAuthenticateResponse
 	if err := decode(&resp, s.Version, body); err != nil {
-		return nil, fmt.Errorf("the broker's SaslAuthenticate response: %w", err)
+		return nil, fmt.Errorf("cannot decode the broker's SaslAuthenticate response: %w", err)
 	}
 	switch {
 	case l.keepsSession(resp.ErrorCode):
@@ -142,7 +142,7 @@ func (l *login) keepsSession(code int16) bool {
 func (l *login) learnHandshake(s wire.Slot, body []byte) ([]byte, error) {
 	var resp kmsg.SASLHandshakeResponse
 	if err := decode(&resp, s.Version, body); err != nil {
-		return nil, fmt.Errorf("the broker's SaslHandshake response: %w", err)
+		return nil, fmt.Errorf("cannot decode the broker's SaslHandshake response: %w", err)
 	}
 	l.handshakes--
 	if !l.keepsSession(resp.ErrorCode) {

@@ -51,7 +51,7 @@ func notForShareGroups(v *view.View) *string {
 func (u *upstream) noteMisdirected(s wire.Slot, body []byte) ([]byte, error) {
 	msg := kmsg.ResponseForKey(s.Key)
 	if err := decode(msg, s.Version, body); err != nil {
-		return nil, fmt.Errorf("the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
+		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(s.Key), err)
 	}
 	note := func(group string, code int16) {
 		if code == kerr.NotCoordinator.Code {

@@ -16,21 +16,21 @@ import (
 
 // ErrNoVersions means that no broker's API versions are known yet. A client that is offered only the daemon's own APIs would conclude
 // that Metadata and Fetch do not exist and give up, so it is better to send no response.
-var ErrNoVersions = errors.New("no broker has said which API versions it supports")
+var ErrNoVersions = errors.New("the brokers' API versions are not known yet")
 
 // EditAPIVersions turns the body of a broker's ApiVersions response into the one for the client. broker is the id of the port, -1 for
 // the bootstrap port. Features and the daemon's own APIs are the same on every port; forwarded APIs have that broker's versions. If the
 // broker did not support the request's version, its response is encoded as version 0 (KIP-511), and so is the result.
 func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker int32) ([]byte, error) {
 	if len(body) < 2 {
-		return nil, errors.New("the ApiVersions answer is shorter than its error code")
+		return nil, errors.New("the ApiVersions response is shorter than its error code")
 	}
 	code := int16(binary.BigEndian.Uint16(body))
 	if code == codeUnsupportedVersion {
 		requestVersion = 0
 	}
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
-		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
+		return nil, fmt.Errorf("unsupported ApiVersions version %d", requestVersion)
 	}
 	// The cache keeps the decoded response, whose tags would point into the caller's buffer.
 	resp, err := kafka.DecodeAPIVersions(requestVersion, bytes.Clone(body))
@@ -53,7 +53,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 // known brokers have in common. It returns ErrNoVersions if none are cached.
 func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, error) {
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
-		return nil, fmt.Errorf("the ApiVersions version %d is not known", requestVersion)
+		return nil, fmt.Errorf("unsupported ApiVersions version %d", requestVersion)
 	}
 	resp := d.known.Versions(broker)
 	if resp == nil {
@@ -76,7 +76,7 @@ func (d *Directory) newest(key int16, broker int32) (int16, error) {
 			return version, nil
 		}
 	}
-	return 0, fmt.Errorf("the broker does not know %s requests", kmsg.NameForKey(key))
+	return 0, fmt.Errorf("the broker does not support %s requests", kmsg.NameForKey(key))
 }
 
 // UnsupportedAPIVersions returns the response to an ApiVersions request of a version that is too new: encoded as version 0, with

@@ -136,7 +136,7 @@ type condition uint8
 const (
 	always    condition = iota + 1
 	withViews           // while a view exists
-	withLogin           // if the brokers ask for a login
+	withLogin           // if the brokers require a login
 	withGate            // if there is a TransactionGate
 )
 

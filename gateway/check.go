@@ -43,9 +43,9 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	defer d.known.Close()
 	for _, seed := range cfg.Seeds {
 		if _, err := requestVersions(ctx, cfg.Security, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
-			c.bad("The seed %s does not answer as a Kafka broker: %v.", seed, err)
+			c.bad("The seed %s does not respond as a Kafka broker: %v.", seed, err)
 		} else {
-			c.good("The seed %s answers.", seed)
+			c.good("The seed %s responds.", seed)
 		}
 	}
 	if _, err := d.known.RefreshBrokers(ctx); err != nil {
@@ -67,7 +67,7 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 	for _, id := range table.IDs() {
 		host, port, _ := table.Advertised(id)
 		addr := net.JoinHostPort(host, strconv.Itoa(int(port)))
-		c.gateway(ctx, addr, fmt.Sprintf("The address %s that clients are told for broker %d", addr, id), table.ClusterID(), id)
+		c.gateway(ctx, addr, fmt.Sprintf("The advertised address %s of broker %d", addr, id), table.ClusterID(), id)
 	}
 	return c.findings
 }
@@ -88,10 +88,10 @@ func (c *checker) bad(format string, args ...any) {
 // broker checks a real broker.
 func (c *checker) broker(ctx context.Context, d *Directory, b kafka.Broker) {
 	if _, err := requestVersions(ctx, d.cfg.Security, b.Addr, kafka.Security(d.cfg.Security).TLSConfig(), "", -1); err != nil {
-		c.bad("Broker %d cannot be reached at %s, the address that it gives for itself: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
+		c.bad("Broker %d cannot be reached at its advertised address %s: %v.%s", b.ID, b.Addr, err, loopbackHint(b.Host, d.cfg.Seeds))
 		return
 	}
-	c.good("Broker %d answers at %s.", b.ID, b.Addr)
+	c.good("Broker %d responds at %s.", b.ID, b.Addr)
 	if d.cfg.Tokens {
 		c.tokens(ctx, d, b.ID)
 	}
@@ -109,11 +109,11 @@ func (c *checker) tokens(ctx context.Context, d *Directory, id int32) {
 	}
 	switch {
 	case errors.Is(err, kerr.DelegationTokenAuthDisabled):
-		c.bad("Broker %d takes no delegation tokens, with which clients are logged in: set its delegation.token.secret.key, to the same as on the others.", id)
+		c.bad("Broker %d does not accept delegation tokens, with which clients are logged in: set its delegation.token.secret.key, to the same value on all brokers.", id)
 	case err != nil:
-		c.bad("Broker %d does not say whether it takes delegation tokens: %v.", id, err)
+		c.bad("Cannot check whether broker %d accepts delegation tokens: %v.", id, err)
 	default:
-		c.good("Broker %d takes delegation tokens.", id)
+		c.good("Broker %d accepts delegation tokens.", id)
 	}
 }
 
@@ -145,9 +145,9 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 	resp, err := requestVersions(ctx, c.cfg.Security, addr, own, clusterID, id)
 	switch {
 	case err != nil && seen.requestedCertificate && c.cfg.CheckCertificate != nil:
-		c.bad("%s does not answer a client with the certificate of --check-tls-cert: %v.", what, err)
+		c.bad("%s does not respond to a client with the certificate of --check-tls-cert: %v.", what, err)
 	case err != nil && seen.requestedCertificate && seen.ownCertificate:
-		c.good("%s shows the daemon's certificate and asks for a client's; --check-tls-cert checks its answers too.", what)
+		c.good("%s shows the daemon's certificate and asks for a client's; --check-tls-cert checks its responses too.", what)
 	case err != nil && seen.requestedCertificate:
 		c.bad("%s asks for a client certificate, and is not recognized without one: set --check-tls-cert and --check-tls-key (%v).", what, err)
 	case err != nil:
@@ -155,7 +155,7 @@ func (c *checker) gateway(ctx context.Context, addr, what, clusterID string, id 
 	case resp.ErrorCode == codeRebootstrapRequired:
 		c.bad("%s belongs to another broker id or another cluster.", what)
 	case resp.ErrorCode != 0:
-		c.bad("%s answers with the error %d.", what, resp.ErrorCode)
+		c.bad("%s responds with error code %d.", what, resp.ErrorCode)
 	case !isGateway(resp):
 		c.bad("%s leads to a broker itself, not to the daemon.", what)
 	default:
@@ -288,9 +288,9 @@ func roundTripVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVe
 func explainReadError(err error) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the connection was accepted and closed without an answer")
+		return errors.New("the connection was accepted and closed without a response")
 	case errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return fmt.Errorf("the connection was accepted, but there was no answer within %v", checkTimeout)
+		return fmt.Errorf("the connection was accepted, but there was no response within %v", checkTimeout)
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func TestCheck(t *testing.T) {
 
 		// Nothing listens where clients are told to go.
 		findings := Check(testContext(t), cfg, "", zap.NewNop())
-		require.Contains(t, bad(findings), "The address 127.0.0.1:"+strconv.Itoa(int(first))+" that clients are told for broker 0 cannot be reached from here")
+		require.Contains(t, bad(findings), "The advertised address 127.0.0.1:"+strconv.Itoa(int(first))+" of broker 0 cannot be reached from here")
 		require.Equal(t, 3, strings.Count(bad(findings), "\n")+1)
 
 		bootstrap := startServer(t, d)
@@ -60,7 +60,7 @@ func TestCheck(t *testing.T) {
 		shifted.Ports.FirstID = 1
 		findings = Check(testContext(t), shifted, "", zap.NewNop())
 		require.Contains(t, bad(findings), "Clients cannot reach all of them: broker 0 has no port")
-		require.Contains(t, bad(findings), "for broker 1 belongs to another broker id or another cluster")
+		require.Contains(t, bad(findings), "of broker 1 belongs to another broker id or another cluster")
 
 		// A broker's own address is not the daemon.
 		findings = Check(testContext(t), cfg, c.ListenAddrs()[0], zap.NewNop())

@@ -18,7 +18,7 @@ import (
 // Deprecated: moved to [kafka.Table].
 type Table kafka.Table
 
-// Advertised is what the daemons of a cluster advertise for each broker id.
+// Advertised holds the addresses that the daemons of a cluster advertise for each broker id.
 //
 // Deprecated: moved to [kafka.Advertised].
 type Advertised kafka.Advertised
@@ -28,22 +28,22 @@ type Advertised kafka.Advertised
 // Deprecated: moved to [kafka.ClusterMismatchError].
 type ClusterMismatchError kafka.ClusterMismatchError
 
-// OffsetAsk asks for an offset of a partition.
+// OffsetAsk is a query for an offset of a partition.
 //
 // Deprecated: moved to [kafka.OffsetRequest].
 type OffsetAsk kafka.OffsetRequest
 
-// OffsetAnswer answers an OffsetAsk.
+// OffsetAnswer is the result of an OffsetAsk.
 //
 // Deprecated: moved to [kafka.OffsetResponse].
 type OffsetAnswer kafka.OffsetResponse
 
-// AtLatest asks for the high watermark.
+// AtLatest selects the high watermark.
 //
 // Deprecated: moved to [kafka.AtLatest].
 const AtLatest = kafka.AtLatest
 
-// AtEarliest asks for the log start.
+// AtEarliest selects the log start offset.
 //
 // Deprecated: moved to [kafka.AtEarliest].
 const AtEarliest = kafka.AtEarliest

@@ -10,7 +10,7 @@ import (
 )
 
 // errAddress is returned instead of a response that could leak a broker's address.
-var errAddress = errors.New("the answer cannot be searched for addresses")
+var errAddress = errors.New("cannot rewrite the addresses in this response")
 
 // NeedsRewrite reports whether the responses of an API and version can carry addresses of brokers, so that they have to be read whole
 // and go through Rewrite. ApiVersions is not among them; see EditAPIVersions.

@@ -189,8 +189,8 @@ func skipCompactNullable(r *kbin.Reader) {
 }
 
 var (
-	errTruncated = errors.New("the answer is truncated")
-	errTrailing  = errors.New("bytes follow the end of the answer")
+	errTruncated = errors.New("the response is truncated")
+	errTrailing  = errors.New("the response has trailing bytes")
 )
 
 // brokerList reads the array of brokers that Metadata and the endpoints of KIP-951 have in common: id, host, port, rack

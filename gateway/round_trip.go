@@ -19,7 +19,7 @@ func (u *upstream) roundTrip(clientID string, req kmsg.Request) (kmsg.Response, 
 		return nil, err
 	}
 	if err := decode(resp, req.GetVersion(), body); err != nil {
-		return nil, fmt.Errorf("the broker's %s response: %w", kmsg.NameForKey(req.Key()), err)
+		return nil, fmt.Errorf("cannot decode the broker's %s response: %w", kmsg.NameForKey(req.Key()), err)
 	}
 	return resp, nil
 }
@@ -68,7 +68,7 @@ func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error)
 	u.rd.Discard(sizeLen)
 	frame, err := u.rd.ReadFull(nil, int(size))
 	if err != nil {
-		return nil, fmt.Errorf("the broker's response broke off: %w", err)
+		return nil, fmt.Errorf("cannot read the broker's response: %w", err)
 	}
 	return wire.SplitResponse(s, frame)
 }

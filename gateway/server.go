@@ -116,13 +116,13 @@ type Server struct {
 // NewServer returns a server that binds its ports at Start.
 func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Server, error) {
 	if _, _, err := net.SplitHostPort(cfg.Listen); err != nil {
-		return nil, fmt.Errorf("the listen address %q: %w", cfg.Listen, err)
+		return nil, fmt.Errorf("invalid listen address %q: %w", cfg.Listen, err)
 	}
 	if err := cfg.Ports.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg.Principal != nil && (!cfg.SASL || cfg.TLS.Config == nil || cfg.TLS.Optional) {
-		return nil, errors.New("clients can be known by their certificates only where all of them use TLS, and Kafka asks for a login")
+		return nil, errors.New("authentication by client certificate requires mandatory TLS for clients, and a SASL listener in Kafka")
 	}
 	if cfg.DialTimeout == 0 {
 		cfg.DialTimeout = kafka.DialTimeout
@@ -183,7 +183,7 @@ func limitLines(core zapcore.Core) zapcore.Core {
 func (s *Server) Bind() error {
 	host, _, err := net.SplitHostPort(s.cfg.Listen)
 	if err != nil {
-		return fmt.Errorf("the listen address %q: %w", s.cfg.Listen, err)
+		return fmt.Errorf("invalid listen address %q: %w", s.cfg.Listen, err)
 	}
 	if err := s.bind(s.cfg.Listen, -1); err != nil {
 		s.unbind()
@@ -239,7 +239,7 @@ func (s *Server) bindOtherLoopback(l *listener) {
 	case err == nil:
 		s.listeners = append(s.listeners, other)
 	case !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.EAFNOSUPPORT): // the errors of machines without IPv6
-		s.log.Warn("localhost is served at one of its addresses only", zap.String("not at", addr), zap.Error(err))
+		s.log.Warn("cannot bind the second address of localhost", zap.String("not at", addr), zap.Error(err))
 	}
 }
 
@@ -270,7 +270,7 @@ func (s *Server) StandIns() (n int) {
 // ViewFeeds returns the cache of the topics behind views.
 func (s *Server) ViewFeeds() *cache.Cache { return s.cache }
 
-// ViewStats returns what the readers of views have cost since the start.
+// ViewStats returns the counters of the fetch cache since the start.
 func (s *Server) ViewStats() cache.Stats { return s.cache.Stats() }
 
 // serve runs one client connection to its end.

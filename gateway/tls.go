@@ -40,7 +40,7 @@ const (
 	recordAlert = 0x15
 )
 
-var errPlaintext = errors.New("the client speaks plaintext, and this port asks for TLS: set its security.protocol to SSL or SASL_SSL")
+var errPlaintext = errors.New("the client speaks plaintext, and this port requires TLS: set its security.protocol to SSL or SASL_SSL")
 
 // secure performs the TLS handshake with a client, if TLS is configured. It gives up when stop ends.
 func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
@@ -68,7 +68,7 @@ func (s *Server) secure(stop context.Context, nc net.Conn) (net.Conn, error) {
 		if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 			return nil, errPlaintext
 		}
-		return nil, fmt.Errorf("no TLS connection with the client: %w", err)
+		return nil, fmt.Errorf("the TLS handshake with the client failed: %w", err)
 	}
 	return c, nc.SetDeadline(time.Time{})
 }
@@ -80,7 +80,7 @@ func (s *Server) rejectConn(stop context.Context, nc net.Conn, err error) {
 	if stop.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
 	}
-	s.wire.Log.Warn("a connection was closed", zap.Stringer("from", nc.RemoteAddr()), zap.Error(err))
+	s.wire.Log.Warn("rejected a client's connection", zap.Stringer("from", nc.RemoteAddr()), zap.Error(err))
 }
 
 // encrypt starts TLS on a connection to a broker. The certificate must be valid for the host of addr.

@@ -29,8 +29,8 @@ const (
 
 var (
 	errUnknownToken = errors.New("the broker does not know the delegation token")
-	errOtherSCRAM   = errors.New("the broker takes the other SCRAM mechanism only, on a new connection")
-	errNoSCRAM      = errors.New("the broker's listener takes no delegation tokens: add SCRAM-SHA-256 to its sasl.enabled.mechanisms")
+	errOtherSCRAM   = errors.New("the broker supports only the other SCRAM mechanism")
+	errNoSCRAM      = errors.New("the broker's listener does not accept delegation tokens: add SCRAM-SHA-256 to its sasl.enabled.mechanisms")
 )
 
 // login opens a broker connection that is authenticated as user, and returns the session's lifetime; 0: unlimited.
@@ -54,7 +54,7 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 			continue
 		}
 		if !errors.Is(err, errUnknownToken) {
-			return nil, 0, fmt.Errorf("the login of User:%s at %s: %w", user, addr, err)
+			return nil, 0, fmt.Errorf("cannot log in User:%s at %s: %w", user, addr, err)
 		}
 		if time.Since(token.created) > tokenTimeout {
 			t.forget(user, token) // it was expired early
@@ -65,7 +65,7 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 			end = time.Time{}
 		}
 		if !time.Now().Before(end) {
-			return nil, 0, fmt.Errorf("the login of User:%s at %s: %w: delegation.token.secret.key must be the same on all brokers", user, addr, err)
+			return nil, 0, fmt.Errorf("cannot log in User:%s at %s: %w: delegation.token.secret.key must be the same on all brokers", user, addr, err)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (t *token) authenticate(ctx context.Context, nc net.Conn, sha512 bool) (ses
 			return 0, kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if done, message, err = conversation.Challenge(resp.SASLAuthBytes); err != nil {
-			return 0, fmt.Errorf("the broker's part of SCRAM: %w", err)
+			return 0, fmt.Errorf("invalid SCRAM message from the broker: %w", err)
 		}
 		session = time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 	}

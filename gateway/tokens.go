@@ -77,7 +77,7 @@ func (t *tokens) renew(h *userToken) {
 	defer h.mu.Unlock()
 	if h.renewing = false; err != nil {
 		h.until = time.Now().Add(renewalPause)
-		t.srv.log.Warn("a delegation token could not be renewed; the last one serves until it ends", zap.String("user", h.user), zap.Error(err))
+		t.srv.log.Warn("cannot renew a delegation token; the current one is used until it expires", zap.String("user", h.user), zap.Error(err))
 		return
 	}
 	h.token = next
@@ -123,7 +123,7 @@ func (t *tokens) create(user string) (*token, error) {
 		err = tokenError(user, resp)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("no delegation token for User:%s: %w", user, err)
+		return nil, fmt.Errorf("cannot create a delegation token for User:%s: %w", user, err)
 	}
 	lifetime := time.Duration(resp.ExpiryTimestamp-resp.IssueTimestamp) * time.Millisecond
 	return &token{id: resp.TokenID, secret: base64.StdEncoding.EncodeToString(resp.HMAC), created: created, lifetime: lifetime}, nil
@@ -134,16 +134,16 @@ func tokenError(user string, resp *kmsg.CreateDelegationTokenResponse) error {
 	switch resp.ErrorCode {
 	case 0:
 	case kerr.DelegationTokenAuthorizationFailed.Code:
-		return fmt.Errorf("the daemon's user at Kafka lacks the right CREATE_TOKENS on the resource User:%s of the type USER", user)
+		return fmt.Errorf("the daemon's Kafka user lacks an ACL for CREATE_TOKENS on the resource User:%s of the type USER", user)
 	case kerr.DelegationTokenAuthDisabled.Code:
 		return errNoTokens
 	default:
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if resp.PrincipalName != user { // a broker without KIP-373 creates one for the daemon's own user
-		return errors.New("the brokers cannot make tokens for others: that takes Kafka 3.3 or later")
+		return errors.New("the brokers cannot create tokens for other users: that requires Kafka 3.3 or later")
 	}
 	return nil
 }
 
-var errNoTokens = errors.New("the brokers make none: set delegation.token.secret.key, to the same on all brokers")
+var errNoTokens = errors.New("delegation tokens are disabled: set delegation.token.secret.key, to the same value on all brokers")

@@ -229,7 +229,7 @@ func TestCheckAsksForTokens(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		m := newMint(t)
 		s := newCertified(t, m)
-		for code, want := range map[int16]string{0: "Broker 0 takes delegation tokens.", 61: "set its delegation.token.secret.key"} {
+		for code, want := range map[int16]string{0: "Broker 0 accepts delegation tokens.", 61: "set its delegation.token.secret.key"} {
 			m.mu.Lock()
 			m.code = code
 			m.mu.Unlock()

@@ -33,5 +33,5 @@ func (u *upstream) forwardGated(h wire.Header, req kmsg.Request) (wire.Verdict, 
 	case u.Refusable(h):
 		return apiOf(h.Key).refuse(u, req)
 	}
-	return wire.Verdict{}, fmt.Errorf("the broker did not answer %s", kmsg.NameForKey(h.Key))
+	return wire.Verdict{}, fmt.Errorf("the broker did not respond to %s", kmsg.NameForKey(h.Key))
 }

@@ -19,14 +19,14 @@ const (
 	checkInterval = 100 * time.Millisecond
 )
 
-// errLostLogin ends a client's connection when its broker connection is lost: only the client can log in again.
+// errLostLogin closes a client's connection when its broker connection is lost: only the client can log in again.
 var errLostLogin = errors.New("the broker closed the connection on which the client had logged in")
 
 // errFallbackBroker refuses a broker-local request while the connection leads to a fallback broker.
 var errFallbackBroker = errors.New("the port's broker cannot be reached, and the request concerns it alone")
 
 // errLostProduce ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
-var errLostProduce = errors.New("the broker closed the connection after requests without an answer (acks=0)")
+var errLostProduce = errors.New("the broker closed the connection after a Produce with acks=0")
 
 // upstream is the broker side of one client connection, and implements wire.Upstream. The broker is dialled when the first request needs
 // it, and again when a later one finds the connection closed.
@@ -140,7 +140,7 @@ func (u *upstream) Look(h wire.Header, body []byte) (wire.Verdict, error) {
 	return wire.Verdict{Pass: true}, nil
 }
 
-var errNotCached = errors.New("nothing is known that would answer it")
+var errNotCached = errors.New("no broker can be reached, and the response is not cached")
 
 // Refusable implements wire.Upstream. A client with a login gets no responses on the broker's behalf: only the broker can authorize
 // them.

@@ -20,7 +20,7 @@ type certLogin struct {
 	expiresAt time.Time // when the session expires; zero: never
 }
 
-var errNoCertificate = errors.New("the client has shown no certificate")
+var errNoCertificate = errors.New("the client presented no certificate")
 
 // userOf returns the Kafka user of a client's certificate; empty if clients log in by themselves.
 func (s *Server) userOf(nc net.Conn) (string, error) {

@@ -53,14 +53,14 @@ func (u *upstream) awaitResponseStart(s wire.Slot, timeout time.Duration) (size 
 	u.rd.SetTimeout(timeout)
 	b, err := u.rd.Peek(8)
 	if err != nil {
-		return 0, fmt.Errorf("the broker at %v did not answer: %w", u.nc.RemoteAddr(), err)
+		return 0, fmt.Errorf("no response from the broker at %v: %w", u.nc.RemoteAddr(), err)
 	}
 	size = int32(binary.BigEndian.Uint32(b))
 	if err := wire.CheckResponseSize(size); err != nil {
-		return 0, fmt.Errorf("the response of the broker at %v: %w", u.nc.RemoteAddr(), err)
+		return 0, fmt.Errorf("invalid response from the broker at %v: %w", u.nc.RemoteAddr(), err)
 	}
 	if corr := int32(binary.BigEndian.Uint32(b[4:])); corr != s.Corr {
-		return 0, fmt.Errorf("the broker at %v answered request %d where %d was next", u.nc.RemoteAddr(), corr, s.Corr)
+		return 0, fmt.Errorf("the broker at %v responded with correlation id %d instead of %d", u.nc.RemoteAddr(), corr, s.Corr)
 	}
 	u.rd.SetTimeout(u.srv.wire.ProgressTimeout)
 	return size, nil
@@ -85,12 +85,12 @@ func (u *upstream) edits(s wire.Slot) bool {
 // edit reads a response of size bytes whole, and writes the edited response to w.
 func (u *upstream) edit(s wire.Slot, size int, w *wire.Writer) error {
 	if size > int(u.srv.cfg.MaxEditedBytes) {
-		return fmt.Errorf("the broker's %s response of %d bytes is larger than %d, and addresses in it must be changed",
+		return fmt.Errorf("the broker's %s response of %d bytes exceeds the limit of %d for responses that are rewritten",
 			kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
 	frame, err := u.readWhole(s, size)
 	if err != nil {
-		return fmt.Errorf("the broker's response broke off: %w", err)
+		return fmt.Errorf("cannot read the broker's response: %w", err)
 	}
 	body, err := wire.SplitResponse(s, frame)
 	if err != nil {

@@ -65,7 +65,7 @@ func changeRefusal(err error) *refusal {
 }
 
 // errNoResponse is the error of a topic whose request needed a response from Kafka and got none.
-var errNoResponse = refusef(kerr.RequestTimedOut, "Kafka does not answer: try again when it does")
+var errNoResponse = refusef(kerr.RequestTimedOut, "Kafka does not respond: try again later")
 
 // refuseOnBrokerError maps the error of a roundTrip to errNoResponse. Only a lost login stays an error, which closes the client's
 // connection.
@@ -104,7 +104,7 @@ func (u *upstream) checkTopicAccess(clientID, name string, operation int32) (*km
 		return nil, errNoResponse, nil
 	case found.ErrorCode == kerr.TopicAuthorizationFailed.Code,
 		(found.ErrorCode == 0 || found.ErrorCode == codeUnknownTopic) && found.AuthorizedOperations&operation == 0:
-		return nil, refusef(kerr.TopicAuthorizationFailed, "Kafka does not let you %s the topic %s", operationWords[operation], name), nil
+		return nil, refusef(kerr.TopicAuthorizationFailed, "not authorized to %s the topic %s", operationWords[operation], name), nil
 	}
 	return found, nil, nil
 }

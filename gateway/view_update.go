@@ -89,7 +89,7 @@ func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory)
 	starts := make([]int64, c.Partitions)
 	for i, a := range d.ListOffsets(ctx, queries) {
 		if a.Err != nil {
-			return fmt.Errorf("it is not known now where partition %d of %s begins: %w", i, c.Topic, a.Err)
+			return fmt.Errorf("cannot get the log start offset of partition %d of %s: %w", i, c.Topic, a.Err)
 		}
 		starts[i] = a.Offset
 	}

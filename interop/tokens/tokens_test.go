@@ -163,7 +163,7 @@ func TestCertificates(t *testing.T) {
 	_, err = kadm.NewClient(bob).ListTopics(ctx, topic)
 	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 
-	l.closed("carol", "lacks the right CREATE_TOKENS on the resource User:carol")
+	l.closed("carol", "lacks an ACL for CREATE_TOKENS on the resource User:carol")
 }
 
 // TestBrokersWithoutTokens: the log names their setting.

@@ -39,7 +39,7 @@ type Decision struct {
 func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 	rule, ok := Table[req.Key()]
 	if !ok {
-		return Decision{}, fmt.Errorf("nobody says which rights %s takes", kmsg.NameForKey(req.Key()))
+		return Decision{}, fmt.Errorf("no ACL rule for %s", kmsg.NameForKey(req.Key()))
 	}
 	d := decider{rule, authorizer}
 	switch r := req.(type) {
@@ -78,7 +78,7 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 	case *kmsg.DeleteGroupsRequest:
 		return d.deleteGroups(r)
 	}
-	return Decision{}, fmt.Errorf("nobody says how %s is refused", kmsg.NameForKey(req.Key()))
+	return Decision{}, fmt.Errorf("no ACL check is implemented for %s", kmsg.NameForKey(req.Key()))
 }
 
 type decider struct {

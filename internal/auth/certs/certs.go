@@ -136,7 +136,7 @@ func Exposed(path string) (writable, readable bool) {
 // Guarded returns an error if a file with a secret is writable by its group or others.
 func Guarded(path string) error {
 	if writable, _ := Exposed(path); writable {
-		return fmt.Errorf("others can write %s, so the secret in it may be anybody's: chmod 600 it", path)
+		return fmt.Errorf("others can write %s, so its secret cannot be trusted: chmod 600 it", path)
 	}
 	return nil
 }

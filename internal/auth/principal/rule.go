@@ -29,7 +29,7 @@ func newRule(pattern, replacement string) (rule, error) {
 	}
 	p, err := regexp.Compile(pattern)
 	if err != nil {
-		return rule{}, fmt.Errorf("the pattern cannot be used: %w", err)
+		return rule{}, fmt.Errorf("invalid pattern: %w", err)
 	}
 	r := rule{pattern: p}
 	for _, more := range []struct {
@@ -37,7 +37,7 @@ func newRule(pattern, replacement string) (rule, error) {
 		expr string
 	}{{&r.whole, `\A(?:` + pattern + `)\z`}, {&r.end, `\A(?s:.*)(` + pattern + `)`}} {
 		if *more.to, err = regexp.Compile(more.expr); err != nil {
-			return rule{}, fmt.Errorf("the pattern cannot be used: %w", err)
+			return rule{}, fmt.Errorf("invalid pattern: %w", err)
 		}
 	}
 	r.replacement, err = parseReplacement(replacement, p)
@@ -52,21 +52,21 @@ func checkJavaCompatible(pattern string) error {
 		switch {
 		case rest[0] == '\\' && len(rest) > 1:
 			if strings.IndexByte("123456789vQ", rest[1]) >= 0 {
-				return fmt.Errorf(`the pattern has \%c, which the daemon does not know as Kafka does`, rest[1])
+				return fmt.Errorf(`the pattern has \%c, which is not supported: Java's regular expressions read it differently`, rest[1])
 			}
 			i++
 		case class && (rest[0] == '[' || strings.HasPrefix(rest, "&&")):
-			return errors.New("the pattern has a class of characters inside another, which the daemon does not know")
+			return errors.New("the pattern has a nested character class, which is not supported")
 		case rest[0] == '[':
 			class = true
 			if rest = strings.TrimPrefix(rest[1:], "^"); strings.HasPrefix(rest, "]") {
-				return errors.New("the pattern has a class of characters that begins with ]: write \\]")
+				return errors.New("the pattern has a character class that begins with ]: write \\]")
 			}
 		case rest[0] == ']':
 			class = false
 		case !class && strings.HasPrefix(rest, "(?"):
 			if flags, _, _ := strings.Cut(rest[2:], ")"); strings.Contains(strings.SplitN(flags, ":", 2)[0], "U") && rest[2] != '<' && rest[2] != 'P' {
-				return errors.New("the pattern has the flag U, which the daemon does not know as Kafka does")
+				return errors.New("the pattern has the flag U, which is not supported: Java's regular expressions read it differently")
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func parseReplacement(text string, pattern *regexp.Regexp) ([]piece, error) {
 			continue
 		}
 		if len(text) == 1 {
-			return nil, errors.New("the replacement ends in the middle: write \\$ for a dollar sign")
+			return nil, errors.New("the replacement ends in an incomplete escape or group reference: write \\$ for a dollar sign")
 		}
 		switch c := text[1]; {
 		case text[0] == '\\':

@@ -47,12 +47,12 @@ func parseRule(text string) (r rule, rest string, err error) {
 	}
 	body, ok := strings.CutPrefix(text, "RULE:")
 	if !ok {
-		return rule{}, "", fmt.Errorf("%q is no rule: it is DEFAULT or RULE:pattern/replacement/", clip(text))
+		return rule{}, "", fmt.Errorf("%q is not a rule: expected DEFAULT or RULE:pattern/replacement/", clip(text))
 	}
 	pattern, rest, ok := cutSlash(body)
 	replacement, rest, ended := cutSlash(rest)
 	if !ok || !ended {
-		return rule{}, "", fmt.Errorf("%q has no slash behind its pattern and its replacement", clip(text))
+		return rule{}, "", fmt.Errorf("%q needs a slash after its pattern and after its replacement", clip(text))
 	}
 	if r, err = newRule(pattern, replacement); err != nil {
 		return rule{}, "", fmt.Errorf("%q: %w", clip(text), err)
@@ -101,7 +101,7 @@ func (r Rules) apply(name string) (string, error) {
 	for i := range r.rules {
 		if user, ok := r.rules[i].apply(name); ok {
 			if user == "" {
-				return "", fmt.Errorf("a rule leaves nothing of the certificate's name %q", name)
+				return "", fmt.Errorf("a rule maps the certificate's name %q to an empty user", name)
 			}
 			return user, nil
 		}

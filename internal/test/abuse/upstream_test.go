@@ -152,7 +152,7 @@ func TestSickKafka(t *testing.T) {
 	after, _, err := d.Resident()
 	require.NoError(t, err)
 	require.Less(t, after-before, int64(256<<20), "bytes of memory")
-	d.logs(t, 0, k.addr+" answered request") // a line that names the broker
+	d.logs(t, 0, k.addr+" responded with correlation id") // a line that names the broker
 	s.undisturbed(t)
 	d.stop(t)
 }
