@@ -78,10 +78,10 @@ func memory() (inUse uint64) {
 	return m.HeapInuse + m.StackInuse
 }
 
-// TestIdleConnectionsAreCheap: 10,000 connections that have been used and wait cost at most 32 KiB each, and no connection
-// to a broker.
+// TestIdleConnectionsAreCheap: connections that have been used and are idle cost at most 32 KiB each, and no connection to a broker. The
+// server's fixed costs count too, so more connections would only lower the figure.
 func TestIdleConnectionsAreCheap(t *testing.T) {
-	const count, limit = 10_000, 32 << 10
+	const count, limit = 2_000, 32 << 10
 	broker := newFakeBroker(t, nil)
 	s := newStandAt(t, []string{broker.addr()}, 1, localFunc(echo), nil)
 	waitForVersions(t, s)
