@@ -42,7 +42,7 @@ func loginRequests() []kmsg.Request {
 	return []kmsg.Request{handshake, auth}
 }
 
-// TestLoginAgainDuringAJoin: the join was allowed, and is answered in its turn; what comes behind the login has the rights of that.
+// TestLoginAgainDuringAJoin: the join was allowed, and is answered in its turn; what comes behind the login has the permissions of that.
 func TestLoginAgainDuringAJoin(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -88,9 +88,9 @@ func (e *exchanges) see(nc net.Conn, key int16) {
 	}
 }
 
-// TestNoQuestionAmidALogin: rights that are due to be asked for wait until the client has logged in again, however its requests come. A
-// broker would answer with an error about the login (34), which says nothing of the right.
-func TestNoQuestionAmidALogin(t *testing.T) {
+// TestNoProbeDuringALogin: permissions that are due to be asked for wait until the client has logged in again, however its requests come. A
+// broker would answer with an error about the login (34), which says nothing of the permission.
+func TestNoProbeDuringALogin(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := &guard{code: 25}

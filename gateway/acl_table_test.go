@@ -27,11 +27,11 @@ func (a fixedVerdict) Authorize(_ acl.Kind, _ acl.Operation, names []string) ([]
 
 func (a fixedVerdict) TopicName([16]byte) (string, acl.Verdict) { return "t", acl.Allowed }
 
-// TestEveryAnsweredAPIHasItsRights: whoever answers one more API has to say who may ask, and how the others are refused.
-func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
+// TestEveryServedAPIHasAnACLRule: whoever answers one more API has to say who may ask, and how the others are refused.
+func TestEveryServedAPIHasAnACLRule(t *testing.T) {
 	for _, own := range wire.OwnKeys() {
 		name := kmsg.NameForKey(own.Key)
-		require.Contains(t, acl.Table, own.Key, "%s has no row in the table of rights", name)
+		require.Contains(t, acl.Table, own.Key, "%s has no row in the ACL table", name)
 		for version := own.Min; version <= own.Max; version++ {
 			req := sample(own.Key)
 			req.SetVersion(version)
@@ -43,7 +43,7 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 				answer, err = d.Finish(answerTo(req))
 				require.NoError(t, err, name)
 			}
-			require.NotNil(t, answer, "%s version %d is served without a right", name, version)
+			require.NotNil(t, answer, "%s version %d is served without a permission", name, version)
 			if _, list := req.(*kmsg.ListGroupsRequest); list {
 				require.Empty(t, answer.(*kmsg.ListGroupsResponse).Groups)
 				continue
@@ -52,7 +52,7 @@ func TestEveryAnsweredAPIHasItsRights(t *testing.T) {
 			require.NotEqual(t, answerTo(req).AppendTo(nil), refused, "%s version %d: the refusal says nothing", name, version)
 			d, err = acl.Decide(req, fixedVerdict(acl.Allowed))
 			require.NoError(t, err, name)
-			require.Nil(t, d.Resp, "%s version %d is refused in spite of the right", name, version)
+			require.Nil(t, d.Resp, "%s version %d is refused in spite of the permission", name, version)
 		}
 	}
 	for key := range acl.Table {
@@ -98,8 +98,8 @@ func answerTo(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// TestKnownRightsCostNothing: a commit or heartbeat whose rights are known takes no memory.
-func TestKnownRightsCostNothing(t *testing.T) {
+// TestCachedPermissionsAllocateNothing: a commit or heartbeat whose permissions are known takes no memory.
+func TestCachedPermissionsAllocateNothing(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
 	for _, r := range []permission{{acl.Group, acl.Read, "g"}, {acl.Topic, acl.Read, "t"}} {
 		l.grant(r).record(acl.Allowed, l.srv.clock())
@@ -110,14 +110,14 @@ func TestKnownRightsCostNothing(t *testing.T) {
 		req := &wire.Request{Msg: msg}
 		require.Zero(t, testing.AllocsPerRun(100, func() {
 			if p, err := l.Permit(req); err != nil || p.Resp != nil || p.Finish != nil {
-				t.Error("the right is known")
+				t.Error("the permission is known")
 			}
 		}))
 	}
 }
 
 // The topics of a fine commit have no partitions, which must neither hide a topic nor cost the permitted ones their frames.
-func TestFineCommitLosesTheTopicsWithoutARight(t *testing.T) {
+func TestFineCommitLosesDeniedTopics(t *testing.T) {
 	l := &upstream{srv: &Server{since: time.Now(), cfg: Config{Rights: Rights{Mode: RightsKafka, Cache: time.Hour}}}, login: &login{}}
 	l.grant(permission{acl.Group, acl.Read, "g"}).record(acl.Allowed, l.srv.clock())
 	l.grant(permission{acl.Topic, acl.Read, "open"}).record(acl.Allowed, l.srv.clock())

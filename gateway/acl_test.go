@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// guard is a fake broker that logs everybody in and says what a test wants of the right to read groups.
+// guard is a fake broker that logs everybody in and says what a test wants of the permission to read groups.
 type guard struct {
 	*fakeBroker
 
@@ -141,7 +141,7 @@ func (c *rawClient) beatUntil(code int16) (others int) {
 	return 0
 }
 
-func TestRightsAreAskedForOnTheClientsConnection(t *testing.T) {
+func TestPermissionsAreProbedOnTheClientsConnection(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := newGuard(t)
@@ -156,7 +156,7 @@ func TestRightsAreAskedForOnTheClientsConnection(t *testing.T) {
 	})
 }
 
-// TestHeartbeatsDoNotWaitForKafka: a right that is known is asked for anew in time, and counts until Kafka says otherwise.
+// TestHeartbeatsDoNotWaitForKafka: a permission that is known is asked for anew in time, and counts until Kafka says otherwise.
 func TestHeartbeatsDoNotWaitForKafka(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -175,8 +175,8 @@ func TestHeartbeatsDoNotWaitForKafka(t *testing.T) {
 	})
 }
 
-// TestAnswersToQuestionsOfOurOwnStayHere: whichever goroutine reads them, the client gets its own answers only, in its order.
-func TestAnswersToQuestionsOfOurOwnStayHere(t *testing.T) {
+// TestProbeResponsesNeverReachTheClient: whichever goroutine reads them, the client gets its own answers only, in its order.
+func TestProbeResponsesNeverReachTheClient(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := newGuard(t)
@@ -225,7 +225,7 @@ func TestMembersStayWhileKafkaIsAway(t *testing.T) {
 			c.send(6, newHeartbeat())
 			_, err = c.read()
 		}
-		require.Equal(t, int16(30), dialRaw(t, s.port(0)).login(7).beat(9), "the right was taken away meanwhile")
+		require.Equal(t, int16(30), dialRaw(t, s.port(0)).login(7).beat(9), "the permission was taken away meanwhile")
 	})
 }
 
@@ -248,8 +248,8 @@ func TestLoginAgainWhereThatIsNotDone(t *testing.T) {
 	})
 }
 
-// TestRequestsRightBehindTheLogin: they wait for the broker's word, as at a broker.
-func TestRequestsRightBehindTheLogin(t *testing.T) {
+// TestRequestsPipelinedBehindTheLogin: they wait for the broker's word, as at a broker.
+func TestRequestsPipelinedBehindTheLogin(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		c := dialRaw(t, newGuardedStand(t, newGuard(t), true, gateway.RightsKafka).port(0))
@@ -269,7 +269,7 @@ func TestRequestsRightBehindTheLogin(t *testing.T) {
 	})
 }
 
-func TestLoginAgainForgetsRights(t *testing.T) {
+func TestReauthenticationClearsCachedPermissions(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := newGuard(t)
@@ -285,8 +285,8 @@ func TestLoginAgainForgetsRights(t *testing.T) {
 	})
 }
 
-// TestClientsWithoutALoginShareTheirRights: they are one user to Kafka, which is asked once, and its word outlives the daemon.
-func TestClientsWithoutALoginShareTheirRights(t *testing.T) {
+// TestAnonymousClientsShareCachedPermissions: they are one user to Kafka, which is asked once, and its word outlives the daemon.
+func TestAnonymousClientsShareCachedPermissions(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := newGuard(t)
@@ -340,7 +340,7 @@ func TestKafkaWithoutAnAuthorizerIsAskedNothingElse(t *testing.T) {
 	})
 }
 
-func TestRightsOfAnEarlierRelease(t *testing.T) {
+func TestNoStoredPermissionsAllowEverything(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		g := newGuard(t)

@@ -92,11 +92,11 @@ func TestClientsLearnOfOtherDaemonsBesideOneBroker(t *testing.T) {
 
 		before := listed("kgo", "orders")
 		s.dir.Known().Advertise(kafka.Advertised{Serving: twoDaemons(s), Stale: func(int32) bool { return true }})
-		require.Equal(t, before, listed("kgo", "orders"), "a spare that is also the broker's alias is listed once")
+		require.Equal(t, before, listed("kgo", "orders"), "a standby alias that is also the broker's alias is listed once")
 	})
 }
 
-func TestPollsAreShortWhileAClientSearches(t *testing.T) {
+func TestPollsAreShortDuringACoordinatorLookup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		fetches := make(chan frame, 1)
 		broker := newFakeBroker(t, func(nc net.Conn, f frame) bool {

@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// topicID asks the stand-in for the id of a topic.
+// topicID asks the fake Kafka for the id of a topic.
 func (s *stand) topicID(topic string) [16]byte {
 	s.t.Helper()
 	topics, err := kadm.NewClient(s.direct()).ListTopics(s.t.Context(), topic)

@@ -109,8 +109,8 @@ func TestKafkaIsGone(t *testing.T) {
 	})
 }
 
-// TestStandIn: while a port's broker is down another one answers what any broker can.
-func TestStandIn(t *testing.T) {
+// TestFallbackBroker: while a port's broker is down another one answers what any broker can.
+func TestFallbackBroker(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newStand(t, 3, localFunc(echo), nil, kfake.SeedTopics(3, "t"))
 		require.NoError(t, s.cluster.RemoveNode(1))
@@ -128,7 +128,7 @@ func TestStandIn(t *testing.T) {
 	})
 }
 
-// TestPortsOwnBrokerComesBack: a connection leaves the stand-in once its own broker can be reached again.
+// TestPortsOwnBrokerComesBack: a connection leaves the fallback broker once its own broker can be reached again.
 func TestPortsOwnBrokerComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newStand(t, 2, localFunc(echo), nil)
@@ -137,7 +137,7 @@ func TestPortsOwnBrokerComesBack(t *testing.T) {
 		c.ask(1, newMetadata())
 		_, _, err := s.cluster.AddNode(1, 0)
 		require.NoError(t, err)
-		// Only the broker itself answers what concerns it alone; a stand-in is not asked, and the connection would end.
+		// Only the broker itself answers what concerns it alone; a fallback broker is not asked, and the connection would end.
 		logDirs := kmsg.NewPtrDescribeLogDirsRequest()
 		logDirs.Version = 2
 		corr := int32(2)

@@ -234,7 +234,7 @@ func TestShareGroupsAreDeleted(t *testing.T) {
 	})
 }
 
-// The daemon checks no rights here, and its own user may do everything.
+// The daemon checks no permissions here, and its own user may do everything.
 func TestShareGroupsKeepKafkasACLs(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSASLStand(t, localFunc(oneGroup), kfake.EnableACLs(), kfake.User("PLAIN", "alice", "secret", kfake.ACL{

@@ -174,7 +174,7 @@ func TestClientCertificates(t *testing.T) {
 	})
 }
 
-// TestACertificateIsNoLogin: a client with nothing else has the rights of User:ANONYMOUS, as which Kafka sees it.
+// TestACertificateIsNoLogin: a client with nothing else has the permissions of User:ANONYMOUS, as which Kafka sees it.
 func TestACertificateIsNoLogin(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {

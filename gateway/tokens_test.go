@@ -200,8 +200,8 @@ func (s certified) dial(name string) *rawClient {
 	return &rawClient{t: s.t, nc: load.NewConn(nc)}
 }
 
-// TestClientsWithACertificateHaveTheirOwnRights: Kafka sees the connection of each as that of the user whom its certificate names.
-func TestClientsWithACertificateHaveTheirOwnRights(t *testing.T) {
+// TestClientsWithACertificateHaveTheirOwnACLs: Kafka sees the connection of each as that of the user whom its certificate names.
+func TestClientsWithACertificateHaveTheirOwnACLs(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
@@ -294,8 +294,8 @@ func TestTokensAreRenewed(t *testing.T) {
 	})
 }
 
-// TestATokenThatSomebodyHasEnded is replaced.
-func TestATokenThatSomebodyHasEnded(t *testing.T) {
+// TestATokenThatWasExpiredEarly is replaced.
+func TestATokenThatWasExpiredEarly(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		m := newMint(t)

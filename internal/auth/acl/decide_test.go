@@ -73,8 +73,8 @@ func TestPartsOfACommit(t *testing.T) {
 	require.Equal(t, []int16{29, 3, 29, 0, 0}, codes)
 }
 
-// TestUnknownRightsRefuseTheWhole: clients try a whole request again, and must not be told that they lack a right.
-func TestUnknownRightsRefuseTheWhole(t *testing.T) {
+// TestUnknownVerdictFailsTheWholeRequest: clients try a whole request again, and must not be told that they lack a permission.
+func TestUnknownVerdictFailsTheWholeRequest(t *testing.T) {
 	for _, authorizer := range []allowing{{names: []string{"g", "a"}, unknown: []string{"b"}}, {unknown: []string{"g"}}} {
 		d, err := acl.Decide(commitOf("a", "b"), authorizer)
 		require.NoError(t, err)
