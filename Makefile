@@ -81,7 +81,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	$(MAKE) interop-views
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
-	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./rights
+	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens

@@ -12,7 +12,7 @@ var txnRules = []rule{
 	{"T5", "epochs in markers", passesThrough},
 	{"T6", "a transaction that times out is aborted, and its producer fenced", passesThrough},
 	{"T7", "the next transaction waits for the markers", passesThrough},
-	{"T8", "unknown topics and partitions are refused first (ACLs: interop/rights)", ""},
+	{"T8", "unknown topics and partitions are refused first (ACLs: interop/acl)", ""},
 	{"T9", "empty group id 24, empty transactional id 42", ""},
 	{"T10", "wrong producer 49, wrong epoch 47, transaction ending 51", ""},
 	{"T11", "group not in the transaction: 48 or 120; from v5 on it is added", ""},

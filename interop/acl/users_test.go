@@ -1,4 +1,4 @@
-package rights
+package acl
 
 import (
 	"slices"
@@ -35,7 +35,7 @@ var (
 	verifies  = []rule{transacts, {topic, "__consumer_offsets", literal, kmsg.ACLOperationRead, false, ""}, {group, own, literal, kmsg.ACLOperationRead, false, ""}}
 )
 
-// users are one for each kind of right that Kafka tells apart. super is the one who may do everything.
+// users are one for each kind of permission that Kafka tells apart. super is the one who may do everything.
 var users = []user{
 	{name: "nobody"},
 	{name: "reader", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationRead, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},

@@ -1,4 +1,4 @@
-package rights
+package acl
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 
 const transactionalID = "x-own"
 
-// txnCommit has the producer id of nobody, so a commit with all rights ends at INVALID_PRODUCER_ID_MAPPING.
+// txnCommit has the producer id of nobody, so a commit with all permissions ends at INVALID_PRODUCER_ID_MAPPING.
 func txnCommit(version int16, group string, names ...string) func(topics) kmsg.Request {
 	return func(ids topics) kmsg.Request {
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
@@ -39,8 +39,8 @@ func (g *target) awaitTransactions() {
 	}, time.Minute, 100*time.Millisecond)
 }
 
-// transactionWithLeastRights commits an offset in a transaction. Neither the client nor the daemon has a right to spare.
-func transactionWithLeastRights(t *testing.T, g *target) {
+// transactionWithLeastPermissions commits an offset in a transaction. Neither the client nor the daemon has a permission to spare.
+func transactionWithLeastPermissions(t *testing.T, g *target) {
 	c := as(t, g.addr, "reader")
 	ask := func(t require.TestingT, req kmsg.Request) kmsg.Response {
 		resp, err := c.ask(req)

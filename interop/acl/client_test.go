@@ -1,4 +1,4 @@
-package rights
+package acl
 
 import (
 	"bytes"
@@ -7,27 +7,28 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/load"
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const answerTimeout = 20 * time.Second
+const responseTimeout = 20 * time.Second
 
 // client is one connection of a user, on which requests go out at exactly the version that is asked for.
 type client struct {
-	net.Conn
+	*load.Conn
 	corr int32
 }
 
 // login connects as a user; an empty one does not log in.
 func login(addr, user, password string) (*client, error) {
-	nc, err := net.DialTimeout("tcp", addr, answerTimeout)
+	nc, err := load.Dial(addr)
 	if err != nil {
 		return nil, err
 	}
@@ -53,37 +54,41 @@ func login(addr, user, password string) (*client, error) {
 	return c, nil
 }
 
-// ask sends a request and waits for its answer.
+// ask sends a request and waits for its response, which must be exactly what its version encodes.
 func (c *client) ask(req kmsg.Request) (kmsg.Response, error) {
-	if err := c.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return nil, err
 	}
 	c.corr++
-	if _, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("rights")).AppendRequest(nil, req, c.corr)); err != nil {
+	if _, err := c.Write(load.Frame(req, c.corr)); err != nil {
 		return nil, err
 	}
-	var head [8]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
+	frame, err := c.ReadFrame()
+	if err != nil {
 		return nil, err
 	}
-	if corr := int32(binary.BigEndian.Uint32(head[4:])); corr != c.corr {
-		return nil, fmt.Errorf("an answer to request %d where %d was next", corr, c.corr)
-	}
-	body := make([]byte, binary.BigEndian.Uint32(head[:])-4)
-	if _, err := io.ReadFull(c, body); err != nil {
+	resp, err := load.Decode(req, frame)
+	if err != nil {
 		return nil, err
 	}
-	resp := req.ResponseKind()
+	want := binary.BigEndian.AppendUint32(nil, uint32(c.corr))
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
-		body = body[1:] // the header's tagged fields: there are none
+		want = append(want, 0) // the header's tagged fields: there are none
 	}
-	if err := resp.ReadFrom(body); err != nil {
-		return nil, err
-	}
-	if again := resp.AppendTo(nil); !bytes.Equal(again, body) {
-		return nil, fmt.Errorf("%s: the answer holds what its version does not have", kmsg.NameForKey(resp.Key()))
+	if !bytes.Equal(resp.AppendTo(want), frame) {
+		return nil, fmt.Errorf("%s: the response has another correlation id than %d, or bytes that its version lacks", kmsg.NameForKey(resp.Key()), c.corr)
 	}
 	return resp, nil
+}
+
+// await polls cond on the test's goroutine, so that cond may use require.
+func await(t *testing.T, what string, cond func() bool) {
+	t.Helper()
+	ticker := time.NewTicker(20 * time.Millisecond)
+	defer ticker.Stop()
+	for deadline := time.Now().Add(time.Minute); !cond(); <-ticker.C {
+		require.True(t, time.Now().Before(deadline), "timed out waiting for %s", what)
+	}
 }
 
 var chosen = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
@@ -129,7 +134,7 @@ func show(resp kmsg.Response, err error) string {
 	return chosen.ReplaceAllString(string(text), "<uuid>")
 }
 
-// refused is the code of a group to which the right is missing.
+// refused is the code of a group to which the permission is missing.
 const refused = 30
 
 // order sorts the groups that were served among themselves. Those that were refused stay where they are.

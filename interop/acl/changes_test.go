@@ -1,4 +1,4 @@
-package rights
+package acl
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	codeStranger     = int16(25) // UNKNOWN_MEMBER_ID: the right is there, the member is not
+	codeStranger     = int16(25) // UNKNOWN_MEMBER_ID: the permission is there, the member is not
 	codeTopicRefused = int16(29)
 )
 
@@ -41,7 +41,7 @@ func refusedThroughout(t *testing.T, k *kafka, c *lab.Cluster, leader, follower 
 	for leader.Running() {
 		try()
 	}
-	require.Eventually(t, try, time.Minute, 10*time.Millisecond)
+	await(t, "an accepted commit", try)
 	resp, err := g.admin.ask(fetch(5, own, payments)(k.ids))
 	require.NoError(t, err)
 	require.Equal(t, int64(7), resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset)
@@ -56,18 +56,18 @@ func beat(t *testing.T, c *client, group string) int16 {
 	return resp.(*kmsg.HeartbeatResponse).ErrorCode
 }
 
-// revoked takes a member's right away while it sends heartbeats, and gives it back.
+// revoked takes a member's permission away while it sends heartbeats, and gives it back.
 func revoked(t *testing.T, k *kafka, node *lab.Node) {
 	reader := as(t, node.Bootstrap, "reader")
 	require.Equal(t, codeStranger, beat(t, reader, own))
 	revoke(t, k)
-	require.Eventually(t, func() bool { return beat(t, reader, own) == refused }, time.Minute, 20*time.Millisecond)
+	await(t, "the denial", func() bool { return beat(t, reader, own) == refused })
 	_, err := as(t, k.Bootstrap(), super).ask(acls(users))
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return beat(t, reader, own) == codeStranger }, time.Minute, 20*time.Millisecond)
+	await(t, "the grant", func() bool { return beat(t, reader, own) == codeStranger })
 }
 
-// revoke takes from the reader the right to its group.
+// revoke takes from the reader the permission to its group.
 func revoke(t *testing.T, k *kafka) {
 	t.Helper()
 	req := kmsg.NewPtrDeleteACLsRequest()
@@ -82,11 +82,11 @@ func revoke(t *testing.T, k *kafka) {
 	require.Len(t, resp.(*kmsg.DeleteACLsResponse).Results[0].MatchingACLs, 1)
 	// The controller has answered; the broker learns of it a moment later.
 	reader := as(t, k.Bootstrap(), "reader")
-	require.Eventually(t, func() bool { return beat(t, reader, own) == refused }, time.Minute, 20*time.Millisecond)
+	await(t, "the broker to apply the deletion", func() bool { return beat(t, reader, own) == refused })
 }
 
 // kafkaAway kills Kafka for longer than anything is remembered: permissions stay, and nobody is refused. Once it is back, its
-// word counts at once: a right that it has taken away meanwhile has not outlived that.
+// word counts at once: a permission that it has taken away meanwhile has not outlived that.
 func kafkaAway(t *testing.T, k *kafka, node *lab.Node) {
 	reader := as(t, node.Bootstrap, "reader")
 	require.Equal(t, codeStranger, beat(t, reader, own))
@@ -100,10 +100,10 @@ func kafkaAway(t *testing.T, k *kafka, node *lab.Node) {
 	}
 	require.NoError(t, broker.Start(t.Context()))
 	revoke(t, k)
-	require.Eventually(t, func() bool {
+	await(t, "the close", func() bool {
 		_, err := reader.ask(heartbeat(4, own)(nil))
 		return err != nil // it has to log in again
-	}, time.Minute, 20*time.Millisecond)
+	})
 	require.Equal(t, int16(refused), beat(t, as(t, node.Bootstrap, "reader"), own))
 }
 

@@ -1,4 +1,4 @@
-package rights
+package acl
 
 import (
 	"testing"
@@ -58,8 +58,8 @@ func consumerGroups(t *testing.T, plain, through *target) {
 	}
 }
 
-// regexFollowsRights grants and revokes a topic while the member's heartbeats do not repeat its regex.
-func regexFollowsRights(t *testing.T, g *target) {
+// regexFollowsACLs grants and revokes a topic while the member's heartbeats do not repeat its regex.
+func regexFollowsACLs(t *testing.T, g *target) {
 	last := beatOwn(t, as(t, g.addr, "reader"), 0, new("t-.*"))
 	c, held := as(t, g.addr, "reader"), last.Assignment
 	await := func(want ...[16]byte) {

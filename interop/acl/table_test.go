@@ -1,6 +1,6 @@
-// Package rights sends one table of users and requests to Kafka and to the daemon: both must grant and refuse the same, in the
+// Package acl sends one table of users and requests to Kafka and to the daemon: both must grant and refuse the same, in the
 // same words.
-package rights
+package acl
 
 import (
 	"os"
@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// kafka is a broker that knows the users and their rights, with the topics.
+// kafka is a broker that knows the users and their permissions, with the topics.
 type kafka struct {
 	*realkafka.Cluster
 	ids topics
 }
 
-// startKafka starts it with the rights of some users; free says that a name which no rule is about is everybody's.
+// startKafka starts it with the permissions of some users; free says that a name which no rule is about is everybody's.
 func startKafka(t *testing.T, users []user, free bool) *kafka {
 	t.Helper()
 	if os.Getenv("COORDINATORD_KAFKA") == "" {
@@ -80,7 +80,7 @@ type target struct {
 func newTarget(t *testing.T, addr string, ids topics) *target {
 	g := &target{t, addr, as(t, addr, super), ids}
 	// Kafka makes its topic of offsets at the first question, and loads it; a client would wait as well.
-	require.Eventually(t, func() bool {
+	await(t, "the group coordinator", func() bool {
 		resp, err := g.admin.ask(heartbeat(4, own)(ids))
 		require.NoError(t, err)
 		found, err := g.admin.ask(find(4, own, other, missing)(ids))
@@ -90,7 +90,7 @@ func newTarget(t *testing.T, addr string, ids topics) *target {
 			ready = ready && c.ErrorCode == 0
 		}
 		return ready
-	}, time.Minute, 100*time.Millisecond)
+	})
 	g.awaitTransactions()
 	return g
 }
@@ -135,8 +135,8 @@ func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluste
 	})
 }
 
-// TestRights needs Kafka and three daemons, which its parts share.
-func TestRights(t *testing.T) {
+// TestACLs needs Kafka and three daemons, which its parts share.
+func TestACLs(t *testing.T) {
 	k := startKafka(t, users, false)
 	c := startDaemons(t, k, 3)
 	leader, err := c.Leader(t.Context())
@@ -155,9 +155,9 @@ func TestRights(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a transaction", func(t *testing.T) { transactionWithLeastRights(t, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("a transaction", func(t *testing.T) { transactionWithLeastPermissions(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("consumer groups", func(t *testing.T) { consumerGroups(t, plain, newTarget(t, follower.Bootstrap, k.ids)) })
-	t.Run("a regex", func(t *testing.T) { regexFollowsRights(t, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("a regex", func(t *testing.T) { regexFollowsACLs(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("a login that is repeated", func(t *testing.T) { repeated(t, k.Bootstrap(), follower.Bootstrap) })
 	t.Run("while the leader is killed", func(t *testing.T) { refusedThroughout(t, k, c, leader, follower) })
 	t.Run("taken away and given back", func(t *testing.T) { revoked(t, k, follower) })
@@ -166,9 +166,9 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// TestRightsToWhatNoRuleIsAbout is the same table at a Kafka with allow.everyone.if.no.acl.found=true. Every user is new to each group
+// TestResourcesWithoutACLs is the same table at a Kafka with allow.everyone.if.no.acl.found=true. Every user is new to each group
 // there, so the daemon cannot answer from a rule that it has seen.
-func TestRightsToWhatNoRuleIsAbout(t *testing.T) {
+func TestResourcesWithoutACLs(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the other table has each of the daemon's questions")
 	}

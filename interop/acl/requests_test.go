@@ -1,8 +1,8 @@
-package rights
+package acl
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// What every question is about. own and other are groups with offsets of orders and payments; each user's right is to own.
+// What every question is about. own and other are groups with offsets of orders and payments; each user's permission is to own.
 const (
 	own      = "g-own"
 	other    = "g-other"
