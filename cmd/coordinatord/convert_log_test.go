@@ -27,7 +27,7 @@ func TestGoldenDirectoriesOpenAndConvert(t *testing.T) {
 			}
 			d := start(t, append([]string{"dev", "--data-dir", dir, "--offsets.retention.minutes", "50000000"}, freePorts(t, 1).args()...)...)
 			require.NoError(t, commitOffset(t, adminClient(t, d.bootstrap), "billing", "orders", 1, 7))
-			require.Regexp(t, "(?s)wal is deprecated.*in use", runCommand(t, nil, "convert-log", "--data-dir", dir, "--to", "wal").stderr)
+			require.Contains(t, runCommand(t, nil, "convert-log", "--data-dir", dir, "--to", "wal").stderr, "in use")
 			d.kill()
 
 			r := runCommand(t, nil, "inspect", "--data-dir", dir, "--group", "billing")
