@@ -213,7 +213,12 @@ sim-selftest: ## faults: plant faults in range groups, transactions, consumer gr
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED); \
 	done
-	$(MAKE) twin-selftest
+	$(MAKE) twin-selftest worker-selftest
+
+.PHONY: worker-selftest
+worker-selftest: ## faults: plant a fault in the worker library's filtered fetch: its test has to find it (part of make sim-selftest)
+	{ $(GO) test -vet=off -count=1 -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=stale_filter" \
+		-run TestARangeGrantedDuringAFetchLosesNothing ./worker || true; } | grep 'records were committed that no handler has seen'
 
 .PHONY: twin
 twin: ## kafka: a view and a real topic of its size must agree, on three brokers and three daemons: SEED (1), DISRUPTIONS (24 elections, restarts, compactions; ten minutes), DAEMON (another binary)

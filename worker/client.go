@@ -2,6 +2,9 @@ package worker
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +24,9 @@ type Client struct {
 	done  chan struct{}   // closed when Run returns
 	crash chan struct{}   // closed by tests: Run returns without releasing, committing or leaving
 
+	coordinator     coordinatorAddress
+	featureInterval time.Duration // between checks for filtered fetch; tests shorten it
+
 	mu      sync.Mutex
 	started bool
 	paused  bool
@@ -34,9 +40,10 @@ type membership struct {
 	id         string
 	generation int32
 	epoch      uint64
-	lastBeat   time.Time // send time of the last acknowledged heartbeat
-	problem    error     // why the process is not in the group; nil: it is
-	failing    error     // why transactions keep failing; nil: they do not
+	lastBeat   time.Time       // send time of the last acknowledged heartbeat
+	problem    error           // why the process is not in the group; nil: it is
+	filter     *krframe.Filter // of the fetches; nil: none
+	failing    error           // why transactions keep failing; nil: they do not
 }
 
 // New returns a client. It connects when it runs.
@@ -51,7 +58,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	return &Client{
 		cfg: cfg, limit: limit, flush: make(chan chan error), done: make(chan struct{}), crash: make(chan struct{}),
-		member: membership{problem: ErrNotRunning},
+		member: membership{problem: ErrNotRunning}, featureInterval: time.Minute,
 	}, nil
 }
 
@@ -75,16 +82,19 @@ func (c *Client) Run(ctx context.Context) error {
 		close(c.done)
 	}()
 
-	base, err := c.newClient()
+	base, err := c.newClient(kgo.WithHooks(&c.coordinator))
 	if err != nil {
 		return err
 	}
 	defer base.Close()
-	known, err := c.supportsKeyRanges(ctx, base)
+	if rack := rackOf(base); strings.HasPrefix(rack, krframe.MetadataPrefix) { // A daemon would omit records without the library's knowledge.
+		return fmt.Errorf("worker: the rack %q begins with %s, which is reserved for filters", rack, krframe.MetadataPrefix)
+	}
+	versions, err := c.awaitAPIVersions(ctx, base)
 	if err != nil {
 		return nil // ctx ended during startup
 	}
-	if !known {
+	if !supports(versions, krframe.Feature) {
 		if c.cfg.Fallback == Fail {
 			return ErrNoKeyRanges
 		}
@@ -94,7 +104,7 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.cfg.ExactlyOnce && lacksTransactions(ctx, base) {
 		return ErrNoTransactions
 	}
-	return c.runRanges(ctx, base)
+	return c.runRanges(ctx, base, supports(versions, krframe.FeatureFilter))
 }
 
 // newClient returns a Kafka client with the application's options, overridden by ours.
@@ -111,25 +121,32 @@ func (c *Client) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return cl, err
 }
 
-// supportsKeyRanges reports whether the brokers support key ranges. It retries until a broker responds; the only error is ctx's.
-func (c *Client) supportsKeyRanges(ctx context.Context, cl *kgo.Client) (bool, error) {
+func rackOf(cl *kgo.Client) string {
+	rack, _ := cl.OptValue(kgo.Rack).(string)
+	return rack
+}
+
+// supports reports whether the response lists the feature in this library's frame version.
+func supports(resp *kmsg.ApiVersionsResponse, feature string) bool {
+	return slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == feature && f.MinVersion <= krframe.Version && krframe.Version <= f.MaxVersion
+	})
+}
+
+// awaitAPIVersions retries ApiVersions until a broker responds; the only error is ctx's.
+func (c *Client) awaitAPIVersions(ctx context.Context, cl *kgo.Client) (*kmsg.ApiVersionsResponse, error) {
 	for attempt := 1; ; attempt++ {
 		resp, err := requestAPIVersions(ctx, cl)
 		if err == nil {
-			for _, f := range resp.SupportedFeatures {
-				if f.Name == krframe.Feature {
-					return f.MinVersion <= krframe.Version && krframe.Version <= f.MaxVersion, nil
-				}
-			}
-			return false, nil
+			return resp, nil
 		}
 		if ctx.Err() != nil {
-			return false, ctx.Err()
+			return nil, ctx.Err()
 		}
 		c.setProblem(err)
 		c.cfg.Logger.Warn("cannot reach any broker; retrying", "brokers", c.cfg.Brokers, "error", err)
 		if !pause(ctx, attempt) {
-			return false, ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -96,6 +96,9 @@ type Config struct {
 	MaxRecords       int
 	MaxBytes         int64
 	MaxRecordsPerKey int
+	// DisableFilteredFetch makes the process read whole partitions. By default it asks the daemon for the records of its ranges only,
+	// which saves traffic and costs the daemon processor time.
+	DisableFilteredFetch bool
 	// Backoff returns the delay after a failed attempt; attempts count from 1. Nil: 100 ms, doubling up to 30 s, less up to 20 %
 	// jitter.
 	Backoff func(attempt int) time.Duration

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/coordinatord/coordinatord/worker/internal/engine"
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
@@ -21,99 +21,42 @@ import (
 // fetchWait is the fetch.max.wait.ms of the fetchers. A partition that is added or resumed waits for the fetch in flight.
 const fetchWait = 250 * time.Millisecond
 
-// fetchers fetch for all workers of the process. The main client reads ahead. The catch-up client, created on first use, refetches for
-// ranges that the main one has passed.
-type fetchers struct {
-	c   *Client
-	e   *engine.Engine
-	log *slog.Logger
-
-	mu        sync.Mutex
-	committed bool
-	main      *fetcher
-	catchUp   *fetcher
-	closed    bool
-}
-
-func newFetchers(c *Client, e *engine.Engine, log *slog.Logger) *fetchers {
-	return &fetchers{c: c, e: e, log: log}
-}
-
-// ensureRunning ensures that the fetchers run, at the group's isolation level.
-func (fs *fetchers) ensureRunning(readCommitted bool) error {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if fs.closed || (fs.main != nil && fs.committed == readCommitted) {
-		return nil
-	}
-	fs.stop()
-	fs.committed = readCommitted
-	var err error
-	if fs.main, err = fs.start(false); err != nil {
-		return err
-	}
-	fs.catchUp, err = fs.start(true)
-	return err
-}
-
-func (fs *fetchers) start(catchUp bool) (*fetcher, error) {
-	f := &fetcher{fs: fs, e: fs.e, log: fs.log, catchUp: catchUp, at: map[scheduler.Part]*fetchState{}, ended: make(chan struct{}), signal: fs.e.Fetch}
-	if catchUp {
-		f.signal = fs.e.Refetch
-	} else if err := f.connect(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	f.cancel = cancel
-	go f.run(ctx)
-	return f, nil
-}
-
-func (fs *fetchers) close() {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.closed = true
-	fs.stop()
-}
-
-func (fs *fetchers) stop() {
-	for _, f := range []*fetcher{fs.main, fs.catchUp} {
-		if f != nil {
-			f.cancel()
-			<-f.ended
-		}
-	}
-	fs.main, fs.catchUp = nil, nil
-}
-
 // options are those of a client that reads partitions from given offsets.
-func (fs *fetchers) options(catchUp bool) []kgo.Opt {
+func (f *fetcher) options() []kgo.Opt {
 	level := kgo.ReadUncommitted()
-	if fs.committed {
+	if f.committed {
 		level = kgo.ReadCommitted()
 	}
-	maxBytes := int32(min(max(fs.c.cfg.MaxBytes/4, 1<<20), 50<<20))
+	maxBytes := int32(min(max(f.c.cfg.MaxBytes/4, 1<<20), 50<<20))
 	one := int32(1 << 20)
-	if catchUp {
+	if f.catchUp {
 		one >>= 2 // The catch-up client seeks more often.
 	}
 	return []kgo.Opt{
 		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(maxBytes), kgo.FetchMaxPartitionBytes(one),
+		kgo.Rack(f.rack), kgo.SeedBrokers(f.c.seeds()...), kgo.WithHooks(f.empty),
 	}
+}
+
+// fetchMode has the settings that are fixed for the life of a consuming client.
+type fetchMode struct {
+	committed bool            // read_committed
+	rack      string          // the application's rack, or the text form of filter
+	filter    *krframe.Filter // nil: none
 }
 
 // fetcher is one consuming client and its goroutine.
 type fetcher struct {
-	fs      *fetchers
+	fetchMode
+	c       *Client
 	e       *engine.Engine
 	log     *slog.Logger
 	catchUp bool
+	serves  func(scheduler.Part) bool
 	cl      *kgo.Client // nil until there is something to read
 	signal  chan struct{}
 	at      map[scheduler.Part]*fetchState
-	cancel  context.CancelFunc
-	ended   chan struct{}
 
 	empty  *emptyBatchTracker
 	tailAt time.Time // no probe for empty batches before this time: the last one failed
@@ -130,7 +73,7 @@ type fetchState struct {
 
 func (f *fetcher) connect() error {
 	f.empty = new(emptyBatchTracker)
-	cl, err := f.fs.c.newClient(append(f.fs.options(f.catchUp), kgo.WithHooks(f.empty))...)
+	cl, err := f.c.newClient(f.options()...)
 	if err == nil {
 		f.cl = cl
 	}
@@ -138,14 +81,16 @@ func (f *fetcher) connect() error {
 }
 
 func (f *fetcher) run(ctx context.Context) {
-	defer close(f.ended)
+	var stop func()
+	f.signal, stop = f.e.Watch(f.catchUp)
+	defer stop()
 	defer func() {
 		if f.cl != nil {
 			f.cl.Close()
 		}
 	}()
 	for ctx.Err() == nil {
-		scans := f.e.Scans(f.catchUp)
+		scans := slices.DeleteFunc(f.e.Scans(f.catchUp, f.filter), func(s engine.Scan) bool { return !f.serves(s.Part) })
 		if f.cl == nil {
 			if len(scans) == 0 {
 				f.await(ctx)
@@ -193,7 +138,8 @@ func (f *fetcher) syncPartitions(scans []engine.Scan) bool {
 			if add[s.Part.Topic] == nil {
 				add[s.Part.Topic] = map[int32]kgo.Offset{}
 			}
-			add[s.Part.Topic][s.Part.Partition] = kgo.NewOffset().At(s.Pos)
+			// With the epoch, a client that takes over a scan detects a truncation that its predecessor has not seen.
+			add[s.Part.Topic][s.Part.Partition] = kgo.NewOffset().At(s.Pos).WithEpoch(s.Epoch)
 			f.at[s.Part] = &fetchState{gen: s.Gen, lastRecords: time.Now()}
 			continue
 		}
@@ -251,7 +197,7 @@ func (f *fetcher) awaitsCatchUp(s engine.Scan, p *fetchState) bool {
 
 // offer passes records to the partition's scan, and reports whether it accepted any.
 func (f *fetcher) offer(k scheduler.Part, p *fetchState, recs []*kgo.Record) bool {
-	n, ok := f.e.Offer(k, f.catchUp, p.gen, recs)
+	n, ok := f.e.Offer(k, f.catchUp, p.gen, f.filter, recs)
 	if !ok {
 		p.waiting = nil
 		return false

@@ -86,15 +86,16 @@ func (s *session) sync(ctx context.Context, memberID string, generation int32) e
 	if err != nil {
 		return err
 	}
-	if err := s.fetching.ensureRunning(a.ReadCommitted || s.c.cfg.ExactlyOnce); err != nil {
-		return err
-	}
+	s.fetching.setIsolation(a.ReadCommitted || s.c.cfg.ExactlyOnce)
 	s.epoch, s.maxSteps = a.Epoch, max(1, int(a.MaxSteps))
 	s.heart.synced(sent)
 	s.e.Apply(grants)
 	s.c.mu.Lock()
 	s.c.member.epoch = a.Epoch
 	s.c.mu.Unlock()
+	if err := s.fetching.widen(); err != nil {
+		return err
+	}
 	return s.openProducer(ctx)
 }
 

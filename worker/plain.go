@@ -176,6 +176,8 @@ func (p *plain) apply() {
 
 // fetch reads until ctx ends.
 func (p *plain) fetch(ctx context.Context) {
+	wake, stop := p.e.Watch(false)
+	defer stop()
 	for ctx.Err() == nil {
 		p.feed()
 		poll, cancel := context.WithCancel(ctx)
@@ -183,7 +185,7 @@ func (p *plain) fetch(ctx context.Context) {
 		go func() {
 			defer close(watched)
 			select {
-			case <-p.e.Fetch:
+			case <-wake:
 			case <-poll.Done():
 			}
 			cancel()
@@ -197,7 +199,7 @@ func (p *plain) fetch(ctx context.Context) {
 
 // feed offers waiting records to the scheduler.
 func (p *plain) feed() {
-	for _, s := range p.e.Scans(false) {
+	for _, s := range p.e.Scans(false, nil) {
 		p.mu.Lock()
 		h := p.held[s.Part]
 		p.mu.Unlock()
@@ -208,7 +210,7 @@ func (p *plain) feed() {
 }
 
 func (p *plain) offer(s engine.Scan, h *plainPart, recs []*kgo.Record) {
-	n, ok := p.e.Offer(s.Part, false, s.Gen, recs)
+	n, ok := p.e.Offer(s.Part, false, s.Gen, nil, recs)
 	if h.waiting = recs[n:]; !ok {
 		h.waiting = nil
 	}
@@ -240,7 +242,7 @@ func (p *plain) take(tp kgo.FetchTopicPartition) {
 		h.waiting = append(h.waiting, tp.Records...)
 		return
 	}
-	for _, s := range p.e.Scans(false) {
+	for _, s := range p.e.Scans(false, nil) {
 		if s.Part == k {
 			p.offer(s, h, tp.Records)
 		}

@@ -30,6 +30,7 @@ type script struct {
 	rebalance  bool // the next heartbeat says so
 	unknown    bool // the member is not known
 	silent     bool // heartbeats are not answered
+	canFilter  bool // ApiVersions lists filtered fetch
 	generation int32
 	joins      []*krframe.Subscription
 	commits    []seenCommit
@@ -77,6 +78,11 @@ func newScript(t *testing.T, partitions int32, topics ...string) *script {
 	handle(kmsg.ApiVersions, func(req kmsg.Request) (kmsg.Response, bool) {
 		resp := *versions
 		resp.Version = req.GetVersion()
+		if s.canFilter {
+			resp.SupportedFeatures = append(slices.Clone(resp.SupportedFeatures), kmsg.ApiVersionsResponseSupportedFeature{
+				Name: krframe.FeatureFilter, MinVersion: 1, MaxVersion: 1,
+			})
+		}
 		return &resp, true
 	})
 	handle(kmsg.JoinGroup, s.join)

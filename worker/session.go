@@ -37,7 +37,7 @@ var (
 	errUnknownMember = errors.New("worker: the coordinator does not know the member")
 )
 
-func (c *Client) runRanges(ctx context.Context, base *kgo.Client) error {
+func (c *Client) runRanges(ctx context.Context, base *kgo.Client, canFilter bool) error {
 	e := c.newEngine(base, false)
 	s := &session{
 		c: c, cl: base, e: e, log: c.cfg.Logger.With("group", c.cfg.Group), workers: map[string]*scheduler.Worker{}, maxSteps: 1,
@@ -50,7 +50,7 @@ func (c *Client) runRanges(ctx context.Context, base *kgo.Client) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	s.heart = newHeartbeater(c, base, e, s.log)
-	s.fetching = newFetchers(c, e, s.log)
+	s.fetching = startFetchers(c, base, e, s.log, canFilter)
 	beating := make(chan struct{})
 	go func() {
 		defer close(beating)

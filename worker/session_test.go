@@ -23,7 +23,7 @@ type started struct {
 	stop func() error // ends Run's context and returns what Run returns
 }
 
-func start(t *testing.T, cfg Config) *started {
+func start(t *testing.T, cfg Config, prepare ...func(*Client)) *started {
 	t.Helper()
 	if cfg.HeartbeatInterval == 0 {
 		cfg.HeartbeatInterval = 50 * time.Millisecond
@@ -33,6 +33,9 @@ func start(t *testing.T, cfg Config) *started {
 	}
 	c, err := New(cfg)
 	require.NoError(t, err)
+	for _, f := range prepare {
+		f(c)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(ctx) }()

@@ -27,6 +27,7 @@ type RangeStatus struct {
 	Draining bool  // it is being revoked
 	Suspect  bool  // a commit was rejected: none of its records starts before the next assignment
 	Behind   bool  // part of it is being refetched
+	Filtered bool  // the daemon is asked for the records of the held ranges only, not for the whole partition
 	Low      int64 // all its records below this offset are processed
 	Queued   int   // records that are queued or running
 	// Oldest is the time since the first attempt of the range's oldest unfinished record, and OldestSlot that record's slot. Oldest is
@@ -53,6 +54,7 @@ func (c *Client) Status() Status {
 		r := RangeStatus{
 			Range:    Range{Topic: h.Part.Topic, Partition: h.Part.Partition, Lo: h.Range.Lo, Hi: h.Range.Hi, Worker: h.Worker, Lease: uint64(h.Lease)},
 			Draining: h.Draining, Suspect: h.Suspect, Behind: h.Behind, Low: h.Low, Queued: h.Queued,
+			Filtered: m.filter.Ranges(h.Part.Topic, h.Part.Partition) != nil,
 		}
 		if h.Oldest >= 0 {
 			r.Oldest, r.OldestSlot = now-h.Oldest, h.Slot

@@ -80,7 +80,7 @@ func (f *fetcher) passEmpty(ctx context.Context, scans []engine.Scan) {
 			f.empty.add(s.Part)
 			p.lastRecords = now
 		}
-		f.e.Pass(s.Part, f.catchUp, s.Gen, to)
+		f.e.Pass(s.Part, f.catchUp, s.Gen, f.filter, to)
 	}
 }
 
@@ -98,7 +98,10 @@ func (f *fetcher) recordAfter(ctx context.Context, k scheduler.Part, from int64)
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.SessionEpoch = tailBytes, -1
-	if f.fs.committed {
+	if f.filter != nil { // An ordinary rack would make the leader refer the probe to a follower.
+		req.Rack = f.rack
+	}
+	if f.committed {
 		o.IsolationLevel, req.IsolationLevel = kgo.ReadCommitted(), 1
 	}
 	for {

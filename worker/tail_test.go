@@ -14,6 +14,10 @@ import (
 // emptyBatch is what compaction leaves of a batch: it begins at an offset and has so many offsets, and no records.
 func emptyBatch(first int64, offsets int32) []byte {
 	b := kmsg.RecordBatch{FirstOffset: first, PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: offsets - 1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
+	return sealBatch(&b)
+}
+
+func sealBatch(b *kmsg.RecordBatch) []byte {
 	raw := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-12))
 	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))

@@ -47,6 +47,11 @@ const (
 	StaleEpoch       = false // keeps the cache when a response shows a new leader epoch
 )
 
+// Faults of the worker library, which `make worker-selftest` must find.
+const (
+	StaleFilter = false // lets a response advance a range that was granted after its filter was sent
+)
+
 // Deviations from Kafka, which the self-test of interop/differential must find.
 const (
 	FetchMissingGroup   = false // answers OffsetFetch for a missing group with GROUP_ID_NOT_FOUND

@@ -34,6 +34,8 @@ var (
 	StaleEnd         = named("stale_end")
 	StaleEpoch       = named("stale_epoch")
 
+	StaleFilter = named("stale_filter")
+
 	FetchMissingGroup   = named("fetch_missing_group")
 	FollowerRejoin      = named("follower_rejoin")
 	HeartbeatCompleting = named("hb_completing")

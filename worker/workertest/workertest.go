@@ -24,6 +24,8 @@ type Kit struct {
 	t testing.TB
 	e *engine.Engine
 
+	wakeMain, wakeCatchUp chan struct{}
+
 	committing sync.Mutex // keeps the output of concurrent commits in order
 
 	mu      sync.Mutex
@@ -60,6 +62,8 @@ func New(t testing.TB, cfg worker.Config) *Kit {
 		t.Fatal(err)
 	}
 	k.e = e
+	k.wakeMain, _ = e.Watch(false)
+	k.wakeCatchUp, _ = e.Watch(true)
 	ctx, cancel := context.WithCancel(context.Background())
 	fed := make(chan struct{})
 	go func() {
@@ -151,12 +155,12 @@ func (k *Kit) feed(ctx context.Context) {
 	for ctx.Err() == nil {
 		moved, blocked := false, false
 		for _, catchUp := range []bool{false, true} {
-			for _, s := range k.e.Scans(catchUp) {
+			for _, s := range k.e.Scans(catchUp, nil) {
 				k.mu.Lock()
 				log := k.log[s.Part]
 				k.mu.Unlock()
 				if s.Pos < int64(len(log)) {
-					n, _ := k.e.Offer(s.Part, catchUp, s.Gen, log[s.Pos:])
+					n, _ := k.e.Offer(s.Part, catchUp, s.Gen, nil, log[s.Pos:])
 					moved, blocked = moved || n > 0, true
 				}
 			}
@@ -178,8 +182,8 @@ func (k *Kit) await(ctx context.Context, blocked bool) {
 	select {
 	case <-ctx.Done():
 	case <-k.sent:
-	case <-k.e.Fetch:
-	case <-k.e.Refetch:
+	case <-k.wakeMain:
+	case <-k.wakeCatchUp:
 	case <-k.e.Settled:
 		if k.e.BatchFull() {
 			k.commit()

@@ -38,7 +38,7 @@ var allowed = map[string][]string{
 	"protocol":                          {"group/event", "group/image", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/view", "internal/plant", "internal/codec/topicregex", "keyrange", "wire/krframe"},
 	"worker":                            {"keyrange", "wire/krframe", "worker/internal/scheduler", "worker/internal/engine"},
 	"worker/internal/scheduler":         {"keyrange", "wire/krframe"},
-	"worker/internal/engine":            {"keyrange", "worker/internal/scheduler"},
+	"worker/internal/engine":            {"keyrange", "wire/krframe", "worker/internal/scheduler"},
 	"worker/internal/exactlyonce":       {"worker"},
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},

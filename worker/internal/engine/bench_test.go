@@ -30,6 +30,7 @@ func benchmark(b *testing.B, concurrency, keys int) {
 		Backoff: func(int) time.Duration { return 0 },
 	})
 	defer e.Close(context.Background())
+	wake, _ := e.Watch(false)
 	k := scheduler.Part{Topic: "t"}
 	e.Apply(map[scheduler.Part][]scheduler.Grant{k: {{Range: keyrange.Whole(), Worker: e.Workers()[0], Lease: 1, Until: -1, Steps: []keyrange.Step{{}}}}})
 	recs := make([]*kgo.Record, b.N)
@@ -39,11 +40,11 @@ func benchmark(b *testing.B, concurrency, keys int) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for len(recs) > 0 {
-		s := e.Scans(false)[0]
-		n, _ := e.Offer(k, false, s.Gen, recs[:min(len(recs), 500)])
+		s := e.Scans(false, nil)[0]
+		n, _ := e.Offer(k, false, s.Gen, nil, recs[:min(len(recs), 500)])
 		if recs = recs[n:]; n == 0 {
 			select {
-			case <-e.Fetch:
+			case <-wake:
 			case <-time.After(scheduler.BlockTimeout):
 			}
 		}

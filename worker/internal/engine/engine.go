@@ -50,9 +50,8 @@ type Engine struct {
 	ctx    context.Context // of all handlers
 	cancel context.CancelFunc
 
-	// Fetch and Refetch are signalled when a main or a catch-up scan may continue or must be repositioned; Settled when a range may be
-	// releasable or a batch is full.
-	Fetch, Refetch, Settled chan struct{}
+	// Settled is signalled when a range may be releasable or a batch is full.
+	Settled chan struct{}
 
 	mu       sync.Mutex
 	sched    *scheduler.Scheduler
@@ -60,6 +59,7 @@ type Engine struct {
 	closed   bool
 	until    time.Time // no record starts after this time; zero: no bound
 	waits    bool
+	watchers []watcher
 	timers   map[*scheduler.Task]*time.Timer
 	drains   []*drainCall
 	calls    []func()
@@ -72,7 +72,7 @@ func New(cfg Config) *Engine {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Engine{
 		cfg: cfg, begun: time.Now(), ctx: ctx, cancel: cancel, sched: scheduler.New(cfg.Limits), timers: map[*scheduler.Task]*time.Timer{},
-		Fetch: make(chan struct{}, 1), Refetch: make(chan struct{}, 1), Settled: make(chan struct{}, 1),
+		Settled: make(chan struct{}, 1),
 	}
 	for _, w := range cfg.Workers {
 		e.sched.AddWorker(w.ID, w.Concurrency)

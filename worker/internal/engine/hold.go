@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/worker/internal/scheduler"
 )
@@ -75,7 +73,7 @@ func (e *Engine) changed(c scheduler.Changes) {
 		e.queueCallback(func() { e.cfg.OnAssigned(ranges(c.Assigned)) })
 	}
 	signal(e.Settled)
-	signal(e.Fetch)
+	e.wake(false)
 	e.startReady()
 }
 
@@ -140,8 +138,7 @@ func (e *Engine) Acked(c *scheduler.Commit, answers []scheduler.Answer) {
 		e.changed(ch)
 	}
 	if slices.ContainsFunc(c.Ranges, releases) {
-		signal(e.Fetch)
-		signal(e.Refetch)
+		e.wakeAll()
 	}
 }
 
@@ -170,102 +167,4 @@ func (e *Engine) Held() (held []scheduler.Held, records int, bytes int64, now ti
 	defer e.mu.Unlock()
 	records, bytes = e.sched.Queued()
 	return e.sched.Held(), records, bytes, e.now()
-}
-
-// Scan is the fetch position of a partition.
-type Scan struct {
-	Part    scheduler.Part
-	Pos     int64
-	Gen     uint64
-	Blocked bool
-	Lag     int64 // how many offsets the catch-up scan is behind the main scan; 0: there is none
-}
-
-// Scans positions all scans, and returns the main or the catch-up ones.
-func (e *Engine) Scans(catchUp bool) []Scan {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	var out []Scan
-	e.waits = false
-	for k, p := range e.sched.Parts() {
-		gen := p.CatchUp.Gen
-		e.sched.Steer(p, e.now())
-		if p.CatchUp.Gen != gen {
-			signal(e.Refetch)
-		}
-		e.waits = e.waits || p.Waits
-		if s := p.Scan(catchUp); s.On {
-			out = append(out, Scan{Part: k, Pos: s.Pos, Gen: s.Gen, Blocked: s.Blocked, Lag: p.Lag()})
-		}
-	}
-	return out
-}
-
-// Offer passes records to a scan, and returns how many it has passed; ok is false if the scan has ended or moved.
-func (e *Engine) Offer(k scheduler.Part, catchUp bool, gen uint64, recs []*kgo.Record) (n int, ok bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	p := e.sched.Find(k)
-	if p == nil {
-		return 0, false
-	}
-	s := p.Scan(catchUp)
-	if !s.On || s.Gen != gen {
-		return 0, false
-	}
-	n = e.sched.Offer(p, s, recs, e.now())
-	e.startReady()
-	e.waits = e.waits || s.Blocked
-	return n, true
-}
-
-// Pass moves a scan to an offset before which the log has no more records for it.
-func (e *Engine) Pass(k scheduler.Part, catchUp bool, gen uint64, to int64) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	p := e.sched.Find(k)
-	if p == nil {
-		return
-	}
-	if s := p.Scan(catchUp); s.On && s.Gen == gen && !s.Blocked {
-		e.sched.Pass(p, s, to)
-		e.startReady()
-		signal(e.Settled)
-	}
-}
-
-// Truncated rewinds a partition to the truncation point.
-func (e *Engine) Truncated(k scheduler.Part, to keyrange.Position) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if p := e.sched.Find(k); p != nil {
-		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, to)})
-	}
-}
-
-// OutOfRange handles OFFSET_OUT_OF_RANGE for a scan, given the log start and end offsets (-1: unknown). Below the start the records
-// were deleted, and the scan skips them. Beyond the end the log was truncated, and the partition rewinds to the end.
-func (e *Engine) OutOfRange(k scheduler.Part, catchUp bool, gen uint64, start, end int64) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	p := e.sched.Find(k)
-	if p == nil {
-		return
-	}
-	s := p.Scan(catchUp)
-	if !s.On || s.Gen != gen {
-		return
-	}
-	log := e.cfg.Log.With("topic", k.Topic, "partition", k.Partition, "offset", s.Pos)
-	switch {
-	case start > s.Pos:
-		log.Error("records were deleted before they were consumed; skipping to the log start offset", "start", start)
-		e.sched.Pass(p, s, start)
-	case end >= 0 && end < s.Pos:
-		log.Error("the log was truncated below the fetch offset; rewinding to the log end offset", "end", end)
-		e.changed(scheduler.Changes{Tasks: e.sched.Truncated(p, keyrange.Position{Offset: end, LeaderEpoch: keyrange.NoLeaderEpoch})})
-	}
-	e.sched.Reseek(s)
-	signal(e.Fetch)
-	signal(e.Refetch)
 }

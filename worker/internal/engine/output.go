@@ -65,7 +65,7 @@ func (e *Engine) Batch(o scheduler.CommitOptions) scheduler.Batch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	batch := e.sched.Batch(e.now(), o)
-	signal(e.Fetch) // A throttled range may be read again.
+	e.wake(false) // A throttled range may be read again.
 	e.startReady()
 	return batch
 }

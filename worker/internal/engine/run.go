@@ -215,8 +215,7 @@ func (c *call) finishAndNext(err error) *call {
 		signal(e.Settled)
 	}
 	if e.waits && e.sched.HasCapacity(t.Worker) {
-		signal(e.Fetch)
-		signal(e.Refetch)
+		e.wakeAll()
 	}
 	if e.paused || e.closed || !e.alive() {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // Part names a partition.
@@ -136,6 +137,29 @@ func (sc *Scheduler) part(k Part) *Partition {
 		sc.parts[k] = p
 	}
 	return p
+}
+
+// Slots returns the held slots as ascending ranges that do not touch.
+func (p *Partition) Slots() []keyrange.Range {
+	var out []keyrange.Range
+	for _, sp := range p.spans {
+		if n := len(out); n > 0 && out[n-1].Hi+1 == sp.r.Lo {
+			out[n-1].Hi = sp.r.Hi
+		} else {
+			out = append(out, sp.r)
+		}
+	}
+	return out
+}
+
+// CoveredBy reports whether a fetch with the filter returns the records of all held slots.
+func (p *Partition) CoveredBy(f *krframe.Filter) bool {
+	for _, sp := range p.spans {
+		if !f.Covers(p.Topic, p.Partition, sp.r) {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *Partition) spanAt(slot uint32) *span {

@@ -16,11 +16,11 @@ import (
 type Scan struct {
 	On      bool
 	Pos     int64         // the next offset to look at
+	Epoch   int32         // the leader epoch of the record before Pos or, after a gap, of the one at Pos; -1: unknown
 	Gen     uint64        // changes when the scan starts or is repositioned
 	Blocked bool          // there is no queue space for the record at Pos
 	since   time.Duration // when it first blocked at Pos
 	moved   time.Duration // when it last advanced
-	epoch   int32         // the leader epoch of the record before Pos
 }
 
 // BlockTimeout is how long a full queue may block a scan before the scan skips its records. Skipped records must be refetched.
@@ -29,7 +29,7 @@ const BlockTimeout = 50 * time.Millisecond
 // put repositions the scan. Gen is unique within the scheduler.
 func (sc *Scheduler) put(s *Scan, pos int64, now time.Duration) {
 	sc.gen++
-	*s = Scan{On: true, Pos: pos, Gen: sc.gen, epoch: keyrange.NoLeaderEpoch, moved: now}
+	*s = Scan{On: true, Pos: pos, Gen: sc.gen, Epoch: keyrange.NoLeaderEpoch, moved: now}
 }
 
 type verdict uint8
@@ -44,20 +44,25 @@ const (
 
 // Offer enqueues the records that follow the scan's position in the log, and returns how many the scan has passed. If that is fewer
 // than all, there is no queue space for the next one and the scan is blocked. Offsets between the position and a record (control
-// records, compacted records) are passed with that record.
+// records, compacted records, filtered records) are passed with that record.
 func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.Duration) int {
 	blocked := s.Blocked
 	s.Blocked = false
-	from := s.Pos
+	from, next := s.Pos, s.Pos
 	for i, r := range recs {
 		if r.Offset < from {
 			continue
 		}
+		if r.Offset > next {
+			// The previous record's leader epoch may have ended within the gap. With this offset it would look like a truncation.
+			s.Epoch = r.LeaderEpoch
+		}
+		next = r.Offset + 1
 		slot := sc.slotOf(r)
 		sp := p.spanAt(slot)
 		v := sc.take(p, s, sp, from, slot, r, now)
 		if v == trimQueues {
-			p.advance(from, r.Offset, s.epoch) // The trimmed records end up behind the scan.
+			p.advance(from, r.Offset, s.Epoch) // The trimmed records end up behind the scan.
 			from = r.Offset
 			sc.trim(sp.w, now)
 			v = sc.take(p, s, sp, from, slot, r, now)
@@ -71,14 +76,14 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 		switch v {
 		case pass, trimQueues:
 		case block:
-			p.advance(from, r.Offset, s.epoch)
+			p.advance(from, r.Offset, s.Epoch)
 			if !blocked || r.Offset != s.Pos {
 				s.since = now
 			}
 			s.Pos, s.Blocked = r.Offset, true
 			return i
 		case parkSlot:
-			p.park([]keyrange.Range{{Lo: slot, Hi: slot}}, from, r, s.epoch)
+			p.park([]keyrange.Range{{Lo: slot, Hi: slot}}, from, r, s.Epoch)
 			p.queues[slot].parked = true
 			from = r.Offset + 1
 		case parkWorker:
@@ -88,13 +93,13 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 					of = append(of, o.r)
 				}
 			}
-			p.park(of, from, r, s.epoch)
+			p.park(of, from, r, s.Epoch)
 			from = r.Offset + 1
 		}
-		s.epoch = r.LeaderEpoch
+		s.Epoch = r.LeaderEpoch
 	}
 	if n := len(recs); n > 0 && recs[n-1].Offset >= from {
-		p.advance(from, recs[n-1].Offset+1, s.epoch)
+		p.advance(from, recs[n-1].Offset+1, s.Epoch)
 		from = recs[n-1].Offset + 1
 	}
 	s.Pos, s.moved = max(s.Pos, from), now
@@ -124,7 +129,7 @@ func (sc *Scheduler) take(p *Partition, s *Scan, sp *span, from int64, slot uint
 		}
 		return block
 	}
-	sc.push(p, sp, slot, entry{rec: r, size: size(r), epoch: s.epoch})
+	sc.push(p, sp, slot, entry{rec: r, size: size(r), epoch: s.Epoch})
 	return pass
 }
 
@@ -220,8 +225,12 @@ func (p *Partition) park(of []keyrange.Range, from int64, r *kgo.Record, epoch i
 
 // Pass moves the scan forward to an offset before which the log has no more records.
 func (sc *Scheduler) Pass(p *Partition, s *Scan, to int64) {
-	p.advance(s.Pos, to, s.epoch)
-	s.Pos = max(s.Pos, to)
+	if to <= s.Pos {
+		return
+	}
+	s.Epoch = keyrange.NoLeaderEpoch // It may have ended before to.
+	p.advance(s.Pos, to, s.Epoch)
+	s.Pos = to
 }
 
 // Reseek makes the fetcher seek to the scan's position again.
