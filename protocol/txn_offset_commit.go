@@ -22,7 +22,8 @@ const (
 	txnCommitStaleEpoch = 6
 )
 
-// TxnOffsetCommit is a [Questioner] whose topics, frames and response order are those of an OffsetCommit.
+// TxnOffsetCommit is a request that needs a topic lookup (a [Questioner]). Its topics, frames and response order are those of an
+// OffsetCommit.
 type TxnOffsetCommit struct {
 	Msg *kmsg.TxnOffsetCommitRequest
 	// Txn is the transaction as Kafka has confirmed it. The caller sets it between Accept and Event, unless the request is Empty.

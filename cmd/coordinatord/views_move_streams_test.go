@@ -64,7 +64,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 	back := []string{"--group", "app-2", "--to", "orders", "--streams"}
 	r = run(back...)
 	require.Equal(t, exitFailed, r.code)
-	require.Contains(t, r.stderr, "again, which would count twice: let the application read all there is")
+	require.Contains(t, r.stderr, "again, which would count twice: let the application catch up")
 	for v := range int32(4) {
 		ahead.AddOffset("orders.x4", v, 30, -1)
 	}
@@ -90,7 +90,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--streams", "--application-id", "app-2"}, exitFailed, "the state of app is not moved: the group app-2 has offsets already: take another id"},
+		{[]string{"--streams", "--application-id", "app-2"}, exitFailed, "the state of app is not moved: the group app-2 has offsets already: choose another id"},
 		{[]string{"--streams", "--application-id", "app"}, exitUsage, "the application needs another id than app"},
 		{[]string{"--streams", "--application-id", "a b"}, exitUsage, `"a b" is no id`},
 		{[]string{"--application-id", "app-2"}, exitUsage, "--application-id is for --streams"},

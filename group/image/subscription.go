@@ -8,7 +8,7 @@ type Subscribed struct {
 	topics  map[string]struct{}
 }
 
-// Has tells whether the group may be subscribed to a topic.
+// Has reports whether the group may be subscribed to a topic.
 func (s Subscribed) Has(topic string) bool {
 	if s.Unknown {
 		return true

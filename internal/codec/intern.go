@@ -1,13 +1,12 @@
 package codec
 
-// maxInterned and maxInternedLen bound what an Interner holds: at most about 16 MiB.
+// maxInterned and maxInternedLen bound an Interner's memory: at most about 16 MiB.
 const (
 	maxInterned    = 65536
 	maxInternedLen = 256
 )
 
-// Interner gives equal strings the same memory. Names of groups, topics and members come back with every commit. A nil
-// Interner just copies.
+// Interner gives equal strings the same memory. Names of groups, topics and members recur in every commit. A nil Interner just copies.
 type Interner struct{ m map[string]string }
 
 func (t *Interner) intern(b []byte) string {

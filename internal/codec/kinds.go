@@ -16,7 +16,7 @@ const (
 	KindGroupImage   = 7
 	KindRangeUpdate  = 8
 	KindRangeCommit  = 9
-	KindRangeImage   = 10 // a GroupImage with key ranges, which older releases must not pass over
+	KindRangeImage   = 10 // a GroupImage with key ranges, which older releases must not ignore
 	KindNodes        = 11 // the daemons of the cluster
 	KindViews        = 12
 	KindOffsetRest   = 13
@@ -25,7 +25,7 @@ const (
 	KindOffsetAdopt  = 16
 	KindTxnStage     = 17
 	KindTxnEnd       = 18
-	KindStagedImage  = 19 // a GroupImage with staged offsets, which older releases must not pass over
+	KindStagedImage  = 19 // a GroupImage with staged offsets, which older releases must not ignore
 
 	KindConsumerUpdate = 20
 	KindConsumerImage  = 21 // a GroupImage of a consumer group
@@ -34,5 +34,5 @@ const (
 	KindOffsetSet      = 24 // an OffsetRest that also creates or lowers offsets, which older releases would not do
 )
 
-// ErrFormat tells that a record was written by a newer release.
+// ErrFormat means that a record was written by a newer release.
 var ErrFormat = errors.New("a record has a format that this release does not know")

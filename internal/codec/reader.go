@@ -6,17 +6,17 @@ import (
 	"math"
 )
 
-// The ways in which a record is damaged.
+// The errors of a damaged record.
 var (
 	ErrShort    = errors.New("the bytes end too early")
 	ErrRange    = errors.New("a number is out of range")
 	ErrTrailing = errors.New("bytes are left over")
 )
 
-// Reader takes a record apart. The first error stays and every later read gives zero, so that only the end has to be
-// looked at. It never trusts a length: what it allocates is bounded by the bytes that are really there.
+// Reader decodes a record. The first error is sticky and later reads return zero, so the caller checks Err once at the end. It never trusts
+// a length: allocations are bounded by the remaining bytes.
 type Reader struct {
-	Src   []byte // what is left to read
+	Src   []byte // the unread bytes
 	Err   error
 	Names *Interner // nil: names are copied
 }
@@ -72,7 +72,7 @@ func (r *Reader) Int32() int32 {
 	return int32(v)
 }
 
-// Count reads the number of things that take at least size bytes each.
+// Count reads the number of elements of a list, each of at least size bytes.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(len(r.Src)/size) {
@@ -82,7 +82,7 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
-// Raw returns a length-prefixed piece of the source itself.
+// Raw returns a length-prefixed slice of the source, without copying.
 func (r *Reader) Raw() []byte {
 	n := r.Count(1)
 	b := r.Src[:n]
@@ -99,10 +99,10 @@ func (r *Reader) Bytes() []byte {
 	return append([]byte(nil), b...)
 }
 
-// Name is a string that occurs again and again.
+// Name reads a string and interns it.
 func (r *Reader) Name() string { return r.Names.intern(r.Raw()) }
 
-// NamePtr is a nullable string: a length that is one too high, zero being null.
+// NamePtr reads a nullable string: its length plus one, or zero for null.
 func (r *Reader) NamePtr() *string {
 	n := r.Uvarint()
 	if n == 0 {

@@ -124,5 +124,5 @@ func missingRights(ctx context.Context, cfg *Config) ([]string, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, rightsPatience)
 	defer cancel()
-	return migrate.Client{Client: client}.MissingRights(ctx, cfg.Migration.Mirror)
+	return migrate.Client{Client: client}.MissingACLs(ctx, cfg.Migration.Mirror)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-// CopyKey is the key under which the materialised copy has it.
+// CopyKey is the key of the views in the materialised copy.
 var CopyKey = []byte{4}
 
 // The cause of an image, which is the first byte of a record of kind [codec.KindViewsExtended].
@@ -26,26 +26,25 @@ const (
 	knownFlags = flagFailOnDataLoss
 )
 
-// IsRecord tells whether a record is one of the views, in whatever format, and not of groups.
+// IsRecord reports whether a record, of any format, is a record of views.
 func IsRecord(record []byte) bool {
 	return len(record) > 1 && (record[1] == codec.KindViews || record[1] == codec.KindViewsUpdated || record[1] == codec.KindViewsExtended)
 }
 
-// ConcernsGroups tells whether a record of the views is one of groups, too.
+// ConcernsGroups reports whether a record of views also changes groups.
 func ConcernsGroups(record []byte) bool {
 	return len(record) > 1 && record[1] == codec.KindViewsUpdated ||
 		len(record) > 2 && record[1] == codec.KindViewsExtended && record[2] != causeOther
 }
 
-// Extended tells whether the record of an image is of kind [codec.KindViewsExtended], at which v0.2.0 stops: a view has grown or has a
+// Extended reports whether the record of an image is of kind [codec.KindViewsExtended], which v0.2.0 cannot read: a view has grown or has a
 // setting.
 func (im *Image) Extended() bool {
 	return im.Update != nil && im.Update.Growths != nil ||
 		slices.ContainsFunc(im.Views, func(v View) bool { return v.Growths != nil || v.FailOnDataLoss })
 }
 
-// Append appends the byte form of an image of the views to dst; the same bytes are its record and its value in the
-// materialised copy.
+// Append appends the encoding of an image of the views to dst; the same bytes are its record and its value in the materialised copy.
 func Append(dst []byte, im *Image) []byte {
 	extended := im.Extended()
 	switch {
@@ -106,10 +105,10 @@ func appendStarts(dst []byte, starts []int64) []byte {
 	return dst
 }
 
-// viewBytes is the least that a view takes.
+// viewBytes is the minimum encoded size of a view.
 const viewBytes = 2*(1+16) + 2
 
-// Decode is the inverse of [Append]. An error wraps [codec.ErrFormat], or is about damaged bytes.
+// Decode is the inverse of [Append]. An error wraps [codec.ErrFormat], or means damaged bytes.
 func Decode(b []byte) (*Image, error) {
 	r := codec.Reader{Src: b}
 	if f := r.Byte(); r.Err == nil && f != codec.Format {
@@ -123,7 +122,7 @@ func Decode(b []byte) (*Image, error) {
 	case kind == codec.KindViewsUpdated:
 		cause = causeUpdate
 	case r.Err == nil && kind != codec.KindViews:
-		return nil, fmt.Errorf("a record of kind %d is none of the views", kind)
+		return nil, fmt.Errorf("a record of kind %d is not a record of views", kind)
 	}
 	if cause > causeGrowth {
 		r.Fail(fmt.Errorf("%w: cause %d", codec.ErrFormat, cause))
@@ -134,7 +133,7 @@ func Decode(b []byte) (*Image, error) {
 	}
 	for i := 0; i < len(im.Views) && r.Err == nil; i++ {
 		readView(&r, &im.Views[i], extended)
-		if i > 0 && im.Views[i].Name <= im.Views[i-1].Name { // names are looked for by halves
+		if i > 0 && im.Views[i].Name <= im.Views[i-1].Name { // lookups use binary search
 			r.Fail(codec.ErrRange)
 		}
 	}
@@ -149,7 +148,7 @@ func Decode(b []byte) (*Image, error) {
 		r.Err = codec.ErrTrailing
 	}
 	if r.Err != nil {
-		return nil, fmt.Errorf("a record of the views of %d bytes: %w", len(b), r.Err)
+		return nil, fmt.Errorf("cannot decode a record of views of %d bytes: %w", len(b), r.Err)
 	}
 	return im, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Growth gives the partitions that a topic has gained their virtual partitions, behind all that the view had before. They are numbered
-// as those of a new view are: first the sub-index 0 of each real partition, then the sub-index 1, and so on.
+// Growth adds virtual partitions for the partitions that a topic has gained, after the view's existing ones. They are numbered like those
+// of a new view: first bucket 0 of each real partition, then bucket 1, and so on.
 type Growth struct {
 	Partitions int32 // of the topic after it
 	Factor     int32 // of the real partitions that it adds: the view's, or less near MaxPartitions; at least 1
@@ -60,7 +60,7 @@ func (v *View) Size() int32 {
 // RealPartitions returns how many partitions of its topic the view shows.
 func (v *View) RealPartitions() int32 { return v.span(len(v.Growths)).Partitions }
 
-// Has tells whether there is such a virtual partition.
+// Has reports whether there is such a virtual partition.
 func (v *View) Has(partition int32) bool { return partition >= 0 && partition < v.Size() }
 
 // Real returns the real partition whose records a virtual partition has.
@@ -76,7 +76,7 @@ func (v *View) Bucket(partition int32) fetch.Bucket {
 	return fetch.Bucket{Log: log, Rule: s.Rule, Index: (partition - s.firstVirtual) / s.width()}
 }
 
-// Divides returns a function that tells whether one of the views divides a real partition by a rule.
+// Divides returns a function that reports whether one of the views divides a real partition by a rule.
 func (im *Image) Divides() func(fetch.Log, fetch.Rule) bool {
 	byTopic := make(map[string][]*View)
 	for i := range im.Views {
@@ -90,10 +90,10 @@ func (im *Image) Divides() func(fetch.Log, fetch.Rule) bool {
 	}
 }
 
-// Virtual returns the virtual partition that has the share sub of a real partition. sub is below the factor of that partition's rule.
-func (v *View) Virtual(partition, sub int32) int32 {
+// Virtual returns the virtual partition of a bucket of a real partition. bucket is below the factor of that partition's rule.
+func (v *View) Virtual(partition, bucket int32) int32 {
 	s := v.spanOfReal(partition)
-	return s.firstVirtual + partition - s.firstReal + s.width()*sub
+	return s.firstVirtual + partition - s.firstReal + s.width()*bucket
 }
 
 // RuleOf returns the rule of a real partition that the view shows.
@@ -104,7 +104,8 @@ func (v *View) Place(partition int32, key []byte, offset int64) int32 {
 	return v.Virtual(partition, v.RuleOf(partition).Bucket(key, offset))
 }
 
-// Grow returns the view after its topic has grown to so many partitions, or as it is if it shows these already. The error wraps [ErrFull].
+// Grow returns the view after its topic has grown to this partition count, or unchanged if it already shows that many. The error wraps
+// [ErrFull].
 func (v *View) Grow(partitions int32) (View, error) {
 	next, added := *v, partitions-v.RealPartitions()
 	if added <= 0 {
@@ -123,7 +124,7 @@ func (v *View) Grow(partitions int32) (View, error) {
 	return next, nil
 }
 
-// addGrowth appends a growth that was read from outside; false if the view cannot have had it.
+// addGrowth appends a growth from untrusted input; false if it is invalid for the view.
 func (v *View) addGrowth(partitions, factor int32) bool {
 	added := int64(partitions) - int64(v.RealPartitions())
 	if added < 1 || factor < 1 || factor > v.Factor || int64(v.Size())+added*int64(factor) > MaxPartitions {
@@ -138,8 +139,8 @@ func Whole(topic string, partitions int32) *View {
 	return &View{Name: topic, Topic: topic, Partitions: partitions, Factor: 1}
 }
 
-// Layout returns the value of [ConfigLayout]: the topic's number of partitions and the factor when the view was made, and at each
-// growth. "3x8,5x8" has 24 virtual partitions for the real partitions 0 to 2, and behind them 16 for 3 and 4.
+// Layout returns the value of [ConfigLayout]: the topic's number of partitions and the factor when the view was made, and at each growth.
+// "3x8,5x8" has 24 virtual partitions for the real partitions 0 to 2, and after them 16 for 3 and 4.
 func (v *View) Layout() string {
 	rules := make([]string, len(v.Growths)+1)
 	for n := range rules {

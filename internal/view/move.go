@@ -2,17 +2,17 @@ package view
 
 import "iter"
 
-// Begin is where a group that moves over goes on in one partition.
+// Begin is the offset at which a moved group resumes in one partition.
 type Begin struct {
-	Offset int64 // -1: the group has committed nothing that concerns the partition
+	Offset int64 // -1: none of the source partitions has a committed offset
 	From   int32 // the old partition that gave the offset; -1: the log start, because an old partition has no offset or there is none
 }
 
-// Begins returns where a group that has read from goes on in each partition of to. Both are views of one topic, or the topic as [Whole]
+// Begins returns where a group that has read from resumes in each partition of to. Both are views of one topic, or the topic as [Whole]
 // gives it. starts has the log start of each real partition that to shows; committed returns -1 where the group has no offset.
 //
-// The least offset of a partition's [Sources] loses nothing; where there is but one source, nothing is repeated either. A real partition
-// that from does not show yet has not been read, and begins at its start.
+// The lowest offset of a partition's [Sources] loses nothing; with a single source, nothing is repeated either. A real partition that from
+// does not show yet has not been read, and begins at its start.
 func Begins(from, to *View, starts []int64, committed func(partition int32) int64) []Begin {
 	reads := false
 	for u := int32(0); u < from.Size() && !reads; u++ {
@@ -20,9 +20,9 @@ func Begins(from, to *View, starts []int64, committed func(partition int32) int6
 	}
 	begins := make([]Begin, to.Size())
 	for v := range to.Size() {
-		partition, sub := to.Real(v), to.Bucket(v).Index
-		if n := classes(from, to, partition); sub >= n {
-			begins[v] = begins[to.Virtual(partition, sub%n)] // it has the same sources, and a lower number
+		partition, bucket := to.Real(v), to.Bucket(v).Index
+		if n := classes(from, to, partition); bucket >= n {
+			begins[v] = begins[to.Virtual(partition, bucket%n)] // it has the same sources, and a lower number
 			continue
 		}
 		least, missing := Begin{-1, -1}, false
@@ -51,16 +51,16 @@ func Sources(from, to *View, partition int32) iter.Seq[int32] {
 			return
 		}
 		n := classes(from, to, p)
-		for sub := to.Bucket(partition).Index % n; sub < from.RuleOf(p).Factor; sub += n {
-			if !yield(from.Virtual(p, sub)) {
+		for bucket := to.Bucket(partition).Index % n; bucket < from.RuleOf(p).Factor; bucket += n {
+			if !yield(from.Virtual(p, bucket)) {
 				return
 			}
 		}
 	}
 }
 
-// classes returns the number by which two sub-indexes of a real partition, one of each view, leave the same remainder if they share
-// records. Rules for different numbers of partitions use different parts of the hash, so that any two may share records.
+// classes returns the modulus under which two buckets of a real partition, one of each view, are congruent if they share records. Rules for
+// different partition counts use different parts of the hash, so any two of their buckets may share records.
 func classes(from, to *View, partition int32) int32 {
 	if partition >= from.RealPartitions() {
 		return 1
@@ -72,9 +72,8 @@ func classes(from, to *View, partition int32) int32 {
 	return Classes(a.Factor, b.Factor)
 }
 
-// Classes returns the greatest common divisor of two sizes. Where records are spread by the remainder of one hash by either size,
-// partitions whose numbers leave the same remainder by it share records, and others do not. The partitions of a view that has grown are not
-// spread like that: see [Sources].
+// Classes returns the greatest common divisor of two partition counts. If one hash is taken modulo either count, two partitions share
+// records exactly when their numbers are congruent modulo that divisor. This does not hold for a view that has grown: see [Sources].
 func Classes(from, to int32) int32 {
 	for to != 0 {
 		from, to = to, from%to

@@ -13,10 +13,10 @@ import (
 type View struct {
 	Name string
 	ID   [16]byte // of the view itself, as topics have one; never zero
-	// Topic is the real topic. The view is bound to its id: another topic of the name would change what a virtual partition holds.
+	// Topic is the real topic. The view is bound to its id: another topic of the name would change the records of a virtual partition.
 	Topic   string
 	TopicID [16]byte
-	// Partitions is how many the topic had when the view got its id. [View.RealPartitions] tells how many the view shows now.
+	// Partitions is the topic's partition count when the view got its id. [View.RealPartitions] returns the current count.
 	Partitions int32
 	Factor     int32
 	// Growths are those of the topic since, the oldest first; see [View.Grow].
@@ -29,13 +29,13 @@ type View struct {
 // Bounds of a view.
 const (
 	MinFactor = 2
-	// MaxPartitions is how many virtual partitions a view may have: clients keep something for each, and so does every group.
+	// MaxPartitions is how many virtual partitions a view may have: clients keep state for each, and so does every group.
 	MaxPartitions = 10_000
-	// MaxViews bounds what each change writes: an image is replicated as a whole.
+	// MaxViews bounds the size of each change: an image is replicated as a whole.
 	MaxViews = 1000
 )
 
-// The settings by which a topic that is to be created is declared to be a view.
+// The topic configs of CreateTopics that declare a view.
 const (
 	ConfigOf     = "view.of"     // the real topic
 	ConfigFactor = "view.factor" // how many times as many partitions
@@ -47,7 +47,7 @@ const (
 	ConfigRenumber = "view.renumber"
 )
 
-// The settings that a view only shows.
+// The read-only configs of a view.
 const (
 	ConfigLayout  = "view.layout"   // see [View.Layout]
 	ConfigTopicID = "view.topic.id" // of the topic that the view is bound to, as [IDText] gives it
@@ -56,7 +56,7 @@ const (
 // IDText returns the id of a topic or view as Kafka's tools print it.
 func IDText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// Validate reports, in words that follow the view's name, what makes a view impossible.
+// Validate returns why a view is invalid, in words that can follow the view's name.
 func (v *View) Validate() error {
 	switch {
 	case v.Factor < MinFactor:
@@ -74,31 +74,31 @@ func (v *View) Validate() error {
 	return nil
 }
 
-// Image is all views, as replicas have them. It is never changed: a change makes another one.
+// Image is the replicated set of all views. It is immutable: a change makes a new one.
 type Image struct {
 	Sequence uint64 // one more than that of the image before; 0: nothing was ever written
 	Views    []View // by name
-	// Update says that this image came of the update of a view; nil: it did not.
+	// Update is set if this image results from the update of a view.
 	Update *Update
-	// Grown says that it came of the last growth of a view; nil: it did not.
+	// Grown is set if this image results from the growth of a view.
 	Grown *Grown `json:",omitempty"`
 }
 
 // Grown names the view that has just grown. The groups that read it get offsets in its new partitions.
 type Grown struct {
 	Name   string
-	Starts []int64 // where the logs of the real partitions begin that the growth adds
+	Starts []int64 // log start offsets of the real partitions that the growth adds
 }
 
-// Update gives a view a new id and the numbers of a new view: it is renumbered, or its topic was created anew.
+// Update gives a view a new id and the numbers of a new view: it is renumbered, or its topic was recreated.
 type Update struct {
 	Name string // the rest of the view is in the image
-	// What the view had before.
+	// The view before the update.
 	ID         [16]byte
 	Partitions int32
 	Growths    []Growth `json:",omitempty"`
-	// Starts are where the logs of the topic's partitions begin, of each that it has by now; the offsets of groups go along with the update.
-	// nil: it is another topic, of which no group has read anything.
+	// Starts are the log start offsets of all current partitions of the topic; the offsets of groups move with the update. nil: the topic
+	// was recreated, so no offsets move.
 	Starts []int64
 }
 
@@ -133,7 +133,7 @@ func (im *Image) Of(topic string) (views []View) {
 	return views
 }
 
-// Admits reports why a new view cannot join the others; the error wraps [ErrExists] or [ErrInvalid].
+// Admits returns why a new view cannot be added; the error wraps [ErrExists] or [ErrInvalid].
 func (im *Image) Admits(v *View) error {
 	if err := v.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -144,12 +144,12 @@ func (im *Image) Admits(v *View) error {
 	case im.Named(v.Topic) != nil:
 		return fmt.Errorf("%w: %s is a view itself", ErrInvalid, v.Topic)
 	case len(im.Views) >= MaxViews:
-		return fmt.Errorf("%w: there are %d views, which is as many as there may be", ErrInvalid, len(im.Views))
+		return fmt.Errorf("%w: the limit of %d views is reached", ErrInvalid, len(im.Views))
 	}
 	return nil
 }
 
-// With returns the next image, in which v is there, in the place of one of the same name if there is one.
+// With returns the next image, with v added or in place of the view of the same name.
 func (im *Image) With(v View) *Image {
 	next := &Image{Sequence: im.Sequence + 1, Views: slices.Clone(im.Views)}
 	i, ok := slices.BinarySearchFunc(next.Views, v.Name, byName)
@@ -161,13 +161,12 @@ func (im *Image) With(v View) *Image {
 	return next
 }
 
-// Without returns the next image, in which the view of a name is missing.
+// Without returns the next image, without the named view.
 func (im *Image) Without(name string) *Image {
 	next := &Image{Sequence: im.Sequence + 1, Views: slices.Clone(im.Views)}
 	next.Views = slices.DeleteFunc(next.Views, func(v View) bool { return v.Name == name })
 	return next
 }
 
-// Follows tells whether a record makes the image before obsolete. One that does not was decided on an older image, or comes
-// again, and changes nothing.
+// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }

@@ -2,5 +2,5 @@
 
 package build
 
-// Invariants tells whether the machine checks its invariants after steps and records.
+// Invariants reports whether the machine checks its invariants after steps and records.
 const Invariants = false

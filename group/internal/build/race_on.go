@@ -2,5 +2,5 @@
 
 package build
 
-// Race tells whether the race detector is on, which distorts measurements of memory.
+// Race reports whether the race detector is on, which distorts measurements of memory.
 const Race = true

@@ -57,7 +57,7 @@ func (c *Consumer) Send(fields ...Field) event.ReqID {
 	return h.Req
 }
 
-// Hear shows an answer: "parked", an error code, or the epoch and any assignment, as in "e=2", "e=2 none" and "e=2 t[0 1]".
+// Hear shows a response: "parked", an error code, or the epoch and any assignment, as in "e=2", "e=2 none" and "e=2 t[0 1]".
 func (c *Consumer) Hear(req event.ReqID) string {
 	r, ok := c.Replies[req].(*event.ConsumerHeartbeatResult)
 	switch {
@@ -77,7 +77,7 @@ func (c *Consumer) Hear(req event.ReqID) string {
 	return string(shown)
 }
 
-// Beat sends a heartbeat and demands an answer.
+// Beat sends a heartbeat and demands a response.
 func (c *Consumer) Beat(want string, fields ...Field) {
 	c.World.T.Helper()
 	if got := c.Hear(c.Send(fields...)); got != want {
@@ -85,7 +85,7 @@ func (c *Consumer) Beat(want string, fields ...Field) {
 	}
 }
 
-// Join sends a full heartbeat with epoch 0 and demands an answer.
+// Join sends a full heartbeat with epoch 0 and demands a response.
 func (c *Consumer) Join(want string, fields ...Field) {
 	c.World.T.Helper()
 	c.Beat(want, append([]Field{Epoch(event.EpochJoin), Full()}, fields...)...)

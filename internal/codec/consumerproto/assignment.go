@@ -11,8 +11,7 @@ type PartitionSet struct {
 	Partitions []int32
 }
 
-// ReadAssignment reads the partitions of an assignment, and tells whether they could be read. No bytes at all are an empty
-// assignment.
+// ReadAssignment reads the partitions of an assignment, and reports whether they could be read. Zero bytes mean an empty assignment.
 func ReadAssignment(b []byte) ([]PartitionSet, bool) {
 	if len(b) == 0 {
 		return nil, true
@@ -46,7 +45,7 @@ func EncodeAssignmentFor(subscription []byte, held []PartitionSet) []byte {
 	return b
 }
 
-// HasUserData tells whether an assignor has added bytes of its own to an assignment.
+// HasUserData reports whether an assignor has added bytes of its own to an assignment.
 func HasUserData(assignment []byte) bool {
 	r := reader{b: assignment}
 	r.int16()

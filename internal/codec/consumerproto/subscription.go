@@ -9,7 +9,7 @@ import (
 // Type is the protocol type of consumers. The metadata of other types is opaque.
 const Type = "consumer"
 
-// IsCooperative tells whether a member keeps its partitions while it joins under this assignor (KIP-429).
+// IsCooperative reports whether a member keeps its partitions while it joins under this assignor (KIP-429).
 func IsCooperative(assignor string) bool { return assignor == "cooperative-sticky" }
 
 // Subscription is the metadata of a consumer's protocol.
@@ -19,17 +19,17 @@ func IsCooperative(assignor string) bool { return assignor == "cooperative-stick
 //	v2  generation (KIP-792)
 //	v3  rack (KIP-881)
 //
-// No version is flexible. Clients mark versions whose fields they leave out, so it may end after the topics or the user data.
+// No version is flexible. Some clients declare a version but omit its fields, so a subscription may end after the topics or the user data.
 type Subscription struct {
 	Topics   []string
 	UserData []byte // part of the bytes that were read; nil if null or left out
 	Owned    []PartitionSet
 }
 
-// MaxTopics bounds the topics of a subscription that [ReadSubscription] takes. Kafka has no such bound.
+// MaxTopics bounds the topics of a subscription that [ReadSubscription] accepts. Kafka has no such bound.
 const MaxTopics = 100_000
 
-// ErrSubscription tells that a subscription cannot be read.
+// ErrSubscription means that a subscription cannot be read.
 var ErrSubscription = errors.New("the consumer protocol subscription ends too early, or a length in it is wrong")
 
 // ReadSubscription reads a subscription that lists at most maxOwned partitions as held.
@@ -59,7 +59,7 @@ func ReadRack(b []byte) string {
 	return string(r.next(int(r.int16())))
 }
 
-// ReadTopics adds the topics of a subscription to a set, and tells whether they could be read. Like Kafka it looks at nothing else.
+// ReadTopics adds the topics of a subscription to a set, and reports whether they could be read. Like Kafka it reads nothing else.
 func ReadTopics(b []byte, into map[string]struct{}) bool {
 	r := reader{b: b}
 	r.int16()

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// tag is the tagged field of a note in ConsumerGroupHeartbeat. The gateway removes it from what clients send and get.
+// tag is the tagged field of a note in ConsumerGroupHeartbeat. The gateway removes it from clients' requests and responses.
 const tag = 0x7265
 
 // Note travels between a gateway and the coordinator. In a request it has the topics that Regex matches for the client, or is empty.

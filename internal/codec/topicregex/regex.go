@@ -1,5 +1,5 @@
 // Package topicregex has the subscriptions by regex of the consumer protocol (KIP-848): their syntax, and the tagged field in which a
-// gateway tells the coordinator which topics a regex matches for its client.
+// gateway passes the coordinator the topics that a regex matches for its client.
 package topicregex
 
 import (

@@ -17,13 +17,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Config is what adoption and the mirror work with. All fields are required.
+// Config configures adoption and the mirror. All fields are required.
 type Config struct {
 	Directory *kafka.Directory
 	Clock     coordinator.Clock
-	// Adopts and Mirrors say what is switched on at present. Adopts is called for many requests and must be cheap.
+	// Adopts and Mirrors report whether each is enabled now. Adopts is called for many requests and must be cheap.
 	Adopts, Mirrors func() bool
-	// Upgraded returns an error while a daemon of the cluster does not know the records of links.
+	// Upgraded returns an error while a daemon of the cluster does not support the Link record.
 	Upgraded func() error
 	Interval time.Duration // between rounds of the mirror, positive
 	Metrics  prometheus.Registerer
@@ -36,7 +36,7 @@ type Bridge struct {
 	client   Client
 	metrics  metrics
 	warnings *zap.Logger               // sampled, since clients and the mirror retry without end
-	timedOut atomic.Pointer[time.Time] // when Kafka last failed to answer for an adoption
+	timedOut atomic.Pointer[time.Time] // when a request to Kafka for an adoption last timed out
 }
 
 // New registers the metrics. It starts nothing.
@@ -50,7 +50,7 @@ func New(cfg Config) *Bridge {
 
 var (
 	errMembersOnKafka = errors.New("the group still has members on Kafka: stop them")
-	errKafkaSilent    = errors.New("no answer from Kafka a moment ago")
+	errKafkaTimedOut  = errors.New("the last request to Kafka timed out")
 )
 
 // Enabled implements [coordinator.Adopter].
@@ -67,9 +67,9 @@ func (b *Bridge) Adopted(group string) {
 
 // Offsets implements [coordinator.Adopter].
 func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Use) (map[string][]image.OffsetTopic, error) {
-	// A request that waits for Kafka holds up its connection, so after a timeout the next requests fail at once.
+	// A request that waits for Kafka blocks its connection, so after a timeout the next requests fail at once.
 	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < resolver.ShortBackoff {
-		return nil, b.postpone(names[0], errKafkaSilent)
+		return nil, b.postpone(names[0], errKafkaTimedOut)
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)
 	defer cancel()
@@ -110,7 +110,7 @@ func (b *Bridge) adoptable(ctx context.Context, g *Group, use coordinator.Use) (
 		}
 	}
 	if err := b.cfg.Directory.RefreshTopics(ctx, g.Offsets.Topics(), nil); err != nil {
-		return nil, fmt.Errorf("the group's topics: %w", err)
+		return nil, fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
 	// A broker may not know a topic yet, so its offsets stay. The daemon drops them later if the topic is really gone.
 	g.Offsets.keepPresent(func(name string) (image.TopicID, bool) {

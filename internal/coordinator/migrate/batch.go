@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// kafkaTimeout bounds each phase of a batch that waits for Kafka, so that a silent broker does not fail the groups of other brokers.
+	// kafkaTimeout bounds each phase of a batch that waits for Kafka, so that an unresponsive broker does not fail the groups of other
+	// brokers.
 	kafkaTimeout = 5 * time.Second
 	// keepUnused is how long a link outlives its group on both sides.
 	keepUnused = time.Hour
 )
 
-// job is one group's turn. The first error ends it.
+// job is the work for one group in a batch. The first error ends it.
 type job struct {
 	*coordinator.LinkedGroup
 	step
@@ -43,7 +44,7 @@ func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup) []
 	return jobs
 }
 
-// inParallel runs f for the jobs that have not failed. The directory merges their questions, and the client pipelines their requests.
+// inParallel runs f for the jobs that have not failed. The directory merges their lookups, and the client pipelines their requests.
 func inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
@@ -56,7 +57,7 @@ func inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) 
 	running.Wait()
 }
 
-// realOffsets finds what Kafka should have of a group.
+// realOffsets computes the offsets that Kafka should have for a group, with views folded into their topics.
 func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 	j.want = make(Offsets)
 	for _, t := range j.Offsets {
@@ -66,10 +67,10 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 			}
 		}
 	}
-	// Older brokers take commits by name, so a cached id could put offsets into a topic that was created anew.
+	// Older brokers accept commits by name, so a cached id could put offsets into a recreated topic.
 	d := m.cfg.Directory
 	if err := d.RefreshTopics(ctx, j.want.Topics(), nil); err != nil {
-		return fmt.Errorf("the group's topics: %w", err)
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
 	j.want.keepPresent(m.topicID)
 	for _, t := range j.Offsets {
@@ -89,7 +90,7 @@ func (m *Mirror) realOffsets(ctx context.Context, j *job) error {
 		}
 		for i, start := range d.ListOffsets(ctx, asks) {
 			if start.Err != nil {
-				return fmt.Errorf("the log start of %s-%d: %w", v.Topic, i, start.Err)
+				return fmt.Errorf("cannot read the log start offset of %s-%d: %w", v.Topic, i, start.Err)
 			}
 			starts[i] = start.Offset
 		}
@@ -127,7 +128,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 	}
 }
 
-// expired reports whether a link has had no group on either side for keepUnused. onKafka is nil if Kafka was not asked.
+// expired reports whether a link has had no group on either side for keepUnused. onKafka is nil if Kafka was not read.
 func (m *Mirror) expired(j *job, onKafka *Group) bool {
 	since, counting := m.unused[j.Name]
 	delete(m.unused, j.Name)

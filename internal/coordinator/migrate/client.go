@@ -18,7 +18,7 @@ import (
 // Client reads and writes the groups of one coordinator, Kafka or the daemon, as an admin client does.
 type Client struct{ *kgo.Client }
 
-// Group is what a coordinator has of a group.
+// Group is a coordinator's state of a group.
 type Group struct {
 	Exists     bool
 	HasMembers bool
@@ -26,14 +26,14 @@ type Group struct {
 	Err        error // if set, only a true HasMembers is reliable; UNSTABLE_OFFSET_COMMIT while a transaction holds offsets
 }
 
-var errUnanswered = errors.New("the coordinator's answer omits the group")
+var errGroupOmitted = errors.New("the coordinator's response omits the group")
 
 // Read returns an entry for each name. Members are read before offsets, so the offsets of a group without members include the
 // commit that its last member made before it left.
 func (c Client) Read(ctx context.Context, names ...string) map[string]*Group {
 	groups := make(map[string]*Group, len(names))
 	for _, name := range names {
-		groups[name] = &Group{Err: errUnanswered}
+		groups[name] = &Group{Err: errGroupOmitted}
 	}
 	if len(names) == 0 {
 		return groups
@@ -99,7 +99,7 @@ func (c Client) fetch(ctx context.Context, names []string, groups map[string]*Gr
 		g.Offsets = make(Offsets)
 		f, ok := fetched[name]
 		if !ok {
-			f.Err = errUnanswered
+			f.Err = errGroupOmitted
 		}
 		if !errors.Is(f.Err, kerr.GroupIDNotFound) {
 			g.Err = cmp.Or(g.Err, f.Err)

@@ -71,7 +71,7 @@ func (c *Copier) Copy(ctx context.Context, group string) (Copied, error) {
 		return report, err
 	}
 	if err := c.To.Commit(ctx, group, offsets); err != nil {
-		return report, fmt.Errorf("%s has not stored the offsets: %w", c.To.Name, err)
+		return report, fmt.Errorf("cannot commit the offsets on %s: %w", c.To.Name, err)
 	}
 	if err := c.From.stopped(c.From.Read(ctx, group)[group]); err != nil {
 		return report, fmt.Errorf("the copy may be outdated: %w", err)
@@ -87,7 +87,7 @@ func (s Side) stopped(g *Group) error {
 	case errors.Is(g.Err, kerr.UnstableOffsetCommit):
 		return fmt.Errorf("the group has offsets in an open transaction on %s: let it end first", s.Name)
 	case g.Err != nil:
-		return fmt.Errorf("the group cannot be read on %s: %w", s.Name, g.Err)
+		return fmt.Errorf("cannot read the group on %s: %w", s.Name, g.Err)
 	}
 	return nil
 }
@@ -97,11 +97,11 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 	admin := kadm.NewClient(c.To.Client.Client)
 	topics, err := admin.ListTopicsWithInternal(ctx, offsets.Topics()...)
 	if err != nil {
-		return fmt.Errorf("the group's topics cannot be looked up: %w", err)
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
 	atSource, err := kadm.NewClient(c.From.Client.Client).ListTopicsWithInternal(ctx, offsets.Topics()...)
 	if err != nil {
-		return fmt.Errorf("the group's topics cannot be looked up: %w", err)
+		return fmt.Errorf("cannot look up the group's topics: %w", err)
 	}
 	for _, name := range offsets.Topics() {
 		t, ok := topics[name]
@@ -117,14 +117,14 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 		return nil
 	}
 	if topics, err = admin.ListTopicsWithInternal(ctx, offsets.Topics()...); cmp.Or(err, topics.Error()) != nil {
-		return fmt.Errorf("the group's topics cannot be looked up: %w", cmp.Or(err, topics.Error()))
+		return fmt.Errorf("cannot look up the group's topics: %w", cmp.Or(err, topics.Error()))
 	}
 	offsets.keepPresent(func(name string) (image.TopicID, bool) { return image.TopicID(topics[name].ID), true })
 	return nil
 }
 
-// foldView folds the offsets of a name that means something else, or nothing, at the destination. It drops them if they are those of a
-// deleted or stray topic.
+// foldView folds the offsets of a name that is missing or another topic at the destination. It drops them if they are those of a deleted or
+// stray topic.
 func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unknown bool) error {
 	v, starts, err := c.From.View(ctx, name)
 	switch {
@@ -147,7 +147,7 @@ func (c *Copier) addLag(ctx context.Context, report *Copied, current, offsets Of
 	starts, startErr := admin.ListStartOffsets(ctx, offsets.Topics()...)
 	ends, endErr := admin.ListEndOffsets(ctx, offsets.Topics()...)
 	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
-		return fmt.Errorf("the lag cannot be read: %w", err)
+		return fmt.Errorf("cannot read the lag: %w", err)
 	}
 	for _, p := range offsets.Sorted() {
 		row := CopiedPartition{Topic: p.Topic, Partition: p.Number, New: offsets[p].At, LogEnd: ends[p.Topic][p.Number].Offset}

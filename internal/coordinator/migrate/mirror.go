@@ -14,7 +14,7 @@ import (
 const (
 	// sweepRounds is how often unchanged groups are compared too: Kafka may have let offsets expire, or a group may have moved back.
 	sweepRounds = 60
-	// batchGroups bounds how long the mirror holds up the loop, and the size of its requests.
+	// batchGroups bounds how long the mirror blocks the loop, and the size of its requests.
 	batchGroups = 128
 )
 
@@ -24,10 +24,10 @@ type Mirror struct {
 	loop  *coordinator.Loop
 	flush chan chan struct{}
 
-	// Only Run uses the rest. A new leader rebuilds it in its first round.
+	// Only Run uses the fields below. A new leader rebuilds it in its first round.
 	cursor  coordinator.Cursor
 	writing bool                 // Config.Mirrors in this round
-	pending map[string]time.Time // groups to look at, and since when
+	pending map[string]time.Time // groups to mirror, and since when
 	skipped map[string]bool      // groups in use on Kafka
 	unused  map[string]time.Time // links without a group on either side, and since when
 }
@@ -57,7 +57,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	}
 }
 
-// Flush has Run do a round now, and waits for its end or for that of ctx.
+// Flush triggers a round, and waits until it or ctx ends.
 func (m *Mirror) Flush(ctx context.Context) {
 	done := make(chan struct{})
 	select {
@@ -115,12 +115,12 @@ func (m *Mirror) reset() {
 	clear(m.unused)
 }
 
-// account takes note of how a group's turn has ended.
+// account records the result of a job.
 func (m *Mirror) account(j *job) {
 	group := zap.String("group", j.Name)
 	if j.err != nil {
 		m.metrics.failures.Inc()
-		m.warnings.Warn("a group cannot be mirrored to Kafka; it is tried again", group, zap.Error(j.err))
+		m.warnings.Warn("cannot mirror a group to Kafka; will retry", group, zap.Error(j.err))
 		return
 	}
 	delete(m.pending, j.Name)

@@ -88,7 +88,7 @@ func (o Offsets) dropTopic(name string) {
 	maps.DeleteFunc(o, func(p Partition, _ Offset) bool { return p.Topic == name })
 }
 
-// keepPresent drops the offsets of topics that were deleted or created anew, and gives the others their topic's id, if known.
+// keepPresent drops the offsets of topics that were deleted or recreated, and gives the others their topic's id, if known.
 func (o Offsets) keepPresent(idOf func(topic string) (image.TopicID, bool)) {
 	for p, at := range o {
 		id, ok := idOf(p.Topic)

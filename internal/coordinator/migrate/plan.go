@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 )
 
-// step is what the mirror does for one group, in the order of the fields.
+// step holds the mirror's actions for one group, in the order of the fields.
 type step struct {
 	before      *image.Link // replicated first, so that any later leader recognizes the writes
 	commit      Offsets
@@ -19,7 +19,7 @@ type step struct {
 
 type linkedPartitions map[Partition]image.LinkedPartition
 
-// plan decides about one group. want has the daemon's offsets, by real partition.
+// plan computes the step for one group. want has the daemon's offsets, by real partition.
 func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
 	old := own.Link
 	if old == nil {

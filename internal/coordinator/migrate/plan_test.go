@@ -108,5 +108,5 @@ func TestALinkStaysWhileEitherSideHasTheGroup(t *testing.T) {
 	require.False(t, expired(0, false, &Group{}))
 	require.False(t, expired(keepUnused, true, &Group{}))
 	require.False(t, expired(keepUnused, false, &Group{Exists: true}))
-	require.False(t, expired(keepUnused, false, &Group{Err: errUnanswered}))
+	require.False(t, expired(keepUnused, false, &Group{Err: errGroupOmitted}))
 }

@@ -17,7 +17,7 @@ import (
 var ErrUnknownName = errors.New("there is no view or topic of this name")
 
 // View returns how a view divides its topic, or a real topic as [view.Whole] gives it, and the log start of each partition that the topic
-// has now. It fails for a view whose topic was created anew, since its offsets belong to the topic before.
+// has now. It fails for a view whose topic was recreated, since its offsets belong to the deleted topic.
 func (c Client) View(ctx context.Context, name string) (v *view.View, starts []int64, err error) {
 	admin := kadm.NewClient(c.Client)
 	settings, err := topicSettings(ctx, admin, name)
@@ -67,7 +67,7 @@ func topicSettings(ctx context.Context, admin *kadm.Client, name string) (map[st
 func logStarts(ctx context.Context, admin *kadm.Client, topic string) ([]int64, error) {
 	listed, err := admin.ListStartOffsets(ctx, topic)
 	if err = cmp.Or(err, listed.Error()); err != nil {
-		return nil, fmt.Errorf("the log starts of %s cannot be read: %w", topic, err)
+		return nil, fmt.Errorf("cannot read the log starts of %s: %w", topic, err)
 	}
 	if len(listed[topic]) == 0 {
 		return nil, fmt.Errorf("%s has no partitions now: try again", topic)
@@ -85,12 +85,12 @@ func sameTopic(ctx context.Context, admin *kadm.Client, topic, id string) error 
 		return err
 	}
 	if view.IDText(topics[topic].ID) != id {
-		return fmt.Errorf("its topic %s was deleted and created anew", topic)
+		return fmt.Errorf("its topic %s was deleted and recreated", topic)
 	}
 	return nil
 }
 
-// ungrownView returns a view of a daemon of v0.2.0, which tells no layout. There a view serves only while its topic is as it was.
+// ungrownView returns a view of a v0.2.0 daemon, which reports no layout. There a view serves only while its topic is unchanged.
 func ungrownView(ctx context.Context, admin *kadm.Client, name string, settings map[string]string) (*view.View, error) {
 	starts, err := logStarts(ctx, admin, name)
 	if err != nil {

@@ -47,7 +47,7 @@ type Brokers struct {
 	queues       map[int32][]*describeBatch // by broker; an entry exists while a goroutine serves it
 }
 
-// NewBrokers returns the cluster of a directory. It dials nothing until it is asked.
+// NewBrokers returns a client of the directory's cluster. It connects on first use.
 func NewBrokers(dir *kafka.Directory) *Brokers {
 	b := &Brokers{
 		dir: dir, source: kafka.NewViewSource(dir), adding: make(chan struct{}, maxAdding),
@@ -57,7 +57,7 @@ func NewBrokers(dir *kafka.Directory) *Brokers {
 	return b
 }
 
-// Close ends the connections and the questions that nobody waits for.
+// Close cancels the pending requests and closes the connections.
 func (b *Brokers) Close() {
 	b.mu.Lock()
 	b.cancel()
@@ -81,9 +81,9 @@ func (b *Brokers) Partitions(ctx context.Context) (int32, error) {
 	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
 		return n, nil
 	}
-	// Kafka creates the topic at the first lookup of a group, and the lookups of clients end at the daemon.
+	// Kafka creates the topic at the first FindCoordinator for a group, but the daemon answers those of clients itself.
 	if _, err := b.find(ctx, ofGroup, kafka.SoftwareName); errors.Is(err, kerr.GroupAuthorizationFailed) {
-		return 0, MissingRight("DESCRIBE on the group " + kafka.SoftwareName + ", to have Kafka create the topic " + OffsetsTopic)
+		return 0, MissingACL("DESCRIBE on the group " + kafka.SoftwareName + ", to have Kafka create the topic " + OffsetsTopic)
 	}
 	return 0, ErrNoTopic
 }
@@ -132,8 +132,8 @@ func (b *Brokers) AddGroup(ctx context.Context, t image.Txn, group string) error
 	return needs(err, kerr.TransactionalIDAuthorizationFailed, "WRITE on the transactional id", t.TransactionalID)
 }
 
-// atCoordinator calls ask with the coordinator of a transactional id, and remembers a coordinator that has served.
-func (b *Brokers) atCoordinator(ctx context.Context, id string, ask func(broker int32) error) (err error) {
+// atCoordinator calls send with the coordinator of a transactional id, and caches the coordinator if the call succeeds.
+func (b *Brokers) atCoordinator(ctx context.Context, id string, send func(broker int32) error) (err error) {
 	b.mu.Lock()
 	broker, known := b.coordinators[id]
 	b.mu.Unlock()
@@ -142,13 +142,13 @@ func (b *Brokers) atCoordinator(ctx context.Context, id string, ask func(broker 
 			return err
 		}
 	}
-	if err = ask(broker); err != nil || !known {
+	if err = send(broker); err != nil || !known {
 		b.remember(id, broker, err)
 	}
 	return err
 }
 
-// remember notes a broker's answer to a question about a transactional id.
+// remember updates the cached coordinator of a transactional id after a broker's response.
 func (b *Brokers) remember(id string, broker int32, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,9 +169,9 @@ func (b *Brokers) find(ctx context.Context, keyType int8, key string) (int32, er
 	}
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = keyType, key, []string{key}
-	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(ids[rand.IntN(len(ids))]))) // the caller's retry passes a dead broker over
+	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(ids[rand.IntN(len(ids))]))) // random, so that a retry avoids a dead broker
 	if err != nil {
-		return 0, fmt.Errorf("find a coordinator: %w", err)
+		return 0, fmt.Errorf("cannot find the coordinator: %w", err)
 	}
 	if len(resp.Coordinators) > 0 {
 		return resp.Coordinators[0].NodeID, kerr.ErrorForCode(resp.Coordinators[0].ErrorCode)

@@ -17,15 +17,15 @@ import (
 // idsPerRequest keeps a request of the longest ids below Kafka's default size limit.
 const idsPerRequest = 1000
 
-// describeBatch is one DescribeTransactions request. It gathers ids while the request before it is under way, so it needs no timer.
+// describeBatch is one DescribeTransactions request. It collects ids while the previous request is in flight, so it needs no timer.
 type describeBatch struct {
 	states map[string]*kmsg.DescribeTransactionsResponseTransactionState
 	err    error
 	done   chan struct{} // closed when states and err are final
 }
 
-// surveyPatience is how long the other brokers may take once one has answered as the coordinator.
-const surveyPatience = 200 * time.Millisecond
+// otherBrokersTimeout is how long the other brokers may take once one has responded as the coordinator.
+const otherBrokersTimeout = 200 * time.Millisecond
 
 // Describe implements [Kafka]. Concurrent calls for one broker share requests.
 func (b *Brokers) Describe(ctx context.Context, id string, broker int32) (status Status, err error) {
@@ -33,7 +33,7 @@ func (b *Brokers) Describe(ctx context.Context, id string, broker int32) (status
 	last, known := b.coordinators[id]
 	b.mu.Unlock()
 	if broker == AllBrokers || broker >= 0 && (!known || last != broker) {
-		status, err = b.survey(ctx, id)
+		status, err = b.describeAll(ctx, id)
 	} else {
 		err = b.atCoordinator(ctx, id, func(broker int32) (err error) {
 			status, err = b.describeAt(ctx, id, broker)
@@ -43,9 +43,9 @@ func (b *Brokers) Describe(ctx context.Context, id string, broker int32) (status
 	return status, needs(err, kerr.TransactionalIDAuthorizationFailed, "DESCRIBE on the transactional id", id)
 }
 
-// survey asks all brokers, and remembers the one with the latest status as the coordinator.
-func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
-	type answer struct {
+// describeAll queries all brokers, and caches the one with the latest status as the coordinator.
+func (b *Brokers) describeAll(ctx context.Context, id string) (Status, error) {
+	type response struct {
 		broker int32
 		status Status
 		err    error
@@ -53,16 +53,16 @@ func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	brokers := b.dir.Table().AllIDs()
-	answers := make(chan answer, len(brokers))
+	responses := make(chan response, len(brokers))
 	for _, broker := range brokers {
 		go func() {
 			status, err := b.describeAt(ctx, id, broker)
-			answers <- answer{broker, status, err}
+			responses <- response{broker, status, err}
 		}()
 	}
-	best, claimed, declined := answer{err: kafka.ErrUnknownBroker}, 0, 0
+	best, claimed, declined := response{err: kafka.ErrUnknownBroker}, 0, 0
 	for range brokers {
-		a := <-answers
+		a := <-responses
 		final := a.err == nil || errors.Is(a.err, kerr.TransactionalIDNotFound) || errors.Is(a.err, kerr.TransactionalIDAuthorizationFailed)
 		if claimed == 0 || a.err == nil && (best.err != nil || a.status.After(&best.status)) {
 			best = a
@@ -74,7 +74,7 @@ func (b *Brokers) survey(ctx context.Context, id string) (Status, error) {
 			continue
 		}
 		if claimed++; claimed == 1 {
-			go func() { kafka.Sleep(ctx, surveyPatience); cancel() }()
+			go func() { kafka.Sleep(ctx, otherBrokersTimeout); cancel() }()
 		}
 	}
 	b.remember(id, best.broker, best.err)
@@ -117,7 +117,7 @@ func (b *Brokers) join(broker int32, id string) (*describeBatch, error) {
 	return batch, nil
 }
 
-// serve sends a broker's batches until none waits.
+// serve sends a broker's batches until its queue is empty.
 func (b *Brokers) serve(broker int32) {
 	for {
 		b.mu.Lock()
@@ -131,7 +131,7 @@ func (b *Brokers) serve(broker int32) {
 		b.mu.Unlock()
 		var err error
 		for _, batch := range queue {
-			if err == nil { // a silent broker costs one timeout, not one for each batch
+			if err == nil { // an unresponsive broker costs one timeout, not one for each batch
 				err = b.send(broker, batch)
 			}
 			batch.err = err
@@ -147,7 +147,7 @@ func (b *Brokers) send(broker int32, batch *describeBatch) error {
 	req.TransactionalIDs = slices.Collect(maps.Keys(batch.states))
 	resp, err := req.RequestWith(ctx, b.dir.Client().Broker(int(broker)))
 	if err != nil {
-		return fmt.Errorf("ask broker %d about transactions: %w", broker, err)
+		return fmt.Errorf("DescribeTransactions failed at broker %d: %w", broker, err)
 	}
 	for i := range resp.TransactionStates {
 		batch.states[resp.TransactionStates[i].TransactionalID] = &resp.TransactionStates[i]
@@ -161,7 +161,7 @@ func (batch *describeBatch) status(id string) (Status, error) {
 	case batch.err != nil:
 		return Status{}, batch.err
 	case s == nil:
-		return Status{}, errors.New("the broker's answer leaves the transaction out")
+		return Status{}, errors.New("the DescribeTransactions response omits the transactional id")
 	}
 	status := Status{State: s.State, ProducerID: s.ProducerID, ProducerEpoch: s.ProducerEpoch, Start: s.StartTimestamp}
 	for _, t := range s.Topics {

@@ -13,18 +13,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// History is what a daemon's own copy of the log shows of a transactional id. A follower's copy may lack the latest entries.
+// History is the state of a transactional id in this daemon's replica. A follower's replica may lack the latest entries.
 type History struct {
 	Staged bool  // offsets await a verdict
-	Known  bool  // the id has committed offsets lately, or has tried to
+	Known  bool  // the id has recently committed offsets, or has tried to
 	Start  int64 // of the last transaction that has staged offsets; 0: not known
 }
 
-// GateConfig says what a [Gate] works with. Fields are required unless they say otherwise.
+// GateConfig configures a [Gate]. Fields are required unless they say otherwise.
 type GateConfig struct {
 	Kafka Kafka
 	Clock resolver.Clock
-	// Alone says that the daemon is no member of a cluster, so that its history is complete.
+	// Alone says that the daemon is not a member of a cluster, so that its history is complete.
 	Alone bool
 	// Offered reports whether TxnOffsetCommit is offered.
 	Offered func() bool
@@ -35,17 +35,17 @@ type GateConfig struct {
 	Settle func(ctx context.Context, req kmsg.Request, broker int32) bool
 	// Timeout is how long a producer with staged offsets waits for the leader.
 	Timeout time.Duration
-	// Isolated reports whether the daemon has had no leader for so long that nobody is to wait for one. May be nil.
+	// Isolated reports whether the daemon has had no leader for so long that requests should not wait for one. May be nil.
 	Isolated func() bool
 }
 
 const (
-	// doubtPatience is how long a producer waits for the leader if nothing shows whether it has staged offsets. It covers an election.
-	doubtPatience = 2 * time.Second
-	turnPatience  = time.Second // for another request of the same transactional id
-	lookPatience  = time.Second // for DescribeTransactions
-	settlePause   = 20 * time.Millisecond
-	deniedFor     = time.Minute // Kafka logs every denial
+	// uncertainTimeout is how long a producer that may have staged offsets waits for the leader. It covers an election.
+	uncertainTimeout = 2 * time.Second
+	turnTimeout      = time.Second // for another request of the same transactional id
+	describeTimeout  = time.Second // for DescribeTransactions
+	settlePause      = 20 * time.Millisecond
+	deniedFor        = time.Minute // Kafka logs every denial
 )
 
 // Gate keeps a producer from overwriting the outcome of its transaction before the verdict on its offsets is replicated. A gate
@@ -55,32 +55,32 @@ type Gate struct {
 	cfg GateConfig
 
 	mu    sync.Mutex
-	turns map[string]chan struct{} // by transactional id; closed when the request under way is answered
+	turns map[string]chan struct{} // by transactional id; closed when the request in flight is answered
 	notes recent[note]
 }
 
-// note is what a gate has learned of a transactional id from Kafka.
+// note caches Kafka's last response about a transactional id.
 type note struct {
 	plain  int64     // the start of the last transaction that had no group
-	denied time.Time // when the daemon lacked the right to ask
+	denied time.Time // when Kafka last denied the daemon DescribeTransactions
 }
 
 // NewGate returns a gate, which needs no closing.
 func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg, turns: map[string]chan struct{}{}} }
 
-// EndTxn calls forward, which passes the request to Kafka and reports whether Kafka has answered with success. It returns false if
-// that answer must not reach the client yet. broker is the id of the port's broker, or [AnyBroker].
+// EndTxn calls forward, which passes the request to Kafka and reports whether Kafka responded with success. It returns false if that
+// response must not reach the client yet. broker is the id of the port's broker, or [AnyBroker].
 func (g *Gate) EndTxn(ctx context.Context, id string, commit bool, broker int32, forward func() bool) bool {
 	defer g.awaitTurn(ctx, id)()
 	need := g.need(ctx, id, commit, broker) // first, because Kafka forgets the partitions of a transaction that has ended
-	return !forward() || g.settle(ctx, need, &kmsg.EndTxnRequest{TransactionalID: id}, broker)
+	return !forward() || g.awaitVerdict(ctx, need, &kmsg.EndTxnRequest{TransactionalID: id}, broker)
 }
 
-// InitProducerID calls forward, which passes the request to Kafka and waits for the answer. It returns false, without that call,
+// InitProducerID calls forward, which passes the request to Kafka and waits for the response. It returns false, without that call,
 // if the request must not reach Kafka yet.
 func (g *Gate) InitProducerID(ctx context.Context, id string, broker int32, forward func()) bool {
 	defer g.awaitTurn(ctx, id)()
-	if !g.settle(ctx, g.need(ctx, id, false, broker), &kmsg.InitProducerIDRequest{TransactionalID: &id}, broker) {
+	if !g.awaitVerdict(ctx, g.need(ctx, id, false, broker), &kmsg.InitProducerIDRequest{TransactionalID: &id}, broker) {
 		return false
 	}
 	forward()
@@ -90,7 +90,7 @@ func (g *Gate) InitProducerID(ctx context.Context, id string, broker int32, forw
 // awaitTurn keeps a new producer's InitProducerId from reaching Kafka between the old one's commit and the verdict. The wait is
 // bounded, since the other request may hang at a deposed broker.
 func (g *Gate) awaitTurn(ctx context.Context, id string) (done func()) {
-	ctx, cancel := context.WithTimeout(ctx, turnPatience)
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
 	mine := make(chan struct{})
 	g.mu.Lock()
@@ -117,7 +117,7 @@ type need uint8
 
 const (
 	needNone need = iota
-	needTry       // the request goes on after doubtPatience
+	needTry       // the request is released after uncertainTimeout, even without a verdict
 	needVerdict
 )
 
@@ -136,9 +136,9 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	case !history.Known && (g.cfg.Alone || g.cfg.Clock.Now().Sub(last.denied) < deniedFor || !g.cfg.Offered()):
 		return needNone
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
-	status, err := g.cfg.Kafka.Describe(ctx, id, broker) // also tells a lone daemon of a coordinator that has moved
+	status, err := g.cfg.Kafka.Describe(ctx, id, broker) // also shows a single daemon that the coordinator has moved
 	switch {
 	case g.cfg.Alone || errors.Is(err, kerr.TransactionalIDNotFound):
 		return needNone
@@ -168,16 +168,16 @@ func (g *Gate) note(id string, n note) {
 	g.notes.put(id, n, g.cfg.Clock.Now())
 }
 
-// settle reports whether the request may go on.
-func (g *Gate) settle(ctx context.Context, n need, req kmsg.Request, broker int32) bool {
+// awaitVerdict waits for the leader as far as n requires, and reports whether the request may proceed.
+func (g *Gate) awaitVerdict(ctx context.Context, n need, req kmsg.Request, broker int32) bool {
 	if n == needNone {
 		return true
 	}
-	patience := g.cfg.Timeout
+	timeout := g.cfg.Timeout
 	if n == needTry {
-		patience = min(patience, doubtPatience)
+		timeout = min(timeout, uncertainTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for !g.cfg.Settle(ctx, req, broker) {
 		if g.cfg.Isolated != nil && g.cfg.Isolated() || !kafka.Sleep(ctx, settlePause) {

@@ -286,7 +286,7 @@ func TestProducerWithNothingStagedDoesNotWaitForRaft(t *testing.T) {
 func TestGateWithoutTheRightToAskPassesRequestsOn(t *testing.T) {
 	run(t, func(r *rig, k *fakeKafka) {
 		r.setCut(true)
-		k.change(func() { k.away = txn.MissingRight("DESCRIBE") })
+		k.change(func() { k.away = txn.MissingACL("DESCRIBE") })
 		require.Zero(r, took(func() {
 			for range 3 {
 				k.begin()

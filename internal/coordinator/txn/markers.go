@@ -28,7 +28,7 @@ func parseMarkers(batches []byte, partition int32, offset int64) (markers []imag
 	for next = offset; len(batches) >= batchPrefix; {
 		size := batchPrefix + int64(binary.BigEndian.Uint32(batches[batchLengthAt:]))
 		if size > int64(len(batches)) {
-			break // a broker may cut the last batch
+			break // a broker may truncate the last batch
 		}
 		raw := batches[:size]
 		batches = batches[size:]
@@ -40,7 +40,7 @@ func parseMarkers(batches []byte, partition int32, offset int64) (markers []imag
 		if batch.Attributes&controlBit != 0 && batch.NumRecords > 0 && batch.FirstOffset >= next { // compaction leaves empty batches
 			kind, err := controlType(batch.Records)
 			if err != nil {
-				return nil, offset, fmt.Errorf("the control record at offset %d of %s-%d: %w", batch.FirstOffset, OffsetsTopic, partition, err)
+				return nil, offset, fmt.Errorf("cannot decode the control record at offset %d of %s-%d: %w", batch.FirstOffset, OffsetsTopic, partition, err)
 			}
 			if kind == controlAbort || kind == controlCommit {
 				markers = append(markers, image.Marker{

@@ -10,9 +10,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// ProbeMarkers returns nil if markers can be read, and has a missing [OffsetsTopic] created. It tries until Kafka refuses or ctx ends.
+// ProbeMarkers returns nil if markers can be read, and makes Kafka create a missing [OffsetsTopic]. It tries until Kafka refuses or ctx
+// ends.
 func ProbeMarkers(ctx context.Context, k Kafka) error {
-	return persist(ctx, func() error {
+	return retry(ctx, func() error {
 		if _, err := k.Partitions(ctx); err != nil {
 			return err
 		}
@@ -27,7 +28,7 @@ func ProbeMarkers(ctx context.Context, k Kafka) error {
 // ProbeProducer returns nil if the daemon may verify the transactions of a transactional id in a group, at a transaction.version.
 // It changes no transaction, and tries until Kafka refuses or ctx ends.
 func ProbeProducer(ctx context.Context, k Kafka, id, group string, level int16) error {
-	return persist(ctx, func() (err error) {
+	return retry(ctx, func() (err error) {
 		if level < 2 {
 			_, err = k.Describe(ctx, id, AnyBroker)
 		} else {
@@ -40,8 +41,8 @@ func ProbeProducer(ctx context.Context, k Kafka, id, group string, level int16) 
 	})
 }
 
-// persist returns the last error that the end of ctx has not caused.
-func persist(ctx context.Context, try func() error) error {
+// retry calls try until it succeeds, is denied or ctx ends. It returns the last error that the end of ctx did not cause.
+func retry(ctx context.Context, try func() error) error {
 	err := try()
 	for pause := retryPause; err != nil && !Denied(err) && kafka.Sleep(ctx, pause); pause = min(2*pause, tickEvery) {
 		if next := try(); next == nil || ctx.Err() == nil {

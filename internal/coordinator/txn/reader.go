@@ -15,8 +15,8 @@ import (
 
 const (
 	readerIdle = 2 * time.Minute // a partition is read for this long after its last transaction
-	// markerMemory is how long a marker is kept at least. It is longer than a request takes from its floor to the loop.
-	markerMemory = 10 * time.Second
+	// markerRetention is the minimum time for which a marker is kept. It exceeds the time from a commit's floor lookup to the loop.
+	markerRetention = 10 * time.Second
 )
 
 // reader follows one partition of OffsetsTopic. The tracker's lock guards its fields.
@@ -64,7 +64,7 @@ func (t *Tracker) position(partition int32) int64 {
 	return 0
 }
 
-// awaitReader returns an error unless the transaction's marker can be read: offsets that nothing decides would block their partitions.
+// awaitReader returns an error unless the transaction's marker can be read: offsets without a verdict would block their partitions.
 func (t *Tracker) awaitReader(ctx context.Context, txn *image.Txn) error {
 	t.mu.Lock()
 	r := t.follow(txn.Partition, txn.Floor, t.cfg.Clock.Now())
@@ -91,7 +91,7 @@ func (t *Tracker) read(ctx context.Context, partition int32, r *reader) {
 		if wait = err == nil; wait {
 			continue
 		}
-		t.failed("transaction markers cannot be read; verdicts on staged offsets may be late", err)
+		t.failed("cannot read transaction markers; verdicts on staged offsets may be late", err)
 		pause := retryPause
 		if Denied(err) {
 			pause = tickEvery
@@ -123,17 +123,17 @@ func (t *Tracker) noteRead(partition int32, r *reader, markers []image.Marker, n
 
 // truncated leaves a partition's transactions to the watch: their floors are offsets of a log that no longer exists.
 func (t *Tracker) truncated(partition int32) {
-	t.cfg.Logger.Warn(OffsetsTopic + " was truncated or created anew; the transaction coordinators are asked about staged offsets")
+	t.cfg.Logger.Warn(OffsetsTopic + " was truncated or recreated; only the transaction coordinators can decide its staged offsets")
 	t.readers[partition].stop()
 	delete(t.readers, partition)
 	for txn, s := range t.staged {
 		if txn.Partition == partition {
-			s.floorLost, s.askAt = true, time.Time{}
+			s.floorLost, s.pollAt = true, time.Time{}
 		}
 	}
 }
 
-// tidyReaders stops idle readers and drops the markers that nothing needs. The lock is held.
+// tidyReaders stops idle readers and drops the markers that no transaction needs. The lock is held.
 func (t *Tracker) tidyReaders(now time.Time) {
 	floors := t.lowestFloors()
 	for partition, r := range t.readers {
@@ -142,7 +142,7 @@ func (t *Tracker) tidyReaders(now time.Time) {
 		case !needed && now.Sub(r.used) >= readerIdle:
 			r.stop()
 			delete(t.readers, partition)
-		case now.Sub(r.pruned) < markerMemory:
+		case now.Sub(r.pruned) < markerRetention:
 		case needed:
 			r.prune(min(floor, r.prunedAt), now)
 		default:

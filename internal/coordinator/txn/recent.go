@@ -14,8 +14,8 @@ const (
 // digest stands for a transactional id, which may have 32 kB.
 type digest = [sha256.Size]byte
 
-// recent remembers a value for each transactional id: for recentFor at least, unless maxRecent other ids are put meanwhile.
-// The zero value is empty. It needs a lock.
+// recent caches a value for each transactional id: for at least recentFor, unless maxRecent other ids are added meanwhile. The zero value
+// is empty. The caller provides the lock.
 type recent[V any] struct {
 	young, old map[digest]V
 	since      time.Time

@@ -8,10 +8,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// ErrResigned says that the node has ceased to lead.
-var ErrResigned = errors.New("the node no longer leads")
+// ErrResigned says that the node is no longer the leader.
+var ErrResigned = errors.New("the node is no longer the leader")
 
-var errStale = errors.New("the current state of the transaction is not certain: a broker does not answer, or its coordinator has lost the controller")
+var errStale = errors.New("the transaction's state may be stale: a broker does not respond, or its coordinator has lost the controller")
 
 // Settle returns once the verdicts on all ended transactions of a transactional id are applied. The transactions are those of the
 // last [Tracker.Decide]. With ended, Kafka has answered the producer's EndTxn, so none may be open. broker is the coordinator that
@@ -23,8 +23,8 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 	defer cancel()
 	staged := t.trackedOf(id)
 	for {
-		left, err := t.ask(ctx, staged, id, broker)
-		if len(staged) == 0 { // the question has only kept the sighting and the coordinator's address current
+		left, err := t.poll(ctx, staged, id, broker)
+		if len(staged) == 0 { // the request only refreshed the cached status and coordinator
 			break
 		}
 		if err == nil && (left.stale > 0 || ended && left.open > 0) {
@@ -34,7 +34,7 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 			break
 		}
 		if Denied(err) || broker == AllBrokers && !kafka.Sleep(ctx, retryPause) {
-			t.failed("the outcome of a transaction cannot be had; its producer tries again", err)
+			t.failed("cannot get the outcome of a transaction; its producer will retry", err)
 			return false, err
 		}
 		broker = AllBrokers
@@ -57,7 +57,7 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 		applied = true
 	}
 	// Transactions of one epoch differ only in their start, which Kafka gives in milliseconds.
-	last, _ := t.lastSighting(id)
+	last, _ := t.lastObservation(id)
 	if wait := time.Millisecond - t.cfg.Clock.Now().Sub(last.first); wait > 0 {
 		kafka.Sleep(ctx, wait)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Status is what a transaction coordinator says of a transactional id. A deposed coordinator reports a past state, so a status proves
-// what has happened and never what has not.
+// Status is a transaction coordinator's DescribeTransactions response for a transactional id. A deposed coordinator reports a past state,
+// so a status can prove that a transaction has ended, but never that it has not.
 type Status struct {
 	State         string
 	ProducerID    int64
@@ -17,9 +17,9 @@ type Status struct {
 	Start         int64   // Unix milliseconds; -1 in the state Empty
 	Partitions    []int32 // of OffsetsTopic; complete only in the state Ongoing
 
-	Broker   int32 // that has answered
-	Complete bool  // all brokers have answered, so the real coordinator is among them
-	Sole     bool  // and all others have said that they are not the coordinator
+	Broker   int32 // that responded
+	Complete bool  // all brokers responded, so the real coordinator is among them
+	Sole     bool  // and all others responded with NOT_COORDINATOR
 }
 
 // The states of a transaction, by Kafka's names.
@@ -67,7 +67,7 @@ func (s *Status) step() int {
 	return 2
 }
 
-// Outcome is what a [Status] shows of a transaction that was once open.
+// Outcome is the state of a once open transaction, as a [Status] shows it.
 type Outcome uint8
 
 // The outcomes. Kafka has replicated its decision from the Prepare states on, so Committed and Aborted are final.
@@ -76,7 +76,7 @@ const (
 	Committed
 	Aborted
 	Overwritten // the status is that of a later transaction or producer
-	Stale       // the status is not provably later: a deposed coordinator's, as a rule
+	Stale       // the status is not provably later; usually it comes from a deposed coordinator
 )
 
 // lastEpoch is the last epoch of a producer id. The transaction's end gives the producer a new id with epoch 0.

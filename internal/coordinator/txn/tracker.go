@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Config says what a [Tracker] works with. All fields are required.
+// Config configures a [Tracker]. All fields are required.
 type Config struct {
 	Kafka Kafka
 	Clock resolver.Clock
@@ -23,9 +23,9 @@ type Config struct {
 	Version func() int16
 	// Gated reports whether every daemon has a [Gate]. Until then offsets are staged with a floor. It must not block.
 	Gated func() bool
-	// Wake asks for a call of [Tracker.Decide]. It must not block.
+	// Wake schedules a call of [Tracker.Decide]. It must not block.
 	Wake func()
-	// Failed counts a question that Kafka did not answer.
+	// Failed counts a failed request to Kafka.
 	Failed func()
 	Logger *zap.Logger
 }
@@ -47,32 +47,32 @@ type Tracker struct {
 	staged  map[image.Txn]*tracked
 	round   uint64            // counts the calls of Decide
 	readers map[int32]*reader // by partition of OffsetsTopic
-	asking  int               // open questions of the watch
+	polling int               // the watch's requests in flight
 	warned  map[string]time.Time
 
-	ungated   time.Time        // when a daemon last lacked a gate
-	sightings recent[sighting] // of this term
-	admitted  recent[Verified] // the last commit that was proposed
-	starts    recent[int64]    // see History.Start; kept on followers too
+	ungated      time.Time           // when a daemon last lacked a gate
+	observations recent[observation] // the latest status seen in this term
+	admitted     recent[Verified]    // the last commit that was proposed
+	starts       recent[int64]       // see History.Start; kept on followers too
 }
 
-// tracked is what the tracker knows of one staged transaction.
+// tracked is the tracker's state of one staged transaction.
 type tracked struct {
-	round   uint64    // the last in which the transaction was listed
+	round   uint64    // the last round that listed the transaction
 	decided time.Time // when Decide last returned a verdict
 	// floorLost: the log was truncated, so no marker can be attributed to the transaction.
 	floorLost bool
 
 	gone     chan struct{} // closed when the transaction is no longer tracked
-	resigned bool          // the reason for that, if it is no verdict
+	resigned bool          // gone was closed because leadership ended, not for a verdict
 
-	askAt      time.Time // when the watch asks next
-	asking     bool
-	heard      int64 // markers below this offset prompt no question
-	verifier   int32 // the broker that has shown the transaction as open; noBroker: not known
+	pollAt     time.Time // when the watch polls next
+	polling    bool
+	seenUpTo   int64 // markers below this offset trigger no poll
+	verifier   int32 // the broker that reported the transaction as open; noBroker: not known
 	outcome    Outcome
 	staleSince time.Time
-	end        int64 // the marker lies below, if there is one; noEnd: not known
+	end        int64 // the marker, if there is one, lies below this offset; noEnd: not known
 }
 
 const (
@@ -83,8 +83,8 @@ const (
 // byMarker reports whether a marker may decide the transaction.
 func (s *tracked) byMarker(txn image.Txn) bool { return txn.HasFloor() && !s.floorLost }
 
-// needsAnswer reports whether the watch has anything left to ask.
-func (s *tracked) needsAnswer(txn image.Txn) bool {
+// needsPoll reports whether the watch still has to poll Kafka for the transaction.
+func (s *tracked) needsPoll(txn image.Txn) bool {
 	return s.outcome == Open || s.outcome == Stale || s.outcome == Overwritten && s.byMarker(txn) && s.end == noEnd
 }
 
@@ -106,7 +106,7 @@ func (t *Tracker) gated() bool {
 	return now.Sub(t.ungated) >= gateGrace
 }
 
-// Applied notes a TxnStage of the log, on any node.
+// Applied records an applied TxnStage, on any node.
 func (t *Tracker) Applied(txn image.Txn) {
 	now := t.cfg.Clock.Now()
 	t.mu.Lock()
@@ -114,7 +114,7 @@ func (t *Tracker) Applied(txn image.Txn) {
 	t.starts.put(txn.TransactionalID, txn.Start, now)
 }
 
-// History returns what an image and the calls of Applied show of a transactional id. The image must not change during the call.
+// History returns the state of a transactional id in an image and in the calls of Applied. The image must not change during the call.
 func (t *Tracker) History(state *image.State, id string) (h History) {
 	h.Staged = slices.ContainsFunc(state.Staging(), func(g *image.Group) bool {
 		return slices.ContainsFunc(g.Staged, func(s image.Staged) bool { return s.Txn.TransactionalID == id })
@@ -165,12 +165,12 @@ func (t *Tracker) Resign() {
 	}
 	clear(t.readers)
 	clear(t.staged)
-	t.sightings = recent[sighting]{}
+	t.observations = recent[observation]{}
 }
 
-// Decide takes all staged transactions of the leader's image, which must not change during the call, and returns the verdicts
-// that are due. They belong into one record. A verdict is repeated after a second if its transaction is still staged; fresh lists
-// those that are given for the first time. Decide does not wait for Kafka.
+// Decide takes all staged transactions of the leader's image, which must not change during the call, and returns the verdicts that are due.
+// They belong in one record. A verdict is repeated after a second if its transaction is still staged; fresh lists those that are given for
+// the first time. Decide does not wait for Kafka.
 func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []image.Verdict) {
 	now := t.cfg.Clock.Now()
 	t.mu.Lock()
@@ -189,7 +189,7 @@ func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []imag
 	return due, fresh
 }
 
-// verdicts returns the verdicts that are known. The transaction coordinator's word comes first: a marker cannot name its
+// verdicts returns the verdicts that are known. The transaction coordinator's status takes precedence: a marker does not identify its
 // transaction, except by the epoch of transaction.version 2.
 func (t *Tracker) verdicts(staged []image.Txn) (out []image.Decision) {
 	marked := make(map[image.Txn]image.Verdict)
@@ -216,22 +216,22 @@ func (t *Tracker) verdicts(staged []image.Txn) (out []image.Decision) {
 		}
 		out = append(out, image.Decision{Txn: txn, Verdict: verdict})
 	}
-	// Only a transaction that is still staged keeps its marker from being taken for the skipped one of its predecessor.
+	// A transaction must stay staged while its predecessor waits, or its marker could be mistaken for the predecessor's skipped one.
 	return slices.DeleteFunc(out, func(d image.Decision) bool { return waiting[d.Txn.ProducerID] })
 }
 
-// track makes staged the tracked transactions, has each partition read from its lowest floor, and lets new markers prompt the watch.
+// track tracks exactly the staged transactions, reads each partition from its lowest floor, and lets new markers trigger the watch.
 func (t *Tracker) track(staged []image.Txn, now time.Time) {
 	t.round++
 	for _, txn := range staged {
 		s, r := t.staged[txn], t.readers[txn.Partition]
 		if s == nil {
-			s = &tracked{gone: make(chan struct{}), askAt: now.Add(watchAfter), heard: txn.Floor, end: noEnd, verifier: noBroker}
+			s = &tracked{gone: make(chan struct{}), pollAt: now.Add(watchAfter), seenUpTo: txn.Floor, end: noEnd, verifier: noBroker}
 			if last, _ := t.admitted.get(txn.TransactionalID); last.txn == txn {
 				s.verifier = last.broker
 			}
 			if !txn.HasFloor() && r != nil {
-				s.heard = r.next
+				s.seenUpTo = r.next
 			}
 			t.staged[txn] = s
 		}
@@ -240,8 +240,8 @@ func (t *Tracker) track(staged []image.Txn, now time.Time) {
 			continue
 		}
 		r.used = now
-		if markers := r.markers[txn.ProducerID]; below(markers, s.heard) < len(markers) {
-			s.heard, s.askAt = r.next, time.Time{}
+		if markers := r.markers[txn.ProducerID]; below(markers, s.seenUpTo) < len(markers) {
+			s.seenUpTo, s.pollAt = r.next, time.Time{}
 		}
 	}
 	for txn, s := range t.staged {
@@ -284,7 +284,7 @@ func below(markers []image.Marker, offset int64) int {
 	return n
 }
 
-// failed counts and logs a question that Kafka did not answer. The lock is not held.
+// failed counts and logs a failed request to Kafka. The lock is not held.
 func (t *Tracker) failed(message string, err error) {
 	if t.ctx.Err() != nil {
 		return

@@ -27,18 +27,18 @@ const (
 	versionAddsGroup = 5
 )
 
-// Verified is a transaction that Kafka has shown as open.
+// Verified is a transaction that Kafka has reported as open.
 type Verified struct {
 	txn    image.Txn
 	broker int32
 }
 
 // Verify confirms that the request's transaction is open and includes the group. Otherwise it returns the code for the client:
-// COORDINATOR_NOT_AVAILABLE if Kafka gives no answer within three seconds.
+// COORDINATOR_NOT_AVAILABLE if Kafka does not respond within three seconds.
 func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (Verified, image.Code) {
 	id, level := req.TransactionalID, t.cfg.Version()
 	switch {
-	case level == 0, level == 1 && req.Version >= versionAddsGroup: // a follower has offered more than the leader may store
+	case level == 0, level == 1 && req.Version >= versionAddsGroup: // a follower has offered a higher version than the leader may store
 		return Verified{}, image.CoordinatorNotAvailable
 	case req.Group == "":
 		return Verified{}, image.InvalidGroupID
@@ -59,7 +59,7 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (Verified, image.Code
 			t.noteVerified(id)
 			return v, image.None
 		case Denied(err) || !kafka.Sleep(ctx, retryPause):
-			t.failed("a transactional offset commit was refused; the client tries again", err)
+			t.failed("cannot verify a transactional offset commit; the client will retry", err)
 			return Verified{}, image.CoordinatorNotAvailable
 		}
 	}
@@ -74,11 +74,11 @@ func (t *Tracker) noteVerified(id string) {
 	}
 }
 
-// validID is false for a transactional id with which Kafka would fail the questions of other clients.
+// validID is false for a transactional id that would make Kafka fail the whole batched request, with other clients' ids in it.
 func validID(id string) bool { return id != "" && len(id) <= math.MaxInt16 && utf8.ValidString(id) }
 
-// Admit returns the name under which offsets are staged now; index is the last applied one of the log. It returns false if the
-// transaction has ended since it was verified, or may have: its offsets would overtake later commits. Admit does not wait for Kafka.
+// Admit returns the Txn under which to stage the offsets; index is the last applied log index. It returns false if the transaction has
+// ended since it was verified, or may have: its offsets would override later commits. Admit does not wait for Kafka.
 func (t *Tracker) Admit(v Verified, index uint64) (image.Txn, bool) {
 	if t.outdated(v.txn) {
 		return image.Txn{}, false
@@ -115,9 +115,9 @@ func (t *Tracker) outdated(txn image.Txn) bool {
 	return len(image.Decide([]image.Txn{txn}, func(image.Txn) []image.Marker { return markers[below(markers, txn.Floor):] })) > 0
 }
 
-// seenEnded reports whether an earlier answer of Kafka has shown the end of a transaction.
+// seenEnded reports whether an earlier response of Kafka showed the end of a transaction.
 func (t *Tracker) seenEnded(txn image.Txn) bool {
-	last, seen := t.lastSighting(txn.TransactionalID)
+	last, seen := t.lastObservation(txn.TransactionalID)
 	if !seen || txn.EpochGrows && last.ProducerEpoch == txn.ProducerEpoch {
 		return false
 	}
@@ -151,9 +151,9 @@ func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCo
 		}
 		txn.Floor = max(end, read)
 	}
-	// The coordinator that has answered last may be deposed. All brokers are asked before a refusal, except for the moments
-	// in which the markers of the last transaction are written.
-	last, seen := t.lastSighting(txn.TransactionalID)
+	// The cached coordinator may be deposed, so all brokers are queried before a refusal. The exception is the moment in which the markers
+	// of the last transaction are written.
+	last, seen := t.lastObservation(txn.TransactionalID)
 	if seen {
 		refusal, err = t.check(ctx, v, req, AnyBroker)
 	}
@@ -167,14 +167,14 @@ func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCo
 	return nil, t.awaitReader(ctx, txn)
 }
 
-// check has the group added to a transaction of version 2, and finds the start of the transaction.
+// check adds the group to a transaction of version 2, and finds the start time of the transaction.
 func (t *Tracker) check(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCommitRequest, broker int32) (refusal *kerr.Error, err error) {
 	txn := &v.txn
 	if txn.EpochGrows {
 		if broker == AllBrokers {
-			_, _ = t.describe(ctx, txn.TransactionalID, AllBrokers) // finds the coordinator; AddGroup reports what fails
+			_, _ = t.describe(ctx, txn.TransactionalID, AllBrokers) // finds the coordinator; AddGroup reports any error
 		}
-		// With a floor the start stays 0, as older releases write it: their rule compares the starts within an epoch.
+		// With a floor the start stays 0, as v0.2.0 writes it: that release compares the starts within an epoch.
 		if refusal, err = t.addGroup(ctx, txn, req.Group); refusal != nil || err != nil || txn.HasFloor() {
 			return refusal, err
 		}

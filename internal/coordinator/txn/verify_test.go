@@ -92,7 +92,7 @@ func TestKafkaIsAwayBetweenStagingAndMarker(t *testing.T) {
 
 func TestNothingIsStagedWhileMarkersCannotBeRead(t *testing.T) {
 	runMixed(t, func(r *rig, k *fakeKafka) {
-		k.change(func() { k.unreadable = txn.MissingRight("READ") })
+		k.change(func() { k.unreadable = txn.MissingACL("READ") })
 		k.begin()
 		r.answers(15, commitOf(4, 0, 10))
 		r.shows(none)

@@ -10,48 +10,48 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// The watch asks about the transactions that no gate settles: those that time out, and those whose producer or gateway has died.
+// The watch polls Kafka for the transactions that end without a gate: those that time out, and those whose producer or gateway has died.
 const (
 	watchAfter = time.Second
 	watchEvery = 5 * time.Second
-	maxAsking  = 1024
-	// stalePatience is how long all brokers may give stale answers before the outcome counts as lost. An expired transactional id
-	// and a broker's clock that has stepped back look like a deposed coordinator.
-	stalePatience = 30 * time.Second
+	maxPolling = 1024
+	// staleTimeout is how long all brokers may report a stale status before the outcome counts as lost. An expired transactional id and a
+	// broker's clock that has stepped back look like a deposed coordinator.
+	staleTimeout = 30 * time.Second
 )
 
-// watch asks about the transactions that are due. The lock is held.
+// watch polls for the transactions that are due. The lock is held.
 func (t *Tracker) watch(now time.Time) {
 	for txn, s := range t.staged {
-		if s.asking || !s.needsAnswer(txn) || now.Before(s.askAt) || t.asking == maxAsking || t.ctx.Err() != nil {
+		if s.polling || !s.needsPoll(txn) || now.Before(s.pollAt) || t.polling == maxPolling || t.ctx.Err() != nil {
 			continue
 		}
-		s.asking, s.askAt = true, now.Add(watchEvery)
-		t.asking++
+		s.polling, s.pollAt = true, now.Add(watchEvery)
+		t.polling++
 		t.running.Go(func() {
 			if err := t.inspect(txn, s); err != nil {
-				t.failed("a transaction's state or its markers cannot be had from Kafka; its staged offsets wait", err)
+				t.failed("cannot get a transaction's state or markers from Kafka; its staged offsets wait", err)
 			}
 			t.mu.Lock()
 			defer t.mu.Unlock()
-			t.asking--
-			s.asking = false
+			t.polling--
+			s.polling = false
 			t.cfg.Wake()
 		})
 	}
 }
 
-// inspect asks for the outcome of a transaction. While it is open, its markers are read from now on, since they prompt the next
-// question. If the outcome is overwritten, the end of the log bounds the search for the marker.
+// inspect requests the outcome of a transaction. If it is open, its markers are read from now on, since they trigger the next poll. If the
+// outcome is overwritten, the log end offset bounds the search for the marker.
 func (t *Tracker) inspect(txn image.Txn, s *tracked) error {
 	ctx, cancel := context.WithTimeout(t.ctx, watchEvery)
 	defer cancel()
-	if _, err := t.ask(ctx, t.trackedOf(txn.TransactionalID), txn.TransactionalID, AllBrokers); err != nil {
+	if _, err := t.poll(ctx, t.trackedOf(txn.TransactionalID), txn.TransactionalID, AllBrokers); err != nil {
 		return err
 	}
 	t.mu.Lock()
 	listen := !txn.HasFloor() && s.outcome == Open && t.readers[txn.Partition] == nil
-	bound := s.outcome == Overwritten && s.needsAnswer(txn)
+	bound := s.outcome == Overwritten && s.needsPoll(txn)
 	t.mu.Unlock()
 	if !listen && !bound {
 		return nil
@@ -86,9 +86,9 @@ func (t *Tracker) trackedOf(id string) map[image.Txn]*tracked {
 	return of
 }
 
-// ask puts DescribeTransactions, and notes what the answer shows of transactions that were staged before the call. It returns how
-// many of them are open and how many the answer may be too old for.
-func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id string, broker int32) (left unsettled, err error) {
+// poll sends DescribeTransactions, and records the outcomes of the transactions that were staged before the call. It returns how many of
+// them are open, and for how many the response may be stale.
+func (t *Tracker) poll(ctx context.Context, staged map[image.Txn]*tracked, id string, broker int32) (left undecided, err error) {
 	status, err := t.describe(ctx, id, broker)
 	if err != nil && !errors.Is(err, kerr.TransactionalIDNotFound) {
 		return left, err
@@ -101,8 +101,9 @@ func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id str
 		if found {
 			outcome = status.Outcome(txn)
 		}
-		// With version 1 a deposed coordinator may have named the offsets after the transaction before. It never sees that one commit,
-		// and the real coordinator knows the later one. Another deposed coordinator does neither.
+		// With version 1, a deposed coordinator may have reported the previous transaction's start time for these offsets. That broker
+		// never sees this transaction commit, and the real coordinator reports the later start time. Another deposed coordinator does
+		// neither, so its commit is not trusted.
 		unconfirmed := outcome == Committed && !txn.EpochGrows && !status.Complete && status.Broker != s.verifier
 		if unconfirmed {
 			outcome = Open
@@ -121,32 +122,32 @@ func (t *Tracker) ask(ctx context.Context, staged map[image.Txn]*tracked, id str
 	return left, nil
 }
 
-// unsettled counts staged transactions whose end is not known.
-type unsettled struct{ open, stale int }
+// undecided counts staged transactions whose outcome is not known.
+type undecided struct{ open, stale int }
 
-// learn notes an answer. Answers may overtake one another.
+// learn records an outcome. Responses may arrive out of order.
 func (s *tracked) learn(outcome Outcome, now time.Time) {
 	switch {
 	case s.outcome == Committed || s.outcome == Aborted:
 	case s.outcome == Overwritten && (outcome == Open || outcome == Stale):
 	case outcome == Stale && s.outcome != Stale:
 		s.outcome, s.staleSince = Stale, now
-	case outcome == Stale && now.Sub(s.staleSince) >= stalePatience:
+	case outcome == Stale && now.Sub(s.staleSince) >= staleTimeout:
 		s.outcome = Overwritten
 	default:
 		s.outcome = outcome
 	}
 }
 
-// sighting is the latest status that the leader has seen of a transactional id.
-type sighting struct {
+// observation is the latest status that the leader has seen of a transactional id.
+type observation struct {
 	Status
 	first time.Time // when a status with this start was first seen
 }
 
-// describe is [Kafka.Describe], and remembers the latest status.
+// describe is [Kafka.Describe], and caches the latest status.
 func (t *Tracker) describe(ctx context.Context, id string, broker int32) (Status, error) {
-	before, _ := t.lastSighting(id)
+	before, _ := t.lastObservation(id)
 	status, err := t.cfg.Kafka.Describe(ctx, id, broker)
 	if err != nil {
 		return status, err
@@ -154,19 +155,19 @@ func (t *Tracker) describe(ctx context.Context, id string, broker int32) (Status
 	now := t.cfg.Clock.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch last, seen := t.sightings.get(id); {
+	switch last, seen := t.observations.get(id); {
 	case !seen || status.After(&last.Status) && status.Start != last.Start:
-		t.sightings.put(id, sighting{status, now}, now)
+		t.observations.put(id, observation{status, now}, now)
 	case status.After(&last.Status):
-		t.sightings.put(id, sighting{status, last.first}, now)
+		t.observations.put(id, observation{status, last.first}, now)
 	case status.Sole && status.Start < last.Start && status.ProducerEpoch == last.ProducerEpoch && last.first.Equal(before.first):
-		t.sightings.put(id, sighting{status, now}, now) // the coordinator's clock has stepped back
+		t.observations.put(id, observation{status, now}, now) // the coordinator's clock has stepped back
 	}
 	return status, nil
 }
 
-func (t *Tracker) lastSighting(id string) (sighting, bool) {
+func (t *Tracker) lastObservation(id string) (observation, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.sightings.get(id)
+	return t.observations.get(id)
 }

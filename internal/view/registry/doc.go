@@ -1,6 +1,6 @@
-// Package registry keeps the views of a cluster of daemons (package view): every node has them from the log, and any node changes
-// them through the one that leads.
+// Package registry keeps the views of a cluster of daemons (package view). Every node reads them from the Raft log, and changes them
+// through the leader.
 //
-// A view exists in the daemons alone. A client that asks a daemon for a name that this daemon does not know yet could make Kafka create a
-// topic of that name; so a change returns only when every daemon that answers has it.
+// A view exists only in the daemons. A Metadata request for it at a daemon that lacks it could make Kafka create a topic of that name, so a
+// change returns only when every reachable daemon has applied it.
 package registry

@@ -14,34 +14,34 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Log is the log, as the registry needs it; raftstore.Store has this shape.
+// Log is the part of raftstore.Store that the registry needs.
 type Log interface {
 	Propose(ref raftstore.Ref, cmd []byte) error
 	Members() []raftstore.Member
 }
 
-// Config says what a [Registry] works with.
+// Config configures a [Registry].
 type Config struct {
 	NodeID uint64
 
 	// Publish is called with every new image, in the order of the log; it must not block.
 	Publish func(im *view.Image)
-	// Pass has the node that leads [Registry.Decide] a change. nil: this daemon is alone, and the next two are not used.
+	// Pass forwards a change to [Registry.Decide] on the leader. nil: this daemon runs alone.
 	Pass func(ctx context.Context, c Change) error
 	// Unread proposes a change of a view, unless groups with members read it; then the error wraps [view.ErrRead].
 	Unread func(v *view.View, propose func() error) error
-	// Behind names the members of the cluster that have not said that they know views; nil when all have.
+	// Behind names the members of the cluster that have not announced support for views; nil when all have.
 	Behind func() []string
 	// BehindGrowth does the same for views that have grown or have settings.
 	BehindGrowth func() []string
-	// Has asks another daemon for the sequence of the newest image that it has.
+	// Has requests the sequence number of another daemon's newest image.
 	Has func(ctx context.Context, m raftstore.Member) (uint64, error)
 	// Fatal ends the process; see raftstore.Config.
 	Fatal  func(err error)
 	Logger *zap.Logger
 }
 
-// Registry is one node's part of it.
+// Registry is one node's replica of the views.
 type Registry struct {
 	cfg   Config
 	image *replicated.Value[view.Image]
@@ -58,7 +58,7 @@ func New(cfg Config) *Registry {
 	return &Registry{cfg: cfg, image: replicated.New(kind, func(_, im *view.Image) { cfg.Publish(im) }, cfg.Fatal)}
 }
 
-// Handler returns what the log is to call: it takes out what is the registry's, and hands on the rest.
+// Handler returns a log handler that applies the records of views, and passes all others to rest.
 func (r *Registry) Handler(rest raftstore.Handler) raftstore.Handler { return r.image.Handler(rest) }
 
 // Start gives the registry its log, once that is open. Nothing can be changed before.
@@ -67,16 +67,16 @@ func (r *Registry) Start(log Log) {
 	r.image.Start(log)
 }
 
-// Image returns the newest committed image that this node has. It is never nil, and nobody changes it.
+// Image returns the newest committed image that this node has. It is never nil, and must not be changed.
 func (r *Registry) Image() *view.Image { return r.image.Now() }
 
-// Create makes a view, gives it an id, and returns once every daemon that answers has it.
+// Create makes a view, gives it an id, and returns once every reachable daemon has it.
 func (r *Registry) Create(ctx context.Context, v view.View) error {
 	v.ID = newID()
 	return r.pass(ctx, Change{Create: &v})
 }
 
-// Delete removes a view, and returns once every daemon that answers has heard of it.
+// Delete removes a view, and returns once every reachable daemon has applied the deletion.
 func (r *Registry) Delete(ctx context.Context, name string) error {
 	c := Change{Delete: name}
 	if v := r.Image().Named(name); v != nil {
@@ -89,7 +89,7 @@ func (r *Registry) pass(ctx context.Context, c Change) error {
 	if r.cfg.Pass == nil {
 		return r.Decide(ctx, c)
 	}
-	// A leader of v0.2.0 would overlook what it does not know of the change, and report success.
+	// A leader of v0.2.0 would ignore the unknown fields of the change, and report success.
 	if v := cmp.Or(c.Create, c.Update); c.Amend != nil || v != nil && v.FailOnDataLoss {
 		if err := r.mayExtend(r.Image()); err != nil {
 			return err
@@ -98,7 +98,7 @@ func (r *Registry) pass(ctx context.Context, c Change) error {
 	return r.cfg.Pass(ctx, c)
 }
 
-// mayExtend reports why no image that is [view.Image.Extended] may follow im.
+// mayExtend returns an error if im may not be followed by an [view.Image.Extended] image yet.
 func (r *Registry) mayExtend(im *view.Image) error {
 	if r.cfg.BehindGrowth == nil || im.Extended() {
 		return nil
@@ -109,8 +109,8 @@ func (r *Registry) mayExtend(im *view.Image) error {
 	return nil
 }
 
-// newID returns a random id as Kafka gives them to topics: a UUID whose text does not begin with a dash, which tools would take for
-// an option.
+// newID returns a random id as Kafka gives them to topics: a UUID whose text does not begin with a dash, which tools would mistake for an
+// option.
 func newID() (id [16]byte) {
 	for {
 		_, _ = rand.Read(id[:])
@@ -121,17 +121,17 @@ func newID() (id [16]byte) {
 	}
 }
 
-// Change is what the leader is asked for: one of Create, Amend, Update and Delete.
+// Change is a request to the leader: one of Create, Amend, Update and Delete.
 type Change struct {
 	Create *view.View `json:"create,omitempty"`
 	Amend  *Amendment `json:"amend,omitempty"`
 	Update *view.View `json:"update,omitempty"` // with its new id
 	Starts []int64    `json:"starts,omitempty"` // of an update
 	Delete string     `json:"delete,omitempty"` // a name
-	ID     [16]byte   `json:"id"`               // of the view that is to be changed or deleted; zero: delete whichever has the name
+	ID     [16]byte   `json:"id"`               // of the view to change or delete; zero: delete any view of that name
 }
 
-// Decide makes a change, on the node that leads. One that comes again, since its outcome was not known, succeeds again.
+// Decide makes a change on the leader. It is idempotent, so a change with an unknown outcome can be repeated.
 func (r *Registry) Decide(ctx context.Context, c Change) error {
 	within := func(propose func() error) error { return propose() }
 	if c.Update != nil {
@@ -164,7 +164,7 @@ func (r *Registry) Decide(ctx context.Context, c Change) error {
 		r.cfg.Logger.Warn("a view has grown with its topic: "+view.GrowthCost, zap.String("view", grown.Name), zap.String("topic", grown.Topic),
 			zap.Int32("partitions", grown.Size()), zap.String("layout", grown.Layout()))
 	}
-	r.spread(ctx)
+	r.awaitReplicas(ctx)
 	return nil
 }
 
@@ -182,7 +182,7 @@ func (r *Registry) next(im *view.Image, c *Change) (*view.Image, error) {
 	case v != nil && (c.ID == v.ID || c.ID == [16]byte{}):
 		return im.Without(c.Delete), nil
 	case c.ID != [16]byte{}:
-		return im, nil // it has gone, whoever has removed it
+		return im, nil // already deleted
 	}
 	return nil, fmt.Errorf("%w: %s", view.ErrUnknown, c.Delete)
 }

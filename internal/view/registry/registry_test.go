@@ -144,7 +144,7 @@ func TestAChangeReturnsWhenEveryDaemonKnows(t *testing.T) {
 		began := time.Now()
 		start(func() error { return c.nodes[0].Create(t.Context(), orders("orders.x9")) })
 		require.NoError(t, <-done)
-		require.Equal(t, spreadTimeout, time.Since(began))
+		require.Equal(t, replicaTimeout, time.Since(began))
 		require.Equal(t, []uint64{1, 2, 3}, c.seen)
 	})
 }
@@ -165,8 +165,8 @@ func TestChangesThatCannotBe(t *testing.T) {
 			says string
 		}{
 			{orders("orders.x8"), view.ErrExists, "a view of this name exists already: orders.x8 shows orders"},
-			{ofView, view.ErrInvalid, "there can be no such view: orders.x8 is a view itself"},
-			{large, view.ErrInvalid, "there can be no such view: 3 partitions times 100000 are 300000, and a view has at most 10000"},
+			{ofView, view.ErrInvalid, "invalid view: orders.x8 is a view itself"},
+			{large, view.ErrInvalid, "invalid view: 3 partitions times 100000 are 300000, and a view has at most 10000"},
 		} {
 			err := r.Create(t.Context(), tt.v)
 			require.ErrorIs(t, err, tt.is)
@@ -177,7 +177,7 @@ func TestChangesThatCannotBe(t *testing.T) {
 		c.behind = []string{"node 2 (release 1.0)", "node 3 (release 1.0)"}
 		err := r.Create(t.Context(), orders("v"))
 		require.ErrorIs(t, err, view.ErrBehind)
-		require.EqualError(t, err, "not every daemon of the cluster knows views yet: node 2 (release 1.0) and node 3 (release 1.0) must first run a release that does")
+		require.EqualError(t, err, "not every daemon of the cluster supports views yet: node 2 (release 1.0) and node 3 (release 1.0) must first run a release that does")
 		require.NoError(t, r.Delete(t.Context(), "orders.x8"), "they have stopped at the first record")
 		c.behind = nil
 		require.Equal(t, uint64(2), r.Image().Sequence)
@@ -209,7 +209,7 @@ func TestUpdate(t *testing.T) {
 		require.ErrorIs(t, r.Update(t.Context(), grown, []int64{0, 0, 0, 5}), view.ErrRead)
 		require.Equal(t, uint64(1), r.Image().Sequence)
 		c.reader = nil
-		require.ErrorContains(t, r.Update(t.Context(), grown, []int64{0}), "it is not known where the 4 partitions of orders begin")
+		require.ErrorContains(t, r.Update(t.Context(), grown, []int64{0}), "the log start offsets of the 4 partitions of orders are missing")
 		require.NoError(t, r.Update(t.Context(), grown, []int64{0, 0, 0, 5}))
 		second := *r.Image().Named("v")
 		require.NotEqual(t, first, second.ID)
@@ -218,7 +218,7 @@ func TestUpdate(t *testing.T) {
 
 		late := grown
 		late.ID, late.Partitions = [16]byte{9}, 5
-		require.ErrorContains(t, r.Decide(t.Context(), Change{Update: &late, ID: first, Starts: make([]int64, 5)}), "changed by somebody else")
+		require.ErrorContains(t, r.Decide(t.Context(), Change{Update: &late, ID: first, Starts: make([]int64, 5)}), "changed concurrently")
 		require.NoError(t, r.Decide(t.Context(), Change{Update: &second, ID: first}), "it has been made")
 
 		anew := orders("v")
@@ -299,11 +299,11 @@ func TestGrowthAndSettings(t *testing.T) {
 		c.reader = nil
 		renumbered := orders("v")
 		renumbered.Partitions = 5
-		require.ErrorContains(t, r.Update(t.Context(), renumbered, make([]int64, 5)), "changed by somebody else", "it has grown since")
+		require.ErrorContains(t, r.Update(t.Context(), renumbered, make([]int64, 5)), "changed concurrently", "it has grown since")
 		renumbered.Partitions = 6
 		require.NoError(t, r.Update(t.Context(), renumbered, make([]int64, 6)))
 		require.Equal(t, now.Growths, r.Image().Update.Growths)
-		require.ErrorContains(t, r.Grow(t.Context(), first, make([]int64, 7)), "changed by somebody else")
+		require.ErrorContains(t, r.Grow(t.Context(), first, make([]int64, 7)), "changed concurrently")
 	})
 }
 

@@ -12,13 +12,14 @@ type Amendment struct {
 	Name string `json:"name"`
 	// Starts has an entry for each partition of the topic: the log start of those that the view does not show yet.
 	Starts         []int64 `json:"starts"`
-	FailOnDataLoss *bool   `json:"fail_on_data_loss,omitempty"` // nil: as it is
+	FailOnDataLoss *bool   `json:"fail_on_data_loss,omitempty"` // nil: unchanged
 }
 
-// Update makes a view what v says, and returns once every daemon that answers has it. starts has the log start of each partition of the topic.
+// Update changes a view to v, and returns once every reachable daemon has the change. starts has the log start of each partition of the
+// topic.
 //
-// If v has the view's id, the view takes v's settings and grows as [Registry.Grow] has it. If v has no id, the view gets a new one: it
-// is renumbered, or, with starts nil, bound to a topic that was created anew.
+// If v has the view's id, the view takes v's settings and grows as by [Registry.Grow]. If v has no id, the view gets a new one: it is
+// renumbered, or, with starts nil, bound to a recreated topic.
 func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) error {
 	before := r.Image().Named(v.Name)
 	if before == nil {
@@ -37,8 +38,8 @@ func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) erro
 	return r.pass(ctx, Change{Amend: a, ID: v.ID})
 }
 
-// Grow has a view show as many partitions of its topic as starts has entries, unless it does already; see [Amendment.Starts]. Every
-// daemon may ask for it at once.
+// Grow makes a view show len(starts) partitions of its topic, unless it already does; see [Amendment.Starts]. All daemons may call it
+// concurrently.
 func (r *Registry) Grow(ctx context.Context, v *view.View, starts []int64) error {
 	return r.pass(ctx, Change{Amend: &Amendment{Name: v.Name, Starts: starts}, ID: v.ID})
 }
@@ -70,14 +71,14 @@ func amend(im *view.Image, id [16]byte, a *Amendment) (*view.Image, error) {
 }
 
 // update gives a view a new id and the numbers of a new view. Groups keep their offsets if the topic has grown, but not if it was
-// deleted and created anew.
+// recreated.
 func update(im *view.Image, c *Change) (*view.Image, error) {
 	v, before := c.Update, im.Named(c.Update.Name)
 	switch {
 	case before == nil:
 		return nil, fmt.Errorf("%w: %s", view.ErrUnknown, v.Name)
 	case before.ID == v.ID, before.TopicID == v.TopicID && before.Partitions == v.Partitions:
-		return im, nil // it has been made, or there is nothing to do
+		return im, nil // the update was already made, or changes nothing
 	case before.ID != c.ID:
 		return nil, changedError(v.Name)
 	}
@@ -86,7 +87,7 @@ func update(im *view.Image, c *Change) (*view.Image, error) {
 	}
 	next := im.With(*v)
 	next.Update = &view.Update{Name: v.Name, ID: before.ID, Partitions: before.Partitions}
-	// Without topic ids, only fewer partitions tell that it is another topic.
+	// Without topic ids, only a lower partition count shows that the topic was recreated.
 	if before.TopicID != v.TopicID || v.TopicID == [16]byte{} && v.Partitions < before.RealPartitions() {
 		return next, nil
 	}
@@ -94,12 +95,12 @@ func update(im *view.Image, c *Change) (*view.Image, error) {
 	case v.Partitions < before.RealPartitions():
 		return nil, changedError(v.Name)
 	case len(c.Starts) != int(v.Partitions):
-		return nil, fmt.Errorf("%w: it is not known where the %d partitions of %s begin", view.ErrInvalid, v.Partitions, v.Topic)
+		return nil, fmt.Errorf("%w: the log start offsets of the %d partitions of %s are missing", view.ErrInvalid, v.Partitions, v.Topic)
 	}
 	next.Update.Starts, next.Update.Growths = c.Starts, before.Growths
 	return next, nil
 }
 
 func changedError(name string) error {
-	return fmt.Errorf("%w: %s has been changed by somebody else meanwhile", view.ErrInvalid, name)
+	return fmt.Errorf("%w: %s was changed concurrently", view.ErrInvalid, name)
 }

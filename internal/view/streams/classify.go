@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// A classifier decides the kind of each internal topic. Kafka holds no topology, so it goes by names, placement and keys.
+// A classifier decides the kind of each internal topic. Kafka holds no topology, so it relies on names, placement and keys.
 type classifier struct {
 	*Move
 	client  *kgo.Client
@@ -69,15 +69,15 @@ func (m *Move) declared(t *Topic) Kind {
 	return m.Stores[t.stem]
 }
 
-// twin returns the repartition topic with the name of a store, or the changelog with that of a repartition topic; nil if there is
-// none. The DSL names the repartition topic of an aggregation after its store.
-func (c *classifier) twin(t *Topic) *Topic {
+// namesake returns the repartition topic with the name of a store, or the changelog with that of a repartition topic; nil if there is none.
+// The DSL names the repartition topic of an aggregation after its store.
+func (c *classifier) namesake(t *Topic) *Topic {
 	suffix := repartition
 	if t.repartition {
 		suffix = changelog
 	}
-	if twin := find(c.topics, c.From+"-"+t.stem+suffix); twin != nil && twin.before() == t.before() {
-		return twin
+	if namesake := find(c.topics, c.From+"-"+t.stem+suffix); namesake != nil && namesake.before() == t.before() {
+		return namesake
 	}
 	return nil
 }
@@ -98,8 +98,8 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 		return nil, nil
 	}
 	var sources []*view.View
-	if twin := c.twin(t); twin != nil {
-		sources = append(sources, view.Whole(twin.Name, twin.before()))
+	if namesake := c.namesake(t); namesake != nil {
+		sources = append(sources, view.Whole(namesake.Name, namesake.before()))
 	} else {
 		for _, in := range c.Inputs {
 			if slices.Contains(sizesOf(in.From), t.before()) {
@@ -113,7 +113,7 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 	for _, v := range sources {
 		if c.samples[v.Name] == nil {
 			if c.samples[v.Name], err = c.takeSample(ctx, c.client, v); err != nil {
-				return nil, fmt.Errorf("the keys of the store %s cannot be compared with those of %s (--store does without): %w", t.stem, v.Topic, err)
+				return nil, fmt.Errorf("cannot compare the keys of the store %s with those of %s (--store skips this check): %w", t.stem, v.Topic, err)
 			}
 		}
 		samples = append(samples, c.samples[v.Name])
@@ -133,7 +133,7 @@ func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) 
 	}
 	for _, r := range c.repartitions(t) {
 		if c.declared(r) == Keep {
-			return "", doubt(t, "it may lie behind "+r.stem+", which keeps its size")
+			return "", needsFlag(t, "it may lie behind "+r.stem+", which keeps its size")
 		}
 	}
 	if !t.repartition {
@@ -142,18 +142,18 @@ func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) 
 	if err := c.refuseUnfit(t, s, KeyValue); err != nil {
 		return "", err
 	}
-	if c.twin(t) == nil && (!generated(t.stem) || strings.HasPrefix(t.stem, "KSTREAM-REPARTITION-")) {
-		return "", doubt(t, "it may come from repartition(), which can have a size or a partitioner of its own")
+	if c.namesake(t) == nil && (!generated(t.stem) || strings.HasPrefix(t.stem, "KSTREAM-REPARTITION-")) {
+		return "", needsFlag(t, "it may come from repartition(), which can have a size or a partitioner of its own")
 	}
 	return KeyValue, nil
 }
 
 func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, error) {
 	if s.values > 0 && s.suppressed == s.values {
-		return "", doubt(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
+		return "", needsFlag(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
 	}
 	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
-	tasksKnown := c.twin(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
+	tasksKnown := c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
 	regular := !slices.ContainsFunc(samples, func(s *sample) bool { return s.irregular })
 	var proven []Kind
 	for _, kind := range keyedKinds {
@@ -168,28 +168,28 @@ func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, er
 	case len(proven) == 1:
 		return proven[0], nil
 	case len(proven) > 1:
-		return "", doubt(t, fmt.Sprintf("its keys fit both %s and %s", proven[0], proven[1]))
+		return "", needsFlag(t, fmt.Sprintf("its keys fit both %s and %s", proven[0], proven[1]))
 	case unsupported(t.stem) != "":
-		return "", doubt(t, "its name is that of "+unsupported(t.stem)+", which cannot be moved")
+		return "", needsFlag(t, "its name is that of "+unsupported(t.stem)+", which cannot be moved")
 	case s.records == 0 && t.Retention >= 0:
-		return Window, nil // as good as any other kind, but for refuseExpired
+		return Window, nil // the kind of an empty store matters only to refuseExpired
 	case s.records == 0:
 		return KeyValue, nil
 	case !f.possible():
 		return "", c.refuseUnfit(t, s, kind)
 	case f.unknown.n > 0:
-		return "", doubt(t, fmt.Sprintf("%d of its %d entries have keys that were not found in the records that the application has read, such as %s",
+		return "", needsFlag(t, fmt.Sprintf("%d of its %d entries have keys that were not found in the records that the application has read, such as %s",
 			f.unknown.n, s.records, f.unknown.first))
 	case !tasksKnown:
-		return "", doubt(t, "its tasks may read the input or a repartition topic")
+		return "", needsFlag(t, "its tasks may read the input or a repartition topic")
 	default:
-		return "", doubt(t, fmt.Sprintf("%d of its %d entries have the timestamp of a record with another key, such as %s",
+		return "", needsFlag(t, fmt.Sprintf("%d of its %d entries have the timestamp of a record with another key, such as %s",
 			f.crossed.n, s.records, f.crossed.first))
 	}
 }
 
-// doubt asks for a declaration.
-func doubt(t *Topic, reason string) error {
+// needsFlag returns the error that tells the operator to declare a topic's kind.
+func needsFlag(t *Topic, reason string) error {
 	if t.repartition {
 		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
 			"add --repartition %[1]s=resize; if its size is fixed (withNumberOfPartitions), --repartition %[1]s=keep. With another partitioner it cannot be resized", t.stem, reason)
@@ -203,7 +203,7 @@ func (c *classifier) refuseUnfit(t *Topic, s *survey, kind Kind) error {
 	f := s.fits[kind]
 	switch {
 	case f.malformed.n > 0:
-		return fmt.Errorf("the store %s is no %s store: %d of its %d entries have keys of another form, such as %s", t.stem, kind, f.malformed.n, s.records, f.malformed.first)
+		return fmt.Errorf("the store %s is not a %s store: %d of its %d entries have keys of another form, such as %s", t.stem, kind, f.malformed.n, s.records, f.malformed.first)
 	case f.misplaced.n == 0:
 		return nil
 	}

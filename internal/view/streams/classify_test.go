@@ -122,7 +122,7 @@ func TestDeclaredKinds(t *testing.T) {
 	w.store("counts"+changelog, 1, "compact", written(60, none))
 	w.requireRefusal(m, "--store pairs=", "--store windows=", "--store counts=")
 	m.Stores = map[string]Kind{"pairs": KeyValue, "windows": Window, "counts": Session}
-	w.requireRefusal(m, `the store counts is no session store: 60 of its 60 entries have keys of another form, such as the key "key-0"`)
+	w.requireRefusal(m, `the store counts is not a session store: 60 of its 60 entries have keys of another form, such as the key "key-0"`)
 	m.Stores["counts"] = KeyValue
 	w.requireMove(m)
 	w.requireCopy("new-pairs"+changelog, 4, entries(twoLongs, twoLongs))

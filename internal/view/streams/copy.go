@@ -12,19 +12,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// mark is the metadata of the only offset that the new id has while its state is copied. Whoever finds it may replace the copy.
+// mark is the metadata of the only offset that the new id has while its state is copied. A later move that finds it may replace the copy.
 const mark = "coordinatord: this state is not complete"
 
-// Copy creates the topics of the new id, fills them with the state and the unread repartition records, and reads them back. Only then
-// does it commit the offsets, so that the application can be started. It counts the records in p.Topics. After an error, the new
-// topics are deleted, or else by the next Copy to that id.
+// Copy creates the topics of the new id, fills them with the state and the unread repartition records, and reads them back. Only then does
+// it commit the offsets, so that the application can be started. It counts the records in p.Topics. After an error, the new topics are
+// deleted, at the latest by the next Copy to that id.
 func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 	topics := p.Topics
 	admin := kadm.NewClient(client)
-	// A topic that the new id never reads: the mark takes no place that an input's offset needs.
+	// The mark is on a topic that the new id never reads, so it cannot collide with an input's offset.
 	marked := kadm.Offset{Topic: topics[0].Name, LeaderEpoch: -1, Metadata: mark}
 	if err := commit(ctx, admin, p.to, kadm.Offsets{}, marked); err != nil {
-		return fmt.Errorf("%s cannot be begun: %w", p.to, err)
+		return fmt.Errorf("cannot start the copy to %s: %w", p.to, err)
 	}
 	var made []string
 	defer func() {
@@ -32,7 +32,7 @@ func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 			return
 		}
 		if discard(admin, p.to, made) != nil {
-			err = fmt.Errorf("%w; what was copied is left over, and the same command replaces it", err)
+			err = fmt.Errorf("%w; the partial copy remains, and the same command replaces it", err)
 		}
 	}()
 	for i := range topics {
@@ -41,32 +41,32 @@ func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 		}
 	}
 	if err := remove(ctx, admin, made); err != nil {
-		return fmt.Errorf("what an earlier copy has left cannot be deleted: %w", err)
+		return fmt.Errorf("cannot delete the topics of an earlier copy: %w", err)
 	}
 	made = nil
 	for i := range topics {
 		t := &topics[i]
 		_, err := admin.CreateTopic(ctx, t.Partitions, t.replicas, t.settings.own, t.Copy)
-		if !errors.Is(err, kerr.TopicAlreadyExists) { // else it is somebody else's
+		if !errors.Is(err, kerr.TopicAlreadyExists) { // an existing topic is not ours to delete
 			made = append(made, t.Copy)
 		}
 		if err != nil {
-			return fmt.Errorf("the topic %s cannot be made: %w", t.Copy, plain(err))
+			return fmt.Errorf("cannot create the topic %s: %w", t.Copy, unwrapShards(err))
 		}
 	}
 	for i := range topics {
 		if err := topics[i].copy(ctx, client); err != nil {
-			return fmt.Errorf("the topic %s cannot be copied: %w", topics[i].Name, err)
+			return fmt.Errorf("cannot copy the topic %s: %w", topics[i].Name, err)
 		}
 	}
 	if err := p.unchanged(ctx, client); err != nil {
 		return err
 	}
 	marked.Metadata = ""
-	if err := commit(ctx, admin, p.to, noted(p.Offsets), marked); err != nil {
-		return fmt.Errorf("the offsets of %s cannot be committed: %w", p.to, err)
+	if err := commit(ctx, admin, p.to, withStreamsMetadata(p.Offsets), marked); err != nil {
+		return fmt.Errorf("cannot commit the offsets of %s: %w", p.to, err)
 	}
-	// Without its text the mark means nothing any more, so that it may stay if it must.
+	// Without its metadata the mark has no meaning, so it does no harm if the deletion fails.
 	_, _ = admin.DeleteOffsets(ctx, p.to, kadm.TopicsSet{marked.Topic: {marked.Partition: {}}})
 	return nil
 }
@@ -81,7 +81,7 @@ func (p *Plan) unchanged(ctx context.Context, client *kgo.Client) error {
 		t := &p.Topics[i]
 		ends, err := listOffsets(ctx, admin.ListEndOffsets, t.Name, t.before())
 		if err != nil {
-			return fmt.Errorf("the end of %s cannot be read: %w", t.Name, err)
+			return fmt.Errorf("cannot read the end of %s: %w", t.Name, err)
 		}
 		if !slices.EqualFunc(ends, t.extents, func(end int64, e extent) bool { return end == e.end }) {
 			return fmt.Errorf("the topic %s was written to during the move: stop all instances of %s", t.Name, p.from)
@@ -90,9 +90,9 @@ func (p *Plan) unchanged(ctx context.Context, client *kgo.Client) error {
 	return nil
 }
 
-// noted gives each offset what Kafka Streams notes with its own, so that the new id is known for an application's before it has run:
-// at an offset that was reset, for instance, no time.
-func noted(offsets kadm.Offsets) kadm.Offsets {
+// withStreamsMetadata gives Kafka Streams' metadata, with an unknown stream time, to the offsets that lack it, such as reset ones. The new
+// id is then recognised as an application before it has run.
+func withStreamsMetadata(offsets kadm.Offsets) kadm.Offsets {
 	all := kadm.Offsets{}
 	for _, o := range offsets.Sorted() {
 		if o.Metadata == "" {
@@ -103,28 +103,28 @@ func noted(offsets kadm.Offsets) kadm.Offsets {
 	return all
 }
 
-// commit stores offsets in one request, which is one change.
+// commit stores offsets atomically, in one request.
 func commit(ctx context.Context, admin *kadm.Client, group string, offsets kadm.Offsets, marked kadm.Offset) error {
 	offsets.Add(marked)
 	resps, err := admin.CommitOffsets(ctx, group, offsets)
 	if err == nil {
 		err = resps.Error()
 	}
-	return plain(err)
+	return unwrapShards(err)
 }
 
-// patience bounds how long nothing goes on before a copy gives up, and how long it then takes to tidy up.
-const patience = 30 * time.Second
+// stallTimeout is how long a copy may make no progress before it fails, and how long its cleanup may take.
+const stallTimeout = 30 * time.Second
 
-// discard deletes what a copy has made. Its own context may be over.
+// discard deletes the topics and the group of a failed copy. It has its own context, since the copy's may have ended.
 func discard(admin *kadm.Client, id string, made []string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stallTimeout)
 	defer cancel()
 	if err := remove(ctx, admin, made); err != nil {
 		return err
 	}
-	_, err := admin.DeleteGroup(ctx, id) // the mark goes last
-	return plain(err)
+	_, err := admin.DeleteGroup(ctx, id) // the mark is deleted last
+	return unwrapShards(err)
 }
 
 func remove(ctx context.Context, admin *kadm.Client, topics []string) error {
@@ -133,7 +133,7 @@ func remove(ctx context.Context, admin *kadm.Client, topics []string) error {
 	}
 	gone, err := admin.DeleteTopics(ctx, topics...)
 	if err != nil {
-		return plain(err)
+		return unwrapShards(err)
 	}
 	for _, t := range gone.Sorted() {
 		if t.Err != nil && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {

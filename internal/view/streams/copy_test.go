@@ -54,7 +54,7 @@ func TestStateGoesWhereItsTaskIs(t *testing.T) {
 			for _, o := range committed {
 				require.Equal(t, m.Inputs[0].To.Name, o.Topic)
 				require.Equal(t, int64(17), o.At)
-				require.True(t, streamTime(o.Metadata))
+				require.True(t, isStreamsMetadata(o.Metadata))
 			}
 			in := func(all []keyed) []keyed { // partitions that are merged come one after the other
 				return sortedBy(all, func(k keyed) int32 { return partitionOf(k.key, before) })
@@ -225,7 +225,7 @@ func TestRefusals(t *testing.T) {
 			require.NoError(w.t, err)
 			w.t.Cleanup(member.Close)
 			require.NoError(w.t, member.PollFetches(w.t.Context()).Err())
-		}, "app runs"},
+		}, "app is running"},
 		"an open transaction": {func(w *world, _ *Move) {
 			producer, err := kgo.NewClient(append(w.client.Opts(), kgo.TransactionalID("open"))...)
 			require.NoError(w.t, err)

@@ -6,8 +6,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
-// Kind says how the records of an internal topic find their partition in the copy. It holds for the whole topic: the bytes of one key
-// can fit several kinds.
+// Kind says how the records of an internal topic are partitioned in the copy. It holds for the whole topic: the bytes of one key can fit
+// several kinds.
 type Kind string
 
 // The record key is the key of the input or repartition record for which a task has written an entry.
@@ -21,21 +21,21 @@ const (
 // keyedKinds are the kinds that have a record key.
 var keyedKinds = [...]Kind{KeyValue, Window, Session}
 
-// The bytes behind the record key.
+// The lengths of the suffixes after the record key.
 const (
 	windowSuffix  = 8 + 4
 	sessionSuffix = 8 + 8
 )
 
-// latest bounds the milliseconds that are taken for a time: the year 6429.
-const latest = 1 << 47
+// maxTimestamp bounds the numbers that are plausible as Unix milliseconds: the year 6429.
+const maxTimestamp = 1 << 47
 
 // recordKey returns the record key within an entry's key; false if the key cannot be of this kind.
 func (k Kind) recordKey(key []byte) ([]byte, bool) {
 	n := len(key)
 	switch k {
 	case Window:
-		if n < windowSuffix || binary.BigEndian.Uint64(key[n-windowSuffix:]) >= latest {
+		if n < windowSuffix || binary.BigEndian.Uint64(key[n-windowSuffix:]) >= maxTimestamp {
 			return nil, false
 		}
 		return key[:n-windowSuffix], true
@@ -44,7 +44,7 @@ func (k Kind) recordKey(key []byte) ([]byte, bool) {
 			return nil, false
 		}
 		end, start := binary.BigEndian.Uint64(key[n-16:]), binary.BigEndian.Uint64(key[n-8:])
-		return key[:n-sessionSuffix], start <= end && end < latest
+		return key[:n-sessionSuffix], start <= end && end < maxTimestamp
 	case KeyValue, Keep:
 	}
 	return key, true

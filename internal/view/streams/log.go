@@ -28,12 +28,12 @@ const (
 	retryPause = 200 * time.Millisecond
 )
 
-// retry repeats a request until it succeeds, Kafka refuses it for good, or patience is over.
+// retry repeats a request until it succeeds, fails with a non-retriable error, or stallTimeout passes.
 func retry(ctx context.Context, request func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	for {
-		err := plain(request(ctx))
+		err := unwrapShards(request(ctx))
 		if k, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !k.Retriable {
 			return err
 		}
@@ -45,7 +45,7 @@ func retry(ctx context.Context, request func(context.Context) error) error {
 	}
 }
 
-// listOffsets returns an offset for each of so many partitions.
+// listOffsets returns an offset for each partition.
 func listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string, partitions int32) ([]int64, error) {
 	offsets := make([]int64, partitions)
 	return offsets, retry(ctx, func(ctx context.Context) error {
@@ -111,18 +111,18 @@ func scan(ctx context.Context, client *kgo.Client, topic string, partition int32
 		var read kgo.FetchPartition
 		var next int64
 		err := retry(ctx, func(ctx context.Context) error {
-			answer, err := ask(ctx, client, topic, partition, opts.Offset, isolation)
+			resp, err := fetchPartition(ctx, client, topic, partition, opts.Offset, isolation)
 			if err != nil {
 				return err
 			}
-			read, next = kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
+			read, next = kgo.ProcessFetchPartition(opts, resp, kgo.DefaultDecompressor(), nil)
 			if read.Err == nil && next <= opts.Offset { // a new leader's high watermark may be behind for a moment
 				return fmt.Errorf("the log ends before offset %d", e.end)
 			}
 			return read.Err
 		})
 		if err != nil {
-			return fmt.Errorf("partition %d of %s cannot be read at offset %d: %w", partition, topic, opts.Offset, err)
+			return fmt.Errorf("cannot read partition %d of %s at offset %d: %w", partition, topic, opts.Offset, err)
 		}
 		for _, r := range read.Records {
 			if r.Offset >= e.end {
@@ -137,7 +137,7 @@ func scan(ctx context.Context, client *kgo.Client, topic string, partition int32
 	return nil
 }
 
-func ask(ctx context.Context, client *kgo.Client, topic string, partition int32, from int64, isolation int8) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchPartition(ctx context.Context, client *kgo.Client, topic string, partition int32, from int64, isolation int8) (*kmsg.FetchResponseTopicPartition, error) {
 	details, err := kadm.NewClient(client).ListTopics(ctx, topic)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ type taskMetadata struct {
 	emitted map[string]int64
 }
 
-// parseMetadata returns false for metadata that is not of Kafka Streams. The format is base64 of a version, 1 or 2, the time, and
-// in version 2 optionally a count and so many pairs of a name and a time.
+// parseMetadata returns false for metadata that is not of Kafka Streams. The format is base64 of a version, 1 or 2, the time, and in
+// version 2 optionally a count and that many pairs of a name and a time.
 func parseMetadata(metadata string) (taskMetadata, bool) {
 	b, err := base64.StdEncoding.DecodeString(metadata)
 	if err != nil || len(b) < 1+8 || b[0] != 1 && b[0] != 2 {
@@ -35,8 +35,8 @@ func parseMetadata(metadata string) (taskMetadata, bool) {
 	return m, true
 }
 
-// streamTime tells whether Kafka Streams has committed an offset.
-func streamTime(metadata string) bool {
+// isStreamsMetadata reports whether an offset's metadata was written by Kafka Streams.
+func isStreamsMetadata(metadata string) bool {
 	_, ok := parseMetadata(metadata)
 	return ok
 }

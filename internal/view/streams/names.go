@@ -17,7 +17,7 @@ const (
 	repartition = "-repartition"
 )
 
-// internal tells whether an application of this id can have made the topic for itself.
+// internal reports whether the topic can be an internal topic of the application with this id.
 func internal(topic, id string) bool {
 	rest, ok := strings.CutPrefix(topic, id+"-")
 	return ok && (strings.HasSuffix(rest, changelog) || strings.HasSuffix(rest, repartition))
@@ -26,7 +26,7 @@ func internal(topic, id string) bool {
 // stateStore is part of the names that the DSL gives to stores. That of builder.table(INPUT) begins with the input's name.
 const stateStore = "-STATE-STORE-"
 
-// generated tells whether the DSL has named a store or a repartition topic.
+// generated reports whether the DSL has named a store or a repartition topic.
 func generated(name string) bool {
 	return strings.HasPrefix(name, "KSTREAM-") || strings.HasPrefix(name, "KTABLE-") || strings.Contains(name, stateStore)
 }
@@ -61,25 +61,25 @@ func unsupported(store string) string {
 }
 
 func exists(topic string) error {
-	return fmt.Errorf("the topic %s exists already: take another id, or delete the topics of the application that had this one", topic)
+	return fmt.Errorf("the topic %s exists already: choose another id, or delete the topics of the application that had this one", topic)
 }
 
-// applications returns the Kafka Streams applications whose ids begin so: their topics look like those of the shorter id. Another
-// group says nothing about topics, and may well have the name of a store.
+// applications returns the Kafka Streams applications whose ids have the prefix: their topics look like those of the shorter id. Other
+// groups are ignored, since they own no topics and may well have the name of a store.
 func applications(ctx context.Context, admin *kadm.Client, prefix string) (ids []string, err error) {
 	groups, err := admin.ListGroups(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("the groups cannot be listed: %w", plain(err))
+		return nil, fmt.Errorf("cannot list the groups: %w", unwrapShards(err))
 	}
 	alike := slices.DeleteFunc(groups.Groups(), func(g string) bool { return !strings.HasPrefix(g, prefix) })
 	if len(alike) == 0 {
 		return nil, nil
 	}
-	for id, answer := range admin.FetchManyOffsets(ctx, alike...) {
-		if answer.Err != nil && !errors.Is(answer.Err, kerr.GroupIDNotFound) {
-			return nil, fmt.Errorf("the offsets of %s cannot be read: %w", id, plain(answer.Err))
+	for id, resp := range admin.FetchManyOffsets(ctx, alike...) {
+		if resp.Err != nil && !errors.Is(resp.Err, kerr.GroupIDNotFound) {
+			return nil, fmt.Errorf("cannot read the offsets of %s: %w", id, unwrapShards(resp.Err))
 		}
-		if slices.ContainsFunc(answer.Fetched.Sorted(), func(o kadm.OffsetResponse) bool { return streamTime(o.Metadata) }) {
+		if slices.ContainsFunc(resp.Fetched.Sorted(), func(o kadm.OffsetResponse) bool { return isStreamsMetadata(o.Metadata) }) {
 			ids = append(ids, id)
 		}
 	}

@@ -23,8 +23,8 @@ func (m *Move) committed(topic string, partition int32) int64 {
 func (m *Move) readUpTo(v *view.View, partition int32) int64 {
 	highest := int64(-1)
 	if partition < v.RealPartitions() {
-		for sub := range v.RuleOf(partition).Factor {
-			highest = max(highest, m.committed(v.Name, v.Virtual(partition, sub)))
+		for bucket := range v.RuleOf(partition).Factor {
+			highest = max(highest, m.committed(v.Name, v.Virtual(partition, bucket)))
 		}
 	}
 	return highest
@@ -67,7 +67,7 @@ func (m *Move) inherit(topic string, tasks, classes int32) ([]string, error) {
 		var ok bool
 		if inherited[class], ok = mergeMetadata(all); !ok {
 			return nil, fmt.Errorf("the tasks that read %s have emitted final results (onWindowClose) up to different times, so that merging them would repeat "+
-				"or omit some: take a view whose number of partitions is a multiple of %d", topic, tasks)
+				"or omit some: use a view whose number of partitions is a multiple of %d", topic, tasks)
 		}
 	}
 	return inherited, nil
@@ -79,7 +79,7 @@ func (m *Move) repartitionOffsets(p *Plan, t *Topic) error {
 	windowed := slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Kind == Window || t.Kind == Session })
 	if windowed && classes < t.before() && t.unread > 0 {
 		return fmt.Errorf("%s has %d unread records, and windows would drop some as late once its partitions are merged: "+
-			"let the application read them, or take a view whose number of partitions is a multiple of %d", t.Name, t.unread, t.before())
+			"let the application read them, or use a view whose number of partitions is a multiple of %d", t.Name, t.unread, t.before())
 	}
 	inherited, err := m.inherit(t.Name, t.before(), classes)
 	if err != nil {
@@ -138,13 +138,13 @@ func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 	}
 	logs, err := extents(ctx, client, to.Topic, to.Partitions)
 	if err != nil {
-		return fmt.Errorf("the offsets of %s cannot be listed: %w", to.Topic, err)
+		return fmt.Errorf("cannot list the offsets of %s: %w", to.Topic, err)
 	}
 	for p := range to.Partitions {
 		e := extent{logs[p].end, logs[p].end}
-		for sub := range to.Factor {
-			begin := &a.begins[to.Virtual(p, sub)]
-			if a.grown && begin.At < 0 { // auto.offset.reset could skip what has been written since the growth
+		for bucket := range to.Factor {
+			begin := &a.begins[to.Virtual(p, bucket)]
+			if a.grown && begin.At < 0 { // auto.offset.reset could skip the records written since the growth
 				begin.At, begin.LeaderEpoch = logs[p].start, -1
 			}
 			e.start = min(e.start, max(begin.At, logs[p].start))
@@ -177,11 +177,11 @@ func (a *aligner) visit(r *kgo.Record) error {
 	case a.grown && r.Key != nil && defaultPartition(r.Key, to.Partitions) != r.Partition:
 		a.misplaced.add(r)
 	case read:
-		cure := "let the application read all there is, and stop it then"
+		remedy := "let the application catch up, then stop it"
 		if a.grown {
-			cure = fmt.Sprintf("take a view whose number of partitions is a multiple of %d", from.Partitions*from.Factor)
+			remedy = fmt.Sprintf("use a view whose number of partitions is a multiple of %d", from.Partitions*from.Factor)
 		}
-		return fmt.Errorf("partition %d of %s would go on at the unread offset %d, and so read offset %d again, which would count twice: %s", v, to.Name, first, r.Offset, cure)
+		return fmt.Errorf("partition %d of %s would resume at the unread offset %d, and so read offset %d again, which would count twice: %s", v, to.Name, first, r.Offset, remedy)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (t *Topic) before() int32 { return int32(len(t.extents)) }
 type Plan struct {
 	Topics  []Topic
 	Offsets kadm.Offsets // of the new id
-	// Misplaced counts the records that [Move.AcceptMisplaced] has let pass.
+	// Misplaced counts the records that [Move.AcceptMisplaced] has accepted.
 	Misplaced int64
 	// Skipped are topics whose names fit both this application and another one with a longer id. They are not copied unless declared.
 	Skipped []string
@@ -125,7 +125,7 @@ func (m *Move) sizes() (map[int32]int32, error) {
 		}
 		for _, before := range sizesOf(in.From) {
 			if other, ok := sizes[before]; ok && other != in.To.Size() {
-				return nil, fmt.Errorf("its changelogs of %d partitions cannot get both %d and %d: take views of one size", before, other, in.To.Size())
+				return nil, fmt.Errorf("its changelogs of %d partitions cannot get both %d and %d: use views of one size", before, other, in.To.Size())
 			}
 			sizes[before] = in.To.Size()
 		}
@@ -138,7 +138,7 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	admin := kadm.NewClient(client)
 	details, err := admin.ListTopics(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the topics cannot be listed: %w", plain(err))
+		return nil, nil, fmt.Errorf("cannot list the topics: %w", unwrapShards(err))
 	}
 	others, err := applications(ctx, admin, m.From+"-")
 	if err != nil {
@@ -147,7 +147,7 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	for _, d := range details.Sorted() {
 		ofNewID := strings.HasPrefix(m.To, m.From+"-") && internal(d.Topic, m.To)
 		if ofNewID && !unfinished {
-			return nil, nil, exists(d.Topic) // whose it is cannot be told from its name
+			return nil, nil, exists(d.Topic) // the name does not show which application owns the topic
 		}
 		if ofNewID || !internal(d.Topic, m.From) {
 			continue
@@ -165,7 +165,7 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 			return nil, nil, exists(t.Copy)
 		}
 		if t.extents, err = stableExtents(ctx, client, t.Name, int32(len(d.Partitions))); err != nil {
-			return nil, nil, fmt.Errorf("the topic %s cannot be copied: %w", t.Name, err)
+			return nil, nil, fmt.Errorf("cannot copy the topic %s: %w", t.Name, err)
 		}
 		topics = append(topics, t)
 	}
@@ -206,7 +206,7 @@ func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[
 	}
 	details, err := admin.ListTopics(ctx, names...)
 	if err != nil {
-		return fmt.Errorf("its other inputs cannot be described: %w", plain(err))
+		return fmt.Errorf("cannot describe its other inputs: %w", unwrapShards(err))
 	}
 	for _, d := range details.Sorted() {
 		before := int32(len(d.Partitions))
@@ -214,7 +214,7 @@ func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[
 		case errors.Is(d.Err, kerr.UnknownTopicOrPartition):
 			delete(m.Committed, d.Topic)
 		case d.Err != nil:
-			return fmt.Errorf("its input %s cannot be described: %w", d.Topic, d.Err)
+			return fmt.Errorf("cannot describe its input %s: %w", d.Topic, d.Err)
 		case sizes[before] != 0 && sizes[before] != before:
 			return fmt.Errorf("it also reads %s, which has as many partitions as an input that moves, and so needs a view of %d partitions too: "+
 				"name that with another --to. If it no longer reads %[1]s, delete its offsets there", d.Topic, sizes[before])
@@ -227,11 +227,11 @@ func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[
 func idle(ctx context.Context, admin *kadm.Client, from, to string) (unfinished bool, err error) {
 	described, err := admin.DescribeGroups(ctx, from, to)
 	if err != nil {
-		return false, fmt.Errorf("the groups cannot be asked: %w", plain(err))
+		return false, fmt.Errorf("cannot describe the groups: %w", unwrapShards(err))
 	}
 	for _, g := range described.Sorted() {
 		if len(g.Members) > 0 {
-			return false, fmt.Errorf("the application %s runs: stop all its instances, and wait until their sessions have ended", g.Group)
+			return false, fmt.Errorf("the application %s is running: stop all its instances, and wait until their sessions have ended", g.Group)
 		}
 	}
 	offsets, err := admin.FetchOffsets(ctx, to)
@@ -242,19 +242,19 @@ func idle(ctx context.Context, admin *kadm.Client, from, to string) (unfinished 
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("the offsets of %s cannot be read: %w", to, plain(err))
+		return false, fmt.Errorf("cannot read the offsets of %s: %w", to, unwrapShards(err))
 	}
 	for _, o := range offsets.Sorted() {
 		if o.Metadata != mark {
-			return false, fmt.Errorf("the group %s has offsets already: take another id", to)
+			return false, fmt.Errorf("the group %s has offsets already: choose another id", to)
 		}
 		unfinished = true
 	}
 	return unfinished, nil
 }
 
-// plain takes what went wrong out of an error of kadm, which speaks of shards.
-func plain(err error) error {
+// unwrapShards returns the cause of a kadm error, without its wording about shards.
+func unwrapShards(err error) error {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		return shards.Errs[0].Err
 	}

@@ -15,7 +15,7 @@ const (
 	bufferBytes = 64 << 20
 	// maxRecordBytes is just below Kafka's default of socket.request.max.bytes.
 	maxRecordBytes = 99 << 20
-	// The least limit for batches that the producer accepts, and upper bounds for the framing of a batch with one record and of a header.
+	// The lowest limit for batches that the producer accepts, and upper bounds for the framing of a batch with one record and of a header.
 	minBatchBytes, batchFraming, headerFraming = 512, 128, 10
 )
 
@@ -46,7 +46,7 @@ func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
 	if err := c.write(ctx, client); err != nil {
 		return err
 	}
-	// client may remember an earlier topic of the copy's name, or that there was none.
+	// The producer reads back, because client may have cached metadata of an earlier topic of the copy's name, or of its absence.
 	return t.verify(ctx, producer, c.ledgers)
 }
 
@@ -65,15 +65,15 @@ type copier struct {
 func (c *copier) write(ctx context.Context, client *kgo.Client) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	// The producers would wait for ever for a Kafka that is away.
-	idle := time.AfterFunc(patience, func() { fail(fmt.Errorf("no record could be read or written for %v", patience)) })
+	// The producers would wait for ever while Kafka is down.
+	idle := time.AfterFunc(stallTimeout, func() { fail(fmt.Errorf("no record could be read or written for %v", stallTimeout)) })
 	defer idle.Stop()
 	done := func(r *kgo.Record, err error) {
 		if err != nil {
-			fail(fmt.Errorf("%s does not take a record of %d bytes: %w", c.Copy, sizeOf(r), err))
+			fail(fmt.Errorf("cannot produce a record of %d bytes to %s: %w", sizeOf(r), c.Copy, err))
 			return
 		}
-		idle.Reset(patience)
+		idle.Reset(stallTimeout)
 	}
 	var err error
 	for p := int32(0); p < c.before() && err == nil; p++ {

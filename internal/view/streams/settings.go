@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// settings are those of an original, as far as they matter to its copy.
+// settings are the configs of an original topic that matter to its copy.
 type settings struct {
 	own                map[string]*string // set on the topic itself; the copy is created with these
 	compacted, deleted bool               // the cleanup policy
@@ -30,7 +30,7 @@ func configure(ctx context.Context, admin *kadm.Client, topics []Topic) error {
 	}
 	all, err := admin.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return fmt.Errorf("the settings of topics cannot be read: %w", plain(err))
+		return fmt.Errorf("cannot read the settings of topics: %w", unwrapShards(err))
 	}
 	for i := range topics {
 		t := &topics[i]
@@ -39,7 +39,7 @@ func configure(ctx context.Context, admin *kadm.Client, topics []Topic) error {
 			err = found.Err
 		}
 		if err != nil {
-			return fmt.Errorf("the settings of the topic %s cannot be read: %w", t.Name, err)
+			return fmt.Errorf("cannot read the settings of the topic %s: %w", t.Name, err)
 		}
 		own, values := map[string]*string{}, map[string]string{}
 		for _, c := range found.Configs {
@@ -74,7 +74,7 @@ const (
 	additionalRetention = int64(24 * time.Hour / time.Millisecond)
 )
 
-// times are the lowest and highest timestamp, in milliseconds, of so many records of a partition.
+// times are the lowest and highest timestamp, in milliseconds, of a partition's records, with their count.
 type times struct{ records, oldest, newest int64 }
 
 func (t *times) add(timestamp int64) {
@@ -100,8 +100,8 @@ func (t *Topic) outliveRestore(partitions []times, now time.Time) {
 	}
 }
 
-// expired returns a partition from which Kafka may have deleted windows that the store still has, or -1. A store drops windows by
-// stream time, and Kafka by the clock: the two part in a backfill, and when the input is quiet for long.
+// expired returns a partition from which Kafka may have deleted windows that the store still has, or -1. A store drops windows by stream
+// time, and Kafka by the clock: the two diverge in a backfill, and when the input is quiet for long.
 func (t *Topic) expired(partitions []times, now time.Time) int {
 	if t.Retention < 0 {
 		return -1

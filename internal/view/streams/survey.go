@@ -14,7 +14,7 @@ type survey struct {
 	records    int64
 	partitions []times
 	fits       map[Kind]*fit
-	// values counts the records that are no tombstones, and suppressed those of them that have the header of suppress().
+	// values counts the records that are not tombstones, and suppressed those of them that have the header of suppress().
 	values, suppressed int64
 }
 
@@ -44,13 +44,13 @@ const proofBits = 30
 
 func (f *fit) possible() bool { return f.malformed.n == 0 && f.misplaced.n == 0 }
 
-// placementProves tells whether so many record keys lie in the partition of their hash that they must have been put there by it. With
-// one partition that is never so.
+// placementProves reports whether so many record keys lie in the partition of their hash that chance cannot explain it. With one partition
+// it is always false.
 func (f *fit) placementProves(partitions int32) bool {
 	return f.possible() && float64(len(f.keys))*math.Log2(float64(partitions)) >= proofBits
 }
 
-// crossedOften leaves room for timestamps that are equal by chance.
+// crossedOften tolerates timestamps that are equal by chance.
 func (f *fit) crossedOften(records int64) bool { return f.crossed.n*10 > records }
 
 func (t *Topic) survey(ctx context.Context, client *kgo.Client, samples []*sample) (*survey, error) {

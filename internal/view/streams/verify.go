@@ -58,12 +58,12 @@ func (t *Topic) digest(r *kgo.Record) uint64 {
 	return h.Sum64()
 }
 
-// verify reads the copy back. Each partition must have all offsets that were written and no others, and each record must lie with its
-// key and be unchanged. Of a block that the log cleaner has compacted meanwhile, only the places can be checked.
+// verify reads the copy back. Each partition must have all offsets that were written and no others, and each record must be in its key's
+// partition and be unchanged. Of a block that the log cleaner has compacted meanwhile, only the partitions can be checked.
 func (t *Topic) verify(ctx context.Context, client *kgo.Client, ledgers []ledger) error {
 	logs, err := extents(ctx, client, t.Copy, t.Partitions)
 	if err != nil {
-		return fmt.Errorf("%s cannot be read back: %w", t.Copy, err)
+		return fmt.Errorf("cannot read back %s: %w", t.Copy, err)
 	}
 	for p := range t.Partitions {
 		written := &ledgers[p]
@@ -73,7 +73,7 @@ func (t *Topic) verify(ctx context.Context, client *kgo.Client, ledgers []ledger
 		read := make([]block, len(written.blocks))
 		err := scan(ctx, client, t.Copy, p, logs[p], readCommitted, func(r *kgo.Record) error {
 			if partition, ok := t.place(r); !ok || r.Key != nil && partition != p {
-				return fmt.Errorf("the record at offset %d of partition %d of %s does not lie with its key", r.Offset, p, t.Copy)
+				return fmt.Errorf("the record at offset %d of partition %d of %s is not in its key's partition", r.Offset, p, t.Copy)
 			}
 			read[r.Offset/blockRecords].add(t.digest(r))
 			return nil

@@ -14,8 +14,8 @@ import (
 // probeGroup stands for all groups. The requests that name it neither create nor change a group.
 const probeGroup = "coordinatord-check"
 
-// MissingRights names the ACLs that the client's user lacks for adoption and, if mirror is set, for the mirror.
-func (c Client) MissingRights(ctx context.Context, mirror bool) (missing []string, err error) {
+// MissingACLs names the ACLs that the client's user lacks for adoption and, if mirror is set, for the mirror.
+func (c Client) MissingACLs(ctx context.Context, mirror bool) (missing []string, err error) {
 	switch err := c.Read(ctx, probeGroup)[probeGroup].Err; {
 	case errors.Is(err, kerr.GroupAuthorizationFailed) && mirror:
 		return []string{"READ on all groups", "DELETE on all groups"}, nil // either includes DESCRIBE
@@ -51,7 +51,7 @@ func (c Client) unreadableTopics(ctx context.Context) (names []string, err error
 		return nil, err
 	}
 	for _, t := range resp.Topics {
-		if told := t.AuthorizedOperations >= 0; told && t.Topic != nil && !t.IsInternal && t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0 {
+		if reported := t.AuthorizedOperations >= 0; reported && t.Topic != nil && !t.IsInternal && t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0 {
 			names = append(names, *t.Topic)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 
 // Waiting for the other daemons after a change.
 const (
-	spreadTimeout = 3 * time.Second
-	silentTimeout = 500 * time.Millisecond // for one that has not answered the leader lately: it may be back by now
-	spreadPause   = 10 * time.Millisecond  // between questions to one daemon
+	replicaTimeout      = 3 * time.Second
+	unreachableTimeout  = 500 * time.Millisecond // for a daemon that the leader has not reached lately: it may be back by now
+	replicaPollInterval = 10 * time.Millisecond  // between requests to one daemon
 )
 
-// spread waits until every other daemon that answers has the present image, or a later one.
-func (r *Registry) spread(ctx context.Context) {
+// awaitReplicas waits until every other reachable daemon has the current image, or a later one.
+func (r *Registry) awaitReplicas(ctx context.Context) {
 	if r.cfg.Has == nil {
 		return
 	}
@@ -36,9 +36,9 @@ func (r *Registry) spread(ctx context.Context) {
 }
 
 func (r *Registry) await(ctx context.Context, m raftstore.Member, sequence uint64) {
-	timeout := spreadTimeout
+	timeout := replicaTimeout
 	if !m.Alive {
-		timeout = silentTimeout
+		timeout = unreachableTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -48,9 +48,9 @@ func (r *Registry) await(ctx context.Context, m raftstore.Member, sequence uint6
 			return
 		}
 		select {
-		case <-time.After(spreadPause):
+		case <-time.After(replicaPollInterval):
 		case <-ctx.Done():
-			r.cfg.Logger.Warn("another daemon may not have heard of a change of the views yet: a client that asks it for the name could make Kafka create a topic",
+			r.cfg.Logger.Warn("cannot confirm that another daemon has applied a change of the views; a Metadata request for the view there could make Kafka create a topic",
 				zap.Uint64("node", m.ID), zap.Uint64("sequence", sequence), zap.Error(err))
 			return
 		}
@@ -61,11 +61,11 @@ func behindError(behind []string) error {
 	return fmt.Errorf("%w: %s must first run a release that does", view.ErrBehind, strings.Join(behind, " and "))
 }
 
-// growthBehindError names daemons that know views, but no growth or settings.
+// growthBehindError names daemons that support views, but not their growth or settings.
 type growthBehindError []string
 
 func (e growthBehindError) Error() string {
-	return "a view can grow or have settings only once every daemon knows how: " + strings.Join(e, " and ") + " must be upgraded first"
+	return "a view can grow or have settings only once every daemon supports that: " + strings.Join(e, " and ") + " must be upgraded first"
 }
 
 func (growthBehindError) Unwrap() error { return view.ErrBehind }
