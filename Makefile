@@ -47,7 +47,7 @@ build: build-notice ## everyday: build bin/coordinatord
 	$(GO) build -ldflags '-X main.release=$(VERSION)' -o bin/coordinatord ./cmd/coordinatord
 
 .PHONY: run
-run: build ## everyday: build, then run one daemon with an in-process stand-in for Kafka that has a topic, orders
+run: build ## everyday: build, then run one daemon with an in-process fake Kafka that has a topic, orders
 	@exec bin/coordinatord dev --topics orders:6
 
 .PHONY: demo

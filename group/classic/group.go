@@ -123,7 +123,7 @@ func (g *Group) replaceProtocols(mb *member, list []image.Protocol) {
 	g.offered.Count(mb.Protocols, 1)
 }
 
-// supports tells whether a member with this protocol type and list could be in the group.
+// supports reports whether a member with this protocol type and list could be in the group.
 func (g *Group) supports(protocolType string, list []image.Protocol) bool {
 	if g.State == kind.StateEmpty {
 		return protocolType != "" && len(list) > 0

@@ -20,7 +20,7 @@ type member struct {
 
 func (mb *member) parked() bool { return mb.join != 0 || mb.Sync != 0 }
 
-// stillUses tells whether a generation is the member's from before a conversion, which is valid until its next join.
+// stillUses reports whether a generation is the member's from before a conversion, which is valid until its next join.
 func (mb *member) stillUses(generation int32) bool {
 	return mb.oldGeneration > 0 && generation == mb.oldGeneration
 }

@@ -172,7 +172,7 @@ func (g *Group) emptied() {
 	g.answerParkedLeaves(image.None)
 }
 
-// remove takes a member out of the group. A client that still waits is told that it is unknown, so that it joins anew.
+// remove takes a member out of the group. A client that still waits is told that it is unknown, so that it rejoins.
 func (g *Group) remove(mb *member) {
 	g.answerJoin(mb, kind.RefusedJoin(image.UnknownMemberID, ""))
 	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.UnknownMemberID})

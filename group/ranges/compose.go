@@ -105,7 +105,7 @@ func (g *Group) compose() {
 	g.propose(c)
 }
 
-// syncsWait tells whether a SyncGroup is parked.
+// syncsWait reports whether a SyncGroup is parked.
 func (g *Group) syncsWait() bool {
 	for _, mb := range g.Members {
 		if mb.Sync != 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// deleted tells whether a partition's topic was deleted, or deleted and created anew.
+// deleted reports whether a partition's topic was deleted or recreated.
 func (g *Group) deleted(pi *image.PartitionImage) bool {
 	return g.Durable.Topic(pi.Topic).Disowns(pi.ID)
 }

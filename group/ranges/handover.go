@@ -50,7 +50,7 @@ func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *me
 	h.to, h.reconciled = to, g.reconciled
 }
 
-// holds tells whether a worker holds a partition, which only a plain member's does as a whole.
+// holds reports whether a worker holds a partition, which only a plain member's does as a whole.
 func holds(pi *image.PartitionImage, w keyrange.Worker) bool {
 	_, owner := pi.Owners.At(0)
 	return owner.Worker == w

@@ -144,7 +144,7 @@ func (c *composer) composeJoins() {
 	c.omissions()
 }
 
-// composeJoin puts one join into the record, or answers it, and tells whether it is dealt with.
+// composeJoin puts one join into the record, or answers it, and reports whether it is dealt with.
 func (c *composer) composeJoin(in *joining) bool {
 	im := c.im
 	old := -1

@@ -123,7 +123,7 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 	return mb
 }
 
-// dropRemovedMembers takes out the members that the image no longer has, and tells whether there were any.
+// dropRemovedMembers takes out the members that the image no longer has, and reports whether there were any.
 func (g *Group) dropRemovedMembers() bool {
 	before := len(g.Members)
 	g.Members = slices.DeleteFunc(g.Members, func(mb *member) bool {

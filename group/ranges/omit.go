@@ -72,7 +72,7 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 	}
 }
 
-// listsAny tells whether any slot of r is held, under whichever lease.
+// listsAny reports whether any slot of r is held, under whichever lease.
 func listsAny(held []event.HeldRange, key partKey, r keyrange.Range) bool {
 	return slices.ContainsFunc(held, func(h event.HeldRange) bool {
 		return h.Partition == key.partition && h.Topic == key.topic && !h.Range.Overlap(r).Empty()

@@ -23,7 +23,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	g.Stage(c, r, nil)
 }
 
-// awaitsVerdict tells whether a free range has to wait for the end of a transaction, and notes that the group waits.
+// awaitsVerdict reports whether a free range has to wait for the end of a transaction, and notes that the group waits.
 func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
 	if g.Image.Staged == nil || !g.Image.Undecided(key.topic, key.partition, r) {
 		return false
@@ -58,7 +58,7 @@ func (g *Group) eachStaged(key partKey, f func(keyrange.Range, keyrange.Position
 	}
 }
 
-// verdictMayHaveCome tells whether a withheld range is worth another look.
+// verdictMayHaveCome reports whether a withheld range is worth another look.
 func (g *Group) verdictMayHaveCome() bool {
 	return g.withheldAt != 0 && g.withheldAt != g.Durable.StagedChanges()
 }

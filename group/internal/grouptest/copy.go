@@ -13,7 +13,7 @@ import (
 // Copy is a materialised copy, as the store keeps it.
 type Copy map[image.Key][]byte
 
-// Materialise takes what changed in m into a copy.
+// Materialise writes the changes of m into a copy.
 func Materialise(m *group.Machine, into Copy) {
 	m.TakeDirty(func(key image.Key, r image.Record) {
 		if r == nil {

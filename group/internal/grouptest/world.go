@@ -30,7 +30,7 @@ type World struct {
 	Answered  map[event.ReqID]bool
 	Fresh     int
 	OnNotices func([]event.Notice) // called with the notices of each step, when set
-	OnAsks    func([]event.Ask)    // called with what a step asks for, when set
+	OnAsks    func([]event.Ask)    // called with the lookups of each step, when set
 	OnReply   func(event.Reply)    // called for each reply, when set
 	handed    map[string]int32     // by group, the last generation that was begun
 	Out       strings.Builder
@@ -46,7 +46,7 @@ func NewWorld(t testing.TB, cfg group.Config) *World {
 	}
 }
 
-// Step gives the leader an event and takes what comes of it.
+// Step passes an event to the leader and handles its effects.
 func (w *World) Step(ev event.Event) { w.TakeEffects(w.Leader.Step(w.Now, ev)) }
 
 // TakeEffects checks the leader, notes its replies, and lands its proposals unless they are held.

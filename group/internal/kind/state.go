@@ -8,7 +8,7 @@ import "github.com/coordinatord/coordinatord/group/image"
 //	Empty ─────────────▶ Preparing ─────────────────────────▶ Completing
 //	  ▲                   │  ▲  ▲                               │    │ leader's sync, committed
 //	  └───────────────────┘  │  └───────────────────────────────┘    ▼
-//	   nobody joined         └────────────────────────────────── Stable
+//	   no one joined         └────────────────────────────────── Stable
 //
 // Kafka's Dead is not a state here: a group that is gone is not found.
 type State uint8

@@ -72,7 +72,7 @@ func (m *Move) takeSample(ctx context.Context, client *kgo.Client, v *view.View)
 	return s, nil
 }
 
-// lookUp tells whether some record of the samples has a key, and whether the timestamp is known, but only from records with other keys.
+// lookUp reports whether some record of the samples has a key, and whether the timestamp is known, but only from records with other keys.
 // An entry gets the timestamp of the record for which it is written, so the latter is a sign of a store that is keyed by a part of the value.
 func lookUp(samples []*sample, key []byte, timestamp int64) (known, crossed bool) {
 	hash := maphash.Bytes(seed, key)
