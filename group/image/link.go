@@ -61,7 +61,7 @@ func (st *State) Changed(since uint64) (names []string, next uint64) {
 			names = append(names, im.Name)
 		}
 	}
-	for name, l := range st.links { // the order does not matter: the result is a set
+	for name, l := range st.links { // the order is not seen: the result is a set
 		if since == 0 || l.Deleted {
 			names = append(names, name)
 		}
