@@ -56,7 +56,7 @@ func openBolt(path string, opts *bbolt.Options, buckets ...[]byte) (*bbolt.DB, e
 	return db, nil
 }
 
-// openError tells a damaged file from one that only cannot be opened now.
+// openError distinguishes a damaged file from a lock or an error of the system.
 func openError(path string, err error) error {
 	var pathErr *fs.PathError
 	var errno syscall.Errno
@@ -96,8 +96,8 @@ func createBolt(path string, opts *bbolt.Options, buckets [][]byte) error {
 	return syncDir(filepath.Dir(path))
 }
 
-// checkBolt visits every page that is in use. Opening for writing does so too, to find the free ones, but in a goroutine of
-// bbolt's own, where whatever is wrong may end the process without a word for the operator.
+// checkBolt visits every page that is in use. Opening for writing does so too, to find the free pages, but in a goroutine of bbolt, where
+// a panic would end the process without a readable error.
 func checkBolt(path string) error {
 	_, err := guardFaults(func() (struct{}, error) {
 		db, err := readBolt(path)
@@ -116,8 +116,7 @@ func readBolt(path string) (*bbolt.DB, error) {
 	return guardFaults(func() (*bbolt.DB, error) { return bbolt.Open(path, 0, opts) })
 }
 
-// guardFaults turns what a damaged file does to bbolt (panics on impossible pages, faults beyond the end of a truncated
-// file's mapping) into an error.
+// guardFaults turns bbolt's panics on invalid pages, and memory faults beyond the end of a truncated file, into an error.
 func guardFaults[T any](f func() (T, error)) (v T, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

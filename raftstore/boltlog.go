@@ -183,7 +183,7 @@ func (l *boltLog) DeleteRange(lo, hi uint64) error {
 	}
 }
 
-// deleteSome removes a part of lo..hi and tells whether nothing of it is left.
+// deleteSome removes a part of lo..hi and reports whether the range is empty now.
 func (l *boltLog) deleteSome(lo, hi uint64) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,7 @@ const (
 	bucketHead = 16 // its root, or 0 and then a leaf of its own; and its sequence
 )
 
-// boltPages visits the pages of a database that are in use, and finds whatever bbolt would.
+// boltPages visits the pages of a database that are in use, and finds the damage that bbolt would panic on.
 type boltPages struct {
 	file  *os.File
 	size  int    // of a page in bytes
@@ -30,7 +30,7 @@ type boltPages struct {
 	pages [][]byte
 }
 
-// checkPages returns what is wrong with the pages that the transaction reaches.
+// checkPages verifies the pages that the transaction reaches.
 func checkPages(path string, tx *bbolt.Tx) (err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -47,10 +47,10 @@ func checkPages(path string, tx *bbolt.Tx) (err error) {
 	return err
 }
 
-// read reads a page with its overflow. It stays as it is until another one of that depth is read.
+// read reads a page with its overflow. The result is valid until another page of that depth is read.
 func (p *boltPages) read(id uint64, depth int) ([]byte, error) {
 	if id < 2 || id >= uint64(len(p.seen)) {
-		return nil, fmt.Errorf("page %d is none of %d", id, len(p.seen))
+		return nil, fmt.Errorf("page %d is outside the file's %d pages", id, len(p.seen))
 	}
 	if len(p.pages) == depth {
 		p.pages = append(p.pages, make([]byte, p.size))
@@ -68,7 +68,7 @@ func (p *boltPages) read(id uint64, depth int) ([]byte, error) {
 	}
 	for i := range all {
 		if p.seen[id+i] {
-			return nil, fmt.Errorf("page %d is there twice", id+i)
+			return nil, fmt.Errorf("page %d is referenced twice", id+i)
 		}
 		p.seen[id+i] = true
 	}
@@ -82,8 +82,8 @@ func (p *boltPages) read(id uint64, depth int) ([]byte, error) {
 	return page, nil
 }
 
-// check checks a page and what is below it. Its first key is at least least, and all are less than beyond, if those are not
-// nil. It returns the last key, which stays as it is until the next page is read.
+// check verifies a page and its subtree. All keys must be at least least and less than beyond; nil is no bound. It returns the last key,
+// which is valid until the next page is read.
 func (p *boltPages) check(id uint64, depth int, least, beyond []byte) (last []byte, err error) {
 	page, err := p.read(id, depth)
 	if err != nil {
@@ -149,7 +149,7 @@ func (p *boltPages) checkBucket(value []byte, depth int) error {
 
 func pageCount(page []byte) int { return int(binary.NativeEndian.Uint16(page[10:])) }
 
-// boltElement is a page below a branch, or what is in a leaf.
+// boltElement is a child of a branch page, or a key and value of a leaf.
 type boltElement struct {
 	key, value []byte
 	child      uint64

@@ -22,7 +22,7 @@ type files struct {
 	snapshots *snapshots
 }
 
-// openFiles opens or creates them. A copy of the state that cannot be opened is left nil and told in damage.
+// openFiles opens or creates the files. If the materialised copy is damaged, state is nil and damage has the reason.
 func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 	f = &files{dir: shardDir(cfg.Dir, cfg.Shard)}
 	if err := mkdirSynced(f.dir); err != nil {
@@ -46,7 +46,7 @@ func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 	if f.stable, err = openBoltStable(filepath.Join(f.dir, "stable.db"), p); err != nil {
 		return f, nil, err
 	}
-	if f.snapshots, err = openSnapshots(f.dir, newHCLog(cfg.Logger, cfg.lone())); err != nil {
+	if f.snapshots, err = openSnapshots(f.dir, newHCLog(cfg.Logger, cfg.singleVoter())); err != nil {
 		return f, nil, err
 	}
 	f.state, err = openState(f.statePath())
@@ -70,18 +70,18 @@ func (f *files) close() {
 	}
 }
 
-// booted is what the start found out.
+// booted is the result of boot.
 type booted struct {
 	pos     position           // where the state was loaded
 	copied  *raft.SnapshotMeta // the materialised copy as a snapshot for Raft to start from; nil if a snapshot is as new
-	rewrite []Change           // the whole state, when the copy must be brought to it
-	renew   bool               // the copy must be brought to rewrite
+	rewrite []Change           // the whole state, if the copy must be rewritten
+	renew   bool               // the copy must be replaced by rewrite
 	newest  uint64             // index of the newest snapshot, 0 if there is none
 	lag     uint64             // entries between the newest snapshot and pos
 }
 
-// boot loads the newest sound copy of the state into the owner. It refuses when what is left on the disk does not reach
-// from a sound copy to the end of the log without a gap, because then something that was acknowledged is lost.
+// boot loads the newest intact copy of the state into the handler. It fails if the log does not continue from that copy without a gap,
+// because acknowledged entries are lost then.
 func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 	first, err := f.log.FirstIndex()
 	if err != nil {
@@ -128,7 +128,7 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 			}
 		case meta != nil:
 			if b.rewrite, err = f.loadSnapshot(h, meta); err != nil {
-				cfg.Logger.Error("a snapshot is passed over", zap.String("snapshot", meta.ID), zap.Error(err))
+				cfg.Logger.Error("cannot load a snapshot, skipping it", zap.String("snapshot", meta.ID), zap.Error(err))
 				f.snapshots.hide(meta.ID)
 				faults = errors.Join(faults, err)
 				continue
@@ -143,7 +143,7 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 				return nil, errors.Join(err, faults)
 			}
 			if err := h.Load(0, func() ([]byte, []byte, bool, error) { return nil, nil, false, nil }); err != nil {
-				return nil, fmt.Errorf("raftstore: the owner refuses the empty state: %w", err)
+				return nil, fmt.Errorf("raftstore: the handler cannot load the empty state: %w", err)
 			}
 			b.renew = damage != nil
 		}
@@ -174,17 +174,17 @@ func (f *files) newestSnapshot() (*raft.SnapshotMeta, position, error) {
 	}
 }
 
-// checkLog refuses a log that does not go on from base, up to where the state is known to have been. It removes a log that the
+// checkLog refuses a log that does not continue from base up to the last index known to have been applied. It removes a log that the
 // newest snapshot, which may be nil, has replaced.
 func (f *files) checkLog(cfg *Config, newest *raft.SnapshotMeta, base, first, last uint64, fromCopy bool, pos *position) error {
 	if last > 0 && first > base+1 {
-		return fmt.Errorf("%w: the log in %s begins at %d, and no sound copy of the state reaches further than %d", ErrDamaged, f.dir, first, base)
+		return fmt.Errorf("%w: the log in %s begins at %d, and no intact copy of the state reaches further than %d", ErrDamaged, f.dir, first, base)
 	}
-	if last < base && (cfg.lone() || fromCopy) {
+	if last < base && (cfg.singleVoter() || fromCopy) {
 		return fmt.Errorf("%w: the log in %s ends at %d, and the state was at %d already", ErrDamaged, f.dir, last, base)
 	}
 	replaced := last > 0 && last < base
-	if newest != nil && !fromCopy && !cfg.lone() {
+	if newest != nil && !fromCopy && !cfg.singleVoter() {
 		var l raft.Log
 		replaced = replaced || f.log.GetLog(newest.Index, &l) == nil && l.Term != newest.Term
 	}
@@ -201,14 +201,14 @@ func (f *files) checkLog(cfg *Config, newest *raft.SnapshotMeta, base, first, la
 			return fmt.Errorf("%w: entry %d of the log in %s cannot be read: %w", ErrDamaged, pos.index, f.dir, err)
 		}
 		if l.Term != pos.term {
-			return fmt.Errorf("%w: the log and the copy of the state in %s are not of one history (entry %d has term %d and term %d)",
+			return fmt.Errorf("%w: the log and the copy of the state in %s have diverged (entry %d has term %d and term %d)",
 				ErrDamaged, f.dir, pos.index, l.Term, pos.term)
 		}
 	}
 	return nil
 }
 
-// loadCopy loads the materialised copy. An error means that the copy cannot be used, and that the owner kept its old state.
+// loadCopy loads the materialised copy. After an error the copy cannot be used, and the handler has kept its old state.
 func (f *files) loadCopy(h Handler, pos position) error {
 	_, err := guardFaults(func() (struct{}, error) {
 		return struct{}{}, f.state.db.View(func(tx *bbolt.Tx) error { return h.Load(pos.index, values(tx)) })
@@ -239,16 +239,16 @@ func copyAsSnapshot(p position) (*raft.SnapshotMeta, error) {
 	}, nil
 }
 
-// replaceState puts a damaged copy aside, for someone to look at, and begins a new one.
+// replaceState renames a damaged copy, so that it can be examined, and creates a new one.
 func (f *files) replaceState(cfg *Config, damage error) error {
 	path := f.statePath()
-	cfg.Logger.Error("the materialised copy is damaged and is made anew", zap.String("kept", path+".damaged"), zap.Error(damage))
+	cfg.Logger.Error("the materialised copy is damaged and will be rebuilt", zap.String("kept", path+".damaged"), zap.Error(damage))
 	if f.state != nil {
 		_ = f.state.Close()
 		f.state = nil
 	}
 	if err := os.Rename(path, path+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("raftstore: the damaged %s cannot be put aside: %w", path, err)
+		return fmt.Errorf("raftstore: the damaged %s cannot be renamed: %w", path, err)
 	}
 	crashpoint("state-set-aside")
 	var err error

@@ -178,14 +178,14 @@ func TestBootRefuses(t *testing.T) {
 					change(t, p, flipMiddle)
 				}
 			},
-			is: ErrDamaged, says: []string{"begins at", "no sound copy"},
+			is: ErrDamaged, says: []string{"begins at", "no intact copy"},
 		},
 		"the older snapshot does not reach the log": {
 			harm: func(t *testing.T, f *filled) {
 				require.NoError(t, os.Remove(f.path("state.db")))
 				change(t, f.newestSnapshots(t)[0], flipMiddle)
 			},
-			is: ErrDamaged, says: []string{"begins at", "no sound copy"},
+			is: ErrDamaged, says: []string{"begins at", "no intact copy"},
 		},
 		"the log is gone": {
 			harm: func(t *testing.T, f *filled) { require.NoError(t, os.Remove(f.path("log.db"))) },
@@ -225,7 +225,7 @@ func TestBootRefuses(t *testing.T) {
 				require.NoError(t, s.write(position{index: f.copied + 2, term: 99}, nil, false))
 				require.NoError(t, s.Close())
 			},
-			is: ErrDamaged, says: []string{"not of one history"},
+			is: ErrDamaged, says: []string{"have diverged"},
 		},
 		"a log that is no database": {
 			harm: func(t *testing.T, f *filled) {

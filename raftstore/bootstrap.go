@@ -25,8 +25,8 @@ func nodeOf(id raft.ServerID) uint64 {
 	return n
 }
 
-// loneAddress stands for the address of a single voter, which nobody dials.
-func loneAddress(node uint64) string { return "node-" + strconv.FormatUint(node, 10) }
+// singleVoterAddress is a placeholder for the address of a single voter, which is never dialled.
+func singleVoterAddress(node uint64) string { return "node-" + strconv.FormatUint(node, 10) }
 
 // voters is the configuration that an empty directory begins with, the same on every node.
 func (c *Config) voters() raft.Configuration {
@@ -47,8 +47,7 @@ func (c *Config) initial() []Peer {
 	return peers
 }
 
-// empty tells whether the directory has never had a configuration. A log that is empty although elections were held is a
-// lost one.
+// empty reports whether the directory has never had a configuration. An empty log after an election means that the log was lost.
 func (f *files) empty(d *directory) (bool, error) {
 	last, err := f.log.LastIndex()
 	if err != nil {
@@ -62,7 +61,7 @@ func (f *files) empty(d *directory) (bool, error) {
 		return false, nil
 	}
 	if d.id.Voteless {
-		return true, nil // it heard of terms, but was never given anything
+		return true, nil // it has seen terms, but has received no entries
 	}
 	term, err := f.stable.GetUint64(keyTerm)
 	if err != nil && err != errNotFound { //nolint:errorlint // our own store returns it as it is
@@ -74,8 +73,8 @@ func (f *files) empty(d *directory) (bool, error) {
 	return true, nil
 }
 
-// found decides what an empty directory begins as: the only voter, one of several, or without a vote.
-func (s *Store) found() error {
+// initialise decides the role of a node with an empty directory: single voter, initial voter of a cluster, or without a vote.
+func (s *Store) initialise() error {
 	d := s.dir
 	switch {
 	case d.id.Voteless:
@@ -88,7 +87,7 @@ func (s *Store) found() error {
 			return err
 		}
 		if founders == nil {
-			s.log.Warn("this node begins without a vote: its directory is empty and the cluster is not, so that it may have forgotten what it " +
+			s.log.Warn("this node begins without a vote: its data directory is empty and the cluster is not, so it may have lost entries that it " +
 				"acknowledged; remove it from the cluster and add it again (coordinatord cluster remove, add)")
 			return d.change(func(id *Identity) { id.Voteless = true })
 		}
@@ -110,19 +109,19 @@ func (f *files) bootstrap(cfg *Config) error {
 	return f.log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(cfg.voters())})
 }
 
-// checkVoters refuses a directory that belongs to a cluster when this node has no way to reach the others. The initial
-// voters that the configuration names do not matter any more once a directory has voters of its own.
+// checkVoters refuses a directory that belongs to a cluster if this node has no transport. Once a directory has a Raft configuration, the
+// initial voters of Config no longer matter.
 func (s *Store) checkVoters(have raft.Configuration) error {
-	if !s.cfg.lone() {
+	if !s.cfg.singleVoter() {
 		if len(s.cfg.Peers) > 0 && len(have.Servers) > 0 && !sameIDs(have, s.cfg.voters()) {
-			s.log.Info("the cluster has other members than the initial ones by now", zap.String("members", describe(have)))
+			s.log.Info("the cluster's members differ from the initial voters", zap.String("members", describe(have)))
 		}
 		return nil
 	}
 	if len(have.Servers) == 0 || sameIDs(have, s.cfg.voters()) {
 		return nil
 	}
-	return fmt.Errorf("%w: it is of a cluster with the members %s, and without --cluster or --join this node cannot reach them", ErrOtherVoters, describe(have))
+	return fmt.Errorf("%w: it belongs to a cluster with the members %s, and without --cluster or --join this node cannot reach them", ErrOtherVoters, describe(have))
 }
 
 func ids(c raft.Configuration) (ids []uint64) {
@@ -135,7 +134,7 @@ func ids(c raft.Configuration) (ids []uint64) {
 
 func sameIDs(a, b raft.Configuration) bool { return slices.Equal(ids(a), ids(b)) }
 
-// describe writes a configuration as --cluster takes it.
+// describe formats a configuration in the syntax of --cluster.
 func describe(c raft.Configuration) string {
 	var parts []string
 	for _, s := range c.Servers {

@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checkedSink reads along what another node sends as its snapshot, and lets it become one of this node's only when it is
-// sound to its last byte. Before that nothing is replaced: neither the state, nor the log, nor older snapshots.
+// checkedSink verifies a snapshot of another node while it is received, and stores it only if it is intact to its last byte. Until then
+// neither the state, nor the log, nor older snapshots are replaced.
 type checkedSink struct {
 	raft.SnapshotSink
 	pipe    *io.PipeWriter
-	done    chan error // the verdict of the reader; has room
+	done    chan error // the result of the check; buffered
 	once    sync.Once
-	err     error // the verdict
+	err     error // the result, once it was received from done
 	trusted bool
 }
 
@@ -55,8 +55,8 @@ func checkSnapshot(from io.Reader, index uint64) error {
 	}
 }
 
-// verdict ends the check and returns what is wrong.
-func (c *checkedSink) verdict() error {
+// finishCheck ends the check and returns its result.
+func (c *checkedSink) finishCheck() error {
 	c.once.Do(func() {
 		_ = c.pipe.Close()
 		c.err = <-c.done
@@ -64,9 +64,9 @@ func (c *checkedSink) verdict() error {
 	return c.err
 }
 
-// trust ends the check: this node writes its own snapshot, which carries its checksum to whoever reads it.
+// trust skips the check for this node's own snapshot. Its checksum is verified when it is read.
 func (c *checkedSink) trust() {
-	_ = c.verdict()
+	_ = c.finishCheck()
 	c.trusted = true
 }
 
@@ -76,22 +76,22 @@ func (c *checkedSink) Write(b []byte) (int, error) {
 		return c.SnapshotSink.Write(b)
 	}
 	if _, err := c.pipe.Write(b); err != nil {
-		return 0, fmt.Errorf("raftstore: the snapshot that another node sends is refused: %w", err)
+		return 0, fmt.Errorf("raftstore: cannot receive a snapshot: %w", err)
 	}
 	return c.SnapshotSink.Write(b)
 }
 
 // Close implements raft.SnapshotSink.
 func (c *checkedSink) Close() error {
-	if err := c.verdict(); err != nil && !c.trusted {
+	if err := c.finishCheck(); err != nil && !c.trusted {
 		_ = c.SnapshotSink.Cancel()
-		return fmt.Errorf("raftstore: the snapshot that another node sent is refused: %w", err)
+		return fmt.Errorf("raftstore: cannot receive a snapshot: %w", err)
 	}
 	return c.SnapshotSink.Close()
 }
 
 // Cancel implements raft.SnapshotSink.
 func (c *checkedSink) Cancel() error {
-	_ = c.verdict()
+	_ = c.finishCheck()
 	return c.SnapshotSink.Cancel()
 }

@@ -56,8 +56,8 @@ func listen(network *bubble.Network, cfg *Config) (*peer.Port, error) {
 	return port, nil
 }
 
-// census asks the nodes of the test what the daemon asks over the network. A node that is down does not answer.
-func (c *cluster) census(f Founding) (map[uint64]string, error) {
+// bootstrap asks the nodes of the test what the daemon asks over the network. A node that is down does not answer.
+func (c *cluster) bootstrap(f Founding) (map[uint64]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.empty[f.NodeID] = f.Standing()
@@ -88,7 +88,7 @@ func newCluster(t *testing.T, change func(c *Config)) *cluster {
 	peers := []Peer{peerAt(1), peerAt(2), peerAt(3)}
 	for _, p := range peers {
 		cfg := testConfig(t, t.TempDir())
-		cfg.NodeID, cfg.Peers, cfg.Found = p.ID, peers, c.census
+		cfg.NodeID, cfg.Peers, cfg.Found = p.ID, peers, c.bootstrap
 		cfg.ProposeTimeout, cfg.StallTimeout = defaultProposeTimeout, defaultStallTimeout
 		cfg.Logger = cfg.Logger.With(zap.Uint64("node", p.ID))
 		if change != nil {
@@ -138,11 +138,11 @@ func (c *cluster) start(nodes ...*node) {
 	}
 }
 
-// elect has the node with the most entries stand for election now, and not when it has heard nobody for a time-out. If
+// elect has the node with the most entries stand for election now, and not when it has heard nobody for a timeout. If
 // there is a leader, nothing happens.
 func elect(nodes []*node) {
 	s := slices.MaxFunc(nodes, func(a, b *node) int { return cmp.Compare(a.s.raft.LastIndex(), b.s.raft.LastIndex()) }).s
-	// Raft looks at the clock whenever the time-out becomes shorter.
+	// Raft looks at the clock whenever the timeout becomes shorter.
 	for _, d := range []time.Duration{s.cfg.HeartbeatTimeout / 2, s.cfg.HeartbeatTimeout} {
 		s.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = d, d })
 	}

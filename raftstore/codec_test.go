@@ -249,20 +249,20 @@ func TestMaterialiserMerges(t *testing.T) {
 	m := newMaterialiser(s, 0, &poison{}, nil)
 	held, err := s.db.Begin(true)
 	require.NoError(t, err)
-	set := func(index uint64, key, value string, v chan view) {
-		m.enqueue(job{pos: position{index: index, term: 1}, changes: []Change{{Key: []byte(key), Value: []byte(value)}}, view: v})
+	set := func(index uint64, key, value string, v chan checkpoint) {
+		m.enqueue(job{pos: position{index: index, term: 1}, changes: []Change{{Key: []byte(key), Value: []byte(value)}}, checkpoint: v})
 	}
 	set(1, "first", "1", nil)
 	require.True(t, m.busy())
 	set(2, "a", "1", nil)
 	set(3, "b", "1", nil)
-	first := make(chan view, 1)
+	first := make(chan checkpoint, 1)
 	set(4, "a", "2", first)
 	set(5, "a", "3", nil)
-	second := make(chan view, 1)
-	m.enqueue(job{pos: position{index: 5, term: 1}, view: second})
+	second := make(chan checkpoint, 1)
+	m.enqueue(job{pos: position{index: 5, term: 1}, checkpoint: second})
 	require.NoError(t, held.Rollback())
-	read := func(v view) map[string]string {
+	read := func(v checkpoint) map[string]string {
 		require.NoError(t, v.err)
 		got := map[string]string{}
 		require.NoError(t, each(values(v.tx), func(k, value []byte) error {
@@ -281,7 +281,7 @@ func TestMaterialiserMerges(t *testing.T) {
 	m.enqueue(job{pos: position{index: 9, term: 2}, changes: []Change{{Key: []byte("new"), Value: []byte("1")}}, replace: true})
 	set(10, "more", "1", nil)
 	m.close()
-	late := make(chan view, 1)
+	late := make(chan checkpoint, 1)
 	set(11, "late", "1", late)
 	require.ErrorIs(t, (<-late).err, ErrClosed)
 	p, err := s.position()
@@ -289,7 +289,7 @@ func TestMaterialiserMerges(t *testing.T) {
 	require.Equal(t, position{index: 10, term: 1}, position{index: p.index, term: p.term})
 	tx, err := s.db.Begin(false)
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"new": "1", "more": "1"}, read(view{tx: tx}))
+	require.Equal(t, map[string]string{"new": "1", "more": "1"}, read(checkpoint{tx: tx}))
 }
 
 // TestAppliedOnce: Raft may hand over entries that the loaded state holds already.

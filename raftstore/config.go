@@ -13,19 +13,19 @@ import (
 
 // Defaults of Config.
 const (
-	defaultLoneTimeout       = 25 * time.Millisecond
-	maxLoneTimeout           = 100 * time.Millisecond
-	defaultClusterTimeout    = 500 * time.Millisecond
-	defaultSnapshotInterval  = 10 * time.Second
-	defaultSnapshotThreshold = 20_000
-	defaultSnapshotBytes     = 256 << 20
-	defaultTrailingLogs      = 50_000
-	// A lone voter has no follower that could need old entries, and a short log opens faster.
-	defaultLoneTrailingLogs = 1_024
-	defaultWriteBehind      = time.Second
-	defaultQueueBytes       = 8 << 20
-	defaultProposeTimeout   = 5 * time.Second
-	defaultStallTimeout     = 5 * time.Second
+	defaultSingleVoterTimeout = 25 * time.Millisecond
+	maxSingleVoterTimeout     = 100 * time.Millisecond
+	defaultClusterTimeout     = 500 * time.Millisecond
+	defaultSnapshotInterval   = 10 * time.Second
+	defaultSnapshotThreshold  = 20_000
+	defaultSnapshotBytes      = 256 << 20
+	defaultTrailingLogs       = 50_000
+	// A single voter has no follower that could need old entries, and a short log opens faster.
+	defaultSingleVoterTrailingLogs = 1_024
+	defaultWriteBehind             = time.Second
+	defaultQueueBytes              = 8 << 20
+	defaultProposeTimeout          = 5 * time.Second
+	defaultStallTimeout            = 5 * time.Second
 )
 
 // Config says where and how a shard's log is kept.
@@ -36,38 +36,37 @@ type Config struct {
 	ClusterID string // Kafka's cluster.id, recorded in the directory; a mismatch refuses to open. Empty: not known yet (see Store.SetClusterID)
 	LogStore  string // --raft-log-store: "segments", "bbolt" or "wal" (deprecated); empty: the directory's, and "segments" for a new one
 
-	// StreamLayer carries what the nodes of a cluster say to one another; nil: this node is alone, and nothing is dialled. It
-	// is asked to dial addresses of the form id@host:port, or id@host:port,host:port, to be tried in turn. Its Addr is what
-	// the others dial. Close closes it.
+	// StreamLayer carries Raft's RPCs; nil: this node is a single voter, and dials nothing. It must dial addresses of the form
+	// id@host:port, or id@host:port,host:port, to be tried in turn. Its Addr is the address that other nodes dial. Store.Close closes it.
 	StreamLayer raft.StreamLayer
 	Peers       []Peer // --cluster: the voters that an empty directory begins with; empty without Join: this node alone
-	Join        bool   // --join: an empty directory begins without voters, and waits to be added to a cluster that exists
-	// Found is called when an empty directory is to begin with several voters (see [Founding]); it may take its time.
+	Join        bool   // --join: an empty directory begins without voters, and waits to be added to an existing cluster
+	// Found is called to bootstrap a cluster of several voters from an empty directory (see [Founding]). It may block.
 	Found func(f Founding) (founders map[uint64]string, err error)
-	// LeaderChanged is called, optional, when another node leads as far as this one knows, 0 if none does. It must not block.
+	// LeaderChanged, if set, is called with the id of each new leader, or 0 while none is known. It must not block.
 	LeaderChanged func(leader uint64)
-	// MembersChanged is called, optional, when other members, or other addresses of them, are in force. It must not block.
+	// MembersChanged, if set, is called when a Raft configuration is applied. It must not block.
 	MembersChanged func()
 
-	HeartbeatTimeout  time.Duration // 500 ms in a cluster, at most 100 ms for a lone voter (25 ms by default)
+	HeartbeatTimeout  time.Duration // 500 ms in a cluster, at most 100 ms for a single voter (25 ms by default)
 	SnapshotInterval  time.Duration // default 10 s
 	SnapshotThreshold uint64        // entries, default 20000
 	SnapshotBytes     uint64        // log bytes since the last snapshot that force one, default 256 MiB
-	TrailingLogs      uint64        // entries kept behind a snapshot, default 50000 (1024 for a lone voter), fewer if they exceed SnapshotBytes
+	TrailingLogs      uint64        // entries kept behind a snapshot, default 50000 (1024 for a single voter), fewer if they exceed SnapshotBytes
 	WriteBehind       time.Duration // how often the materialised copy is brought up to date, default 1 s
 	QueueBytes        int           // bytes of commands waiting to be proposed before Propose refuses, default 8 MiB
-	ProposeTimeout    time.Duration // how long a command may wait for its commit before Failed tells that nobody knows, default 5 s
+	ProposeTimeout    time.Duration // how long a command may wait for its commit before Handler.Failed reports an unknown outcome, default 5 s
 	StallTimeout      time.Duration // how long one write to the log may take before the disk counts as stalled, default 5 s
 
-	// Fatal is called when the disk has refused a write or a sync, after which nothing that this process believes about the
-	// file can be trusted, and when a committed entry cannot be read, which must not be passed over. It must not return in
-	// production; the default logs and ends the process with status 1. The store acknowledges nothing more, should it return.
+	// Fatal is called when a write or sync has failed, which leaves the file's contents unknown, and when a committed entry cannot be
+	// read, since it must not be skipped. It must not return in production; the default logs and exits with status 1. If it does return,
+	// the store acknowledges no more commands.
 	Fatal    func(err error)
 	Observer Observer // optional
 	Logger   *zap.Logger
 
 	wrapLog func(closableLog) closableLog // tests put a faulty disk here
-	cluster bool                          // of several nodes, although nobody is reached: Recover
+	cluster bool                          // the node belongs to a cluster although it has no StreamLayer, as in Recover
 	keepLog bool                          // the files are only checked: a log that a snapshot has replaced is not removed
 }
 
@@ -77,21 +76,21 @@ type Peer struct {
 	Addr string `json:"addr"` // host:port
 }
 
-// Observer is told what the metrics show. It is called on hot paths from several goroutines at once: it must neither
-// block nor allocate.
+// Observer receives measurements for metrics. It is called on hot paths from several goroutines at once: it must neither block nor
+// allocate.
 type Observer interface {
-	// Proposed tells that a batch of commands, and their bytes with framing, was handed to Raft.
+	// Proposed reports a batch that was handed to Raft: its commands, and their bytes with framing.
 	Proposed(commands, bytes int)
-	// Synced tells how long one append of entries to the log took, its syncs included.
+	// Synced reports how long one append to the log took, including its syncs.
 	Synced(entries int, d time.Duration)
-	// Committed tells how long an own batch took from being handed to Raft until it was applied.
+	// Committed reports how long a batch of this node took from being handed to Raft until it was applied.
 	Committed(d time.Duration)
-	// Materialised tells how many changes were written behind to the materialised copy, and how long that took.
+	// Materialised reports how many changes were written to the materialised copy, and how long that took.
 	Materialised(changes int, d time.Duration)
 }
 
-// lone tells whether this node is and stays the only voter.
-func (c *Config) lone() bool { return c.StreamLayer == nil && !c.cluster }
+// singleVoter reports whether this node is and stays the only voter.
+func (c *Config) singleVoter() bool { return c.StreamLayer == nil && !c.cluster }
 
 // validate refuses contradictory values and fills in the defaults.
 func (c *Config) validate() error {
@@ -116,21 +115,21 @@ func (c *Config) validate() error {
 		}
 	}
 	c.applyDefaults()
-	if c.lone() && c.HeartbeatTimeout > maxLoneTimeout {
-		c.HeartbeatTimeout = maxLoneTimeout
+	if c.singleVoter() && c.HeartbeatTimeout > maxSingleVoterTimeout {
+		c.HeartbeatTimeout = maxSingleVoterTimeout
 	}
 	return nil
 }
 
 func (c *Config) validatePeers() error {
 	if len(c.Peers) == 0 {
-		if c.lone() && c.Join {
-			return errors.New("raftstore: a cluster is to be joined but there is no way to reach it")
+		if c.singleVoter() && c.Join {
+			return errors.New("raftstore: Join needs a StreamLayer")
 		}
 		return nil
 	}
 	if len(c.Peers) > 1 && !c.Join && c.Found == nil {
-		return errors.New("raftstore: several voters are named but nobody to ask whether they are empty")
+		return errors.New("raftstore: several Peers need a Found function")
 	}
 	self := false
 	ids := make(map[uint64]bool, len(c.Peers))
@@ -154,16 +153,16 @@ func (c *Config) validatePeers() error {
 	if !self && !c.Join {
 		return fmt.Errorf("raftstore: this node, %d, is not among the voters", c.NodeID)
 	}
-	if c.lone() && len(c.Peers) > 1 {
-		return errors.New("raftstore: several voters are named but no way to reach them")
+	if c.singleVoter() && len(c.Peers) > 1 {
+		return errors.New("raftstore: several Peers need a StreamLayer")
 	}
 	return nil
 }
 
 func (c *Config) applyDefaults() {
 	heartbeat, trailing := defaultClusterTimeout, uint64(defaultTrailingLogs)
-	if c.lone() {
-		heartbeat, trailing = defaultLoneTimeout, defaultLoneTrailingLogs
+	if c.singleVoter() {
+		heartbeat, trailing = defaultSingleVoterTimeout, defaultSingleVoterTrailingLogs
 	}
 	orDefault(&c.HeartbeatTimeout, heartbeat)
 	orDefault(&c.SnapshotInterval, defaultSnapshotInterval)
@@ -180,7 +179,7 @@ func (c *Config) applyDefaults() {
 	if c.Fatal == nil {
 		log := c.Logger
 		c.Fatal = func(err error) {
-			log.Error("the process ends at once", zap.Error(err))
+			log.Error("fatal error of the Raft store, exiting", zap.Error(err))
 			_ = log.Sync()
 			os.Exit(1)
 		}

@@ -9,10 +9,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// confirmer proves leadership for reads; those that wait together share one round.
+// confirmer verifies leadership for linearizable reads. Concurrent callers share one round of heartbeats.
 //
-// Raft's own VerifyLeader is only what sends the heartbeats at once. It counts answers of learners, and answers to what was
-// asked before it was called, neither of which proves anything: the votes are counted here.
+// Raft's VerifyLeader serves only to send the heartbeats at once. It counts responses of learners, and responses to requests from before
+// the call, neither of which proves leadership. So the majority is counted here.
 type confirmer struct {
 	raft    *raft.Raft
 	timeout time.Duration
@@ -23,30 +23,30 @@ type confirmer struct {
 	mu      sync.Mutex
 	waiting []func(error)
 	closed  bool
-	asked   map[uint64]time.Time // by node: when it was asked what it confirmed last
-	term    uint64               // for which asked holds
-	news    chan struct{}        // capacity 1: asked has changed
+	sent    map[uint64]time.Time // by node: when its newest acknowledged request was sent
+	term    uint64               // of the requests in sent
+	changed chan struct{}        // capacity 1: sent has changed
 }
 
 func newConfirmer(timeout time.Duration) *confirmer {
 	return &confirmer{
-		timeout: timeout, wake: make(chan struct{}, 1), stop: make(chan struct{}), asked: map[uint64]time.Time{}, news: make(chan struct{}, 1),
+		timeout: timeout, wake: make(chan struct{}, 1), stop: make(chan struct{}), sent: map[uint64]time.Time{}, changed: make(chan struct{}, 1),
 	}
 }
 
-// confirmed notes that a node, asked at a time, has confirmed this node's leadership in a term.
-func (c *confirmer) confirmed(id uint64, asked time.Time, term uint64) {
+// confirmed records that a node has acknowledged a request of this leader, sent at a time in a term.
+func (c *confirmer) confirmed(id uint64, sent time.Time, term uint64) {
 	c.mu.Lock()
 	if term > c.term {
 		c.term = term
-		clear(c.asked)
+		clear(c.sent)
 	}
-	if term == c.term && asked.After(c.asked[id]) {
-		c.asked[id] = asked
+	if term == c.term && sent.After(c.sent[id]) {
+		c.sent[id] = sent
 	}
 	c.mu.Unlock()
 	select {
-	case c.news <- struct{}{}:
+	case c.changed <- struct{}{}:
 	default:
 	}
 }
@@ -66,7 +66,7 @@ func (c *confirmer) add(done func(error)) {
 	}
 }
 
-// run answers until stop; each round begins after everyone in it has read.
+// run serves callers until stop. A round begins only after all its callers have read their state.
 func (c *confirmer) run() {
 	defer c.drain()
 	for {
@@ -89,7 +89,7 @@ func (c *confirmer) run() {
 	}
 }
 
-// round proves that this node leads at a moment after its beginning.
+// round verifies that this node is the leader at some moment after the call.
 func (c *confirmer) round() error {
 	if plant.Unconfirmed {
 		return nil
@@ -106,7 +106,7 @@ func (c *confirmer) round() error {
 			late = timer.C
 		}
 		select {
-		case <-c.news:
+		case <-c.changed:
 		case <-late:
 			return ErrNotLeader
 		case <-c.stop:
@@ -119,7 +119,7 @@ func (c *confirmer) round() error {
 	return nil
 }
 
-// majority tells whether a majority of the voters confirmed the term when it was asked after a moment.
+// majority reports whether a majority of the voters has acknowledged a request of the term that was sent since a time.
 func (c *confirmer) majority(since time.Time, term uint64) bool {
 	self, others := c.voters()
 	votes, needed := 0, (len(others)+1)/2+1
@@ -131,7 +131,7 @@ func (c *confirmer) majority(since time.Time, term uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range others {
-		if c.term == term && !c.asked[id].Before(since) {
+		if c.term == term && !c.sent[id].Before(since) {
 			votes++
 		}
 	}

@@ -9,16 +9,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// Converted is what ConvertLog did.
+// Converted is the result of ConvertLog.
 type Converted struct {
 	From    string `json:"from"`
 	To      string `json:"to"`
 	Entries uint64 `json:"entries"` // that were copied
 }
 
-// ConvertLog moves the log of a stopped node's directory to another log store, and needs room for both meanwhile. The directory
-// changes over in one step, so it is usable wherever the conversion is interrupted; calling again removes what was left behind.
-// Errors are those of Open, and ErrNoDataDirectory.
+// ConvertLog moves the log of a stopped node's directory to another log store, and needs disk space for both meanwhile. The directory
+// switches atomically, so it is usable after any interruption; a second call removes the leftover files. Errors are those of Open, and
+// ErrNoDataDirectory.
 func ConvertLog(dir, to string) (*Converted, error) {
 	if err := CheckLogStore(to); err != nil {
 		return nil, fmt.Errorf("raftstore: %w", err)
@@ -56,7 +56,7 @@ func ConvertLog(dir, to string) (*Converted, error) {
 	return done, err
 }
 
-// checkStart refuses files that a node could not start from: nothing of them may be removed.
+// checkStart refuses files that a node could not start from. None of them may be removed then.
 func checkStart(cfg *Config) error {
 	f, damage, err := openFiles(cfg, &poison{fatal: func(error) {}})
 	if err != nil {

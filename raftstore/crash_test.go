@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hurried makes snapshots, truncations and write-behind as frequent as they can be.
-func hurried(t *testing.T, kind string) Config {
+// busyConfig makes snapshots, truncations and write-behind as frequent as they can be.
+func busyConfig(t *testing.T, kind string) Config {
 	cfg := testConfig(t, t.TempDir())
 	cfg.LogStore = kind
 	cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 10*time.Millisecond, 20, 5
@@ -32,7 +32,7 @@ func TestCrashBetweenSteps(t *testing.T) {
 	} {
 		t.Run(point, func(t *testing.T) {
 			t.Parallel()
-			cfg := hurried(t, LogStoreSegments)
+			cfg := busyConfig(t, LogStoreSegments)
 			if point == "directory-created" {
 				cfg.Dir = filepath.Join(cfg.Dir, "a", "b")
 			}
@@ -72,7 +72,7 @@ var killSeed = flag.Uint64("kill-seed", 1, "seeds the value sizes and the moment
 func TestKill(t *testing.T) {
 	logStores(t, func(t *testing.T, kind string) {
 		t.Parallel()
-		cfg := hurried(t, kind)
+		cfg := busyConfig(t, kind)
 		rounds := 10
 		if testing.Short() {
 			rounds = 3
@@ -97,7 +97,7 @@ func TestKill(t *testing.T) {
 func TestCopyAndTailEqualReplay(t *testing.T) {
 	logStores(t, func(t *testing.T, kind string) {
 		t.Parallel()
-		cfg := hurried(t, kind)
+		cfg := busyConfig(t, kind)
 		cfg.TrailingLogs = 1 << 40 // keep everything
 		for _, point := range []string{"state-committed", "snapshot-streamed", "snapshot-persisted", ""} {
 			c := startChild(t, childSpec{Config: cfg, Point: point, Hit: 3, AfterAck: true})

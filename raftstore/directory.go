@@ -36,33 +36,33 @@ var (
 	ErrNoDataDirectory = errors.New("raftstore: there is no data directory")
 )
 
-// Identity is what a data directory says about itself, kept as JSON in the file "meta".
+// Identity is the metadata of a data directory, kept as JSON in the file "meta".
 type Identity struct {
 	Format    int    `json:"format"`               // 1, or 2 with the log store "segments"
 	NodeID    uint64 `json:"node_id"`              // at least 1
 	ClusterID string `json:"cluster_id,omitempty"` // Kafka's cluster.id; empty until it is known
 	LogStore  string `json:"log_store"`            // "segments", "bbolt" or "wal"
-	LogMade   bool   `json:"log_made,omitempty"`   // the log has had its first entry, so that it must be there from now on
+	LogMade   bool   `json:"log_made,omitempty"`   // the log has been created, so a missing log means damage
 
-	// Incarnation is random, of this directory: it tells a voter from one that lost its directory and came back.
+	// Incarnation is a random id of this directory. It reveals a voter that lost its directory and came back.
 	Incarnation string `json:"incarnation,omitempty"`
 	// Founders are the incarnations of the initial voters, by node id, when this directory became one of them.
 	Founders map[uint64]string `json:"founders,omitempty"`
-	// Voteless: this node may have forgotten what it acknowledged, or never was a member. It neither votes nor stands for
-	// election until a configuration names it as a learner.
+	// Voteless is set if this node may have lost acknowledged entries, or never was a member. It neither votes nor stands for election
+	// until a configuration lists it as a learner.
 	Voteless bool `json:"voteless,omitempty"`
-	// ClosedPorts: the directory was made by a program whose ports are closed to strangers unless the operator opens them. What uses an older
-	// one may rely on open ones.
+	// ClosedPorts is set if the directory was created by a release that restricts access to its ports by default. Deployments with an
+	// older directory may rely on unrestricted ports.
 	ClosedPorts bool `json:"closed_ports,omitempty"`
 }
 
-// ClosedPorts tells whether the ports of the node in dir, which may be new, are to be closed to strangers; see [Identity].
+// ClosedPorts reports whether access to the ports of the node in dir, which may be new, is restricted by default; see [Identity].
 func ClosedPorts(dir string) bool {
 	id, err := readIdentity(dir)
 	return err != nil || id.ClosedPorts
 }
 
-// Used tells whether a node has begun to keep its state in dir, or may have: what cannot be looked at is not taken for new.
+// Used reports whether a node has begun to keep its state in dir. A directory that cannot be read counts as used.
 func Used(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, metaFile))
 	return !errors.Is(err, fs.ErrNotExist)
@@ -75,8 +75,8 @@ type directory struct {
 	id   Identity
 }
 
-// openDirectory locks the directory, creating it when it does not exist, and compares what it records with the configuration.
-// It fills in cfg.LogStore.
+// openDirectory locks the directory, creating it if it does not exist, and compares its identity with the configuration. It fills in
+// cfg.LogStore.
 func openDirectory(cfg *Config) (*directory, error) {
 	if err := mkdirSynced(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("raftstore: the data directory %s cannot be created: %w", cfg.Dir, err)
@@ -89,7 +89,7 @@ func openDirectory(cfg *Config) (*directory, error) {
 	}
 	err = d.identify(cfg)
 	if err == nil {
-		err = checkRoom(cfg.Dir)
+		err = checkFreeSpace(cfg.Dir)
 	}
 	if err != nil {
 		d.close()
@@ -157,7 +157,7 @@ func (d *directory) change(f func(id *Identity)) error {
 	return nil
 }
 
-// markLog records that the log has been made. Directories from before this mark get it at their next start.
+// markLog records that the log has been created. Directories of older releases get this mark at their next start.
 func (d *directory) markLog() error {
 	if d.id.LogMade {
 		return nil
@@ -165,8 +165,8 @@ func (d *directory) markLog() error {
 	return d.change(func(id *Identity) { id.LogMade = true })
 }
 
-// checkMark refuses a marked directory whose log is not there: to start with an empty one would forget what was
-// acknowledged, and without the file of the term and the vote this node could vote twice.
+// checkMark refuses a marked directory whose log is missing. Starting with an empty log would lose acknowledged entries, and without the
+// file of term and vote this node could vote twice.
 func (d *directory) checkMark(shard uint32) error {
 	if !d.id.LogMade {
 		return nil
@@ -176,7 +176,7 @@ func (d *directory) checkMark(shard uint32) error {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %s has been in use, but %s is missing; put it back, or begin with another directory", ErrDamaged, d.path, path)
 		} else if err != nil {
-			return fmt.Errorf("raftstore: %s cannot be looked at: %w", path, err)
+			return fmt.Errorf("raftstore: %s cannot be accessed: %w", path, err)
 		}
 	}
 	return nil
@@ -222,7 +222,7 @@ func requireIdentity(dir string) (Identity, error) {
 	return id, err
 }
 
-// checkOwner refuses another user than the daemon's, such as root: the daemon could not write that user's new files.
+// checkOwner refuses any user but the daemon's, such as root: the daemon could not write that user's new files.
 func checkOwner(dir string) error {
 	var st unix.Stat_t
 	if err := unix.Stat(filepath.Join(dir, metaFile), &st); err == nil && int(st.Uid) != os.Geteuid() {
@@ -245,13 +245,13 @@ func readIdentity(dir string) (Identity, error) {
 	var id Identity
 	dec := json.NewDecoder(bytes.NewReader(b))
 	if err := dec.Decode(&id); err != nil || len(b) > maxIdentity {
-		return Identity{}, fmt.Errorf("%w: %s is not what this program writes", ErrDamaged, path)
+		return Identity{}, fmt.Errorf("%w: %s has invalid contents", ErrDamaged, path)
 	}
 	if id.Format > formatVersion {
 		return Identity{}, fmt.Errorf("%w: %s has format %d, and this program knows up to %d", ErrNewerFormat, dir, id.Format, formatVersion)
 	}
 	if id.Format < 1 || id.NodeID == 0 || CheckLogStore(id.LogStore) != nil {
-		return Identity{}, fmt.Errorf("%w: %s is not what this program writes", ErrDamaged, path)
+		return Identity{}, fmt.Errorf("%w: %s has invalid contents", ErrDamaged, path)
 	}
 	return id, nil
 }

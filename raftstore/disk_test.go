@@ -64,8 +64,8 @@ func TestDiskFull(t *testing.T) {
 	})
 }
 
-// TestRoomWithoutPromise: where the file system cannot set room aside, it is written.
-func TestRoomWithoutPromise(t *testing.T) {
+// TestFreeSpaceWithoutFallocate: where the file system cannot set room aside, it is written.
+func TestFreeSpaceWithoutFallocate(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "room"))
 	require.NoError(t, err)
 	require.NoError(t, writeZeros(f, 3<<20+5))

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// elections counts what happens to the leadership.
+// elections counts elections and leader changes.
 type elections struct {
 	observed chan raft.Observation
 	stood    atomic.Uint64
@@ -16,14 +16,14 @@ type elections struct {
 	changes  atomic.Uint64
 	leader   atomic.Uint64 // the newest leader that was seen, this node included; never 0 again once there was one
 
-	// Of the goroutine that watches:
-	shown    uint64    // what LeaderChanged was told
-	before   uint64    // the leader before this node was elected, while it is looked out for; 0: it is not
-	elected  time.Time // when this node asked for the votes that it won with
-	deadline time.Time // how long an answer of the leader before shows that it was alive
+	// Owned by watchElections:
+	reported uint64    // the last leader reported to LeaderChanged
+	previous uint64    // the previous leader, while this node checks whether it was alive; 0: no check is running
+	elected  time.Time // when this node requested the votes that elected it
+	deadline time.Time // until when a response of the previous leader shows that it was alive
 }
 
-// watch begins to observe Raft; what is missed is looked up by the housekeeping.
+// watch begins to observe Raft. A dropped observation is made up for by the ticker of watchElections.
 func (e *elections) watch(r *raft.Raft) {
 	e.observed = make(chan raft.Observation, 64)
 	r.RegisterObserver(raft.NewObserver(e.observed, false, func(o *raft.Observation) bool {
@@ -35,7 +35,7 @@ func (e *elections) watch(r *raft.Raft) {
 	}))
 }
 
-// watchElections follows them.
+// watchElections updates the counts, and reports leader changes.
 func (s *Store) watchElections() {
 	ticker := time.NewTicker(max(s.cfg.HeartbeatTimeout/2, 10*time.Millisecond))
 	defer ticker.Stop()
@@ -49,53 +49,53 @@ func (s *Store) watchElections() {
 			}
 		case <-ticker.C:
 		}
-		s.lookAtLeader(time.Now())
+		s.checkLeader(time.Now())
 	}
 }
 
-func (s *Store) lookAtLeader(now time.Time) {
+func (s *Store) checkLeader(now time.Time) {
 	e := &s.elections
 	_, id := s.raft.LeaderWithID()
 	leader := nodeOf(id)
 	if leader != 0 && leader != e.leader.Load() {
-		before := e.leader.Swap(leader)
+		previous := e.leader.Swap(leader)
 		e.changes.Add(1)
-		e.before = 0
-		asked := s.clusterTransport != nil && s.clusterTransport.transferTerm.Load() == s.raft.CurrentTerm()
-		if leader == s.cfg.NodeID && before != 0 && !asked && s.clusterTransport != nil {
+		e.previous = 0
+		transferred := s.clusterTransport != nil && s.clusterTransport.transferTerm.Load() == s.raft.CurrentTerm()
+		if leader == s.cfg.NodeID && previous != 0 && !transferred && s.clusterTransport != nil {
 			if stood := s.clusterTransport.stood.Load(); stood != nil {
-				e.before, e.elected, e.deadline = before, *stood, stood.Add(s.cfg.HeartbeatTimeout)
+				e.previous, e.elected, e.deadline = previous, *stood, stood.Add(s.cfg.HeartbeatTimeout)
 			}
 		}
 	}
-	if e.before != 0 {
-		s.lookForSpurious(now)
+	if e.previous != 0 {
+		s.checkSpurious(now)
 	}
-	if leader != e.shown {
-		e.shown = leader
+	if leader != e.reported {
+		e.reported = leader
 		if s.cfg.LeaderChanged != nil {
 			s.cfg.LeaderChanged(leader)
 		}
 	}
 }
 
-// lookForSpurious counts an election as spurious when the leader before answers the first question of this node: then it
-// was alive, and only slow, or not heard.
-func (s *Store) lookForSpurious(now time.Time) {
+// checkSpurious counts an election as spurious if the previous leader responds to this node's first request: it was alive, and only slow
+// or unreachable.
+func (s *Store) checkSpurious(now time.Time) {
 	e := &s.elections
-	p, ok := s.clusterTransport.of(e.before)
+	p, ok := s.clusterTransport.progressOf(e.previous)
 	switch {
 	case p.failed.After(e.elected) || now.After(e.deadline):
-		e.before = 0
+		e.previous = 0
 	case ok && p.contact.After(e.elected):
-		before := e.before
-		e.before = 0
+		previous := e.previous
+		e.previous = 0
 		e.spurious.Add(1)
-		s.log.Warn("this node was elected although the leader before was alive", zap.Uint64("before", before))
+		s.log.Warn("this node was elected although the previous leader was alive", zap.Uint64("before", previous))
 	}
 }
 
-// Leader returns the node that leads as far as this one knows, and its addresses, the best first; 0 if none is known.
+// Leader returns the leader that this node knows, and its addresses, the best first; 0 if none is known.
 func (s *Store) Leader() (id uint64, addrs []string) {
 	_, leader := s.raft.LeaderWithID()
 	id = nodeOf(leader)

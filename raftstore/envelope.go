@@ -24,7 +24,7 @@ type Envelope struct {
 	Origin   uint64    // random, of the process that proposed it
 	Sequence uint64    // counts the batches of that process
 	Time     time.Time // the proposing leader's clock, in milliseconds
-	Commands [][]byte  // parts of the entry
+	Commands [][]byte  // slices of the entry's bytes
 }
 
 // putEnvelopeHead fills in the bytes that were left free for the head.
@@ -56,7 +56,7 @@ func decodeEnvelope(b []byte) (Envelope, error) {
 	for rest := b[envelopeHead:]; len(rest) > 0; n++ {
 		size, w := binary.Uvarint(rest)
 		if w <= 0 || size > uint64(len(rest)-w) {
-			return Envelope{}, fmt.Errorf("%w: a command is longer than what is left of the entry", errEnvelopeDamaged)
+			return Envelope{}, fmt.Errorf("%w: a command extends beyond the end of the entry", errEnvelopeDamaged)
 		}
 		rest = rest[w+int(size):]
 	}

@@ -309,7 +309,7 @@ func TestConfirm(t *testing.T) {
 		require.NoError(t, err)
 		called = true
 	})
-	require.True(t, called, "a lone voter answers at once")
+	require.True(t, called, "a single voter answers at once")
 }
 
 func TestClassify(t *testing.T) {

@@ -7,39 +7,39 @@ import (
 	"slices"
 )
 
-// ErrOtherCensus is the error of a first start whose nodes were told different initial voters.
+// ErrOtherCensus is the error of a bootstrap whose nodes are configured with different initial voters.
 var ErrOtherCensus = errors.New("raftstore: the nodes of the cluster were told different initial voters")
 
-// Founding decides whether an empty directory may found the cluster. A node that lost its directory also looks empty, and its vote
-// could elect a leader that lacks acknowledged entries. So a node begins only if all other initial voters are empty too, or if a
-// running voter lists this directory among the founders.
+// Founding decides whether an empty directory may bootstrap the cluster. A node that lost its directory also looks empty, and its vote
+// could elect a leader that lacks acknowledged entries. So a node bootstraps only if all other initial voters are empty too, or if a
+// running voter lists this directory among the founders, the directories that took part in the bootstrap.
 type Founding struct {
 	NodeID      uint64
 	Incarnation string // of this directory
 	Peers       []Peer // the initial voters, ascending by id
 }
 
-// Standing is what a node says of its directory to one that is empty.
+// Standing is a node's bootstrap status, which it reports to nodes with an empty directory.
 type Standing struct {
 	Incarnation string            `json:"incarnation"`
-	Empty       bool              `json:"empty"`              // it has no members' list yet
+	Empty       bool              `json:"empty"`              // it has no Raft configuration yet
 	Voteless    bool              `json:"voteless,omitempty"` // it has no vote
 	Founders    map[uint64]string `json:"founders,omitempty"` // the incarnations of the initial voters when it became one of them
-	Peers       []Peer            `json:"peers,omitempty"`    // the initial voters that it was told, ascending by id; only when it is empty
-	Members     string            `json:"members,omitempty"`  // who is in the cluster, for people
+	Peers       []Peer            `json:"peers,omitempty"`    // its configured initial voters, ascending by id; only when it is empty
+	Members     string            `json:"members,omitempty"`  // the members of the cluster, for error messages
 }
 
-// Standing is what this node answers while it is being founded.
+// Standing returns this node's status during the bootstrap.
 func (f *Founding) Standing() Standing {
 	return Standing{Incarnation: f.Incarnation, Empty: true, Peers: f.Peers}
 }
 
-// Decide looks at the answers of the other initial voters, by node id, as far as they have come. decided false asks for
-// more of them. founders nil then means that this node begins without a vote.
-func (f *Founding) Decide(answers map[uint64]Standing) (founders map[uint64]string, decided bool, err error) {
+// Decide evaluates the responses of the other initial voters so far, by node id. If decided is false, more responses are needed.
+// Otherwise founders is nil if this node begins without a vote.
+func (f *Founding) Decide(responses map[uint64]Standing) (founders map[uint64]string, decided bool, err error) {
 	counted := map[uint64]string(nil)
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		a := answers[id]
+	for _, id := range slices.Sorted(maps.Keys(responses)) {
+		a := responses[id]
 		switch {
 		case a.Empty && !a.Voteless:
 			if !slices.Equal(a.Peers, f.Peers) {
@@ -59,7 +59,7 @@ func (f *Founding) Decide(answers map[uint64]Standing) (founders map[uint64]stri
 		if p.ID == f.NodeID {
 			continue
 		}
-		a, ok := answers[p.ID]
+		a, ok := responses[p.ID]
 		if !ok {
 			return nil, false, nil
 		}
@@ -68,7 +68,7 @@ func (f *Founding) Decide(answers map[uint64]Standing) (founders map[uint64]stri
 	return founders, true, nil
 }
 
-// list writes voters as --cluster takes them.
+// list formats voters in the syntax of --cluster.
 func list(peers []Peer) (s string) {
 	for i, p := range peers {
 		if i > 0 {
@@ -79,7 +79,7 @@ func list(peers []Peer) (s string) {
 	return s
 }
 
-// Standing tells what this node answers to an initial voter that is empty.
+// Standing returns this node's bootstrap status.
 func (s *Store) Standing() Standing {
 	id := s.Identity()
 	c := s.configuration()

@@ -11,19 +11,19 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// fsm is raft.FSM: it hands committed batches to the owner and makes snapshots of what the owner collects.
+// fsm is raft.FSM: it passes committed batches to the handler, and makes snapshots of the materialised copy.
 type fsm struct {
 	handler    Handler
 	proposer   *proposer
 	positions  positions
 	materials  *materialiser
 	poison     *poison
-	overlapped *overlappedLog    // nil: this node is alone
-	led        func(term uint64) // an own marker of that term was applied
-	// configured is told the members that are in force: committed ones, and those of an installed snapshot.
+	overlapped *overlappedLog    // nil for a single voter
+	led        func(term uint64) // called when this node's barrier of that term was applied
+	// configured is called with each committed configuration, and with that of an installed snapshot.
 	configured func(c raft.Configuration)
 	installed  func(index uint64) // a snapshot of another node was loaded
-	stuck      error              // an entry could not be read or written: none is applied after it; owned by Raft's goroutine of the state
+	stuck      error              // an entry could not be read or written: none is applied after it; owned by Raft's FSM goroutine
 
 	loaded atomic.Uint64 // the state was loaded at this index: entries up to it are not applied again
 	seen   atomic.Uint64 // index of the newest entry that Raft handed over, commands or not
@@ -74,38 +74,38 @@ func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.configured(c)
 }
 
-// collect asks the owner for its changes and has them written behind.
+// collect takes the handler's changes and queues them for the materialised copy.
 func (f *fsm) collect() { f.collectInto(nil) }
 
-func (f *fsm) collectInto(v chan view) {
+func (f *fsm) collectInto(v chan checkpoint) {
 	f.collectMu.Lock()
 	defer f.collectMu.Unlock()
 	index, changes := f.handler.Collect()
-	// An owner that has applied nothing since it was loaded may answer 0.
+	// A handler that has applied nothing since it was loaded may return 0.
 	index = max(index, f.collected)
 	if v == nil && index == f.collected && len(changes) == 0 {
 		return
 	}
 	f.collected = index
-	f.materials.enqueue(job{pos: f.positions.at(index), changes: changes, view: v})
+	f.materials.enqueue(job{pos: f.positions.at(index), changes: changes, checkpoint: v})
 }
 
-// Snapshot implements raft.FSM. The entries so far have been handed to the owner before it is asked, and later ones are
-// not, so what it answers is the state at the newest entry with commands.
+// Snapshot implements raft.FSM. Raft calls it between two calls of Apply, so the handler's state is that of the newest entry with
+// commands.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.stuck != nil {
-		return nil, f.stuck // Raft would take the state for one that has the entry
+		return nil, f.stuck // Raft would assume that the snapshot includes the failed entry
 	}
 	if f.seen.Load() < f.loaded.Load() {
-		// Raft is still passing over entries that the state holds already.
+		// Raft is still replaying entries that the state already holds.
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	s := &fsmSnapshot{view: make(chan view, 1), kept: &f.kept}
-	f.collectInto(s.view)
+	s := &fsmSnapshot{checkpoint: make(chan checkpoint, 1), kept: &f.kept}
+	f.collectInto(s.checkpoint)
 	return s, nil
 }
 
-// Restore implements raft.FSM: it replaces the owner's state by an installed snapshot.
+// Restore implements raft.FSM: it replaces the handler's state by an installed snapshot.
 func (f *fsm) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	crashpoint("snapshot-installed")
@@ -117,7 +117,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	}
 	changes, err := loadSnapshot(f.handler, r)
 	if err != nil {
-		return fmt.Errorf("raftstore: the installed snapshot is refused: %w", err)
+		return fmt.Errorf("raftstore: cannot load the installed snapshot: %w", err)
 	}
 	f.restored(r.pos)
 	f.kept.Store(r.pos.index)
@@ -138,8 +138,8 @@ func (f *fsm) restored(p position) {
 	f.seen.Store(p.index)
 }
 
-// loadSnapshot hands a snapshot to the owner and returns what it holds. The owner's next fails before ok is false unless
-// the whole snapshot is sound, so that the owner keeps its old state otherwise.
+// loadSnapshot loads a snapshot into the handler and returns its values. If the snapshot is damaged anywhere, the handler's iterator
+// fails before its end, so the handler keeps its old state.
 func loadSnapshot(h Handler, r *snapshotReader) ([]Change, error) {
 	var changes []Change
 	var failed error
@@ -165,7 +165,7 @@ func loadSnapshot(h Handler, r *snapshotReader) ([]Change, error) {
 	case err != nil:
 		return nil, err
 	case !ended:
-		return nil, fmt.Errorf("the owner stopped after %d values", len(changes))
+		return nil, fmt.Errorf("the handler stopped after %d values", len(changes))
 	}
 	return changes, nil
 }
@@ -174,16 +174,16 @@ func loadSnapshot(h Handler, r *snapshotReader) ([]Change, error) {
 // a leader would send that for ever.
 var errOvertaken = errors.New("raftstore: a newer snapshot was installed while this one was written")
 
-// fsmSnapshot is raft.FSMSnapshot: it streams a view of the materialised copy.
+// fsmSnapshot is raft.FSMSnapshot: it streams a read transaction of the materialised copy.
 type fsmSnapshot struct {
-	view chan view
-	kept *atomic.Uint64
-	once sync.Once
-	v    view
+	checkpoint chan checkpoint
+	kept       *atomic.Uint64
+	once       sync.Once
+	v          checkpoint
 }
 
-func (s *fsmSnapshot) wait() view {
-	s.once.Do(func() { s.v = <-s.view })
+func (s *fsmSnapshot) wait() checkpoint {
+	s.once.Do(func() { s.v = <-s.checkpoint })
 	return s.v
 }
 

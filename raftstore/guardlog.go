@@ -11,16 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// closableLog is what a kind of log store offers.
+// closableLog is the interface of all log stores.
 type closableLog interface {
 	raft.LogStore
 	raft.MonotonicLogStore
 	Close() error
 }
 
-// errPoisoned answers every write after one failed: what a failed sync left on the disk is unknown, and a retry that
-// succeeds proves nothing.
-var errPoisoned = errors.New("raftstore: the disk has failed before")
+// errPoisoned is the error of every write after one has failed. The contents of the disk are unknown after a failed sync, and a retry
+// that succeeds proves nothing.
+var errPoisoned = errors.New("raftstore: an earlier write to the disk has failed")
 
 // poison is set once by the first failed write of any file of the shard.
 type poison struct {
@@ -36,7 +36,7 @@ func (p *poison) fail(err error) error {
 	return err
 }
 
-// guardedLog wraps the log store: a failed write is fatal, writes are timed, and one that hangs can be seen.
+// guardedLog wraps the log store: a failed write is fatal, writes are timed, and a stalled write can be detected.
 type guardedLog struct {
 	closableLog
 	poison   *poison
@@ -84,7 +84,7 @@ func (g *guardedLog) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// stalled tells for how long the running append has been on its way.
+// stalled returns for how long the current append has been running.
 func (g *guardedLog) stalled(now time.Time) time.Duration {
 	began := g.began.Load()
 	if began == nil {
@@ -93,7 +93,8 @@ func (g *guardedLog) stalled(now time.Time) time.Duration {
 	return max(0, now.Sub(*began)) // not by the wall clock, which may jump
 }
 
-// freeSpace says how much room a directory's file system has: a full disk is the usual reason, and not every library says so.
+// freeSpace describes the free space of a directory's file system. A full disk is the usual cause of a failed write, and not every
+// library reports it.
 func freeSpace(dir string) string {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {

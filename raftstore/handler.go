@@ -13,22 +13,22 @@ type Batch struct {
 // Change is one value of the materialised copy: Value nil deletes the key. The store owns both once handed over.
 type Change struct{ Key, Value []byte }
 
-// Handler is the owner of the state. The store calls it from its own goroutines; calls to Apply, Collect for a snapshot,
-// Load and Lead arrive in log order. The owner is expected to post each call to its own queue.
+// Handler is the state machine. The store calls it from its own goroutines; calls to Apply, Collect for a snapshot, Load and Lead arrive
+// in log order. The handler is expected to post each call to its own queue.
 type Handler interface {
 	// Apply hands over a committed batch. It should only enqueue: the log waits for its return.
 	Apply(b Batch)
-	// Failed tells that own commands were not committed, or that nobody knows whether they were (Unknown). The store calls
-	// it at most once for each ref and never together with Apply for the same ref, unless unknown is true.
+	// Failed reports that commands of this process were not committed, or that their outcome is unknown. The store calls it at most once
+	// for each ref and never together with Apply for the same ref, unless unknown is true.
 	Failed(refs []Ref, err error, unknown bool)
-	// Collect returns every change of the state since the last Collect (or Load), and the index of the last batch that
-	// the state holds. It blocks until the owner has answered.
+	// Collect returns every change of the state since the last Collect (or Load), and the index of the last batch that the state holds.
+	// It may block until the state machine has processed its queue.
 	Collect() (index uint64, changes []Change)
 	// Load replaces the whole state by the values that next yields until ok is false: at boot, and when a snapshot is
 	// installed. On an error the old state must stay.
 	Load(index uint64, next func() (key, value []byte, ok bool, err error)) error
-	// Lead tells that this node leads, that everything committed before has been handed to Apply, and that it may serve.
+	// Lead reports that this node is the leader and may serve: all entries of earlier terms have been passed to Apply.
 	Lead(term uint64)
-	// Resign tells that this node no longer leads (leader is the id of the new one, 0 if unknown).
+	// Resign reports that this node has stepped down. leader is the id of the new leader, 0 if unknown.
 	Resign(leader uint64)
 }

@@ -14,21 +14,21 @@ import (
 
 // hcLog lets the Raft library log through zap.
 type hcLog struct {
-	zap     *zap.Logger
-	name    string
-	lone    bool // a vote of one is no news: its lines are for debugging
-	implied []any
-	repeats *repeats
+	zap         *zap.Logger
+	name        string
+	singleVoter bool // the elections of a single voter are logged at debug level
+	implied     []any
+	repeats     *repeats
 }
 
-func newHCLog(z *zap.Logger, lone bool) hclog.Logger {
+func newHCLog(z *zap.Logger, singleVoter bool) hclog.Logger {
 	return &hcLog{
-		zap: z.Named("raft"), name: "raft", lone: lone, repeats: &repeats{last: map[string]time.Time{}},
+		zap: z.Named("raft"), name: "raft", singleVoter: singleVoter, repeats: &repeats{last: map[string]time.Time{}},
 	}
 }
 
-// repeatedLines are what Raft says again and again, several times a second, of a node that does not answer, and while there
-// is no majority. The number is how many of the arguments tell one such case from another.
+// repeatedLines are logged by Raft several times a second while a node is unreachable or there is no majority. The number says how many
+// of the leading arguments identify one case.
 var repeatedLines = map[string]int{
 	"failed to appendEntries to":                             2,
 	"failed to heartbeat to":                                 2,
@@ -46,11 +46,11 @@ var repeatedLines = map[string]int{
 	"pre-vote campaign failed, waiting for election timeout": 0,
 }
 
-// closedLines are how Raft words the end of a connection, which is said elsewhere when it matters.
+// closedLines are Raft's messages for a closed connection, which is logged elsewhere when it matters.
 var closedLines = map[string]bool{"failed to decode incoming command": true, "failed to flush response": true}
 
 const (
-	repeatPause = 10 * time.Second // how long a repeated line is for debugging only
+	repeatPause = 10 * time.Second // how long repetitions of a line are logged at debug level
 	maxRepeats  = 128
 )
 
@@ -60,7 +60,7 @@ type repeats struct {
 	last map[string]time.Time
 }
 
-// again tells whether a line was written a short while ago.
+// again reports whether a line was logged within repeatPause.
 func (r *repeats) again(msg string, args []any) bool {
 	n, ok := repeatedLines[msg]
 	if !ok {
@@ -80,20 +80,20 @@ func (r *repeats) again(msg string, args []any) bool {
 	return false
 }
 
-// electionLines are what Raft warns of at an election. A node that votes alone elects itself at every start, and again
-// when the machine was too busy to let it do so within the timeout.
+// electionLines are Raft's warnings at an election. A single voter elects itself at every start, and again if the machine was too busy to
+// finish within the timeout.
 var electionLines = map[string]bool{
 	"heartbeat timeout reached, starting election":  true,
 	"Election timeout reached, restarting election": true,
 }
 
-// level is what a line of Raft is worth here.
+// level returns the level at which a line of Raft is logged.
 func (h *hcLog) level(l hclog.Level, msg string) zapcore.Level {
 	z := zapLevel(l)
 	if closedLines[msg] {
 		return zapcore.DebugLevel
 	}
-	if h.lone && (z == zapcore.InfoLevel || z == zapcore.WarnLevel && electionLines[msg]) {
+	if h.singleVoter && (z == zapcore.InfoLevel || z == zapcore.WarnLevel && electionLines[msg]) {
 		return zapcore.DebugLevel
 	}
 	return z
@@ -168,11 +168,11 @@ func (h *hcLog) Name() string       { return h.name }
 
 func (h *hcLog) With(args ...any) hclog.Logger {
 	implied := append(append([]any(nil), h.implied...), args...)
-	return &hcLog{zap: h.zap.With(zapFields(args)...), name: h.name, lone: h.lone, implied: implied, repeats: h.repeats}
+	return &hcLog{zap: h.zap.With(zapFields(args)...), name: h.name, singleVoter: h.singleVoter, implied: implied, repeats: h.repeats}
 }
 
 func (h *hcLog) Named(name string) hclog.Logger {
-	return &hcLog{zap: h.zap.Named(name), name: h.name + "." + name, lone: h.lone, implied: h.implied, repeats: h.repeats}
+	return &hcLog{zap: h.zap.Named(name), name: h.name + "." + name, singleVoter: h.singleVoter, implied: h.implied, repeats: h.repeats}
 }
 
 func (h *hcLog) ResetNamed(name string) hclog.Logger { return h.Named(name) }

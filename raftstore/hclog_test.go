@@ -12,12 +12,12 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// What a lone voter does to become its own leader is written for debugging; what goes wrong is written as it is.
-func TestRaftLinesOfALoneVoter(t *testing.T) {
+// What a single voter does to become its own leader is written for debugging; what goes wrong is written as it is.
+func TestRaftLinesOfASingleVoter(t *testing.T) {
 	t.Parallel()
-	for _, lone := range []bool{false, true} {
+	for _, singleVoter := range []bool{false, true} {
 		core, seen := observer.New(zapcore.DebugLevel)
-		log := newHCLog(zap.New(core), lone).With("peer", 2).Named("child")
+		log := newHCLog(zap.New(core), singleVoter).With("peer", 2).Named("child")
 		log.Warn("heartbeat timeout reached, starting election")
 		log.Info("entering leader state")
 		log.Warn("failed to contact", "server-id", "node-2")
@@ -25,7 +25,7 @@ func TestRaftLinesOfALoneVoter(t *testing.T) {
 		log.Log(hclog.Off, "never")
 
 		election, state := zapcore.WarnLevel, zapcore.InfoLevel
-		if lone {
+		if singleVoter {
 			election, state = zapcore.DebugLevel, zapcore.DebugLevel
 		}
 		var levels []zapcore.Level
@@ -36,8 +36,8 @@ func TestRaftLinesOfALoneVoter(t *testing.T) {
 	}
 }
 
-// A lone voter's start writes what Raft says of its election for debugging only.
-func TestLoneStartIsQuiet(t *testing.T) {
+// A single voter's start writes what Raft says of its election for debugging only.
+func TestSingleVoterStartIsQuiet(t *testing.T) {
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		core, seen := observer.New(zapcore.DebugLevel)

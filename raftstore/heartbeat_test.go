@@ -13,18 +13,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// standstill stops whoever logs a message, once: Raft's main loop, at a place where nothing else can be done to it.
-type standstill struct {
+// breakpoint stops whoever logs a message, once: Raft's main loop, at a place where nothing else can be done to it.
+type breakpoint struct {
 	message      string
 	once         sync.Once
 	hit, release chan struct{}
 }
 
-func newStandstill(message string) *standstill {
-	return &standstill{message: message, hit: make(chan struct{}), release: make(chan struct{})}
+func newBreakpoint(message string) *breakpoint {
+	return &breakpoint{message: message, hit: make(chan struct{}), release: make(chan struct{})}
 }
 
-func (s *standstill) at(e zapcore.Entry) error {
+func (s *breakpoint) at(e zapcore.Entry) error {
 	if e.Message == s.message {
 		s.once.Do(func() {
 			close(s.hit)
@@ -48,9 +48,9 @@ func depose(t *testing.T, leader, next *node) {
 func TestOldLeaderWritesUnderItsOwnTerm(t *testing.T) {
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
-		stops := map[uint64]*standstill{}
+		stops := map[uint64]*breakpoint{}
 		c := newCluster(t, func(c *Config) {
-			stops[c.NodeID] = newStandstill("updating configuration")
+			stops[c.NodeID] = newBreakpoint("updating configuration")
 			c.Logger = c.Logger.WithOptions(zap.Hooks(stops[c.NodeID].at))
 		})
 		c.start(c.nodes...)

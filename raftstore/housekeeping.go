@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// writeBehind brings the materialised copy up to date now and then. It waits for the owner, so nothing else is done here.
+// writeBehind updates the materialised copy periodically. It blocks on the handler, so it has a goroutine of its own.
 func (s *Store) writeBehind() {
 	ticker := time.NewTicker(s.cfg.WriteBehind)
 	defer ticker.Stop()
@@ -17,7 +17,7 @@ func (s *Store) writeBehind() {
 		case <-s.stop:
 			return
 		case <-ticker.C:
-			// A copy that is still being written takes the changes of the next tick along.
+			// While a write is running, the changes wait for the next tick.
 			if !s.materials.busy() {
 				s.fsm.collect()
 			}
@@ -25,8 +25,8 @@ func (s *Store) writeBehind() {
 	}
 }
 
-// keepHouse looks after what waits too long, and after the log's length.
-func (s *Store) keepHouse() {
+// runPeriodicChecks enforces timeouts, and bounds the size of the log.
+func (s *Store) runPeriodicChecks() {
 	watch := min(250*time.Millisecond, max(10*time.Millisecond, min(s.cfg.ProposeTimeout, s.cfg.StallTimeout)/10))
 	watcher := time.NewTicker(watch)
 	defer watcher.Stop()
@@ -37,20 +37,20 @@ func (s *Store) keepHouse() {
 		case now := <-watcher.C:
 			s.proposer.expire(now)
 			s.watchStall(now)
-			s.watchMarker(now)
+			s.retryBarrier(now)
 			s.watchBytes()
 			s.watchInstalled()
 			s.correctAddress()
 			if s.behind && s.fsm.seen.Load() > s.fsm.loaded.Load() {
 				s.behind = false
-				s.askSnapshot()
+				s.requestSnapshot()
 			}
 		}
 	}
 }
 
-// watchBytes asks for a snapshot when the log has grown by more than the bound, whatever the number of entries, and keeps
-// the trailing entries within the same bound.
+// watchBytes requests a snapshot when the log has grown by more than SnapshotBytes, regardless of the number of entries, and keeps the
+// trailing entries within the same bound.
 func (s *Store) watchBytes() {
 	total := s.files.log.bytes.Load()
 	if total-s.snapshotLog.Load() < s.cfg.SnapshotBytes {
@@ -62,12 +62,12 @@ func (s *Store) watchBytes() {
 			c.TrailingLogs = min(s.cfg.TrailingLogs, max(1, s.cfg.SnapshotBytes/average))
 		})
 	}
-	s.askSnapshot()
+	s.requestSnapshot()
 }
 
-func (s *Store) askSnapshot() {
+func (s *Store) requestSnapshot() {
 	select {
-	case s.snapshotAsked <- struct{}{}:
+	case s.snapshotRequested <- struct{}{}:
 	default:
 	}
 }
@@ -78,11 +78,11 @@ func (s *Store) takeSnapshots() {
 		select {
 		case <-s.stop:
 			return
-		case <-s.snapshotAsked:
+		case <-s.snapshotRequested:
 		}
 		err := s.raft.Snapshot().Error()
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
-			s.log.Error("no snapshot could be taken", zap.Error(err))
+			s.log.Error("cannot take a snapshot", zap.Error(err))
 		}
 	}
 }

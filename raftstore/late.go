@@ -7,13 +7,13 @@ import (
 )
 
 // A leader's request can arrive late or twice: TCP delivers it after the sender has timed out, or the response is lost. The library
-// mishandles such requests where they reach back to a snapshot, so the transport looks at them first.
+// mishandles such requests where they reach back to a snapshot, so the transport checks them first.
 
 // installSnapshot passes a snapshot on to Raft unless this node has its entries already. Raft would empty the log without looking,
 // and so erase acknowledged entries after the snapshot (the Raft paper keeps them: figure 13, step 6). It returns when Raft is
 // done with the request, so that the next one is compared with the resulting log.
 func (t *clusterTransport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
-	// Raft takes the leader's term from a heartbeat, and has finished all earlier requests when it answers.
+	// Raft takes the leader's term from a heartbeat, and has finished all earlier requests when it responds.
 	heartbeat, ok := t.call(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}})
 	if !ok {
 		return
@@ -47,7 +47,7 @@ func (t *clusterTransport) call(rpc raft.RPC) (resp raft.RPCResponse, ok bool) {
 	}
 }
 
-// hasEntry tells whether this node has a committed entry, in its state or in its log, and with it all earlier ones.
+// hasEntry reports whether this node has a committed entry, in its state or in its log, and with it all earlier ones.
 func (t *clusterTransport) hasEntry(index, term uint64) bool {
 	var entry raft.Log
 	return index <= t.heartbeats.raft.Load().AppliedIndex() || t.log.GetLog(index, &entry) == nil && entry.Term == term

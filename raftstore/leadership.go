@@ -15,7 +15,7 @@ func (s *Store) watchLeadership() {
 			return
 		case leads := <-s.notify:
 			if leads {
-				s.mark()
+				s.proposeBarrier()
 			} else {
 				s.resign(0)
 			}
@@ -23,22 +23,22 @@ func (s *Store) watchLeadership() {
 	}
 }
 
-// mark proposes an empty batch. When it is applied, everything before it in the log has been handed to the owner: that is
-// Raft's barrier, but seen by the state machine itself, so that Handler.Lead comes in log order.
-func (s *Store) mark() {
+// proposeBarrier proposes an empty batch. When it is applied, all earlier entries have been passed to the handler. Unlike Raft's own
+// barrier it reaches the FSM, so that Handler.Lead comes in log order.
+func (s *Store) proposeBarrier() {
 	b := make([]byte, envelopeHead)
 	now := time.Now()
 	putEnvelopeHead(b, s.proposer.origin, 0, now.UnixMilli())
-	s.marked.Store(&now)
-	// Raft takes it when its loop is free, which it is not while the disk stands still: nobody may wait for that. The state
-	// machine sees a success, and a failure is a lost leadership, which is notified, or one that watchMarker repairs.
+	s.barrierSent.Store(&now)
+	// Apply blocks while Raft's main loop waits for a stalled disk, so it runs in the background. The FSM sees a success. A failure is
+	// either a lost leadership, which is notified, or is repaired by retryBarrier.
 	s.wg.Go(func() {
 		future := s.raft.Apply(b, s.cfg.ProposeTimeout)
-		go func() { s.refused(future.Error()) }() // not waited for: Raft leaves some unanswered when it is shut down
+		go func() { s.refused(future.Error()) }() // not waited for: Raft leaves some futures unresolved at shutdown
 	})
 }
 
-// led is called when a marker of this node was applied.
+// led is called when a barrier of this node was applied.
 func (s *Store) led(term uint64) {
 	s.leadMu.Lock()
 	defer s.leadMu.Unlock()
@@ -51,8 +51,8 @@ func (s *Store) led(term uint64) {
 	s.handler.Lead(term)
 }
 
-// resign reports what was never sent, and then tells the owner that the term is over (0: any): so it knows which of its
-// commands have had no effect while it still has them.
+// resign fails the commands that were never sent, and then reports the end of the term (0: any term) to the handler. In this order the
+// handler learns which commands had no effect while it still tracks them.
 func (s *Store) resign(term uint64) {
 	s.leadMu.Lock()
 	defer s.leadMu.Unlock()
@@ -73,21 +73,21 @@ func (s *Store) resign(term uint64) {
 	s.handler.Resign(leader)
 }
 
-// watchMarker repeats a marker that Raft refused, for example because leadership was being handed over in vain, and finds out
-// whether Raft takes commands again.
-func (s *Store) watchMarker(now time.Time) {
+// retryBarrier repeats a barrier that Raft refused, for example during a leadership transfer that failed. That also shows whether Raft
+// accepts commands again.
+func (s *Store) retryBarrier(now time.Time) {
 	if s.raft.State() != raft.Leader {
 		return
 	}
 	s.leadMu.Lock()
 	leading := s.leading
 	s.leadMu.Unlock()
-	if marked := s.marked.Load(); (leading == 0 || s.refusing()) && (marked == nil || now.Sub(*marked) > s.cfg.ProposeTimeout) {
-		s.mark()
+	if barrierSent := s.barrierSent.Load(); (leading == 0 || s.refusing()) && (barrierSent == nil || now.Sub(*barrierSent) > s.cfg.ProposeTimeout) {
+		s.proposeBarrier()
 	}
 }
 
-// watchStall deals with a disk that does not answer. Heartbeats go on without it, so the followers would wait for ever.
+// watchStall handles a stalled disk. Heartbeats do not need the disk, so the followers would never elect another leader.
 func (s *Store) watchStall(now time.Time) {
 	stalled := s.files.log.stalled(now)
 	sent, ok := s.proposer.oldest()
@@ -98,16 +98,16 @@ func (s *Store) watchStall(now time.Time) {
 	}
 	if !s.stallLogged {
 		s.stallLogged = true
-		s.log.Error("commits do not come through", zap.Duration("disk_silent", stalled), zap.Bool("lone_voter", s.cfg.lone()))
-		if !s.cfg.lone() && s.raft.State() == raft.Leader {
-			// Raft takes this up as soon as its loop is free again; the future is of no use.
-			if m, ok := s.heir(); ok && s.matches(m.ID, s.raft.LastIndex()) {
+		s.log.Error("commits are stalled", zap.Duration("disk_silent", stalled), zap.Bool("lone_voter", s.cfg.singleVoter()))
+		if !s.cfg.singleVoter() && s.raft.State() == raft.Leader {
+			// Raft starts the transfer as soon as its main loop is free; the result is not needed.
+			if m, ok := s.transferTarget(); ok && s.matches(m.ID, s.raft.LastIndex()) {
 				s.raft.LeadershipTransferToServer(serverID(m.ID), raft.ServerAddress(m.Addr))
 			}
 		}
 	}
-	if !s.cfg.lone() && stalled > 2*s.cfg.StallTimeout && (s.raft.State() == raft.Leader || s.overlapped.unsynced.Load() != 0) {
-		// Raft's loop waits for the disk, with its next write or halfway through the hand-over: only the end of the process helps.
+	if !s.cfg.singleVoter() && stalled > 2*s.cfg.StallTimeout && (s.raft.State() == raft.Leader || s.overlapped.unsynced.Load() != 0) {
+		// Raft's main loop is blocked on the disk, in its next write or during the transfer. Only ending the process helps.
 		s.cfg.Fatal(errStalled)
 	}
 }

@@ -32,7 +32,7 @@ func (o *observed) Materialised(n int, _ time.Duration) { o.materialised.Add(int
 func TestSnapshotsUnderLoad(t *testing.T) {
 	t.Parallel()
 	logStores(t, func(t *testing.T, kind string) {
-		cfg := hurried(t, kind)
+		cfg := busyConfig(t, kind)
 		cfg.SnapshotThreshold = 50
 		seen := &observed{}
 		cfg.Observer = seen

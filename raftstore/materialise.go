@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// view is the state at one position: a read transaction that was opened right after the commit that made it.
-type view struct {
+// checkpoint is the state at one position: a read transaction that was opened right after the commit of that position.
+type checkpoint struct {
 	pos position
 	tx  *bbolt.Tx
 	err error
@@ -19,13 +19,13 @@ type view struct {
 
 // job is one transaction of the materialised copy.
 type job struct {
-	pos     position
-	changes []Change
-	replace bool      // the changes are the whole state
-	view    chan view // not nil: open a view after the commit; buffered
+	pos        position
+	changes    []Change
+	replace    bool            // the changes are the whole state
+	checkpoint chan checkpoint // not nil: open a checkpoint after the commit; buffered
 }
 
-// materialiser owns the materialised copy: one goroutine writes what was collected, in the order in which it was.
+// materialiser owns the materialised copy: one goroutine writes the collected changes in order.
 type materialiser struct {
 	state    *stateDB
 	poison   *poison
@@ -48,34 +48,34 @@ func newMaterialiser(state *stateDB, at uint64, p *poison, o Observer) *material
 	return m
 }
 
-// enqueue never blocks: the log waits for it. What waits already takes the new changes along.
+// enqueue never blocks, since Raft's FSM goroutine calls it. The changes are merged into a waiting job if possible.
 func (m *materialiser) enqueue(j job) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		if j.view != nil {
-			j.view <- view{err: ErrClosed}
+		if j.checkpoint != nil {
+			j.checkpoint <- checkpoint{err: ErrClosed}
 		}
 		return
 	}
-	if n := len(m.pending); n > 0 && m.pending[n-1].view == nil && !j.replace {
+	if n := len(m.pending); n > 0 && m.pending[n-1].checkpoint == nil && !j.replace {
 		last := &m.pending[n-1]
 		last.changes = append(last.changes, j.changes...)
-		last.pos, last.view = j.pos, j.view
+		last.pos, last.checkpoint = j.pos, j.checkpoint
 	} else {
 		m.pending = append(m.pending, j)
 	}
 	m.changed.Broadcast()
 }
 
-// busy tells whether anything waits or is being written.
+// busy reports whether a job is waiting or being written.
 func (m *materialiser) busy() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.running || len(m.pending) > 0
 }
 
-// close writes what waits and ends the goroutine.
+// close writes the waiting jobs and ends the goroutine.
 func (m *materialiser) close() {
 	m.mu.Lock()
 	m.closed = true
@@ -92,8 +92,8 @@ func (m *materialiser) run() {
 			return
 		}
 		err := m.write(&j)
-		if j.view != nil {
-			j.view <- m.open(&j, err)
+		if j.checkpoint != nil {
+			j.checkpoint <- m.open(&j, err)
 		}
 	}
 }
@@ -135,21 +135,21 @@ func (m *materialiser) write(j *job) error {
 	return nil
 }
 
-func (m *materialiser) open(j *job, err error) view {
+func (m *materialiser) open(j *job, err error) checkpoint {
 	if err != nil {
-		return view{err: err}
+		return checkpoint{err: err}
 	}
 	tx, err := m.state.db.Begin(false)
 	if err != nil {
-		return view{err: err}
+		return checkpoint{err: err}
 	}
 	pos, err := positionOf(tx)
 	if err == nil && pos.index != j.pos.index {
-		err = errors.New("raftstore: the materialised copy is not where it was just brought")
+		err = errors.New("raftstore: the materialised copy is not at the index that was just written")
 	}
 	if err != nil {
 		_ = tx.Rollback()
-		return view{err: err}
+		return checkpoint{err: err}
 	}
-	return view{pos: pos, tx: tx}
+	return checkpoint{pos: pos, tx: tx}
 }

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrRefused is the error of a change of the members that would be unsafe or makes no sense; nothing has happened.
+// ErrRefused is the error of a membership change that would be unsafe or is invalid; nothing has changed.
 var ErrRefused = errors.New("raftstore: refused")
 
 // maxBehind is how many entries a learner may lack when it becomes a voter: less than a second's worth under load.
@@ -26,8 +26,8 @@ type Member struct {
 	Voter bool   // false: a learner
 
 	// Of the other nodes, and known to the leader only:
-	Alive     bool          // it has answered lately
-	Silent    time.Duration // since its newest answer; -1: it has not answered this leader
+	Alive     bool          // it has responded within the heartbeat timeout
+	Silent    time.Duration // since its newest response; -1: it has not responded to this leader
 	LastIndex uint64        // the last entry in its log then
 }
 
@@ -40,7 +40,7 @@ func (s *Store) Members() []Member {
 		if m.ID == s.cfg.NodeID {
 			m.Alive, m.Silent, m.LastIndex = true, 0, s.raft.LastIndex()
 		} else if s.clusterTransport != nil {
-			if p, ok := s.clusterTransport.of(m.ID); ok {
+			if p, ok := s.clusterTransport.progressOf(m.ID); ok {
 				m.Silent, m.LastIndex = now.Sub(p.contact), p.lastIndex
 				m.Alive = m.Silent < s.cfg.HeartbeatTimeout
 			}
@@ -50,7 +50,7 @@ func (s *Store) Members() []Member {
 	return members
 }
 
-// voters lists the voters but this node, and tells whether it is one.
+// voters lists the other voters, and reports whether this node is a voter.
 func (s *Store) voters() (self bool, others []uint64) {
 	for _, server := range s.configuration().Servers {
 		switch {
@@ -73,8 +73,8 @@ func find(members []Member, id uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// AddLearner adds a node without a vote; the leader begins to replicate to it at once. The caller has made sure that a
-// daemon with this id answers at the address, and that it holds nothing of another cluster.
+// AddLearner adds a node without a vote; the leader begins to replicate to it at once. The caller must have checked that a daemon with
+// this id responds at the address, and that it holds no state of another cluster.
 func (s *Store) AddLearner(ctx context.Context, id uint64, addr string) error {
 	return s.change(ctx, "added as a learner", id, func(members []Member) (raft.IndexFuture, error) {
 		if id == 0 {
@@ -110,7 +110,7 @@ func (s *Store) Promote(ctx context.Context, id uint64) error {
 		if last := s.raft.LastIndex(); m.LastIndex+maxBehind < last {
 			return nil, fmt.Errorf("%w: node %d has not caught up: %d of %d entries; ask again later", ErrRefused, id, m.LastIndex, last)
 		}
-		voters, alive := tally(members, id)
+		voters, alive := countVoters(members, id)
 		if alive+1 <= (voters+1)/2 {
 			return nil, fmt.Errorf("%w: with node %d the majority of %d voters would be %d, and %d of them answer", ErrRefused, id, voters+1, (voters+1)/2+1, alive+1)
 		}
@@ -128,15 +128,15 @@ func (s *Store) Remove(ctx context.Context, id uint64) error {
 		case id == s.cfg.NodeID:
 			return nil, fmt.Errorf("%w: node %d leads; transfer the leadership first", ErrRefused, id)
 		}
-		if voters, alive := tally(members, id); m.Voter && alive <= voters/2 {
+		if voters, alive := countVoters(members, id); m.Voter && alive <= voters/2 {
 			return nil, fmt.Errorf("%w: without node %d the majority of %d voters would be %d, and %d of them answer", ErrRefused, id, voters, voters/2+1, alive)
 		}
 		return s.raft.RemoveServer(serverID(id), 0, s.cfg.ProposeTimeout), nil
 	})
 }
 
-// tally counts the voters and the live voters, leaving one node out.
-func tally(members []Member, without uint64) (voters, alive int) {
+// countVoters counts the voters and the live voters, leaving one node out.
+func countVoters(members []Member, without uint64) (voters, alive int) {
 	for _, m := range members {
 		if m.Voter && m.ID != without {
 			voters++
@@ -148,7 +148,7 @@ func tally(members []Member, without uint64) (voters, alive int) {
 	return voters, alive
 }
 
-// change makes one change of the members at a time. When ctx ends before its outcome is known, it may still take effect.
+// change runs one membership change at a time. If ctx ends before the outcome is known, the change may still take effect.
 func (s *Store) change(ctx context.Context, what string, id uint64, begin func([]Member) (raft.IndexFuture, error)) error {
 	if !s.changing.CompareAndSwap(false, true) {
 		return fmt.Errorf("%w: another change of the members is under way", ErrRefused)
@@ -179,11 +179,11 @@ func (s *Store) change(ctx context.Context, what string, id uint64, begin func([
 		}
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("raftstore: nobody knows yet whether node %d was %s: no majority has answered: %w", id, what, ctx.Err())
+		return fmt.Errorf("raftstore: it is unknown whether node %d was %s: no majority has responded: %w", id, what, ctx.Err())
 	}
 }
 
-// awaitMembers returns the members once each has answered this leader or timed out. A new leader has heard only from a majority.
+// awaitMembers returns the members once each has responded to this leader or timed out. A new leader has heard only from a majority.
 func (s *Store) awaitMembers(ctx context.Context) ([]Member, error) {
 	for {
 		if !s.leads() {
@@ -191,17 +191,17 @@ func (s *Store) awaitMembers(ctx context.Context) ([]Member, error) {
 		}
 		members := s.Members()
 		silent := slices.ContainsFunc(members, func(m Member) bool { return m.Silent < 0 })
-		if !silent || time.Since(*s.marked.Load()) >= s.cfg.HeartbeatTimeout {
+		if !silent || time.Since(*s.barrierSent.Load()) >= s.cfg.HeartbeatTimeout {
 			return members, nil
 		}
-		if err := pause(ctx, shortPause); err != nil {
+		if err := pause(ctx, pollInterval); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// shortPause is between looks at who has answered a new leader, and between tries to begin a transfer while the last one ends.
-const shortPause = 10 * time.Millisecond
+// pollInterval is between checks of the followers' progress, and between attempts to start a transfer while the last one ends.
+const pollInterval = 10 * time.Millisecond
 
 // pause waits, and returns the error of ctx if that ends first.
 func pause(ctx context.Context, d time.Duration) error {
@@ -213,7 +213,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// leads tells whether the owner was told to lead.
+// leads reports whether Handler.Lead was called for the current term.
 func (s *Store) leads() bool {
 	s.leadMu.Lock()
 	defer s.leadMu.Unlock()
@@ -230,7 +230,7 @@ func (s *Store) TakeSnapshot(ctx context.Context) error {
 			if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 				return nil
 			}
-			// A change of the members that was committed a moment ago is to be applied first.
+			// A membership change that has just been committed must be applied first.
 			if err == nil || !strings.Contains(err.Error(), "cannot take snapshot now") {
 				return err
 			}
@@ -264,7 +264,7 @@ func (s *Store) configured(c raft.Configuration) {
 		err := s.dir.change(func(id *Identity) { id.Voteless = false })
 		s.dirMu.Unlock()
 		if err != nil {
-			_ = s.poison.fail(fmt.Errorf("raftstore: that this node is a learner cannot be recorded: %w", err))
+			_ = s.poison.fail(fmt.Errorf("raftstore: cannot record that this node is a learner: %w", err))
 			return
 		}
 		t.voteless.Store(false)
@@ -272,9 +272,9 @@ func (s *Store) configured(c raft.Configuration) {
 	}
 }
 
-// correctAddress lets a leader put its own address into the members' list when it has moved, or was alone before.
+// correctAddress lets a leader update its own address in the Raft configuration, after it has moved or was a single voter.
 func (s *Store) correctAddress() {
-	if s.cfg.lone() || s.correcting.Load() || !s.leads() {
+	if s.cfg.singleVoter() || s.correcting.Load() || !s.leads() {
 		return
 	}
 	own := s.cfg.advertised()
@@ -289,9 +289,9 @@ func (s *Store) correctAddress() {
 			return
 		}
 		defer s.changing.Store(false)
-		s.log.Info("the address of this node changes in the members' list", zap.String("from", m.Addr), zap.String("to", own))
+		s.log.Info("updating this node's address in the Raft configuration", zap.String("from", m.Addr), zap.String("to", own))
 		if err := s.raft.AddVoter(serverID(m.ID), raft.ServerAddress(own), 0, s.cfg.ProposeTimeout).Error(); err != nil {
-			s.log.Warn("the address of this node was not changed", zap.Error(err))
+			s.log.Warn("cannot update this node's address in the Raft configuration", zap.Error(err))
 		}
 	})
 }

@@ -55,9 +55,9 @@ func TestLeadershipGoesToOneThatLives(t *testing.T) {
 		c.do("a=1")
 		c.converge()
 		leader, a, b := c.split()
-		heir, ok := leader.s.heir()
+		target, ok := leader.s.transferTarget()
 		require.True(t, ok)
-		if heir.ID == b.cfg.NodeID {
+		if target.ID == b.cfg.NodeID {
 			a, b = b, a
 		}
 		c.kill(a)
@@ -94,10 +94,10 @@ func TestNewLeaderHearsFromAll(t *testing.T) {
 		c.start(c.nodes...)
 		c.do("a=1")
 		c.converge()
-		leader, gone, heir := c.split()
+		leader, gone, target := c.split()
 		begin := func() {
 			now, t := time.Now(), leader.s.clusterTransport
-			leader.s.marked.Store(&now)
+			leader.s.barrierSent.Store(&now)
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			clear(t.others)
@@ -105,7 +105,7 @@ func TestNewLeaderHearsFromAll(t *testing.T) {
 		begin()
 		require.NoError(t, leader.s.Remove(t.Context(), gone.cfg.NodeID))
 		begin()
-		require.NoError(t, leader.s.Transfer(t.Context(), heir.cfg.NodeID))
+		require.NoError(t, leader.s.Transfer(t.Context(), target.cfg.NodeID))
 	})
 }
 

@@ -46,16 +46,16 @@ type model struct {
 	waiting map[Ref]func(outcome)
 	next    Ref
 
-	leading uint64 // term
-	loads   []uint64
-	batches int
-	strange []error // violations of the contract
-	settled map[Ref]outcome
-	onLoad  func() error
+	leading    uint64 // term
+	loads      []uint64
+	batches    int
+	violations []error // violations of the contract
+	outcomes   map[Ref]outcome
+	onLoad     func() error
 }
 
 func newModel() *model {
-	m := &model{values: map[string][]byte{}, dirty: map[string]bool{}, waiting: map[Ref]func(outcome){}, settled: map[Ref]outcome{}}
+	m := &model{values: map[string][]byte{}, dirty: map[string]bool{}, waiting: map[Ref]func(outcome){}, outcomes: map[Ref]outcome{}}
 	m.changed = sync.NewCond(&m.mu)
 	return m
 }
@@ -87,20 +87,20 @@ func (m *model) Apply(b Batch) {
 	m.mu.Lock()
 	var calls []func()
 	if b.Index <= m.index {
-		m.strange = append(m.strange, fmt.Errorf("index %d after %d", b.Index, m.index))
+		m.violations = append(m.violations, fmt.Errorf("index %d after %d", b.Index, m.index))
 	}
 	if len(b.Commands) == 0 {
-		m.strange = append(m.strange, fmt.Errorf("an empty batch at %d", b.Index))
+		m.violations = append(m.violations, fmt.Errorf("an empty batch at %d", b.Index))
 	}
 	if b.Refs != nil && len(b.Refs) != len(b.Commands) {
-		m.strange = append(m.strange, fmt.Errorf("%d refs for %d commands", len(b.Refs), len(b.Commands)))
+		m.violations = append(m.violations, fmt.Errorf("%d refs for %d commands", len(b.Refs), len(b.Commands)))
 	}
 	m.index = b.Index
 	m.batches++
 	for i, c := range b.Commands {
 		m.apply(c)
 		if b.Refs != nil {
-			calls = append(calls, m.settle(b.Refs[i], outcome{index: b.Index}))
+			calls = append(calls, m.complete(b.Refs[i], outcome{index: b.Index}))
 		}
 	}
 	m.changed.Broadcast()
@@ -110,12 +110,12 @@ func (m *model) Apply(b Batch) {
 	}
 }
 
-func (m *model) settle(ref Ref, o outcome) func() {
-	// Only a command whose fate was unknown may turn out to be committed.
-	if before, ok := m.settled[ref]; ok && (!before.unknown || o.err != nil) {
-		m.strange = append(m.strange, fmt.Errorf("ref %d ended twice: %+v, %+v", ref, before, o))
+func (m *model) complete(ref Ref, o outcome) func() {
+	// Only a command whose outcome was unknown may turn out to be committed.
+	if before, ok := m.outcomes[ref]; ok && (!before.unknown || o.err != nil) {
+		m.violations = append(m.violations, fmt.Errorf("ref %d ended twice: %+v, %+v", ref, before, o))
 	}
-	m.settled[ref] = o
+	m.outcomes[ref] = o
 	f := m.waiting[ref]
 	delete(m.waiting, ref)
 	if f == nil {
@@ -129,9 +129,9 @@ func (m *model) Failed(refs []Ref, err error, unknown bool) {
 	var calls []func()
 	for _, r := range refs {
 		if err == nil {
-			m.strange = append(m.strange, errors.New("failed without an error"))
+			m.violations = append(m.violations, errors.New("failed without an error"))
 		}
-		calls = append(calls, m.settle(r, outcome{err: err, unknown: unknown}))
+		calls = append(calls, m.complete(r, outcome{err: err, unknown: unknown}))
 	}
 	m.mu.Unlock()
 	for _, c := range calls {
@@ -184,7 +184,7 @@ func (m *model) Lead(term uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.leading != 0 {
-		m.strange = append(m.strange, fmt.Errorf("leads in %d and in %d", m.leading, term))
+		m.violations = append(m.violations, fmt.Errorf("leads in %d and in %d", m.leading, term))
 	}
 	m.leading = term
 	m.changed.Broadcast()
@@ -194,7 +194,7 @@ func (m *model) Resign(uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.leading == 0 {
-		m.strange = append(m.strange, errors.New("resigns without leading"))
+		m.violations = append(m.violations, errors.New("resigns without leading"))
 	}
 	m.leading = 0
 	m.changed.Broadcast()
@@ -219,7 +219,7 @@ func (m *model) state() map[string][]byte {
 func (m *model) complaints() []error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.strange
+	return m.violations
 }
 
 // await waits until the condition holds; it is looked at whenever the model changes.
@@ -286,7 +286,7 @@ func (m *model) mustDo(t testing.TB, s *Store, cmd string) uint64 {
 	return o.index
 }
 
-// testConfig is a lone voter in dir.
+// testConfig is a single voter in dir.
 func testConfig(t testing.TB, dir string) Config {
 	t.Helper()
 	log := zap.NewNop()
@@ -306,7 +306,7 @@ func open(t testing.TB, cfg Config) (*Store, *model) {
 	s, err := Open(cfg, m)
 	require.NoError(t, err)
 	t.Cleanup(func() { shut(t, s, m) })
-	if cfg.lone() {
+	if cfg.singleVoter() {
 		m.awaitLead(t)
 	}
 	return s, m

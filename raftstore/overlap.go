@@ -12,9 +12,9 @@ import (
 // returned, so a leader's StoreLogs returns before the write. Raft then counts the leader's copy too early, and its commit index may
 // be ahead of the truth. Everything that could act on that waits for the write:
 //
-//   - the state machine, and with it answers and snapshots ([overlappedLog.await]);
-//   - the commit index that followers are told ([overlappedLog.limitCommit]);
-//   - a new term, and so votes and answers to another leader ([orderedStable]);
+//   - the state machine, and with it responses and snapshots ([overlappedLog.await]);
+//   - the commit index that is sent to followers ([overlappedLog.limitCommit]);
+//   - a new term, and so votes and responses to another leader ([orderedStable]);
 //   - every other write to the log.
 type overlappedLog struct {
 	raft.LogStore
@@ -76,7 +76,7 @@ func (o *overlappedLog) await(index uint64) error {
 
 func (o *overlappedLog) flush() error { return o.await(o.unsynced.Load()) }
 
-// limitCommit keeps a follower from applying what may be on its own disk only.
+// limitCommit keeps a follower from applying an entry that may be on its own disk only.
 func (o *overlappedLog) limitCommit(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = o.durable(req.LeaderCommitIndex)
 }

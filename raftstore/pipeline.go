@@ -6,25 +6,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline sends entries to a follower without waiting for the answer to each. It ends itself with the first answer that is no
-// success: Raft takes none after it, and the request that waits for a place then would wait for ever. That follower would get
-// nothing more from this leader, and Raft could not be shut down.
+// pipeline sends entries to a follower without waiting for each response. It closes itself at the first unsuccessful response. Raft reads
+// no responses after that one, so a request that waits for a free slot would block for ever. That follower would get no more entries from
+// this leader, and Raft could not be shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	answers chan raft.AppendFuture
-	note    func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) // is told each answer
-	closed  chan struct{}
-	once    sync.Once
+	responses chan raft.AppendFuture
+	note      func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) // is called with each response
+	closed    chan struct{}
+	once      sync.Once
 }
 
 func newPipeline(p raft.AppendPipeline, note func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse)) *pipeline {
-	out := &pipeline{AppendPipeline: p, answers: make(chan raft.AppendFuture), note: note, closed: make(chan struct{})}
+	out := &pipeline{AppendPipeline: p, responses: make(chan raft.AppendFuture), note: note, closed: make(chan struct{})}
 	go out.pass()
 	return out
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
@@ -34,19 +34,19 @@ func (p *pipeline) Close() error {
 
 func (p *pipeline) pass() {
 	for {
-		var answer raft.AppendFuture
+		var response raft.AppendFuture
 		select {
-		case answer = <-p.AppendPipeline.Consumer():
+		case response = <-p.AppendPipeline.Consumer():
 		case <-p.closed:
 			return
 		}
-		p.note(answer.Request(), answer.Response())
+		p.note(response.Request(), response.Response())
 		select {
-		case p.answers <- answer:
+		case p.responses <- response:
 		case <-p.closed:
 			return
 		}
-		if resp := answer.Response(); !resp.Success || resp.Term > answer.Request().Term {
+		if resp := response.Response(); !resp.Success || resp.Term > response.Request().Term {
 			_ = p.Close() // the connection; there is nothing to lose on it
 			return
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// position says up to where in the log a copy of the state reaches, and what Raft must know to go on from there.
+// position is the last log entry that a copy of the state includes, and the configuration that Raft needs to continue from there.
 type position struct {
 	index, term uint64 // of the last entry whose commands the copy holds
 	confIndex   uint64
@@ -72,8 +72,8 @@ func (p *position) newestConfiguration(index uint64, c raft.Configuration) {
 	}
 }
 
-// positions remembers the terms of what was applied, because the owner may collect its state at an index that lies behind
-// the newest one, and the newest configuration, which is committed and therefore right for lower indexes too.
+// positions remembers the terms of applied entries, because the handler may collect its state at an older index. It also keeps the newest
+// configuration, which is committed and therefore valid for lower indexes too.
 type positions struct {
 	mu     sync.Mutex
 	terms  []position // index and term only: the first index of each term, ascending
@@ -104,7 +104,7 @@ func (ps *positions) configured(index uint64, c raft.Configuration) {
 	ps.newest.newestConfiguration(index, c)
 }
 
-// at returns the position of an index, and forgets what only lower indexes need: callers never go back.
+// at returns the position of an index, and drops the terms of lower indexes: callers never go back.
 func (ps *positions) at(index uint64) position {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

@@ -16,14 +16,13 @@ import (
 const (
 	// maxBatchBytes bounds an entry, unless one command alone is larger. An append of megabytes takes the disk 5 ms and more.
 	maxBatchBytes = 256 << 10
-	// maxInFlight batches are on their way at once in a cluster: while one is being replicated the next one is synced. A lone
-	// voter has only the disk to wait for, and two batches that take turns there are half as large: with 16 callers 5.9
-	// commands a sync instead of 8.
-	maxInFlight     = 2
-	maxInFlightLone = 1
+	// maxInFlight batches are in flight at once in a cluster: while one is being replicated the next one is synced. A single voter waits
+	// only for the disk, and two batches that take turns there are half as large: with 16 callers 5.9 commands a sync instead of 8.
+	maxInFlight            = 2
+	maxInFlightSingleVoter = 1
 )
 
-// batch is what becomes one Raft entry.
+// batch is the commands of one Raft entry.
 type batch struct {
 	sequence  uint64
 	term      uint64
@@ -36,18 +35,18 @@ type batch struct {
 	future    raft.ApplyFuture
 }
 
-// proposer gathers commands into batches and hands these to Raft, a bounded number at once.
+// proposer collects commands into batches and hands these to Raft, a bounded number at once.
 type proposer struct {
-	raft     *raft.Raft // set before the first term
-	handler  Handler
-	origin   uint64
-	observer Observer
-	bound    int
-	slots    int  // batches that may be in flight
-	lone     bool // there is no other voter
-	timeout  time.Duration
-	lost     func(term uint64) // leadership of that term was lost
-	refused  func(err error)   // is told why a batch failed
+	raft        *raft.Raft // set before the first term
+	handler     Handler
+	origin      uint64
+	observer    Observer
+	bound       int
+	slots       int  // batches that may be in flight
+	singleVoter bool // there is no other voter
+	timeout     time.Duration
+	lost        func(term uint64) // leadership of that term was lost
+	refused     func(err error)   // is called with the error of a failed batch
 
 	wake    chan struct{} // buffered 1: there may be something to send
 	stop    chan struct{}
@@ -60,8 +59,8 @@ type proposer struct {
 	queued   int      // bytes of commands in queue
 	inFlight []*batch
 	sequence uint64
-	gather   gathering // of a lone voter only
-	scratch  struct {  // the next batch grows here, and leaves with copies of the right size
+	delay    commitDelay // of a single voter only
+	scratch  struct {    // the next batch is built here, and is sent as a copy of the right size
 		buf  []byte
 		refs []Ref
 	}
@@ -80,8 +79,8 @@ func newProposer(cfg *Config, h Handler) (*proposer, error) {
 		timeout: cfg.ProposeTimeout, wake: make(chan struct{}, 1), stop: make(chan struct{}),
 		waiting: make(chan *batch, maxInFlight),
 	}
-	if p.lone = cfg.lone(); p.lone {
-		p.slots = maxInFlightLone
+	if p.singleVoter = cfg.singleVoter(); p.singleVoter {
+		p.slots = maxInFlightSingleVoter
 	}
 	p.idle.L = &p.mu
 	return p, nil
@@ -116,7 +115,7 @@ func (p *proposer) propose(ref Ref, cmd []byte) error {
 	b.refs = append(b.refs, ref)
 	b.payload += len(cmd)
 	p.queued += len(cmd)
-	if n := len(b.refs); n == 1 || n >= p.gather.want {
+	if n := len(b.refs); n == 1 || n >= p.delay.want {
 		p.signal()
 	}
 	return nil
@@ -133,8 +132,8 @@ func (p *proposer) signal() {
 	}
 }
 
-// next takes the oldest batch if one may leave. If the batch is still gathering, next sets the timer to the end of that.
-func (p *proposer) next(gathered *time.Timer) *batch {
+// next takes the oldest batch if one may be sent. During a commit delay it returns nil, and sets the timer to the end of the delay.
+func (p *proposer) next(delayTimer *time.Timer) *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.queue) == 0 || len(p.inFlight) >= p.slots {
@@ -142,12 +141,12 @@ func (p *proposer) next(gathered *time.Timer) *batch {
 	}
 	b, now := p.queue[0], time.Now()
 	if len(p.queue) > 1 {
-		p.gather.full()
-	} else if wait := p.gather.wait(now, len(b.refs)); wait > 0 {
-		gathered.Reset(wait)
+		p.delay.full()
+	} else if wait := p.delay.wait(now, len(b.refs)); wait > 0 {
+		delayTimer.Reset(wait)
 		return nil
 	}
-	gathered.Stop()
+	delayTimer.Stop()
 	p.queue[0] = nil
 	if p.queue = p.queue[1:]; len(p.queue) == 0 {
 		p.queue = nil
@@ -168,19 +167,19 @@ func (p *proposer) next(gathered *time.Timer) *batch {
 // send hands batches to Raft until stop.
 func (p *proposer) send() {
 	defer close(p.waiting)
-	gathered := time.NewTimer(0)
-	defer gathered.Stop()
+	delayTimer := time.NewTimer(0)
+	defer delayTimer.Stop()
 	for {
 		select {
 		case <-p.stop:
 			return
 		case <-p.wake:
-		case <-gathered.C:
+		case <-delayTimer.C:
 		}
-		// Whoever was answered together with the one that woke us is runnable now and about to propose again. Letting them go first
-		// makes the batch larger, and costs nothing when nobody is runnable.
+		// The other callers of the batch that has just committed are runnable now, and about to propose again. Yielding to them makes the
+		// batch larger, and costs nothing if none is runnable.
 		runtime.Gosched()
-		for b := p.next(gathered); b != nil; b = p.next(gathered) {
+		for b := p.next(delayTimer); b != nil; b = p.next(delayTimer) {
 			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sent.UnixMilli())
 			if p.observer != nil {
 				p.observer.Proposed(len(b.refs), len(b.buf))
@@ -201,7 +200,7 @@ func (p *proposer) reportFailures() {
 	}
 }
 
-// failed reports a batch that Raft refused or lost sight of.
+// failed reports a batch that Raft refused, or whose outcome is unknown.
 func (p *proposer) failed(b *batch, err error) {
 	unknown, err := classify(err)
 	if unknown {
@@ -216,17 +215,17 @@ func (p *proposer) failed(b *batch, err error) {
 	}
 }
 
-// classify tells whether a batch that ended with an error may still be committed.
+// classify reports whether a batch that ended with an error may still be committed.
 func classify(err error) (unknown bool, _ error) {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return false, ErrNotLeader // answered before the entry was made
+		return false, ErrNotLeader // returned before the entry was appended
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return false, ErrTimeout
 	case errors.Is(err, raft.ErrLeadershipLost):
 		return true, ErrNotLeader
 	case errors.Is(err, raft.ErrRaftShutdown):
-		return true, ErrClosed // also the answer to entries that were committed already
+		return true, ErrClosed // also returned for entries that were committed already
 	}
 	return true, err
 }
@@ -235,12 +234,12 @@ func classify(err error) (unknown bool, _ error) {
 func (p *proposer) applied(sequence uint64) []Ref {
 	p.mu.Lock()
 	b, abandoned := p.remove(sequence)
-	if b != nil && p.lone {
+	if b != nil && p.singleVoter {
 		queued, now := 0, time.Now()
 		if len(p.queue) > 0 {
 			queued = len(p.queue[0].refs)
 		}
-		p.gather.committed(now, now.Sub(b.sent), len(b.refs), queued)
+		p.delay.committed(now, now.Sub(b.sent), len(b.refs), queued)
 	}
 	p.mu.Unlock()
 	if b == nil {
@@ -269,14 +268,14 @@ func (p *proposer) remove(sequence uint64) (b *batch, abandoned bool) {
 	return nil, false
 }
 
-// lead lets commands in.
+// lead begins to accept commands.
 func (p *proposer) lead(term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.term = term
 }
 
-// resign lets no more commands in and returns what was never sent.
+// resign stops accepting commands, and returns those that were never sent.
 func (p *proposer) resign() []Ref {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -296,8 +295,8 @@ func (p *proposer) dropQueue(n int) (refs []Ref) {
 	return refs
 }
 
-// expire reports what has waited for longer than the bound: in the queue, then it was never sent; in flight, then nobody
-// knows. What is in flight keeps its slot, or a leader without a majority would pile up entries.
+// expire fails the batches that have exceeded the timeout: queued ones for certain, those in flight with an unknown outcome. A batch in
+// flight keeps its slot, or a leader without a majority would pile up entries.
 func (p *proposer) expire(now time.Time) {
 	var unknown []Ref
 	p.mu.Lock()
@@ -321,7 +320,7 @@ func (p *proposer) expire(now time.Time) {
 	}
 }
 
-// oldest tells when the batch that has been in flight for longest was sent.
+// oldest returns when the oldest batch in flight was sent.
 func (p *proposer) oldest() (sent time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -331,14 +330,14 @@ func (p *proposer) oldest() (sent time.Time, ok bool) {
 	return p.inFlight[0].sent, true
 }
 
-// close lets no more commands in, for good.
+// close stops accepting commands for good.
 func (p *proposer) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
 }
 
-// drained waits until nothing is queued or in flight, or gave up is closed.
+// drained waits until no batch is queued or in flight. It returns false if gaveUp is closed first.
 func (p *proposer) drained(gaveUp <-chan struct{}) bool {
 	done := make(chan struct{})
 	defer close(done)

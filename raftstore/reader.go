@@ -27,7 +27,7 @@ type Reader struct {
 	faults    []error
 }
 
-// SnapshotInfo tells about one snapshot.
+// SnapshotInfo describes one snapshot.
 type SnapshotInfo struct {
 	ID          string
 	Index, Term uint64 // of the last entry that it covers
@@ -37,7 +37,7 @@ type SnapshotInfo struct {
 // LogEntry is one entry of the log.
 type LogEntry struct {
 	Index, Term uint64
-	Type        string    // "command", "configuration", or another word of Raft's
+	Type        string    // "command", "configuration", or another of Raft's entry types
 	Envelope    *Envelope // of a command
 }
 
@@ -46,8 +46,7 @@ type ReaderOption func(*readerOptions)
 
 type readerOptions struct{ inUse bool }
 
-// ReadInUse reads a directory that a daemon holds, too. Then only the newest snapshot can be read, which may be old: the
-// files that are being written cannot be.
+// ReadInUse also opens a directory that a daemon has locked. Only the newest snapshot can be read then, which may be old.
 func ReadInUse() ReaderOption { return func(o *readerOptions) { o.inUse = true } }
 
 // OpenReader opens a data directory for reading. Errors are one sentence for the operator: no data directory there
@@ -157,7 +156,7 @@ func (r *Reader) listSnapshots() ([]SnapshotInfo, error) {
 	return list, nil
 }
 
-// Identity returns what the directory records about itself.
+// Identity returns the directory's metadata.
 func (r *Reader) Identity() Identity { return r.id }
 
 // Index returns the index of the last entry that the values hold.
@@ -166,16 +165,16 @@ func (r *Reader) Index() uint64 { return r.pos.index }
 // Term returns the term of that entry.
 func (r *Reader) Term() uint64 { return r.pos.term }
 
-// Source tells where the values come from: "state.db", or a snapshot's id.
+// Source returns where the values come from: "state.db", or a snapshot's id.
 func (r *Reader) Source() string { return r.source }
 
-// Faults tells what could not be read and was passed over.
+// Faults returns the errors of the copies that could not be read and were skipped.
 func (r *Reader) Faults() []error { return r.faults }
 
 // Snapshots lists the snapshots, newest first.
 func (r *Reader) Snapshots() []SnapshotInfo { return r.snapshots }
 
-// Values calls f for each value until it returns an error. f may keep what it gets.
+// Values calls f for each value until it returns an error. f may keep key and value.
 func (r *Reader) Values(f func(key, value []byte) error) error {
 	if r.state != nil {
 		_, err := guardFaults(func() (struct{}, error) {
@@ -313,7 +312,7 @@ func (g guardedReads) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// Close gives the directory free again.
+// Close unlocks the directory.
 func (r *Reader) Close() error {
 	var errs []error
 	if r.state != nil {

@@ -9,32 +9,32 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrVoteless is the error of Recover for a directory that may lack what its node acknowledged before.
+// ErrVoteless is the error of Recover for a directory that may lack entries that its node has acknowledged.
 var ErrVoteless = errors.New("raftstore: this node has no vote")
 
-// Recovery says how a cluster that lost its majority is to go on from one directory.
+// Recovery describes how a cluster that has lost its majority continues from one directory.
 type Recovery struct {
 	Dir    string
 	Shard  uint32
 	Voters []Peer // the cluster from now on; the directory's node is among them
-	// Voteless takes a directory whose node has no vote, too: it may lack more than the others do.
+	// Voteless also accepts a directory whose node has no vote. It may lack more entries than the others.
 	Voteless bool
-	// Apply changes the directory; without it Recover only looks.
+	// Apply changes the directory; without it Recover is a dry run.
 	Apply  bool
 	Logger *zap.Logger
 }
 
-// Recovered is what Recover found, and did.
+// Recovered is the result of Recover.
 type Recovered struct {
 	NodeID      uint64
-	Index, Term uint64 // of the last entry that this directory has: of several, the one with the highest term, then index, lacks least
-	Members     string // before
+	Index, Term uint64 // of the directory's last entry; recover from the directory with the highest (term, index)
+	Members     string // before the recovery
 	Voteless    bool   // the node had no vote
 }
 
-// Recover makes the voters of a stopped node's directory others, by hand and without asking anybody: the last resort when
-// a majority is lost for good. What the lost nodes had acknowledged and this directory lacks is gone. The other nodes'
-// directories must never be used again: their majority could still elect a leader of its own.
+// Recover forces a new set of voters on a stopped node's directory, without consensus: the last resort when a majority is lost for good.
+// Acknowledged entries that this directory lacks are lost. The other nodes' directories must never be used again, since their majority
+// could still elect a leader of its own.
 func Recover(r Recovery) (*Recovered, error) {
 	id, err := requireIdentity(r.Dir)
 	if err != nil {
@@ -78,7 +78,7 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	}
 	rec := &Recovered{NodeID: dir.id.NodeID, Index: max(last, b.pos.index, b.newest), Voteless: dir.id.Voteless}
 	if rec.Index == 0 {
-		return nil, fmt.Errorf("%w: %s is empty, there is nothing to go on from", ErrRefused, r.Dir)
+		return nil, fmt.Errorf("%w: %s is empty, so there is no state to recover", ErrRefused, r.Dir)
 	}
 	if rec.Term, err = f.stable.GetUint64(keyTerm); err != nil && err != errNotFound { //nolint:errorlint // our own store returns it as it is
 		return nil, err
@@ -102,7 +102,7 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	term := max(rec.Term, entryTerm) + 1
 	rec.Term = entryTerm
 	if rec.Voteless && !r.Voteless {
-		return rec, fmt.Errorf("%w: node %d began with an empty directory while its cluster existed, and may lack what it had acknowledged; take another node's directory", ErrVoteless, rec.NodeID)
+		return rec, fmt.Errorf("%w: node %d began with an empty directory while its cluster existed, and may lack entries that it had acknowledged; use another node's directory", ErrVoteless, rec.NodeID)
 	}
 	if !r.Apply {
 		return rec, nil
@@ -120,7 +120,7 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	return rec, dir.change(func(id *Identity) { id.Voteless = false })
 }
 
-// discard takes a state and forgets it: that it can be read is all that is asked.
+// discard is a handler that only checks that the state can be read.
 type discard struct{}
 
 func (discard) Load(_ uint64, next func() (key, value []byte, ok bool, err error)) error {

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// ensureSendable writes the materialised copy as a snapshot if this node could not otherwise bring an empty one up to date. It runs
-// before Raft starts, because Raft takes a snapshot only after a commit, and that commit may need the very node that waits.
+// ensureSendable writes the materialised copy as a snapshot if this node could not otherwise bring an empty node up to date. It runs
+// before Raft starts, because Raft takes a snapshot only after a commit, and that commit may need the node that waits for the snapshot.
 func (f *files) ensureSendable(b *booted, log *zap.Logger) error {
 	if b.renew || b.pos.index == 0 {
 		return nil // the state is empty, or was just read from the newest snapshot
@@ -36,7 +36,7 @@ func (f *files) ensureSendable(b *booted, log *zap.Logger) error {
 		// The entries after a snapshot are sent with the term of its last one. Raft reads that from the log, or from the snapshot
 		// that it started from, which is the copy.
 		reason = "the log begins after the newest snapshot"
-	case !f.snapshots.sound(newest.ID):
+	case !f.snapshots.intact(newest.ID):
 		reason = "the newest snapshot is damaged"
 	default:
 		return nil

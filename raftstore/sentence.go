@@ -2,8 +2,7 @@ package raftstore
 
 import "strings"
 
-// Sentence returns an error as an operator is to read it: without the name of this package, wherever it stands. What it wraps is
-// found as before.
+// Sentence returns err with every prefix "raftstore: " removed from its text, for messages to operators. The result wraps err.
 func Sentence(err error) error {
 	text := strings.ReplaceAll(err.Error(), "raftstore: ", "")
 	if text == err.Error() {

@@ -94,7 +94,7 @@ func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
 		return nil, err
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, fmt.Errorf("%w: it does not begin as one", errSnapshotDamaged)
+		return nil, fmt.Errorf("%w: its magic number is wrong", errSnapshotDamaged)
 	}
 	if v := head[len(snapshotMagic)]; v != snapshotVersion {
 		return nil, fmt.Errorf("%w: version %d, and this program knows %d", errSnapshotVersion, v, snapshotVersion)
@@ -113,8 +113,7 @@ func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
 	return s, nil
 }
 
-// next returns the next record, which the caller owns. ok is false, with a nil error, only after the whole snapshot
-// turned out to be sound.
+// next returns the next record, which the caller owns. ok is false with a nil error only after the whole snapshot was verified.
 func (s *snapshotReader) next() (key, value []byte, ok bool, err error) {
 	mark, err := s.bytes(1)
 	if err != nil {
@@ -173,7 +172,7 @@ func (s *snapshotReader) field() ([]byte, error) {
 	return s.a.copy(b), nil
 }
 
-// bytes reads n bytes, valid until the next call. It allocates no more than what is really there, and a little.
+// bytes reads n bytes, valid until the next call. It allocates at most 1 MiB more than the input has.
 func (s *snapshotReader) bytes(n uint64) ([]byte, error) {
 	const step = 1 << 20
 	s.buf = s.buf[:0]

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// retainedSnapshots is how many snapshots stay on disk: should the newest be damaged, the log of the older one is gone,
-// but the older one still tells something to the operator.
+// retainedSnapshots is how many snapshots stay on disk. If the newest is damaged, the log after the older one is gone, but an operator
+// can still inspect that one.
 const retainedSnapshots = 2
 
 // snapshots is raft.SnapshotStore on the library's file store. While Raft starts it also lists the materialised copy,
@@ -43,7 +43,7 @@ func openSnapshots(dir string, log hclog.Logger) (*snapshots, error) {
 	return &snapshots{FileSnapshotStore: files, hidden: map[string]bool{}}, nil
 }
 
-// removeUnfinished removes what a crash left of snapshots that were being written.
+// removeUnfinished removes the partial snapshots that a crash has left.
 func removeUnfinished(dir string) error {
 	found, err := os.ReadDir(dir)
 	if err != nil {
@@ -105,8 +105,8 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, rc, err
 }
 
-// sound tells whether a snapshot can be opened.
-func (s *snapshots) sound(id string) bool {
+// intact reports whether a snapshot can be opened and matches its checksum.
+func (s *snapshots) intact(id string) bool {
 	_, rc, err := s.Open(id)
 	return err == nil && rc.Close() == nil
 }
@@ -158,7 +158,7 @@ func listSnapshotMetas(dir string) ([]*raft.SnapshotMeta, error) {
 		}
 		f, err := os.Open(filepath.Join(dir, e.Name(), "meta.json"))
 		if err != nil {
-			continue // an unreadable snapshot is none
+			continue // an unreadable snapshot is skipped
 		}
 		var m raft.SnapshotMeta
 		err = json.NewDecoder(io.LimitReader(f, maxSnapshotMeta)).Decode(&m)

@@ -44,15 +44,15 @@ func openState(path string) (*stateDB, error) {
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("raftstore: %s has gone: %w", path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("raftstore: %s cannot be accessed: %w", path, err), db.Close())
 	}
 	return &stateDB{db: db, file: info}, nil
 }
 
 var errReplaced = errors.New("another file has taken its place")
 
-// inPlace fails if the file was removed, or the directory with it: what is written then is gone at the end of the process,
-// and another process may use the directory's new form.
+// inPlace fails if the file was removed or replaced, alone or with its directory. Later writes would be lost at the end of the process,
+// and another process may be using the new directory.
 func (s *stateDB) inPlace() error {
 	info, err := os.Stat(s.db.Path())
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *stateDB) inPlace() error {
 	return nil
 }
 
-// position returns where the copy stands; the zero position if nothing was ever written.
+// position returns the position of the copy; the zero position if it was never written.
 func (s *stateDB) position() (position, error) {
 	return guardFaults(func() (p position, err error) {
 		err = s.db.View(func(tx *bbolt.Tx) error {
@@ -169,7 +169,7 @@ func readStored(k, v []byte) (key, value []byte, err error) {
 	return nil, nil, fmt.Errorf("%w: a key has the tag %d", errStateDamaged, k[0])
 }
 
-// values iterates over the copy as a transaction sees it. What it yields is owned by the caller.
+// values iterates over the copy as a transaction sees it. The caller owns the keys and values.
 func values(tx *bbolt.Tx) func() (key, value []byte, ok bool, err error) {
 	c := tx.Bucket(stateValuesBucket).Cursor()
 	move := c.First

@@ -5,23 +5,23 @@ import (
 	"path/filepath"
 )
 
-// Status is what /v1/cluster, /readyz and the metrics show.
+// Status is the state of the store, for /v1/cluster, /readyz and the metrics.
 type Status struct {
 	LeaderID             uint64
 	Term                 uint64
 	LastIndex, Applied   uint64
 	Snapshot             uint64 // index of the newest snapshot
 	Materialised         uint64 // index of the materialised copy
-	State                string // Raft's word: Leader, Follower, Candidate, Shutdown
+	State                string // Raft's state: Leader, Follower, Candidate, Shutdown
 	QueuedBytes          int
 	Batches, Commands    uint64 // proposed since the start
 	LogBytes, StateBytes int64  // on disk
 
 	Voteless      bool   // this node neither votes nor stands for election
-	VotesWithheld uint64 // times since the start that it was asked for a vote that it does not have
+	VotesWithheld uint64 // vote requests since the start that it refused because it has no vote
 	Elections     uint64 // times that this node stood for election since the start
-	Spurious      uint64 // elections that this node won although the leader before it was alive and had not been asked to hand over
-	LeaderChanges uint64 // times since the start that another node was seen to lead
+	Spurious      uint64 // elections that this node won although the previous leader was alive, other than by a transfer
+	LeaderChanges uint64 // leader changes that this node has seen since the start
 }
 
 // Status returns the current status. It costs a few locks and a stat of each file.

@@ -22,7 +22,7 @@ var (
 	ErrTooLarge  = errors.New("raftstore: the command is larger than everything that may wait")
 	ErrTimeout   = errors.New("raftstore: the command was not committed in time")
 
-	errStalled = errors.New("raftstore: the disk does not answer, and another voter can lead only when this process ends")
+	errStalled = errors.New("raftstore: the disk is stalled, and another voter can lead only when this process ends")
 )
 
 // Store is one shard's replicated log.
@@ -41,10 +41,10 @@ type Store struct {
 	materials *materialiser
 	confirmer *confirmer
 	raft      *raft.Raft
-	running   atomic.Pointer[raft.Raft] // raft, for what may be asked while it starts
+	running   atomic.Pointer[raft.Raft] // the field raft, for callers that may run while Raft starts
 	transport io.Closer
 
-	clusterTransport *clusterTransport // nil: this node is alone
+	clusterTransport *clusterTransport // nil for a single voter
 	layer            *watchedLayer     // likewise
 	overlapped       *overlappedLog    // likewise
 	reloadMu         sync.Mutex        // one change of Raft's configuration at a time
@@ -57,34 +57,34 @@ type Store struct {
 	wg     sync.WaitGroup // everything that ends with stop
 	sender sync.WaitGroup // the proposer's goroutines
 
-	leadMu  sync.Mutex
-	leading uint64 // the term in which the owner was told to lead; 0: none
-	marked  atomic.Pointer[time.Time]
+	leadMu      sync.Mutex
+	leading     uint64 // the term of the last Handler.Lead; 0 after Resign
+	barrierSent atomic.Pointer[time.Time]
 
 	refusals   refusals
 	leftBehind atomic.Bool // see installed
 
-	stallLogged   bool // owned by the housekeeping goroutine
-	behind        bool // likewise, once it runs: the newest snapshot was old at the start
-	snapshotLog   atomic.Uint64
-	snapshotAsked chan struct{}
-	closeOnce     sync.Once
-	closeErr      error
+	stallLogged       bool // owned by the housekeeping goroutine
+	behind            bool // likewise, once it runs: the newest snapshot was old at the start
+	snapshotLog       atomic.Uint64
+	snapshotRequested chan struct{}
+	closeOnce         sync.Once
+	closeErr          error
 }
 
 // Open opens or creates the data directory, loads the newer of the materialised copy and the newest snapshot into h,
 // and starts Raft. Errors are one sentence for the operator (directory in use, another node's directory, another Kafka
 // cluster's, a newer format).
 //
-// Handler.Load is called before Open returns, and other methods may be: the owner must already answer, and must go on
-// answering until Close has returned. A fresh directory loads the empty state at index 0.
+// Handler.Load is called before Open returns, and other methods may be. The handler must be running from then until Close has returned. A
+// fresh directory loads the empty state at index 0.
 func Open(cfg Config, h Handler) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	s := &Store{
 		cfg: cfg, handler: h, log: cfg.Logger.With(zap.Uint32("shard", cfg.Shard)), poison: &poison{fatal: cfg.Fatal},
-		notify: make(chan bool, 16), stop: make(chan struct{}), snapshotAsked: make(chan struct{}, 1), confirmer: newConfirmer(cfg.HeartbeatTimeout),
+		notify: make(chan bool, 16), stop: make(chan struct{}), snapshotRequested: make(chan struct{}, 1), confirmer: newConfirmer(cfg.HeartbeatTimeout),
 	}
 	var err error
 	if s.dir, err = openDirectory(&s.cfg); err != nil {
@@ -111,7 +111,7 @@ func (s *Store) start() error {
 		if empty, err := files.empty(s.dir); err != nil {
 			return err
 		} else if empty {
-			if err := s.found(); err != nil {
+			if err := s.initialise(); err != nil {
 				return err
 			}
 		}
@@ -119,11 +119,11 @@ func (s *Store) start() error {
 	if err := s.dir.markLog(); err != nil {
 		return err
 	}
-	if !s.cfg.lone() {
+	if !s.cfg.singleVoter() {
 		if err := files.ensureSendable(b, s.log); err != nil {
 			return err
 		}
-		files.snapshots.unreadable = s.askSnapshot // Raft would try to send the same one until the next is due
+		files.snapshots.unreadable = s.requestSnapshot // Raft would try to send the same one until the next is due
 	}
 	if s.proposer, err = newProposer(&s.cfg, s.handler); err != nil {
 		return err
@@ -153,13 +153,13 @@ func (s *Store) start() error {
 
 func (s *Store) startRaft(b *booted) error {
 	logs, stable := raft.LogStore(s.files.log), raft.StableStore(s.files.stable)
-	if !s.cfg.lone() {
+	if !s.cfg.singleVoter() {
 		s.overlapped = newOverlappedLog(logs, func() bool {
 			r := s.running.Load()
 			return r != nil && r.State() == raft.Leader
 		})
 		s.fsm.overlapped, stable = s.overlapped, orderedStable{stable, s.overlapped}
-		// Replication reads what was just written. A lone voter never does, and a cache would only keep its batches alive.
+		// Replication reads the newest entries. A single voter never does, and a cache would only keep its batches alive.
 		cache, err := raft.NewLogCache(logCacheEntries, s.overlapped)
 		if err != nil {
 			return err
@@ -188,7 +188,7 @@ func (s *Store) startRaft(b *booted) error {
 	return nil
 }
 
-// checkConfiguration compares the voters before Raft says a word to them.
+// checkConfiguration checks the voters before Raft contacts them.
 func (s *Store) checkConfiguration(logs raft.LogStore) error {
 	_, nowhere := raft.NewInmemTransport("")
 	c := s.raftConfig()
@@ -205,7 +205,7 @@ func (s *Store) checkConfiguration(logs raft.LogStore) error {
 
 const (
 	logCacheEntries = 128
-	// closeGrace is how long Raft may take to end although the caller's patience is over: an idle one needs a millisecond.
+	// closeGrace is how long Raft may take to shut down after the caller's context has ended. An idle Raft needs a millisecond.
 	closeGrace = 250 * time.Millisecond
 	// maxAppendEntries entries of up to 256 KiB make a message of at most 8 MiB.
 	maxAppendEntries = 32
@@ -216,7 +216,7 @@ func (s *Store) raftConfig() *raft.Config {
 	c.LocalID = serverID(s.cfg.NodeID)
 	c.HeartbeatTimeout, c.ElectionTimeout = s.cfg.HeartbeatTimeout, s.cfg.HeartbeatTimeout
 	c.LeaderLeaseTimeout = s.cfg.HeartbeatTimeout
-	if !s.cfg.lone() {
+	if !s.cfg.singleVoter() {
 		c.LeaderLeaseTimeout = s.cfg.HeartbeatTimeout / 2
 	}
 	c.CommitTimeout = min(c.CommitTimeout, max(s.cfg.HeartbeatTimeout/4, time.Millisecond))
@@ -227,24 +227,24 @@ func (s *Store) raftConfig() *raft.Config {
 	c.NoSnapshotRestoreOnStart = true // boot has loaded the newest copy there is
 	c.NoLegacyTelemetry = true
 	c.NotifyCh = s.notify
-	c.Logger = newHCLog(s.cfg.Logger, s.cfg.lone())
+	c.Logger = newHCLog(s.cfg.Logger, s.cfg.singleVoter())
 	return c
 }
 
 func (s *Store) run() {
-	for _, f := range []func(){s.watchLeadership, s.watchElections, s.watchPeers, s.keepHouse, s.writeBehind, s.takeSnapshots, s.confirmer.run} {
+	for _, f := range []func(){s.watchLeadership, s.watchElections, s.watchPeers, s.runPeriodicChecks, s.writeBehind, s.takeSnapshots, s.confirmer.run} {
 		s.wg.Go(f)
 	}
 	s.sender.Go(s.proposer.send)
 	s.sender.Go(s.proposer.reportFailures)
 }
 
-// Propose queues one command. It never blocks and copies cmd. The answer comes through Handler.Apply with the same ref,
-// or through Handler.Failed. An error here (ErrNotLeader, ErrBusy, ErrTooLarge, ErrClosed) means that neither will come.
+// Propose queues one command. It never blocks and copies cmd. The outcome comes through Handler.Apply with the same ref, or through
+// Handler.Failed. After an error here (ErrNotLeader, ErrBusy, ErrTooLarge, ErrClosed) neither is called.
 func (s *Store) Propose(ref Ref, cmd []byte) error { return s.proposer.propose(ref, cmd) }
 
-// Confirm calls done once this node has proved that it still leads (a lone voter: at once), so that what was read before
-// the call was not stale. Calls that wait together share one round. done must not block.
+// Confirm calls done once this node has verified that it is still the leader (a single voter: at once), so that state read before the
+// call was not stale. Concurrent calls share one round of heartbeats. done must not block.
 func (s *Store) Confirm(done func(err error)) {
 	s.proposer.mu.Lock()
 	term, closed := s.proposer.term, s.proposer.closed
@@ -254,7 +254,7 @@ func (s *Store) Confirm(done func(err error)) {
 		done(ErrClosed)
 	case term == 0:
 		done(ErrNotLeader)
-	case s.cfg.lone():
+	case s.cfg.singleVoter():
 		done(nil)
 	default:
 		s.confirmer.add(done)
@@ -271,16 +271,16 @@ func (s *Store) SetClusterID(id string) error {
 	return s.dir.setClusterID(id)
 }
 
-// Identity returns what the data directory records.
+// Identity returns the data directory's metadata.
 func (s *Store) Identity() Identity {
 	s.dirMu.Lock()
 	defer s.dirMu.Unlock()
 	return s.dir.id
 }
 
-// Close hands leadership over where there is someone to take it, writes the materialised copy, and closes the files.
-// Commands that are on their way are waited for until ctx is done. The owner must answer until Close has returned. When the
-// disk does not answer, Close returns an error soon after ctx is done, and the directory stays locked until the process ends.
+// Close transfers leadership if another voter can take it, writes the materialised copy, and closes the files. It waits for pending
+// commands until ctx is done. The handler must be running until Close has returned. If the disk is stalled, Close returns an error soon
+// after ctx is done, and the directory stays locked until the process ends.
 func (s *Store) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() { s.closeErr = s.close(ctx) })
 	return s.closeErr
@@ -301,7 +301,7 @@ func (s *Store) close(ctx context.Context) error {
 		case err = <-down:
 		case <-time.After(closeGrace):
 			// A write does not return. The files must stay open under it.
-			return fmt.Errorf("raftstore: the disk does not answer, and %s is left as after a crash: %w", s.cfg.Dir, ctx.Err())
+			return fmt.Errorf("raftstore: the disk is stalled, and %s is left as after a crash: %w", s.cfg.Dir, ctx.Err())
 		}
 	}
 	s.halt(drained)
@@ -323,7 +323,7 @@ func (s *Store) stopRaft() (err error) {
 	return err
 }
 
-// halt ends the goroutines. What Raft left unanswered when it was shut down will never be answered, and is not waited for.
+// halt ends the goroutines. Futures that Raft left unresolved at shutdown never resolve, and are not waited for.
 func (s *Store) halt(drained bool) {
 	close(s.stop)
 	close(s.confirmer.stop)

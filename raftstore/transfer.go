@@ -12,21 +12,21 @@ import (
 	"go.uber.org/zap"
 )
 
-// errStuck is the end of a leader that takes no command any more.
-var errStuck = errors.New("raftstore: this node leads and Raft refuses every command, because it takes a transfer of the leadership that has failed " +
-	"for unfinished; only a new start of the process helps")
+// errStuck ends a leader that accepts no more commands.
+var errStuck = errors.New("raftstore: this leader refuses every command, because Raft still considers a failed leadership transfer " +
+	"to be in progress; restart the process")
 
-// refusals are commands that Raft refused because a transfer of the leadership is under way, without having taken any since.
+// refusals tracks a run of commands that Raft refused because of a leadership transfer.
 type refusals struct {
 	mu    sync.Mutex
 	begun time.Time
 	term  uint64
-	last  uint64 // index of the newest entry then: it grows as soon as Raft takes a command
+	last  uint64 // the last log index then; it grows as soon as Raft accepts a command
 }
 
-// refused takes the outcome of a command. It ends a leader whose commands are all refused for longer than any transfer takes. Raft
-// can forget to end one, and remembers it also when it is elected anew. A slow disk and a lost majority do not come here: Raft
-// takes commands then.
+// refused is called with the error of a command. It ends a leader whose commands are all refused for longer than any transfer takes. Raft
+// can fail to clear its transfer flag, which then survives even a re-election. A slow disk or a lost majority does not cause this: Raft
+// accepts commands then.
 func (s *Store) refused(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return
@@ -36,19 +36,19 @@ func (s *Store) refused(err error) {
 	defer r.mu.Unlock()
 	if r.term != term || r.last != last {
 		r.begun, r.term, r.last = now, term, last
-	} else if now.Sub(r.begun) > 3*s.cfg.ProposeTimeout+handOverTries*s.cfg.HeartbeatTimeout {
+	} else if now.Sub(r.begun) > 3*s.cfg.ProposeTimeout+transferAttempts*s.cfg.HeartbeatTimeout {
 		s.cfg.Fatal(errStuck)
 	}
 }
 
-// refusing tells whether Raft has refused its newest command.
+// refusing reports whether Raft has refused its newest command.
 func (s *Store) refusing() bool {
 	s.refusals.mu.Lock()
 	defer s.refusals.mu.Unlock()
 	return s.refusals.term == s.raft.CurrentTerm() && s.refusals.last == s.raft.LastIndex()
 }
 
-// Transfer hands leadership to a voter, 0 to the one that has the most of the log. It returns when this node leads no more.
+// Transfer transfers leadership to a voter; 0 selects the one with the longest log. It returns when this node has stepped down.
 func (s *Store) Transfer(ctx context.Context, to uint64) error {
 	members, err := s.awaitMembers(ctx)
 	if err != nil {
@@ -64,14 +64,15 @@ func (s *Store) Transfer(ctx context.Context, to uint64) error {
 	case to == s.cfg.NodeID:
 		return nil
 	case !m.Alive:
-		return silent(to)
+		return notResponding(to)
 	}
 	return s.transfer(ctx, m)
 }
 
-func silent(id uint64) error { return fmt.Errorf("%w: node %d does not answer", ErrRefused, id) }
+func notResponding(id uint64) error { return fmt.Errorf("%w: node %d does not answer", ErrRefused, id) }
 
-// transfer asks a voter to lead. A transfer that has failed may go on for a moment after Raft said so, and refuses the next one.
+// transfer transfers leadership to one voter. Raft ends a failed transfer a moment after it has reported the error, and refuses the next
+// one until then.
 func (s *Store) transfer(ctx context.Context, to Member) error {
 	if err := s.awaitMatch(ctx, to.ID); err != nil {
 		return err
@@ -89,14 +90,14 @@ func (s *Store) transfer(ctx context.Context, to Member) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if pause(ctx, shortPause) != nil {
+		if pause(ctx, pollInterval) != nil {
 			return raft.ErrLeadershipTransferInProgress
 		}
 	}
 }
 
-// awaitMatch waits until a voter has every entry that this leader has now. While a transfer is under way Raft refuses all
-// commands, and it stays under way for as long as the disk of that voter stands still.
+// awaitMatch waits until a voter has every entry that this leader has now. Raft refuses all commands during a transfer, and the transfer
+// lasts for as long as that voter's disk is stalled.
 func (s *Store) awaitMatch(ctx context.Context, id uint64) error {
 	last := s.raft.LastIndex()
 	for begun := time.Now(); ; {
@@ -105,25 +106,25 @@ func (s *Store) awaitMatch(ctx context.Context, id uint64) error {
 		}
 		if time.Since(begun) > s.cfg.HeartbeatTimeout {
 			if m, _ := find(s.Members(), id); !m.Alive {
-				return silent(id)
+				return notResponding(id)
 			}
-			return fmt.Errorf("%w: node %d answers, but has not taken the newest entries for %v; its disk may stand still", ErrRefused, id, s.cfg.HeartbeatTimeout)
+			return fmt.Errorf("%w: node %d responds, but has not stored the newest entries for %v; its disk may be stalled", ErrRefused, id, s.cfg.HeartbeatTimeout)
 		}
-		if err := pause(ctx, shortPause); err != nil {
+		if err := pause(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
 }
 
-// matches tells whether a node is known to have this leader's entries up to last.
+// matches reports whether a node is known to have this leader's entries up to last.
 func (s *Store) matches(id, last uint64) bool {
-	p, _ := s.clusterTransport.of(id)
+	p, _ := s.clusterTransport.progressOf(id)
 	return p.matched >= last
 }
 
-// heir chooses the voter to hand leadership to: the one with the most of the log among those that answer and are not in
-// tried. Raft's own choice knows only what it has sent, and may fall on one that has died.
-func (s *Store) heir(tried ...uint64) (best Member, ok bool) {
+// transferTarget chooses the live voter with the longest log that is not in tried. Raft's own choice considers only the entries that it
+// has sent, and may select a dead node.
+func (s *Store) transferTarget(tried ...uint64) (best Member, ok bool) {
 	for _, m := range s.Members() {
 		if m.Voter && m.Alive && m.ID != s.cfg.NodeID && !slices.Contains(tried, m.ID) && (!ok || m.LastIndex > best.LastIndex) {
 			best, ok = m, true
@@ -132,26 +133,26 @@ func (s *Store) heir(tried ...uint64) (best Member, ok bool) {
 	return best, ok
 }
 
-// handOverTries is how often this node asks another one to lead: one may just have died, or be behind.
-const handOverTries = 3
+// transferAttempts is how often this node tries to transfer leadership: a target may just have died, or be behind.
+const transferAttempts = 3
 
-// HandOver asks Raft to let another voter lead, if this node does, before it stops. It returns when that is so, or cannot be
-// had: nobody to take it, three tries that failed, or the end of ctx.
+// HandOver transfers leadership before this node stops, if it is the leader. It gives up if no other voter is alive, after three failed
+// attempts, or when ctx ends.
 func (s *Store) HandOver(ctx context.Context) {
-	if !s.cfg.lone() && s.raft.State() == raft.Leader {
-		_ = s.handOver(ctx) // what failed is in the log
+	if !s.cfg.singleVoter() && s.raft.State() == raft.Leader {
+		_ = s.handOver(ctx) // failures are logged
 	}
 }
 
-// handOver asks one voter after another, the one with the most of the log first.
+// handOver tries one voter after another, the one with the longest log first.
 func (s *Store) handOver(ctx context.Context) error {
 	var tried []uint64
 	err := fmt.Errorf("%w: no other voter answers", ErrRefused)
-	for range handOverTries {
-		m, ok := s.heir(tried...)
+	for range transferAttempts {
+		m, ok := s.transferTarget(tried...)
 		if !ok {
 			tried = nil
-			if m, ok = s.heir(); !ok {
+			if m, ok = s.transferTarget(); !ok {
 				return err
 			}
 		}
@@ -162,7 +163,7 @@ func (s *Store) handOver(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		s.log.Warn("leadership was not handed over", zap.Uint64("to", m.ID), zap.Error(err))
+		s.log.Warn("cannot transfer leadership", zap.Uint64("to", m.ID), zap.Error(err))
 	}
 	return err
 }

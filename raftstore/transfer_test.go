@@ -38,7 +38,7 @@ func TestTransferToAStalledDisk(t *testing.T) {
 			select {
 			case err := <-done:
 				require.ErrorIs(t, err, ErrRefused)
-				require.ErrorContains(t, err, "its disk may stand still")
+				require.ErrorContains(t, err, "its disk may be stalled")
 				require.NoError(t, leader.s.Transfer(t.Context(), 0), "the other one can")
 				well.m.await(t, "leadership", func() bool { return well.m.leading != 0 })
 				return
@@ -54,9 +54,9 @@ func TestTransferWithoutEnd(t *testing.T) {
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		fatal := make(chan error, 1)
-		stops := map[uint64]*standstill{}
+		stops := map[uint64]*breakpoint{}
 		c := newCluster(t, func(c *Config) {
-			stops[c.NodeID] = newStandstill("rejecting vote request since we have a leader")
+			stops[c.NodeID] = newBreakpoint("rejecting vote request since we have a leader")
 			c.Logger = c.Logger.WithOptions(zap.Hooks(stops[c.NodeID].at))
 			c.ProposeTimeout = 100 * time.Millisecond
 			c.Fatal = func(err error) {
@@ -69,13 +69,13 @@ func TestTransferWithoutEnd(t *testing.T) {
 		c.start(c.nodes...)
 		c.do("a=1")
 		c.converge()
-		leader, heir, other := c.split()
-		stop := stops[heir.cfg.NodeID]
+		leader, target, other := c.split()
+		stop := stops[target.cfg.NodeID]
 		t.Cleanup(func() { close(stop.release) })
-		id, addr := serverID(heir.cfg.NodeID), raft.ServerAddress(heir.cfg.advertised())
+		id, addr := serverID(target.cfg.NodeID), raft.ServerAddress(target.cfg.advertised())
 		go func() {
 			vote := &raft.RequestVoteRequest{RPCHeader: other.s.clusterTransport.heartbeats.header, Term: 1}
-			_ = other.s.clusterTransport.RequestVote(id, addr, vote, &raft.RequestVoteResponse{}) // answered when the heir goes on
+			_ = other.s.clusterTransport.RequestVote(id, addr, vote, &raft.RequestVoteResponse{}) // answered when the target goes on
 		}()
 		<-stop.hit
 		require.ErrorContains(t, leader.s.raft.LeadershipTransferToServer(id, addr).Error(), "timeout")

@@ -18,12 +18,12 @@ const (
 	transportTimeout = 5 * time.Second
 )
 
-// errVoteless is the answer of a node without a vote to whoever asks for it.
-var errVoteless = errors.New("raftstore: this node has no vote, because it may have forgotten what it acknowledged")
+// errVoteless is the response of a node without a vote to a vote request.
+var errVoteless = errors.New("raftstore: this node has no vote, because it may have lost entries that it acknowledged")
 
-// newTransport returns a transport that reaches nobody for a node that is alone, and the cluster's otherwise.
+// newTransport returns an unconnected in-memory transport for a single voter, and the network transport otherwise.
 func (s *Store) newTransport() (raft.Transport, io.Closer) {
-	if s.cfg.lone() {
+	if s.cfg.singleVoter() {
 		_, t := raft.NewInmemTransport(raft.ServerAddress(s.cfg.advertised()))
 		return t, t
 	}
@@ -56,11 +56,11 @@ func (c *Config) advertised() string {
 	if c.StreamLayer != nil {
 		return c.StreamLayer.Addr().String()
 	}
-	return loneAddress(c.NodeID)
+	return singleVoterAddress(c.NodeID)
 }
 
-// addresses tells Raft where to dial a node: what the members' list in the log says, and then what --cluster says, so that
-// all nodes can move at once.
+// addresses resolves a node id for Raft: first to its address in the Raft configuration, and then to that in --cluster, so that all nodes
+// can move at once.
 type addresses struct{ s *Store }
 
 // ServerAddr implements raft.ServerAddressProvider.
@@ -72,13 +72,13 @@ func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raft.ServerAddress(string(id) + "@" + strings.Join(known, ",")), nil
 }
 
-// Addresses returns what is known of a node's addresses, the best first.
+// Addresses returns the known addresses of a node, the best first.
 func (s *Store) Addresses(id uint64) (known []string) {
 	if id == s.cfg.NodeID {
 		return []string{s.cfg.advertised()}
 	}
 	for _, server := range s.configuration().Servers {
-		if nodeOf(server.ID) == id && string(server.Address) != loneAddress(id) {
+		if nodeOf(server.ID) == id && string(server.Address) != singleVoterAddress(id) {
 			known = append(known, string(server.Address))
 		}
 	}
@@ -99,35 +99,35 @@ func (s *Store) configuration() raft.Configuration {
 	return r.GetConfiguration().Configuration()
 }
 
-// progress is what the leader knows of another node from its answers.
+// progress is the leader's record of one follower.
 type progress struct {
-	contact   time.Time // of the newest answer
+	contact   time.Time // of the newest response
 	lastIndex uint64    // the last entry in its log then
-	matched   uint64    // the last entry that it is known to have as this leader has it
-	failed    time.Time // when it last could not be asked
+	matched   uint64    // its match index
+	failed    time.Time // when a request to it last failed
 }
 
-// clusterTransport notes what the others answer, and keeps a node without a vote out of elections.
+// clusterTransport records the followers' progress, and keeps a node without a vote out of elections.
 type clusterTransport struct {
 	*raft.NetworkTransport
 	log        *overlappedLog
 	heartbeats heartbeats
 	voteless   atomic.Bool
 	withheld   atomic.Uint64 // requests for a vote that were refused because this node has none
-	consumer   chan raft.RPC // what Raft's main loop is given
+	consumer   chan raft.RPC // requests for Raft's main loop
 	stop       chan struct{}
 	passing    sync.WaitGroup
 	once       sync.Once
 
-	transferTerm atomic.Uint64             // newest term in which this node stood for election because it was asked to lead
-	stood        atomic.Pointer[time.Time] // when this node last asked for a vote
-	askAgain     atomic.Int64              // while the leader is known to be dead: the time.Duration after which a refused pre-vote is repeated
+	transferTerm atomic.Uint64             // newest term in which this node stood for election because of a leadership transfer
+	stood        atomic.Pointer[time.Time] // when this node last requested a vote
+	preVoteRetry atomic.Int64              // while the leader is known to be dead: the time.Duration after which a refused pre-vote is repeated
 
-	confirmed func(id uint64, asked time.Time, term uint64) // a node has confirmed a leader's term when it was asked at that time
+	confirmed func(id uint64, sent time.Time, term uint64) // called when a node has acknowledged a request of this leader
 
 	mu     sync.Mutex
 	term   uint64              // of this node's newest leadership
-	others map[uint64]progress // what was answered in it
+	others map[uint64]progress // the followers' progress in that term
 }
 
 // Consumer implements raft.Transport.
@@ -149,7 +149,7 @@ func (t *clusterTransport) pass() {
 		case <-t.stop:
 			return
 		}
-		if t.voteless.Load() && asksForVote(rpc.Command) {
+		if t.voteless.Load() && isElectionRequest(rpc.Command) {
 			t.withheld.Add(1)
 			rpc.Respond(nil, errVoteless)
 			continue
@@ -169,8 +169,8 @@ func (t *clusterTransport) pass() {
 	}
 }
 
-// asksForVote tells whether a message asks this node to vote or to stand for election.
-func asksForVote(command any) bool {
+// isElectionRequest reports whether a request asks this node to vote or to stand for election.
+func isElectionRequest(command any) bool {
 	switch command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
 		return true
@@ -190,9 +190,9 @@ func (t *clusterTransport) Close() error {
 
 // AppendEntries implements raft.Transport. Heartbeats come this way, so that the progress is at most one of them old.
 func (t *clusterTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	asked := time.Now()
+	sent := time.Now()
 	t.mu.Lock()
-	if args.Term > t.term { // Another leadership of this node begins: what was answered before does not count.
+	if args.Term > t.term { // This node leads in a new term: earlier responses do not count.
 		t.term = args.Term
 		clear(t.others)
 	}
@@ -208,12 +208,12 @@ func (t *clusterTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		p.match(args, resp)
 	})
 	if resp.Success && resp.Term == args.Term {
-		t.confirmed(nodeOf(id), asked, args.Term)
+		t.confirmed(nodeOf(id), sent, args.Term)
 	}
 	return nil
 }
 
-// note changes what is known of a node, if this is still the leadership in which it was asked.
+// note updates a node's progress, unless the request belongs to an earlier term.
 func (t *clusterTransport) note(id raft.ServerID, term uint64, change func(p *progress)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -224,7 +224,7 @@ func (t *clusterTransport) note(id raft.ServerID, term uint64, change func(p *pr
 	}
 }
 
-// match notes the entries that a node has taken. Heartbeats carry none, and name none that it should have.
+// match advances the match index. A heartbeat has neither entries nor a previous index, so it changes nothing.
 func (p *progress) match(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	if resp.Success && resp.Term == args.Term {
 		p.matched = max(p.matched, args.PrevLogEntry+uint64(len(args.Entries)))
@@ -261,20 +261,20 @@ func (t *clusterTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 		return errVoteless
 	}
 	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
-	round := time.Duration(t.askAgain.Load())
+	round := time.Duration(t.preVoteRetry.Load())
 	if err != nil || resp.Granted || resp.Term > args.Term || round == 0 {
 		return err
 	}
 	// The first survivor to stand is refused, because the others still have a leader. If their logs are shorter, they are refused
-	// in their turn, and Raft would wait for an election time-out.
-	if time.Sleep(round); t.askAgain.Load() == 0 {
+	// in their turn, and Raft would wait for an election timeout.
+	if time.Sleep(round); t.preVoteRetry.Load() == 0 {
 		return nil
 	}
 	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
 }
 
-// of returns what is known of a node's progress.
-func (t *clusterTransport) of(id uint64) (p progress, ok bool) {
+// progressOf returns a node's progress; ok is false until it has responded in this term.
+func (t *clusterTransport) progressOf(id uint64) (p progress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p, ok = t.others[id]

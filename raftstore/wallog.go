@@ -69,7 +69,7 @@ func (w *walLog) GetLog(index uint64, l *raft.Log) error {
 	return w.WAL.GetLog(index, l)
 }
 
-// errHalfSealed tells of a segment that is sealed by its file or by the meta store, but not by both.
+// errHalfSealed is the error of a segment that is sealed by its file or by the meta store, but not by both.
 var errHalfSealed = errors.New("a segment was not sealed to the end")
 
 // walSegments opens segments, and finds the half-sealed ones.

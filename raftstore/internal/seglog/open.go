@@ -25,7 +25,7 @@ const (
 )
 
 // Open opens the log in a directory, or creates the directory. It verifies every frame and drops a torn last one. The error is
-// [ErrDamaged] only for what the files contain or lack, never for what the system refuses; a damaged log is left unchanged.
+// [ErrDamaged] only for invalid or missing files, never for an error of the system; a damaged log is left unchanged.
 func Open(dir string, o Options) (*Log, error) {
 	o.minSegment, o.maxSegment = cmp.Or(o.minSegment, minSegment), cmp.Or(o.maxSegment, maxSegment)
 	if o.Sync == nil {
@@ -142,7 +142,7 @@ func (r *replay) frames(s *segment) (sealed bool, err error) {
 	}
 }
 
-// measureTorn looks at what follows the last whole frame. A frame is synced before the next one is written, so only the last can be torn.
+// measureTorn examines the bytes after the last whole frame. A frame is synced before the next one is written, so only the last can be torn.
 func (r *replay) measureTorn(s *segment) error {
 	if blank(r.data[r.offset:]) {
 		return nil
@@ -160,7 +160,7 @@ func (r *replay) damaged(why error) error {
 	return fmt.Errorf("%w: %s at byte %d: %w", ErrDamaged, r.active().file.Name(), r.offset, why)
 }
 
-// repair makes the disk hold what was replayed. The last frame may be only in the page cache: the process was killed before its sync,
+// repair makes the replayed log durable. The last frame may be only in the page cache: the process was killed before its sync,
 // or the sync failed, after which Linux takes the pages for clean. So the frame is written again.
 func (r *replay) repair() error {
 	if at := r.lastFrame; at.segment != nil {

@@ -11,17 +11,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// A process that is killed closes its connections, and its port refuses new ones: that its node leads no more is known at
-// once, and need not be found out by its silence. A follower that sees both stands for election as soon as the lease of the
-// leader is over, instead of after one to three times that. Nothing is safe or unsafe by it: the others grant no vote, nor a
-// pre-vote, as long as they hear from the leader themselves.
+// A killed process closes its connections, and its port refuses new ones. A follower that sees both knows that the leader is dead. It
+// stands for election as soon as the leader's lease is over, instead of after one to three heartbeat timeouts. Safety does not depend on
+// this: the other nodes grant neither a vote nor a pre-vote while they hear from the leader themselves.
 
 const (
 	probeTimeout = 200 * time.Millisecond
-	maxTurn      = 250 * time.Millisecond // Raft's shutdown waits for a round of turns
+	maxStagger   = 250 * time.Millisecond // Raft's shutdown may wait for one round of staggered elections
 )
 
-// watchedLayer tells when connections of other nodes end.
+// watchedLayer reports the ids of nodes whose inbound connections close.
 type watchedLayer struct {
 	raft.StreamLayer
 	gone chan uint64
@@ -37,8 +36,8 @@ func (l *watchedLayer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if of, ok := c.(interface{ PeerID() uint64 }); ok {
-		return &watchedConn{Conn: c, layer: l, peer: of.PeerID()}, nil
+	if conn, ok := c.(interface{ PeerID() uint64 }); ok {
+		return &watchedConn{Conn: c, layer: l, peer: conn.PeerID()}, nil
 	}
 	return c, nil
 }
@@ -56,13 +55,13 @@ func (c *watchedConn) Close() error {
 	c.once.Do(func() {
 		select {
 		case c.layer.gone <- c.peer:
-		default: // another one of it is looked into already, or many nodes go at once
+		default: // a connection of that node is being checked already, or many nodes disconnect at once
 		}
 	})
 	return c.Conn.Close()
 }
 
-// watchPeers looks into connections that ended.
+// watchPeers checks whether a closed connection means that the leader has died.
 func (s *Store) watchPeers() {
 	if s.layer == nil {
 		return
@@ -72,17 +71,16 @@ func (s *Store) watchPeers() {
 		case <-s.stop:
 			return
 		case id := <-s.layer.gone:
-			if s.dead(id) {
-				s.hurry(id)
+			if s.leaderDied(id) {
+				s.electEarly(id)
 			}
 		}
 	}
 }
 
-// dead tells whether the node whose connection has ended leads no more because its process has gone. The port of a process
-// that dies may be closed a moment after its connections: the question is repeated until the leader is heard again or, by its
-// silence, its lease is over.
-func (s *Store) dead(id uint64) bool {
+// leaderDied reports whether the node whose connection has closed is the leader, and its process has ended. A dying process may close its
+// port a moment after its connections, so the check is repeated until the leader is heard again or its lease is over.
+func (s *Store) leaderDied(id uint64) bool {
 	lease := s.cfg.HeartbeatTimeout / 2
 	for begun := time.Now(); time.Since(begun) < lease; {
 		if leader, _ := s.Leader(); leader != id || s.raft.LastContact().After(begun) {
@@ -98,8 +96,8 @@ func (s *Store) dead(id uint64) bool {
 	return false
 }
 
-// Refuses tells whether nobody listens at any of a node's addresses: its process has ended. It takes 200 ms at most; a node of
-// which nothing is heard in that time is not known to have ended.
+// Refuses reports whether all addresses of a node refuse connections, which means that its process has ended. It takes 200 ms at most; a
+// node that is silent for that time is not known to have ended.
 func (s *Store) Refuses(id uint64) bool {
 	if s.layer == nil {
 		return false
@@ -113,7 +111,7 @@ func (s *Store) Refuses(id uint64) bool {
 		_ = c.Close()
 		return false
 	}
-	for _, e := range leaves(err) {
+	for _, e := range unjoin(err) {
 		if !errors.Is(e, syscall.ECONNREFUSED) {
 			return false
 		}
@@ -121,18 +119,18 @@ func (s *Store) Refuses(id uint64) bool {
 	return true
 }
 
-// leaves takes a joined error apart.
-func leaves(err error) []error {
+// unjoin returns the parts of a joined error.
+func unjoin(err error) []error {
 	if j, ok := err.(interface{ Unwrap() []error }); ok {
 		return j.Unwrap()
 	}
 	return []error{err}
 }
 
-// turns returns how long this node lets the other survivors go first, and how long it takes until all have had their turn. They
-// stand for election in the order of their ids: at the same moment, each would vote for itself.
-func (s *Store) turns(gone uint64) (wait, round time.Duration) {
-	turn := min(s.cfg.HeartbeatTimeout/12, maxTurn)
+// stagger returns how long this node lets the other survivors go first, and the duration of a whole round. They stand for election in the
+// order of their ids, since simultaneous candidates would split the vote.
+func (s *Store) stagger(gone uint64) (wait, round time.Duration) {
+	turn := min(s.cfg.HeartbeatTimeout/12, maxStagger)
 	round = turn
 	_, others := s.voters()
 	for _, id := range others {
@@ -146,10 +144,10 @@ func (s *Store) turns(gone uint64) (wait, round time.Duration) {
 	return wait, round
 }
 
-// hurry shortens the time-outs until another node leads, or for a while.
-func (s *Store) hurry(gone uint64) {
+// electEarly shortens the timeouts until there is a new leader, for four heartbeat timeouts at most.
+func (s *Store) electEarly(gone uint64) {
 	lease := s.cfg.HeartbeatTimeout / 2
-	wait, round := s.turns(gone)
+	wait, round := s.stagger(gone)
 	// Counted from now, since the followers notice the death together but may have heard the leader at different times.
 	if !s.pause(lease + wait) {
 		return
@@ -157,9 +155,9 @@ func (s *Store) hurry(gone uint64) {
 	if leader, _ := s.Leader(); leader != gone || time.Since(s.raft.LastContact()) < lease {
 		return
 	}
-	s.log.Info("the leader has gone, its port refuses connections: this node stands for election", zap.Uint64("leader", gone))
-	s.clusterTransport.askAgain.Store(int64(round))
-	defer s.clusterTransport.askAgain.Store(0)
+	s.log.Info("the leader's port refuses connections, starting an early election", zap.Uint64("leader", gone))
+	s.clusterTransport.preVoteRetry.Store(int64(round))
+	defer s.clusterTransport.preVoteRetry.Store(0)
 	s.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = lease, lease })
 	defer s.reload(func(c *raft.ReloadableConfig) {
 		c.HeartbeatTimeout, c.ElectionTimeout = s.cfg.HeartbeatTimeout, s.cfg.HeartbeatTimeout
@@ -174,7 +172,7 @@ func (s *Store) hurry(gone uint64) {
 	}
 }
 
-// pause waits, and tells whether the store goes on.
+// pause waits for d, and returns false if the store is closed first.
 func (s *Store) pause(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -186,13 +184,13 @@ func (s *Store) pause(d time.Duration) bool {
 	}
 }
 
-// reload changes what of Raft's configuration can be changed while it runs.
+// reload changes Raft's reloadable configuration.
 func (s *Store) reload(change func(c *raft.ReloadableConfig)) {
 	s.reloadMu.Lock()
 	defer s.reloadMu.Unlock()
 	rc := s.raft.ReloadableConfig()
 	change(&rc)
 	if err := s.raft.ReloadConfig(rc); err != nil {
-		s.log.Error("Raft's configuration cannot be changed", zap.Error(err))
+		s.log.Error("cannot reload Raft's configuration", zap.Error(err))
 	}
 }

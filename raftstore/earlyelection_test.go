@@ -13,10 +13,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-const goneLine = "the leader has gone, its port refuses connections: this node stands for election"
+const goneLine = "the leader's port refuses connections, starting an early election"
 
 // TestDeadLeaderIsNoticed: a leader that dies closes its connections; the others do not wait for its silence. Nobody calls
-// that spurious, and the time-outs are what they were afterwards.
+// that spurious, and the timeouts are what they were afterwards.
 func TestDeadLeaderIsNoticed(t *testing.T) {
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
@@ -81,7 +81,7 @@ func (n *node) leads() bool {
 }
 
 // TestSurvivorWithMoreEntriesWinsAtOnce: the leader dies before its last entry has reached both followers. Whichever of the two has
-// the entry is elected without an election time-out. The follower that stands first is refused, as the other still has a leader then.
+// the entry is elected without an election timeout. The follower that stands first is refused, as the other still has a leader then.
 func TestSurvivorWithMoreEntriesWinsAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, firstLags := range map[string]bool{"first lags": true, "second lags": false} {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserve has the file system set n bytes aside for the file, which costs no writing.
+// reserve allocates n bytes for the file without writing them.
 func reserve(f *os.File, n int64) error {
 	for {
 		err := unix.Fallocate(int(f.Fd()), 0, 0, n)

@@ -11,12 +11,12 @@ import (
 
 const modelSync = 250 * time.Microsecond
 
-// gatherModel commits commands that arrive at given times, on a disk with one sync under way at most. again, if not nil, says when a
+// delayModel commits commands that arrive at given times, on a disk with one sync under way at most. again, if not nil, says when a
 // caller that was answered comes back. The result is the mean time from arrival to answer, and the mean size of a batch.
-func gatherModel(t *testing.T, gathers bool, arrivals []time.Duration, again func(place int) time.Duration) (latency time.Duration, size float64) {
+func delayModel(t *testing.T, delays bool, arrivals []time.Duration, again func(place int) time.Duration) (latency time.Duration, size float64) {
 	const batches = 5000
 	var (
-		g         gathering
+		g         commitDelay
 		now       time.Duration
 		epoch     = time.Unix(1, 0)
 		committed int
@@ -28,7 +28,7 @@ func gatherModel(t *testing.T, gathers bool, arrivals []time.Duration, again fun
 	for range batches {
 		free := now
 		now = max(now, arrivals[0])
-		for gathers {
+		for delays {
 			wait := g.wait(epoch.Add(now), arrived())
 			if wait == 0 {
 				break
@@ -37,7 +37,7 @@ func gatherModel(t *testing.T, gathers bool, arrivals []time.Duration, again fun
 				wait = min(wait, arrivals[n]-now)
 			}
 			now += wait
-			require.LessOrEqual(t, now-free, maxGatherTime)
+			require.LessOrEqual(t, now-free, maxCommitDelay)
 		}
 		batch := arrivals[:arrived()]
 		now += modelSync
@@ -66,8 +66,8 @@ func TestCallersThatComeBackShareOneSync(t *testing.T) {
 			}
 			return at
 		}
-		without, _ := gatherModel(t, false, arrivals(), again)
-		with, size := gatherModel(t, true, arrivals(), again)
+		without, _ := delayModel(t, false, arrivals(), again)
+		with, size := delayModel(t, true, arrivals(), again)
 		require.InDelta(t, callers, size, 0.1)
 		require.LessOrEqual(t, with, without, "%d callers", callers)
 	}
@@ -79,8 +79,8 @@ func TestIndependentCallersHardlyWait(t *testing.T) {
 		for i := 1; i < len(arrivals); i++ {
 			arrivals[i] = arrivals[i-1] + time.Duration(r.ExpFloat64()*float64(apart))
 		}
-		without, _ := gatherModel(t, false, arrivals, nil)
-		with, _ := gatherModel(t, true, arrivals, nil)
+		without, _ := delayModel(t, false, arrivals, nil)
+		with, _ := delayModel(t, true, arrivals, nil)
 		require.InEpsilon(t, without, with, 0.03, "%v apart", apart)
 	}
 }
