@@ -155,7 +155,7 @@ func (s *Store) electEarly(gone uint64) {
 	if leader, _ := s.Leader(); leader != gone || time.Since(s.raft.LastContact()) < lease {
 		return
 	}
-	s.log.Info("the leader's port refuses connections, starting an early election", zap.Uint64("leader", gone))
+	s.log.Info("the leader's port refuses connections: this node stands for election", zap.Uint64("leader", gone))
 	s.clusterTransport.preVoteRetry.Store(int64(round))
 	defer s.clusterTransport.preVoteRetry.Store(0)
 	s.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = lease, lease })

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-const goneLine = "the leader's port refuses connections, starting an early election"
+const goneLine = "the leader's port refuses connections: this node stands for election"
 
 // TestDeadLeaderIsNoticed: a leader that dies closes its connections; the others do not wait for its silence. Nobody calls
 // that spurious, and the timeouts are what they were afterwards.

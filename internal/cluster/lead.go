@@ -13,11 +13,11 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// How long a node may be silent before clients are told another one, in heartbeat timeouts. A busy machine alone must not make
-// addresses move. A new leader has less patience with one that has never answered it: the election has taken time already.
+// How long a node may be silent before another one is advertised in its place, in heartbeat timeouts. A busy machine alone must not make
+// addresses move. A new leader waits less for a node that has never responded to it: the election has taken time already.
 const (
-	patience          = 4
-	newLeaderPatience = 2
+	goneAfter          = 4
+	newLeaderGoneAfter = 2
 )
 
 // changeTimeout bounds how long the leader waits for one change of its own.
@@ -42,17 +42,17 @@ func (r *Registry) run() {
 		err := r.change(ctx, func(im *nodes.Image) (*nodes.Image, error) { return r.plan(im), nil })
 		cancel()
 		if err != nil && !failed && r.ctx.Err() == nil && !errors.Is(err, raftstore.ErrNotLeader) {
-			r.cfg.Logger.Warn("what clients are told cannot be changed", zap.Error(err))
+			r.cfg.Logger.Warn("cannot update the advertised addresses", zap.Error(err))
 		}
 		failed = err != nil
 	}
 }
 
-// plan returns the image as it should be by what this node sees now.
+// plan returns the next image, by the members' current liveness.
 func (r *Registry) plan(im *nodes.Image) *nodes.Image {
 	seen := (*r.store.Load()).Members()
 	members := r.presence(seen, time.Now())
-	r.findEnded(im, members)
+	r.findDead(im, members)
 	for i, m := range members {
 		if n, ok := im.Node(m.ID); ok && !n.Gone && m.Presence == nodes.Gone {
 			silent := zap.Skip()
@@ -68,8 +68,8 @@ func (r *Registry) plan(im *nodes.Image) *nodes.Image {
 // startTime is how long after its own start a node ignores closed ports: the other daemons may still be starting.
 const startTime = 10 * time.Second
 
-// findEnded looks for nodes whose process has ended, which need not be found out by their silence.
-func (r *Registry) findEnded(im *nodes.Image, members []nodes.Member) {
+// findDead marks silent nodes whose port refuses connections as gone, without waiting for the timeout.
+func (r *Registry) findDead(im *nodes.Image, members []nodes.Member) {
 	if time.Since(r.created) < startTime {
 		return
 	}
@@ -84,29 +84,28 @@ func (r *Registry) findEnded(im *nodes.Image, members []nodes.Member) {
 	}
 }
 
-// remembered is how long clients may use an address that they were told: what they know of brokers is at most 5 min old, unless
-// somebody has configured them otherwise.
-const remembered = 6 * time.Minute
+// clientMetadataAge is how long clients may use an advertised address: by default they refresh their metadata every 5 min.
+const clientMetadataAge = 6 * time.Minute
 
-// trace is an address that clients were told for a broker id.
-type trace struct {
+// formerAddress is a node that was advertised for a broker id.
+type formerAddress struct {
 	broker int32
 	node   uint64
 }
 
-// expireTrails drops the addresses that clients have forgotten by now. A new leader restarts the timers.
+// expireTrails drops the former addresses that no client has cached any more. A new leader restarts the timers.
 func (r *Registry) expireTrails(im *nodes.Image, now time.Time) *nodes.Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	left := make(map[trace]time.Time)
+	left := make(map[formerAddress]time.Time)
 	for _, p := range im.Placement {
 		for _, n := range p.Trail {
-			t := trace{p.Broker, n}
+			t := formerAddress{p.Broker, n}
 			since, ok := r.left[t]
 			if !ok {
 				since = now
 			}
-			if now.Sub(since) >= remembered {
+			if now.Sub(since) >= clientMetadataAge {
 				im = im.Forget(p.Broker, n)
 				continue
 			}
@@ -125,10 +124,10 @@ func (r *Registry) presence(members []raftstore.Member, now time.Time) []nodes.M
 	for i, m := range members {
 		out[i].ID = m.ID
 		switch {
-		case m.Silent < 0 && now.Sub(r.began) < newLeaderPatience*r.cfg.HeartbeatTimeout,
-			m.Silent >= r.cfg.HeartbeatTimeout/2 && m.Silent < patience*r.cfg.HeartbeatTimeout:
+		case m.Silent < 0 && now.Sub(r.began) < newLeaderGoneAfter*r.cfg.HeartbeatTimeout,
+			m.Silent >= r.cfg.HeartbeatTimeout/2 && m.Silent < goneAfter*r.cfg.HeartbeatTimeout:
 			continue
-		case m.Silent < 0, m.Silent >= patience*r.cfg.HeartbeatTimeout:
+		case m.Silent < 0, m.Silent >= goneAfter*r.cfg.HeartbeatTimeout:
 			out[i].Presence = nodes.Gone
 			delete(r.since, m.ID)
 			continue
@@ -140,7 +139,7 @@ func (r *Registry) presence(members []raftstore.Member, now time.Time) []nodes.M
 		}
 		out[i].Presence = nodes.Back
 		if now.Sub(since) >= r.cfg.ReturnDelay {
-			out[i].Presence = nodes.Settled
+			out[i].Presence = nodes.Stable
 		}
 	}
 	return out
@@ -149,26 +148,26 @@ func (r *Registry) presence(members []raftstore.Member, now time.Time) []nodes.M
 // Announce commits a daemon's announcement, on the leader. An error that wraps ErrRefused is final.
 func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 	if err := n.Validate(); err != nil {
-		return fmt.Errorf("%w: what node %d says of itself cannot be used: %w", ErrRefused, n.ID, err)
+		return fmt.Errorf("%w: the announcement of node %d is invalid: %w", ErrRefused, n.ID, err)
 	}
 	return r.change(ctx, func(im *nodes.Image) (*nodes.Image, error) {
 		members := (*r.store.Load()).Members()
 		if !contains(members, n.ID) {
-			return nil, fmt.Errorf("node %d is not taken up: %w", n.ID, errNoMember)
+			return nil, fmt.Errorf("cannot register node %d: %w", n.ID, errNoMember)
 		}
 		known, _ := im.Node(n.ID)
 		running := known.ID == n.ID && known.Run == n.Run
 		if running && known.Draining {
-			return im, nil // said before it began to stop, and heard late
+			return im, nil // a late announcement from before the node began to stop
 		}
 		if !n.Draining {
-			if err := r.compare(ctx, im, members, &n); err != nil {
+			if err := r.checkSettings(ctx, im, members, &n); err != nil {
 				return nil, err
 			}
 		}
 		if !n.Draining && !running {
 			r.mu.Lock()
-			delete(r.since, n.ID) // it was started anew, however short it was away
+			delete(r.since, n.ID) // the node has restarted, however briefly it was down
 			r.mu.Unlock()
 		}
 		return im.With(n).Plan(r.presence(members, time.Now()), r.cfg.Brokers()), nil
@@ -179,26 +178,26 @@ func contains(members []raftstore.Member, id uint64) bool {
 	return slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.ID == id })
 }
 
-// askTimeout bounds how long others wait for a daemon that does not answer: nothing is changed meanwhile.
-const askTimeout = time.Second
+// fetchTimeout bounds the wait for a silent daemon, which holds up all other changes.
+const fetchTimeout = time.Second
 
-func (r *Registry) ask(ctx context.Context, m raftstore.Member) (nodes.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (r *Registry) fetchAnnouncement(ctx context.Context, m raftstore.Member) (nodes.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	return r.cfg.Ask(ctx, m)
+	return r.cfg.Announcement(ctx, m)
 }
 
-// compare refuses a node whose group settings differ from those of one that runs.
-func (r *Registry) compare(ctx context.Context, im *nodes.Image, members []raftstore.Member, n *nodes.Node) error {
+// checkSettings refuses a node whose group settings differ from those of a running node.
+func (r *Registry) checkSettings(ctx context.Context, im *nodes.Image, members []raftstore.Member, n *nodes.Node) error {
 	for _, m := range members {
 		known, ok := im.Node(m.ID)
 		if !ok || m.ID == n.ID || !m.Alive || nodes.Differences(n, &known) == "" {
 			continue
 		}
 		// The other node may have restarted with new settings. Its own announcement is compared later.
-		now, err := r.ask(ctx, m)
+		now, err := r.fetchAnnouncement(ctx, m)
 		if err != nil {
-			return fmt.Errorf("node %d cannot be asked whether its settings are what they were: %w", m.ID, err)
+			return fmt.Errorf("cannot fetch the current settings of node %d: %w", m.ID, err)
 		}
 		if now.Run != known.Run {
 			continue

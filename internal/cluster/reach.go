@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// cutAfter is how long a broker must answer another node and not this one. It exceeds the timeout of a probe, by which one node may
-	// notice a broker's end or return later than another.
+	// cutAfter is how long a broker must respond to another node and not to this one. It exceeds the timeout of a probe, by which one
+	// node may notice a broker's failure or return later than another.
 	cutAfter = 3 * time.Second
-	// witnessValid is how long another node's answers count as proof that Kafka is up.
+	// witnessValid is how long another node's successful probes count as proof that Kafka is up.
 	witnessValid = 5 * time.Second
 )
 
-// Sight is what a node knows about the brokers at one moment.
-type Sight struct {
+// Probes are the results of all nodes' probes of the brokers, as one node has them at one moment.
+type Probes struct {
 	Brokers  []int32                // that Kafka lists, ascending
 	Silent   map[int32]nodes.Period // in which several probes of a broker in a row have failed, up to the last one
 	Failed   map[int32]time.Time    // when a probe of a broker last failed
-	Others   []nodes.Report         // of the other nodes that have just answered
+	Others   []nodes.Report         // of the other nodes that have just responded
 	Isolated bool                   // the node has had no leader for too long
 }
 
@@ -29,29 +29,29 @@ type Sight struct {
 // value with Self and ReturnDelay is ready for use by one goroutine at a time.
 type Reach struct {
 	Self uint64
-	// ReturnDelay is how long a broker must have answered again before the node is advertised for it.
+	// ReturnDelay is how long a broker must have been responding again before the node is advertised for it.
 	ReturnDelay time.Duration
 
-	witnessed map[int32]time.Time // silent brokers that have answered another node, and when they last did
+	witnessed map[int32]time.Time // silent brokers that have responded to another node, and when they last did
 	withheld  []int32
 }
 
-// Verdict is what [Reach] concludes. The lists are ascending.
+// Verdict is the result of [Reach.Decide]. The lists are ascending.
 type Verdict struct {
 	// Lost are the brokers for which clients must not wait at this node.
 	Lost []int32
-	// Withheld are the brokers that the node announces as unreachable: those that answer only other nodes, or did within ReturnDelay.
+	// Withheld are the brokers that the node announces as unreachable: those that respond only to other nodes, or did within ReturnDelay.
 	Withheld []int32
-	// Elsewhere are the silent brokers that answer another node now.
+	// Elsewhere are the silent brokers that respond to another node now.
 	Elsewhere []int32
-	// Unready says that no broker answers this node, and one answers another node.
+	// Unready is set if no broker responds to this node, and one responds to another node.
 	Unready bool
 	// Successors are the nodes that reach all of Elsewhere, and are cut off from no broker.
 	Successors []uint64
 }
 
-// Decide takes in what the node sees now.
-func (r *Reach) Decide(im *nodes.Image, s *Sight, now time.Time) (v Verdict) {
+// Decide evaluates the latest probes.
+func (r *Reach) Decide(im *nodes.Image, s *Probes, now time.Time) (v Verdict) {
 	if r.witnessed == nil {
 		r.witnessed = map[int32]time.Time{}
 	}
@@ -62,7 +62,7 @@ func (r *Reach) Decide(im *nodes.Image, s *Sight, now time.Time) (v Verdict) {
 			r.witnessed[b] = now
 		}
 		at, cut := r.witnessed[b]
-		// An isolated node cannot ask, and loses nothing if the broker is down for all.
+		// An isolated node has no reports of other nodes, and loses nothing if the broker is down for all.
 		if cut || silent && s.Isolated && silence.From >= cutAfter {
 			v.Lost = append(v.Lost, b)
 		}
@@ -87,13 +87,13 @@ func (r *Reach) Decide(im *nodes.Image, s *Sight, now time.Time) (v Verdict) {
 	return v
 }
 
-// witnesses tells whether a broker has answered another node during this node's silence, and still does.
+// witnesses reports whether a broker has responded to another node during its silence towards this node, and still does.
 func witnesses(o *nodes.Report, broker int32, silence nodes.Period) bool {
 	answered, ok := o.Answered[broker]
 	return ok && answered.To < cutAfter && answered.Overlap(silence) >= cutAfter
 }
 
-// replaced tells whether another node that reaches a broker is advertised for it. If none is, this node must not wait to return.
+// replaced reports whether another node that reaches a broker is advertised for it. If none is, this node must not wait to return.
 func (r *Reach) replaced(im *nodes.Image, broker int32) bool {
 	n, ok := im.Advertiser(broker)
 	return ok && n.ID != r.Self && n.Reaches(broker)

@@ -41,7 +41,7 @@ func TestOnlyABrokerThatAnswersAnotherNodeIsLost(t *testing.T) {
 		{"another broker answers", period(60, 0), map[int32]nodes.Period{1: period(600, 0)}, false},
 	} {
 		r := Reach{Self: 1}
-		v := r.Decide(placed(&self), &Sight{
+		v := r.Decide(placed(&self), &Probes{
 			Brokers: []int32{0}, Silent: map[int32]nodes.Period{0: c.silence}, Others: []nodes.Report{report(2, c.answered), report(3, nil)},
 		}, time.Now())
 		want := Verdict{}
@@ -58,7 +58,7 @@ func TestTheCourseOfACut(t *testing.T) {
 	all := map[int32]nodes.Period{0: period(600, 0), 1: period(600, 0)}
 	cutToo := report(2, all)
 	cutToo.Settings = nodes.Unreachable([]int32{2}, []int32{0, 1, 2})
-	s := &Sight{Brokers: []int32{0, 1}, Silent: map[int32]nodes.Period{0: period(5, 0)}, Others: []nodes.Report{cutToo, report(3, all)}}
+	s := &Probes{Brokers: []int32{0, 1}, Silent: map[int32]nodes.Period{0: period(5, 0)}, Others: []nodes.Report{cutToo, report(3, all)}}
 	v := r.Decide(im, s, now)
 	require.False(t, v.Unready, "one broker answers")
 	require.Equal(t, []uint64{3}, v.Successors, "leadership must not go back and forth between two nodes that are cut off")
@@ -80,7 +80,7 @@ func TestTheCourseOfACut(t *testing.T) {
 
 func TestAnIsolatedNodeNeedsNoWitness(t *testing.T) {
 	self, r := node(1), Reach{Self: 1}
-	s := &Sight{Brokers: []int32{0, 1}, Silent: map[int32]nodes.Period{0: period(5, 0), 1: period(1, 0)}, Isolated: true}
+	s := &Probes{Brokers: []int32{0, 1}, Silent: map[int32]nodes.Period{0: period(5, 0), 1: period(1, 0)}, Isolated: true}
 	require.Equal(t, Verdict{Lost: []int32{0}}, r.Decide(placed(&self), s, time.Now()))
 	s.Isolated = false
 	require.Equal(t, Verdict{}, r.Decide(placed(&self), s, time.Now()))

@@ -15,29 +15,29 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Store is the log, as the registry needs it; raftstore.Store has this shape.
+// Store is the part of raftstore.Store that the registry needs.
 type Store interface {
 	Propose(ref raftstore.Ref, cmd []byte) error
 	Members() []raftstore.Member
 	Refuses(id uint64) bool
 }
 
-// Config says what a [Registry] works with.
+// Config configures a [Registry].
 type Config struct {
-	Alone bool // this daemon is and stays the only one: it decides and writes nothing
+	Alone bool // this daemon is a single voter: the registry plans and writes nothing
 
 	// Publish is called with every new image, in the order of the log; it must not block. May be nil.
 	Publish func(im *nodes.Image)
 	// Brokers returns the ids that Kafka lists, ascending.
 	Brokers func() []int32
-	// Ask fetches a daemon's current announcement.
-	Ask func(ctx context.Context, m raftstore.Member) (nodes.Node, error)
+	// Announcement fetches a daemon's current announcement.
+	Announcement func(ctx context.Context, m raftstore.Member) (nodes.Node, error)
 	// Fatal ends the process; see raftstore.Config.
 	Fatal func(err error)
 
-	// HeartbeatTimeout is Raft's; a node that is silent for several times as long has gone.
+	// HeartbeatTimeout is Raft's; a node that is silent for several times as long counts as gone.
 	HeartbeatTimeout time.Duration
-	// ReturnDelay is how long a node that was away must have been back before clients are told its address again.
+	// ReturnDelay is how long a node must have been back before it is advertised again.
 	ReturnDelay time.Duration
 	Logger      *zap.Logger
 }
@@ -45,10 +45,10 @@ type Config struct {
 // ErrRefused is the error of a daemon that must not serve as it is.
 var ErrRefused = errors.New("refused")
 
-// errNoMember is the error of a daemon that is not in the members' list, perhaps not yet.
+// errNoMember is the error of a daemon that is not in the Raft configuration, perhaps not yet.
 var errNoMember = errors.New("it is no member of the cluster")
 
-// Registry is one node's part of it.
+// Registry is one node's replica of the registry.
 type Registry struct {
 	cfg     Config
 	store   atomic.Pointer[Store]
@@ -56,11 +56,11 @@ type Registry struct {
 	created time.Time
 
 	mu    sync.Mutex
-	began time.Time            // when this node began to lead
-	since map[uint64]time.Time // since when each other node has answered without a pause
-	left  map[trace]time.Time  // since when clients are told another address
+	began time.Time                   // when this node began to lead
+	since map[uint64]time.Time        // since when each other node has responded without interruption
+	left  map[formerAddress]time.Time // since when another address is advertised
 
-	kick chan struct{} // capacity 1: something may have to change
+	kick chan struct{} // capacity 1: the image may have to change
 	stop context.CancelFunc
 	ctx  context.Context
 	done sync.WaitGroup
@@ -74,7 +74,7 @@ func New(cfg Config) *Registry {
 	return r
 }
 
-// Start gives the registry its log, once that is open, and lets it decide whenever this node leads.
+// Start gives the registry its open log, and starts the planning that runs while this node leads.
 func (r *Registry) Start(s Store) {
 	r.store.Store(&s)
 	r.image.Start(s)
@@ -83,7 +83,7 @@ func (r *Registry) Start(s Store) {
 	}
 }
 
-// Close ends what the registry does by itself. The handler goes on.
+// Close stops the planning. The handler keeps applying records.
 func (r *Registry) Close() {
 	r.stop()
 	r.done.Wait()
@@ -96,11 +96,11 @@ func (r *Registry) Image() (im *nodes.Image, changed <-chan struct{}) { return r
 func (r *Registry) Replan() {
 	select {
 	case r.kick <- struct{}{}:
-	default: // it will look
+	default: // a review is pending already
 	}
 }
 
-// publish is told of every new image.
+// publish is called with every new image.
 func (r *Registry) publish(before, im *nodes.Image) {
 	r.logChanges(before, im)
 	if r.cfg.Publish != nil {
@@ -108,7 +108,7 @@ func (r *Registry) publish(before, im *nodes.Image) {
 	}
 }
 
-// logChanges says for which brokers clients are told another daemon's address.
+// logChanges logs the broker ids for which another daemon is advertised.
 func (r *Registry) logChanges(before, im *nodes.Image) {
 	var moved []string
 	for _, p := range im.Placement {
@@ -123,12 +123,11 @@ func (r *Registry) logChanges(before, im *nodes.Image) {
 		}
 	}
 	if moved != nil {
-		r.cfg.Logger.Info("clients are told other daemons' addresses", zap.Strings("brokers", moved))
+		r.cfg.Logger.Info("the advertised addresses have changed", zap.Strings("brokers", moved))
 	}
 }
 
-// change replaces the image by what decide makes of it, if that is something else, and returns once it is committed. decide
-// may be called again.
+// change commits the image that decide returns, if it differs from the current one. decide may be called again.
 func (r *Registry) change(ctx context.Context, decide func(im *nodes.Image) (*nodes.Image, error)) error {
 	return r.image.Change(ctx, func(im *nodes.Image) (*nodes.Image, error) {
 		next, err := decide(im)

@@ -100,7 +100,7 @@ func leader(t *testing.T, change func(*Config)) (*Registry, *log) {
 	l := &log{ended: map[uint64]bool{}, died: map[uint64]time.Time{}, members: []uint64{1, 2, 3}}
 	cfg := Config{
 		Brokers: func() []int32 { return []int32{0, 1, 2} }, HeartbeatTimeout: heartbeat, ReturnDelay: returnDelay, Logger: zap.NewNop(),
-		Ask: func(_ context.Context, m raftstore.Member) (nodes.Node, error) { return node(m.ID), nil },
+		Announcement: func(_ context.Context, m raftstore.Member) (nodes.Node, error) { return node(m.ID), nil },
 	}
 	if change != nil {
 		change(&cfg)
@@ -182,7 +182,7 @@ func TestPlacementFollowsWhoIsThere(t *testing.T) {
 			return n
 		}
 		require.Positive(t, trails())
-		time.Sleep(remembered + time.Second)
+		time.Sleep(clientMetadataAge + time.Second)
 		require.Zero(t, trails(), "clients have forgotten where it was meanwhile")
 		require.Less(t, took, returnDelay+time.Second)
 
@@ -231,9 +231,9 @@ func TestANewLeaderFindsWhoHasGone(t *testing.T) {
 func TestDifferentSettingsAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runs := map[uint64]nodes.Node{} // what runs now
-		var askErr error
+		var fetchErr error
 		r, l := leader(t, func(c *Config) {
-			c.Ask = func(_ context.Context, m raftstore.Member) (nodes.Node, error) { return runs[m.ID], askErr }
+			c.Announcement = func(_ context.Context, m raftstore.Member) (nodes.Node, error) { return runs[m.ID], fetchErr }
 		})
 		announce := func(id, run uint64, size string) error {
 			n := node(id)
@@ -249,11 +249,11 @@ func TestDifferentSettingsAreRefused(t *testing.T) {
 		im, _ := r.Image()
 		require.Len(t, im.Nodes, 2)
 
-		askErr = errors.New("no answer")
+		fetchErr = errors.New("no answer")
 		err = announce(3, 32, "6")
 		require.Error(t, err)
 		require.NotErrorIs(t, err, ErrRefused, "worth another try")
-		askErr = nil
+		fetchErr = nil
 
 		// All are started anew, two of them with another value, and the third one comes second.
 		runs[1], runs[2] = nodes.Node{ID: 1, Run: 12}, nodes.Node{ID: 2, Run: 22}

@@ -76,7 +76,7 @@ func (p *process) askWhoReads(ctx context.Context, places []advance.Place) [][]c
 }
 
 func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []advance.Place) []cache.Seen {
-	seen, err := p.clientOf(m.ID).Look(ctx, places)
+	seen, err := p.clientOf(m.ID).InspectCache(ctx, places)
 	if err != nil {
 		return nil
 	}

@@ -55,7 +55,7 @@ func (p *process) openPeers(ctx context.Context) error {
 	if err != nil {
 		return portError("raft-listen", err)
 	}
-	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, Look: p.lookAll, Summaries: p.mergeSummaries}
+	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, InspectCache: p.lookAll, Summaries: p.mergeSummaries}
 	p.admin.Addresses = p.addressesForPeers
 	port.Handle(peer.Admin, p.admin.Serve)
 	port.Handle(peer.Ping, peer.Echo)
@@ -102,7 +102,7 @@ func (p *process) clusterStore(ctx context.Context, cfg *raftstore.Config) {
 	cfg.MembersChanged = p.relay.Load().server.MembersChanged
 	cfg.Found = func(f raftstore.Founding) (map[uint64]string, error) {
 		p.enter("first start: waiting until every other node of --cluster says that it is empty")
-		founders, err := p.admin.Census(ctx, f)
+		founders, err := p.admin.Bootstrap(ctx, f)
 		if err == nil && founders == nil {
 			p.log.Warn("the cluster exists already, and this node's data directory is empty")
 		}

@@ -38,7 +38,7 @@ func (p *process) newNodes() *cluster.Registry {
 		Alone:            !p.cfg.clustered(),
 		Publish:          func(im *nodes.Image) { p.advertiser.follow(im); p.followMigration(im) },
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
-		Ask:              p.ask,
+		Announcement:     p.ask,
 		Fatal:            p.die,
 		HeartbeatTimeout: p.cfg.Raft.HeartbeatTimeout,
 		ReturnDelay:      p.cfg.AdvertiseReturnDelay,

@@ -101,9 +101,9 @@ func (p *process) watchBrokers() {
 	}
 }
 
-func (p *process) sight() *cluster.Sight {
+func (p *process) sight() *cluster.Probes {
 	table := p.directory.Table()
-	s := &cluster.Sight{Brokers: table.IDs(), Silent: map[int32]nodes.Period{}, Failed: map[int32]time.Time{}, Isolated: table.Isolated()}
+	s := &cluster.Probes{Brokers: table.IDs(), Silent: map[int32]nodes.Period{}, Failed: map[int32]time.Time{}, Isolated: table.Isolated()}
 	for id, c := range p.reach.prober.Load().Contacts() {
 		s.Failed[id] = c.Failed
 		if c.Err != nil && c.Probes > 1 { // one probe also fails when this process is held up

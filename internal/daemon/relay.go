@@ -32,7 +32,7 @@ func (p *process) openRelay(registry *registry) {
 			Coordinator: p.loop.Load(), Timeout: p.cfg.RelayTimeout, Logger: log, Metrics: metrics,
 		}),
 		server: relay.NewServer(relay.ServerConfig{
-			NodeID: p.cfg.NodeID, Coordinator: p.loop.Load(), Members: p.members, Dial: port.Dial, View: p.view(), Logger: log,
+			NodeID: p.cfg.NodeID, Coordinator: p.loop.Load(), Members: p.members, Dial: port.Dial, Query: p.view(), Logger: log,
 		}),
 	}
 	port.Handle(peer.Relay, relays.router.Serve)
@@ -99,7 +99,7 @@ var errAlone = errors.New("there is no other node")
 // elsewhere has the leader answer an HTTP view.
 func (p *process) elsewhere(ctx context.Context, target string) (status int, body []byte, err error) {
 	if relays := p.relay.Load(); relays != nil {
-		return relays.router.View(ctx, target)
+		return relays.router.Query(ctx, target)
 	}
 	return 0, nil, errAlone
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // Handler wraps another handler and takes the value's records out of the log.
-func (v *Value[T]) Handler(rest raftstore.Handler) raftstore.Handler { return handler[T]{rest, v} }
+func (v *Value[T]) Handler(inner raftstore.Handler) raftstore.Handler { return handler[T]{inner, v} }
 
 type handler[T any] struct {
-	rest raftstore.Handler
-	v    *Value[T]
+	inner raftstore.Handler
+	v     *Value[T]
 }
 
 // Apply implements raftstore.Handler.
@@ -23,15 +23,15 @@ func (h handler[T]) Apply(b raftstore.Batch) {
 			break
 		}
 	}
-	h.rest.Apply(b) // also without commands: the owner of the groups counts
+	h.inner.Apply(b) // even without commands, since the groups' handler tracks the index
 }
 
 // extract applies the value's commands and returns the others; the first is at index i.
 func (v *Value[T]) extract(b raftstore.Batch, i int) raftstore.Batch {
-	rest := b
-	rest.Commands = append([][]byte(nil), b.Commands[:i]...)
+	inner := b
+	inner.Commands = append([][]byte(nil), b.Commands[:i]...)
 	if b.Refs != nil {
-		rest.Refs = append(make([]raftstore.Ref, 0, len(b.Refs)), b.Refs[:i]...)
+		inner.Refs = append(make([]raftstore.Ref, 0, len(b.Refs)), b.Refs[:i]...)
 	}
 	for ; i < len(b.Commands); i++ {
 		var ref raftstore.Ref
@@ -39,9 +39,9 @@ func (v *Value[T]) extract(b raftstore.Batch, i int) raftstore.Batch {
 			ref = b.Refs[i]
 		}
 		if cmd := b.Commands[i]; !v.kind.Is(cmd) {
-			rest.Commands = append(rest.Commands, cmd)
+			inner.Commands = append(inner.Commands, cmd)
 			if b.Refs != nil {
-				rest.Refs = append(rest.Refs, ref)
+				inner.Refs = append(inner.Refs, ref)
 			}
 			continue
 		}
@@ -51,17 +51,17 @@ func (v *Value[T]) extract(b raftstore.Batch, i int) raftstore.Batch {
 			v.fatal(err)
 			panic(err)
 		}
-		if v.apply(b.Index, next, ref) && v.kind.OfRest != nil && v.kind.OfRest(b.Commands[i]) {
-			rest.Commands = append(rest.Commands, b.Commands[i])
+		if v.apply(b.Index, next, ref) && v.kind.PassOn != nil && v.kind.PassOn(b.Commands[i]) {
+			inner.Commands = append(inner.Commands, b.Commands[i])
 			if b.Refs != nil {
-				rest.Refs = append(rest.Refs, 0) // it is not the owner's proposal
+				inner.Refs = append(inner.Refs, 0) // the wrapped handler did not propose it
 			}
 		}
 	}
-	return rest
+	return inner
 }
 
-// apply puts a committed value in force if it follows the present one, and tells whether it did.
+// apply installs a committed value if it follows the current one, and reports whether it did.
 func (v *Value[T]) apply(index uint64, next *T, ref raftstore.Ref) bool {
 	if !v.kind.Follows(next, v.now.Load()) {
 		v.resolve(ref, errStale)
@@ -74,23 +74,23 @@ func (v *Value[T]) apply(index uint64, next *T, ref raftstore.Ref) bool {
 
 // Failed implements raftstore.Handler.
 func (h handler[T]) Failed(refs []raftstore.Ref, err error, unknown bool) {
-	rest := refs[:0:0]
+	inner := refs[:0:0]
 	for _, ref := range refs {
 		if h.v.own(ref) {
 			h.v.resolve(ref, err)
 		} else {
-			rest = append(rest, ref)
+			inner = append(inner, ref)
 		}
 	}
-	if len(rest) > 0 {
-		h.rest.Failed(rest, err, unknown)
+	if len(inner) > 0 {
+		h.inner.Failed(inner, err, unknown)
 	}
 }
 
 // Collect implements raftstore.Handler. It saves the value as of the groups' index, not the newest value, so that a replay of later
 // entries has the same outcome.
 func (h handler[T]) Collect() (uint64, []raftstore.Change) {
-	index, changes := h.rest.Collect()
+	index, changes := h.inner.Collect()
 	if value := h.v.unsavedAt(index); value != nil {
 		changes = append(changes, raftstore.Change{Key: bytes.Clone(h.v.kind.Key), Value: h.v.kind.Append(nil, value)})
 	}
@@ -111,7 +111,7 @@ func (v *Value[T]) unsavedAt(index uint64) (value *T) {
 // Load implements raftstore.Handler.
 func (h handler[T]) Load(index uint64, next func() (key, value []byte, ok bool, err error)) error {
 	loaded := new(T)
-	err := h.rest.Load(index, func() (key, value []byte, ok bool, err error) {
+	err := h.inner.Load(index, func() (key, value []byte, ok bool, err error) {
 		key, value, ok, err = next()
 		if err != nil || !ok || !bytes.Equal(key, h.v.kind.Key) {
 			return key, value, ok, err
@@ -130,11 +130,11 @@ func (h handler[T]) Load(index uint64, next func() (key, value []byte, ok bool, 
 // Lead implements raftstore.Handler.
 func (h handler[T]) Lead(term uint64) {
 	h.v.leads.Store(true)
-	h.rest.Lead(term)
+	h.inner.Lead(term)
 }
 
 // Resign implements raftstore.Handler.
 func (h handler[T]) Resign(leader uint64) {
 	h.v.leads.Store(false)
-	h.rest.Resign(leader)
+	h.inner.Resign(leader)
 }

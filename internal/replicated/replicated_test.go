@@ -128,7 +128,7 @@ func TestWhatIsWhose(t *testing.T) {
 // What also concerns the owner of the groups reaches it in its place, once, and only if it has changed the value.
 func TestRecordsOfBoth(t *testing.T) {
 	x := newTwo()
-	x.a.kind.OfRest = func(record []byte) bool { return strings.HasSuffix(string(record), " both") }
+	x.a.kind.PassOn = func(record []byte) bool { return strings.HasSuffix(string(record), " both") }
 	ofA := x.a.mark() | 1
 	x.h.Apply(raftstore.Batch{Index: 5, Commands: bytesOf("g", "a 1 both", "a 1 both", "a 2 own", "h"), Refs: []raftstore.Ref{7, ofA, ofA, ofA, 8}})
 	x.h.Apply(raftstore.Batch{Index: 6, Commands: bytesOf("a 3 both")})

@@ -10,25 +10,25 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Kind says how values of a kind are told apart from whatever else is in the log, and what they are in bytes.
+// Kind describes how the records of a value are recognised and encoded.
 type Kind[T any] struct {
 	Name string // in errors
-	// Key is that of the value in the materialised copy. Its first byte marks the value's proposals, too.
+	// Key is the value's key in the materialised copy. Its first byte also marks the value's proposals.
 	Key []byte
 	Is  func(record []byte) bool
-	// OfRest tells whether the owner of the rest is to have a record, too, once it has changed the value; nil: none.
-	OfRest  func(record []byte) bool
+	// PassOn reports whether the wrapped handler also gets a record that has changed the value; nil: never.
+	PassOn  func(record []byte) bool
 	Append  func(dst []byte, v *T) []byte // the same bytes are a record and the value in the copy
 	Decode  func(b []byte) (*T, error)
-	Follows func(next, before *T) bool // whether a record makes the value before obsolete
+	Follows func(next, before *T) bool // whether next is the successor of before
 }
 
-// Log takes proposals; raftstore.Store has this shape.
+// Log is the part of raftstore.Store that a value needs.
 type Log interface {
 	Propose(ref raftstore.Ref, cmd []byte) error
 }
 
-// Value is one node's copy of a value. It begins as the zero value.
+// Value is one node's replica of a value. It begins as the zero value.
 type Value[T any] struct {
 	kind    Kind[T]
 	publish func(before, now *T)
@@ -37,12 +37,12 @@ type Value[T any] struct {
 	now     atomic.Pointer[T]
 	leads   atomic.Bool
 
-	changing chan struct{} // capacity 1: who holds it decides on the next value
+	changing chan struct{} // capacity 1: a lock that serialises changes
 
 	mu      sync.Mutex
-	news    chan struct{} // closed and replaced with every new value
-	unsaved []version[T]  // what the materialised copy lacks, in the order of the log
-	refs    uint64        // given to proposals
+	changed chan struct{} // closed and replaced with every new value
+	unsaved []version[T]  // versions that the materialised copy lacks, in log order
+	refs    uint64        // counts proposals
 	waiting map[raftstore.Ref]chan error
 }
 
@@ -52,12 +52,12 @@ type version[T any] struct {
 	value *T
 }
 
-// New returns a value whose log comes later. publish is called with every new value, in the order of the log, and must not block;
-// fatal ends the process, see raftstore.Config.
+// New returns a value; [Value.Start] gives it its log. publish is called with every new version, in log order, and must not block. fatal
+// ends the process; see raftstore.Config.
 func New[T any](kind Kind[T], publish func(before, now *T), fatal func(error)) *Value[T] {
 	v := &Value[T]{
 		kind: kind, publish: publish, fatal: fatal,
-		changing: make(chan struct{}, 1), news: make(chan struct{}), waiting: map[raftstore.Ref]chan error{},
+		changing: make(chan struct{}, 1), changed: make(chan struct{}), waiting: map[raftstore.Ref]chan error{},
 	}
 	v.now.Store(new(T))
 	return v
@@ -66,20 +66,20 @@ func New[T any](kind Kind[T], publish func(before, now *T), fatal func(error)) *
 // Start gives the value its log, once that is open.
 func (v *Value[T]) Start(log Log) { v.log.Store(&log) }
 
-// Leads tells whether this node decides on the next value.
+// Leads reports whether this node is the leader.
 func (v *Value[T]) Leads() bool { return v.leads.Load() }
 
 // Now returns the newest committed value that this node has.
 func (v *Value[T]) Now() *T { return v.now.Load() }
 
-// Watch returns it too, and a channel that is closed when there is another one.
+// Watch returns the newest committed value, and a channel that is closed when it changes.
 func (v *Value[T]) Watch() (now *T, changed <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.now.Load(), v.news
+	return v.now.Load(), v.changed
 }
 
-// put puts a value in the place of the one before. index is that of the log entry that brought it; 0: the copy or a snapshot did.
+// put replaces the value. index is that of the log entry, or 0 for a value from the materialised copy or a snapshot.
 func (v *Value[T]) put(next *T, index uint64) {
 	v.mu.Lock()
 	before := v.now.Swap(next)
@@ -88,8 +88,8 @@ func (v *Value[T]) put(next *T, index uint64) {
 	} else {
 		v.unsaved = append(v.unsaved, version[T]{index, next})
 	}
-	close(v.news)
-	v.news = make(chan struct{})
+	close(v.changed)
+	v.changed = make(chan struct{})
 	v.mu.Unlock()
 	v.publish(before, next)
 }
@@ -124,12 +124,12 @@ func (v *Value[T]) ChangeWithin(ctx context.Context, decide func(now *T) (*T, er
 }
 
 // errStale is the outcome of a proposal that was decided on an older value.
-var errStale = errors.New("replicated: the value has moved on")
+var errStale = errors.New("replicated: the value has changed meanwhile")
 
-// mark is what the references of the value's proposals have in common; those of the groups' owner count from below.
+// mark is the top byte of the refs of the value's proposals. The groups' refs count up from 1.
 func (v *Value[T]) mark() raftstore.Ref { return raftstore.Ref(v.kind.Key[0]) << 56 }
 
-// own tells whether a reference is of one of the value's proposals.
+// own reports whether a reference is of one of the value's proposals.
 func (v *Value[T]) own(ref raftstore.Ref) bool { return ref>>56 == v.mark()>>56 }
 
 func (v *Value[T]) propose(ctx context.Context, next *T, within func(propose func() error) error) error {
@@ -149,7 +149,7 @@ func (v *Value[T]) propose(ctx context.Context, next *T, within func(propose fun
 		return err
 	case <-ctx.Done():
 		v.resolve(ref, nil)
-		return fmt.Errorf("nobody knows yet whether it was committed: %w", ctx.Err())
+		return fmt.Errorf("it is unknown whether the change was committed: %w", ctx.Err())
 	}
 }
 

@@ -79,8 +79,8 @@ func TestFrames(t *testing.T) {
 	require.ErrorContains(t, writeFrame(&bytes.Buffer{}, strings.Repeat("x", maxFrame)), "more than a message may have")
 }
 
-// TestCensus: three empty nodes find one another, whoever comes last, and count the same directories.
-func TestCensus(t *testing.T) {
+// TestBootstrap: three empty nodes find one another, whoever comes last, and count the same directories.
+func TestBootstrap(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		network := new(bubble.Network)
 		var peers []raftstore.Peer
@@ -91,12 +91,12 @@ func TestCensus(t *testing.T) {
 			peers = append(peers, raftstore.Peer{ID: id, Addr: p.Addr().String()})
 		}
 		found := func(id uint64) (map[uint64]string, error) {
-			return servers[id-1].Census(t.Context(), raftstore.Founding{NodeID: id, Incarnation: string(rune('a' + id)), Peers: peers})
+			return servers[id-1].Bootstrap(t.Context(), raftstore.Founding{NodeID: id, Incarnation: string(rune('a' + id)), Peers: peers})
 		}
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		var got []map[uint64]string
-		ask := func(id uint64) {
+		call := func(id uint64) {
 			wg.Go(func() {
 				f, err := found(id)
 				mu.Lock()
@@ -107,21 +107,21 @@ func TestCensus(t *testing.T) {
 				}
 			})
 		}
-		ask(1)
-		ask(2)
-		bubble.Advance(2 * censusTimeout)
+		call(1)
+		call(2)
+		bubble.Advance(2 * bootstrapTimeout)
 		mu.Lock()
 		require.Empty(t, got, "the third one has not answered")
 		mu.Unlock()
-		ask(3)
+		call(3)
 		wg.Wait()
 		all := map[uint64]string{1: "b", 2: "c", 3: "d"}
 		require.Equal(t, []map[uint64]string{all, all, all}, got)
 	})
 }
 
-// TestCensusEnds: the end of the process ends the questions; so does a node that can never be talked to.
-func TestCensusEnds(t *testing.T) {
+// TestBootstrapEnds: the end of the process ends the questions; so does a node that can never be talked to.
+func TestBootstrapEnds(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		network := new(bubble.Network)
 		s, _ := node(t, network, 1)
@@ -129,10 +129,10 @@ func TestCensusEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		f := raftstore.Founding{NodeID: 1, Incarnation: "a", Peers: []raftstore.Peer{{ID: 1, Addr: "x:1"}, {ID: 2, Addr: "127.0.0.1:1"}}}
-		_, err := s.Census(ctx, f)
+		_, err := s.Bootstrap(ctx, f)
 		require.ErrorIs(t, err, context.Canceled)
 		f.Peers[1].Addr = other.Addr().String()
-		_, err = s.Census(t.Context(), f)
+		_, err = s.Bootstrap(t.Context(), f)
 		require.ErrorContains(t, err, "this is node 3")
 	})
 }

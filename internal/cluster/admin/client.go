@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Errors of a request. The text is the other node's sentence.
+// Errors of a request. The returned error has the other node's message.
 var (
 	ErrRefused  = errors.New("refused")
 	ErrNoLeader = errors.New("no leader is known")
@@ -22,30 +22,30 @@ var (
 	ErrFailed   = errors.New("it failed")
 )
 
-// answerError is an answer that is no success.
-type answerError struct {
-	sentence string
-	is       error
+// responseError is the error in a response.
+type responseError struct {
+	message string
+	is      error
 }
 
-func (e *answerError) Error() string { return e.sentence }
-func (e *answerError) Unwrap() error { return e.is }
+func (e *responseError) Error() string { return e.message }
+func (e *responseError) Unwrap() error { return e.is }
 
 // Dial opens an admin connection; peer.Port and peer.Dialer have it.
 type Dial interface {
 	Dial(ctx context.Context, kind peer.Kind, addr string, id uint64) (*peer.Conn, error)
 }
 
-// Client asks one node. It opens a connection for each request: they are rare.
+// Client sends requests to one node. They are rare, so each has a connection of its own.
 type Client struct {
 	Dial Dial
 	Addr string // host:port
-	ID   uint64 // the node that is expected there; 0: whoever it is
+	ID   uint64 // the expected node id; 0: any
 
 	others []string // further addresses of the same node
 }
 
-// ClientOf returns a client of a member. It tries all known addresses: after a move the members' list may have the old one.
+// ClientOf returns a client of a member. It tries all known addresses: after a move the Raft configuration may have the old one.
 func ClientOf(dial Dial, store *raftstore.Store, id uint64) *Client {
 	c := &Client{Dial: dial, ID: id}
 	if addrs := store.Addresses(id); len(addrs) > 0 {
@@ -54,7 +54,7 @@ func ClientOf(dial Dial, store *raftstore.Store, id uint64) *Client {
 	return c
 }
 
-// Reachable tells whether the node accepts a connection.
+// Reachable reports whether the node accepts a connection.
 func (c *Client) Reachable(ctx context.Context) bool {
 	conn, err := c.connect(ctx)
 	if err == nil {
@@ -69,9 +69,9 @@ func (c *Client) connect(ctx context.Context) (*peer.Conn, error) {
 	})
 }
 
-// Standing asks the node what it says of its directory.
+// Standing returns the node's bootstrap status.
 func (c *Client) Standing(ctx context.Context) (raftstore.Standing, error) {
-	r, err := c.ask(ctx, &request{Op: opStanding})
+	r, err := c.call(ctx, &request{Op: opStanding})
 	if err != nil {
 		return raftstore.Standing{}, err
 	}
@@ -81,9 +81,9 @@ func (c *Client) Standing(ctx context.Context) (raftstore.Standing, error) {
 	return *r.Standing, nil
 }
 
-// Members asks for the members of the cluster, as the leader sees them.
+// Members returns the members of the cluster, as the leader sees them.
 func (c *Client) Members(ctx context.Context) (*Members, error) {
-	r, err := c.ask(ctx, &request{Op: opMembers})
+	r, err := c.call(ctx, &request{Op: opMembers})
 	if err != nil {
 		return nil, err
 	}
@@ -93,9 +93,9 @@ func (c *Client) Members(ctx context.Context) (*Members, error) {
 	return r.Members, nil
 }
 
-// Node asks for the node's report about itself.
+// Node returns the node's report about itself.
 func (c *Client) Node(ctx context.Context) (nodes.Report, error) {
-	r, err := c.ask(ctx, &request{Op: opNode})
+	r, err := c.call(ctx, &request{Op: opNode})
 	if err != nil {
 		return nodes.Report{}, err
 	}
@@ -105,18 +105,18 @@ func (c *Client) Node(ctx context.Context) (nodes.Report, error) {
 	return *r.Report, nil
 }
 
-// Addresses asks for the node's ports, as [Server.Addresses] returns them.
+// Addresses returns the node's ports, as [Server.Addresses] does.
 func (c *Client) Addresses(ctx context.Context) ([]byte, error) {
-	r, err := c.ask(ctx, &request{Op: opAddresses})
+	r, err := c.call(ctx, &request{Op: opAddresses})
 	if err != nil {
 		return nil, err
 	}
 	return r.Addresses, nil
 }
 
-// Look asks the node what it has read of views, from each of the places on.
-func (c *Client) Look(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
-	r, err := c.ask(ctx, &request{Op: opLook, Places: places})
+// InspectCache returns what the node's fetch cache knows of the records after each of the places.
+func (c *Client) InspectCache(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
+	r, err := c.call(ctx, &request{Op: opInspectCache, Places: places})
 	if err != nil {
 		return nil, err
 	}
@@ -128,57 +128,57 @@ func (c *Client) Look(ctx context.Context, places []advance.Place) ([]cache.Seen
 
 // Add adds a node without a vote.
 func (c *Client) Add(ctx context.Context, id uint64, addr string) error {
-	return c.order(ctx, &request{Op: opAdd, ID: id, Addr: addr})
+	return c.command(ctx, &request{Op: opAdd, ID: id, Addr: addr})
 }
 
 // Promote gives a learner that has caught up a vote.
 func (c *Client) Promote(ctx context.Context, id uint64) error {
-	return c.order(ctx, &request{Op: opPromote, ID: id})
+	return c.command(ctx, &request{Op: opPromote, ID: id})
 }
 
 // Remove removes a node; of the leader, leadership is transferred first.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
-	return c.order(ctx, &request{Op: opRemove, ID: id})
+	return c.command(ctx, &request{Op: opRemove, ID: id})
 }
 
-// Transfer hands leadership to a voter; 0: to the one that is furthest.
+// Transfer transfers leadership to a voter; 0 selects the one with the longest log.
 func (c *Client) Transfer(ctx context.Context, id uint64) error {
-	return c.order(ctx, &request{Op: opTransfer, ID: id})
+	return c.command(ctx, &request{Op: opTransfer, ID: id})
 }
 
-// Snapshot takes a snapshot of the node that is asked.
-func (c *Client) Snapshot(ctx context.Context) error { return c.order(ctx, &request{Op: opSnapshot}) }
+// Snapshot makes the node take a snapshot.
+func (c *Client) Snapshot(ctx context.Context) error { return c.command(ctx, &request{Op: opSnapshot}) }
 
-func (c *Client) order(ctx context.Context, r *request) error {
-	_, err := c.ask(ctx, r)
+func (c *Client) command(ctx context.Context, r *request) error {
+	_, err := c.call(ctx, r)
 	return err
 }
 
-func (c *Client) ask(ctx context.Context, req *request) (*response, error) {
-	r, err := c.exchange(ctx, req)
+func (c *Client) call(ctx context.Context, req *request) (*response, error) {
+	r, err := c.roundTrip(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	return r, r.err()
 }
 
-// err is the error that an answer stands for.
+// err returns the error in a response.
 func (r *response) err() error {
 	switch r.Code {
 	case codeOK:
 		return nil
 	case codeRefused:
-		return &answerError{r.Error, ErrRefused}
+		return &responseError{r.Error, ErrRefused}
 	case codeNoLeader:
-		return &answerError{r.Error, ErrNoLeader}
+		return &responseError{r.Error, ErrNoLeader}
 	case codeStarting:
-		return &answerError{r.Error, ErrStarting}
+		return &responseError{r.Error, ErrStarting}
 	}
-	return &answerError{r.Error, ErrFailed}
+	return &responseError{r.Error, ErrFailed}
 }
 
-// exchange sends one request and reads its answer, which may be an error of the other node.
-func (c *Client) exchange(ctx context.Context, req *request) (*response, error) {
+// roundTrip sends one request and reads its response, which may hold an error of the other node.
+func (c *Client) roundTrip(ctx context.Context, req *request) (*response, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -189,16 +189,16 @@ func (c *Client) exchange(ctx context.Context, req *request) (*response, error) 
 		req.WaitMs = max(1, time.Until(deadline).Milliseconds()*2/3)
 	}
 	if err := writeFrame(conn, req); err != nil {
-		return nil, c.unanswered(ctx, err)
+		return nil, c.noResponse(ctx, err)
 	}
 	var r response
 	if err := readFrame(conn, &r); err != nil {
-		return nil, c.unanswered(ctx, err)
+		return nil, c.noResponse(ctx, err)
 	}
 	return &r, nil
 }
 
-func (c *Client) unanswered(ctx context.Context, err error) error {
+func (c *Client) noResponse(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	} else if op, ok := errors.AsType[*net.OpError](err); ok {

@@ -1,6 +1,6 @@
-// Package admin is what nodes ask one another and what the operator's commands ask them, over the peer port's admin
-// connections: the standing of a directory at the first start, what a daemon says of itself, the members of the cluster, and changes of them.
+// Package admin is the RPC protocol between daemons, and between the operator's commands and daemons, over the peer port's admin
+// connections. It carries the bootstrap status, the daemons' announcements and reports, membership changes, and changes of views.
 //
-// A request and its answer are a length of 4 bytes, big-endian, at most 1 MiB, and that many bytes of JSON. A connection
-// carries any number of requests, one after another. What only the leader can do, any node passes on to it.
+// A request or response is a length of 4 bytes, big-endian, at most 1 MiB, and that many bytes of JSON. A connection carries any number
+// of requests, one after another. Any node forwards the requests that only the leader can serve.
 package admin

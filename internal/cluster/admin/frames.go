@@ -14,25 +14,25 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// maxFrame bounds a request and an answer.
+// maxFrame bounds a request and a response.
 const maxFrame = 1 << 20
 
 // Operations.
 const (
-	opStanding  = "standing" // of the node that is asked
-	opMembers   = "members"  // of the cluster, from the leader
-	opAdd       = "add"      // a learner
-	opPromote   = "promote"
-	opRemove    = "remove"
-	opTransfer  = "transfer"
-	opSnapshot  = "snapshot"  // of the node that is asked
-	opNode      = "node"      // what the node that is asked says of itself
-	opAnnounce  = "announce"  // a node says it to the leader
-	opLook      = "look"      // what the node that is asked has read of views
-	opSummaries = "summaries" // news of the logs behind views, for the leader
-	opViews     = "views"     // a change of the views; releases before them refuse it as a request that they do not know
+	opStanding     = "standing" // the receiver's bootstrap status
+	opMembers      = "members"  // of the cluster, from the leader
+	opAdd          = "add"      // a learner
+	opPromote      = "promote"
+	opRemove       = "remove"
+	opTransfer     = "transfer"
+	opSnapshot     = "snapshot"  // the receiver takes one
+	opNode         = "node"      // the receiver's report about itself
+	opAnnounce     = "announce"  // a node's announcement, for the leader
+	opInspectCache = "look"      // the receiver's cached knowledge of views
+	opSummaries    = "summaries" // new summaries of the logs behind views, for the leader
+	opViews        = "views"     // a change of the views; releases without views refuse it as unknown
 
-	opAddresses = "addresses" // the ports of the node that is asked
+	opAddresses = "addresses" // the receiver's ports
 )
 
 // request is one request.
@@ -48,22 +48,22 @@ type request struct {
 	Places []advance.Place `json:"places,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
-	// WaitMs shortens the time for which the node looks for a leader, so that its answer arrives before the caller gives up.
+	// WaitMs shortens the time for which the node looks for a leader, so that its response arrives before the caller gives up.
 	WaitMs int64 `json:"wait_ms,omitempty"`
-	// Passed marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
-	Passed bool `json:"passed,omitempty"`
+	// Forwarded marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
+	Forwarded bool `json:"passed,omitempty"`
 }
 
 // Codes of a response.
 const (
 	codeOK       = ""
-	codeRefused  = "refused"  // it would be unsafe, or makes no sense
-	codeNoLeader = "noleader" // nobody leads as far as the node knows, or leadership has moved: worth another try
+	codeRefused  = "refused"  // the request is unsafe or invalid
+	codeNoLeader = "noleader" // no leader is known, or leadership has moved; retriable
 	codeStarting = "starting" // the node has not opened its log yet
 	codeFailed   = "failed"
 )
 
-// response is the answer.
+// response is one response.
 type response struct {
 	Code     string              `json:"code,omitempty"`
 	Error    string              `json:"error,omitempty"`
@@ -88,14 +88,14 @@ type Member struct {
 	ID        uint64 `json:"id"`
 	Raft      string `json:"raft"` // host:port
 	Voter     bool   `json:"voter"`
-	Alive     bool   `json:"alive"`                // it has answered the leader lately
-	SilentMs  int64  `json:"silent_ms"`            // since its newest answer to this leader; -1: there was none
+	Alive     bool   `json:"alive"`                // it has responded to the leader recently
+	SilentMs  int64  `json:"silent_ms"`            // since its newest response to this leader; -1: there was none
 	LastIndex uint64 `json:"last_index,omitempty"` // the last entry in its log then
 	// Voteless is set for a node that withholds its vote after the loss of its data directory.
 	Voteless bool `json:"voteless,omitempty"`
 }
 
-var errFrame = errors.New("admin: the other side does not keep to the protocol")
+var errFrame = errors.New("admin: protocol violation")
 
 func writeFrame(w io.Writer, v any) error {
 	body, err := json.Marshal(v)
@@ -109,7 +109,7 @@ func writeFrame(w io.Writer, v any) error {
 	return err
 }
 
-// readFrame reads one message. What it allocates is bounded by what has really arrived, and a little.
+// readFrame reads one message. Its memory grows with the bytes received, not with the declared length.
 func readFrame(r io.Reader, v any) error {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -22,11 +22,11 @@ import (
 
 const (
 	idleTimeout    = time.Minute            // of a connection between requests
-	requestTimeout = 10 * time.Second       // of what a request asks for
+	requestTimeout = 10 * time.Second       // of handling one request
 	retryPause     = 100 * time.Millisecond // between tries to find the leader
 )
 
-// Server answers the requests of one node.
+// Server serves the requests of one node.
 type Server struct {
 	NodeID uint64
 	Dial   Dial
@@ -36,10 +36,10 @@ type Server struct {
 	Self func() nodes.Report
 	// Register commits an announcement, on the leader. An error that wraps [cluster.ErrRefused] is final.
 	Register func(ctx context.Context, n nodes.Node) error
-	// Views makes, on the leader, a change of the views.
+	// Views changes the views, on the leader.
 	Views func(ctx context.Context, c registry.Change) error
-	// Look returns what the node has read of views, in the order of the places.
-	Look func(places []advance.Place) []cache.Seen
+	// InspectCache returns what the node's fetch cache knows of the records after each of the places, in their order.
+	InspectCache func(places []advance.Place) []cache.Seen
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
 	Summaries cache.Replicate
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
@@ -49,13 +49,13 @@ type Server struct {
 	store    atomic.Pointer[raftstore.Store]
 }
 
-// Founding sets what the node answers about its directory before its store is open.
+// Founding sets the bootstrap status that the node reports until its store is open.
 func (s *Server) Founding(st raftstore.Standing) { s.founding.Store(&st) }
 
 // Open sets the store, once it is open.
 func (s *Server) Open(store *raftstore.Store) { s.store.Store(store) }
 
-// Serve answers the requests of one connection until it ends; it is a handler of peer.Port.
+// Serve serves the requests of one connection until it ends; it is a handler of peer.Port.
 func (s *Server) Serve(c *peer.Conn) {
 	defer func() { _ = c.Close() }()
 	for {
@@ -63,7 +63,7 @@ func (s *Server) Serve(c *peer.Conn) {
 		var req request
 		if err := readFrame(c, &req); err != nil {
 			if errors.Is(err, errFrame) {
-				s.Logger.Warn("an admin connection is closed", zap.Stringer("from", c.RemoteAddr()), zap.Error(err))
+				s.Logger.Warn("closing an admin connection after a malformed request", zap.Stringer("from", c.RemoteAddr()), zap.Error(err))
 			}
 			return
 		}
@@ -71,7 +71,7 @@ func (s *Server) Serve(c *peer.Conn) {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		resp := s.refuseUnnamed(c, &req)
 		if resp == nil {
-			resp = s.answer(ctx, &req)
+			resp = s.handle(ctx, &req)
 		}
 		cancel()
 		if err := writeFrame(c, resp); err != nil {
@@ -80,8 +80,8 @@ func (s *Server) Serve(c *peer.Conn) {
 	}
 }
 
-// refuseUnnamed refuses a caller whose certificate names no member, and returns nil otherwise. An empty node still tells its
-// standing: a cluster asks for that before the node can know the members.
+// refuseUnnamed refuses a caller whose certificate names no member, and returns nil otherwise. An empty node still reports its bootstrap
+// status: a cluster requests it before the node can know the members.
 func (s *Server) refuseUnnamed(c *peer.Conn, req *request) *response {
 	if !c.Unnamed() {
 		return nil
@@ -89,11 +89,11 @@ func (s *Server) refuseUnnamed(c *peer.Conn, req *request) *response {
 	if store := s.store.Load(); store != nil && req.Op == opStanding && store.Standing().Empty {
 		return nil
 	}
-	return &response{Code: codeStarting, Error: fmt.Sprintf("node %d does not know the members of the cluster yet, and the certificate names none that it has been told", s.NodeID)}
+	return &response{Code: codeStarting, Error: fmt.Sprintf("node %d does not know the members of the cluster yet, and the certificate names no configured peer", s.NodeID)}
 }
 
-// answer does what one request asks for.
-func (s *Server) answer(ctx context.Context, req *request) *response {
+// handle serves one request.
+func (s *Server) handle(ctx context.Context, req *request) *response {
 	if req.Op == opNode {
 		self := s.Self()
 		return &response{Report: &self}
@@ -101,8 +101,8 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 	if req.Op == opAddresses && s.Addresses != nil {
 		return &response{Addresses: s.Addresses()}
 	}
-	if req.Op == opLook {
-		return &response{Seen: s.Look(req.Places)}
+	if req.Op == opInspectCache {
+		return &response{Seen: s.InspectCache(req.Places)}
 	}
 	store := s.store.Load()
 	if store == nil {
@@ -118,12 +118,12 @@ func (s *Server) answer(ctx context.Context, req *request) *response {
 	case opSnapshot:
 		return outcome(store.TakeSnapshot(ctx))
 	case opMembers, opAdd, opPromote, opRemove, opTransfer:
-		if req.WaitMs > 0 && !req.Passed {
+		if req.WaitMs > 0 && !req.Forwarded {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, time.Duration(req.WaitMs)*time.Millisecond)
 			defer cancel()
 		}
-		if req.Op != opMembers && !req.Passed {
+		if req.Op != opMembers && !req.Forwarded {
 			s.Logger.Info("an operator's request", zap.String("op", req.Op), zap.Uint64("node", req.ID), zap.String("address", req.Addr))
 		}
 		return s.toLeader(ctx, store, req)
@@ -157,7 +157,7 @@ func (s *Server) Announce(ctx context.Context, n nodes.Node) error {
 func (s *Server) toLeader(ctx context.Context, store *raftstore.Store, req *request) *response {
 	for {
 		r := s.tryLeader(ctx, store, req)
-		if r.Code != codeNoLeader || req.Passed {
+		if r.Code != codeNoLeader || req.Forwarded {
 			return r
 		}
 		select {
@@ -172,15 +172,15 @@ func (s *Server) tryLeader(ctx context.Context, store *raftstore.Store, req *req
 	leader, addrs := store.Leader()
 	switch {
 	case leader == s.NodeID:
-		return s.lead(ctx, store, req)
-	case req.Passed:
+		return s.serveAsLeader(ctx, store, req)
+	case req.Forwarded:
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("node %d does not lead any more", s.NodeID)}
 	case leader == 0 || len(addrs) == 0:
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("node %d knows no leader: no majority of the voters answers, or it is no member", s.NodeID)}
 	}
-	passed := *req
-	passed.Passed = true
-	r, err := (&Client{Dial: s.Dial, Addr: addrs[0], others: addrs[1:], ID: leader}).exchange(ctx, &passed)
+	forwarded := *req
+	forwarded.Forwarded = true
+	r, err := (&Client{Dial: s.Dial, Addr: addrs[0], others: addrs[1:], ID: leader}).roundTrip(ctx, &forwarded)
 	if err != nil {
 		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("the leader, node %d, cannot be reached: %s", leader, reason)}
@@ -188,8 +188,8 @@ func (s *Server) tryLeader(ctx context.Context, store *raftstore.Store, req *req
 	return r
 }
 
-// lead runs a request on this node, the leader.
-func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request) *response {
+// serveAsLeader runs a request on this node, the leader.
+func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req *request) *response {
 	switch req.Op {
 	case opAnnounce:
 		return outcome(s.Register(ctx, *req.Node))
@@ -222,7 +222,7 @@ func (s *Server) lead(ctx context.Context, store *raftstore.Store, req *request)
 	return outcome(store.Remove(ctx, req.ID))
 }
 
-// checkNewcomer makes sure that the right node answers at the address, with an empty directory. Adding it would overwrite its state.
+// checkNewcomer makes sure that the right node responds at the address, with an empty directory. Adding it would overwrite its state.
 func (s *Server) checkNewcomer(ctx context.Context, store *raftstore.Store, req *request) error {
 	for _, m := range store.Members() {
 		if m.ID == req.ID {
@@ -252,13 +252,13 @@ func (s *Server) checkPromotion(ctx context.Context, store *raftstore.Store, id 
 		case st.Voteless && m.Voter:
 			return fmt.Errorf("node %d is a voter without a vote, because it lost its data directory: remove it, add it again, then promote it", id)
 		case st.Voteless:
-			return fmt.Errorf("node %d is not promoted: it has not heard yet that it is a learner; ask again later", id)
+			return fmt.Errorf("node %d is not promoted: it has not yet received the configuration that makes it a learner; try again later", id)
 		}
 	}
 	return nil
 }
 
-// standingTimeout bounds the wait for the members' standings.
+// standingTimeout bounds the wait for the members' bootstrap status.
 const standingTimeout = time.Second
 
 func (s *Server) members(ctx context.Context, store *raftstore.Store) *Members {
@@ -289,7 +289,7 @@ func (s *Server) members(ctx context.Context, store *raftstore.Store) *Members {
 	return m
 }
 
-// outcome turns an error of the store into an answer.
+// outcome turns an error of the store into a response.
 func outcome(err error) *response {
 	if err == nil {
 		return &response{}

@@ -7,8 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
-// PublishSummaries has the leader, wherever it is, merge summaries of the logs behind views into the replicated ones. It rides out an
-// election.
+// PublishSummaries has the leader merge summaries of the logs behind views into the replicated ones. It retries across elections.
 func (s *Server) PublishSummaries(ctx context.Context, news []*summary.Summary) error {
 	store := s.store.Load()
 	if store == nil {

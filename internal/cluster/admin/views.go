@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// viewsCodes are the codes of answers to a change of the views, beside those that all requests have.
+// viewsCodes are the error codes of a change of the views, in addition to those of all requests.
 var viewsCodes = map[string]error{
 	"exists":  view.ErrExists,
 	"unknown": view.ErrUnknown,
@@ -20,7 +20,7 @@ var viewsCodes = map[string]error{
 	"behind":  view.ErrBehind,
 }
 
-// viewsOutcome turns the outcome of a change of the views into an answer.
+// viewsOutcome turns the outcome of a change of the views into a response.
 func viewsOutcome(err error) *response {
 	if err == nil {
 		return &response{}
@@ -37,8 +37,7 @@ func viewsOutcome(err error) *response {
 	return &response{Code: code, Error: raftstore.Sentence(err).Error()}
 }
 
-// ChangeViews has the leader, wherever it is, change the views; the errors are those of [registry.Registry.Decide]. It rides out an
-// election.
+// ChangeViews has the leader change the views; the errors are those of [registry.Registry.Decide]. It retries across elections.
 func (s *Server) ChangeViews(ctx context.Context, c registry.Change) error {
 	store := s.store.Load()
 	if store == nil {
@@ -46,11 +45,11 @@ func (s *Server) ChangeViews(ctx context.Context, c registry.Change) error {
 	}
 	r := s.toLeader(ctx, store, &request{Op: opViews, Views: &c})
 	if is, ok := viewsCodes[r.Code]; ok {
-		return &answerError{r.Error, is}
+		return &responseError{r.Error, is}
 	}
 	switch r.Code {
-	case codeRefused: // what a release before the views answers
-		return fmt.Errorf("%w: the one that leads does not", view.ErrBehind)
+	case codeRefused: // the response of a release without views
+		return fmt.Errorf("%w: the leader does not", view.ErrBehind)
 	case codeNoLeader:
 		return fmt.Errorf("%w: %s", view.ErrNoLeader, r.Error)
 	}

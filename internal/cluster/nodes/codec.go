@@ -8,10 +8,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
 
-// CopyKey is the key under which the materialised copy has it.
+// CopyKey is the key of the image in the materialised copy.
 var CopyKey = []byte{3}
 
-// IsRecord tells whether a record is one of the nodes, in whatever format, and not of groups.
+// IsRecord reports whether a record is an image of the nodes, in any format.
 func IsRecord(record []byte) bool { return len(record) > 1 && record[1] == codec.KindNodes }
 
 // The flag bits of a node.
@@ -76,7 +76,7 @@ func Decode(b []byte) (*Image, error) {
 		return nil, fmt.Errorf("%w: format %d, known is %d", codec.ErrFormat, f, codec.Format)
 	}
 	if kind := r.Byte(); r.Err == nil && kind != codec.KindNodes {
-		return nil, fmt.Errorf("a record of kind %d is none of the nodes", kind)
+		return nil, fmt.Errorf("a record of kind %d is not an image of the nodes", kind)
 	}
 	im := &Image{Sequence: r.Uvarint()}
 	if n := r.Count(17); n > 0 {

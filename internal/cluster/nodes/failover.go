@@ -21,8 +21,8 @@ func (im *Image) Anticipate(ended []uint64, brokers []int32) *Image {
 	return im.Plan(members, brokers)
 }
 
-// Stale tells whether clients may remember an address of a broker id that leads to a node that is gone, removed or cut off from
-// the broker.
+// Stale reports whether clients may have cached an address of a broker id that leads to a node that is gone, removed or cut off from the
+// broker.
 func (im *Image) Stale(broker int32) bool {
 	p, _ := im.place(broker)
 	current, _ := im.Node(p.Node)
@@ -60,7 +60,7 @@ func (im *Image) Others(self uint64, broker int32) iter.Seq2[string, int32] {
 	}
 }
 
-// AllHave tells whether every node has announced a setting.
+// AllHave reports whether every node has announced a setting.
 func (im *Image) AllHave(key string) bool {
 	for i := range im.Nodes {
 		if !slices.ContainsFunc(im.Nodes[i].Settings, func(s Setting) bool { return s.Key == key }) {

@@ -18,7 +18,7 @@ func TestDaemonsAnticipateWhatTheLeaderPlans(t *testing.T) {
 func TestACommonAddressIsNeverStale(t *testing.T) {
 	twin := node(1)
 	twin.ID = 2
-	im := (&Image{}).With(node(1)).With(twin).Plan(members(Settled, 1, 2), brokers(1)).Anticipate([]uint64{1}, brokers(1))
+	im := (&Image{}).With(node(1)).With(twin).Plan(members(Stable, 1, 2), brokers(1)).Anticipate([]uint64{1}, brokers(1))
 	require.Equal(t, []uint64{2}, places(im))
 	require.False(t, im.Stale(0))
 }

@@ -11,41 +11,41 @@ import (
 // Node is one daemon of the cluster.
 type Node struct {
 	ID          uint64    `json:"id"`
-	Run         uint64    `json:"run"` // a random number of the process: another one after a restart
+	Run         uint64    `json:"run"` // a random id of the process, which changes at each restart
 	Release     string    `json:"release"`
-	Host        string    `json:"host"`         // that clients are told, without a port
+	Host        string    `json:"host"`         // the advertised host, without a port
 	Bootstrap   uint16    `json:"bootstrap"`    // port of the bootstrap listener
 	FirstPort   uint16    `json:"first_port"`   // of the brokers' ports
 	LastPort    uint16    `json:"last_port"`    // inclusive
 	FirstBroker int32     `json:"first_broker"` // broker id of the first port
 	Settings    []Setting `json:"settings"`     // of groups, by key
-	Draining    bool      `json:"draining"`     // it is about to stop: clients are told another daemon's address
+	Draining    bool      `json:"draining"`     // it is about to stop, so another daemon is advertised
 
-	// The leader's notes: the node does not answer; it was away, and has not been back for long enough to get broker ids.
+	// Set by the leader. Gone: the node does not respond. Returning: it has not been back for long enough to get broker ids.
 	Gone      bool `json:"gone"`
 	Returning bool `json:"returning"`
 }
 
-// Report is a daemon's answer about itself.
+// Report is a daemon's current announcement, with its progress and its probes of the brokers.
 type Report struct {
 	Node
-	Sequence uint64 `json:"sequence"` // of the newest image that it has: clients are told what that says
+	Sequence uint64 `json:"sequence"` // of the newest image that it has, by which it advertises addresses
 	Views    uint64 `json:"views"`    // likewise of the newest image of the views
-	// Answered has, by broker id, the latest period in which the broker has answered each probe promptly. Older releases have none.
+	// Answered has, by broker id, the latest period in which the broker has responded to each probe promptly. Older releases have none.
 	Answered map[int32]Period `json:"answered,omitempty"`
 }
 
-// Setting is a setting that must be the same on all daemons: the one that leads applies its own.
+// Setting is a setting that must be the same on all daemons, since each leader applies its own.
 type Setting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
 }
 
 // SharedPorts is the key of the setting by which a node says that the broker ids behind its range begin again at its first port.
-// It is among the settings, where older releases pass over it.
+// It is among the settings, where older releases ignore it.
 const SharedPorts = "broker-ports.shared"
 
-// sharesPorts tells whether ids behind the range begin again at the first port.
+// sharesPorts reports whether ids behind the range begin again at the first port.
 func (n *Node) sharesPorts() bool {
 	_, ok := n.findSetting(SharedPorts)
 	return ok
@@ -67,7 +67,7 @@ func (n *Node) Port(broker int32) (uint16, bool) {
 	return n.FirstPort + uint16(at), true
 }
 
-// Bounds of what a node may say.
+// Limits of an announcement.
 const (
 	maxSettings = 256
 	maxText     = 1024 // bytes of a name or value
@@ -84,39 +84,38 @@ func (n *Node) Validate() error {
 	}
 	switch {
 	case long:
-		return errors.New("it has more to say than a daemon has")
+		return errors.New("it has too many settings, or a text that is too long")
 	case n.ID == 0 || n.Host == "" || n.Bootstrap == 0 || n.FirstPort == 0 || n.LastPort < n.FirstPort || n.FirstBroker < 0:
 		return errors.New("an id, a host or a port is missing")
 	}
 	return nil
 }
 
-// SameAddresses tells whether clients reach both nodes at the same host and ports, so that it does not matter which of
-// them they are told.
+// SameAddresses reports whether clients reach both nodes at the same host and ports, so that it does not matter which one is advertised.
 func (n *Node) SameAddresses(o *Node) bool {
 	return n.Host == o.Host && n.FirstPort == o.FirstPort && n.LastPort == o.LastPort && n.FirstBroker == o.FirstBroker && n.sharesPorts() == o.sharesPorts()
 }
 
-// sameAnnouncement compares two nodes, ignoring the leader's notes.
+// sameAnnouncement compares two nodes, ignoring the flags that the leader sets.
 func (n *Node) sameAnnouncement(o *Node) bool {
 	return n.ID == o.ID && n.Run == o.Run && n.Release == o.Release && n.Bootstrap == o.Bootstrap && n.Draining == o.Draining && n.SameAddresses(o) &&
 		slices.Equal(n.Settings, o.Settings)
 }
 
-// eligible tells whether the node may get broker ids.
+// eligible reports whether the node may get broker ids.
 func (n *Node) eligible() bool { return n.serves() && !n.Returning }
 
-// serves tells whether clients that come to the node are served.
+// serves reports whether the node serves clients.
 func (n *Node) serves() bool { return !n.Draining && !n.Gone }
 
-// servesBroker tells whether clients that come to the node's port of a broker are served.
+// servesBroker reports whether the node serves clients on its port of a broker.
 func (n *Node) servesBroker(broker int32) bool { return n.serves() && n.Reaches(broker) }
 
-// Place says which node's address clients are told for a broker id.
+// Place says which node is advertised for a broker id.
 type Place struct {
 	Broker int32
 	Node   uint64
-	// Trail are the nodes whose address clients were told for it before, and may not have forgotten yet, in the order of their ids.
+	// Trail lists the nodes that were advertised for it before and that clients may still have cached, ascending by id.
 	Trail []uint64
 }
 
@@ -124,7 +123,7 @@ func (p Place) same(o Place) bool {
 	return p.Broker == o.Broker && p.Node == o.Node && slices.Equal(p.Trail, o.Trail)
 }
 
-// Image is everything, as replicas have it. It is never changed: a change makes another one.
+// Image is the replicated state of the registry. It is immutable.
 type Image struct {
 	Sequence  uint64  // one more than that of the image before; 0: nothing was ever written
 	Nodes     []Node  // by id
@@ -140,7 +139,7 @@ func (im *Image) Node(id uint64) (Node, bool) {
 	return im.Nodes[i], true
 }
 
-// HasAnnouncement tells whether the image has this announcement of a node.
+// HasAnnouncement reports whether the image has this announcement of a node.
 func (im *Image) HasAnnouncement(n *Node) bool {
 	have, ok := im.Node(n.ID)
 	return ok && have.sameAnnouncement(n)
@@ -155,7 +154,7 @@ func (im *Image) place(broker int32) (p Place, ok bool) {
 	return im.Placement[i], true
 }
 
-// hasPort tells whether a node has a port for a broker id, and no lower id has it.
+// hasPort reports whether a node has a port for a broker id, and no lower id has it.
 func (im *Image) hasPort(n *Node, broker int32) bool {
 	port, ok := n.Port(broker)
 	if !ok || int64(broker)-int64(n.FirstBroker) <= int64(n.LastPort)-int64(n.FirstPort) {
@@ -172,8 +171,8 @@ func (im *Image) hasPort(n *Node, broker int32) bool {
 	return true
 }
 
-// Advertiser returns the node whose address clients are told for a broker id: the one that the placement names, and for an
-// id that has no place, or none with a port for it, one that depends on the image alone. False when no node has a port for it.
+// Advertiser returns the node that is advertised for a broker id. That is the node of the placement; for an id without a place, or whose
+// node has no port for it, the choice depends on the image alone. It returns false if no node has a port for the id.
 func (im *Image) Advertiser(broker int32) (Node, bool) {
 	if p, ok := im.place(broker); ok {
 		if n, ok := im.Node(p.Node); ok {
@@ -212,8 +211,8 @@ func (im *Image) Brokers(node uint64) (brokers []int32) {
 	return brokers
 }
 
-// Reachable tells whether every address that a client may have for a broker id leads to a node that serves. Some clients
-// do not take the address that a lookup of a group's coordinator names, but the one that they know for its id.
+// Reachable reports whether every address that a client may have cached for a broker id leads to a serving node. Some clients ignore the
+// address in a FindCoordinator response, and use the one that they know for its id.
 func (im *Image) Reachable(broker int32) bool {
 	p, ok := im.place(broker)
 	if !ok {
@@ -227,7 +226,7 @@ func (im *Image) Reachable(broker int32) bool {
 	return true
 }
 
-// With returns the image with a node's announcement. A node that had stopped or gone is marked as returning until it has settled.
+// With returns the image with a node's announcement. A node that had stopped or gone is marked as returning until it is [Stable].
 func (im *Image) With(n Node) *Image {
 	next := *im
 	i, known := slices.BinarySearchFunc(im.Nodes, n.ID, func(o Node, id uint64) int { return cmp.Compare(o.ID, id) })
@@ -243,17 +242,17 @@ func (im *Image) With(n Node) *Image {
 	return &next
 }
 
-// Follows tells whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
+// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
 
-// Same tells whether two images say the same; their sequence numbers do not matter.
+// Same reports whether two images are equal, apart from their sequence numbers.
 func (im *Image) Same(o *Image) bool {
 	return slices.EqualFunc(im.Placement, o.Placement, Place.same) &&
 		slices.EqualFunc(im.Nodes, o.Nodes, func(a, b Node) bool { return a.Gone == b.Gone && a.Returning == b.Returning && a.sameAnnouncement(&b) })
 }
 
-// Differences says in words which settings two nodes do not agree on; empty when they agree. A setting that only one of them
-// knows is one of a newer release, and does not count.
+// Differences describes the settings on which two nodes disagree; it is empty if they agree. A setting that only one of them has belongs
+// to a newer release, and does not count.
 func Differences(here, there *Node) string {
 	var out []string
 	for _, a := range here.Settings {

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Presence is what the leader knows of a node.
+// Presence is a node's liveness, as the leader sees it.
 type Presence uint8
 
-// What a leader can know of a node.
+// The values of Presence.
 const (
-	Unsure  Presence = iota // it has not answered this leader yet, or not for a moment
-	Gone                    // it is silent for too long to be told to clients
-	Back                    // it answers, but not for long enough to be relied on after it was away
-	Settled                 // it answers
+	Unsure Presence = iota // it has not responded to this leader yet, or has been silent briefly
+	Gone                   // it has been silent for too long to be advertised
+	Back                   // it responds, but for less than the return delay
+	Stable                 // it has responded for at least the return delay
 )
 
 // Member is a node of the cluster as the leader sees it.
@@ -24,7 +24,7 @@ type Member struct {
 
 // Plan returns the next image. It drops former members, marks silent nodes as gone, and spreads the broker ids evenly over the nodes
 // that serve and reach them. Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
-// broker's restart moves nothing. The first placement waits until each member has announced itself, settled or gone;
+// broker's restart moves nothing. The first placement waits until each member has announced itself, or is stable or gone;
 // [Image.Advertiser] works without a placement.
 func (im *Image) Plan(members []Member, brokers []int32) *Image {
 	next := &Image{Sequence: im.Sequence}
@@ -42,10 +42,10 @@ func (im *Image) Plan(members []Member, brokers []int32) *Image {
 			continue
 		}
 		n.Gone = p == Gone || n.Gone && p == Unsure
-		n.Returning = n.Gone || n.Returning && p != Settled
+		n.Returning = n.Gone || n.Returning && p != Stable
 		next.Nodes = append(next.Nodes, n)
 	}
-	if !slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.eligible() }) || slices.ContainsFunc(im.Placement, next.homeless) {
+	if !slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.eligible() }) || slices.ContainsFunc(im.Placement, next.orphaned) {
 		// Returning nodes also get ids that must move anyway. Otherwise the last node of a rolling restart would hold all ids.
 		for i := range next.Nodes {
 			next.Nodes[i].Returning = next.Nodes[i].Gone
@@ -61,8 +61,8 @@ func (im *Image) Plan(members []Member, brokers []int32) *Image {
 	return next
 }
 
-// homeless tells whether a broker id is placed on a node that does not serve it any more.
-func (im *Image) homeless(p Place) bool {
+// orphaned reports whether a broker id is placed on a node that does not serve it any more.
+func (im *Image) orphaned(p Place) bool {
 	n, ok := im.Node(p.Node)
 	return !ok || !n.servesBroker(p.Broker)
 }
@@ -81,13 +81,13 @@ func (im *Image) Forget(broker int32, nodes ...uint64) *Image {
 
 // rebalance fills in the placement.
 func (im *Image) rebalance(before *Image, brokers []int32) {
-	var takers []uint64
+	var eligible []uint64
 	for i := range im.Nodes {
 		if im.Nodes[i].eligible() {
-			takers = append(takers, im.Nodes[i].ID)
+			eligible = append(eligible, im.Nodes[i].ID)
 		}
 	}
-	if len(takers) == 0 {
+	if len(eligible) == 0 {
 		im.Placement = slices.DeleteFunc(slices.Clone(before.Placement), func(p Place) bool { _, ok := im.Node(p.Node); return !ok })
 		return
 	}
@@ -97,13 +97,13 @@ func (im *Image) rebalance(before *Image, brokers []int32) {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	im.Placement = im.spreadReachable(all, takers, before.placeOrDefault)
+	im.Placement = im.spreadReachable(all, eligible, before.placeOrDefault)
 	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, Place.same) {
-		im.Placement = im.spreadReachable(brokers, takers, before.placeOrDefault)
+		im.Placement = im.spreadReachable(brokers, eligible, before.placeOrDefault)
 	}
 }
 
-// placeOrDefault returns where a broker id is placed, or would be looked for without a place; then its node may be 0.
+// placeOrDefault returns the place of a broker id, or the default of [Image.Advertiser] if it has none; the node may then be 0.
 func (im *Image) placeOrDefault(broker int32) Place {
 	p, ok := im.place(broker)
 	if !ok {
@@ -124,16 +124,16 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 	// The remainder of the division stays with the nodes that hold the most ids.
 	order := slices.Clone(among)
 	slices.SortFunc(order, func(a, b uint64) int { return cmp.Or(cmp.Compare(has[b], has[a]), cmp.Compare(a, b)) })
-	room := make(map[uint64]int, len(among))
+	quota := make(map[uint64]int, len(among))
 	for i, n := range order {
-		room[n] = len(brokers) / len(among)
+		quota[n] = len(brokers) / len(among)
 		if i < len(brokers)%len(among) {
-			room[n]++
+			quota[n]++
 		}
 	}
-	var short []uint64 // nodes that will get some
+	var short []uint64 // nodes below their quota
 	for _, n := range order {
-		if has[n] < room[n] {
+		if has[n] < quota[n] {
 			short = append(short, n)
 		}
 	}
@@ -145,9 +145,9 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 	for _, last := range []bool{false, true} {
 		for i := range out {
 			if n := out[i].Node; wanted(&out[i]) == last {
-				moves[i] = room[n] == 0
+				moves[i] = quota[n] == 0
 				if !moves[i] {
-					room[n]--
+					quota[n]--
 				}
 			}
 		}
@@ -158,9 +158,9 @@ func spread(brokers []int32, among []uint64, held func(broker int32) Place) []Pl
 				continue
 			}
 			for _, n := range order {
-				if room[n] > 0 && (!back || slices.Contains(out[i].Trail, n)) {
+				if quota[n] > 0 && (!back || slices.Contains(out[i].Trail, n)) {
 					out[i].move(n)
-					room[n]--
+					quota[n]--
 					moves[i] = false
 					break
 				}

@@ -41,23 +41,23 @@ func brokers(n int32) (out []int32) {
 // three is a cluster of three nodes in which each has one of three brokers.
 func three(t *testing.T) *Image {
 	t.Helper()
-	im := (&Image{}).With(node(1)).With(node(2)).With(node(3)).Plan(members(Settled, 1, 2, 3), brokers(3))
+	im := (&Image{}).With(node(1)).With(node(2)).With(node(3)).Plan(members(Stable, 1, 2, 3), brokers(3))
 	require.Equal(t, []uint64{1, 2, 3}, places(im))
 	return im
 }
 
 func TestIDsLeaveWhoHasGoneAndComeBackToWhoStays(t *testing.T) {
 	im := three(t)
-	gone := im.Plan([]Member{{1, Settled}, {2, Gone}, {3, Settled}}, brokers(3))
+	gone := im.Plan([]Member{{1, Stable}, {2, Gone}, {3, Stable}}, brokers(3))
 	require.NotContains(t, places(gone), uint64(2))
 	require.Equal(t, uint64(1), places(gone)[0])
 	require.Equal(t, uint64(3), places(gone)[2], "only what must move moves")
 
 	back := gone.With(node(2))
 	for _, p := range []Presence{Unsure, Back} {
-		require.True(t, back.Plan([]Member{{1, Settled}, {2, p}, {3, Settled}}, brokers(3)).Same(back))
+		require.True(t, back.Plan([]Member{{1, Stable}, {2, p}, {3, Stable}}, brokers(3)).Same(back))
 	}
-	settled := back.Plan(members(Settled, 1, 2, 3), brokers(3))
+	settled := back.Plan(members(Stable, 1, 2, 3), brokers(3))
 	require.Equal(t, []uint64{1, 2, 3}, places(settled), "each has what it had before")
 	require.True(t, settled.Plan(members(Unsure, 1, 2, 3), brokers(3)).Same(settled), "a leader that has heard nobody yet moves nothing")
 }
@@ -68,7 +68,7 @@ func TestIDsLeaveADrainingNodeAtOnce(t *testing.T) {
 		for id := uint64(1); id <= 3; id++ {
 			stop := node(id)
 			stop.Draining = true
-			im = im.With(stop).Plan(members(Settled, 1, 2, 3), brokers(3))
+			im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3))
 			require.NotContains(t, places(im), id, "round %d", round)
 			require.Len(t, slices.Compact(sorted(places(im))), 2, "the one that is just back takes its part")
 			// Back before any of those that stopped earlier has been there for long.
@@ -76,7 +76,7 @@ func TestIDsLeaveADrainingNodeAtOnce(t *testing.T) {
 			require.Len(t, im.Placement, 3)
 		}
 	}
-	require.Equal(t, []uint64{1, 2, 3}, sorted(places(im.Plan(members(Settled, 1, 2, 3), brokers(3)))))
+	require.Equal(t, []uint64{1, 2, 3}, sorted(places(im.Plan(members(Stable, 1, 2, 3), brokers(3)))))
 }
 
 // When a cluster starts for the first time, nothing moves from one to the next as they come.
@@ -91,7 +91,7 @@ func TestTheFirstPlacementWaitsForAll(t *testing.T) {
 	for _, p := range im.Placement {
 		require.Empty(t, p.Trail)
 	}
-	seen[2].Presence = Settled
+	seen[2].Presence = Stable
 	im = (&Image{}).With(node(1)).With(node(2)).Plan(seen, brokers(3))
 	require.Len(t, im.Placement, 3, "one has said nothing for long")
 }
@@ -111,15 +111,15 @@ func TestReachableIDs(t *testing.T) {
 	require.False(t, im.Reachable(7))
 	stop := node(1)
 	stop.Draining = true
-	im = im.With(stop).Plan(members(Settled, 1, 2, 3), brokers(3))
+	im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3))
 	require.Equal(t, []int32{1, 2}, reachable(im), "some clients look for 0 at node 1 still")
 	im = im.With(node(1))
 	require.Equal(t, brokers(3), reachable(im), "where they find somebody again")
-	im = im.Plan(members(Settled, 1, 2, 3), brokers(3))
+	im = im.Plan(members(Stable, 1, 2, 3), brokers(3))
 	require.Equal(t, []uint64{1, 2, 3}, places(im))
 	between := im.Placement[0].Trail
 	require.Len(t, between, 1)
-	seen := members(Settled, 1, 2, 3)
+	seen := members(Stable, 1, 2, 3)
 	seen[between[0]-1].Presence = Gone
 	gone := im.Plan(seen, brokers(3))
 	require.NotContains(t, reachable(gone), int32(0), "where it was meanwhile nobody serves")
@@ -129,29 +129,29 @@ func TestReachableIDs(t *testing.T) {
 func sorted(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
 
 func TestTheLastOneKeepsItsIDs(t *testing.T) {
-	im := (&Image{}).With(node(1)).Plan(members(Settled, 1), brokers(2))
+	im := (&Image{}).With(node(1)).Plan(members(Stable, 1), brokers(2))
 	stop := node(1)
 	stop.Draining = true
-	im = im.With(stop).Plan(members(Settled, 1), brokers(2))
+	im = im.With(stop).Plan(members(Stable, 1), brokers(2))
 	require.Equal(t, []uint64{1, 1}, places(im))
 }
 
 func TestARemovedNodeIsForgotten(t *testing.T) {
-	im := three(t).Plan(members(Settled, 1, 3), brokers(3))
+	im := three(t).Plan(members(Stable, 1, 3), brokers(3))
 	_, ok := im.Node(2)
 	require.False(t, ok)
 	require.NotContains(t, places(im), uint64(2))
 }
 
 func TestABrokerThatRestartsMovesNothing(t *testing.T) {
-	im := (&Image{}).With(node(1)).With(node(2)).Plan(members(Settled, 1, 2), brokers(5))
+	im := (&Image{}).With(node(1)).With(node(2)).Plan(members(Stable, 1, 2), brokers(5))
 	for _, away := range brokers(5) {
 		without := slices.DeleteFunc(brokers(5), func(id int32) bool { return id == away })
-		require.True(t, im.Plan(members(Settled, 1, 2), without).Same(im), "without broker %d", away)
+		require.True(t, im.Plan(members(Stable, 1, 2), without).Same(im), "without broker %d", away)
 	}
-	require.True(t, im.Plan(members(Settled, 1, 2), nil).Same(im), "Kafka is away")
+	require.True(t, im.Plan(members(Stable, 1, 2), nil).Same(im), "Kafka is away")
 	// When something has to move anyway, those that Kafka does not list are forgotten.
-	moved := im.Plan([]Member{{1, Settled}, {2, Gone}}, brokers(4))
+	moved := im.Plan([]Member{{1, Stable}, {2, Gone}}, brokers(4))
 	require.Equal(t, []uint64{1, 1, 1, 1}, places(moved))
 }
 
@@ -172,34 +172,34 @@ func TestPlanIsBalancedAndMovesLeast(t *testing.T) {
 			}
 		}
 		var seen []Member
-		var takers []uint64
+		var eligible []uint64
 		for i, id := range all {
-			p := rapid.SampledFrom([]Presence{Settled, Settled, Gone, Back}).Draw(t, "presence")
+			p := rapid.SampledFrom([]Presence{Stable, Stable, Gone, Back}).Draw(t, "presence")
 			im.Nodes[i].Draining = rapid.IntRange(0, 4).Draw(t, "draining") == 0
 			seen = append(seen, Member{id, p})
 			if p != Gone && !im.Nodes[i].Draining {
-				takers = append(takers, id)
+				eligible = append(eligible, id)
 			}
 		}
 		next := im.Plan(seen, ids)
 		if !next.Plan(seen, ids).Same(next) {
 			t.Fatalf("a second look changes\n%+v to\n%+v", next, next.Plan(seen, ids))
 		}
-		if len(takers) == 0 {
+		if len(eligible) == 0 {
 			return
 		}
 		if len(next.Placement) != len(ids) {
 			t.Fatalf("%d of %d ids have a place", len(next.Placement), len(ids))
 		}
 		least := len(ids)
-		eachPlacement(len(ids), takers, func(p []uint64) {
-			if balanced(p, takers) {
+		eachPlacement(len(ids), eligible, func(p []uint64) {
+			if balanced(p, eligible) {
 				least = min(least, moves(im, p))
 			}
 		})
 		got := places(next)
-		if !balanced(got, takers) {
-			t.Fatalf("%v is not balanced over %v", got, takers)
+		if !balanced(got, eligible) {
+			t.Fatalf("%v is not balanced over %v", got, eligible)
 		}
 		if n := moves(im, got); n != least {
 			t.Fatalf("%d ids move where %d would do", n, least)

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// A node announces the brokers that it must not be advertised for among its settings, where older releases pass over them. The
+// A node announces the brokers that it must not be advertised for among its settings, where older releases ignore them. The
 // broker id is part of the key, because nodes must agree on the value of a key that they share.
 const (
 	unreachablePrefix = "unreachable."
-	unreachableAll    = unreachablePrefix + "all" // also brokers that the node has not heard of
+	unreachableAll    = unreachablePrefix + "all" // includes brokers that the node does not know
 	maxUnreachable    = maxSettings / 2
 )
 
@@ -34,13 +34,13 @@ func (n *Node) findSetting(key string) (int, bool) {
 	return slices.BinarySearchFunc(n.Settings, key, func(s Setting, key string) int { return cmp.Compare(s.Key, key) })
 }
 
-// ReachesAll tells whether the node has announced no broker as unreachable. Older releases never announce one.
+// ReachesAll reports whether the node has announced no broker as unreachable. Older releases never announce one.
 func (n *Node) ReachesAll() bool {
 	i, _ := n.findSetting(unreachablePrefix)
 	return i == len(n.Settings) || !strings.HasPrefix(n.Settings[i].Key, unreachablePrefix)
 }
 
-// Reaches tells whether the node has not announced a broker as unreachable.
+// Reaches reports whether the node has not announced a broker as unreachable.
 func (n *Node) Reaches(broker int32) bool {
 	if n.ReachesAll() {
 		return true
@@ -60,17 +60,17 @@ type Period struct {
 func (p Period) Overlap(o Period) time.Duration { return max(0, min(p.From, o.From)-max(p.To, o.To)) }
 
 // spreadReachable is spread, except that a broker id goes only to nodes that reach the broker. If none does, the id stays where it is.
-func (im *Image) spreadReachable(brokers []int32, takers []uint64, held func(broker int32) Place) []Place {
+func (im *Image) spreadReachable(brokers []int32, eligible []uint64, held func(broker int32) Place) []Place {
 	type class struct {
 		nodes   []uint64
 		brokers []int32
 	}
 	var classes []class
 	for _, b := range brokers {
-		among := slices.DeleteFunc(slices.Clone(takers), func(id uint64) bool { n, _ := im.Node(id); return !n.Reaches(b) })
+		among := slices.DeleteFunc(slices.Clone(eligible), func(id uint64) bool { n, _ := im.Node(id); return !n.Reaches(b) })
 		if len(among) == 0 {
-			among = takers
-			if holder := held(b).Node; slices.Contains(takers, holder) {
+			among = eligible
+			if holder := held(b).Node; slices.Contains(eligible, holder) {
 				among = []uint64{holder}
 			}
 		}

@@ -19,7 +19,7 @@ func cutOff(id uint64, known []int32, from ...int32) Node {
 }
 
 func TestABrokerLeavesANodeThatIsCutOffFromIt(t *testing.T) {
-	all := members(Settled, 1, 2, 3)
+	all := members(Stable, 1, 2, 3)
 	im := three(t).With(cutOff(1, brokers(3), 0)).Plan(all, brokers(3))
 	require.Equal(t, []uint64{2, 2, 3}, places(im))
 	require.True(t, im.Stale(0), "clients may remember the old address")
@@ -57,7 +57,7 @@ func TestUnreachableBrokersAreAValidAnnouncement(t *testing.T) {
 
 func TestPlacementAroundCutsIsCompleteAndStable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		known, all := brokers(rapid.Int32Range(1, 9).Draw(t, "brokers")), members(Settled, 1, 2, 3)
+		known, all := brokers(rapid.Int32Range(1, 9).Draw(t, "brokers")), members(Stable, 1, 2, 3)
 		im := (&Image{}).With(node(1)).With(node(2)).With(node(3)).Plan(all, known)
 		for range 6 {
 			from := rapid.SliceOfDistinct(rapid.SampledFrom(known), rapid.ID).Draw(t, "from")

@@ -15,13 +15,13 @@ import (
 
 // RefusedError is the refusal of a handshake.
 type RefusedError struct {
-	Status   Status
-	Node     uint64 // the other side's node id
-	Sentence string // the reason, for the operator
+	Status Status
+	Node   uint64 // the other side's node id
+	Reason string // the reason, for the operator
 }
 
 // Error returns the reason.
-func (e *RefusedError) Error() string { return e.Sentence }
+func (e *RefusedError) Error() string { return e.Reason }
 
 // Temporary reports whether a retry may succeed without a change of configuration.
 func (e *RefusedError) Temporary() bool { return e.Status == StatusNotReady }
@@ -81,7 +81,7 @@ func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr st
 	}
 	switch {
 	case w.status != StatusOK:
-		return nil, &RefusedError{Status: w.status, Node: w.node, Sentence: fmt.Sprintf("%s refuses: %s", addr, w.reason)}
+		return nil, &RefusedError{Status: w.status, Node: w.node, Reason: fmt.Sprintf("%s refuses: %s", addr, w.reason)}
 	case w.version < lowestVersion || w.version > highestVersion:
 		return nil, &RefusedError{StatusVersion, w.node, fmt.Sprintf("%s chose version %d of the daemons' protocol, which was not offered", addr, w.version)}
 	case id != 0 && w.node != id:

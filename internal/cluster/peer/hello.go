@@ -7,17 +7,17 @@ import (
 	"io"
 )
 
-// Kind is what a connection is for.
+// Kind is the purpose of a connection.
 type Kind uint8
 
 // Kinds of connections.
 const (
 	Raft  Kind = 1 // hashicorp/raft's own messages
-	Relay Kind = 2 // requests of clients, passed to the leader
+	Relay Kind = 2 // requests of clients, forwarded to the leader
 	Admin Kind = 3 // the operator's commands and queries between nodes
 	Ping  Kind = 4 // single bytes that are echoed; see Probe
 
-	Redirect Kind = 5 // hashes of groups that Kafka coordinates, 8 bytes each, unanswered
+	Redirect Kind = 5 // hashes of groups that Kafka coordinates, 8 bytes each, without a response
 )
 
 // String names the kind for the log.
@@ -37,13 +37,13 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Versions of the handshake and of what follows it that this program speaks.
+// The supported versions of the peer protocol.
 const (
 	lowestVersion  = 1
 	highestVersion = 1
 )
 
-// Bounds of what the handshake carries.
+// Limits of the handshake's fields.
 const (
 	maxName   = 255 // bytes of a cluster name
 	maxReason = 512 // bytes of a refusal
@@ -54,19 +54,19 @@ const (
 
 const magic = "CDPR"
 
-// Status is how a handshake ended.
+// Status is the result of a handshake.
 type Status uint8
 
 // Statuses of a handshake.
 const (
-	StatusOK       Status = 0
-	StatusVersion  Status = 1 // no version in common
-	StatusNode     Status = 2 // another node was meant
-	StatusCluster  Status = 3 // another Kafka cluster
-	StatusTwins    Status = 4 // both have one node id
-	StatusKind     Status = 5 // a kind, or a shard, that this node does not know
-	StatusNotReady Status = 6 // the node is starting or stopping: worth another try
-	StatusName     Status = 7 // the certificate names no permitted peer
+	StatusOK          Status = 0
+	StatusVersion     Status = 1 // no version in common
+	StatusNode        Status = 2 // another node was meant
+	StatusCluster     Status = 3 // another Kafka cluster
+	StatusDuplicateID Status = 4 // both sides have the same node id
+	StatusKind        Status = 5 // a kind, or a shard, that this node does not know
+	StatusNotReady    Status = 6 // the node is starting or stopping; retriable
+	StatusName        Status = 7 // the certificate names no permitted peer
 )
 
 // hello is the dialling side's part of the handshake.

@@ -115,7 +115,7 @@ func TestHandshakeRefuses(t *testing.T) {
 		says     string
 	}{
 		"another node was meant":  {1, 3, Admin, "", StatusNode, "looks for node 3, and this is node 2"},
-		"one id":                  {2, 2, Admin, "", StatusTwins, "two daemons are node 2"},
+		"one id":                  {2, 2, Admin, "", StatusDuplicateID, "two daemons are node 2"},
 		"another Kafka":           {1, 2, Admin, "other", StatusCluster, `beside Kafka cluster "other", and node 2 is beside "kafka"`},
 		"not ready":               {1, 2, Relay, "", StatusNotReady, "not ready for relay connections"},
 		"unknown kind":            {1, 2, 9, "", StatusKind, "does not know connections of kind 9"},

@@ -20,7 +20,7 @@ type Config struct {
 	NodeID    uint64        // at least 1
 	Listen    string        // --raft-listen, host:port
 	Advertise string        // the address that other nodes dial, host:port; empty: the bound address
-	ClusterID func() string // Kafka's cluster.id as far as it is known; nil or "": not known yet
+	ClusterID func() string // Kafka's cluster.id if it is known; nil or "": not known yet
 	// TLS returns the configuration for both roles, with this node's certificate, and the CA in RootCAs and ClientCAs. It is called
 	// for each connection. nil: no TLS.
 	TLS     func() *tls.Config
@@ -51,7 +51,7 @@ func (c *Conn) PeerID() uint64 { return c.peer }
 // ClusterID returns Kafka's cluster.id as the other side knows it; empty if it does not know it yet.
 func (c *Conn) ClusterID() string { return c.cluster }
 
-// Unnamed tells that the peer's certificate names no known member, while the members are not known yet. Such a peer may only ask
+// Unnamed reports that the peer's certificate names no known member, while the members are not known yet. Such a peer may only ask
 // whether this node is empty.
 func (c *Conn) Unnamed() bool { return c.unnamed }
 
@@ -80,7 +80,7 @@ type Port struct {
 	stream   *streamLayer
 }
 
-// Listen binds the port. Nothing is accepted for a kind before its handler is set: peers are told to try again.
+// Listen binds the port. Until the handler of a kind is set, its connections are refused with a retriable status.
 func Listen(ctx context.Context, cfg Config) (*Port, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = zap.NewNop()
@@ -116,7 +116,7 @@ func (p *Port) Handle(kind Kind, f func(*Conn)) {
 }
 
 // StreamLayer returns the port as Raft sees it: the addresses that it is asked to dial have the form id@host:port, or
-// id@host:port,host:port where a node has several, which are tried in turn. It is one layer however often it is asked for;
+// id@host:port,host:port where a node has several, which are tried in turn. Each call returns the same layer;
 // closing it leaves the port open.
 func (p *Port) StreamLayer() raft.StreamLayer {
 	p.mu.Lock()
@@ -128,7 +128,7 @@ func (p *Port) StreamLayer() raft.StreamLayer {
 	return p.stream
 }
 
-// Close stops accepting, closes what was accepted, and waits for the handlers.
+// Close stops accepting, closes the accepted connections, and waits for the handlers.
 func (p *Port) Close() error {
 	p.mu.Lock()
 	if p.closed {
@@ -201,7 +201,7 @@ func (p *Port) serve(raw net.Conn) {
 	handle(c)
 }
 
-// handshake answers the hello.
+// handshake reads the hello and sends the welcome.
 func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 	end := context.AfterFunc(p.ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer end()
@@ -234,7 +234,7 @@ func (p *Port) handshake(raw net.Conn) (*Conn, func(*Conn), error) {
 		return nil, nil, fmt.Errorf("the handshake was not finished: %w", err)
 	}
 	if w.status != StatusOK {
-		return nil, nil, &RefusedError{Status: w.status, Node: h.from, Sentence: w.reason}
+		return nil, nil, &RefusedError{Status: w.status, Node: h.from, Reason: w.reason}
 	}
 	if !end() {
 		_ = c.Close()
@@ -253,7 +253,7 @@ func (p *Port) checkHello(h *hello, cluster string) (Status, string) {
 	case h.to != 0 && h.to != p.cfg.NodeID:
 		return StatusNode, fmt.Sprintf("node %d looks for node %d, and this is node %d: an address in --cluster belongs to another node", h.from, h.to, p.cfg.NodeID)
 	case h.from == p.cfg.NodeID:
-		return StatusTwins, fmt.Sprintf("two daemons are node %d: each needs a --node-id of its own", h.from)
+		return StatusDuplicateID, fmt.Sprintf("two daemons are node %d: each needs a --node-id of its own", h.from)
 	case h.from == 0 && h.kind != Admin:
 		return StatusNode, "a daemon has a node id of at least 1"
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:

@@ -15,7 +15,7 @@ const (
 	probeAttempts = 3
 )
 
-// Echo answers the pings of a [Probe]; it is the handler for connections of kind Ping.
+// Echo responds to the pings of a [Probe]; it is the handler for connections of kind Ping.
 func Echo(c *Conn) {
 	defer func() { _ = c.Close() }()
 	_, _ = io.CopyBuffer(c, c, make([]byte, 1)) // the other node sees any failure
@@ -31,7 +31,7 @@ type Probe struct {
 
 	mu      sync.Mutex
 	next    chan struct{} // closed when the next ping to begin has ended
-	silent  bool          // a ping has outlasted a caller, and the node has neither answered nor refused since
+	silent  bool          // a ping has outlasted a caller, and the node has neither responded nor refused since
 	refused time.Time
 }
 
@@ -42,7 +42,7 @@ func (p *Port) Probe(node uint64, addrs func() []string) *Probe {
 
 // Refused returns since when all addresses of the node refuse connections, or the zero time. It waits for a ping that begins after the
 // call, because a killed process closes its sockets one by one, and a client may notice before this node does.
-// If ctx ends first, the node counts as silent, and later calls do not wait until it answers or refuses.
+// If ctx ends first, the node counts as silent, and later calls do not wait until it responds or refuses.
 func (p *Probe) Refused(ctx context.Context) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,10 +80,10 @@ func (p *Probe) Run(ctx context.Context) {
 		p.next = make(chan struct{})
 		p.mu.Unlock()
 
-		answered, refused := p.ping(ctx)
+		responded, refused := p.ping(ctx)
 
 		p.mu.Lock()
-		p.silent = p.silent && !answered && !refused
+		p.silent = p.silent && !responded && !refused
 		if !refused {
 			p.refused = time.Time{}
 		} else if p.refused.IsZero() {
@@ -94,7 +94,7 @@ func (p *Probe) Run(ctx context.Context) {
 	}
 }
 
-func (p *Probe) ping(ctx context.Context) (answered, refused bool) {
+func (p *Probe) ping(ctx context.Context) (responded, refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for range probeAttempts {

@@ -33,7 +33,7 @@ func (s *streamLayer) offer(c *Conn) {
 		select {
 		case <-n.gone:
 		case <-s.closed:
-			_ = n.Close() // the library forgets what it accepted when it is closed
+			_ = n.Close() // Raft's transport does not close its accepted connections
 		}
 	case <-s.closed:
 		_ = c.Close()

@@ -10,11 +10,11 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// call is a request that a follower has passed on, and then its answer.
+// call is a request that a follower has forwarded, and then its response.
 type call struct {
 	link *leaderEnd
-	passed
-	size int64 // bytes of the link's room, held until the answer or, for a call that parks, until the coordinator has the call
+	forwarded
+	size int64 // bytes of the link's budget, held until the response or, for a call that parks, until the coordinator has the call
 
 	outcome outcome
 	resp    kmsg.Response
@@ -55,38 +55,38 @@ func (f *follower) drain(stream uint64, q *queue) {
 	}
 }
 
-// gone drops the queued calls of a client that has disconnected.
-func (f *follower) gone(stream uint64) {
+// dropStream drops the queued calls of a client that has disconnected.
+func (f *follower) dropStream(stream uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if q := f.streams[stream]; q != nil {
 		for _, c := range q.calls {
-			c.link.room.Release(c.size)
+			c.link.budget.Release(c.size)
 		}
 		q.calls = nil
 	}
 }
 
-// parks says whether the coordinator may keep the request until others have come.
+// parks reports whether the coordinator may hold the request until other members have sent theirs.
 func (c *call) parks() bool { return parks(c.key) }
 
 func (c *call) serve() {
 	if c.parks() {
-		defer c.link.room.Release(c.size)
+		defer c.link.budget.Release(c.size)
 	}
 	msg, err := wire.DecodeFine(c.key, c.version, c.body)
 	if err != nil {
-		c.link.follower.server.cfg.Logger.Warn("a request that another node has passed on was refused",
+		c.link.follower.server.cfg.Logger.Warn("cannot decode a request that another node has forwarded",
 			zap.Uint64("node", c.link.follower.id), zap.ByteString("client", c.client), zap.Error(err))
 		c.Reply(nil)
 		return
 	}
 	c.link.follower.server.cfg.Coordinator.Serve(coordinator.Call{
-		Msg: msg, ClientID: alias(c.client), Host: alias(c.host), Broker: c.broker, Term: c.link.follower.reign.term, To: c,
+		Msg: msg, ClientID: alias(c.client), Host: alias(c.host), Broker: c.broker, Term: c.link.follower.leaderTerm.term, To: c,
 	})
 }
 
-// alias returns the bytes of a frame as a string. Nobody changes them.
+// alias returns the bytes of a frame as a string. They are never changed.
 func alias(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // Reply implements coordinator.Replier.
@@ -110,10 +110,10 @@ func (c *call) Decline(_ kmsg.Response, untouched bool) {
 // appendTo implements frame.
 func (c *call) appendTo(dst []byte) []byte {
 	if !c.parks() {
-		c.link.room.Release(c.size)
+		c.link.budget.Release(c.size)
 	}
 	if c.resp == nil {
-		return appendAnswer(dst, c.sequence, c.outcome, nil)
+		return appendResponse(dst, c.sequence, c.outcome, nil)
 	}
-	return appendAnswer(dst, c.sequence, c.outcome, c.resp.AppendTo)
+	return appendResponse(dst, c.sequence, c.outcome, c.resp.AppendTo)
 }

@@ -132,7 +132,7 @@ func newCluster(t testing.TB) *cluster {
 			store, err := raftstore.Open(raftstore.Config{
 				NodeID: m.id, Dir: t.TempDir(), Logger: log, SnapshotInterval: time.Hour, WriteBehind: time.Hour,
 				StreamLayer: port.StreamLayer(), Peers: peers,
-				Found: func(f raftstore.Founding) (map[uint64]string, error) { return ask.Census(t.Context(), f) },
+				Found: func(f raftstore.Founding) (map[uint64]string, error) { return ask.Bootstrap(t.Context(), f) },
 				Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 			}, m)
 			if err != nil {

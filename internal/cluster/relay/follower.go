@@ -14,17 +14,17 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
-// follower is the leader's view of another node, for one term. Links to it may come and go.
+// follower is the leader's record of another node, for one term. Links to it may come and go.
 type follower struct {
-	server *Server
-	reign  *reign
-	id     uint64
+	server     *Server
+	leaderTerm *leaderTerm
+	id         uint64
 
 	mu      sync.Mutex
 	streams map[uint64]*queue // streams with queued calls
 }
 
-// greet says in which term this node leads.
+// greet sends this leader's term, and reads the welcome.
 func greet(ctx context.Context, c *peer.Conn, term uint64) error {
 	end := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	defer end()
@@ -35,7 +35,7 @@ func greet(ctx context.Context, c *peer.Conn, term uint64) error {
 	if _, err := io.ReadFull(c, b[:]); err != nil {
 		return err
 	}
-	if b[1] != welcomeTaken {
+	if b[1] != welcomeAccepted {
 		return &refusedError{version: b[0], status: b[1]}
 	}
 	if !end() {
@@ -47,25 +47,25 @@ func greet(ctx context.Context, c *peer.Conn, term uint64) error {
 const (
 	// maxHeld bounds the bytes of one follower's unanswered requests. Parked requests do not count.
 	maxHeld = 64 << 20
-	// leastHeld is what a request counts at least: it costs more than its bytes.
-	leastHeld = 1 << 10
-	// farewell is how long a link lasts after the term: the coordinator declines what it has within that time.
-	farewell = 5 * time.Second
+	// minHeld is the least that a request counts, since it costs more memory than its bytes.
+	minHeld = 1 << 10
+	// drainTimeout is how long a link outlasts the term, so that the coordinator can decline its pending requests.
+	drainTimeout = 5 * time.Second
 )
 
 // leaderEnd is the leader's end of a link.
 type leaderEnd struct {
 	*pipe
 	follower *follower
-	room     *semaphore.Weighted // of maxHeld
+	budget   *semaphore.Weighted // of maxHeld
 }
 
 // serve runs a link to its end and returns the reason.
 func (f *follower) serve(c *peer.Conn) error {
-	l := &leaderEnd{pipe: newPipe(c.Conn), follower: f, room: semaphore.NewWeighted(maxHeld)}
-	over := context.AfterFunc(f.reign.ctx, func() {
+	l := &leaderEnd{pipe: newPipe(c.Conn), follower: f, budget: semaphore.NewWeighted(maxHeld)}
+	over := context.AfterFunc(f.leaderTerm.ctx, func() {
 		l.send(bare(kindOver))
-		time.AfterFunc(farewell, func() { l.close(errTermOver) })
+		time.AfterFunc(drainTimeout, func() { l.close(errTermOver) })
 	})
 	defer over()
 	closed := context.AfterFunc(f.server.ctx, func() { l.close(errStopping) })
@@ -78,7 +78,7 @@ var (
 	errStopping = errors.New("this node is stopping")
 )
 
-// handleFrame handles a frame.
+// handleFrame handles a frame of the follower. An error ends the link.
 func (l *leaderEnd) handleFrame(b []byte) error {
 	switch b[0] {
 	case kindRequest:
@@ -86,8 +86,8 @@ func (l *leaderEnd) handleFrame(b []byte) error {
 		if err != nil {
 			return err
 		}
-		c := &call{link: l, passed: p, size: int64(min(max(len(b), leastHeld), maxHeld))}
-		if err := l.room.Acquire(l.ctx, c.size); err != nil {
+		c := &call{link: l, forwarded: p, size: int64(min(max(len(b), minHeld), maxHeld))}
+		if err := l.budget.Acquire(l.ctx, c.size); err != nil {
 			return err
 		}
 		l.follower.add(c)
@@ -96,10 +96,10 @@ func (l *leaderEnd) handleFrame(b []byte) error {
 		if len(b) != goneLen {
 			return fmt.Errorf("%w: the end of a stream, of %d bytes", errFrame, len(b))
 		}
-		l.follower.gone(binary.BigEndian.Uint64(b[1:]))
+		l.follower.dropStream(binary.BigEndian.Uint64(b[1:]))
 		return nil
-	case kindView:
-		return l.show(b)
+	case kindQuery:
+		return l.serveQuery(b)
 	}
 	return fmt.Errorf("%w: kind %d", errFrame, b[0])
 }

@@ -9,16 +9,16 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-const version = 1 // of what is spoken on a link
+const version = 1 // of the relay protocol
 
 // Kinds of frames.
 const (
-	kindRequest = 1
-	kindAnswer  = 2
-	kindGone    = 3
-	kindAlive   = 4
-	kindOver    = 5
-	kindView    = 6
+	kindRequest  = 1
+	kindResponse = 2
+	kindGone     = 3
+	kindAlive    = 4
+	kindOver     = 5
+	kindQuery    = 6
 )
 
 // outcome is how a request ended on the leader.
@@ -32,10 +32,10 @@ const (
 )
 
 const (
-	lengthLen   = 4
-	requestHead = 1 + 8 + 8 + 2 + 2 + 4 + 2 + 1 + 2
-	answerHead  = 1 + 8 + 1
-	goneLen     = 1 + 8
+	lengthLen    = 4
+	requestHead  = 1 + 8 + 8 + 2 + 2 + 4 + 2 + 1 + 2
+	responseHead = 1 + 8 + 1
+	goneLen      = 1 + 8
 
 	// maxFrame is more than any request that a daemon takes from a client, and than any response that clients take.
 	maxFrame = wire.DefaultMaxRequestBytes + 1<<17
@@ -44,7 +44,7 @@ const (
 // errFrame is wrapped by the error that ends a link after a malformed frame.
 var errFrame = errors.New("not a frame of a daemon")
 
-// readFrame reads the next frame into memory of its own. It has at least its kind.
+// readFrame reads the next frame into a new buffer. The frame has at least its kind.
 func readFrame(rd *wire.Reader) ([]byte, error) {
 	b, err := rd.Peek(lengthLen)
 	if err != nil {
@@ -61,7 +61,7 @@ func readFrame(rd *wire.Reader) ([]byte, error) {
 // begin appends the beginning of a frame, whose length finish fills in.
 func begin(dst []byte, kind byte) []byte { return append(dst, 0, 0, 0, 0, kind) }
 
-// finish ends the frame that begins at start. One that is too long is taken back.
+// finish ends the frame that begins at start. A frame that is too long is removed from dst.
 func finish(dst []byte, start int) (_ []byte, ok bool) {
 	n := len(dst) - start - lengthLen
 	if n > maxFrame {
@@ -104,8 +104,8 @@ func appendRequest(dst []byte, stream, sequence uint64, r *wire.Request) []byte 
 	return dst
 }
 
-// passed is a request as it comes in on the leader. The byte slices are parts of the frame.
-type passed struct {
+// forwarded is a request as the leader receives it. The byte slices are parts of the frame.
+type forwarded struct {
 	stream, sequence uint64
 	key, version     int16
 	broker           int32
@@ -113,7 +113,7 @@ type passed struct {
 	body             []byte
 }
 
-func parseRequest(b []byte) (p passed, err error) {
+func parseRequest(b []byte) (p forwarded, err error) {
 	if len(b) < requestHead {
 		return p, fmt.Errorf("%w: a request of %d bytes", errFrame, len(b))
 	}
@@ -128,10 +128,10 @@ func parseRequest(b []byte) (p passed, err error) {
 	return p, nil
 }
 
-// appendAnswer appends the frame of an outcome; body appends what follows, nil: nothing.
-func appendAnswer(dst []byte, sequence uint64, o outcome, body func([]byte) []byte) []byte {
+// appendResponse appends a response frame; body, unless nil, appends its body.
+func appendResponse(dst []byte, sequence uint64, o outcome, body func([]byte) []byte) []byte {
 	start := len(dst)
-	dst = begin(dst, kindAnswer)
+	dst = begin(dst, kindResponse)
 	dst = binary.BigEndian.AppendUint64(dst, sequence)
 	dst = append(dst, byte(o))
 	if body != nil {
@@ -139,14 +139,14 @@ func appendAnswer(dst []byte, sequence uint64, o outcome, body func([]byte) []by
 	}
 	dst, ok := finish(dst, start)
 	if !ok { // no client takes a response of this size either
-		return appendAnswer(dst, sequence, outcomeClose, nil)
+		return appendResponse(dst, sequence, outcomeClose, nil)
 	}
 	return dst
 }
 
-func parseAnswer(b []byte) (sequence uint64, o outcome, body []byte, err error) {
-	if len(b) < answerHead || b[9] > byte(outcomeClose) {
-		return 0, 0, nil, fmt.Errorf("%w: an answer of %d bytes", errFrame, len(b))
+func parseResponse(b []byte) (sequence uint64, o outcome, body []byte, err error) {
+	if len(b) < responseHead || b[9] > byte(outcomeClose) {
+		return 0, 0, nil, fmt.Errorf("%w: a response of %d bytes", errFrame, len(b))
 	}
-	return binary.BigEndian.Uint64(b[1:]), outcome(b[9]), b[answerHead:], nil
+	return binary.BigEndian.Uint64(b[1:]), outcome(b[9]), b[responseHead:], nil
 }

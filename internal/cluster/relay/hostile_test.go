@@ -57,7 +57,7 @@ func TestHostileLeader(t *testing.T) {
 			var welcome [welcomeLen]byte
 			_, err := io.ReadFull(c, welcome[:])
 			require.NoError(t, err)
-			require.Equal(t, [welcomeLen]byte{version, welcomeTaken}, welcome)
+			require.Equal(t, [welcomeLen]byte{version, welcomeAccepted}, welcome)
 			return c
 		}
 
@@ -66,16 +66,16 @@ func TestHostileLeader(t *testing.T) {
 		n.said(t, "it speaks version 9 of the relay protocol, and this node speaks 1")
 		c = dial(version, 0, 0)
 		require.NoError(t, c.Close())
-		n.said(t, "it did not say in which term it leads")
+		n.said(t, "cannot read the greeting")
 
 		term := byte(1)
 		for says, frame := range map[string][]byte{
 			"a length of 0": {0, 0, 0, 0},
 			fmt.Sprint("a length of ", uint32(1<<32-1)): {255, 255, 255, 255, 1},
-			"kind 77":               framed(77),
-			"kind 1":                framed(kindRequest, 1),
-			"an answer of 3 bytes":  framed(kindAnswer, 0, 0),
-			"an answer of 10 bytes": framed(kindAnswer, 0, 0, 0, 0, 0, 0, 0, 1, 9),
+			"kind 77":                framed(77),
+			"kind 1":                 framed(kindRequest, 1),
+			"a response of 3 bytes":  framed(kindResponse, 0, 0),
+			"a response of 10 bytes": framed(kindResponse, 0, 0, 0, 0, 0, 0, 0, 1, 9),
 		} {
 			c := lead(term)
 			term++
@@ -87,22 +87,22 @@ func TestHostileLeader(t *testing.T) {
 
 		// An answer that nobody waits for, one that is cut, and one to ListGroups that is none.
 		c = lead(term)
-		_, err := c.Write(framed(kindAnswer, 0, 0, 0, 0, 0, 0, 0, 99, 0))
+		_, err := c.Write(framed(kindResponse, 0, 0, 0, 0, 0, 0, 0, 99, 0))
 		require.NoError(t, err)
 		cl := n.client(t)
 		defer cl.ended()
 		list := cl.send(&kmsg.ListGroupsRequest{}, 4)
 		_, err = readFrame(wire.NewReader(c, nil))
 		require.NoError(t, err)
-		_, err = c.Write(framed(kindAnswer, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 2))
+		_, err = c.Write(framed(kindResponse, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 2))
 		require.NoError(t, err)
 		require.Nil(t, get(t, list))
 		ends(t, c)
-		n.said(t, "an answer to ListGroups cannot be read")
+		n.said(t, "cannot decode a response to ListGroups")
 
 		c = lead(term + 1)
 		beat := cl.heartbeat(1)
-		_, err = c.Write([]byte{0, 0, 0, 100, kindAnswer, 0})
+		_, err = c.Write([]byte{0, 0, 0, 100, kindResponse, 0})
 		require.NoError(t, err)
 		require.NoError(t, c.Close())
 		r.lead(1, uint64(term)+2)
@@ -141,7 +141,7 @@ func TestHostileFollower(t *testing.T) {
 		require.NoError(t, c.Close())
 		accepted := func() *peer.Conn {
 			c := <-taken
-			_, err := c.Write([]byte{version, welcomeTaken})
+			_, err := c.Write([]byte{version, welcomeAccepted})
 			require.NoError(t, err)
 			return c
 		}
@@ -155,11 +155,11 @@ func TestHostileFollower(t *testing.T) {
 		long := request(12, 3, nil)
 		long[25] = 1 // 256 bytes of client id
 		for says, frame := range map[string][]byte{
-			"kind 2":                 framed(kindAnswer, 0),
+			"kind 2":                 framed(kindResponse, 0),
 			"a request of 2 bytes":   framed(kindRequest, 0),
 			"ends inside its names":  framed(long...),
 			"the end of a stream":    framed(kindGone, 1),
-			"a question of 1 bytes":  framed(kindView),
+			"a query of 1 bytes":     framed(kindQuery),
 			"a length of 1000000000": {0x3b, 0x9a, 0xca, 0},
 		} {
 			c := accepted()
@@ -178,7 +178,7 @@ func TestHostileFollower(t *testing.T) {
 				if b[0] == kindAlive {
 					continue
 				}
-				_, o, _, err := parseAnswer(b)
+				_, o, _, err := parseResponse(b)
 				require.NoError(t, err)
 				require.Equal(t, outcomeClose, o)
 				break
@@ -195,7 +195,7 @@ func FuzzFrames(f *testing.F) {
 	r := wire.NewRequest(&kmsg.HeartbeatRequest{Version: 3}, "client", "/127.0.0.1", 1, nil)
 	r.Body = []byte{1, 2, 3}
 	f.Add(appendRequest(nil, 1, 2, r)[lengthLen:])
-	f.Add(appendAnswer(nil, 7, outcomeAnswered, func(b []byte) []byte { return append(b, 1) })[lengthLen:])
+	f.Add(appendResponse(nil, 7, outcomeAnswered, func(b []byte) []byte { return append(b, 1) })[lengthLen:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) == 0 {
 			return // readFrame gives none
@@ -203,8 +203,8 @@ func FuzzFrames(f *testing.F) {
 		if p, err := parseRequest(b); err == nil {
 			require.LessOrEqual(t, len(p.client)+len(p.host)+len(p.body)+requestHead, len(b))
 		}
-		if s, o, body, err := parseAnswer(b); err == nil {
-			again := appendAnswer(nil, s, o, func(dst []byte) []byte { return append(dst, body...) })
+		if s, o, body, err := parseResponse(b); err == nil {
+			again := appendResponse(nil, s, o, func(dst []byte) []byte { return append(dst, body...) })
 			require.Equal(t, b[1:], again[lengthLen+1:])
 		}
 	})

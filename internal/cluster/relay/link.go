@@ -15,11 +15,11 @@ import (
 
 func parseTerm(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// waiter is a request or view that awaits the leader's answer.
+// waiter is a request or query that awaits the leader's response.
 type waiter interface {
-	// settle takes the answer. An error ends the link.
-	settle(o outcome, body []byte) error
-	// lose reports that the link has ended without an answer.
+	// complete delivers the response. An error ends the link.
+	complete(o outcome, body []byte) error
+	// lose reports that the link has ended without a response.
 	lose()
 }
 
@@ -61,7 +61,7 @@ func newFollowerEnd(c *peer.Conn) *followerEnd {
 	return &followerEnd{pipe: newPipe(c.Conn), open: make(map[uint64]waiter)}
 }
 
-// forward passes a request on.
+// forward sends a request to the leader.
 func (l *followerEnd) forward(q *request) {
 	q.written = false
 	if !l.expect(q, &q.sequence) {
@@ -84,30 +84,30 @@ func (l *followerEnd) expect(w waiter, sequence *uint64) bool {
 	return true
 }
 
-// drop forgets a waiter.
+// drop removes a waiter.
 func (l *followerEnd) drop(sequence *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.open, *sequence)
 }
 
-// abandon forgets requests whose client has gone, and tells the leader.
-func (l *followerEnd) abandon(s *stream, onWay []*request) {
-	for _, q := range onWay {
+// abandon drops the requests of a client that has disconnected, and notifies the leader.
+func (l *followerEnd) abandon(s *stream, inFlight []*request) {
+	for _, q := range inFlight {
 		l.drop(&q.sequence)
 	}
 	l.send(gone(s.id))
 }
 
-// serve runs the link to its end and returns the reason; over is called as soon as nothing may be given to it any more.
+// serve runs the link to its end and returns the reason. It calls over as soon as the link accepts no more requests.
 func (l *followerEnd) serve(over func()) error {
-	if _, err := l.conn.Write([]byte{version, welcomeTaken}); err != nil {
+	if _, err := l.conn.Write([]byte{version, welcomeAccepted}); err != nil {
 		l.close(err)
 	}
 	err := l.run(func(b []byte) error {
 		switch b[0] {
-		case kindAnswer:
-			return l.answered(b)
+		case kindResponse:
+			return l.responded(b)
 		case kindOver:
 			l.mu.Lock()
 			l.resigned = true
@@ -131,8 +131,8 @@ func (l *followerEnd) serve(over func()) error {
 	return err
 }
 
-func (l *followerEnd) answered(b []byte) error {
-	sequence, o, body, err := parseAnswer(b)
+func (l *followerEnd) responded(b []byte) error {
+	sequence, o, body, err := parseResponse(b)
 	if err != nil {
 		return err
 	}
@@ -145,14 +145,14 @@ func (l *followerEnd) answered(b []byte) error {
 		defer l.close(errReplaced)
 	}
 	if w == nil {
-		return nil // nobody waits for it any more
+		return nil // the request was abandoned
 	}
-	return w.settle(o, body)
+	return w.complete(o, body)
 }
 
-// settle implements waiter.
-func (q *request) settle(o outcome, body []byte) error {
-	q.stream.router.cfg.Metrics.passed(o)
+// complete implements waiter.
+func (q *request) complete(o outcome, body []byte) error {
+	q.stream.router.cfg.Metrics.forwarded(o)
 	switch o {
 	case outcomeUntouched, outcomeUnknown:
 		q.Decline(nil, o == outcomeUntouched)
@@ -162,7 +162,7 @@ func (q *request) settle(o outcome, body []byte) error {
 		resp, err := q.response(body)
 		if err != nil {
 			q.Reply(nil)
-			return fmt.Errorf("an answer to %s cannot be read: %w", kmsg.NameForKey(q.client.Msg.Key()), err)
+			return fmt.Errorf("cannot decode a response to %s: %w", kmsg.NameForKey(q.client.Msg.Key()), err)
 		}
 		q.Reply(resp)
 	}
@@ -171,11 +171,11 @@ func (q *request) settle(o outcome, body []byte) error {
 
 // lose implements waiter.
 func (q *request) lose() {
-	q.stream.router.cfg.Metrics.passed(outcomeUnknown)
+	q.stream.router.cfg.Metrics.forwarded(outcomeUnknown)
 	q.Decline(nil, !q.written)
 }
 
-// response wraps the body of an answer. A ListGroups answer is decoded, because each port lists only its own groups.
+// response wraps the body of a response. A ListGroups response is decoded, because each port lists only its own groups.
 func (q *request) response(body []byte) (kmsg.Response, error) {
 	if list, ok := q.client.Msg.(*kmsg.ListGroupsRequest); ok {
 		resp := list.ResponseKind()

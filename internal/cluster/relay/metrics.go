@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics count what a router does.
+// Metrics are the metrics of a router.
 type Metrics struct {
 	outcomes [outcomeClose + 1]prometheus.Counter
 	repeated prometheus.Counter
@@ -20,7 +20,7 @@ type Metrics struct {
 // NewMetrics makes the metrics of one router and registers them.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{}
-	passed := prometheus.NewCounterVec(prometheus.CounterOpts{
+	forwarded := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "coordinatord_relay_requests_total",
 		Help: "Group requests that this node has passed to the leader, by outcome: answered; untouched (the node did not lead any more, and the request had no effect); " +
 			"unknown (the leader was lost with it); closed (the client's connection was closed for it).",
@@ -28,7 +28,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	for o, name := range map[outcome]string{
 		outcomeAnswered: "answered", outcomeUntouched: "untouched", outcomeUnknown: "unknown", outcomeClose: "closed",
 	} {
-		m.outcomes[o] = passed.WithLabelValues(name)
+		m.outcomes[o] = forwarded.WithLabelValues(name)
 	}
 	m.repeated = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "coordinatord_relay_repeated_requests_total", Help: "Group requests that came back from a node that led no more, to be sent again.",
@@ -49,11 +49,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}
 		return 0
 	})
-	reg.MustRegister(passed, m.repeated, m.gaveUp, m.wait, m.stalled)
+	reg.MustRegister(forwarded, m.repeated, m.gaveUp, m.wait, m.stalled)
 	return m
 }
 
-func (m *Metrics) passed(o outcome)       { m.outcomes[o].Inc() }
+func (m *Metrics) forwarded(o outcome)    { m.outcomes[o].Inc() }
 func (m *Metrics) again()                 { m.repeated.Inc() }
 func (m *Metrics) refused()               { m.gaveUp.Inc() }
 func (m *Metrics) waited(d time.Duration) { m.wait.Observe(d.Seconds()) }

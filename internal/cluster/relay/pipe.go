@@ -17,26 +17,25 @@ import (
 )
 
 const (
-	// aliveEvery is the longest pause between two frames. After silence without a frame the other end closes the link.
-	aliveEvery = 500 * time.Millisecond
-	silence    = 2 * time.Second
+	// keepaliveInterval is the longest pause between two frames. After idleTimeout without a frame the other end closes the link.
+	keepaliveInterval = 500 * time.Millisecond
+	idleTimeout       = 2 * time.Second
 
 	writeSize  = 64 << 10 // collected frames are written at this size
-	keepBuffer = 1 << 20  // what a burst may leave behind as buffer
+	keepBuffer = 1 << 20  // the largest write buffer that is kept for reuse
 )
 
-// frame is something that goes over a link.
+// frame is a message of a link.
 type frame interface {
-	// appendTo is called by the link's writer when the frame leaves.
+	// appendTo is called by the link's writer when it writes the frame.
 	appendTo(dst []byte) []byte
 }
 
-// pipe is one end of a link. Frames leave in the order in which they are given, and as many at once as have gathered while
-// the last ones were being written.
+// pipe is one end of a link. Frames are written in order; those that are queued during a write share the next one.
 type pipe struct {
 	conn net.Conn
 	rd   *wire.Reader
-	wake chan struct{} // capacity 1: there is something to write
+	wake chan struct{} // capacity 1: the queue is not empty
 	ctx  context.Context
 	end  context.CancelCauseFunc // ends ctx
 
@@ -50,7 +49,7 @@ func newPipe(conn net.Conn) *pipe {
 	return p
 }
 
-// send gives the pipe a frame. It never blocks. What is given to a closed pipe does not leave.
+// send queues a frame. It never blocks. A closed pipe drops the frame.
 func (p *pipe) send(f frame) {
 	p.mu.Lock()
 	p.queue = append(p.queue, f)
@@ -64,7 +63,7 @@ func (p *pipe) send(f frame) {
 	}
 }
 
-// close ends both directions; the first cause counts. It never blocks: TLS would want to say goodbye to an end that may hang.
+// close ends both directions; the first cause counts. It never blocks, so it skips TLS's close_notify, which a hung peer would hold up.
 func (p *pipe) close(cause error) {
 	p.end(cause)
 	conn := p.conn
@@ -74,8 +73,8 @@ func (p *pipe) close(cause error) {
 	_ = conn.Close() // the other end sees it
 }
 
-// run writes what is sent and hands what comes in to take, until the pipe is closed or an error closes it. It returns the
-// reason. Nothing is written or taken after it.
+// run writes queued frames and passes received ones to take, until the pipe is closed or fails. It returns the reason. No frame is
+// written or taken afterwards.
 func (p *pipe) run(take func(b []byte) error) error {
 	var writing sync.WaitGroup
 	writing.Go(func() { p.close(p.write()) })
@@ -85,22 +84,22 @@ func (p *pipe) run(take func(b []byte) error) error {
 	return context.Cause(p.ctx)
 }
 
-var errHungUp = errors.New("the other node has closed it")
+var errPeerClosed = errors.New("the other node has closed it")
 
 func (p *pipe) read(take func(b []byte) error) error {
-	p.rd.SetTimeout(silence)
+	p.rd.SetTimeout(idleTimeout)
 	for {
 		b, err := readFrame(p.rd)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return fmt.Errorf("nothing was heard for %v", silence)
+			return fmt.Errorf("no frame was received for %v", idleTimeout)
 		}
 		for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET} {
 			if errors.Is(err, end) {
-				return errHungUp
+				return errPeerClosed
 			}
 		}
 		if errors.Is(err, net.ErrClosed) {
-			return errStopping // nobody else closes it without a cause
+			return errStopping // only the port closes it without a cause
 		}
 		if err != nil {
 			return err
@@ -115,7 +114,7 @@ func (p *pipe) read(take func(b []byte) error) error {
 }
 
 func (p *pipe) write() error {
-	ticker := time.NewTicker(aliveEvery)
+	ticker := time.NewTicker(keepaliveInterval)
 	defer ticker.Stop()
 	var buf []byte
 	var frames []frame
@@ -125,8 +124,8 @@ func (p *pipe) write() error {
 		case <-p.ctx.Done():
 			return context.Cause(p.ctx)
 		case <-p.wake:
-			// Whoever woke us often has more: a read from a client, and a committed batch even more so, brings many at once. Letting
-			// them go on first takes a fifth off the processor time of a relayed request (BenchmarkRelayedCommit).
+			// The sender often has more frames: a read from a client or a committed batch yields many at once. Yielding to it takes a
+			// fifth off the processor time of a relayed request (BenchmarkRelayedCommit).
 			runtime.Gosched()
 		case <-ticker.C:
 			if quiet {
@@ -162,7 +161,7 @@ func (p *pipe) write() error {
 	}
 }
 
-// flush writes the buffer. It has no deadline: the reader knows whether the other end lives.
+// flush writes the buffer. It has no deadline: the reader detects a dead peer.
 func (p *pipe) flush(buf *[]byte) error {
 	if len(*buf) == 0 {
 		return nil

@@ -218,7 +218,10 @@ func TestKilledLeader(t *testing.T) {
 		dynamic := old.send(&kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 10000}, 3)
 		r.nodes[0].calls.take(t)
 		killed := time.Now()
+		r.gates[2].freeze(everybody, true) // unlike Close, a killed process does not announce the end of its term
 		r.nodes[0].server.Close()
+		r.gates[2].cut()
+		r.gates[2].freeze(everybody, false)
 		require.EqualValues(t, 16, codeOf(t, get(t, commit)), "the client asks again itself")
 		require.GreaterOrEqual(t, time.Since(killed), lossDelay)
 		require.EqualValues(t, 16, codeOf(t, get(t, dynamic)), "a second one would be another member")
@@ -247,7 +250,7 @@ func TestSilentLeader(t *testing.T) {
 		a = c.heartbeat(2)
 		lost := func() bool { return r.nodes[2].lines.FilterMessage("the link to the leader has ended").Len() > 0 }
 		bubble.Await(t, "the timeout of the link", lost)
-		require.Contains(t, fmt.Sprint(r.nodes[2].lines.FilterMessage("the link to the leader has ended").All()[0].ContextMap()), "nothing was heard for")
+		require.Contains(t, fmt.Sprint(r.nodes[2].lines.FilterMessage("the link to the leader has ended").All()[0].ContextMap()), "no frame was received for")
 		a.none(t)
 		r.gates[2].freeze(everybody, false)
 		r.gates[2].cut()
@@ -299,13 +302,13 @@ func TestClientLeft(t *testing.T) {
 		c, d := r.nodes[1].client(t), r.nodes[1].client(t)
 		defer c.ended()
 		defer d.ended()
-		onWay, served := c.commit(1), c.commit(2)
+		inFlight, served := c.commit(1), c.commit(2)
 		calls := r.nodes[0].calls
 		one, two := calls.take(t), calls.take(t)
 		c.local.(wire.Leaver).Left()
 		decline(one, true)
 		accept(two)
-		require.EqualValues(t, 16, codeOf(t, get(t, onWay)))
+		require.EqualValues(t, 16, codeOf(t, get(t, inFlight)))
 		require.Zero(t, codeOf(t, get(t, served)))
 		r.nodes[0].router.Resign()
 		r.nodes[0].server.Resign()
@@ -376,25 +379,25 @@ func TestReplacedLeader(t *testing.T) {
 	})
 }
 
-// TestView: the leader answers what operators ask any node.
-func TestView(t *testing.T) {
+// TestQuery: the leader answers what operators ask any node.
+func TestQuery(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		r := newRig(t, 2)
 		for _, n := range r.nodes {
-			n.server.cfg.View = func(_ context.Context, target string) (int, []byte) {
+			n.server.cfg.Query = func(_ context.Context, target string) (int, []byte) {
 				return 404, []byte(fmt.Sprintf("%s from %d", target, n.id))
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		_, _, err := r.nodes[1].router.View(ctx, "/v1/groups")
+		_, _, err := r.nodes[1].router.Query(ctx, "/v1/groups")
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		r.lead(1, 1)
-		status, body, err := r.nodes[1].router.View(t.Context(), "/v1/groups?x=y")
+		status, body, err := r.nodes[1].router.Query(t.Context(), "/v1/groups?x=y")
 		require.NoError(t, err)
 		require.Equal(t, 404, status)
 		require.Equal(t, "/v1/groups?x=y from 1", string(body))
-		_, _, err = r.nodes[0].router.View(t.Context(), "/v1/groups")
+		_, _, err = r.nodes[0].router.Query(t.Context(), "/v1/groups")
 		require.ErrorIs(t, err, ErrHere)
 	})
 }

@@ -18,13 +18,13 @@ type request struct {
 	stream *stream
 	client *wire.Request
 	number uint64    // in the order of the stream
-	since  time.Time // when it came, or came back from a leader that had parked it
+	since  time.Time // when it arrived, or was declined by a leader that had parked it
 
 	before, after *request // in the stream's list
 
 	waiting bool // it is to be sent
 	again   bool // it was sent before
-	done    bool // it was answered although it is on its way
+	done    bool // the client has a response, although the request is still in flight
 
 	sequence uint64
 	written  bool // the link has begun to write it
@@ -34,7 +34,7 @@ type request struct {
 // commits reports whether the request is an OffsetCommit: the only pipelined request whose order matters.
 func (q *request) commits() bool { return q.client.Msg.Key() == int16(kmsg.OffsetCommit) }
 
-// parks says whether the leader may keep the request until others have come.
+// parks reports whether the leader may hold the request until other members have sent theirs.
 func (q *request) parks() bool { return parks(q.client.Msg.Key()) }
 
 // moves reports whether refusing the request sends its member to another daemon without loss.
@@ -47,9 +47,9 @@ func (q *request) moves() bool {
 
 func parks(key int16) bool { return key == int16(kmsg.JoinGroup) || key == int16(kmsg.SyncGroup) }
 
-// repeatable says whether the request may be sent to the next leader although the last one may have served it: no client
-// sees a difference. A commit is not: it could undo one that somebody else has made since. Nor is a ConsumerGroupHeartbeat: its
-// epoch may have passed, or its answer may have had an assignment. After NOT_COORDINATOR clients send a full one, which recovers both.
+// repeatable reports whether the request may be sent to the next leader although the last one may have served it. A commit may not: it
+// could undo a later commit of another member. Nor may a ConsumerGroupHeartbeat: its epoch may have passed, or its response may have had
+// an assignment. After NOT_COORDINATOR clients send a full heartbeat, which recovers both.
 func (q *request) repeatable() bool {
 	switch kmsg.Key(q.client.Msg.Key()) { //nolint:exhaustive // everything else is not.
 	case kmsg.Heartbeat, kmsg.SyncGroup, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ListGroups:
@@ -61,7 +61,7 @@ func (q *request) repeatable() bool {
 	return false
 }
 
-// refuse gives the client the answer with which it tries again by itself.
+// refuse responds with an error that the client retries.
 func (q *request) refuse() {
 	resp, err := protocol.RefuseNotHere(q.client.Msg)
 	if err != nil {
@@ -86,7 +86,7 @@ func (q *request) appendTo(dst []byte) []byte {
 }
 
 // Reply implements coordinator.Replier.
-func (q *request) Reply(resp kmsg.Response) { q.stream.answered(q, resp) }
+func (q *request) Reply(resp kmsg.Response) { q.stream.responded(q, resp) }
 
-// Decline implements coordinator.Decliner. The response is made anew when it is needed.
+// Decline implements coordinator.Decliner. The response is rebuilt if it is needed.
 func (q *request) Decline(_ kmsg.Response, untouched bool) { q.stream.declined(q, untouched) }

@@ -14,12 +14,12 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Coordinator is what answers requests on the node that leads; coordinator.Loop is one.
+// Coordinator serves group requests on the leader; coordinator.Loop is one.
 type Coordinator interface {
 	Serve(c coordinator.Call)
 }
 
-// RouterConfig says what a [Router] works with. All fields are required.
+// RouterConfig configures a [Router]. All fields are required.
 type RouterConfig struct {
 	Coordinator Coordinator   // of this node, for the time in which it leads
 	Timeout     time.Duration // how long a request waits for a leader at most: --relay-timeout
@@ -27,20 +27,20 @@ type RouterConfig struct {
 	Metrics     *Metrics
 }
 
-// pause is how long nothing is sent to a leader that has declined a request. A failed leadership transfer is not announced, so
-// the router has to try again.
-const pause = 20 * time.Millisecond
+// retryDelay is how long no request is sent to a leader that has declined one. A failed leadership transfer is not announced, so the
+// router has to try again.
+const retryDelay = 20 * time.Millisecond
 
-// Router sends the requests of this node's clients to whoever leads.
+// Router sends the requests of this node's clients to the leader.
 type Router struct {
 	cfg      RouterConfig
 	current  atomic.Pointer[route] // where requests go now; nil: they wait
-	yielding atomic.Bool           // nothing waits any more
-	isolated atomic.Bool           // nothing waits for a leader
+	yielding atomic.Bool           // this node is stopping: requests are refused instead of waiting
+	isolated atomic.Bool           // requests are refused while there is no leader
 
 	mu      sync.Mutex
-	term    uint64               // the newest in which somebody was seen to lead
-	leader  *route               // to whoever leads; nil: nobody does as far as is known
+	term    uint64               // the newest term with a known leader
+	leader  *route               // to the current leader; nil: none is known
 	newest  *route               // the last leader; it may have resigned
 	streams map[*stream]struct{} // the open ones
 	waiting map[*stream]struct{} // streams that wait for a leader
@@ -55,7 +55,7 @@ type route struct {
 	local Coordinator
 }
 
-// forward serves a request, or passes it on. It may block while this node's own coordinator asks Kafka.
+// forward serves a request locally, or sends it to the leader. It may block while the local coordinator waits for Kafka.
 func (to *route) forward(q *request) {
 	if to.link != nil {
 		to.link.forward(q)
@@ -71,10 +71,10 @@ func (to *route) forward(q *request) {
 	})
 }
 
-// abandon drops requests that are on their way: their client has gone.
-func (to *route) abandon(s *stream, onWay []*request) {
+// abandon drops the requests in flight of a client that has disconnected.
+func (to *route) abandon(s *stream, inFlight []*request) {
 	if to.link != nil {
-		to.link.abandon(s, onWay)
+		to.link.abandon(s, inFlight)
 	}
 }
 
@@ -102,7 +102,7 @@ func (r *Router) forget(s *stream) {
 	delete(r.waiting, s)
 }
 
-// route returns where requests go now. If that is nil, the stream is told as soon as there is a way.
+// route returns the current route. If that is nil, the stream is resumed as soon as there is one.
 func (r *Router) route(s *stream) *route {
 	if to := r.current.Load(); to != nil {
 		return to
@@ -116,14 +116,14 @@ func (r *Router) route(s *stream) *route {
 	return nil
 }
 
-// Lead tells that this node leads in a term, and that its coordinator knows.
+// Lead reports that this node leads in a term. Call it after the coordinator's Lead.
 func (r *Router) Lead(term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.replace(&route{term: term, local: r.cfg.Coordinator})
 }
 
-// Resign tells that this node no longer leads. It comes before its coordinator knows.
+// Resign reports that this node no longer leads. Call it before the coordinator's Resign.
 func (r *Router) Resign() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,7 +132,7 @@ func (r *Router) Resign() {
 	}
 }
 
-// replace makes a route that of the newest term, and ends the link of the leader before. The lock is held.
+// replace installs the route of the newest term, and ends the link of the previous leader. The lock is held.
 func (r *Router) replace(to *route) {
 	before := r.newest
 	r.term, r.leader, r.newest = to.term, to, to
@@ -142,7 +142,7 @@ func (r *Router) replace(to *route) {
 	}
 }
 
-// publish lets requests go to the leader, first those that have waited. The lock is held.
+// publish makes a route current, and resumes the waiting streams. The lock is held.
 func (r *Router) publish(to *route) {
 	r.current.Store(to)
 	close(r.found)
@@ -161,7 +161,7 @@ func (r *Router) drop(to *route) {
 	}
 }
 
-// refusedBy notes that a leader has declined a request. If it goes on to lead, it is asked again after a pause.
+// refusedBy records that a leader has declined a request. If it is still the leader after retryDelay, requests go to it again.
 func (r *Router) refusedBy(to *route) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -169,7 +169,7 @@ func (r *Router) refusedBy(to *route) {
 		return
 	}
 	r.current.Store(nil)
-	time.AfterFunc(pause, func() {
+	time.AfterFunc(retryDelay, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.leader == to {
@@ -178,8 +178,8 @@ func (r *Router) refusedBy(to *route) {
 	})
 }
 
-// Yield refuses all requests that wait for a leader, or for other members, and every later one that would: this node is
-// about to stop, and their clients are to go elsewhere.
+// Yield refuses all requests that wait for a leader or for other members, now and later. This node is about to stop, and their clients
+// should move to another daemon.
 func (r *Router) Yield() {
 	r.yielding.Store(true)
 	r.refuseWaiting()
@@ -194,7 +194,7 @@ func (r *Router) Isolate(isolated bool) {
 	}
 }
 
-// refuses tells whether a request would wait for a leader, and must not.
+// refuses reports whether a request would wait for a leader, and must not.
 func (r *Router) refuses() bool {
 	if !r.isolated.Load() {
 		return false
@@ -239,9 +239,9 @@ func (r *Router) stalled() (n int) {
 
 // Statuses of a welcome.
 const (
-	welcomeTaken   = 0
-	welcomeVersion = 1
-	welcomeStale   = 2
+	welcomeAccepted = 0
+	welcomeVersion  = 1
+	welcomeStale    = 2
 )
 
 const (
@@ -250,7 +250,7 @@ const (
 	greetingTimeout = 2 * time.Second
 )
 
-// Serve takes the link of a node that says that it leads; it is a handler of peer.Port.
+// Serve accepts the link of a node that claims to be the leader; it is a handler of peer.Port.
 func (r *Router) Serve(c *peer.Conn) {
 	defer func() { _ = c.Close() }()
 	log := r.cfg.Logger.With(zap.Uint64("leader", c.PeerID()))
@@ -264,10 +264,10 @@ func (r *Router) Serve(c *peer.Conn) {
 	r.mu.Lock()
 	if term < r.term || term == r.term && r.leader != nil && r.leader.link == nil {
 		r.mu.Unlock()
-		_, _ = c.Write([]byte{version, welcomeStale}) // it will find out by itself, too
+		_, _ = c.Write([]byte{version, welcomeStale}) // Raft will depose it, too
 		return
 	}
-	// What is sent from here on leaves behind the welcome.
+	// Requests from here on are written after the welcome.
 	r.replace(to)
 	r.mu.Unlock()
 	log.Info("group requests go to the leader", zap.Uint64("term", term), zap.Stringer("from", c.RemoteAddr()))
@@ -279,15 +279,15 @@ func (r *Router) Serve(c *peer.Conn) {
 	log.Info("the link to the leader has ended", zap.Uint64("term", term), zap.Error(err))
 }
 
-// readGreeting reads what a leader says first, and answers one whose version is not known.
+// readGreeting reads a leader's greeting, and refuses an unknown version.
 func readGreeting(c *peer.Conn) (term uint64, err error) {
 	_ = c.SetDeadline(time.Now().Add(greetingTimeout))
 	var b [greetingLen]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
-		return 0, fmt.Errorf("it did not say in which term it leads: %w", err)
+		return 0, fmt.Errorf("cannot read the greeting: %w", err)
 	}
 	if b[0] != version {
-		_, _ = c.Write([]byte{version, welcomeVersion}) // it says so in its own log
+		_, _ = c.Write([]byte{version, welcomeVersion}) // the leader logs the refusal
 		return 0, fmt.Errorf("it speaks version %d of the relay protocol, and this node speaks %d", b[0], version)
 	}
 	return parseTerm(b[1:]), c.SetDeadline(time.Time{})

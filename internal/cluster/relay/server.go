@@ -18,7 +18,7 @@ type Member struct {
 	Addrs []string
 }
 
-// ServerConfig says what a [Server] works with. All fields are required.
+// ServerConfig configures a [Server]. All fields are required.
 type ServerConfig struct {
 	NodeID      uint64
 	Coordinator Coordinator
@@ -26,8 +26,8 @@ type ServerConfig struct {
 	Members func() []Member
 	// Dial connects to a node; peer.Port has it.
 	Dial func(ctx context.Context, kind peer.Kind, addr string, id uint64) (*peer.Conn, error)
-	// View answers a path with its query, which another node was asked for over HTTP: with HTTP's status, and JSON.
-	View   func(ctx context.Context, target string) (status int, body []byte)
+	// Query serves an HTTP request that another node has forwarded. target is the path and query string, and body is JSON.
+	Query  func(ctx context.Context, target string) (status int, body []byte)
 	Logger *zap.Logger
 }
 
@@ -36,21 +36,21 @@ const (
 	dialPause   = 100 * time.Millisecond // between tries to reach a member
 )
 
-// Server has the requests that other nodes pass on served while this node leads.
+// Server passes the requests that other nodes forward to the coordinator, while this node leads.
 type Server struct {
 	cfg ServerConfig
 	ctx context.Context // ends with Close
 	end context.CancelFunc
 
-	mu    sync.Mutex
-	reign *reign // nil: this node does not lead
-	links sync.WaitGroup
+	mu         sync.Mutex
+	leaderTerm *leaderTerm // nil: this node does not lead
+	links      sync.WaitGroup
 }
 
-// reign is one term in which this node leads.
-type reign struct {
+// leaderTerm is one term in which this node leads.
+type leaderTerm struct {
 	term   uint64
-	ctx    context.Context // ends with it
+	ctx    context.Context // ends with the term
 	end    context.CancelFunc
 	linked map[uint64]struct{} // members whose link is kept up
 }
@@ -62,7 +62,7 @@ func NewServer(cfg ServerConfig) *Server {
 	return s
 }
 
-// Lead connects to all members. The coordinator has to know of the term before.
+// Lead connects to all members. Call it after the coordinator's Lead.
 func (s *Server) Lead(term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,13 +70,13 @@ func (s *Server) Lead(term uint64) {
 	if s.ctx.Err() != nil {
 		return
 	}
-	r := &reign{term: term, linked: make(map[uint64]struct{})}
+	r := &leaderTerm{term: term, linked: make(map[uint64]struct{})}
 	r.ctx, r.end = context.WithCancel(context.Background())
-	s.reign = r
-	s.reach()
+	s.leaderTerm = r
+	s.startLinks()
 }
 
-// Resign tells that the term is over. What is under way is still answered, as far as the coordinator has an answer.
+// Resign ends the term. Pending requests still get the responses that the coordinator gives.
 func (s *Server) Resign() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,18 +84,18 @@ func (s *Server) Resign() {
 }
 
 func (s *Server) resign() {
-	if s.reign != nil {
-		s.reign.end()
-		s.reign = nil
+	if s.leaderTerm != nil {
+		s.leaderTerm.end()
+		s.leaderTerm = nil
 	}
 }
 
-// MembersChanged tells that [ServerConfig].Members has another answer.
+// MembersChanged reports that the result of [ServerConfig].Members has changed.
 func (s *Server) MembersChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reign != nil {
-		s.reach()
+	if s.leaderTerm != nil {
+		s.startLinks()
 	}
 }
 
@@ -108,20 +108,20 @@ func (s *Server) Close() {
 	s.links.Wait()
 }
 
-// reach starts a link to each member that has none. The lock is held.
-func (s *Server) reach() {
+// startLinks starts a link to each member that has none. The lock is held.
+func (s *Server) startLinks() {
 	for _, m := range s.cfg.Members() {
-		if _, ok := s.reign.linked[m.ID]; ok || m.ID == s.cfg.NodeID {
+		if _, ok := s.leaderTerm.linked[m.ID]; ok || m.ID == s.cfg.NodeID {
 			continue
 		}
-		s.reign.linked[m.ID] = struct{}{}
-		f := &follower{server: s, reign: s.reign, id: m.ID, streams: make(map[uint64]*queue)}
+		s.leaderTerm.linked[m.ID] = struct{}{}
+		f := &follower{server: s, leaderTerm: s.leaderTerm, id: m.ID, streams: make(map[uint64]*queue)}
 		s.links.Go(f.run)
 	}
 }
 
 // leave reports whether a node has left the cluster, and if so forgets it, so that it can join again.
-func (s *Server) leave(r *reign, id uint64) bool {
+func (s *Server) leave(r *leaderTerm, id uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.addresses(id)) > 0 {
@@ -143,20 +143,20 @@ func (s *Server) addresses(id uint64) []string {
 // run keeps up the link to a follower as long as the term lasts and it is a member.
 func (f *follower) run() {
 	var logged string // the last reason in the log
-	for f.reign.ctx.Err() == nil && !f.server.leave(f.reign, f.id) {
+	for f.leaderTerm.ctx.Err() == nil && !f.server.leave(f.leaderTerm, f.id) {
 		c, err := f.dial()
 		if err == nil {
 			logged = ""
-			f.server.cfg.Logger.Info("another node passes group requests on", zap.Uint64("node", f.id), zap.Uint64("term", f.reign.term))
+			f.server.cfg.Logger.Info("another node forwards group requests to this leader", zap.Uint64("node", f.id), zap.Uint64("term", f.leaderTerm.term))
 			err = f.serve(c)
 			_ = c.Close()
-			f.server.cfg.Logger.Info("the link to another node has ended", zap.Uint64("node", f.id), zap.Uint64("term", f.reign.term), zap.Error(err))
-		} else if refused, ok := errors.AsType[*refusedError](err); ok && logged != refused.Error() && f.reign.ctx.Err() == nil {
+			f.server.cfg.Logger.Info("the link to another node has ended", zap.Uint64("node", f.id), zap.Uint64("term", f.leaderTerm.term), zap.Error(err))
+		} else if refused, ok := errors.AsType[*refusedError](err); ok && logged != refused.Error() && f.leaderTerm.ctx.Err() == nil {
 			logged = refused.Error()
-			f.server.cfg.Logger.Warn("another node does not take the link of its leader", zap.Uint64("node", f.id), zap.Error(err))
+			f.server.cfg.Logger.Warn("another node refuses the link of this leader", zap.Uint64("node", f.id), zap.Error(err))
 		}
 		select {
-		case <-f.reign.ctx.Done():
+		case <-f.leaderTerm.ctx.Done():
 		case <-time.After(dialPause):
 		}
 	}
@@ -174,7 +174,7 @@ func (e *refusedError) Error() string {
 
 // dial connects to the follower and greets it.
 func (f *follower) dial() (c *peer.Conn, err error) {
-	err = fmt.Errorf("no address is known of node %d", f.id)
+	err = fmt.Errorf("no address is known for node %d", f.id)
 	for _, addr := range f.server.addresses(f.id) {
 		if c, err = f.dialAt(addr); err == nil {
 			break
@@ -184,13 +184,13 @@ func (f *follower) dial() (c *peer.Conn, err error) {
 }
 
 func (f *follower) dialAt(addr string) (*peer.Conn, error) {
-	ctx, cancel := context.WithTimeout(f.reign.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(f.leaderTerm.ctx, dialTimeout)
 	defer cancel()
 	c, err := f.server.cfg.Dial(ctx, peer.Relay, addr, f.id)
 	if err != nil {
 		return nil, err
 	}
-	if err := greet(ctx, c, f.reign.term); err != nil {
+	if err := greet(ctx, c, f.leaderTerm.term); err != nil {
 		_ = c.Close()
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// stream is one connection of a client: a wire.Local that sends its requests to whoever leads, in their order.
+// stream is one connection of a client: a wire.Local that sends its requests to the leader, in their order.
 type stream struct {
 	router *Router
 	id     uint64
@@ -22,10 +22,10 @@ type stream struct {
 	newest      uint64    // number of the last one that was sent
 	count       uint64    // requests so far
 	sending     bool      // a goroutine is in send
-	stalled     time.Time // since when something has waited; zero: nothing does
-	inputEnded  bool      // the client sends nothing more: nothing waits any more
+	stalled     time.Time // since when a request has waited; zero: none does
+	inputEnded  bool      // the client has closed its side, so no request may wait
 	closed      bool
-	timer       *time.Timer // while one waits: ends it in time
+	timer       *time.Timer // expires the waiting requests
 }
 
 // Serve implements wire.Local.
@@ -56,7 +56,7 @@ func (s *stream) Serve(r *wire.Request) {
 	s.send()
 }
 
-// send sends what waits, as far as it may leave now. The lock is held, but not while a request is handed over.
+// send sends the waiting requests, as far as their order allows. The lock is held, but not while a request is forwarded.
 //
 // All requests in flight use one route. A request is sent again only after all requests in flight have ended, which keeps the
 // order.
@@ -102,21 +102,21 @@ func (s *stream) send() {
 	}
 }
 
-// findNext moves next on to a request that waits.
+// findNext advances next to a waiting request.
 func (s *stream) findNext() {
 	for s.next != nil && !s.next.waiting {
 		s.next = s.next.after
 	}
 }
 
-// resume goes on sending after there was a reason not to.
+// resume sends the waiting requests.
 func (s *stream) resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.send()
 }
 
-// expire refuses what has waited for too long.
+// expire refuses the requests that have waited for longer than the timeout.
 func (s *stream) expire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,8 +133,8 @@ func (s *stream) expire() {
 	s.send()
 }
 
-// answered hands an answer to the client.
-func (s *stream) answered(q *request, resp kmsg.Response) {
+// responded passes a response to the client.
+func (s *stream) responded(q *request, resp kmsg.Response) {
 	s.mu.Lock()
 	s.sent--
 	done := q.done
@@ -142,14 +142,14 @@ func (s *stream) answered(q *request, resp kmsg.Response) {
 	if q.commits() {
 		s.overtaken(q)
 	}
-	s.goOn()
+	s.resumeIfIdle()
 	s.mu.Unlock()
 	if !done {
 		q.client.Reply(resp)
 	}
 }
 
-// declined takes a request back from a node that does not lead.
+// declined handles a request that a former leader has declined: it is queued again, or refused.
 func (s *stream) declined(q *request, untouched bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,7 +175,7 @@ func (s *stream) declined(q *request, untouched bool) {
 		s.router.cfg.Metrics.refused()
 		q.refuse()
 	}
-	s.goOn()
+	s.resumeIfIdle()
 }
 
 // overtaken refuses waiting commits that are older than by. by may have taken effect, and they would undo it.
@@ -190,8 +190,8 @@ func (s *stream) overtaken(by *request) {
 	s.findNext()
 }
 
-// goOn resumes sending once nothing is in flight. It uses a new goroutine, since the caller must not block.
-func (s *stream) goOn() {
+// resumeIfIdle resumes sending once nothing is in flight. It uses a new goroutine, since the caller must not block.
+func (s *stream) resumeIfIdle() {
 	if s.sent == 0 && s.next != nil && !s.sending && !s.closed {
 		go s.resume()
 	}
@@ -232,28 +232,28 @@ func (s *stream) Left() {
 	s.findNext()
 }
 
-// close forgets everything: the client's connection has ended.
+// close abandons all requests: the client's connection has ended.
 func (s *stream) close() {
 	s.mu.Lock()
 	s.closed = true
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	var onWay []*request
+	var inFlight []*request
 	for q := s.first; q != nil; q = q.after {
 		if !q.waiting {
-			onWay = append(onWay, q)
+			inFlight = append(inFlight, q)
 		}
 	}
 	over := s.over
 	s.mu.Unlock()
 	s.router.forget(s)
-	if len(onWay) > 0 {
-		over.abandon(s, onWay)
+	if len(inFlight) > 0 {
+		over.abandon(s, inFlight)
 	}
 }
 
-// yield refuses what could wait for long.
+// yield refuses the requests that wait for a leader or for other members.
 func (s *stream) yield() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

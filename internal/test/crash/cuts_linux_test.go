@@ -25,11 +25,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
-const cutPatience = time.Minute
+const cutTimeout = time.Minute
 
 func eventually(t *testing.T, what string, check func(c *assert.CollectT)) {
 	t.Helper()
-	require.EventuallyWithT(t, check, cutPatience, 50*time.Millisecond, what)
+	require.EventuallyWithT(t, check, cutTimeout, 50*time.Millisecond, what)
 }
 
 func clientOf(t *testing.T, addr string, options ...kgo.Opt) *kgo.Client {
@@ -119,13 +119,13 @@ func TestDaemonCutOffFromKafkaGivesUpItsClients(t *testing.T) {
 	require.NoError(t, err)
 
 	requireReplaced(t, c, victim, 0)
-	require.NoError(t, conn.SetDeadline(time.Now().Add(cutPatience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(cutTimeout)))
 	_, err = conn.Read(make([]byte, 1))
 	require.ErrorIs(t, err, syscall.ECONNRESET, "a request that waits for the broker ends with its connection; franz-go would not retry after EOF")
 	again, err := net.Dial("tcp", addressOf(&brokers[i]))
 	require.NoError(t, err)
 	defer again.Close()
-	require.NoError(t, again.SetDeadline(time.Now().Add(cutPatience)))
+	require.NoError(t, again.SetDeadline(time.Now().Add(cutTimeout)))
 	_, err = again.Read(make([]byte, 1))
 	require.ErrorIs(t, err, syscall.ECONNRESET, "Java comes back at once, and would stay")
 	eventually(t, "it is not ready", func(ct *assert.CollectT) { require.Contains(ct, readiness(t.Context(), victim), "reaches no broker") })

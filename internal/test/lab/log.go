@@ -64,7 +64,7 @@ func (l *Log) Await(ctx context.Context, from int, words ...string) error {
 	}
 }
 
-// Snapshots returns how many snapshots the node has begun, and whether the last one is unfinished. A lone voter logs them only at
+// Snapshots returns how many snapshots the node has begun, and whether the last one is unfinished. A single voter logs them only at
 // level debug.
 func (l *Log) Snapshots() (begun int, unfinished bool) {
 	const begin, end = "starting snapshot up to", "snapshot complete up to" // Raft's messages

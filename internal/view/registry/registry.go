@@ -50,7 +50,7 @@ type Registry struct {
 
 var kind = replicated.Kind[view.Image]{
 	Name: "the views", Key: view.CopyKey, Is: view.IsRecord, Append: view.Append, Decode: view.Decode,
-	Follows: (*view.Image).Follows, OfRest: view.ConcernsGroups,
+	Follows: (*view.Image).Follows, PassOn: view.ConcernsGroups,
 }
 
 // New returns a registry without views.
