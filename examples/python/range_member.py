@@ -74,8 +74,22 @@ def subscription(applied, workers, held, reset=0, reset_millis=0):
 
 def commit_metadata(ranges):
     """Returns a Commit in its text form. Ranges are (lo, hi, lease, flags, offset, leader epoch) in ascending order."""
-    commit = b"KR\1\3\1\1" + array([struct.pack(">IIQBqi", *r) for r in ranges], "H") + b"\0\0"
-    return "KR1:" + base64.urlsafe_b64encode(commit).decode().rstrip("=")
+    return text_form(b"KR\1\3\1\1" + array([struct.pack(">IIQBqi", *r) for r in ranges], "H") + b"\0\0")
+
+
+def text_form(frame: bytes) -> str:
+    return "KR1:" + base64.urlsafe_b64encode(frame).decode().rstrip("=")
+
+
+def filter_rack(topic: str, partition: int, ranges: list[tuple[int, int]]) -> str:
+    """Returns the rack of a Fetch for the ascending ranges (lo, hi) of one partition: a Filter, or "" if they are all of it."""
+    joined: list[tuple[int, int]] = []
+    for lo, hi in ranges:
+        joined.append((joined.pop()[0] if joined and joined[-1][1] + 1 == lo else lo, hi))
+    if joined == [(0, 2**32 - 1)]:
+        return ""
+    partitions = array([struct.pack(">i", partition) + array([struct.pack(">II", *r) for r in joined], "H")], "H")
+    return text_form(b"KR\1\7\1" + array([text(topic) + partitions], "H") + text("") + b"\0\0")
 
 
 def read_assignment(data):
@@ -135,17 +149,18 @@ def slot_of(key, offset):
 
 
 def read_batches(data, start, aborted=()):
-    """Returns the records in what was read from an offset on, as (offset, leader epoch, key), and the offset that follows.
+    """Returns the records in what was read from an offset on, as (offset, leader epoch, key), the offset that follows, and
+    the leader epoch of the last batch. That batch may be a progress marker, a control batch like any other.
 
     aborted lists the transactions to drop, as (producer id, first offset).
     """
-    records, end, r = [], start, Reader(data)
+    records, end, last_epoch, r = [], start, -1, Reader(data)
     while len(data) - r.at >= 61:
         base, size, epoch, magic, _, attributes, last = r.read("qiibIhi")
         if size - 15 > len(data) - r.at:
             break  # the last batch may be cut
         check(magic == 2 and attributes & 7 < 2, "only uncompressed record batches and gzip can be read here")
-        producer, body, end = r.read("qqqhii")[2], r.take(size - 49), base + last + 1
+        producer, body, end, last_epoch = r.read("qqqhii")[2], r.take(size - 49), base + last + 1, epoch
         dropped = [(p, first) for p, first in aborted if p == producer and first < end and attributes & 16]
         if attributes & 32:  # a marker ends the transaction
             aborted = [a for a in aborted if a not in dropped]
@@ -154,11 +169,12 @@ def read_batches(data, start, aborted=()):
             record = Reader(batch.take(batch.varint()))
             _, _, offset, size = record.read("b"), record.varint(), base + record.varint(), record.varint()
             records.append((offset, epoch, record.take(size) if size >= 0 else None))
-    return records, end
+    return records, end, last_epoch
 
 
 class Member:
     read_committed = False
+    can_filter = False  # the daemon offers filtered fetch
 
     def __init__(self, args):
         self.args, self.streams, self.coordinator, self.leaders = args, {}, None, {}
@@ -235,15 +251,19 @@ class Member:
         """Reads a partition from an offset on."""
         if partition not in self.leaders:
             self.leaders = self.leaders_of(self.args.topic)
-        row = array([text(self.args.topic) + array([struct.pack(">iqi", partition, offset, 1 << 16)])])
-        r = self.ask(self.leaders[partition], 1, 4, struct.pack(">iiiib", -1, 50, 1, 1 << 16, self.read_committed) + row)
-        r.read("ii"), r.text(), r.read("ii")  # throttle time, one topic, one partition
-        code, aborted, size = r.read("hqq")[0], [r.read("qq") for _ in range(r.read("i"))], r.read("i")
+        # Ranges are granted only between two fetches, so a response never advances a range that its filter did not name.
+        rack = filter_rack(self.args.topic, partition, [(r.lo, r.hi) for r in self.held[partition]]) if self.can_filter else ""
+        row = array([text(self.args.topic) + array([struct.pack(">iiqqi", partition, -1, offset, -1, 1 << 16)])])
+        head = struct.pack(">iiiibii", -1, 50, 1, 1 << 16, self.read_committed, 0, -1)  # no fetch session
+        r = self.ask(self.leaders[partition], 1, 11, head + row + array([]) + text(rack))
+        self.judge(r.read("ihi")[1])  # between the throttle time and the session id
+        r.read("i"), r.text(), r.read("ii")  # one topic, one partition
+        code, aborted, size = r.read("hqqq")[0], [r.read("qq") for _ in range(r.read("i"))], r.read("ii")[1]
         if code == OFFSET_OUT_OF_RANGE:  # records were deleted that nobody has processed: go on where the log begins
             row = array([text(self.args.topic) + array([struct.pack(">iq", partition, -2)])])
             r = self.ask(self.leaders[partition], 2, 1, struct.pack(">i", -1) + row)
             r.read("i"), r.text()
-            return [], r.read("iihqq")[4]
+            return [], r.read("iihqq")[4], -1
         self.judge(code)
         return read_batches(r.take(max(0, size)), offset, aborted)
 
@@ -255,7 +275,7 @@ class Member:
 
     def process(self, partition, ranges):
         """Reads a partition on from where the first of its ranges is, and processes records for half a second at most."""
-        records, end = self.read_on(partition, min(r.offset for r in ranges))
+        records, end, last_epoch = self.read_on(partition, min(r.offset for r in ranges))
         pause = time.monotonic() + 0.5
         for offset, epoch, key in records:
             slot = slot_of(key, offset)
@@ -267,7 +287,8 @@ class Member:
                         self.handle(partition, offset, key, r)
                     r.offset, r.leader_epoch = offset + 1, epoch
         for r in ranges:
-            r.offset = max(r.offset, min(end, r.until))  # over gaps and control records
+            if r.offset < min(end, r.until):  # over gaps, control records and the records that the daemon has omitted
+                r.offset, r.leader_epoch = min(end, r.until), last_epoch
 
     def tend(self):
         """Sends a heartbeat and commits, if it is time for it. Tells whether to go on with what is held."""
@@ -284,6 +305,7 @@ class Member:
                 if not self.coordinator:
                     features = self.ask(self.bootstrap, 18, 3, b"\0\7python\0021\0").data  # of ApiVersions
                     check(b"keyrange.version\0\1" in features, "the coordinator does not know key ranges")
+                    self.can_filter = b"keyrange.filter\0\1" in features
                     r = self.ask(self.bootstrap, 10, 0, text(self.args.group))
                     self.judge(r.read("hi")[0])
                     self.coordinator = r.text(), r.read("i")
@@ -303,7 +325,7 @@ class Member:
             except OSError as e:
                 print("again: %s" % e, file=sys.stderr)
                 self.streams, self.coordinator, self.leaders = {}, None, {}
-                self.bootstrap, *self.others = *self.others, self.bootstrap  # the next one, if there are several
+                self.bootstrap, *self.others = self.others + [self.bootstrap]  # the next one, if there are several
                 time.sleep(0.1)
 
 

@@ -54,6 +54,11 @@ class Frames(unittest.TestCase):
             with self.subTest(v["name"]):
                 self.assertEqual(v["text"], commit(v["fields"]))
 
+    def test_filter(self) -> None:
+        want = next(v["text"] for v in vectors("rack") if v["name"] == "half of one partition")
+        self.assertEqual(want, range_member.filter_rack("orders", 0, [(0, 9), (10, 2**31 - 1)]))
+        self.assertEqual("", range_member.filter_rack("orders", 0, [(0, 9), (10, TOP)]))
+
     def test_assignment(self):
         for v in vectors("assignment"):
             with self.subTest(v["name"]):
@@ -138,7 +143,7 @@ class Member(unittest.TestCase):
 
     def test_batches(self):
         data = batch(5, [b"a", None, b""]) + batch(8, [b"b"], last=4, attributes=1) + batch(13, [b"\0\0\0\0"], attributes=32)
-        records, end = range_member.read_batches(data + batch(14, [b"c"])[:-1], 6)
+        records, end, _ = range_member.read_batches(data + batch(14, [b"c"])[:-1], 6)
         self.assertEqual(14, end, "gaps and control records are passed over, a batch that is cut is not")
         self.assertEqual([(5, 3, b"a"), (6, 3, None), (7, 3, b""), (8, 3, b"b")], records)
 
@@ -160,6 +165,23 @@ class Member(unittest.TestCase):
         self.hold((0, TOP, math.inf, 0))
         self.assertEqual([0], self.process(batch(0, [b"a"], last=9), batch(10, [b"\0\0\0\0"], attributes=32)))
         self.assertEqual([11], self.offsets())
+
+    def test_a_progress_marker_advances_the_offset_and_the_leader_epoch(self) -> None:
+        self.hold((2**31, TOP, math.inf, 0))
+        self.assertEqual([2], self.process(batch(2, [b"a"]), batch(99, [b"\0\0KR"], attributes=32, epoch=4)))
+        self.assertEqual([(100, 4)], [(r.offset, r.leader_epoch) for r in self.member.held[0]])
+
+    def test_a_fetch_has_a_filter_only_if_the_daemon_offers_it(self) -> None:
+        self.hold((0, 99, math.inf, 0))
+        partition = struct.pack(">ihqqqii", 0, 0, 1, 1, 0, -1, -1) + range_member.text(batch(0, [b"a"]), "i")
+        response = struct.pack(">ihii", 0, 0, 0, 1) + range_member.text("t") + range_member.array([partition])
+        self.member.leaders = {0: ("localhost", 1)}
+        for self.member.can_filter, rack in (False, ""), (True, range_member.filter_rack("t", 0, [(0, 99)])):
+            self.member.ask = mock.Mock(return_value=range_member.Reader(response))
+            self.assertEqual(([(0, 3, b"a")], 1, 3), self.member.read_on(0, 0))
+            _, key, version, body = self.member.ask.call_args.args
+            self.assertEqual((1, 11), (key, version))
+            self.assertTrue(body.endswith(range_member.array([]) + range_member.text(rack)))
 
     def test_until_is_reached_and_not_passed(self):
         self.hold((0, TOP, 3, 0))

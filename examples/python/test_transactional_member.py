@@ -26,5 +26,5 @@ class Transactions(unittest.TestCase):
 
     def test_aborted_records_are_dropped_and_count_as_read(self) -> None:
         log = batch(0, 7) + batch(1, 7, True) + batch(2, 7) + batch(3, 8) + batch(4, 7, True) + batch(5, 7) + batch(6, 7, True) + batch(7, 7)
-        records, end = read_batches(log, 0, [(7, 7), (7, 2)])
+        records, end, _ = read_batches(log, 0, [(7, 7), (7, 2)])
         self.assertEqual(([0, 3, 5], 8), ([offset for offset, _, _ in records], end))
