@@ -31,6 +31,10 @@ func TestDocumentedExamples(t *testing.T) {
 	require.Contains(t, doc, "`"+string(AppendMetadata(nil, f))+"`")
 	require.Contains(t, doc, fmt.Sprintf("`% x`", AppendProgressRequest(nil, &ProgressRequest{})))
 
+	rack, sent := FitRack(&Filter{Topics: []FilterTopic{filterTopic("orders", span(0, 0x7fffffff))}})
+	require.Contains(t, doc, "`"+rack+"`")
+	require.Contains(t, strings.NewReplacer(" ", "", "|", "").Replace(doc), hex.EncodeToString(AppendFilter(nil, sent)))
+
 	slots := regexp.MustCompile("(?m)^\\| (.+) \\| `([0-9a-f]{16})` \\| `([0-9a-f]{8})` \\|$").FindAllStringSubmatch(doc, -1)
 	require.Len(t, slots, 10)
 	for _, s := range slots {
