@@ -23,15 +23,11 @@ func (w *world) take(r keyrange.CommitRange) Answer {
 			require.False(w.t, !t.Lost() && r.Range.Has(t.Slot), "a range is given back while a record of it runs")
 		}
 	}
+	w.cut(r.Range) // before any cell changes hands
 	for i := range w.cells {
 		c := &w.cells[i]
-		both := c.r.Overlap(r.Range)
-		if both.Empty() {
+		if !r.Range.Covers(c.r) {
 			continue
-		}
-		if both != c.r { // A part of a cell: it becomes two or three.
-			w.cut(both)
-			return w.take(r)
 		}
 		if c.committed < r.Position.Offset || r.Reset {
 			c.committed = r.Position.Offset
