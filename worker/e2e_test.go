@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -49,12 +50,14 @@ type dev struct {
 	cl        *kgo.Client
 }
 
+// quickRebalances are flags of the daemon.
+var quickRebalances = []string{
+	"--group.min.session.timeout.ms", "500", "--group.keyrange.rebalance.pause.ms", "100", "--group.keyrange.log.check.ms", "500",
+}
+
 func newDev(t *testing.T, topics string, flags ...string) *dev {
 	t.Helper()
-	bootstrap := startDaemon(t, append([]string{
-		"dev", "--topics", topics, "--group.min.session.timeout.ms", "500",
-		"--group.keyrange.rebalance.pause.ms", "100", "--group.keyrange.log.check.ms", "500",
-	}, flags...)...)
+	bootstrap := startDaemon(t, slices.Concat([]string{"dev", "--topics", topics}, quickRebalances, flags)...)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
@@ -66,6 +69,11 @@ func startDaemon(t *testing.T, command ...string) (bootstrap string) {
 	t.Helper()
 	bin, err := daemonBinary()
 	require.NoError(t, err)
+	return startBinary(t, bin, command...)
+}
+
+func startBinary(t *testing.T, bin string, command ...string) (bootstrap string) {
+	t.Helper()
 	ports, err := realkafka.ReservePorts(3)
 	require.NoError(t, err)
 	t.Cleanup(ports.Release)
@@ -180,4 +188,19 @@ func (r *runs) once(t *testing.T) {
 			seen[k] = true
 		}
 	}
+}
+
+// startKafka starts one broker of Apache Kafka, and returns its address.
+func startKafka(t *testing.T) string {
+	t.Helper()
+	if !withKafka {
+		t.Skip("starts Apache Kafka: set COORDINATORD_KAFKA=1, as make interop-worker does")
+	}
+	cluster, err := realkafka.Start(t.Context(), realkafka.Options{Brokers: 1, Heap: "512m", Dir: t.TempDir(), Properties: map[string]string{
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "300", "auto.create.topics.enable": "false",
+		"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
+	}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = cluster.Close() })
+	return cluster.Bootstrap()
 }

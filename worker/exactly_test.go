@@ -19,8 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 var (
@@ -30,16 +28,7 @@ var (
 )
 
 func TestExactlyOnceOnKafka(t *testing.T) {
-	if !withKafka {
-		t.Skip("starts Apache Kafka: set COORDINATORD_KAFKA=1, as make interop-worker does")
-	}
-	cluster, err := realkafka.Start(t.Context(), realkafka.Options{Brokers: 1, Heap: "512m", Dir: t.TempDir(), Properties: map[string]string{
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "300", "auto.create.topics.enable": "false",
-		"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
-	}})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = cluster.Close() })
-	d := beside(t, cluster.Bootstrap(), "--group.min.session.timeout.ms", "500", "--group.keyrange.rebalance.pause.ms", "100",
+	d := beside(t, startKafka(t), "--group.min.session.timeout.ms", "500", "--group.keyrange.rebalance.pause.ms", "100",
 		"--group.keyrange.isolation", "read_uncommitted", "--transaction-version", *exactVersion)
 	first := newPipeline(t, d, 1) // Kafka creates its internal topics now, and not within the short timeouts below.
 	first.feed("k")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,19 +60,25 @@ func TestAKilledProcessIsReplaced(t *testing.T) {
 	ks := keys(3000, 60)
 	d.produce("t", 0, ks...)
 	log := newRuns()
-	slow := func(context.Context, *kgo.Record) error { time.Sleep(time.Millisecond); return nil }
-	config := func(workers ...string) Config {
-		cfg := d.config("g", log, workers...)
-		cfg.Handler, cfg.SessionTimeout = slow, time.Second
-		return cfg
+	var handled atomic.Int32
+	busy, crashed := make(chan struct{}), make(chan struct{})
+	cfg := d.config("g", log, "a1", "a2")
+	cfg.SessionTimeout, cfg.Handler = time.Second, func(context.Context, *kgo.Record) error {
+		if n := handled.Add(1); n == 100 {
+			close(busy)
+		} else if n > 100 {
+			<-crashed
+			return errors.New("the process is dead")
+		}
+		return nil
 	}
-	a := start(t, config("a1", "a2"))
-	b := start(t, config("b1", "b2"))
-	require.Eventually(t, func() bool {
-		w := log.workers()
-		return w["a1"] > 50 && w["b1"] > 50
-	}, time.Minute, 10*time.Millisecond)
+	a := start(t, cfg)
+	next(t, busy)
+	b := start(t, d.config("g", log, "b1", "b2"))
+	require.Eventually(t, func() bool { return log.workers()["b1"] > 0 }, time.Minute, 10*time.Millisecond)
 	close(a.crash)
+	next(t, a.done)
+	close(crashed)
 	log.await(t, 3000)
 	d.committed("g", "t", 0, 3000)
 	require.NoError(t, b.stop())
@@ -281,32 +288,23 @@ func TestAProcessThatIsCutOffFencesItself(t *testing.T) {
 	d := newDev(t, "t:1")
 	log := newRuns()
 	var net cable
-	begun, ended := make(chan struct{}, 10), make(chan error, 10)
+	var begun atomic.Bool
+	ended := make(chan error, 1)
 	var lost sync.Map
 	cfg := d.config("g", log, "a")
 	cfg.SessionTimeout, cfg.Options = time.Second, []kgo.Opt{kgo.Dialer(net.dial)}
 	cfg.OnLost = func(ranges []Range) { lost.Store("ranges", len(ranges)) }
 	cfg.Handler = func(ctx context.Context, r *kgo.Record) error {
-		if string(r.Key) != "long" {
+		if string(r.Key) != "long" || begun.Swap(true) {
 			return nil
 		}
-		select {
-		case begun <- struct{}{}:
-		default:
-			return nil
-		}
+		net.set(true)
 		<-ctx.Done()
 		ended <- ctx.Err()
 		return ctx.Err()
 	}
 	a := start(t, cfg)
 	d.produce("t", 0, "x", "long")
-	<-begun
-	begun <- struct{}{} // From now on it goes through.
-	for len(begun) < cap(begun) {
-		begun <- struct{}{}
-	}
-	net.set(true)
 	select {
 	case err := <-ended:
 		require.ErrorIs(t, err, context.Canceled)
