@@ -131,18 +131,25 @@ func (c *Cluster) CatchUp(ctx context.Context, n *Node) error {
 	})
 }
 
-// Transfer hands leadership to a node, and returns once that leads.
+// Transfer hands leadership to a node, and returns once that node was seen leading. An election may interrupt a transfer, so it is
+// repeated.
 func (c *Cluster) Transfer(ctx context.Context, to *Node) error {
-	for {
-		leader, err := c.Leader(ctx)
-		if err != nil || leader == to {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	defer cancel()
+	return poll(ctx, func() error {
+		if leader, err := c.Leader(ctx); err != nil || leader == to {
 			return err
 		}
 		cmd := exec.CommandContext(ctx, to.Bin, "cluster", "transfer", fmt.Sprint(to.ID), "--node", to.Raft)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("hand leadership to node %d: %w: %s", to.ID, err, bytes.TrimSpace(out))
 		}
-	}
+		leader, err := c.Leader(ctx)
+		if err == nil && leader != to {
+			return fmt.Errorf("node %d leads after the transfer to node %d", leader.ID, to.ID)
+		}
+		return err
+	})
 }
 
 // Advertised waits until all nodes have registered and agree which node clients are sent to for a broker, and returns that node.

@@ -1,68 +1,121 @@
 package lab
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
-// readyTimeout bounds how long a daemon may take to print its BOOTSTRAP line.
-const readyTimeout = 60 * time.Second
+// asDaemon is set in the environment of the processes that a test binary starts from itself.
+const asDaemon = "TEST_AS_COORDINATORD"
+
+// TestBinary lets the test binary of the daemon's own package stand in for the daemon, so that the race detector covers it. TestMain
+// calls it first. In a process that a test has started it runs main, which must exit; otherwise it returns the path for [Options.Bin].
+func TestBinary(main func()) (string, error) {
+	if os.Getenv(asDaemon) != "" {
+		main()
+	}
+	bin, err := os.Executable()
+	return bin, errors.Join(err, os.Setenv(asDaemon, "1"))
+}
 
 // Daemon is a running daemon; it does not outlive the calling process.
 type Daemon struct {
 	*realkafka.Process
-	Bootstrap string        // what it printed
-	Took      time.Duration // from the start of the process to the BOOTSTRAP line
+	Bootstrap string        // from its BOOTSTRAP line; set by Serving
+	Took      time.Duration // from the start of the process to that line; set by Serving
+
+	began  time.Time
+	stdout output
+}
+
+// output collects standard output.
+type output struct {
+	mu        sync.Mutex
+	text      []byte
+	firstLine chan struct{} // closed when the first line is complete
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !slices.Contains(o.text, '\n') && slices.Contains(p, '\n') {
+		close(o.firstLine)
+	}
+	o.text = append(o.text, p...)
+	return len(p), nil
 }
 
 // StartDaemon starts the binary with args and waits for its BOOTSTRAP line. Its log goes to log.
 func StartDaemon(ctx context.Context, bin string, log io.Writer, args ...string) (*Daemon, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	out, in, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
 	cmd := exec.Command(bin, args...)
-	cmd.Stderr, cmd.Stdout = log, in
-	begin := time.Now()
-	p, err := realkafka.StartProcess(cmd)
-	_ = in.Close()
+	cmd.Stderr = log
+	d, err := launch(cmd)
 	if err != nil {
-		_ = out.Close()
 		return nil, err
 	}
-	lines := make(chan string, 1)
-	go func() {
-		defer out.Close()
-		r := bufio.NewReader(out)
-		line, _ := r.ReadString('\n')
-		lines <- strings.TrimSpace(line)
-		_, _ = io.Copy(io.Discard, r)
-	}()
-	select {
-	case line := <-lines:
-		addr, ok := strings.CutPrefix(line, "BOOTSTRAP=")
-		if !ok {
-			p.Kill()
-			return nil, fmt.Errorf("the daemon printed %q instead of its BOOTSTRAP line", line)
-		}
-		return &Daemon{Process: p, Bootstrap: addr, Took: time.Since(begin)}, nil
-	case <-ctx.Done():
-		p.Kill()
-		return nil, fmt.Errorf("the daemon was not ready: %w", ctx.Err())
+	if err := d.Serving(ctx); err != nil {
+		d.Kill()
+		return nil, err
 	}
+	return d, nil
+}
+
+func launch(cmd *exec.Cmd) (d *Daemon, err error) {
+	d = &Daemon{began: time.Now(), stdout: output{firstLine: make(chan struct{})}}
+	cmd.Stdout = &d.stdout
+	d.Process, err = realkafka.StartProcess(cmd)
+	return d, err
+}
+
+// Serving waits for the BOOTSTRAP line. A daemon of a cluster may print it before it knows a leader; see [Node.Ready].
+func (d *Daemon) Serving(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	select {
+	case <-d.stdout.firstLine:
+	case <-d.Done():
+	case <-ctx.Done():
+		return fmt.Errorf("the daemon was not ready: %w", ctx.Err())
+	}
+	line, _, _ := strings.Cut(d.Stdout(), "\n")
+	addr, ok := strings.CutPrefix(line, "BOOTSTRAP=")
+	if !ok {
+		return fmt.Errorf("the daemon printed %q instead of its BOOTSTRAP line", line)
+	}
+	d.Bootstrap, d.Took = addr, time.Since(d.began)
+	return nil
+}
+
+// Stdout returns the standard output so far.
+func (d *Daemon) Stdout() string {
+	d.stdout.mu.Lock()
+	defer d.stdout.mu.Unlock()
+	return string(d.stdout.text)
+}
+
+// ExitCode waits for the end of the process and returns its exit code, -1 if a signal ended it.
+func (d *Daemon) ExitCode(ctx context.Context) (int, error) {
+	select {
+	case <-d.Done():
+	case <-ctx.Done():
+		return 0, fmt.Errorf("the daemon does not exit: %w", ctx.Err())
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](d.Err()); ok {
+		return exit.ExitCode(), nil
+	}
+	return 0, d.Err()
 }
 
 // Stop ends the daemon with SIGTERM. A timeout or an exit status other than 0 is an error.

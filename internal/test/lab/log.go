@@ -16,6 +16,14 @@ type Log struct {
 	written chan struct{} // closed at the next write
 }
 
+func createLog(path string) (*Log, error) {
+	file, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	return &Log{file: file, written: make(chan struct{})}, nil
+}
+
 // Write appends to the log.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()

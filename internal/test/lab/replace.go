@@ -94,7 +94,7 @@ func (c *Cluster) passSnapshot(ctx context.Context, from, to *Node) error {
 	if err := from.Start(ctx); err != nil {
 		return err
 	}
-	if err := poll(ctx, func() error { return c.Transfer(ctx, from) }); err != nil {
+	if err := c.Transfer(ctx, from); err != nil {
 		return err
 	}
 	return c.Replace(ctx, to)

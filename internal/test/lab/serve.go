@@ -52,6 +52,33 @@ func NewServer(bin, dataDir, kafka string, firstBroker int, log io.Writer, args 
 	return s, nil
 }
 
+// SetArgs replaces the command line, and takes the addresses from it. The daemon must not run.
+func (s *Server) SetArgs(args []string) {
+	s.Args, s.Bootstrap, s.HTTP, s.Raft = args, Flag(args, "--listen"), Flag(args, "--http"), Flag(args, "--raft-listen")
+}
+
+// Flag returns the value that follows a flag in a command line, or "".
+func Flag(args []string, name string) string {
+	if i := slices.Index(args, name); i >= 0 {
+		return args[i+1]
+	}
+	return ""
+}
+
+// WithFlags returns a copy of a command line in which flags, given as pairs of name and value, are set. An empty value removes a flag.
+func WithFlags(args []string, pairs ...string) []string {
+	args = slices.Clone(args)
+	for pair := range slices.Chunk(pairs, 2) {
+		if i := slices.Index(args, pair[0]); i >= 0 {
+			args = slices.Delete(args, i, i+2)
+		}
+		if pair[1] != "" {
+			args = append(args, pair...)
+		}
+	}
+	return args
+}
+
 // Start starts the daemon; the one started before must have ended.
 func (s *Server) Start(ctx context.Context) (*Daemon, error) {
 	return StartDaemon(ctx, s.Bin, s.log, s.Args...)
@@ -71,21 +98,31 @@ func (s *Server) Metric(ctx context.Context, name string) (float64, error) {
 	return 0, fmt.Errorf("the daemon at %s has no metric %s", s.HTTP, name)
 }
 
+// Get returns the status and the body of a response of the daemon's HTTP port.
+func (s *Server) Get(ctx context.Context, path string) (status int, body []byte, err error) {
+	return request(ctx, http.DefaultClient, s.HTTP, path)
+}
+
 func get(ctx context.Context, client *http.Client, addr, path string) ([]byte, error) {
+	status, body, err := request(ctx, client, addr, path)
+	if err == nil && status != http.StatusOK {
+		err = fmt.Errorf("the daemon at %s answers %s with status %d: %s", addr, path, status, body)
+	}
+	return body, err
+}
+
+func request(ctx context.Context, client *http.Client, addr, path string) (status int, body []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the daemon at %s answers %s with %s: %s", addr, path, resp.Status, text)
-	}
-	return text, err
+	body, err = io.ReadAll(resp.Body)
+	return resp.StatusCode, body, err
 }
 
 // Close gives the ports back.

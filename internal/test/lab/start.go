@@ -35,6 +35,8 @@ type Options struct {
 	Nodes int      // in mode Replicated; default: 3
 	Args  []string // added to each daemon's command line
 
+	Stopped bool // the nodes are prepared, and the test starts them
+
 	Bin    string   // default: built from the source
 	Tags   []string // for that build; see [Build]
 	Faults []Fault  // to be injected; some need build tags, or a proxy between the nodes
@@ -54,7 +56,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err == nil {
 		err = c.addNodes(&o)
 	}
-	if err == nil {
+	if err == nil && !o.Stopped {
 		err = c.Start(ctx)
 	}
 	if err != nil {
@@ -151,12 +153,11 @@ func (c *Cluster) addNode(o *Options) (n *Node, err error) {
 	if n.ID == 1 {
 		name = cmp.Or(o.LogFile, name)
 	}
-	file, err := os.Create(name)
+	log, err := createLog(name)
 	if err != nil {
 		return nil, err
 	}
-	n.Log = &Log{file: file, written: make(chan struct{})}
-	c.cleanup = append(c.cleanup, func() { _ = file.Close() })
+	n.Log, c.cleanup = log, append(c.cleanup, func() { _ = log.file.Close() })
 	if n.Server, err = NewServer(o.Bin, n.Dir, c.Kafka, o.FirstBroker, n.Log, o.Args...); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -41,7 +40,7 @@ func TestLoadsNoticeLostCommits(t *testing.T) {
 		_, err := l.Served(t.Context())
 		require.NoError(t, err)
 	}
-	require.Eventually(t, func() bool { return burst.Commits() > 0 }, time.Minute, time.Millisecond)
+	Until(t, func() bool { return burst.Commits() > 0 })
 	wipe := Fault{run: func(ctx context.Context, in *incident) error {
 		in.Kill()
 		return errors.Join(os.RemoveAll(in.leader.Dir), in.Start(ctx))

@@ -3,6 +3,7 @@ package load
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
@@ -24,6 +25,7 @@ const (
 type Conn struct {
 	net.Conn
 	Patience time.Duration // how long an answer may take; default: 30 s
+	Retry    bool          // Request repeats a request that the coordinator could not serve, as clients do
 	r        *bufio.Reader
 	corr     int32
 }
@@ -54,6 +56,15 @@ func Frame(req kmsg.Request, corr int32) []byte {
 
 // Request sends req and reads its answer.
 func (c *Conn) Request(req kmsg.Request) (kmsg.Response, error) {
+	if !c.Retry {
+		return c.roundTrip(req)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(c.Patience, answerTimeout))
+	defer cancel()
+	return retry(ctx, func() (kmsg.Response, error) { return c.roundTrip(req) })
+}
+
+func (c *Conn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	if err := c.Send(req); err != nil {
 		return nil, err
 	}

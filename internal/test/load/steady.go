@@ -143,9 +143,11 @@ func (g *Steady) serve(ctx context.Context, addr string) error {
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	c.Retry = g.Strict // the daemon refuses an OffsetFetch while Kafka is slow, which is no disturbance of the commits
 	if err := g.Verify(c); err != nil {
 		return err
 	}
+	c.Retry = false
 	for n := 1; ; n++ {
 		if g.leaving {
 			if err := g.leave(c); err != nil {
