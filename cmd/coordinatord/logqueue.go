@@ -59,11 +59,16 @@ func (q *logQueue) Sync() error {
 	q.flushed = append(q.flushed, done)
 	q.changed.Signal()
 	q.mu.Unlock()
-	timer := time.NewTimer(logFlushTimeout)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
+	// Counted in ticks: a deadline would pass while the process is paused, and the last lines before the exit would be lost.
+	const ticks = 10
+	ticker := time.NewTicker(logFlushTimeout / ticks)
+	defer ticker.Stop()
+	for range ticks {
+		select {
+		case <-done:
+			return nil
+		case <-ticker.C:
+		}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,21 +14,15 @@ import (
 )
 
 // TestLogReaderThatStandsStill: a line never waits for the reader, and what was dropped is counted and told.
-func TestLogReaderThatStandsStill(t *testing.T) {
+func TestLogReaderThatStandsStill(t *testing.T) { synctest.Test(t, testLogReaderThatStandsStill) }
+
+func testLogReaderThatStandsStill(t *testing.T) {
 	r, w := io.Pipe() // takes nothing until it is read
 	log, queue := startLog("json", "info", w)
-	written := make(chan struct{})
-	const lines = 3000
-	go func() {
-		defer close(written)
-		for i := range lines {
-			log.Info("line", zap.Int("n", i), zap.String("pad", strings.Repeat("x", 1000)))
-		}
-	}()
-	select {
-	case <-written:
-	case <-time.After(patience):
-		t.Fatal("the log waits for its reader")
+	const lines = 1500
+	for i := range lines { // a line that waited would be a deadlock of the bubble
+		log.Info("line", zap.Int("n", i), zap.String("pad", strings.Repeat("x", 1000)))
+		synctest.Wait()
 	}
 	dropped := queue.dropped.Load()
 	require.Positive(t, dropped)
@@ -66,26 +61,21 @@ func TestLogReaderThatStandsStill(t *testing.T) {
 
 // TestLogIsFlushed: what was logged is there when close returns, and a reader that takes nothing delays it by a bound.
 func TestLogIsFlushed(t *testing.T) {
-	out := &buffer{}
-	log, queue := startLog("console", "info", out)
-	for i := range 100 {
-		log.Info(fmt.Sprint("line ", i))
-	}
-	queue.close()
-	require.Equal(t, 100, strings.Count(out.String(), "\n"))
-
-	r, w := io.Pipe()
-	log, queue = startLog("console", "info", w)
-	log.Info("nobody reads this")
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		log, queue := startLog("console", "info", &out)
+		for i := range 100 {
+			log.Info(fmt.Sprint("line ", i))
+		}
 		queue.close()
-	}()
-	select {
-	case <-closed:
-	case <-time.After(patience):
-		t.Fatal("the end waits for the log's reader")
-	}
-	require.NoError(t, r.Close()) // lets the goroutine go
+		require.Equal(t, 100, strings.Count(out.String(), "\n"))
+
+		r, w := io.Pipe()
+		log, queue = startLog("console", "info", w)
+		log.Info("nobody reads this")
+		began := time.Now()
+		queue.close()
+		require.Equal(t, logFlushTimeout, time.Since(began))
+		require.NoError(t, r.Close()) // lets the goroutine go
+	})
 }
