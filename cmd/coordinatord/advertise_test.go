@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // Clients on the same machine get through with 0.0.0.0, so a daemon that was run like that goes on.
@@ -11,14 +13,14 @@ func TestUnspecifiedHostOfADaemonInUse(t *testing.T) {
 	t.Parallel()
 	args := append([]string{"--data-dir", t.TempDir()}, freePorts(t, 1).args()...)
 	d := start(t, append([]string{"dev", "--topics", "t:1"}, args...)...)
-	produce(t, d.bootstrap, "t", 0, 1)
+	produce(t, d.Bootstrap, "t", 0, 1)
 	require.Equal(t, exitOK, d.terminate())
 
-	args = replaceFlag(args, "--advertise-host", "0.0.0.0")
+	args = lab.WithFlags(args, "--advertise-host", "0.0.0.0")
 	d = start(t, append([]string{"dev"}, args...)...)
 	d.logged("WARN.*themselves.*--advertise-host")
-	require.Len(t, consumeGroup(t, d.bootstrap, "g", "t", 1), 1)
-	r := runCommand(t, nil, append([]string{"check", "--kafka-brokers", upstreamOf(t, d)}, args...)...)
+	require.Len(t, consumeGroup(t, d.Bootstrap, "g", "t", 1), 1)
+	r := runCommand(t, nil, append([]string{"check", "--kafka-brokers", upstreamOf(d)}, args...)...)
 	require.Equal(t, exitFailed, r.code, r.stdout+r.stderr)
 	require.Regexp(t, "WRONG .*themselves", r.stdout)
 }

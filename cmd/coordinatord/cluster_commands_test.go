@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // TestClusterCommands: a voter that lost its directory comes back through remove, add and promote, and a fourth node joins,
@@ -17,83 +17,55 @@ func TestClusterCommands(t *testing.T) {
 	t.Parallel()
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
-			var extra []string
+			t.Parallel()
+			var tls []string
 			if secure {
-				extra = certificates(t)
+				tls = certificates(t)
 			}
-			c := newTrio(t, 4, extra...)
-			c.tls = extra
-			for i := range 3 { // node 4 is not there from the start
-				c.args[i] = replaceFlag(c.args[i], "--cluster", fmt.Sprintf("1@%s,2@%s,3@%s", c.raft[0], c.raft[1], c.raft[2]))
+			c := newCluster(t, 4, 1, tls...)
+			c.tls = tls
+			for _, d := range c.nodes[:3] { // node 4 is not there from the start
+				d.set("--cluster", c.voters(1, 2, 3))
 			}
-			c.args[3] = replaceFlag(c.args[3], "--cluster", "")
-			c.args[3] = append(c.args[3], "--join", c.raft[0])
+			c.node(4).set("--cluster", "", "--join", c.node(1).Raft)
 			c.start(1, 2, 3)
 			leader := c.leader(1, 2, 3)
-			wiped, asked := leader%3+1, (leader+1)%3+1
+			wiped, via := others(leader)[0], others(leader)[1]
+			require.Contains(t, c.awaitCommand(via, exitOK, "leader", "members").stdout, c.node(wiped).Raft)
 
-			r := c.cluster(asked, "members")
-			require.Equal(t, exitOK, r.code, r.stderr)
-			require.Contains(t, r.stdout, "leader")
-			require.Contains(t, r.stdout, c.raft[wiped-1])
-
-			dir := flagOf(c.args[wiped-1], "--data-dir")
-			c.daemons[wiped-1].kill()
-			require.NoError(t, os.RemoveAll(dir))
+			c.node(wiped).Kill()
+			require.NoError(t, os.RemoveAll(c.node(wiped).Dir))
 			c.start(wiped)
-			c.daemons[wiped-1].logged("begins without a vote")
-			require.Eventually(t, func() bool {
-				return strings.Contains(c.cluster(asked, "members").stdout, "voter without a vote")
-			}, patience, 20*time.Millisecond)
-			r = c.cluster(asked, "promote", fmt.Sprint(wiped))
-			require.Equal(t, exitFailed, r.code)
-			require.Regexp(t, "is a voter without a vote.*remove it", r.stderr)
-			require.Contains(t, c.cluster(asked, "promote", fmt.Sprint(asked)).stderr, "is a voter already")
-			r = c.cluster(asked, "remove", fmt.Sprint(wiped))
-			require.Equal(t, exitOK, r.code, r.stderr)
-			r = c.cluster(asked, "add", fmt.Sprintf("%d@%s", wiped, c.raft[wiped-1]))
-			require.Equal(t, exitOK, r.code, r.stderr)
-			r = c.cluster(asked, "promote", "--wait", "--timeout", "60s", fmt.Sprint(wiped))
-			require.Equal(t, exitOK, r.code, r.stderr)
-			require.True(t, member(t, c.members(asked), wiped).Voter)
+			c.node(wiped).logged("begins without a vote")
+			c.awaitCommand(via, exitOK, "voter without a vote", "members")
+			c.awaitCommand(via, exitFailed, "is a voter without a vote.*remove it", "promote", fmt.Sprint(wiped))
+			c.awaitCommand(via, exitFailed, "is a voter already", "promote", fmt.Sprint(via))
+			c.change(via, "remove", fmt.Sprint(wiped))
+			require.Len(t, c.members(via).Nodes, 2)
+			c.change(via, "add", c.voters(wiped))
+			require.False(t, member(t, c.members(via), wiped).Voter)
+			c.change(via, "promote", "--wait", fmt.Sprint(wiped))
+			require.True(t, member(t, c.members(via), wiped).Voter)
 
-			r = c.cluster(asked, "add", "4@"+c.raft[3])
-			require.Equal(t, exitFailed, r.code, "nobody is there")
-			require.Contains(t, r.stderr, "node 4 is not added")
+			c.awaitCommand(via, exitFailed, "node 4 is not added", "add", c.voters(4)) // it does not run yet
 			c.start(4)
-			require.Eventually(t, func() bool { return len(c.members(asked).Nodes) == 4 }, patience, 20*time.Millisecond)
-			require.False(t, member(t, c.members(asked), 4).Voter, "it joined as a learner")
-			r = c.cluster(4, "promote", "4", "--wait", "--timeout", "60s")
-			require.Equal(t, exitOK, r.code, r.stderr)
+			require.False(t, member(t, c.members(via), 4).Voter, "it joined as a learner")
+			c.change(4, "promote", "4", "--wait")
 
-			r = c.cluster(asked, "snapshot")
-			require.Equal(t, exitOK, r.code, r.stderr)
-			r = c.cluster(asked, "transfer", "4")
-			require.Equal(t, exitOK, r.code, r.stderr)
-			require.Equal(t, 4, c.leader(1, 2, 3, 4))
-			r = c.cluster(asked, "remove", "4") // the leader, which hands over first
-			require.Equal(t, exitOK, r.code, r.stderr)
-			require.Len(t, c.members(asked).Nodes, 3)
+			c.awaitCommand(via, exitOK, "", "snapshot")
+			c.transfer(via, 4)
+			c.change(via, "remove", "4") // the leader, which hands over first
+			require.Len(t, c.members(via).Nodes, 3)
 			leads := c.leader(1, 2, 3)
-			require.NotEqual(t, 4, leads)
 
-			r = c.cluster(asked, "remove", "9")
-			require.Equal(t, exitFailed, r.code)
-			require.Contains(t, r.stderr, "node 9 is no member")
-			require.NotContains(t, r.stderr, "raftstore")
+			require.NotContains(t, c.awaitCommand(via, exitFailed, "node 9 is no member", "remove", "9").stderr, "raftstore")
 			gone := wiped
-			if gone == leads { // of whom the next one would have heard nothing
+			if gone == leads { // saves an election
 				gone = leader
 			}
-			c.daemons[gone-1].kill()
-			silent := regexp.MustCompile(fmt.Sprintf(`(?m)^%d .* (not for|no\b)`, gone)) // "no": a leader that was elected since
-			require.Eventually(t, func() bool {
-				r := c.cluster(asked, "members")
-				return r.code == exitFailed && silent.MatchString(r.stdout)
-			}, patience, 20*time.Millisecond)
-			r = c.cluster(asked, "remove", fmt.Sprint(asked))
-			require.Equal(t, exitFailed, r.code)
-			require.Contains(t, r.stderr, "refused: without node")
+			c.node(gone).Kill()
+			c.awaitCommand(via, exitFailed, fmt.Sprintf(`(?m)^%d .* (not for \S+|no\b)`, gone), "members") // "no": of a leader elected since
+			c.awaitCommand(via, exitFailed, "refused: without node", "remove", fmt.Sprint(via))
 		})
 	}
 }
@@ -102,40 +74,38 @@ func TestClusterCommands(t *testing.T) {
 // operator has the cluster go on from one directory.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
+	c := newCluster(t, 3, 1)
 	c.start(1, 2, 3)
 	leader := c.leader(1, 2, 3)
-	produce(t, c.daemons[leader-1].bootstrap, "orders", 0, 12)
-	require.Len(t, consumeGroup(t, c.daemons[leader-1].bootstrap, "g", "orders", 12), 12)
+	produce(t, c.node(leader).Bootstrap, "orders", 0, 12)
+	require.Len(t, consumeGroup(t, c.node(leader).Bootstrap, "g", "orders", 12), 12)
 	left := leader%3 + 1
-	require.Eventually(t, func() bool { // it has what was acknowledged
+	lab.Await(t, func(a *lab.Attempt) { // it has every acknowledged entry
 		m := c.members(leader)
-		return member(t, m, left).LastIndex == m.Last
-	}, patience, 10*time.Millisecond)
-	for _, d := range c.daemons {
-		d.kill()
+		require.Equal(a, m.Last, member(t, m, left).LastIndex)
+	})
+	for _, d := range c.nodes {
+		d.Kill()
 	}
 
-	c.start(left)
-	status, body := c.daemons[left-1].get("/readyz")
+	c.node(left).launch().serving()
+	status, body := c.node(left).get("/readyz")
 	require.Equal(t, 503, status)
 	require.Contains(t, body, "no leader is known")
-	produce(t, c.daemons[left-1].bootstrap, "orders", 12, 14)
-	r := c.cluster(left, "members", "--timeout", "4s")
-	require.Contains(t, r.stderr, "knows no leader")
-	require.Equal(t, exitFailed, r.code)
-	dir := flagOf(c.args[left-1], "--data-dir")
-	r = runCommand(t, nil, "cluster", "recover", "--data-dir", dir)
+	produce(t, c.node(left).Bootstrap, "orders", 12, 14)
+	c.awaitCommand(left, exitFailed, "knows no leader", "members", "--timeout", "1s")
+	dir := c.node(left).Dir
+	r := runCommand(t, nil, "cluster", "recover", "--data-dir", dir)
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stderr, "in use")
-	require.Equal(t, exitOK, c.daemons[left-1].terminate())
+	require.Equal(t, exitOK, c.node(left).terminate())
 
 	r = runCommand(t, nil, "cluster", "recover", "--data-dir", dir)
 	require.Equal(t, exitOK, r.code, r.stderr)
 	require.Contains(t, r.stdout, fmt.Sprintf("node %d, last entry: term ", left))
-	require.Contains(t, r.stdout, c.raft[leader-1])
+	require.Contains(t, r.stdout, c.node(leader).Raft)
 	require.Contains(t, r.stdout, "nothing was changed")
-	self := fmt.Sprintf("%d@%s", left, c.raft[left-1])
+	self := c.voters(left)
 	for _, wrong := range [][]string{{"--voters", self}, {"--accept-data-loss"}} {
 		r = runCommand(t, nil, append([]string{"cluster", "recover", "--data-dir", dir}, wrong...)...)
 		require.Equal(t, exitUsage, r.code, r.stdout)
@@ -152,37 +122,39 @@ func TestMajorityLost(t *testing.T) {
 // stop hands leadership over: nobody waits for its silence.
 func TestSingleNodeGrows(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
-	alone, first := replaceFlag(c.args[0], "--cluster", ""), replaceFlag(c.args[0], "--cluster", "1@"+c.raft[0])
-	c.args[0] = alone
+	c := newCluster(t, 3, 1)
+	c.node(1).set("--cluster", "")
 	c.start(1)
-	produce(t, c.daemons[0].bootstrap, "orders", 0, 9)
-	require.Len(t, consumeGroup(t, c.daemons[0].bootstrap, "g", "orders", 9), 9)
-	require.Equal(t, exitOK, c.daemons[0].terminate())
+	produce(t, c.node(1).Bootstrap, "orders", 0, 9)
+	require.Len(t, consumeGroup(t, c.node(1).Bootstrap, "g", "orders", 9), 9)
+	require.Equal(t, exitOK, c.node(1).terminate())
 
-	c.args[0] = first
+	c.node(1).set("--cluster", c.voters(1))
 	c.start(1)
-	for i := 2; i <= 3; i++ {
-		c.args[i-1] = append(replaceFlag(c.args[i-1], "--cluster", ""), "--join", c.raft[0])
+	for _, d := range c.nodes[1:] {
+		d.set("--cluster", "", "--join", c.node(1).Raft)
 	}
 	c.start(2, 3)
-	for i := 2; i <= 3; i++ {
-		r := c.cluster(1, "promote", "--wait", "--timeout", "60s", fmt.Sprint(i))
-		require.Equal(t, exitOK, r.code, r.stderr)
-	}
+	c.change(1, "promote", "--wait", "2")
+	c.change(1, "promote", "--wait", "3")
 	m := c.members(2)
-	for i := 1; i <= 3; i++ {
-		require.Equal(t, c.raft[i-1], member(t, m, i).Raft)
-		require.True(t, member(t, m, i).Voter)
+	for id := 1; id <= 3; id++ {
+		require.Equal(t, c.node(id).Raft, member(t, m, id).Raft)
+		require.True(t, member(t, m, id).Voter)
 	}
-	require.Equal(t, 1, c.leader(1, 2, 3))
 
-	require.Equal(t, exitOK, c.daemons[0].terminate())
-	c.awaitOffsets("g", 2, 3)
-	for _, id := range []int{2, 3} {
-		require.NotContains(t, c.daemons[id-1].stderr.String(), "starting election", "leadership was handed over")
-		require.NotContains(t, c.daemons[id-1].stderr.String(), "this node stands for election")
+	// A pause of the processes makes an election too. Without a handover every attempt would have one.
+	elections := func() int {
+		return len(regexp.MustCompile("starting election|this node stands for election").FindAllString(c.node(2).stderr()+c.node(3).stderr(), -1))
 	}
-	c.start(1)
-	c.leader(1, 2, 3)
+	lab.Await(t, func(a *lab.Attempt) {
+		before := elections()
+		c.transfer(1, 1)
+		require.Equal(t, exitOK, c.node(1).terminate())
+		c.leader(2, 3)
+		after := elections()
+		c.awaitOffsets("g", 2, 3)
+		c.start(1)
+		require.Equal(a, before, after, "leadership was handed over")
+	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -9,157 +10,157 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/worker"
 )
 
-// traffic is members of groups that commit what somebody produces, all the time.
+// trafficKeys is the number of keys that the producer of a traffic uses in turn.
+const trafficKeys = 6
+
+// traffic is a producer of numbered records, and groups of one member each that consume and commit them.
 type traffic struct {
-	t       *testing.T
-	ctx     context.Context
-	stop    context.CancelFunc
-	clients []*kgo.Client
-	harsh   atomic.Bool // daemons die: franz-go gives a commit up whose coordinator cannot be dialled, as it does with Kafka
-	done    sync.WaitGroup
-	members []*groupMember
+	t        *testing.T
+	ctx      context.Context
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+	seeds    []string
+	produced atomic.Int64
+	readers  []*reader
 }
 
-// groupMember is the only member of its group.
-type groupMember struct {
-	group             string
-	commits, assigned atomic.Int64
-	lost              atomic.Int64 // partitions that it did not give back by itself
+// reader is a member of a classic group, or a worker.
+type reader struct {
+	progress
+	name      string
+	committed atomic.Int64 // records that were handled at its last acknowledged commit; a worker counts them as they are handled
 }
 
-func (c *trio) seeds() (seeds []string) {
-	for _, d := range c.daemons {
-		seeds = append(seeds, d.bootstrap)
+func (c *testCluster) seeds() (seeds []string) {
+	for _, d := range c.nodes {
+		seeds = append(seeds, d.Bootstrap)
 	}
 	return seeds
 }
 
-// newTraffic starts members and a producer, each with the whole list of daemons, and waits until all have committed.
-func (c *trio) newTraffic(topic string, members int) *traffic {
+// startTraffic starts the producer and the members, each with the whole list of daemons.
+func (c *testCluster) startTraffic(members int) *traffic {
 	c.t.Helper()
-	seeds := c.seeds()
-	produce(c.t, seeds[0], topic, 0, 1)
-	ctx, cancel := context.WithCancel(context.Background())
-	l := &traffic{t: c.t, ctx: ctx, stop: cancel}
-	c.t.Cleanup(l.end)
-	producer := l.client(seeds, kgo.DefaultProduceTopic(topic))
-	l.done.Go(func() {
-		// Clusters are tested side by side: as much as there is time for would be no more than enough for one of them.
-		for pace := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-pace {
-			if err := producer.ProduceSync(ctx, &kgo.Record{Value: []byte("v")}).FirstErr(); err != nil && ctx.Err() == nil {
-				c.t.Errorf("a record was not produced: %v", err)
+	require.NoError(c.t, c.kafka.CreateTopic("orders", 3, nil))
+	l := &traffic{t: c.t, seeds: c.seeds()}
+	l.ctx, l.stop = context.WithCancel(c.t.Context())
+	c.t.Cleanup(l.running.Wait)
+	producer := kafkaClient(c.t, l.seeds[0], kgo.SeedBrokers(l.seeds...))
+	l.running.Go(func() {
+		for n, pace := uint64(0), time.Tick(100*time.Millisecond); l.ctx.Err() == nil; n++ {
+			r := &kgo.Record{Topic: "orders", Key: fmt.Append(nil, n%trafficKeys), Value: binary.BigEndian.AppendUint64(nil, n/trafficKeys)}
+			if err := producer.ProduceSync(l.ctx, r).FirstErr(); l.ctx.Err() == nil && assert.NoError(c.t, err) {
+				l.produced.Add(1)
 			}
+			<-pace
 		}
 	})
 	for i := range members {
-		m := &groupMember{group: fmt.Sprint("member-", i)}
-		l.members = append(l.members, m)
-		client := l.client(seeds, kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-			kgo.FetchMaxWait(100*time.Millisecond),
-			kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { m.assigned.Add(1) }),
-			kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { m.lost.Add(1) }))
-		l.done.Go(func() {
-			for ctx.Err() == nil {
-				fetches := client.PollFetches(ctx)
-				if fetches.NumRecords() == 0 {
-					continue
-				}
-				if err := client.CommitRecords(ctx, fetches.Records()...); err != nil && ctx.Err() == nil {
-					if l.harsh.Load() {
-						continue
-					}
-					c.t.Errorf("%s: a commit failed: %v", m.group, err)
-				}
-				m.commits.Add(1)
-			}
-		})
+		l.startMember(fmt.Sprint("member-", i))
 	}
-	l.goOn()
 	return l
 }
 
-// goOn waits until every member has committed anew.
-func (l *traffic) goOn() {
-	l.t.Helper()
-	for _, m := range l.members {
-		n := m.commits.Load()
-		require.Eventually(l.t, func() bool { return m.commits.Load() > n+1 }, 60*time.Second, 5*time.Millisecond, m.group)
-	}
+func (l *traffic) newReader(name string) *reader {
+	r := &reader{name: name, progress: progress{next: map[string]uint64{}}}
+	l.readers = append(l.readers, r)
+	return r
 }
 
-// end may come when no daemon runs any more.
-func (l *traffic) end() {
-	l.stop()
-	for _, client := range l.clients {
-		client.CloseAllowingRebalance()
-	}
-	l.done.Wait()
+func (l *traffic) startMember(group string) {
+	r := l.newReader(group)
+	client := kafkaClient(l.t, l.seeds[0], kgo.SeedBrokers(l.seeds...), kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	l.running.Go(func() {
+		for l.ctx.Err() == nil {
+			fetches := client.PollFetches(l.ctx)
+			fetches.EachRecord(r.handle)
+			// franz-go gives up a commit whose coordinator cannot be dialled, as it does with Kafka.
+			if handled, _, _ := r.seen(); fetches.NumRecords() > 0 && client.CommitRecords(l.ctx, fetches.Records()...) == nil {
+				r.committed.Store(int64(handled))
+			}
+		}
+	})
 }
 
-func (l *traffic) client(seeds []string, opts ...kgo.Opt) *kgo.Client {
-	l.t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...))...)
-	require.NoError(l.t, err)
-	l.clients = append(l.clients, client)
-	return client
-}
-
-// rangeWorker is a worker of a range group.
-type rangeWorker struct {
-	handled, lost atomic.Int64
-}
-
-func (l *traffic) worker(seeds []string, topic string) *rangeWorker {
-	l.t.Helper()
-	w := &rangeWorker{}
+// startWorker returns a count of the times that the worker has lost key ranges.
+func (l *traffic) startWorker() (lost *atomic.Int64) {
+	r, lost := l.newReader("workers"), new(atomic.Int64)
 	client, err := worker.New(worker.Config{
-		Brokers: seeds, Group: "workers", Topics: []string{topic},
-		Handler: func(context.Context, *kgo.Record) error { w.handled.Add(1); return nil },
-		OnLost:  func([]worker.Range) { w.lost.Add(1) },
-		Logger:  slog.New(slog.DiscardHandler),
+		Brokers: l.seeds, Group: r.name, Topics: []string{"orders"}, SessionTimeout: 2 * lab.Timeout,
+		Handler: func(_ context.Context, record *kgo.Record) error {
+			r.handle(record)
+			handled, _, _ := r.seen()
+			r.committed.Store(int64(handled))
+			return nil
+		},
+		OnLost: func([]worker.Range) { lost.Add(1) },
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	require.NoError(l.t, err)
-	l.done.Go(func() { _ = client.Run(l.ctx) }) // that it gives everything back at the end matters to nobody
-	return w
+	l.running.Go(func() { _ = client.Run(l.ctx) }) // its orderly end is not the subject
+	return lost
 }
 
-// TestRollingRestart: all three daemons are stopped and started anew, one after another, and no client notices more than an ended
-// connection.
+// awaitProgress waits until each reader has committed more records than are produced now. None may be skipped or out of key order.
+func (l *traffic) awaitProgress() {
+	l.t.Helper()
+	goal := l.produced.Load() + 1
+	for _, r := range l.readers {
+		lab.Await(l.t, func(a *lab.Attempt) {
+			_, _, wrong := r.seen()
+			require.Empty(l.t, wrong, r.name)
+			require.Greater(a, r.committed.Load(), goal, r.name)
+		})
+	}
+}
+
+// startSteady starts two groups of a raw client, which rejoins only when the coordinator demands it. The returned function requires that
+// they commit again, have never had to rejoin, and have lost no commit.
+func (c *testCluster) startSteady() (undisturbed func()) {
+	c.t.Helper()
+	steady := lab.StartSteady(c.t.Context(), 2, load.SteadyConfig{Group: "steady", Topic: "orders", Partitions: 3, Addrs: c.seeds(), Pace: 100 * time.Millisecond})
+	c.t.Cleanup(func() { _ = steady.Stop() })
+	undisturbed = func() {
+		c.t.Helper()
+		_, err := steady.Served(testContext(c.t))
+		require.NoError(c.t, err)
+		require.Zero(c.t, steady.Tally().Joins, "the coordinator demanded a rebalance")
+	}
+	undisturbed()
+	return undisturbed
+}
+
+// TestRollingRestart: the three daemons are stopped and started one after another. Clients go on without a loss, and the coordinator
+// demands no rebalance. Whether a client library rejoins on its own depends on its backoff; make rolling measures that.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	for _, brokers := range []int{3, 1} {
 		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
 			t.Parallel()
-			rollingRestart(t, brokers)
+			c := newCluster(t, 3, brokers)
+			c.start(1, 2, 3)
+			l := c.startTraffic(3)
+			defer l.stop()
+			lost, undisturbed := l.startWorker(), c.startSteady()
+			l.awaitProgress()
+			for _, d := range c.nodes {
+				require.Equal(t, exitOK, d.terminate())
+				l.awaitProgress()
+				undisturbed()
+				c.start(d.ID)
+			}
+			l.awaitProgress()
+			require.Zero(t, lost.Load(), "the worker lost its key ranges")
 		})
-	}
-}
-
-func rollingRestart(t *testing.T, brokers int) {
-	c := newTrioBeside(t, 3, brokers)
-	c.start(1, 2, 3)
-	c.awaitAdvertised([]int{1, 2, 3}, func(nodes []int) bool { return len(nodes) == brokers })
-	l := c.newTraffic("orders", 6)
-	defer l.end()
-	w := l.worker(c.seeds(), "orders")
-	require.Eventually(t, func() bool { return w.handled.Load() > 0 }, 60*time.Second, 5*time.Millisecond)
-	for id := 1; id <= 3; id++ {
-		require.Equal(t, exitOK, c.daemons[id-1].terminate())
-		l.goOn()
-		n := w.handled.Load()
-		require.Eventually(t, func() bool { return w.handled.Load() > n }, 60*time.Second, 5*time.Millisecond)
-		c.start(id)
-	}
-	l.goOn()
-	require.Zero(t, w.lost.Load(), "a worker lost its key ranges")
-	for _, m := range l.members {
-		require.Equal(t, int64(1), m.assigned.Load(), "%s: there was a rebalance", m.group)
 	}
 }
 
@@ -167,15 +168,15 @@ func rollingRestart(t *testing.T, brokers int) {
 // other reason to ask for the brokers.
 func TestMembersFindAnotherDaemon(t *testing.T) {
 	t.Parallel()
-	c := newTrioBeside(t, 3, 3)
+	c := newCluster(t, 3, 3)
 	c.start(1, 2, 3)
 	nodes := c.awaitAdvertised([]int{1, 2, 3}, onEach)
-	l := c.newTraffic("orders", 9)
-	defer l.end()
-	l.harsh.Store(true)
+	l := c.startTraffic(9)
+	defer l.stop()
+	l.awaitProgress()
 	for _, dead := range nodes[:2] {
-		c.daemons[dead-1].kill()
-		l.goOn()
+		c.node(dead).Kill()
+		l.awaitProgress()
 		c.start(dead)
 	}
 }

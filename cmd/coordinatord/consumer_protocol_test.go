@@ -3,9 +3,7 @@ package main
 import (
 	"encoding/json"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/codec/topicregex"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // rawConsumer is the one member of the group g, request by request. It claims no partitions, so it always has its target.
@@ -26,12 +25,10 @@ type rawConsumer struct {
 
 func (m *rawConsumer) beat(t require.TestingT, req kmsg.ConsumerGroupHeartbeatRequest) {
 	req.Group, req.MemberID, req.MemberEpoch, req.Topics = "g", "m", m.epoch, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	resp, err := req.RequestWith(testContext(m.t), m.client.SeedBrokers()[0])
+	resp, err := req.RequestWith(testContext(m.t), seedOf(m.client))
 	require.NoError(t, err)
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	assert.True(m.t, err == nil || kerr.IsRetriable(err), "%v", err)
-	assert.Zero(m.t, resp.UnknownTags.Len(), "notes stay among the daemons")
-	require.NoError(t, err)
+	require.NoError(m.t, kerr.ErrorForCode(resp.ErrorCode))
+	require.Zero(m.t, resp.UnknownTags.Len(), "notes stay among the daemons")
 	m.epoch, m.interval = resp.MemberEpoch, resp.HeartbeatIntervalMillis
 	if resp.Assignment != nil {
 		m.held = nil
@@ -43,23 +40,23 @@ func (m *rawConsumer) beat(t require.TestingT, req kmsg.ConsumerGroupHeartbeatRe
 
 func (m *rawConsumer) await(req kmsg.ConsumerGroupHeartbeatRequest, interval int32, held ...int) {
 	m.t.Helper()
-	require.EventuallyWithT(m.t, func(c *assert.CollectT) {
-		m.beat(c, req)
-		require.ElementsMatch(c, held, m.held)
-		require.Equal(c, interval, m.interval)
-	}, patience, 50*time.Millisecond)
+	lab.Await(m.t, func(a *lab.Attempt) {
+		m.beat(a, req)
+		require.ElementsMatch(a, held, m.held)
+		require.Equal(a, interval, m.interval)
+	})
 }
 
 func TestConsumerProtocolInACluster(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
+	c := newCluster(t, 3, 1)
 	require.NoError(t, c.kafka.CreateTopic("t", 1, nil))
 	require.NoError(t, c.kafka.CreateTopic("other", 7, nil))
 	c.start(1, 2, 3)
 	leader := c.leader(1, 2, 3)
-	first, second := c.daemons[others(leader)[0]-1], c.daemons[others(leader)[1]-1]
-	m := &rawConsumer{t: t, client: kafkaClient(t, first.bootstrap)}
-	sideAt(t, first.bootstrap).createView("t.x4", "4")
+	first, second := c.node(others(leader)[0]), c.node(others(leader)[1])
+	m := &rawConsumer{t: t, client: kafkaClient(t, first.Bootstrap)}
+	sideAt(t, first.Bootstrap).createView("t.x4", "4")
 	m.await(kmsg.ConsumerGroupHeartbeatRequest{SubscribedTopicRegex: new("t.*"), SubscribedTopicNames: []string{"later"}}, 1000, 1)
 
 	var short, forged kmsg.ConsumerGroupHeartbeatRequest
@@ -68,8 +65,8 @@ func TestConsumerProtocolInACluster(t *testing.T) {
 	require.Equal(t, []int{1}, m.held, "a client's own note is ignored")
 
 	epoch := m.epoch
-	c.daemons[leader-1].kill()
-	m.client = kafkaClient(t, second.bootstrap) // this daemon has never seen the regex
+	c.node(leader).Kill()
+	m.client = kafkaClient(t, second.Bootstrap) // this daemon has never seen the regex
 	m.await(short, 1000, 1)
 	require.Equal(t, epoch, m.epoch)
 
@@ -78,15 +75,15 @@ func TestConsumerProtocolInACluster(t *testing.T) {
 	altered, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consumer.heartbeat.interval.ms", Value: new("7000")}},
-	}}}).RequestWith(testContext(t), m.client.SeedBrokers()[0])
+	}}}).RequestWith(testContext(t), seedOf(m.client))
 	require.NoError(t, err)
 	require.Zero(t, altered.Resources[0].ErrorCode)
 	m.await(short, 7000, 1, 2, 3)
 
 	m.await(kmsg.ConsumerGroupHeartbeatRequest{SubscribedTopicRegex: new(""), SubscribedTopicNames: []string{"t.x4"}}, 7000, 4)
 
-	produce(t, first.bootstrap, "t", 0, 1)
-	side := sideAt(t, first.bootstrap)
+	produce(t, first.Bootstrap, "t", 0, 1)
+	side := sideAt(t, first.Bootstrap)
 	client, record := side.join("franz", kgo.ServerSideBalancer())
 	require.NoError(t, client.CommitRecords(testContext(t), record))
 	described, err := side.DescribeConsumerGroups(testContext(t), "franz")
@@ -100,10 +97,10 @@ func TestConsumerProtocolForOperators(t *testing.T) {
 	kafka.commit("g", "t", 5)
 	args := serveBeside(t, kafka.addr, "--adopt-offsets", "--mirror-offsets")
 	d := start(t, args...)
-	daemon := sideAt(t, d.bootstrap)
+	daemon := sideAt(t, d.Bootstrap)
 	run := func(code int, args ...string) string {
 		t.Helper()
-		r := runCommand(t, nil, append(args, "--daemon", d.bootstrap)...)
+		r := runCommand(t, nil, append(args, "--daemon", d.Bootstrap)...)
 		require.Equal(t, code, r.code, r.stderr)
 		return r.stdout + r.stderr
 	}
@@ -130,13 +127,13 @@ func TestConsumerProtocolForOperators(t *testing.T) {
 	run(exitOK, reset...)
 	require.Zero(t, daemon.offset("g"))
 
-	away := &rawConsumer{t: t, client: kafkaClient(t, d.bootstrap)}
+	away := &rawConsumer{t: t, client: kafkaClient(t, d.Bootstrap)}
 	away.await(kmsg.ConsumerGroupHeartbeatRequest{InstanceID: new("i"), SubscribedTopicNames: []string{"t"}}, 1000, 1)
 	away.epoch = -2
 	away.beat(t, kmsg.ConsumerGroupHeartbeatRequest{InstanceID: new("i")})
 	_, metrics := d.get("/metrics")
 	require.Contains(t, metrics, `coordinatord_groups{state="Reconciling"} 1`)
 	require.Contains(t, metrics, `coordinatord_group_requests_total{api="ConsumerGroupHeartbeat",code="0"}`)
-	d.kill()
-	require.Regexp(t, `g +Reconciling +\d+ +1 +1`, runCommand(t, nil, "inspect", "--data-dir", flagOf(args, "--data-dir")).stdout)
+	d.Kill()
+	require.Regexp(t, `g +Reconciling +\d+ +1 +1`, runCommand(t, nil, "inspect", "--data-dir", lab.Flag(args, "--data-dir")).stdout)
 }

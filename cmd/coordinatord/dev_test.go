@@ -16,25 +16,25 @@ func TestDevResumesAfterKill(t *testing.T) {
 	dir, p := t.TempDir(), freePorts(t, 2)
 	args := append([]string{"dev", "--data-dir", dir, "--topics", "orders:3"}, p.args()...)
 	d := start(t, args...)
-	require.Equal(t, fmt.Sprintf("127.0.0.1:%d", p.listen), d.bootstrap)
-	produce(t, d.bootstrap, "orders", 0, 40)
-	produce(t, d.bootstrap, "created-on-first-use", 0, 5)
+	require.Equal(t, fmt.Sprintf("127.0.0.1:%d", p.listen), d.Daemon().Bootstrap)
+	produce(t, d.Bootstrap, "orders", 0, 40)
+	produce(t, d.Bootstrap, "created-on-first-use", 0, 5)
 	seen := make(map[string]int)
-	for _, v := range consumeGroup(t, d.bootstrap, "g1", "orders", 25) {
+	for _, v := range consumeGroup(t, d.Bootstrap, "g1", "orders", 25) {
 		seen[v]++
 	}
-	d.kill()
+	d.Kill()
 
 	d = start(t, args...)
-	produce(t, d.bootstrap, "orders", 40, 60)
-	for _, v := range consumeGroup(t, d.bootstrap, "g1", "orders", 35) {
+	produce(t, d.Bootstrap, "orders", 40, 60)
+	for _, v := range consumeGroup(t, d.Bootstrap, "g1", "orders", 35) {
 		seen[v]++
 	}
 	require.Len(t, seen, 60)
 	for v, times := range seen {
 		require.Equal(t, 1, times, v)
 	}
-	require.Len(t, consumeGroup(t, d.bootstrap, "g2", "created-on-first-use", 5), 5)
+	require.Len(t, consumeGroup(t, d.Bootstrap, "g2", "created-on-first-use", 5), 5)
 
 	d.awaitEmpty("g1")
 	status, body := d.get("/v1/groups/g1")
@@ -60,11 +60,11 @@ func TestDevProducerGoesOnAfterKill(t *testing.T) {
 	dir, p := t.TempDir(), freePorts(t, 1)
 	args := append([]string{"dev", "--data-dir", dir, "--topics", "orders:1"}, p.args()...)
 	d := start(t, args...)
-	producer := kafkaClient(t, d.bootstrap)
+	producer := kafkaClient(t, d.Bootstrap)
 	const rounds, each = 3, 20
 	for round := range rounds {
 		if round > 0 {
-			d.kill()
+			d.Kill()
 			d = start(t, args...)
 		}
 		for i := range each {
@@ -76,5 +76,5 @@ func TestDevProducerGoesOnAfterKill(t *testing.T) {
 	for i := range want {
 		want[i] = fmt.Sprint(i)
 	}
-	require.Equal(t, want, consumeGroup(t, d.bootstrap, "g", "orders", len(want)))
+	require.Equal(t, want, consumeGroup(t, d.Bootstrap, "g", "orders", len(want)))
 }

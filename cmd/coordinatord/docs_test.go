@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // readManual returns the text of the pages whose file names match pattern.
@@ -60,13 +62,11 @@ func TestReferencePages(t *testing.T) {
 	}
 
 	files := certificates(t) // some metrics are there with TLS only
-	d := start(t, append([]string{
-		"dev", "--data-dir", t.TempDir(), "--topics", "t:1", "--tls-mode", "optional", "--tls-cert", flagOf(files, "--peer-tls-cert"),
-		"--tls-key", flagOf(files, "--peer-tls-key"),
-	}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--topics", "t:1", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"),
+		"--tls-key", lab.Flag(files, "--peer-tls-key"))
 	// A metric with labels appears with its first use.
-	produce(t, d.bootstrap, "t", 0, 1)
-	consumeGroup(t, d.bootstrap, "g", "t", 1)
+	produce(t, d.Bootstrap, "t", 0, 1)
+	consumeGroup(t, d.Bootstrap, "g", "t", 1)
 	_, metrics := d.get("/metrics")
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(metricsPage, "`"+m[1]) {

@@ -71,13 +71,13 @@ func TestNearMissesAreNamed(t *testing.T) {
 
 func TestDevSaysWhatToTypeNext(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "flights:1"}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--topics", "flights:1")
 	produce(t, d.logged(`produce: .*kcat -b (\S+) -P -t flights`), "flights", 0, 1)
-	consumeGroup(t, d.bootstrap, d.logged(`consume: .* -G (\S+) flights`), "flights", 1)
+	consumeGroup(t, d.Bootstrap, d.logged(`consume: .* -G (\S+) flights`), "flights", 1)
 	r := runCommand(t, nil, strings.Fields(d.logged(`(?s:serving.*)look: +\S+ (.*)\n`))...)
 	require.Contains(t, r.stdout, "flights", r.stderr)
-	require.Equal(t, d.http, d.logged(`browse: +http://(.*)/`))
-	require.Equal(t, "BOOTSTRAP="+d.bootstrap+"\n", d.stdout.String())
+	require.Equal(t, d.HTTP, d.logged(`browse: +http://(.*)/`))
+	require.Equal(t, "BOOTSTRAP="+d.Bootstrap+"\n", d.stdout())
 }
 
 func TestAFirstBuildSaysWhatItDoes(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/daemon"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
@@ -58,11 +58,11 @@ func TestHTTPPort(t *testing.T) {
 	require.Contains(t, string(metrics), `coordinatord_tls_certificate_expiry_timestamp_seconds{file="`+server.Cert+`"}`)
 
 	require.NoError(t, os.WriteFile(token, []byte("second\n"), 0o600))
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		return runCommand(t, nil, "groups", "list", "--http", at, "--http-tls-ca", ca.File, "--http-token-file", wrong).code == exitOK
-	}, patience, 10*time.Millisecond, "a new token counts without a restart")
+	}, "a new token counts without a restart")
 	require.Equal(t, exitOK, d.terminate())
-	require.NotContains(t, d.stderr.String(), "WARN\thttp")
+	require.NotContains(t, d.stderr(), "WARN\thttp")
 }
 
 // TestHTTPPortOffLoopback: the log says what a daemon shows to everybody.
@@ -71,7 +71,7 @@ func TestHTTPPortOffLoopback(t *testing.T) {
 	p := freePorts(t, 1)
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("t"), 0o600))
-	args := append([]string{"dev", "--data-dir", t.TempDir()}, replaceFlag(p.args(), "--http", fmt.Sprintf(":%d", p.http))...)
+	args := append([]string{"dev", "--data-dir", t.TempDir()}, lab.WithFlags(p.args(), "--http", fmt.Sprintf(":%d", p.http))...)
 	d := start(t, args...)
 	d.logged("WARN.*EVERYBODY WHO REACHES THE HTTP PORT.*--http-token-file")
 	require.Equal(t, exitOK, d.terminate())
@@ -83,7 +83,7 @@ func TestDevOnLoopback(t *testing.T) {
 	t.Parallel()
 	p := freePorts(t, 1)
 	dir := t.TempDir()
-	d := start(t, append([]string{"dev", "--data-dir", dir}, replaceFlag(p.args(), "--listen", fmt.Sprintf("localhost:%d", p.listen))...)...)
+	d := start(t, append([]string{"dev", "--data-dir", dir}, lab.WithFlags(p.args(), "--listen", fmt.Sprintf("localhost:%d", p.listen))...)...)
 	hosts := map[string]bool{"127.0.0.1": true, "127.0.0.2": false}
 	if ln, err := net.Listen("tcp", "[::1]:0"); err == nil {
 		require.NoError(t, ln.Close())
@@ -91,7 +91,7 @@ func TestDevOnLoopback(t *testing.T) {
 	}
 	for host, served := range hosts {
 		for _, port := range []int{p.listen, p.first} {
-			c, err := net.DialTimeout("tcp", net.JoinHostPort(host, fmt.Sprint(port)), patience)
+			c, err := net.DialTimeout("tcp", net.JoinHostPort(host, fmt.Sprint(port)), lab.Timeout)
 			require.Equal(t, served, err == nil, "%s %d: %v", host, port, err)
 			if err == nil {
 				require.NoError(t, c.Close())

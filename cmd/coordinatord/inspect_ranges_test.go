@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,12 +20,12 @@ func TestInspectRangeGroup(t *testing.T) {
 		"dev", "--data-dir", dir, "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100",
 		"--raft-write-behind", "1h", // the log shows only what the copy of the state does not have yet
 	}, freePorts(t, 1).args()...)...)
-	produce(t, d.bootstrap, "t", 0, 100)
-	a := joinRange(t, d, "g", "t", 30*time.Second, "one", "two")
-	b := joinRange(t, d, "g", "t", 30*time.Second, "three")
+	produce(t, d.Bootstrap, "t", 0, 100)
+	a := joinRange(t, d, "g", "t", "one", "two")
+	b := joinRange(t, d, "g", "t", "three")
 	a.told() // it has a range to give back, and does not
 	b.quiet()
-	d.kill()
+	d.Kill()
 
 	r := runCommand(t, nil, "inspect", "--data-dir", dir, "--group", "g")
 	require.Equal(t, exitOK, r.code, r.stderr)

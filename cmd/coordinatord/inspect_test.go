@@ -18,13 +18,13 @@ func TestInspect(t *testing.T) {
 				return runCommand(t, nil, append([]string{"inspect", "--data-dir", dir}, more...)...)
 			}
 			d := start(t, args...)
-			admin := adminClient(t, d.bootstrap)
+			admin := adminClient(t, d.Bootstrap)
 			require.NoError(t, commitOffset(t, admin, "g", "orders", 1, 42))
 
 			r := inspect()
 			require.Equal(t, exitFailed, r.code, r.stdout)
 			require.Contains(t, r.stderr, "in use")
-			d.kill()
+			d.Kill()
 
 			r = inspect("--group", "g")
 			require.Equal(t, exitOK, r.code, r.stderr)
@@ -35,7 +35,7 @@ func TestInspect(t *testing.T) {
 			require.Contains(t, r.stderr, "there is no group none")
 
 			d = start(t, args...)
-			require.NoError(t, commitOffset(t, adminClient(t, d.bootstrap), "g", "orders", 0, 7))
+			require.NoError(t, commitOffset(t, adminClient(t, d.Bootstrap), "g", "orders", 0, 7))
 			require.Equal(t, exitOK, d.terminate())
 			r = inspect("--output", "json")
 			require.Equal(t, exitOK, r.code, r.stderr)

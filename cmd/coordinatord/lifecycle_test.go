@@ -6,10 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -21,15 +21,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // The one line of standard output, readiness, the fixed JSON of /v1/cluster, and an orderly stop.
 func TestServeLifecycle(t *testing.T) {
 	t.Parallel()
-	kafka := startKafka(t, t.TempDir())
+	kafka := runKafka(t, freePort(t), "one").ListenAddrs()[0]
 	dir, p := t.TempDir(), freePorts(t, 1)
-	d := start(t, append([]string{"serve", "--data-dir", dir, "--kafka-brokers", kafka.bootstrap, "--log-format", "json", "--node-id", "7"}, p.args()...)...)
+	d := start(t, append([]string{"serve", "--data-dir", dir, "--kafka-brokers", kafka, "--log-format", "json", "--node-id", "7"}, p.args()...)...)
 
+	require.NoError(t, d.Ready(t.Context()))
 	status, body := d.get("/readyz")
 	require.Equal(t, http.StatusOK, status)
 	require.JSONEq(t, `{"ready":true,"reasons":[]}`, body)
@@ -39,7 +42,7 @@ func TestServeLifecycle(t *testing.T) {
 	require.Greater(t, cluster["term"], 0.0)
 	delete(cluster, "term")
 	require.Equal(t, map[string]any{"node_id": 7.0, "leader_id": 7.0, "nodes": []any{
-		map[string]any{"id": 7.0, "raft": "127.0.0.1:9190", "bootstrap": d.bootstrap, "voter": true},
+		map[string]any{"id": 7.0, "raft": "127.0.0.1:9190", "bootstrap": d.Bootstrap, "voter": true},
 	}}, cluster)
 	status, body = d.get("/metrics")
 	require.Equal(t, http.StatusOK, status)
@@ -48,8 +51,8 @@ func TestServeLifecycle(t *testing.T) {
 	}
 
 	require.Equal(t, 0, d.terminate())
-	require.Equal(t, "BOOTSTRAP="+d.bootstrap+"\n", d.stdout.String(), "one line and no more")
-	for s := bufio.NewScanner(strings.NewReader(d.stderr.String())); s.Scan(); {
+	require.Equal(t, "BOOTSTRAP="+d.Bootstrap+"\n", d.stdout(), "one line and no more")
+	for s := bufio.NewScanner(strings.NewReader(d.stderr())); s.Scan(); {
 		var entry map[string]any
 		require.NoError(t, json.Unmarshal(s.Bytes(), &entry), s.Text())
 		require.NotEmpty(t, entry["msg"])
@@ -58,10 +61,10 @@ func TestServeLifecycle(t *testing.T) {
 
 func TestDataDirectoryIsGuarded(t *testing.T) {
 	t.Parallel()
-	kafka := startKafka(t, t.TempDir())
+	kafka := runKafka(t, freePort(t), "one").ListenAddrs()[0]
 	dir := t.TempDir()
 	serve := func(more ...string) []string {
-		return append(append([]string{"serve", "--data-dir", dir, "--kafka-brokers", kafka.bootstrap}, freePorts(t, 1).args()...), more...)
+		return append(append([]string{"serve", "--data-dir", dir, "--kafka-brokers", kafka}, freePorts(t, 1).args()...), more...)
 	}
 	d := start(t, serve()...)
 	failsWith(t, serve(), "in use", dir)
@@ -70,8 +73,8 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 	failsWith(t, serve("--node-id", "2"), "node 1", "node 2", dir)
 	failsWith(t, serve("--raft-log-store", "wal"), "segments", "wal", "convert-log")
 
-	other := startKafka(t, t.TempDir())
-	failsWith(t, serve("--kafka-brokers", other.bootstrap), "Kafka cluster", dir)
+	other := runKafka(t, freePort(t), "other").ListenAddrs()[0]
+	failsWith(t, serve("--kafka-brokers", other), "Kafka cluster", dir)
 
 	meta := filepath.Join(dir, "meta")
 	text, err := os.ReadFile(meta)
@@ -91,15 +94,13 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 
 func TestPortsInUse(t *testing.T) {
 	t.Parallel()
-	kafka := startKafka(t, t.TempDir())
+	kafka := runKafka(t, freePort(t), "one").ListenAddrs()[0]
 	for _, which := range []string{"listen", "http", "broker-ports"} {
 		t.Run(which, func(t *testing.T) {
 			p := freePorts(t, 2)
 			port := map[string]int{"listen": p.listen, "http": p.http, "broker-ports": p.last}[which]
-			ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			require.NoError(t, err)
-			defer ln.Close()
-			failsWith(t, append([]string{"serve", "--data-dir", t.TempDir(), "--kafka-brokers", kafka.bootstrap}, p.args()...),
+			defer listen(t, fmt.Sprintf("127.0.0.1:%d", port)).Close()
+			failsWith(t, append([]string{"serve", "--data-dir", t.TempDir(), "--kafka-brokers", kafka}, p.args()...),
 				fmt.Sprint(port), "--"+which)
 		})
 	}
@@ -113,10 +114,10 @@ func TestServeWithoutKafka(t *testing.T) {
 	kafka := runKafka(t, port, "AAAAAAAAAAAAAAAAAAAAAA")
 	args := append([]string{"serve", "--data-dir", dir, "--kafka-brokers", kafka.ListenAddrs()[0]}, freePorts(t, 3).args()...)
 	d := start(t, args...)
-	produce(t, d.bootstrap, "orders", 0, 10)
-	require.Len(t, consumeGroup(t, d.bootstrap, "g", "orders", 10), 10)
+	produce(t, d.Bootstrap, "orders", 0, 10)
+	require.Len(t, consumeGroup(t, d.Bootstrap, "g", "orders", 10), 10)
 	d.awaitEmpty("g")
-	d.kill()
+	d.Kill()
 	kafka.Close()
 
 	d = start(t, args...)
@@ -125,7 +126,7 @@ func TestServeWithoutKafka(t *testing.T) {
 	require.Equal(t, http.StatusOK, status, body)
 	require.Contains(t, body, `"lag_partial":true`)
 	// Commits and fetches need no broker.
-	seed := kafkaClient(t, d.bootstrap, kgo.MaxVersions(kversion.V3_7_0())).SeedBrokers()[0] // later commits name topics by id
+	seed := seedOf(kafkaClient(t, d.Bootstrap, kgo.MaxVersions(kversion.V3_7_0()))) // later commits name topics by id
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group = "g"
 	topic := kmsg.NewOffsetCommitRequestTopic()
@@ -148,7 +149,7 @@ func TestServeWithoutKafka(t *testing.T) {
 	// Another Kafka takes the address.
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
-	require.Contains(t, d.stderr.String(), "is of Kafka cluster")
+	require.Contains(t, d.stderr(), "is of Kafka cluster")
 }
 
 // Another Kafka that takes the address of the one that was there ends the daemon: its records have other offsets.
@@ -162,22 +163,20 @@ func TestAnotherKafkaWhileServing(t *testing.T) {
 	kafka.Close()
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
-	require.Contains(t, d.stderr.String(), "is of Kafka cluster")
+	require.Contains(t, d.stderr(), "is of Kafka cluster")
 }
 
 // A stop does not wait for members that are still to come: the one that waits for them is told to look for the
 // coordinator again.
 func TestStopAnswersParkedJoins(t *testing.T) {
 	t.Parallel()
-	p := freePorts(t, 1)
-	d := start(t, append(append([]string{"dev", "--data-dir", t.TempDir()}, p.args()...),
-		"--stop-timeout", "10m", "--group.initial.rebalance.delay.ms", "600000")...)
+	d := startDev(t, "--stop-timeout", "10m", "--group.initial.rebalance.delay.ms", "600000")
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "g", "consumer", 30_000, 1_800_000
 	protocol := kmsg.NewJoinGroupRequestProtocol()
 	protocol.Name = "range"
 	join.Protocols = append(join.Protocols, protocol)
-	seed := kafkaClient(t, d.bootstrap, kgo.MaxVersions(kversion.V2_0_0())).SeedBrokers()[0] // it joins in one step
+	seed := kafkaClient(t, d.Bootstrap, kgo.MaxVersions(kversion.V2_0_0())).SeedBrokers()[0] // it joins in one step
 	code := make(chan int16, 1)
 	go func() {
 		resp, err := join.RequestWith(context.Background(), seed)
@@ -188,10 +187,10 @@ func TestStopAnswersParkedJoins(t *testing.T) {
 		}
 		code <- resp.ErrorCode
 	}()
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		_, body := d.get("/metrics")
 		return strings.Contains(body, "coordinatord_parked_requests 1\n")
-	}, patience, 20*time.Millisecond)
+	})
 	require.Equal(t, exitOK, d.terminate())
 	require.Equal(t, kerr.NotCoordinator.Code, <-code)
 }
@@ -199,22 +198,21 @@ func TestStopAnswersParkedJoins(t *testing.T) {
 // A second signal does not wait for what the first one waits for.
 func TestSecondSignal(t *testing.T) {
 	t.Parallel()
-	p := freePorts(t, 1)
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:1", "--stop-timeout", "10m"}, p.args()...)...)
+	d := startDev(t, "--topics", "t:1", "--stop-timeout", "10m")
 	// The broker holds this answer back for ten minutes, and the drain waits for it.
-	client := kafkaClient(t, d.bootstrap, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(10*time.Minute), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	client := kafkaClient(t, d.Bootstrap, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(10*time.Minute), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	go client.PollFetches(context.Background())
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		_, body := d.get("/metrics")
 		return strings.Contains(body, `coordinatord_requests_total{api="Fetch"`)
-	}, patience, 20*time.Millisecond)
+	})
 
-	require.NoError(t, d.cmd.Process.Signal(syscall.SIGTERM))
-	require.Eventually(t, func() bool {
+	d.signal(syscall.SIGTERM)
+	lab.Until(t, func() bool {
 		status, _ := d.get("/readyz")
 		return status == http.StatusServiceUnavailable
-	}, patience, 20*time.Millisecond, "a stopping daemon is not ready")
-	require.NoError(t, d.cmd.Process.Signal(syscall.SIGTERM))
+	}, "a stopping daemon is not ready")
+	d.signal(syscall.SIGTERM)
 	require.Equal(t, exitInterrupted, d.exit())
 }
 
@@ -223,16 +221,12 @@ func TestLogReaderGoesAway(t *testing.T) {
 	t.Parallel()
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
-	p := freePorts(t, 1)
-	d := prepare(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:1"}, p.args()...)...)
-	d.cmd.Stderr = w
-	d.run()
+	d := newNode(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:1"}, freePorts(t, 1).args()...)...)
+	d.launch(func(cmd *exec.Cmd) { cmd.Stderr = w }).serving()
 	require.NoError(t, w.Close())
-	<-d.stdout.first
-	d.bootstrap = fmt.Sprintf("127.0.0.1:%d", p.listen)
 	require.NoError(t, r.Close())
-	produce(t, d.bootstrap, "t", 0, 3)
-	require.Len(t, consumeGroup(t, d.bootstrap, "g", "t", 3), 3) // logs a line for each step of the group
+	produce(t, d.Bootstrap, "t", 0, 3)
+	require.Len(t, consumeGroup(t, d.Bootstrap, "g", "t", 3), 3) // logs a line for each step of the group
 	require.Equal(t, exitOK, d.terminate())
 }
 
@@ -242,19 +236,14 @@ func TestInterruptWhileWaitingForKafka(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never answers
 	require.NoError(t, err)
 	defer ln.Close()
-	p := freePorts(t, 1)
-	d := launch(t, append([]string{"serve", "--data-dir", t.TempDir(), "--kafka-brokers", ln.Addr().String()}, p.args()...)...)
-	d.http = fmt.Sprintf("127.0.0.1:%d", p.http)
-	require.Eventually(t, func() bool {
-		resp, err := http.Get("http://" + d.http + "/readyz")
-		if err != nil {
-			return false // not bound yet
-		}
-		defer resp.Body.Close()
-		body, _ := io.ReadAll(resp.Body)
-		return resp.StatusCode == http.StatusServiceUnavailable && strings.Contains(string(body), "waiting for Kafka")
-	}, patience, 20*time.Millisecond)
-	require.NoError(t, d.cmd.Process.Signal(os.Interrupt))
+	d := newNode(t, serveBeside(t, ln.Addr().String())...).launch()
+	lab.Await(t, func(a *lab.Attempt) {
+		status, body, err := d.Get(t.Context(), "/readyz")
+		require.NoError(a, err) // until the port is bound
+		require.Equal(t, http.StatusServiceUnavailable, status)
+		require.Contains(a, string(body), "waiting for Kafka")
+	})
+	d.signal(syscall.SIGINT)
 	require.Equal(t, exitOK, d.exit())
-	require.Empty(t, d.stdout.String())
+	require.Empty(t, d.stdout())
 }

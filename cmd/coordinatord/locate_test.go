@@ -11,12 +11,13 @@ import (
 
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 func TestAnyAddressNamesTheDaemon(t *testing.T) {
 	t.Parallel()
 	files := certificates(t)
-	cert, key, ca := flagOf(files, "--peer-tls-cert"), flagOf(files, "--peer-tls-key"), flagOf(files, "--peer-tls-ca")
+	cert, key, ca := lab.Flag(files, "--peer-tls-cert"), lab.Flag(files, "--peer-tls-key"), lab.Flag(files, "--peer-tls-ca")
 	shared := append([]string{"--http-token-file", writeFile(t, "token"), "--http-tls-cert", cert}, files...)
 	for name, tc := range map[string]struct {
 		scheme          string
@@ -31,12 +32,14 @@ func TestAnyAddressNamesTheDaemon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newTrio(t, 1, tc.daemon...)
-			c.start(1)
-			d := c.daemons[0]
+			c := newCluster(t, 1, 1, tc.daemon...)
+			d := c.node(1).launch().serving()
+			lab.Until(t, func() bool {
+				return runCommand(t, nil, append([]string{"status", "--http", d.HTTP}, tc.command...)...).code == exitOK
+			})
 			for _, named := range []string{
-				"--bootstrap=" + d.bootstrap, "--http=" + d.http, "--node=" + c.raft[0],
-				"--daemon=" + d.bootstrap, "--daemon=" + d.http, "--daemon=" + c.raft[0], "--daemon=" + tc.scheme + d.http + "/",
+				"--bootstrap=" + d.Bootstrap, "--http=" + d.HTTP, "--node=" + c.node(1).Raft,
+				"--daemon=" + d.Bootstrap, "--daemon=" + d.HTTP, "--daemon=" + c.node(1).Raft, "--daemon=" + tc.scheme + d.HTTP + "/",
 			} {
 				for want, args := range map[string][]string{
 					"ready: yes": {"status", named}, "leader 1, term": {"cluster", "members", named}, "no such group": {"groups", "delete", "g", named},
@@ -51,38 +54,38 @@ func TestAnyAddressNamesTheDaemon(t *testing.T) {
 
 func TestFindingTheDaemon(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)...)
-	dead := flagOf(freePorts(t, 1).args(), "--listen")
+	d := startDev(t)
+	dead := lab.Flag(freePorts(t, 1).args(), "--listen")
 	// Another daemon behind a port mapping, whose client port has the same number as that of d.
 	mapped := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(httpapi.Addresses{Process: 1, Bootstrap: d.bootstrap})
+		_ = json.NewEncoder(w).Encode(httpapi.Addresses{Process: 1, Bootstrap: d.Bootstrap})
 	}))
 	defer mapped.Close()
 	for name, tc := range map[string]struct {
 		env, args []string
 		want      string
 	}{
-		"variable":               {[]string{"COORDINATORD_DAEMON=" + d.bootstrap}, []string{"status"}, "ready: yes"},
-		"flag over variable":     {[]string{"COORDINATORD_HTTP=" + dead}, []string{"status", "--bootstrap", d.bootstrap}, "ready: yes"},
-		"variable over file":     {[]string{"COORDINATORD_DAEMON=" + d.bootstrap}, []string{"status", "--config", writeFile(t, "http: "+dead)}, "ready: yes"},
-		"another port's setting": {[]string{"COORDINATORD_BOOTSTRAP=" + dead}, []string{"status", "--config", writeFile(t, "http: "+d.http)}, "ready: yes"},
-		"own flag first":         {nil, []string{"status", "--daemon", dead, "--http", d.http}, "ready: yes"},
-		"list":                   {nil, []string{"status", "--daemon", dead + "," + d.bootstrap}, "ready: yes"},
+		"variable":               {[]string{"COORDINATORD_DAEMON=" + d.Bootstrap}, []string{"status"}, "ready: yes"},
+		"flag over variable":     {[]string{"COORDINATORD_HTTP=" + dead}, []string{"status", "--bootstrap", d.Bootstrap}, "ready: yes"},
+		"variable over file":     {[]string{"COORDINATORD_DAEMON=" + d.Bootstrap}, []string{"status", "--config", writeFile(t, "http: "+dead)}, "ready: yes"},
+		"another port's setting": {[]string{"COORDINATORD_BOOTSTRAP=" + dead}, []string{"status", "--config", writeFile(t, "http: "+d.HTTP)}, "ready: yes"},
+		"own flag first":         {nil, []string{"status", "--daemon", dead, "--http", d.HTTP}, "ready: yes"},
+		"list":                   {nil, []string{"status", "--daemon", dead + "," + d.Bootstrap}, "ready: yes"},
 		"nobody":                 {nil, []string{"status", "--daemon", dead}, "no daemon answers"},
 		"no port":                {nil, []string{"status", "--daemon", "127.0.0.1"}, "host:port"},
-		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(t, d)}, "it is a Kafka broker"},
-		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.bootstrap}, "no node of a cluster"},
-		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon answers at " + d.bootstrap},
-		"https":                  {nil, []string{"cluster", "members", "--daemon", "https://" + d.http}, "https needs --http-tls-ca"},
+		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(d)}, "it is a Kafka broker"},
+		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.Bootstrap}, "no node of a cluster"},
+		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon answers at " + d.Bootstrap},
+		"https":                  {nil, []string{"cluster", "members", "--daemon", "https://" + d.HTTP}, "https needs --http-tls-ca"},
 	} {
 		r := runCommand(t, tc.env, tc.args...)
 		require.Contains(t, r.stdout+r.stderr, tc.want, name)
 	}
 
-	told, err := gateway.AskAddresses(t.Context(), d.bootstrap, gateway.Security{})
+	told, err := gateway.AskAddresses(t.Context(), d.Bootstrap, gateway.Security{})
 	require.NoError(t, err)
 	require.NotContains(t, string(told), "127.0.0.1", "no host is told before a login")
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), kafkaClient(t, d.bootstrap))
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), kafkaClient(t, d.Bootstrap))
 	require.NoError(t, err)
 	require.Zero(t, versions.UnknownTags.Len(), "other clients are told nothing")
 }

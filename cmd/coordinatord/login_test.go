@@ -22,7 +22,7 @@ func TestCommandsNameTheMissingLogin(t *testing.T) {
 		{"views", "create", "t.x2", "--of", "t", "--factor", "2"},
 		{"views", "delete", "t.x2"},
 	} {
-		command = append(command, "--bootstrap", d.bootstrap)
+		command = append(command, "--bootstrap", d.Bootstrap)
 		r := runCommand(t, nil, command...)
 		require.Equal(t, exitFailed, r.code, command)
 		require.Regexp(t, "asks for a login: set --kafka-security-protocol", r.stdout+r.stderr, command)

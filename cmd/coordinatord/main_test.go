@@ -1,12 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -16,21 +15,19 @@ func TestHangupStopsInOrder(t *testing.T) {
 	// Under nohup the daemon would inherit that the signal is ignored. A handler is not inherited.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)...)
+	d := startDev(t)
 	signal.Stop(hangups)
-	require.NoError(t, d.cmd.Process.Signal(syscall.SIGHUP))
-	_ = d.cmd.Process.Signal(syscall.SIGHUP) // a closed terminal sends two; the daemon may be gone already
+	d.signal(syscall.SIGHUP)
+	d.signal(syscall.SIGHUP) // a closed terminal sends two
 	require.Equal(t, exitOK, d.exit())
 }
 
 func TestHangupUnderNohup(t *testing.T) {
 	t.Parallel()
-	p := freePorts(t, 1)
-	d := prepare(t, append([]string{"dev", "--data-dir", t.TempDir()}, p.args()...)...)
-	d.cmd.Path, d.cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap '' HUP; exec "$0" "$@"`}, d.cmd.Args...)
-	d.run()
-	require.Eventually(t, func() bool { return d.stdout.String() != "" }, patience, 10*time.Millisecond)
-	require.NoError(t, d.cmd.Process.Signal(syscall.SIGHUP))
-	produce(t, fmt.Sprintf("127.0.0.1:%d", p.listen), "t", 0, 1)
+	d := newNode(t, append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)...).launch(func(cmd *exec.Cmd) {
+		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap '' HUP; exec "$0" "$@"`}, cmd.Args...)
+	}).serving()
+	d.signal(syscall.SIGHUP)
+	produce(t, d.Bootstrap, "t", 0, 1)
 	require.Equal(t, exitOK, d.terminate())
 }

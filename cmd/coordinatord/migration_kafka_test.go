@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
@@ -40,7 +41,7 @@ type movingGroup struct {
 // start runs a consumer. With the reset policy "latest", a missing offset shows as lost records.
 func (g *movingGroup) start(bootstrap string, reset kgo.Offset) {
 	client := kafkaClient(g.t, bootstrap, kgo.ConsumerGroup(g.name), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(reset))
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(g.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer client.Close()
@@ -68,11 +69,11 @@ func sumOf(offsets kadm.OffsetResponses) (records, partitions int) {
 
 // awaitOnKafka waits until Kafka's own group has committed so many records.
 func (g *movingGroup) awaitOnKafka(kafka groupSide, records int) {
-	require.Eventually(g.t, func() bool {
+	lab.Until(g.t, func() bool {
 		offsets, _ := kafka.FetchOffsets(testContext(g.t), g.name)
 		committed, _ := sumOf(offsets)
 		return committed >= records
-	}, patience, 20*time.Millisecond, g.name)
+	}, g.name)
 	require.GreaterOrEqual(g.t, g.handledSoFar(), records, g.name)
 }
 
@@ -163,11 +164,11 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 			assert.LessOrEqual(t, committed, handled, "Kafka could take %s over without a loss", g.name)
 		}
 	})
-	for _, way := range []struct{ name, to, command, flag string }{{"the daemon", d.bootstrap, "import", "--from"}, {"Kafka", kafka.addr, "export", "--to"}} {
+	for _, way := range []struct{ name, to, command, flag string }{{"the daemon", d.Bootstrap, "import", "--from"}, {"Kafka", kafka.addr, "export", "--to"}} {
 		for i, g := range groups {
 			g.stop()
 			if i%2 == 0 {
-				r := runCommand(t, nil, "groups", way.command, way.flag, kafka.addr, "--group", g.name, "--execute", "--bootstrap", d.bootstrap, "--timeout", "1m")
+				r := runCommand(t, nil, "groups", way.command, way.flag, kafka.addr, "--group", g.name, "--execute", "--bootstrap", d.Bootstrap, "--timeout", "1m")
 				require.Equal(t, exitOK, r.code, r.stderr)
 			} else {
 				g.awaitOnKafka(kafka, g.handledSoFar())
@@ -184,7 +185,7 @@ func TestMigrationOfFiftyGroups(t *testing.T) {
 		g.stop()
 		repeated += g.repeated
 	}
-	daemon := sideAt(t, d.bootstrap)
+	daemon := sideAt(t, d.Bootstrap)
 	for _, name := range names {
 		daemon.remove(name)
 	}
@@ -216,23 +217,23 @@ func TestMigrationWithACLs(t *testing.T) {
 	grant := func(acl *kadm.ACLBuilder, op kadm.ACLOperation, thenCheckSays string) {
 		_, err := kafka.CreateACLs(testContext(t), acl.Allow("User:gateway").Operations(op).ResourcePatternType(kadm.ACLPatternLiteral))
 		require.NoError(t, err)
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			assert.Contains(c, runCommand(t, nil, append([]string{"check"}, args[1:]...)...).stdout, thenCheckSays)
-		}, patience, 100*time.Millisecond)
+		lab.Await(t, func(a *lab.Attempt) {
+			assert.Contains(a, runCommand(t, nil, append([]string{"check"}, args[1:]...)...).stdout, thenCheckSays)
+		})
 	}
 	grant(kadm.NewACLs().Topics("*"), kadm.OpDescribe, "lacks READ on all groups; DELETE on all groups.")
-	_, err = kadm.NewClient(kafkaClient(t, d.bootstrap, login, kgo.RequestRetries(1))).FetchOffsets(testContext(t), "g")
+	_, err = kadm.NewClient(kafkaClient(t, d.Bootstrap, login, kgo.RequestRetries(1))).FetchOffsets(testContext(t), "g")
 	require.ErrorIs(t, err, kerr.CoordinatorLoadInProgress)
 	d.logged("waits for Kafka's offsets.*GROUP_AUTHORIZATION_FAILED")
 
 	grant(kadm.NewACLs().Groups("*"), kadm.OpDescribe, "lacks READ on all groups; DELETE on all groups; READ on 1 of the topics, such as t.")
-	daemon := groupSide{kadm.NewClient(kafkaClient(t, d.bootstrap, login)), t, d.bootstrap}
+	daemon := groupSide{kadm.NewClient(kafkaClient(t, d.Bootstrap, login)), t, d.Bootstrap}
 	require.EqualValues(t, 1, daemon.offset("g"))
 	daemon.commit("g", "t", 0)
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		_, metrics := d.get("/metrics")
 		return strings.Contains(metrics, "coordinatord_mirror_pending_groups 1\n") && strings.Contains(metrics, "coordinatord_adopted_groups_total 1\n")
-	}, patience, 100*time.Millisecond)
+	})
 	grant(kadm.NewACLs().Groups("*").Topics("*"), kadm.OpRead, "lacks DELETE on all groups.")
 	kafka.await("g", 0)
 	daemon.remove("g")
@@ -244,6 +245,6 @@ func TestMigrationWithACLs(t *testing.T) {
 	listed, err := kafka.ListGroupsByType(testContext(t), []string{"consumer"})
 	require.NoError(t, err)
 	require.Contains(t, listed, "modern")
-	r := runCommand(t, nil, append([]string{"groups", "import", "--from", addr, "--group", "modern", "--bootstrap", d.bootstrap}, as("admin")...)...)
+	r := runCommand(t, nil, append([]string{"groups", "import", "--from", addr, "--group", "modern", "--bootstrap", d.Bootstrap}, as("admin")...)...)
 	require.Contains(t, r.stderr, "has members on Kafka")
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -15,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/worker"
 )
 
@@ -28,7 +27,7 @@ type groupSide struct {
 
 func sideAt(t *testing.T, addr string) groupSide {
 	t.Helper()
-	return groupSide{kadm.NewClient(kafkaClient(t, addr, kgo.RetryTimeout(patience))), t, addr}
+	return groupSide{kadm.NewClient(kafkaClient(t, addr)), t, addr}
 }
 
 // fill creates the topic t with one partition and 20 records.
@@ -62,13 +61,15 @@ func (s groupSide) offset(group string) int64 {
 
 func (s groupSide) await(group string, offset int64) {
 	s.t.Helper()
-	require.EventuallyWithT(s.t, func(c *assert.CollectT) { assert.Equal(c, offset, s.offset(group)) }, patience, 20*time.Millisecond, group)
+	lab.Await(s.t, func(a *lab.Attempt) { assert.Equal(a, offset, s.offset(group)) })
 }
 
 func (s groupSide) remove(group string) {
 	s.t.Helper()
-	_, err := s.DeleteGroup(testContext(s.t), group)
-	require.NoError(s.t, err)
+	// The client repeats the request if an election has cost the response.
+	if _, err := s.DeleteGroup(testContext(s.t), group); !errors.Is(err, kerr.GroupIDNotFound) {
+		require.NoError(s.t, err)
+	}
 }
 
 // join returns a member that has read a record, and the record.
@@ -84,15 +85,10 @@ func (s groupSide) createView(name, factor string) {
 	require.Equal(s.t, exitOK, r.code, r.stderr)
 }
 
-func serveBeside(t *testing.T, kafka string, flags ...string) []string {
-	t.Helper()
-	return append(append([]string{"serve", "--data-dir", t.TempDir(), "--kafka-brokers", kafka}, freePorts(t, 1).args()...), flags...)
-}
-
 func TestImportAndExport(t *testing.T) {
 	t.Parallel()
 	kafka := sideAt(t, runKafka(t, freePort(t), "one").ListenAddrs()[0]).fill()
-	daemon := sideAt(t, start(t, serveBeside(t, kafka.addr)...).bootstrap)
+	daemon := sideAt(t, start(t, serveBeside(t, kafka.addr)...).Bootstrap)
 	run := func(code int, args ...string) result {
 		t.Helper()
 		r := runCommand(t, nil, append(append([]string{"groups"}, args...), "--bootstrap", daemon.addr)...)
@@ -148,20 +144,21 @@ func TestAdoption(t *testing.T) {
 	kafka := sideAt(t, cluster.ListenAddrs()[0]).fill()
 	args := serveBeside(t, kafka.addr, "--adopt-offsets")
 	d := start(t, args...)
-	daemon := sideAt(t, d.bootstrap)
+	daemon := sideAt(t, d.Bootstrap)
 
 	kafka.commit("g", "t", 3)
 	require.EqualValues(t, 3, daemon.offset("g"))
 	old, record := kafka.join("g")
-	next := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	next := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	d.logged("still has members on Kafka")
 	require.NoError(t, old.CommitRecords(testContext(t), record))
 	old.Close()
 	require.EqualValues(t, 4, next.PollRecords(testContext(t), 1).Records()[0].Offset, "neither the look nor the early join has adopted")
 	next.Close()
+	d.awaitEmpty("g")
 	kafka.commit("g", "t", 9)
 
-	raw := kafkaClient(t, d.bootstrap).SeedBrokers()[0] // without retries
+	raw := seedOf(kafkaClient(t, d.Bootstrap))
 	topics, err := daemon.ListTopics(testContext(t), "t")
 	require.NoError(t, err)
 	fetch := func(group string) kmsg.OffsetFetchResponseGroup {
@@ -172,10 +169,15 @@ func TestAdoption(t *testing.T) {
 		return resp.Groups[0]
 	}
 	kafka.commit("transactional", "t", 2)
-	_, err = (&kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "transactional", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+	txnCommit := &kmsg.TxnOffsetCommitRequest{TransactionalID: "x", Group: "transactional", Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 		Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}},
-	}}}).RequestWith(testContext(t), raw)
-	require.NoError(t, err)
+	}}}
+	once := kafkaClient(t, d.Bootstrap).SeedBrokers()[0]
+	lab.Await(t, func(a *lab.Attempt) {
+		resp, err := txnCommit.RequestWith(testContext(t), once)
+		require.NoError(t, err)
+		require.NotEqual(a, kerr.CoordinatorLoadInProgress.Code, resp.Topics[0].Partitions[0].ErrorCode)
+	})
 	kafka.commit("transactional", "t", 3)
 	require.EqualValues(t, 2, daemon.offset("transactional"), "a transactional commit adopts first, whatever becomes of it")
 
@@ -185,19 +187,20 @@ func TestAdoption(t *testing.T) {
 	daemon.commit("born here", "t", 1)
 	daemon.remove("born here")
 	kafka.commit("born here", "t", 7)
-	for _, stop := range []func(){func() { d.kill() }, func() { d.terminate() }} { // from the log, then from the copy
+	for _, stop := range []func(){func() { d.Kill() }, func() { d.terminate() }} { // from the log, then from the copy
 		stop()
 		d = start(t, append(args, "--group-authorization", "off")...) // or the question about ACLs would fail first below
-		daemon = sideAt(t, d.bootstrap)
+		daemon = sideAt(t, d.Bootstrap)
 		require.Equal(t, []int64{4, -1, -1}, []int64{daemon.offset("g"), daemon.offset("deleted"), daemon.offset("born here")})
 	}
 	require.EqualValues(t, 7, kafka.offset("deleted"), "without the mirror Kafka is only read")
 
-	raw = kafkaClient(t, d.bootstrap).SeedBrokers()[0]
+	client := kafkaClient(t, d.Bootstrap)
+	raw = seedOf(client)
 	require.Zero(t, fetch("new").ErrorCode)
 	cluster.Close()
-	require.Eventually(t, func() bool { return fetch("g").ErrorCode == 0 }, patience, 50*time.Millisecond)
 	require.EqualValues(t, 4, fetch("g").Topics[0].Partitions[0].Offset)
+	raw = client.SeedBrokers()[0] // without retries
 	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, fetch("new").ErrorCode)
 }
 
@@ -206,7 +209,7 @@ func TestMirror(t *testing.T) {
 	kafka := sideAt(t, runKafka(t, freePort(t), "one").ListenAddrs()[0]).fill()
 	args := serveBeside(t, kafka.addr, "--adopt-offsets", "--mirror-offsets", "--mirror-interval", "20ms")
 	d := start(t, args...)
-	daemon := sideAt(t, d.bootstrap)
+	daemon := sideAt(t, d.Bootstrap)
 	for _, offset := range []int64{9, 2} {
 		daemon.commit("g", "t", offset)
 		kafka.await("g", offset)
@@ -225,7 +228,7 @@ func TestMirror(t *testing.T) {
 
 	kafka.commit("ranges", "t", 5)
 	workers, err := worker.New(worker.Config{
-		Brokers: []string{d.bootstrap}, Group: "ranges", Topics: []string{"t"}, Workers: worker.Workers("", 2),
+		Brokers: []string{d.Bootstrap}, Group: "ranges", Topics: []string{"t"}, Workers: worker.Workers("", 2),
 		Handler: func(_ context.Context, r *kgo.Record) error {
 			if assert.GreaterOrEqual(t, r.Offset, int64(5), "a range group adopts"); r.Offset == 12 {
 				return assert.AnError
@@ -243,11 +246,11 @@ func TestMirror(t *testing.T) {
 
 	daemon.commit("back", "t", 8)
 	kafka.await("back", 8)
-	d.kill()
+	d.Kill()
 	kafka.commit("back", "t", 1)
 	for _, change := range []func(){func() {}, func() { daemon.remove("back") }} {
-		d = start(t, replaceFlag(args, "--mirror-interval", "1h")...)
-		daemon = sideAt(t, d.bootstrap)
+		d = start(t, lab.WithFlags(args, "--mirror-interval", "1h")...)
+		daemon = sideAt(t, d.Bootstrap)
 		change()
 		last := kafka.offset("g") + 1
 		daemon.commit("g", "t", last)
@@ -259,11 +262,11 @@ func TestMirror(t *testing.T) {
 
 func TestAdoptionAndMirrorOutliveTheLeader(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, "--mirror-interval", "20ms")
-	c.args[0] = append(c.args[0], "--adopt-offsets", "--mirror-offsets") // at least one of the two leaders lacks the flags
+	c := newCluster(t, 3, 1, "--mirror-interval", "20ms")
+	c.node(1).Args = append(c.node(1).Args, "--adopt-offsets", "--mirror-offsets") // at least one of the two leaders lacks the flags
 	c.start(1, 2, 3)
 	leader := c.leader(1, 2, 3)
-	kafka, daemon := sideAt(t, flagOf(c.args[0], "--kafka-brokers")).fill(), sideAt(t, c.daemons[leader%3].bootstrap)
+	kafka, daemon := sideAt(t, lab.Flag(c.node(1).Args, "--kafka-brokers")).fill(), sideAt(t, c.node(leader%3+1).Bootstrap)
 	for _, group := range []string{"early", "back", "late"} {
 		kafka.commit(group, "t", 5)
 	}
@@ -274,8 +277,8 @@ func TestAdoptionAndMirrorOutliveTheLeader(t *testing.T) {
 	}
 	kafka.commit("back", "t", 8)
 	daemon.remove("back")
-	c.daemons[leader-1].kill()
-	daemon = sideAt(t, c.daemons[c.leader(leader%3+1, (leader+1)%3+1)-1].bootstrap)
+	c.node(leader).Kill()
+	daemon = sideAt(t, c.node(c.leader(others(leader)...)).Bootstrap)
 	require.Equal(t, []string{"5"}, consumeGroup(t, daemon.addr, "late", "t", 1))
 	kafka.await("late", 6)
 	daemon.commit("early", "t", 2)
@@ -285,25 +288,25 @@ func TestAdoptionAndMirrorOutliveTheLeader(t *testing.T) {
 
 func TestLagCountsPartitionsWithoutAnOffset(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:3"}, freePorts(t, 1).args()...)...)
-	daemon := sideAt(t, d.bootstrap)
-	produce(t, d.bootstrap, "t", 0, 20)
-	describe := func(group string) (g httpapi.Group) {
-		_, body := d.get("/v1/groups/" + group)
-		require.NoError(t, json.Unmarshal([]byte(body), &g))
-		return g
-	}
+	d := startDev(t, "--topics", "t:3")
+	daemon := sideAt(t, d.Bootstrap)
+	produce(t, d.Bootstrap, "t", 0, 20)
+	// The lag is partial if Kafka is slow to give the log ends.
 	daemon.commit("some", "t", 1)
-	require.EqualValues(t, 19, describe("some").Lag)
-	require.Regexp(t, `t +2 +- +\d+ +\d+`, runCommand(t, nil, "groups", "describe", "some", "--http", d.http).stdout)
+	lab.Await(t, func(a *lab.Attempt) {
+		require.EqualValues(a, 19, d.group("some").Lag)
+		require.Regexp(a, `t +2 +- +\d+ +\d+`, runCommand(t, nil, "groups", "describe", "some", "--http", d.HTTP).stdout)
+	})
 	daemon.join("none")
-	require.EqualValues(t, 20, describe("none").Lag)
+	lab.Await(t, func(a *lab.Attempt) { require.EqualValues(a, 20, d.group("none").Lag) })
 
 	daemon.createView("t.x10", "10")
-	consumeGroup(t, d.bootstrap, "view", "t.x10", 20)
-	empty := describe("view").Uncommitted
-	require.NotEmpty(t, empty)
-	for _, u := range empty {
-		require.Equal(t, new(int64(0)), u.Lag, "virtual partition %d has no records", u.Partition)
-	}
+	consumeGroup(t, d.Bootstrap, "view", "t.x10", 20)
+	lab.Await(t, func(a *lab.Attempt) {
+		empty := d.group("view").Uncommitted
+		require.NotEmpty(t, empty)
+		for _, u := range empty {
+			require.Equal(a, new(int64(0)), u.Lag, "virtual partition %d has no records", u.Partition)
+		}
+	})
 }

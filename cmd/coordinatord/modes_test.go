@@ -23,10 +23,10 @@ func TestModesOfTheDataDirectory(t *testing.T) {
 
 	require.NoError(t, os.Remove(dir))
 	d := start(t, args...)
-	produce(t, d.bootstrap, "orders", 0, 1)
-	consumeGroup(t, d.bootstrap, "g", "orders", 1)
+	produce(t, d.Bootstrap, "orders", 0, 1)
+	consumeGroup(t, d.Bootstrap, "g", "orders", 1)
 	require.Equal(t, exitOK, d.terminate())
-	require.NotContains(t, d.stderr.String(), "thers can")
+	require.NotContains(t, d.stderr(), "thers can")
 	info, err := os.Stat(dir)
 	require.NoError(t, err)
 	require.Zero(t, info.Mode().Perm()&0o007)

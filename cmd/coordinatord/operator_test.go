@@ -31,13 +31,13 @@ func TestOperatorCommands(t *testing.T) {
 	t.Parallel()
 	p := freePorts(t, 2)
 	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:2,other:1", "--brokers", "2"}, p.args()...)...)
-	produce(t, d.bootstrap, "other", 0, 4)
-	producer := kafkaClient(t, d.bootstrap, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	produce(t, d.Bootstrap, "other", 0, 4)
+	producer := kafkaClient(t, d.Bootstrap, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range 10 {
 		r := &kgo.Record{Topic: "orders", Partition: int32(i % 2), Value: fmt.Append(nil, i)}
 		require.NoError(t, producer.ProduceSync(testContext(t), r).FirstErr())
 	}
-	admin := adminClient(t, d.bootstrap)
+	admin := adminClient(t, d.Bootstrap)
 	require.NoError(t, commitOffset(t, admin, "g", "orders", 0, 3))
 	require.NoError(t, commitOffset(t, admin, "g", "other", 0, 4))
 
@@ -51,7 +51,7 @@ func TestOperatorCommands(t *testing.T) {
 		return o.At
 	}
 	reset := func(args ...string) (result, resetReport) {
-		r := runCommand(t, nil, append([]string{"groups", "reset-offsets", "g", "--bootstrap", d.bootstrap, "--output", "json"}, args...)...)
+		r := runCommand(t, nil, append([]string{"groups", "reset-offsets", "g", "--bootstrap", d.Bootstrap, "--output", "json"}, args...)...)
 		var report resetReport
 		if r.code == exitOK {
 			require.NoError(t, json.Unmarshal([]byte(r.stdout), &report))
@@ -60,16 +60,16 @@ func TestOperatorCommands(t *testing.T) {
 	}
 
 	t.Run("status", func(t *testing.T) {
-		r := runCommand(t, nil, "status", "--http", d.http)
+		r := runCommand(t, nil, "status", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, "ready: yes")
 		require.Regexp(t, `(?m)^Kafka: cluster \S+, brokers 0-1$`, r.stdout)
-		require.Contains(t, r.stdout, d.bootstrap)
-		r = runCommand(t, []string{"COORDINATORD_HTTP=" + d.http}, "status", "--output", "json")
+		require.Contains(t, r.stdout, d.Bootstrap)
+		r = runCommand(t, []string{"COORDINATORD_HTTP=" + d.HTTP}, "status", "--output", "json")
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, `"leader_id": 1`)
 		require.Contains(t, r.stdout, `"Empty": 1`)
-		r = runCommand(t, nil, "status", "--http", d.http, "--short")
+		r = runCommand(t, nil, "status", "--http", d.HTTP, "--short")
 		require.Equal(t, result{stdout: "ready: yes\n"}, r)
 	})
 	t.Run("nobody there", func(t *testing.T) {
@@ -77,23 +77,23 @@ func TestOperatorCommands(t *testing.T) {
 		require.Equal(t, exitFailed, r.code)
 		require.Contains(t, r.stderr, "127.0.0.1:1")
 		for _, args := range [][]string{{"delete", "g"}, {"reset-offsets", "g", "--all-topics", "--to-latest"}} {
-			r = runCommand(t, nil, append(append([]string{"groups"}, args...), "--bootstrap", "127.0.0.1:1", "--timeout", "2s")...)
+			r = runCommand(t, nil, append(append([]string{"groups"}, args...), "--bootstrap", "127.0.0.1:1")...)
 			require.Equal(t, exitFailed, r.code)
 			require.Contains(t, r.stderr, "no daemon answers at --bootstrap 127.0.0.1:1")
 		}
 	})
 	t.Run("list", func(t *testing.T) {
-		r := runCommand(t, nil, "groups", "list", "--http", d.http)
+		r := runCommand(t, nil, "groups", "list", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Regexp(t, `(?m)^g +Empty +classic +- +partitions$`, r.stdout)
 	})
 	t.Run("describe", func(t *testing.T) {
-		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.http)
+		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, "lag 7", "2, and 5 of the partition without an offset")
 		require.Regexp(t, `(?m)^orders +0 +3 +5 +2`, r.stdout)
 		require.Regexp(t, `(?m)^other +0 +4 +4 +0`, r.stdout)
-		r = runCommand(t, nil, "groups", "describe", "none", "--http", d.http)
+		r = runCommand(t, nil, "groups", "describe", "none", "--http", d.HTTP)
 		require.Equal(t, exitFailed, r.code)
 		require.Contains(t, r.stderr, "there is no group none")
 	})
@@ -146,7 +146,7 @@ func TestOperatorCommands(t *testing.T) {
 			require.NotEqual(t, exitOK, r.code, name)
 			require.Contains(t, r.stderr, tc.want)
 		}
-		member := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"))
+		member := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 		member.PollRecords(testContext(t), 1)
 		before := offset("orders", 0)
 		r, _ := reset("--topic", "orders", "--to-latest", "--execute")
@@ -154,9 +154,9 @@ func TestOperatorCommands(t *testing.T) {
 		require.Contains(t, r.stderr, "has 1 member (Stable)")
 		require.Equal(t, before, offset("orders", 0))
 
-		r = runCommand(t, nil, "groups", "describe", "g", "--http", d.http)
+		r = runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP)
 		require.Contains(t, r.stdout, "orders:0-1", "the member's assignment")
-		r = runCommand(t, nil, "groups", "delete", "g", "none", "--bootstrap", d.bootstrap)
+		r = runCommand(t, nil, "groups", "delete", "g", "none", "--bootstrap", d.Bootstrap)
 		require.Equal(t, exitFailed, r.code)
 		require.Regexp(t, `(?m)^g +false +the group has members`, r.stdout)
 		require.Regexp(t, `(?m)^none +false +there is no such group`, r.stdout)
@@ -164,15 +164,15 @@ func TestOperatorCommands(t *testing.T) {
 		d.awaitEmpty("g")
 	})
 	t.Run("delete", func(t *testing.T) {
-		r := runCommand(t, nil, "groups", "delete", "g", "--bootstrap", d.bootstrap)
+		r := runCommand(t, nil, "groups", "delete", "g", "--bootstrap", d.Bootstrap)
 		require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
-		r = runCommand(t, nil, "groups", "list", "--http", d.http)
+		r = runCommand(t, nil, "groups", "list", "--http", d.HTTP)
 		require.NotContains(t, r.stdout, "g ")
 		status, _ := d.get("/v1/groups/g")
 		require.Equal(t, 404, status)
 	})
 	t.Run("check", func(t *testing.T) {
-		settings := append([]string{"check", "--kafka-brokers", upstreamOf(t, d)}, p.args()...)
+		settings := append([]string{"check", "--kafka-brokers", upstreamOf(d)}, p.args()...)
 		r := runCommand(t, nil, settings...)
 		require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
 		require.Contains(t, r.stdout, "0 of")

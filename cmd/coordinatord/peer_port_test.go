@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
@@ -31,7 +33,7 @@ func TestPeerPortOffLoopback(t *testing.T) {
 
 	d := start(t, append(args, "--peer-insecure")...)
 	require.Equal(t, exitOK, d.terminate())
-	require.NotContains(t, d.stderr.String(), "OPEN TO EVERYBODY")
+	require.NotContains(t, d.stderr(), "OPEN TO EVERYBODY")
 	d = start(t, args...)
 	d.logged("WARN.*OPEN TO EVERYBODY.*--peer-insecure")
 }
@@ -47,45 +49,39 @@ func TestPeerPortWantsAMember(t *testing.T) {
 		require.NoError(t, err)
 		return []string{"--peer-tls-cert", f.Cert, "--peer-tls-key", f.Key, "--peer-tls-ca", ca.File}
 	}
-	node, client := issue("node", "127.0.0.1"), issue("alice")
-	c := newTrio(t, 3, node...)
+	own, client := issue("node", "127.0.0.1"), issue("alice")
+	c := newCluster(t, 3, 1, own...)
 	c.start(1, 2, 3)
 	leader := c.leader(1, 2, 3)
 	follower := leader%3 + 1
 	c.tls = client
-	r := c.cluster(leader, "members")
+	r := c.command(leader, "members")
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stderr, "alice")
 	require.Contains(t, r.stderr, "--peer-tls-names")
 
 	raft := fmt.Sprintf("localhost:%d", freePort(t))
-	args := []string{"serve", "--node-id", "4", "--data-dir", t.TempDir(), "--kafka-brokers", flagOf(c.args[0], "--kafka-brokers"), "--raft-listen", raft, "--join", c.raft[follower-1]}
-	d := launch(t, append(append(args, issue("fourth", "localhost")...), freePorts(t, 1).args()...)...)
+	args := []string{"serve", "--node-id", "4", "--data-dir", t.TempDir(), "--kafka-brokers", lab.Flag(c.node(1).Args, "--kafka-brokers"), "--raft-listen", raft, "--join", c.node(follower).Raft}
+	d := newNode(t, slices.Concat(args, issue("fourth", "localhost"), freePorts(t, 1).args(), []string{"--raft-heartbeat-timeout", heartbeat.String()})...).launch()
 	d.logged(`has not joined the cluster yet.*names no member of the cluster`)
-	c.tls = node
-	r = c.cluster(follower, "add", "4@"+raft)
-	require.Equal(t, exitOK, r.code, r.stderr)
-	select {
-	case <-d.stdout.first:
-	case <-d.exited:
-		t.Fatal(d.stderr.String())
-	}
+	c.tls = own
+	c.change(follower, "add", "4@"+raft)
+	d.serving()
 
 	c.tls = client
 	for i, change := range []func(){
-		func() { c.args[0] = append(c.args[0], "--peer-tls-names", "alice") },
+		func() { c.node(1).Args = append(c.node(1).Args, "--peer-tls-names", "alice") },
 		func() { // a directory of a release that did not look at names
-			forget(t, flagOf(c.args[1], "--data-dir"), "closed_ports")
+			forget(t, c.node(2).Dir, "closed_ports")
 		},
 	} {
-		require.Equal(t, exitOK, c.daemons[i].terminate())
+		require.Equal(t, exitOK, c.node(i+1).terminate())
 		change()
 		c.start(i + 1)
-		r = c.cluster(i+1, "members")
-		require.Equal(t, exitOK, r.code, r.stderr)
+		c.awaitCommand(i+1, exitOK, "leader", "members")
 	}
-	c.daemons[1].logged("WARN.*OPENS THE PORT.*--peer-tls-names.*alice")
-	require.NotContains(t, c.daemons[0].stderr.String(), "OPENS THE PORT")
+	c.node(2).logged("WARN.*OPENS THE PORT.*--peer-tls-names.*alice")
+	require.NotContains(t, c.node(1).stderr(), "OPENS THE PORT")
 }
 
 // forget takes a field that is true out of a data directory's meta, as if an older release had made the directory.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -26,26 +26,22 @@ type rangeMember struct {
 	conn *load.Conn
 }
 
-func joinRange(t *testing.T, d *daemonProcess, group, topic string, session time.Duration, workers ...string) *rangeMember {
+func joinRange(t *testing.T, d *node, group, topic string, workers ...string) *rangeMember {
 	t.Helper()
-	conn, err := load.Dial(d.bootstrap)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	m := &rangeMember{load.NewRangeMember(group, topic, workers...), t, conn}
-	m.Session = session
-	require.NoError(t, m.Join(conn))
+	m := &rangeMember{load.NewRangeMember(group, topic, workers...), t, dial(t, d.Bootstrap)}
+	require.NoError(t, m.Join(m.conn))
 	return m
 }
 
 // told waits until a heartbeat says that the member has something to give or to get, and joins again.
 func (m *rangeMember) told() {
 	m.t.Helper()
-	require.Eventually(m.t, func() bool {
+	lab.Until(m.t, func() bool {
 		code, err := m.Heartbeat(m.conn)
 		require.NoError(m.t, err)
 		require.Contains(m.t, []int16{0, kerr.RebalanceInProgress.Code}, code)
 		return code != 0
-	}, patience, 20*time.Millisecond)
+	})
 	require.NoError(m.t, m.Join(m.conn))
 }
 
@@ -57,28 +53,13 @@ func (m *rangeMember) quiet() {
 	require.Zero(m.t, code)
 }
 
-// alive keeps the member's session until the returned function is called; the member must not join meanwhile.
-func (m *rangeMember) alive(d *daemonProcess) (stop func()) {
+// vanish lets the member's session expire. Only this last request asks for a short session, which cannot end earlier by accident.
+func (m *rangeMember) vanish() {
 	m.t.Helper()
-	conn, err := load.Dial(d.bootstrap)
+	m.Session = 100 * time.Millisecond
+	resp, err := m.conn.Request(m.JoinRequest())
 	require.NoError(m.t, err)
-	done, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer func() { _ = conn.Close() }()
-		for {
-			if _, err := m.Heartbeat(conn); err != nil {
-				m.t.Error(err)
-				return
-			}
-			select {
-			case <-done:
-				return
-			case <-time.After(200 * time.Millisecond):
-			}
-		}
-	}()
-	return sync.OnceFunc(func() { close(done); <-ended })
+	require.Zero(m.t, resp.(*kmsg.JoinGroupResponse).ErrorCode)
 }
 
 func (m *rangeMember) commitAll(topic string, offset int64) {
@@ -92,11 +73,9 @@ const allSlots = uint64(1) << 32
 // both commit; one of them vanishes, and the other gets what it had, from where it had committed.
 func TestRangeMembersShareAPartition(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{
-		"dev", "--data-dir", t.TempDir(), "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100", "--group.min.session.timeout.ms", "100",
-	}, freePorts(t, 1).args()...)...)
-	produce(t, d.bootstrap, "t", 0, 100)
-	a := joinRange(t, d, "g", "t", 30*time.Second, "a")
+	d := startDev(t, "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100", "--group.min.session.timeout.ms", "100")
+	produce(t, d.Bootstrap, "t", 0, 100)
+	a := joinRange(t, d, "g", "t", "a")
 	features := kmsg.NewPtrApiVersionsRequest()
 	features.Version, features.ClientSoftwareName, features.ClientSoftwareVersion = 3, "test", "1"
 	resp, err := a.conn.Request(features)
@@ -115,7 +94,7 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 	a.commitAll("t", 10)
 	a.quiet()
 
-	b := joinRange(t, d, "g", "t", 10*time.Second, "b")
+	b := joinRange(t, d, "g", "t", "b")
 	require.Zero(t, b.Slots("t", 0), "nothing is free yet, and nobody is waited for")
 	a.told()
 	require.Equal(t, allSlots/2, a.Slots("t", 0))
@@ -129,8 +108,6 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 	}
 	b.commitAll("t", 50)
 	a.commitAll("t", 40)
-	vanish := b.alive(d)
-	defer vanish()
 
 	// The old lease is refused alone; an offset beyond the log is refused.
 	stale := b.Ranges("t", 0)[0]
@@ -148,13 +125,13 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 	require.Equal(t, []krframe.RefusedRange{{Index: 0, Code: kerr.OffsetOutOfRange.Code}}, refused)
 
 	t.Run("plain clients see the low watermark", func(t *testing.T) {
-		offsets, err := adminClient(t, d.bootstrap).FetchOffsets(testContext(t), "g")
+		offsets, err := adminClient(t, d.Bootstrap).FetchOffsets(testContext(t), "g")
 		require.NoError(t, err)
 		o, ok := offsets.Lookup("t", 0)
 		require.True(t, ok)
 		require.EqualValues(t, 40, o.At)
 		require.Empty(t, o.Metadata)
-		groups, err := adminClient(t, d.bootstrap).DescribeGroups(testContext(t), "g")
+		groups, err := adminClient(t, d.Bootstrap).DescribeGroups(testContext(t), "g")
 		require.NoError(t, err)
 		require.Equal(t, "Stable", groups["g"].State)
 		require.Len(t, groups["g"].Members, 2)
@@ -166,19 +143,19 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 		}
 	})
 	t.Run("describe", func(t *testing.T) {
-		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.http)
+		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Equal(t, 2, strings.Count(r.stdout, "PARTITION"), "tables with offsets")
 		require.Regexp(t, `(?m)^t +0 +40 +100 +60 `, r.stdout)
 		require.Contains(t, r.stdout, "00000000-7fffffff")
-		r = runCommand(t, nil, "groups", "describe", "g", "--verbose", "--http", d.http)
+		r = runCommand(t, nil, "groups", "describe", "g", "--verbose", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, "2 workers, each partition read 2.00 times")
 		require.Regexp(t, `(?m)^a +100 +\S+ +t +0 +40 +60$`, r.stdout)
 		require.Regexp(t, `(?m)^b +100 +\S+ +t +0 +50 +50$`, r.stdout)
 		require.Regexp(t, `(?m)^t +0 +40 +50 +100 +60 +\S+ +2 +2$`, r.stdout)
 		require.Regexp(t, `(?m)^t +0 +00000000-7fffffff +[ab] +\d+ +owned +`, r.stdout)
-		r = runCommand(t, nil, "groups", "describe", "g", "--http", d.http, "--output", "json")
+		r = runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP, "--output", "json")
 		var groups []httpapi.Group
 		require.NoError(t, json.Unmarshal([]byte(r.stdout), &groups))
 		require.Len(t, groups[0].Shared.Partitions, 1)
@@ -195,7 +172,7 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 					owner = "b"
 				}
 			}
-			r := runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", key, "--http", d.http, "--output", "json")
+			r := runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", key, "--http", d.HTTP, "--output", "json")
 			require.Equal(t, exitOK, r.code, r.stderr)
 			var k httpapi.Key
 			require.NoError(t, json.Unmarshal([]byte(r.stdout), &k))
@@ -205,24 +182,24 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 			require.EqualValues(t, 100, *k.LogEnd)
 			require.Equal(t, "owned", k.Range.State)
 		}
-		r := runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", "0", "--http", d.http)
+		r := runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", "0", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Regexp(t, `(?m)^partition +t/0 \(by murmur2\)$`, r.stdout)
 		require.Regexp(t, `(?m)^state +owned`, r.stdout)
-		r = runCommand(t, nil, "whois", "--group", "none", "--topic", "t", "--key", "0", "--http", d.http)
+		r = runCommand(t, nil, "whois", "--group", "none", "--topic", "t", "--key", "0", "--http", d.HTTP)
 		require.Equal(t, exitFailed, r.code)
 		require.Contains(t, r.stderr, "there is no group none")
-		r = runCommand(t, nil, "whois", "--group", "g", "--topic", "u", "--key", "0", "--http", d.http)
+		r = runCommand(t, nil, "whois", "--group", "g", "--topic", "u", "--key", "0", "--http", d.HTTP)
 		require.Contains(t, r.stderr, "there is no topic u")
-		r = runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", "0", "--partition", "1", "--http", d.http)
+		r = runCommand(t, nil, "whois", "--group", "g", "--topic", "t", "--key", "0", "--partition", "1", "--http", d.HTTP)
 		require.Contains(t, r.stderr, "there is no partition 1 of topic t, which has 1")
 	})
 	t.Run("list", func(t *testing.T) {
-		require.Regexp(t, `(?m)^g +\w+ +classic +consumer +key-ranges$`, runCommand(t, nil, "groups", "list", "--http", d.http).stdout)
-		require.Contains(t, runCommand(t, nil, "groups", "list", "--http", d.http, "--output", "json").stdout, `"shared": true`)
+		require.Regexp(t, `(?m)^g +\w+ +classic +consumer +key-ranges$`, runCommand(t, nil, "groups", "list", "--http", d.HTTP).stdout)
+		require.Contains(t, runCommand(t, nil, "groups", "list", "--http", d.HTTP, "--output", "json").stdout, `"shared": true`)
 	})
 
-	vanish()
+	b.vanish()
 	a.told()
 	require.Equal(t, allSlots, a.Slots("t", 0))
 	from := make(map[int64]uint64)
@@ -249,23 +226,20 @@ func TestRangeMembersOutliveAKill(t *testing.T) {
 	dir, p := t.TempDir(), freePorts(t, 1)
 	args := append([]string{"dev", "--data-dir", dir, "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100"}, p.args()...)
 	d := start(t, args...)
-	produce(t, d.bootstrap, "t", 0, 50)
-	a := joinRange(t, d, "g", "t", 30*time.Second, "a1", "a2")
+	produce(t, d.Bootstrap, "t", 0, 50)
+	a := joinRange(t, d, "g", "t", "a1", "a2")
 	a.commitAll("t", 10)
-	b := joinRange(t, d, "g", "t", 30*time.Second, "b")
+	b := joinRange(t, d, "g", "t", "b")
 	a.told()
 	a.commitAll("t", 20)
 	b.told()
 	b.commitAll("t", 30)
 	held := b.Ranges("t", 0)
-	d.kill()
+	d.Kill()
 
 	d = start(t, args...)
 	for _, m := range []*rangeMember{a, b} {
-		conn, err := load.Dial(d.bootstrap)
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = conn.Close() })
-		m.conn = conn
+		m.conn = dial(t, d.Bootstrap)
 		m.quiet()
 		m.commitAll("t", 40)
 		m.quiet()
@@ -287,9 +261,7 @@ func TestRangeMembersOutliveAKill(t *testing.T) {
 		require.Zero(t, code)
 		require.Empty(t, refused)
 	}
-	_, body := d.get("/v1/groups/g")
-	var g httpapi.Group
-	require.NoError(t, json.Unmarshal([]byte(body), &g))
+	g := d.group("g")
 	at := make(map[string]int64)
 	for _, w := range g.Shared.Partitions[0].Workers {
 		at[w.Worker] = w.Offset
@@ -300,9 +272,9 @@ func TestRangeMembersOutliveAKill(t *testing.T) {
 // A client that can set no tagged field writes the frame into the metadata string, which is shown to nobody.
 func TestRangeCommitInMetadata(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:1"}, freePorts(t, 1).args()...)...)
-	produce(t, d.bootstrap, "t", 0, 50)
-	a := joinRange(t, d, "g", "t", 30*time.Second, "a")
+	d := startDev(t, "--topics", "t:1")
+	produce(t, d.Bootstrap, "t", 0, 50)
+	a := joinRange(t, d, "g", "t", "a")
 	held := a.Ranges("t", 0)[0]
 	middle := held.Range.Lo + uint32(held.Range.Size()/2)
 	frame := krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{
@@ -319,7 +291,7 @@ func TestRangeCommitInMetadata(t *testing.T) {
 	}
 	require.Zero(t, commit(string(frame)))
 	require.Equal(t, kerr.InvalidRequest.Code, commit(string(frame[:len(frame)-1])))
-	offsets, err := adminClient(t, d.bootstrap).FetchOffsets(testContext(t), "g")
+	offsets, err := adminClient(t, d.Bootstrap).FetchOffsets(testContext(t), "g")
 	require.NoError(t, err)
 	o, ok := offsets.Lookup("t", 0)
 	require.True(t, ok)
@@ -331,20 +303,13 @@ func TestRangeCommitInMetadata(t *testing.T) {
 // the low watermark, and nothing is lost.
 func TestPlainConsumerTakesOver(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{
-		"dev", "--data-dir", t.TempDir(), "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100",
-	}, freePorts(t, 1).args()...)...)
-	produce(t, d.bootstrap, "t", 0, 50)
-	a := joinRange(t, d, "g", "t", 30*time.Second, "a")
+	d := startDev(t, "--topics", "t:1", "--group.keyrange.rebalance.pause.ms", "100")
+	produce(t, d.Bootstrap, "t", 0, 50)
+	a := joinRange(t, d, "g", "t", "a")
 	a.commitAll("t", 20)
-	plain := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+	plain := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	require.Eventually(t, func() bool {
-		_, body := d.get("/v1/groups/g")
-		var g httpapi.Group
-		require.NoError(t, json.Unmarshal([]byte(body), &g))
-		return len(g.Members) == 2
-	}, patience, 10*time.Millisecond)
+	lab.Until(t, func() bool { return len(d.group("g").Members) == 2 })
 	a.quiet()
 	a.commitAll("t", 25)
 	require.NoError(t, a.Leave(a.conn))

@@ -7,11 +7,12 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // runBrokerOf runs a stand-in for Kafka whose only broker has the id.
@@ -32,9 +33,9 @@ func TestOrdinaryBrokerIDsNeedNoSetting(t *testing.T) {
 			t.Parallel()
 			kafka := runBrokerOf(t, id)
 			d := start(t, append([]string{"serve", "--data-dir", t.TempDir(), "--kafka-brokers", kafka.ListenAddrs()[0]}, freePorts(t, 3).args()...)...)
-			produce(t, d.bootstrap, "t", 0, 3)
-			require.Len(t, consumeGroup(t, d.bootstrap, "g", "t", 3), 3)
-			r := runCommand(t, nil, "status", "--http", d.http)
+			produce(t, d.Bootstrap, "t", 0, 3)
+			require.Len(t, consumeGroup(t, d.Bootstrap, "g", "t", 3), 3)
+			r := runCommand(t, nil, "status", "--http", d.HTTP)
 			require.Equal(t, exitOK, r.code, r.stdout)
 			require.Contains(t, r.stdout, fmt.Sprintf("brokers %d\n", id))
 		})
@@ -42,26 +43,25 @@ func TestOrdinaryBrokerIDsNeedNoSetting(t *testing.T) {
 }
 
 // notReady awaits that the daemon says that it is not ready, with these words, in all places.
-func (d *daemonProcess) notReady(words ...string) {
+func (d *node) notReady(words ...string) {
 	d.t.Helper()
-	said := make([]string, 1)
-	require.Eventually(d.t, func() bool {
-		var status int
-		status, said[0] = d.get("/readyz")
-		return status == http.StatusServiceUnavailable
-	}, patience, 10*time.Millisecond)
-	for _, args := range [][]string{{"status"}, {"status", "--short"}} {
-		r := runCommand(d.t, nil, append(args, "--http", d.http)...)
-		require.Equal(d.t, exitFailed, r.code, r.stdout)
-		require.Contains(d.t, r.stdout, "ready: no: ")
-		require.NotContains(d.t, r.stdout, "does not answer")
-		said = append(said, r.stdout)
-	}
-	for _, text := range said {
-		for _, w := range words {
-			require.Contains(d.t, text, w)
+	lab.Await(d.t, func(a *lab.Attempt) {
+		status, body := d.get("/readyz")
+		require.Equal(a, http.StatusServiceUnavailable, status)
+		said := []string{body}
+		for _, args := range [][]string{{"status"}, {"status", "--short"}} {
+			r := runCommand(d.t, nil, append(args, "--http", d.HTTP)...)
+			require.Equal(a, exitFailed, r.code, r.stdout)
+			require.Contains(a, r.stdout, "ready: no: ")
+			require.NotContains(a, r.stdout, "does not answer")
+			said = append(said, r.stdout)
 		}
-	}
+		for _, text := range said {
+			for _, w := range words {
+				require.Contains(a, text, w)
+			}
+		}
+	})
 }
 
 func TestNotReadyWithoutPortsForTheBrokers(t *testing.T) {
@@ -101,9 +101,6 @@ func TestNotReadyWhereBrokersCannotBeReached(t *testing.T) {
 	n, err := strconv.Atoi(right)
 	require.NoError(t, err)
 	port.Store(int32(n))
-	require.Eventually(t, func() bool {
-		status, _ := d.get("/readyz")
-		return status == http.StatusOK
-	}, patience, 10*time.Millisecond)
-	require.Equal(t, exitOK, runCommand(t, nil, "status", "--http", d.http).code)
+	require.NoError(t, d.Ready(t.Context()))
+	require.Equal(t, exitOK, runCommand(t, nil, "status", "--http", d.HTTP).code)
 }

@@ -2,143 +2,172 @@ package main
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
-	"path/filepath"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
-// trio is a cluster of daemons beside one stand-in for Kafka.
-type trio struct {
-	t       *testing.T
-	kafka   *kfake.Cluster
-	args    [][]string // by node id - 1
-	raft    []string
-	tls     []string // flags
-	daemons []*daemonProcess
+// heartbeat decides only how often the tests meet an election that they did not plan. They must pass with any value.
+var heartbeat = flag.Duration("heartbeat", 500*time.Millisecond, "--raft-heartbeat-timeout of the clusters under test")
+
+// testCluster is a cluster of package lab beside a fake Kafka. Its methods name nodes by id.
+type testCluster struct {
+	t     *testing.T
+	kafka *kfake.Cluster
+	nodes []*node
+	tls   []string // flags of the cluster commands
 }
 
-// newTrio prepares n daemons beside one broker, which are not started.
-func newTrio(t *testing.T, n int, extra ...string) *trio {
+// newCluster prepares n daemons beside some brokers, and starts none of the daemons.
+func newCluster(t *testing.T, n, brokers int, flags ...string) *testCluster {
 	t.Helper()
-	return newTrioBeside(t, n, 1, extra...)
-}
-
-// newTrioBeside prepares n daemons beside some brokers.
-func newTrioBeside(t *testing.T, n, brokers int, extra ...string) *trio {
-	t.Helper()
-	upstream := freePorts(t, brokers)
-	kafka := upstream.first
-	cluster := runBrokers(t, upstream.brokers, "kafka-of-the-cluster")
-	p, err := realkafka.ReservePorts(n)
-	require.NoError(t, err)
-	t.Cleanup(p.Release)
-	c := &trio{t: t, kafka: cluster, daemons: make([]*daemonProcess, n)}
-	var voters []string
-	for i, port := range p.Numbers {
-		c.raft = append(c.raft, fmt.Sprintf("127.0.0.1:%d", port))
-		voters = append(voters, fmt.Sprintf("%d@%s", i+1, c.raft[i]))
-	}
-	dir := t.TempDir()
-	for i := range n {
-		args := []string{
-			"serve", "--node-id", fmt.Sprint(i + 1), "--data-dir", filepath.Join(dir, fmt.Sprint(i+1)), "--kafka-brokers", fmt.Sprintf("127.0.0.1:%d", kafka),
-			"--raft-listen", c.raft[i], "--cluster", strings.Join(voters, ","),
-			"--raft-heartbeat-timeout", "2s", // a busy machine is no dead leader
-		}
-		c.args = append(c.args, append(append(args, freePorts(t, brokers).args()...), extra...))
+	c := &testCluster{t: t, kafka: runBrokers(t, freePorts(t, brokers).brokers, "kafka-of-the-cluster")}
+	flags = slices.Concat(groupFlags, []string{"--raft-heartbeat-timeout", heartbeat.String(), "--advertise-return-delay", "200ms"}, flags)
+	for _, n := range lab.StartForTest(t, lab.Options{Nodes: n, Bin: program, Kafka: c.kafka.ListenAddrs()[0], Args: flags, Stopped: true}).Nodes {
+		c.nodes = append(c.nodes, &node{Node: n, t: t})
 	}
 	return c
 }
 
-// start starts nodes and waits until they serve.
-func (c *trio) start(ids ...int) {
+func (c *testCluster) node(id int) *node { return c.nodes[id-1] }
+
+// others returns the ids of three nodes without one.
+func others(id int) []int { return []int{id%3 + 1, (id+1)%3 + 1} }
+
+// voters returns the value of --cluster for some of the nodes.
+func (c *testCluster) voters(ids ...int) string {
+	var voters []string
+	for _, id := range ids {
+		voters = append(voters, fmt.Sprintf("%d@%s", id, c.node(id).Raft))
+	}
+	return strings.Join(voters, ",")
+}
+
+// start starts nodes, and waits until they are ready and each has applied the registration of all of them. A majority must run.
+func (c *testCluster) start(ids ...int) {
 	c.t.Helper()
 	for _, id := range ids {
-		c.launch(id)
+		c.node(id).launch()
+	}
+	c.await(ids...)
+}
+
+func (c *testCluster) await(ids ...int) {
+	c.t.Helper()
+	for _, id := range ids {
+		require.NoError(c.t, c.node(id).serving().Ready(c.t.Context()))
 	}
 	for _, id := range ids {
-		c.await(id)
-	}
-}
-
-func (c *trio) launch(id int) {
-	c.t.Helper()
-	d := launch(c.t, c.args[id-1]...)
-	for i, a := range c.args[id-1] {
-		if a == "--http" {
-			d.http = c.args[id-1][i+1]
-		}
-	}
-	c.daemons[id-1] = d
-}
-
-func (c *trio) await(id int) {
-	c.t.Helper()
-	d := c.daemons[id-1]
-	select {
-	case <-d.stdout.first:
-		d.bootstrap = strings.TrimPrefix(strings.TrimSpace(d.stdout.String()), "BOOTSTRAP=")
-	case <-d.exited:
-		c.t.Fatalf("node %d exited with %d:\n%s", id, d.cmd.ProcessState.ExitCode(), d.stderr.String())
-	case <-time.After(patience):
-		c.t.Fatalf("node %d printed nothing:\n%s", id, d.stderr.String())
-	}
-}
-
-func (c *trio) view(id int) (v httpapi.Cluster) {
-	c.t.Helper()
-	_, body := c.daemons[id-1].get("/v1/cluster")
-	require.NoError(c.t, json.Unmarshal([]byte(body), &v))
-	return v
-}
-
-// leader waits until the nodes agree on a leader that is one of them.
-func (c *trio) leader(ids ...int) (leader int) {
-	c.t.Helper()
-	require.Eventually(c.t, func() bool {
-		leader = 0
-		for _, id := range ids {
-			l := int(c.view(id).LeaderID)
-			if l == 0 || leader != 0 && l != leader {
-				return false
+		lab.Await(c.t, func(a *lab.Attempt) {
+			known := c.status(id).Nodes
+			for _, other := range ids {
+				require.True(a, slices.ContainsFunc(known, func(n httpapi.Node) bool { return int(n.ID) == other && n.Bootstrap != "" }), "%+v", known)
 			}
-			leader = l
+		})
+	}
+}
+
+func (c *testCluster) status(id int) httpapi.Cluster {
+	c.t.Helper()
+	return getJSON[httpapi.Cluster](c.node(id), "/v1/cluster")
+}
+
+// leader waits until the nodes agree on a leader that is one of them. It may be deposed at any time afterwards.
+func (c *testCluster) leader(ids ...int) (leader int) {
+	c.t.Helper()
+	lab.Await(c.t, func(a *lab.Attempt) {
+		leader = int(c.status(ids[0]).LeaderID)
+		require.Contains(a, ids, leader)
+		for _, id := range ids[1:] {
+			require.EqualValues(a, leader, c.status(id).LeaderID)
 		}
-		return slices.Contains(ids, leader)
-	}, patience, 10*time.Millisecond)
+	})
 	return leader
 }
 
-// awaitOffsets waits until the leader serves a group that has offsets.
-func (c *trio) awaitOffsets(group string, ids ...int) {
+// withoutElection checks a promise that holds only while all nodes follow one leader. It repeats f if f fails and the term has changed.
+func (c *testCluster) withoutElection(f func(*lab.Attempt)) {
 	c.t.Helper()
-	require.Eventually(c.t, func() bool {
-		_, body := c.daemons[c.leader(ids...)-1].get("/v1/groups/" + group)
-		return strings.Contains(body, `"offset":`)
-	}, patience, 10*time.Millisecond)
+	lab.Await(c.t, func(a *lab.Attempt) {
+		term := func() uint64 { return c.status(c.leader(1, 2, 3)).Term }
+		before := term()
+		c.awaitCommand(1, exitOK, "", "members")
+		err := lab.Try(f)
+		if err != nil && term() == before {
+			c.t.Fatal(err)
+		}
+		require.NoError(a, err)
+	})
 }
 
-// cluster runs an operator's command against a node.
-func (c *trio) cluster(id int, args ...string) result {
+// awaitOffsets waits until the nodes serve a group that has offsets.
+func (c *testCluster) awaitOffsets(group string, ids ...int) {
 	c.t.Helper()
-	return runCommand(c.t, nil, append(append([]string{"cluster"}, args...), append([]string{"--node", c.raft[id-1]}, c.tls...)...)...)
+	for _, id := range ids {
+		require.NotEmpty(c.t, c.node(id).group(group).Offsets)
+	}
 }
 
-func (c *trio) members(id int) (m admin.Members) {
+// command runs one of the cluster commands against a node.
+func (c *testCluster) command(id int, args ...string) result {
 	c.t.Helper()
-	r := c.cluster(id, "members", "--output", "json")
-	require.NoError(c.t, json.Unmarshal([]byte(r.stdout), &m), r.stderr)
+	return runCommand(c.t, nil, slices.Concat([]string{"cluster"}, args, []string{"--node", c.node(id).Raft}, c.tls)...)
+}
+
+// awaitCommand repeats a command until it has an exit code and its output has a match. After a pause of the processes the leader takes
+// its followers for silent, and refuses changes for a moment.
+func (c *testCluster) awaitCommand(id, code int, pattern string, args ...string) (r result) {
+	c.t.Helper()
+	lab.Await(c.t, func(a *lab.Attempt) {
+		r = c.command(id, args...)
+		require.Regexp(a, pattern, r.stdout+r.stderr)
+		require.Equal(a, code, r.code, r.stderr)
+	})
+	return r
+}
+
+// change repeats a change of the membership until it succeeds, or until a refusal shows that it has taken effect: the leader may be
+// deposed before it can respond.
+func (c *testCluster) change(id int, args ...string) {
+	c.t.Helper()
+	done := map[string]string{"add": "is a member already", "promote": "is a voter already", "remove": "is no member"}[args[0]]
+	lab.Await(c.t, func(a *lab.Attempt) {
+		if r := c.command(id, args...); r.code != exitOK {
+			require.Contains(a, r.stderr, done)
+		}
+	})
+}
+
+// transfer makes a node the leader by a command to the node via, and returns once it was seen leading.
+func (c *testCluster) transfer(via, to int) {
+	c.t.Helper()
+	lab.Await(c.t, func(a *lab.Attempt) {
+		r := c.command(via, "transfer", fmt.Sprint(to))
+		require.Equal(a, exitOK, r.code, r.stderr)
+		require.Equal(a, to, int(c.members(via).Leader))
+	})
+}
+
+func (c *testCluster) members(id int) (m admin.Members) {
+	c.t.Helper()
+	lab.Await(c.t, func(a *lab.Attempt) {
+		r := c.command(id, "members", "--output", "json")
+		require.NoError(a, json.Unmarshal([]byte(r.stdout), &m), r.stderr)
+	})
 	return m
 }
 
@@ -153,24 +182,53 @@ func member(t *testing.T, m admin.Members, id int) admin.Member {
 	return admin.Member{}
 }
 
-func flagOf(args []string, name string) string {
-	for i, a := range args {
-		if a == name {
-			return args[i+1]
+// advertised returns the addresses in the node's Metadata response: host:port by broker id, without aliases.
+func (d *node) advertised() map[int32]string {
+	d.t.Helper()
+	conn := dial(d.t, d.Bootstrap)
+	defer conn.Close()
+	resp, err := conn.Request(&kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{}})
+	require.NoError(d.t, err)
+	addrs := map[int32]string{}
+	for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
+		if b.NodeID < 1_000_000_000 {
+			addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		}
 	}
-	return ""
+	return addrs
 }
 
-// replaceFlag sets a flag's value, or takes the flag away.
-func replaceFlag(args []string, name, value string) []string {
-	out := slices.Clone(args)
-	i := slices.Index(out, name)
-	if value == "" {
-		return slices.Delete(out, i, i+2)
-	}
-	out[i+1] = value
-	return out
+// ownerOf returns the node whose broker ports include the port of an address, or 0.
+func (c *testCluster) ownerOf(addr string) int {
+	_, port, _ := net.SplitHostPort(addr)
+	p, _ := strconv.Atoi(port)
+	return 1 + slices.IndexFunc(c.nodes, func(d *node) bool {
+		var first, last int
+		_, err := fmt.Sscanf(lab.Flag(d.Args, "--broker-ports"), "%d-%d", &first, &last)
+		require.NoError(c.t, err)
+		return first <= p && p <= last
+	})
+}
+
+// awaitAdvertised waits until the nodes advertise the same addresses and their owners, by broker id, are as wanted. It returns the owners.
+func (c *testCluster) awaitAdvertised(ids []int, wanted func(owners []int) bool) (owners []int) {
+	c.t.Helper()
+	lab.Await(c.t, func(a *lab.Attempt) {
+		first := c.node(ids[0]).advertised()
+		for _, id := range ids[1:] {
+			require.Equal(a, first, c.node(id).advertised())
+		}
+		owners = nil
+		for b := range int32(len(first)) {
+			owners = append(owners, c.ownerOf(first[b]))
+		}
+		require.True(a, wanted(owners), "%v", owners)
+	})
+	return owners
+}
+
+func onEach(owners []int) bool {
+	return slices.Equal(slices.Sorted(slices.Values(owners)), []int{1, 2, 3})
 }
 
 // certificates makes an authority and one certificate for loopback, and returns the flags that use them.

@@ -5,12 +5,16 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // result is what one command line did.
@@ -19,8 +23,15 @@ type result struct {
 	stdout, stderr string
 }
 
+// runCommand runs a command line in this process. The default of --timeout is out of the way.
 func runCommand(t *testing.T, env []string, args ...string) result {
 	t.Helper()
+	if slices.ContainsFunc(args, func(arg string) bool { return arg == "inspect" || arg == "convert-log" || arg == "recover" }) {
+		// A process that another test forked meanwhile would hold the lock of the data directory beyond the command's end.
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+	env = append(slices.Clone(env), "COORDINATORD_TIMEOUT="+lab.Timeout.String())
 	var out, errs bytes.Buffer
 	code := run(t.Context(), args, env, &out, &errs)
 	return result{code, out.String(), errs.String()}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
@@ -69,11 +70,7 @@ func TestSecretsAreShownNowhere(t *testing.T) {
 			p, dir := freePorts(t, 1), t.TempDir()
 			args := append([]string{"serve", "--data-dir", dir, "--kafka-brokers", tc.kafka, "--kafka-security-protocol", "SASL_PLAINTEXT"}, p.args()...)
 			args = append(args, "--log-level", "debug", "--pprof", "--http-token-file", file, "--http-tls-cert", server.Cert, "--http-tls-key", server.Key)
-			d := prepare(t, append(args, tc.args...)...)
-			if tc.env != "" {
-				d.cmd.Env = append(d.cmd.Env, tc.env)
-			}
-			d.run()
+			d := newNode(t, append(args, tc.args...)...).launch(func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), strings.Fields(tc.env)...) })
 			if tc.kafka == right {
 				d.logged("serving.*bootstrap")
 				for _, password := range []string{planted, planted + "-wrong"} { // a client's login, which passes through
@@ -87,7 +84,7 @@ func TestSecretsAreShownNowhere(t *testing.T) {
 			}
 
 			shown := make(map[string]string)
-			ps, err := exec.CommandContext(t.Context(), "ps", "-ww", "-o", "args=", "-p", fmt.Sprint(d.cmd.Process.Pid)).Output()
+			ps, err := exec.CommandContext(t.Context(), "ps", "-ww", "-o", "args=", "-p", fmt.Sprint(d.Daemon().Pid())).Output()
 			require.NoError(t, err)
 			require.Contains(t, string(ps), mechanism)
 			shown["ps"] = string(ps)
@@ -102,7 +99,7 @@ func TestSecretsAreShownNowhere(t *testing.T) {
 				shown[path] = string(body)
 			}
 			require.Equal(t, exitOK, d.terminate())
-			shown["the log"], shown["standard output"] = d.stderr.String(), d.stdout.String()
+			shown["the log"], shown["standard output"] = d.stderr(), d.stdout()
 			require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 				if err != nil || !e.Type().IsRegular() {
 					return err
@@ -131,10 +128,7 @@ func TestPasswordIsReadAgain(t *testing.T) {
 	t.Parallel()
 	port := freePort(t)
 	run := func(password string) *kfake.Cluster {
-		kafka, err := kfake.NewCluster(kfake.Ports(port), kfake.ClusterID("kafka"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ops", password))
-		require.NoError(t, err)
-		t.Cleanup(kafka.Close)
-		return kafka
+		return runKafka(t, port, "kafka", kfake.EnableSASL(), kfake.Superuser("PLAIN", "ops", password))
 	}
 	kafka := run("old")
 	file := filepath.Join(t.TempDir(), "password")
@@ -144,10 +138,10 @@ func TestPasswordIsReadAgain(t *testing.T) {
 		"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", "ops", "--kafka-sasl-password-file", file,
 	}, freePorts(t, 1).args()...)...)
 	reachable := func(want string) {
-		require.Eventually(t, func() bool {
+		lab.Until(t, func() bool {
 			_, body := d.get("/v1/kafka")
 			return strings.Contains(body, `"reachable":`+want)
-		}, patience, patience/10000)
+		})
 	}
 	reachable("true")
 	kafka.Close()

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 func TestTildeInPaths(t *testing.T) {
@@ -50,7 +52,7 @@ func TestSecondDocumentOfTheFile(t *testing.T) {
 		require.Equal(t, warned, strings.Contains(r.stderr, warning), text)
 	}
 	file := writeFile(t, "log-format: json\n---\nnode-id: 2\n")
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--config", file}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--config", file)
 	d.logged(`"warn".*` + warning)
 }
 
@@ -66,6 +68,6 @@ func TestPastedFilesGetTheirCauseNamed(t *testing.T) {
 	} {
 		require.Contains(t, runCommand(t, nil, "version", "--config", writeFile(t, text)).stderr, want)
 	}
-	r := runCommand(t, nil, "status", "--http", flagOf(freePorts(t, 1).args(), "--http"), "--http-token-file", writeFile(t, "# token\nabc\n"))
+	r := runCommand(t, nil, "status", "--http", lab.Flag(freePorts(t, 1).args(), "--http"), "--http-token-file", writeFile(t, "# token\nabc\n"))
 	require.Contains(t, r.stderr, "has several lines")
 }

@@ -2,9 +2,7 @@ package main
 
 import (
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
 // txnProducer drives a transaction request by request. Its offsets are those of partition 0.
@@ -28,7 +28,7 @@ func newTxnProducer(t *testing.T, bootstrap, id string) *txnProducer {
 	p := &txnProducer{t: t, client: kafkaClient(t, bootstrap), id: id}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 600_000
-	resp, err := req.RequestWith(testContext(t), p.client)
+	resp, err := req.RequestWith(testContext(t), load.Retrying{To: p.client})
 	require.NoError(t, err)
 	require.Zero(t, resp.ErrorCode)
 	p.pid, p.epoch = resp.ProducerID, resp.ProducerEpoch
@@ -36,10 +36,14 @@ func newTxnProducer(t *testing.T, bootstrap, id string) *txnProducer {
 }
 
 func (p *txnProducer) commit(group, topic string, offset int64) error {
+	return p.commitAt(seedOf(p.client), group, topic, offset)
+}
+
+func (p *txnProducer) commitAt(to kmsg.Requestor, group, topic string, offset int64) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = p.id, p.pid, p.epoch, group
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-	resp, err := req.RequestWith(testContext(p.t), p.client.SeedBrokers()[0])
+	resp, err := req.RequestWith(testContext(p.t), to)
 	if err != nil {
 		return err
 	}
@@ -49,19 +53,19 @@ func (p *txnProducer) commit(group, topic string, offset int64) error {
 func (p *txnProducer) stage(group, topic string, offset int64) {
 	p.t.Helper()
 	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.id, ProducerID: p.pid, ProducerEpoch: p.epoch, Group: group}
-	resp, err := add.RequestWith(testContext(p.t), p.client)
+	resp, err := add.RequestWith(testContext(p.t), load.Retrying{To: p.client})
 	require.NoError(p.t, err)
 	require.Zero(p.t, resp.ErrorCode)
-	require.Eventually(p.t, func() bool {
+	lab.Until(p.t, func() bool {
 		err = p.commit(group, topic, offset)
 		return !kerr.IsRetriable(err)
-	}, patience, time.Millisecond)
+	})
 	require.NoError(p.t, err)
 }
 
 func (p *txnProducer) end(commit bool) {
 	p.t.Helper()
-	require.NoError(p.t, p.endAt(p.client, commit))
+	require.NoError(p.t, p.endAt(load.Retrying{To: p.client}, commit))
 }
 
 func (p *txnProducer) endAt(to kmsg.Requestor, commit bool) error {
@@ -80,21 +84,21 @@ func (p *txnProducer) endAt(to kmsg.Requestor, commit bool) error {
 const unstable = -88
 
 // awaitStable waits until an OffsetFetch with require_stable gives an offset for partition 0.
-func awaitStable(t *testing.T, d *daemonProcess, group, topic string, want int64) {
+func awaitStable(t *testing.T, d *node, group, topic string, want int64) {
 	t.Helper()
-	client := kafkaClient(t, d.bootstrap, kgo.MaxVersions(upTo(kmsg.OffsetFetch, 7)))
+	client := kafkaClient(t, d.Bootstrap, kgo.MaxVersions(upTo(kmsg.OffsetFetch, 7)))
 	defer client.Close()
 	req := &kmsg.OffsetFetchRequest{Group: group, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		resp, err := req.RequestWith(testContext(t), client.SeedBrokers()[0])
-		require.NoError(c, err)
-		require.Zero(c, resp.ErrorCode)
+	lab.Await(t, func(a *lab.Attempt) {
+		resp, err := req.RequestWith(testContext(t), seed{client})
+		require.NoError(a, err)
+		require.Zero(a, resp.ErrorCode)
 		got := resp.Topics[0].Partitions[0]
 		if got.ErrorCode != 0 {
 			got.Offset = -int64(got.ErrorCode)
 		}
-		require.Equal(c, want, got.Offset)
-	}, patience, 5*time.Millisecond)
+		require.Equal(a, want, got.Offset)
+	})
 }
 
 func upTo(key kmsg.Key, version int16) *kversion.Versions {
@@ -104,38 +108,37 @@ func upTo(key kmsg.Key, version int16) *kversion.Versions {
 }
 
 // awaitTxnCommit waits until a daemon offers TxnOffsetCommit up to a version; -1: not at all.
-func awaitTxnCommit(t *testing.T, d *daemonProcess, want int16) {
+func awaitTxnCommit(t *testing.T, d *node, want int16) {
 	t.Helper()
-	client := kafkaClient(t, d.bootstrap, kgo.MaxVersions(upTo(kmsg.ApiVersions, 2)))
+	client := kafkaClient(t, d.Bootstrap, kgo.MaxVersions(upTo(kmsg.ApiVersions, 2)))
 	defer client.Close()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	lab.Await(t, func(a *lab.Attempt) {
 		resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(testContext(t), client.SeedBrokers()[0])
-		require.NoError(c, err)
+		require.NoError(a, err)
 		got, _ := kversion.FromApiVersionsResponse(resp).LookupMaxKeyVersion(int16(kmsg.TxnOffsetCommit))
-		require.Equal(c, want, got)
-	}, patience, 5*time.Millisecond)
+		require.Equal(a, want, got)
+	})
 }
 
 func TestTransactionsInDev(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "in:1"}, freePorts(t, 1).args()...)...)
-	p := newTxnProducer(t, d.bootstrap, "app-1")
+	d := startDev(t, "--topics", "in:1")
+	p := newTxnProducer(t, d.Bootstrap, "app-1")
 	require.ErrorIs(t, p.commit("g", "in", 1), kerr.TransactionAbortable, "no transaction is open")
 	require.ErrorIs(t, p.commit("g", "missing", 1), kerr.UnknownTopicOrPartition, "topics are checked first")
 
-	p.stage("g", "in", 10)
-	p.stage("second", "in", 11)
+	p.stage("g", "in", 9)
+	p.stage("second", "in", 8)
 	awaitStable(t, d, "g", "in", unstable)
 	p.end(true)
-	requireOffset(t, p.client, "g", 10)
-	requireOffset(t, p.client, "second", 11)
+	requireOffset(t, p.client, "g", 9)
+	requireOffset(t, p.client, "second", 8)
 
-	p.stage("g", "in", 20)
-	p.end(false)
-	requireOffset(t, p.client, "g", 10)
+	p.decide(load.Retrying{To: p.client}, true, 10, 10, "g", "second")
+	p.decide(load.Retrying{To: p.client}, false, 20, 10, "g")
 
 	p.stage("g", "in", 30)
-	newTxnProducer(t, d.bootstrap, "app-1")
+	newTxnProducer(t, d.Bootstrap, "app-1")
 	awaitStable(t, d, "g", "in", 10)
 	require.ErrorIs(t, p.commit("g", "in", 30), kerr.InvalidProducerEpoch, "another client has taken the transactional id")
 	_, metrics := d.get("/metrics")
@@ -143,28 +146,28 @@ func TestTransactionsInDev(t *testing.T) {
 }
 
 // The API appears with the last daemon that serves it, a follower relays the commit, and the next leader asks for the outcome.
-func TestR8TransactionsInACluster(t *testing.T) {
+func TestTransactionsInACluster(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
+	c := newCluster(t, 3, 1)
 	direct := kafkaClient(t, c.kafka.ListenAddrs()[0])
 	require.NoError(t, fakekafka.WriteMarkers(c.kafka, direct))
 	require.NoError(t, c.kafka.CreateTopic("in", 1, nil))
-	c.args[2] = append(c.args[2], "--transaction-version", "0")
+	c.node(3).Args = append(c.node(3).Args, "--transaction-version", "0")
 	c.start(1, 2, 3)
-	awaitTxnCommit(t, c.daemons[0], -1)
-	c.daemons[2].kill()
-	c.args[2] = replaceFlag(c.args[2], "--transaction-version", "2")
+	awaitTxnCommit(t, c.node(1), -1)
+	c.node(3).Kill()
+	c.node(3).Args = lab.WithFlags(c.node(3).Args, "--transaction-version", "2")
 	c.start(3)
-	for _, d := range c.daemons {
+	for _, d := range c.nodes {
 		awaitTxnCommit(t, d, 4)
 	}
 
 	leader := c.leader(1, 2, 3)
-	follower := c.daemons[leader%3]
-	p := newTxnProducer(t, follower.bootstrap, "app-1")
+	follower := c.node(leader%3 + 1)
+	p := newTxnProducer(t, follower.Bootstrap, "app-1")
 	p.stage("g", "in", 10)
 	awaitStable(t, follower, "g", "in", unstable)
-	c.daemons[leader-1].kill()
+	c.node(leader).Kill()
 	p.client = direct
 	p.end(true)
 	awaitStable(t, follower, "g", "in", 10)

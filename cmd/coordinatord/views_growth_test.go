@@ -1,11 +1,10 @@
 package main
 
 import (
-	"archive/zip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,13 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
 // viewStand is a daemon, and its Kafka as a client reaches it directly.
 type viewStand struct {
-	*daemonProcess
+	*node
 	t     *testing.T
 	kafka string
 	args  []string
@@ -43,29 +43,29 @@ func newViewStand(t *testing.T, flags ...string) *viewStand {
 		s.kafka = runKafka(t, freePort(t), "kafka-of-views").ListenAddrs()[0]
 	}
 	s.args = serveBeside(t, s.kafka, flags...)
-	s.daemonProcess = start(t, s.args...)
+	s.node = start(t, s.args...)
 	return s
 }
 
 // views runs one of the commands for views.
-func (d *daemonProcess) views(args ...string) result {
-	to := []string{"--bootstrap", d.bootstrap}
+func (d *node) views(args ...string) result {
+	to := []string{"--bootstrap", d.Bootstrap}
 	if args[0] == "list" || args[0] == "describe" {
-		to = []string{"--http", d.http}
+		to = []string{"--http", d.HTTP}
 	}
 	return runCommand(d.t, nil, append(append([]string{"views"}, args...), to...)...)
 }
 
 // awaitView waits until the daemon's account of a view is as wanted. It makes the daemon ask Kafka nothing.
-func (d *daemonProcess) awaitView(name string, wanted func(httpapi.View) bool) (v httpapi.View) {
+func (d *node) awaitView(name string, wanted func(httpapi.View) bool) (v httpapi.View) {
 	d.t.Helper()
-	require.EventuallyWithT(d.t, func(c *assert.CollectT) {
+	lab.Await(d.t, func(a *lab.Attempt) {
 		var list []httpapi.View
 		r := d.views("describe", name, "--output", "json")
-		require.NoError(c, json.Unmarshal([]byte(r.stdout), &list), r.stderr)
+		require.NoError(a, json.Unmarshal([]byte(r.stdout), &list), r.stderr)
 		v = list[0]
-		require.True(c, wanted(v), "%+v", v)
-	}, patience, 20*time.Millisecond)
+		require.True(a, wanted(v), "%+v", v)
+	})
 	return v
 }
 
@@ -95,10 +95,10 @@ func resizeTopic(t *testing.T, kafka, topic string, partitions int) {
 		require.NoError(t, err)
 		require.NoError(t, grown.Error())
 	}
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		ends, err := admin.ListEndOffsets(testContext(t), topic)
 		return err == nil && ends.Error() == nil && len(ends[topic]) == partitions
-	}, patience, 10*time.Millisecond)
+	})
 }
 
 // writeValues writes the values from..to-1 to all partitions that a topic has now. They have 50 keys, and every tenth has none.
@@ -134,16 +134,17 @@ func newValueCounts(t *testing.T) *valueCounts {
 func (c *valueCounts) read(bootstrap string, opts ...kgo.Opt) (stop func()) {
 	client := kafkaClient(c.t, bootstrap, append(opts, kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(200*time.Millisecond),
 		kgo.FetchMaxWait(200*time.Millisecond))...)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(c.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		for ctx.Err() == nil {
 			fetches := client.PollFetches(ctx)
-			if err := fetches.Err(); ctx.Err() == nil {
-				assert.NoError(c.t, err)
+			// After an error of its group the client rejoins by itself.
+			if _, rejoins := errors.AsType[*kgo.ErrGroupSession](fetches.Err()); !rejoins && !fetches.IsClientClosed() && ctx.Err() == nil {
+				assert.NoError(c.t, fetches.Err())
 			}
 			if client.OptValue(kgo.ConsumerGroup) != "" {
-				_ = client.CommitRecords(context.Background(), fetches.Records()...) // a rebalance refuses it, and the records come again
+				_ = client.CommitRecords(c.t.Context(), fetches.Records()...) // a rebalance refuses it, and the records come again
 			}
 			c.mu.Lock()
 			fetches.EachRecord(func(r *kgo.Record) {
@@ -162,7 +163,7 @@ func (c *valueCounts) read(bootstrap string, opts ...kgo.Opt) (stop func()) {
 // await waits until the values from..to-1 have been read, and returns how many records were read beyond these.
 func (c *valueCounts) await(from, to int) (beyond int) {
 	c.t.Helper()
-	require.EventuallyWithT(c.t, func(t *assert.CollectT) {
+	lab.Await(c.t, func(a *lab.Attempt) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		missing := 0
@@ -175,8 +176,8 @@ func (c *valueCounts) await(from, to int) (beyond int) {
 		for _, n := range c.counts {
 			beyond += n
 		}
-		assert.Zero(t, missing, "records of %d are missing", to-from)
-	}, patience, 10*time.Millisecond)
+		assert.Zero(a, missing, "records of %d are missing", to-from)
+	})
 	return beyond
 }
 
@@ -198,13 +199,13 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 		s.must("create", name, "--of", topic, "--factor", fmt.Sprint(factor))
 		id := s.awaitView(name, sized(int32(size[0]*factor))).ID
 		for _, group := range []string{"classic", "consumer", "stopped"} {
-			sideAt(t, s.bootstrap).commit(group+topic, name, make([]int64, size[0]*factor)...)
+			sideAt(t, s.Bootstrap).commit(group+topic, name, make([]int64, size[0]*factor)...)
 		}
 		classic, consumer, stopped, own, resumed := newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t), newValueCounts(t)
-		classic.read(s.bootstrap, latest("classic"+topic, name)...)
-		consumer.read(s.bootstrap, latest("consumer"+topic, name, kgo.ServerSideBalancer())...)
-		own.read(s.bootstrap, kgo.ConsumeTopics(name))
-		stops := []func(){stopped.read(s.bootstrap, latest("stopped"+topic, name)...), resumed.read(s.bootstrap, kgo.ConsumeTopics(name))}
+		classic.read(s.Bootstrap, latest("classic"+topic, name)...)
+		consumer.read(s.Bootstrap, latest("consumer"+topic, name, kgo.ServerSideBalancer())...)
+		own.read(s.Bootstrap, kgo.ConsumeTopics(name))
+		stops := []func(){stopped.read(s.Bootstrap, latest("stopped"+topic, name)...), resumed.read(s.Bootstrap, kgo.ConsumeTopics(name))}
 		all := []*valueCounts{classic, consumer, stopped, own, resumed}
 		writeValues(t, s.kafka, topic, 0, 1000)
 		for _, c := range all {
@@ -217,7 +218,7 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 		s.resize(topic, size[1])
 		writeValues(t, s.kafka, topic, 1000, 5000)
 		require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
-		stopped.read(s.bootstrap, latest("stopped"+topic, name)...)
+		stopped.read(s.Bootstrap, latest("stopped"+topic, name)...)
 		checkpoint := map[int32]kgo.Offset{}
 		for p := range int32(size[1] * factor) {
 			checkpoint[p] = kgo.NewOffset().AtStart()
@@ -225,7 +226,7 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 				checkpoint[p] = at
 			}
 		}
-		resumed.read(s.bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: checkpoint}))
+		resumed.read(s.Bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: checkpoint}))
 		for _, c := range all {
 			c.await(0, 5000)
 		}
@@ -243,23 +244,24 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 // TestGrowthOutlivesTheLeader: no client asks for the view, and the leader dies as the topic grows.
 func TestGrowthOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
+	c := newCluster(t, 3, 1)
 	c.start(1, 2, 3)
 	leader, kafka := c.leader(1, 2, 3), c.kafka.ListenAddrs()[0]
-	survivor := c.daemons[leader%3]
+	survivor := c.node(leader%3 + 1)
 	resizeTopic(t, kafka, "orders", 1)
-	require.Equal(t, exitOK, survivor.views("create", "v", "--of", "orders", "--factor", "2").code)
-	side := sideAt(t, survivor.bootstrap)
+	require.Equal(t, result{stdout: "v shows orders with 2 partitions.\n"}, survivor.views("create", "v", "--of", "orders", "--factor", "2"))
+	survivor.awaitView("v", sized(2))
+	side := sideAt(t, survivor.Bootstrap)
 	side.commit("g", "v", 0, 0)
 	side.Close()
 	resizeTopic(t, kafka, "orders", 3)
-	c.daemons[leader-1].kill()
+	c.node(leader).Kill()
 	writeValues(t, kafka, "orders", 0, 300)
 	survivor.awaitView("v", sized(6))
 	c.start(leader)
-	require.Equal(t, "1x2,3x2", c.daemons[leader-1].awaitView("v", sized(6)).Layout)
+	require.Equal(t, "1x2,3x2", c.node(leader).awaitView("v", sized(6)).Layout)
 	counts := newValueCounts(t)
-	counts.read(c.daemons[leader-1].bootstrap, latest("g", "v")...)
+	counts.read(c.node(leader).Bootstrap, latest("g", "v")...)
 	counts.await(0, 300)
 }
 
@@ -278,7 +280,7 @@ func TestAViewThatHasGrownTwice(t *testing.T) {
 	s.resize("v", 2) // a stray topic, which must not get the view's offsets
 	// The daemon would advance an offset past records of other virtual partitions, but not one beyond the log's end.
 	committed, least := []int64{11, 10, 20, 31, 21, 30, 40, 41}, []int64{10, 20, 30, 40}
-	daemon, kafka := sideAt(t, s.bootstrap), sideAt(t, s.kafka)
+	daemon, kafka := sideAt(t, s.Bootstrap), sideAt(t, s.kafka)
 	offsets := func(side groupSide, group string) map[string][]int64 {
 		fetched, _ := side.FetchOffsets(testContext(t), group)
 		all := map[string][]int64{}
@@ -289,17 +291,17 @@ func TestAViewThatHasGrownTwice(t *testing.T) {
 	}
 
 	daemon.commit("mirrored", "v", committed...)
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.Equal(c, map[string][]int64{"t": least}, offsets(kafka, "mirrored"))
-	}, patience, 20*time.Millisecond)
+	lab.Await(t, func(a *lab.Attempt) {
+		assert.Equal(a, map[string][]int64{"t": least}, offsets(kafka, "mirrored"))
+	})
 	s.terminate()
 	s.args = s.args[:len(s.args)-3]
-	s.daemonProcess = start(t, s.args...)
-	daemon = sideAt(t, s.bootstrap)
+	s.node = start(t, s.args...)
+	daemon = sideAt(t, s.Bootstrap)
 	for _, group := range []string{"exported", "back", "over", "renumbered"} {
 		daemon.commit(group, "v", committed...)
 	}
-	r := runCommand(t, nil, "groups", "export", "--group", "exported", "--to", s.kafka, "--bootstrap", s.bootstrap, "--execute")
+	r := runCommand(t, nil, "groups", "export", "--group", "exported", "--to", s.kafka, "--bootstrap", s.Bootstrap, "--execute")
 	require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
 	require.Equal(t, map[string][]int64{"t": least}, offsets(kafka, "exported"))
 
@@ -317,9 +319,9 @@ func TestAViewThatHasGrownTwice(t *testing.T) {
 		now := s.awaitView("v", sized(8))
 		require.NotEqual(t, before.ID, now.ID)
 		require.Equal(t, "4x2", now.Layout)
-		require.Equal(t, map[string][]int64{"v": renumbered}, offsets(sideAt(t, s.bootstrap), "renumbered"))
-		s.kill()
-		s.daemonProcess = start(t, s.args...)
+		require.Equal(t, map[string][]int64{"v": renumbered}, offsets(sideAt(t, s.Bootstrap), "renumbered"))
+		s.Kill()
+		s.node = start(t, s.args...)
 	}
 }
 
@@ -335,13 +337,13 @@ func TestAFullView(t *testing.T) {
 	writeValues(t, s.kafka, "t", 0, 100)
 	ends, err := sideAt(t, s.kafka).ListEndOffsets(testContext(t), "t")
 	require.NoError(t, err)
-	last := kafkaClient(t, s.bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"v": {9999: kgo.NewOffset().AtStart()}}))
+	last := kafkaClient(t, s.Bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"v": {9999: kgo.NewOffset().AtStart()}}))
 	for next := int64(0); next < ends["t"][2].Offset; next++ {
 		fetches := last.PollRecords(testContext(t), 1)
 		require.NoError(t, fetches.Err())
 		require.Equal(t, next, fetches.Records()[0].Offset, "one virtual partition has all of the real one")
 	}
-	sideAt(t, s.bootstrap).commit("g", "v", 0)
+	sideAt(t, s.Bootstrap).commit("g", "v", 0)
 
 	s.resize("t", 4)
 	r := s.views("update", "v")
@@ -368,9 +370,11 @@ func TestAStrayTopic(t *testing.T) {
 	}
 	gauges := func(stopped, warned int) {
 		t.Helper()
-		_, metrics := s.get("/metrics")
-		require.Contains(t, metrics, fmt.Sprintf("\ncoordinatord_views_stopped %d\n", stopped))
-		require.Contains(t, metrics, fmt.Sprintf("\ncoordinatord_views_warned %d\n", warned))
+		lab.Await(t, func(a *lab.Attempt) {
+			_, metrics := s.get("/metrics")
+			require.Contains(a, metrics, fmt.Sprintf("\ncoordinatord_views_stopped %d\n", stopped))
+			require.Contains(a, metrics, fmt.Sprintf("\ncoordinatord_views_warned %d\n", warned))
+		})
 	}
 	gauges(0, 0)
 	kafkaClient(t, s.kafka, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders.x8"))
@@ -379,7 +383,7 @@ func TestAStrayTopic(t *testing.T) {
 	gauges(0, 1)
 	writeValues(t, s.kafka, "orders", 0, 100)
 	counts := newValueCounts(t)
-	counts.read(s.bootstrap, kgo.ConsumeTopics("orders.x8"))
+	counts.read(s.Bootstrap, kgo.ConsumeTopics("orders.x8"))
 	counts.await(0, 100)
 
 	writeValues(t, s.kafka, "orders.x8", 0, 1)
@@ -392,16 +396,12 @@ func TestAStrayTopic(t *testing.T) {
 // the two, which stopped its view; "anew" was deleted and created anew in the end.
 func TestViewsOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	golden, err := zip.OpenReader("../../testdata/directories/views-v0.2.0.zip")
-	require.NoError(t, err)
-	defer golden.Close()
-	require.NoError(t, os.CopyFS(dir, golden))
+	dir := goldenDirectory(t, "views-v0.2.0")
 	d := start(t, append([]string{"dev", "--data-dir", dir, "--offsets.retention.minutes", "50000000"}, freePorts(t, 1).args()...)...)
 	for topic, layout := range map[string]string{"plain": "3x4", "updated": "2x4", "grown": "1x4,2x4"} {
 		d.awaitView(topic+".x4", func(v httpapi.View) bool { return v.Serves && v.Layout == layout })
 		counts := newValueCounts(t)
-		counts.read(d.bootstrap, latest(topic, topic+".x4")...)
+		counts.read(d.Bootstrap, latest(topic, topic+".x4")...)
 		require.Zero(t, counts.await(100, 200), "%s: records were repeated", topic)
 	}
 	d.awaitView("anew.x4", func(v httpapi.View) bool { return !v.Serves && strings.Contains(v.Problem, "created anew") })

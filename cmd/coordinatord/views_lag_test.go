@@ -2,9 +2,11 @@ package main
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // TestLagOfAViewComesToRest: the consumer has committed the offset behind the last record of each virtual partition, others' records lie
@@ -13,15 +15,15 @@ func TestLagOfAViewComesToRest(t *testing.T) {
 	t.Parallel()
 	t.Run("alone", func(t *testing.T) {
 		t.Parallel()
-		d := start(t, append([]string{"dev", "--data-dir", t.TempDir()}, freePorts(t, 1).args()...)...)
-		lagComesToRest(t, d.bootstrap, d.bootstrap)
+		d := startDev(t)
+		lagComesToRest(t, d.Bootstrap, d.Bootstrap)
 	})
 	t.Run("read through a follower", func(t *testing.T) {
 		t.Parallel()
-		c := newTrio(t, 3)
+		c := newCluster(t, 3, 1)
 		c.start(1, 2, 3)
 		leader := c.leader(1, 2, 3)
-		lagComesToRest(t, c.daemons[leader%3].bootstrap, c.daemons[leader-1].bootstrap)
+		lagComesToRest(t, c.node(leader%3+1).Bootstrap, c.node(leader).Bootstrap)
 	})
 }
 
@@ -31,19 +33,24 @@ func lagComesToRest(t *testing.T, through, other string) {
 	require.Equal(t, exitOK, r.code, r.stderr)
 	consumeGroup(t, through, "g", "orders.x4", 60)
 	admin := adminClient(t, other)
-	behind := func() (lag int64) {
+	behind := func(a *lab.Attempt) (lag int64) {
 		lags, err := admin.Lag(testContext(t), "g")
-		require.NoError(t, err)
-		require.NoError(t, lags.Error())
+		require.NoError(a, err)
+		require.NoError(a, lags.Error())
+		committed := 0
 		for _, l := range lags["g"].Lag.Sorted() {
 			if l.Commit.At >= 0 {
-				lag += l.Lag
+				require.NoError(a, l.Err)
+				lag, committed = lag+l.Lag, committed+1
 			}
 		}
+		require.Positive(a, committed)
 		return lag
 	}
-	require.Eventually(t, func() bool { return behind() == 0 }, patience, 100*time.Millisecond)
-	produce(t, other, "orders", 60, 61)
-	require.Positive(t, behind())
-	require.Equal(t, []string{"60"}, consumeGroup(t, through, "g", "orders.x4", 1), "what comes later is read, and nothing twice")
+	lab.Await(t, func(a *lab.Attempt) { require.Zero(a, behind(a)) })
+	// A key that was read before: its virtual partition has an offset, which the daemon must not advance past the record.
+	late := &kgo.Record{Topic: "orders", Key: []byte("0"), Value: []byte("late")}
+	require.NoError(t, kafkaClient(t, other).ProduceSync(testContext(t), late).FirstErr())
+	lab.Await(t, func(a *lab.Attempt) { require.Positive(a, behind(a)) })
+	require.Equal(t, []string{"late"}, consumeGroup(t, through, "g", "orders.x4", 1), "what comes later is read, and nothing twice")
 }

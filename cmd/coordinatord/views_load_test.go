@@ -48,9 +48,9 @@ func (p *progress) seen() (handled, repeated int, wrong string) {
 
 // moveUnderLoad writes records all the time, while a group goes from a topic to its view and back.
 type moveUnderLoad struct {
-	t         *testing.T
-	bootstrap string
-	p         progress
+	t *testing.T
+	d *node
+	p progress
 }
 
 // consume runs so many consumers until they have handled so many records more, or everything up to total if that is set.
@@ -61,7 +61,7 @@ func (m *moveUnderLoad) consume(topic string, consumers, more, total int) {
 	goal := max(total, handled+more)
 	var wg sync.WaitGroup
 	for range consumers {
-		cl := kafkaClient(m.t, m.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		cl := kafkaClient(m.t, m.d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		wg.Go(func() {
 			defer cl.CloseAllowingRebalance()
@@ -79,10 +79,11 @@ func (m *moveUnderLoad) consume(topic string, consumers, more, total int) {
 		})
 	}
 	wg.Wait()
+	m.d.awaitEmpty("g")
 }
 
 func (m *moveUnderLoad) move(to string) {
-	r := runCommand(m.t, nil, "views", "move", "--group", "g", "--to", to, "--bootstrap", m.bootstrap)
+	r := runCommand(m.t, nil, "views", "move", "--group", "g", "--to", to, "--bootstrap", m.d.Bootstrap)
 	require.Equal(m.t, exitOK, r.code, r.stderr)
 }
 
@@ -107,13 +108,13 @@ func TestAGroupMovesUnderLoad(t *testing.T) {
 		args = append([]string{"serve", "--kafka-brokers", kafka.Bootstrap()}, args...)
 	}
 	d := start(t, args...)
-	_, err := kadm.NewClient(kafkaClient(t, d.bootstrap)).CreateTopic(testContext(t), 3, 1, nil, "orders")
+	_, err := kadm.NewClient(kafkaClient(t, d.Bootstrap)).CreateTopic(testContext(t), 3, 1, nil, "orders")
 	require.NoError(t, err)
-	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.bootstrap)
+	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.Bootstrap)
 	require.Equal(t, exitOK, r.code, r.stderr)
 
-	m := &moveUnderLoad{t: t, bootstrap: d.bootstrap, p: progress{next: map[string]uint64{}}}
-	written, producer, ctx := make(chan error, 1), kafkaClient(t, d.bootstrap), testContext(t)
+	m := &moveUnderLoad{t: t, d: d, p: progress{next: map[string]uint64{}}}
+	written, producer, ctx := make(chan error, 1), kafkaClient(t, d.Bootstrap), testContext(t)
 	go func() { written <- writeNumbered(ctx, producer, records, rate) }()
 	m.consume("orders", 1, records/4, 0)
 	m.move("orders.x4")

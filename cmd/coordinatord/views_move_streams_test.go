@@ -15,20 +15,20 @@ import (
 // TestAnApplicationMovesWithItsState: it has another id then, and nothing of the old one has changed.
 func TestAnApplicationMovesWithItsState(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:1,names:2"}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--topics", "orders:1,names:2")
 	run := func(args ...string) result {
-		return runCommand(t, nil, append([]string{"views", "move", "--bootstrap", d.bootstrap}, args...)...)
+		return runCommand(t, nil, append([]string{"views", "move", "--bootstrap", d.Bootstrap}, args...)...)
 	}
 	move := func(args ...string) result {
 		return run(append([]string{"--group", "app", "--to", "orders.x4"}, args...)...)
 	}
-	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.bootstrap)
+	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.Bootstrap)
 	require.Equal(t, exitOK, r.code, r.stderr)
-	admin := adminClient(t, d.bootstrap)
+	admin := adminClient(t, d.Bootstrap)
 	_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "app-counts-changelog")
 	require.NoError(t, err)
-	produce(t, d.bootstrap, "orders", 0, 30)
-	produce(t, d.bootstrap, "app-counts-changelog", 0, 17)
+	produce(t, d.Bootstrap, "orders", 0, 30)
+	produce(t, d.Bootstrap, "app-counts-changelog", 0, 17)
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 17, -1)
 	offsets.AddOffset("names", 1, 5, -1)
@@ -76,7 +76,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 	require.Equal(t, "names 1 5, orders 0 30", committedText(moved))
 
 	// All inputs at once.
-	r = runCommand(t, nil, "views", "create", "names.x2", "--of", "names", "--factor", "2", "--bootstrap", d.bootstrap)
+	r = runCommand(t, nil, "views", "create", "names.x2", "--of", "names", "--factor", "2", "--bootstrap", d.Bootstrap)
 	require.Equal(t, exitOK, r.code, r.stderr)
 	r = run("--group", "app-2.orders", "--to", "orders.x4", "--to", "names.x2")
 	require.Equal(t, exitOK, r.code, r.stderr)
@@ -108,16 +108,16 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 // TestAMoveAsksForWhatItCannotTell: the input has expired, so that nothing shows how the stores are keyed.
 func TestAMoveAsksForWhatItCannotTell(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:1,app-counts-changelog:1,app-by-name-repartition:1"}, freePorts(t, 1).args()...)...)
-	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.bootstrap)
+	d := startDev(t, "--topics", "orders:1,app-counts-changelog:1,app-by-name-repartition:1")
+	r := runCommand(t, nil, "views", "create", "orders.x4", "--of", "orders", "--factor", "4", "--bootstrap", d.Bootstrap)
 	require.Equal(t, exitOK, r.code, r.stderr)
 	old := &kgo.Record{Topic: "app-counts-changelog", Key: []byte("a\x1b[2J"), Timestamp: time.Now().AddDate(-1, 0, 0)}
-	require.NoError(t, kafkaClient(t, d.bootstrap).ProduceSync(t.Context(), old).FirstErr())
+	require.NoError(t, kafkaClient(t, d.Bootstrap).ProduceSync(t.Context(), old).FirstErr())
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 0, -1)
-	require.NoError(t, adminClient(t, d.bootstrap).CommitAllOffsets(t.Context(), "app", offsets))
+	require.NoError(t, adminClient(t, d.Bootstrap).CommitAllOffsets(t.Context(), "app", offsets))
 	move := func(args ...string) result {
-		return runCommand(t, nil, append([]string{"views", "move", "--bootstrap", d.bootstrap, "--group", "app", "--to", "orders.x4", "--streams"}, args...)...)
+		return runCommand(t, nil, append([]string{"views", "move", "--bootstrap", d.Bootstrap, "--group", "app", "--to", "orders.x4", "--streams"}, args...)...)
 	}
 
 	r = move("--dry-run")

@@ -17,17 +17,17 @@ import (
 // TestAGroupMovesToAViewAndBack: every record is read, and to the view and to a finer one none comes again.
 func TestAGroupMovesToAViewAndBack(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:2,other:1"}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--topics", "orders:2,other:1")
 	views := func(args ...string) result {
-		return runCommand(t, nil, append(append([]string{"views"}, args...), "--bootstrap", d.bootstrap)...)
+		return runCommand(t, nil, append(append([]string{"views"}, args...), "--bootstrap", d.Bootstrap)...)
 	}
 	for _, factor := range []string{"2", "6"} {
 		require.Equal(t, exitOK, views("create", "orders.x"+factor, "--of", "orders", "--factor", factor).code)
 	}
-	produce(t, d.bootstrap, "orders", 0, 100)
+	produce(t, d.Bootstrap, "orders", 0, 100)
 	seen := map[string]int{}
 	consume := func(topic string, n int) {
-		for _, v := range consumeGroup(t, d.bootstrap, "g", topic, n) {
+		for _, v := range consumeGroup(t, d.Bootstrap, "g", topic, n) {
 			seen[v]++
 		}
 	}
@@ -46,13 +46,13 @@ func TestAGroupMovesToAViewAndBack(t *testing.T) {
 	consume("orders.x6", 40)
 	require.Len(t, seen, 100, "all are read, and none twice")
 
-	produce(t, d.bootstrap, "orders", 100, 140)
+	produce(t, d.Bootstrap, "orders", 100, 140)
 	consume("orders.x6", 20)
 	back := move("--to", "orders")
 	require.Equal(t, "orders.x6", back.Inputs[0].From)
 	left := 0
 	for _, p := range back.Inputs[0].Partitions {
-		offsets, err := adminClient(t, d.bootstrap).ListEndOffsets(testContext(t), "orders")
+		offsets, err := adminClient(t, d.Bootstrap).ListEndOffsets(testContext(t), "orders")
 		require.NoError(t, err)
 		left += int(offsets["orders"][p.Partition].Offset - *p.New)
 	}
@@ -60,7 +60,7 @@ func TestAGroupMovesToAViewAndBack(t *testing.T) {
 	for i := range 140 {
 		require.NotZero(t, seen[strconv.Itoa(i)], "record %d is lost", i)
 	}
-	offsets, err := adminClient(t, d.bootstrap).FetchOffsets(testContext(t), "g")
+	offsets, err := adminClient(t, d.Bootstrap).FetchOffsets(testContext(t), "g")
 	require.NoError(t, err)
 	require.Equal(t, []string{"orders"}, slices.Collect(maps.Keys(offsets)), "nothing is left of what it read before")
 
@@ -82,8 +82,8 @@ func TestAGroupMovesToAViewAndBack(t *testing.T) {
 		require.NotEqual(t, exitOK, r.code, tc.args)
 		require.Contains(t, r.stderr, tc.says)
 	}
-	produce(t, d.bootstrap, "orders", 140, 141)
-	member := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"))
+	produce(t, d.Bootstrap, "orders", 140, 141)
+	member := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"))
 	member.PollRecords(testContext(t), 1)
 	r := views("move", "--group", "g", "--to", "orders.x2")
 	require.Equal(t, exitFailed, r.code)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,19 +12,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
 // The commands for views against a running daemon.
 func TestViewsCommands(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "orders:3,other:1"}, freePorts(t, 1).args()...)...)
+	d := startDev(t, "--topics", "orders:3,other:1")
 	views := d.views
 	require.Equal(t, result{stdout: "orders.x8 shows orders with 24 partitions.\n"}, views("create", "orders.x8", "--of", "orders", "--factor", "8"))
 	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--fail-on-data-loss", "--output", "json")
 	require.JSONEq(t, `{"view":"orders.x2","topic":"orders","factor":2,"partitions":6}`, r.stdout, r.stderr)
 
-	produce(t, d.bootstrap, "orders", 0, 10)
-	consumeGroup(t, d.bootstrap, "g", "orders.x8", 10)
+	produce(t, d.Bootstrap, "orders", 0, 10)
+	consumeGroup(t, d.Bootstrap, "g", "orders.x8", 10)
 
 	r = views("list")
 	require.Regexp(t, `(?m)^orders.x8 +orders +8 +24 +yes$`, r.stdout, r.stderr)
@@ -52,7 +53,7 @@ func TestViewsCommands(t *testing.T) {
 	require.Regexp(t, `(?m)^orders.x8 +true`, r.stdout)
 	require.Contains(t, r.stderr, ownOffsetsRisk)
 	require.NotContains(t, views("list").stdout, "orders.x8")
-	topics, err := adminClient(t, d.bootstrap).ListTopics(testContext(t))
+	topics, err := adminClient(t, d.Bootstrap).ListTopics(testContext(t))
 	require.NoError(t, err)
 	require.Equal(t, []string{"orders", "other"}, topics.Names())
 
@@ -71,8 +72,8 @@ func TestViewsCommands(t *testing.T) {
 		require.Equal(t, tc.code, r.code, tc.args)
 		require.Contains(t, r.stderr, tc.says)
 	}
-	d.kill()
-	r = runCommand(t, nil, "inspect", "--data-dir", flagOf(d.cmd.Args, "--data-dir"))
+	d.Kill()
+	r = runCommand(t, nil, "inspect", "--data-dir", d.Dir)
 	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +true$`, r.stdout, r.stderr)
 }
 
@@ -84,15 +85,15 @@ func TestViewsUpdate(t *testing.T) {
 	args := append([]string{"dev", "--data-dir", dir, "--topics", "orders:2"}, p.args()...)
 	d := start(t, args...)
 	views := func(args ...string) result {
-		return runCommand(t, nil, append(append([]string{"views"}, args...), "--bootstrap", d.bootstrap)...)
+		return runCommand(t, nil, append(append([]string{"views"}, args...), "--bootstrap", d.Bootstrap)...)
 	}
 	require.Equal(t, exitOK, views("create", "orders.x3", "--of", "orders", "--factor", "3").code)
-	admin := adminClient(t, d.bootstrap)
+	admin := adminClient(t, d.Bootstrap)
 	require.Equal(t, result{stdout: "orders.x3 has 6 partitions.\n"}, views("update", "orders.x3"), "there is nothing to do")
 
 	seen := map[string]int{}
 	consume := func(until int) {
-		client := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"), kgo.DisableAutoCommit(),
+		client := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"), kgo.DisableAutoCommit(),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())) // a partition without an offset would lose records
 		defer client.Close()
 		for len(seen) < until {
@@ -108,17 +109,18 @@ func TestViewsUpdate(t *testing.T) {
 	}
 	_, err := admin.CommitOffsets(testContext(t), "g", zeros)
 	require.NoError(t, err)
-	produce(t, d.bootstrap, "orders", 0, 200)
+	produce(t, d.Bootstrap, "orders", 0, 200)
 	consume(120)
+	d.awaitEmpty("g")
 
 	_, err = admin.UpdatePartitions(testContext(t), 5, "orders")
 	require.NoError(t, err)
-	produce(t, d.bootstrap, "orders", 200, 400)
-	member := kafkaClient(t, d.bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"), kgo.DisableAutoCommit())
-	require.Eventually(t, func() bool {
+	produce(t, d.Bootstrap, "orders", 200, 400)
+	member := kafkaClient(t, d.Bootstrap, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders.x3"), kgo.DisableAutoCommit())
+	lab.Until(t, func() bool {
 		_, body := d.get("/v1/groups/g")
 		return strings.Contains(body, `"state":"Stable"`)
-	}, patience, 10*time.Millisecond)
+	})
 	r := views("update", "orders.x3", "--renumber")
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stderr, "the view is being read: stop the members of group g first")
@@ -129,17 +131,17 @@ func TestViewsUpdate(t *testing.T) {
 
 	// What was decided is the same when the log is read again.
 	offsets := func() kadm.OffsetResponses {
-		all, err := adminClient(t, d.bootstrap).FetchOffsets(testContext(t), "g")
+		all, err := adminClient(t, d.Bootstrap).FetchOffsets(testContext(t), "g")
 		require.NoError(t, err)
 		return all
 	}
 	before := offsets()
 	require.Len(t, before["orders.x3"], 15)
-	d.kill()
+	d.Kill()
 	d = start(t, args...)
 	require.Equal(t, before, offsets())
 
-	admin = adminClient(t, d.bootstrap)
+	admin = adminClient(t, d.Bootstrap)
 	_, err = admin.DeleteTopics(testContext(t), "orders")
 	require.NoError(t, err)
 	_, err = admin.CreateTopic(testContext(t), 2, 1, nil, "orders")
@@ -155,42 +157,37 @@ func TestViewsUpdate(t *testing.T) {
 // could make Kafka create a topic of the name for a client.
 func TestEveryDaemonKnowsAView(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3)
+	c := newCluster(t, 3, 1)
 	c.start(1, 2, 3)
 	c.leader(1, 2, 3)
-	_, err := adminClient(t, c.daemons[0].bootstrap).CreateTopic(testContext(t), 2, 1, nil, "orders")
-	require.NoError(t, err)
-	views := func(id int, args ...string) {
-		t.Helper()
-		r := runCommand(t, nil, append(append([]string{"views"}, args...), "--bootstrap", c.daemons[id-1].bootstrap)...)
-		require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
+	views := func(a *lab.Attempt, id int, args ...string) {
+		r := c.node(id).views(args...)
+		require.Equal(a, exitOK, r.code, r.stdout+r.stderr)
 	}
-	everywhere := func(name string, partitions int) {
-		t.Helper()
-		for _, d := range c.daemons {
-			client := kafkaClient(t, d.bootstrap, kgo.AllowAutoTopicCreation())
-			req := kmsg.NewPtrMetadataRequest()
-			req.AllowAutoTopicCreation = partitions > 0
-			topic := kmsg.NewMetadataRequestTopic()
-			topic.Topic = &name
-			req.Topics = append(req.Topics, topic)
-			resp, err := req.RequestWith(testContext(t), client)
+	var conns []*load.Conn
+	for _, d := range c.nodes {
+		conns = append(conns, dial(t, d.Bootstrap))
+	}
+	everywhere := func(a *lab.Attempt, name string, partitions int) {
+		for i, conn := range conns {
+			resp, err := conn.Request(&kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: partitions > 0, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
 			require.NoError(t, err)
-			require.Len(t, resp.Topics[0].Partitions, partitions, d.bootstrap)
+			require.Len(a, resp.(*kmsg.MetadataResponse).Topics[0].Partitions, partitions, "node %d", i+1)
 		}
 	}
-	for id := range 3 {
-		name := fmt.Sprintf("orders.x%d", id+2)
-		views(id+1, "create", name, "--of", "orders", "--factor", fmt.Sprint(id+2))
-		everywhere(name, 2*(id+2))
-	}
-	_, err = adminClient(t, c.daemons[0].bootstrap).UpdatePartitions(testContext(t), 3, "orders")
-	require.NoError(t, err)
-	for id := range 3 {
-		name := fmt.Sprintf("orders.x%d", id+2)
-		views(id+1, "update", name)
-		everywhere(name, 3*(id+2))
-		views((id+1)%3+1, "delete", name)
-		everywhere(name, 0)
+	topics := 0
+	for id := 1; id <= 3; id++ {
+		c.withoutElection(func(a *lab.Attempt) { // a new leader does not wait long for a node that it has not heard from
+			topics++
+			topic, name := fmt.Sprint("orders", topics), fmt.Sprint("view", topics)
+			resizeTopic(t, c.kafka.ListenAddrs()[0], topic, 2)
+			views(a, id, "create", name, "--of", topic, "--factor", "2")
+			everywhere(a, name, 4)
+			resizeTopic(t, c.kafka.ListenAddrs()[0], topic, 3)
+			views(a, id, "update", name)
+			everywhere(a, name, 6)
+			views(a, id%3+1, "delete", name)
+			everywhere(a, name, 0)
+		})
 	}
 }

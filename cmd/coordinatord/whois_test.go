@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,13 +11,14 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 func TestWhoisFindsThePartitionOfTheRecords(t *testing.T) {
 	t.Parallel()
-	d := start(t, append([]string{"dev", "--data-dir", t.TempDir(), "--topics", "t:6,other:6"}, freePorts(t, 1).args()...)...)
-	require.Equal(t, exitOK, runCommand(t, nil, "views", "create", "v", "--of", "t", "--factor", "4", "--daemon", d.bootstrap).code)
-	client := kafkaClient(t, d.bootstrap, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	d := startDev(t, "--topics", "t:6,other:6")
+	require.Equal(t, exitOK, runCommand(t, nil, "views", "create", "v", "--of", "t", "--factor", "4", "--daemon", d.Bootstrap).code)
+	client := kafkaClient(t, d.Bootstrap, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 0, -1)
 	offsets.AddOffset("v", 0, 0, -1)
@@ -36,12 +36,16 @@ func TestWhoisFindsThePartitionOfTheRecords(t *testing.T) {
 	}
 	besideJava := func(key string, by int32) int32 { return (kafka.JavaPartition([]byte(key), 6) + by) % 6 }
 	text := func(topic, key string, more ...string) string {
-		r := runCommand(t, nil, append([]string{"whois", "--group", "g", "--topic", topic, "--key", key, "--http", d.http}, more...)...)
+		r := runCommand(t, nil, append([]string{"whois", "--group", "g", "--topic", topic, "--key", key, "--http", d.HTTP}, more...)...)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		return r.stdout
 	}
 	whois := func(topic, key string) (k httpapi.Key) {
-		require.NoError(t, json.NewDecoder(strings.NewReader(text(topic, key, "--output", "json"))).Decode(&k))
+		lab.Await(t, func(a *lab.Attempt) { // the daemon's search has a time limit
+			k = httpapi.Key{}
+			require.NoError(t, json.Unmarshal([]byte(text(topic, key, "--output", "json")), &k))
+			require.Empty(a, k.NotFound)
+		})
 		return k
 	}
 
@@ -53,7 +57,7 @@ func TestWhoisFindsThePartitionOfTheRecords(t *testing.T) {
 	k := whois("t", "old")
 	require.Equal(t, []any{at, "records", &offset}, []any{k.Partition, k.PartitionBy, k.FoundAt})
 
-	reader := kafkaClient(t, d.bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"v": {whois("v", "old").Partition: kgo.NewOffset().At(offset)}}))
+	reader := kafkaClient(t, d.Bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"v": {whois("v", "old").Partition: kgo.NewOffset().At(offset)}}))
 	fetched := reader.PollRecords(testContext(t), 1)
 	require.NoError(t, fetched.Err())
 	require.Equal(t, "old", string(fetched.Records()[0].Key), "the partition of the view")
