@@ -21,9 +21,7 @@ func TestDamagedDataDirectory(t *testing.T) {
 	t.Parallel()
 	const groups = 300
 	d := startDev(t)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	for i := range groups {
 		resp, err := c.Request(load.CommitRequest(fmt.Sprint("kept-", i), "steady", 8, int64(1000+i)))
 		require.NoError(t, err)
@@ -84,14 +82,12 @@ func TestDamagedDataDirectory(t *testing.T) {
 func TestDataDirectoryRemoved(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	require.NoError(t, os.RemoveAll(filepath.Join(d.node.Dir, "raft")))
 	_, _ = c.Request(load.CommitRequest("homeless", "steady", 1, 1)) // something to be written down; it may be too late already
 	select {
 	case <-d.Done():
-	case <-time.After(patience):
+	case <-time.After(lab.Timeout):
 		t.Fatal("the daemon goes on")
 	}
 	require.Error(t, d.Err())

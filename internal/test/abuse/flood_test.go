@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
@@ -82,7 +83,7 @@ func TestIdleConnections(t *testing.T) {
 		require.NoError(t, err)
 		conns := make([]net.Conn, n)
 		for i := range conns {
-			conns[i], err = net.DialTimeout("tcp", d.Bootstrap, patience)
+			conns[i], err = net.DialTimeout("tcp", d.Bootstrap, lab.Timeout)
 			require.NoError(t, err)
 			defer conns[i].Close()
 			if len(say) == len(versions) {
@@ -108,7 +109,7 @@ func TestConnectionChurn(t *testing.T) {
 	versions := load.Frame(kmsg.NewPtrApiVersionsRequest(), 1)
 	metadata := load.Frame(kmsg.NewPtrMetadataRequest(), 1)
 	for i := range 2000 * *scale {
-		c, err := net.DialTimeout("tcp", d.Bootstrap, patience)
+		c, err := net.DialTimeout("tcp", d.Bootstrap, lab.Timeout)
 		require.NoError(t, err, "connection %d", i)
 		switch i % 5 {
 		case 0:
@@ -133,9 +134,7 @@ func TestPendingMembersAndGroups(t *testing.T) {
 	s := startSteady(t, d.Bootstrap)
 	before, _, err := d.Resident()
 	require.NoError(t, err)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	join := (&load.Member{Group: "crowd"}).JoinRequest()
 	for range 2000 * *scale {
 		resp, err := c.Request(join)
@@ -159,9 +158,7 @@ func TestUnknownTopics(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	s := startSteady(t, d.Bootstrap)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	for i := range 20 * *scale {
 		req := load.CommitRequest("lost", "steady", 1, 1)
 		for j := range 100 {
@@ -200,20 +197,18 @@ func TestStopUnderLoad(t *testing.T) {
 func TestSleepLongerThanASession(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.min.session.timeout.ms", "100")
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	m := load.Member{Group: "sleepers"}
 	require.NoError(t, m.JoinAlone(c))
 	// Only the last join asks for a short session, which a slow disk could otherwise end between two requests.
-	m.Round, m.Session = 1, time.Second
+	m.Round, m.Session = 1, 300*time.Millisecond
 	resp, err := c.Request(m.JoinRequest())
 	require.NoError(t, err)
 	_, err = m.Joined(resp)
 	require.NoError(t, err)
 	require.NoError(t, d.Hang())
 	require.NoError(t, c.Send(m.HeartbeatRequest())) // waits in the socket
-	time.Sleep(1500 * time.Millisecond)              // longer than the session: what is tested is the passing of time
+	lab.Pause(t.Context(), m.Session*3/2)            // the duration of the fault
 	require.NoError(t, d.Wake())
 	resp, err = c.Receive(m.HeartbeatRequest())
 	require.NoError(t, err)

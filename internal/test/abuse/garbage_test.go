@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // TestStrangersOnThePort: what is no Kafka request ends the connection at once, with a line that says what it was and who
@@ -50,7 +52,7 @@ func TestStrangersOnThePort(t *testing.T) {
 		{"tags longer than the request", append(size(15), 0, 16, 0, 5, 0, 0, 0, 1, 0, 1, 'a', 0xff, 0xff, 0xff, 0xff), ""},
 	} {
 		from := len(d.node.Log.String())
-		conn, err := net.DialTimeout("tcp", d.Bootstrap, patience)
+		conn, err := net.DialTimeout("tcp", d.Bootstrap, lab.Timeout)
 		require.NoError(t, err)
 		got := exchangeOn(t, conn, c.send)
 		require.True(t, got.closed, "%s was answered: % x", c.name, got.answer)
@@ -92,12 +94,12 @@ func TestRandomBytes(t *testing.T) {
 			binary.BigEndian.PutUint16(b[4:], uint16(keys[rng.IntN(len(keys))]))
 			binary.BigEndian.PutUint16(b[6:], uint16(rng.IntN(11)))
 		}
-		c, err := net.DialTimeout("tcp", d.Bootstrap, patience)
+		c, err := net.DialTimeout("tcp", d.Bootstrap, lab.Timeout)
 		require.NoError(t, err, "connection %d", i)
 		_, _ = c.Write(b)
 		if i%2 == 0 { // the others are gone at once
 			_ = c.(*net.TCPConn).CloseWrite()
-			require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
+			require.NoError(t, c.SetReadDeadline(time.Now().Add(lab.Timeout)))
 			_, err = io.Copy(io.Discard, c)
 			require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "connection %d hangs: % x", i, b)
 		}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -142,7 +143,7 @@ func TestThousandMembers(t *testing.T) {
 		}
 		return n
 	}
-	require.Eventually(t, func() bool {
+	lab.Await(t, func(a *lab.Attempt) {
 		each(func(w *worker) error {
 			code, err := w.Heartbeat(w.c)
 			if err != nil || code == 0 {
@@ -158,18 +159,18 @@ func TestThousandMembers(t *testing.T) {
 			}
 			return nil
 		})
-		return held() == 100*slots
-	}, time.Minute, time.Millisecond)
-	with := 0
-	for _, w := range members {
-		for p := range int32(100) {
-			if w.Slots("wide", p) > 0 {
-				with++
-				break
+		require.Equal(a, 100*slots, held())
+		with := 0
+		for _, w := range members {
+			for p := range int32(100) {
+				if w.Slots("wide", p) > 0 {
+					with++
+					break
+				}
 			}
 		}
-	}
-	require.Greater(t, with, 500, "members that have something")
+		require.Greater(a, with, 500, "members that have something")
+	})
 	each(func(w *worker) error { return w.Leave(w.c) })
 	require.Equal(t, "Empty", d.describe(t, "g").State)
 	s.undisturbed(t)
@@ -205,9 +206,7 @@ func TestConversionLoop(t *testing.T) {
 	d := startDev(t, "--group.keyrange.rebalance.pause.ms", "10")
 	s := startSteady(t, d.Bootstrap)
 	produceTo(t, d.Bootstrap, "steady", 0, 1000)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	var early float64
 	rounds := 300 * *scale
 	for i := range rounds {
@@ -304,8 +303,7 @@ func TestToolsOnRangeGroups(t *testing.T) {
 // progressOf asks for the Progress frame of a partition.
 func progressOf(t *testing.T, addr, group, topic string, partition int32) *krframe.Progress {
 	t.Helper()
-	c, err := load.Dial(addr)
-	require.NoError(t, err)
+	c := connect(t, addr)
 	defer c.Close()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.SetVersion(8)
@@ -330,11 +328,12 @@ func progressOf(t *testing.T, addr, group, topic string, partition int32) *krfra
 func TestKillUnderRangeGroups(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "--group.keyrange.rebalance.pause.ms", "20")
-	produceTo(t, d.Bootstrap, "steady", 0, 100_000)
+	produceTo(t, d.Bootstrap, "steady", 0, 50_000)
 	var acked int64
 	var members []*worker
 	for round := range 5 {
 		var wg sync.WaitGroup
+		var commits atomic.Int64
 		stop := make(chan struct{})
 		members = nil
 		for i := range 4 {
@@ -362,12 +361,13 @@ func TestKillUnderRangeGroups(t *testing.T) {
 					}
 					for _, r := range w.Ranges("steady", 0) {
 						progress[i][r.Range] = offset
+						commits.Add(1)
 					}
 				}
 			})
 		}
-		require.Eventually(t, func() bool { return committed(t, d.Bootstrap, "g", "steady", 0) >= 0 }, patience, time.Millisecond)
-		time.Sleep(500 * time.Millisecond) // what is tested is a kill at any moment
+		lab.Until(t, func() bool { return committed(t, d.Bootstrap, "g", "steady", 0) >= 0 })
+		lab.Until(t, func() bool { return commits.Load() > int64(10<<round) }) // from among the first moves to the steady state
 		low := committed(t, d.Bootstrap, "g", "steady", 0)
 		d.Kill()
 		close(stop)

@@ -307,9 +307,7 @@ func TestWorkerIDTwice(t *testing.T) {
 func TestTextOfPlainClients(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
-	c, err := load.Dial(d.Bootstrap)
-	require.NoError(t, err)
-	defer c.Close()
+	c := connect(t, d.Bootstrap)
 	frame := string(krframe.AppendMetadata(nil, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: keyrange.Whole(), Lease: 1, Position: at(3)}}}))
 	for _, text := range []string{frame, "KR1:", "KR1:not base64!", "KR1:" + string(bytes.Repeat([]byte{'A'}, 32_700))} {
 		req := load.CommitRequest("simple", "steady", 2, 1)

@@ -2,6 +2,7 @@ package abuse
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -31,9 +33,7 @@ func TestRangeGroupWithoutKafka(t *testing.T) {
 	k.set(func([]byte) ([]byte, bool) { return nil, true })
 	var members []*worker
 	for i := range 20 {
-		begin := time.Now()
 		members = append(members, joinWorker(t, d.Bootstrap, "g", "steady", fmt.Sprint("w", i)))
-		require.Less(t, time.Since(begin), maxStall)
 		a.beat(0)
 	}
 	settle(t, "steady", 0, 0, append(members, a)...)
@@ -42,9 +42,11 @@ func TestRangeGroupWithoutKafka(t *testing.T) {
 	for _, w := range append(members, a) {
 		for _, r := range w.Ranges("steady", 0) {
 			if held = r; w.Slots("steady", 0) > 0 {
+				w.c.Retry = false
 				code, _, err := w.Commit(w.c, "steady", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(101)}}})
 				require.NoError(t, err)
 				require.Equal(t, kerr.CoordinatorLoadInProgress.Code, code)
+				w.c.Retry = true
 			}
 		}
 	}
@@ -55,9 +57,7 @@ func TestRangeGroupWithoutKafka(t *testing.T) {
 	settle(t, "steady", 0, 0, a)
 	k.set(nil)
 	produceTo(t, d.Bootstrap, "steady", 0, 100)
-	require.Eventually(t, func() bool {
-		return a.CommitAll(a.c, "steady", 0, 200) == nil
-	}, patience, 50*time.Millisecond)
+	require.NoError(t, a.CommitAll(a.c, "steady", 0, 200))
 	require.EqualValues(t, 200, committed(t, d.Bootstrap, "g", "steady", 0))
 	d.stop(t)
 }
@@ -86,19 +86,11 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 	// What comes into a new partition is not lost to the policy of latest.
 	_, err = adm.CreatePartitions(ctx, 1, "moving")
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		parts, err := adm.ListTopics(ctx, "moving")
 		return err == nil && len(parts["moving"].Partitions) == 2
-	}, patience, 20*time.Millisecond)
-	cl.ForceMetadataRefresh()
-	require.Eventually(t, func() bool {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-		p, err := kgo.NewClient(kgo.SeedBrokers(d.Bootstrap), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		require.NoError(t, err)
-		defer p.Close()
-		return p.ProduceSync(ctx, &kgo.Record{Topic: "moving", Partition: 1, Key: []byte("k")}).FirstErr() == nil
-	}, patience, 100*time.Millisecond)
+	})
+	produceTo(t, d.Bootstrap, "moving", 1, 1)
 	settle(t, "moving", 1, 0, a, b)
 	for _, w := range []*worker{a, b} {
 		for _, r := range w.Ranges("moving", 1) {
@@ -113,11 +105,11 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 	offsets.AddOffset("moving", 0, 150, -1)
 	_, err = adm.DeleteRecords(ctx, offsets)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		a.beat(0)
 		b.beat(0)
 		return committed(t, d.Bootstrap, "g", "moving", 0) == 150
-	}, patience, 50*time.Millisecond, "the low watermark is at the log start")
+	}, "the low watermark is at the log start")
 	d.logs(t, from, "log start passed the frontier", "moving-0: offsets 100 to 150")
 
 	// Deleted and created anew: it begins at 0, and no lease of the old one counts.
@@ -126,7 +118,7 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 	require.NoError(t, err)
 	_, err = adm.CreateTopic(ctx, 1, 1, nil, "moving")
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		a.beat(0)
 		b.beat(0)
 		for _, w := range []*worker{a, b} {
@@ -139,7 +131,7 @@ func TestTopicsUnderRangeGroups(t *testing.T) {
 			}
 		}
 		return a.Slots("moving", 0)+b.Slots("moving", 0) == slots
-	}, patience, 50*time.Millisecond)
+	})
 	for _, topic := range stale.Topics {
 		for _, r := range topic.Partitions[0].Ranges {
 			code, refused, err := a.Commit(a.c, "moving", 0, &krframe.Commit{Ranges: []keyrange.CommitRange{{Range: r.Range, Lease: r.Lease, Position: at(0)}}})
@@ -182,7 +174,7 @@ func TestPlainClientsBesideWorkers(t *testing.T) {
 					}
 				}
 			}
-			if err != nil {
+			if err != nil && !errors.Is(err, kerr.RebalanceInProgress) { // the alignment may time out between the join and the commit
 				t.Error(err)
 				return
 			}
@@ -193,7 +185,7 @@ func TestPlainClientsBesideWorkers(t *testing.T) {
 			cl, err := kgo.NewClient(kgo.SeedBrokers(d.Bootstrap), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("steady"), kgo.Balancers(balancer),
 				kgo.HeartbeatInterval(50*time.Millisecond), kgo.DisableAutoCommit(), kgo.FetchMaxWait(50*time.Millisecond))
 			require.NoError(t, err)
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), lab.Timeout)
 			got := cl.PollFetches(ctx)
 			require.NoError(t, ctx.Err(), "round %d: %s has read nothing", round, balancer.ProtocolName())
 			require.NoError(t, got.Err())

@@ -6,13 +6,13 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/keyrange"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -29,10 +29,7 @@ const slots = uint64(1) << 32
 
 func newWorker(t *testing.T, addr, group, topic string, ids ...string) *worker {
 	t.Helper()
-	c, err := load.Dial(addr)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return &worker{load.NewRangeMember(group, topic, ids...), t, c}
+	return &worker{load.NewRangeMember(group, topic, ids...), t, connect(t, addr)}
 }
 
 func joinWorker(t *testing.T, addr, group, topic string, ids ...string) *worker {
@@ -70,14 +67,14 @@ func (w *worker) beat(offset int64) {
 // settle lets the members go on until they hold all slots of a partition, and nothing moves.
 func settle(t *testing.T, topic string, partition int32, offset int64, members ...*worker) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	lab.Until(t, func() bool {
 		var held uint64
 		for _, w := range members {
 			w.beat(offset)
 			held += w.Slots(topic, partition)
 		}
 		return held == slots
-	}, patience, 20*time.Millisecond, "some slots are nobody's")
+	}, "some slots are nobody's")
 }
 
 func at(offset int64) keyrange.Position { return keyrange.Position{Offset: offset, LeaderEpoch: -1} }
@@ -136,12 +133,11 @@ type described struct {
 
 func (g *target) describe(t *testing.T, group string) described {
 	t.Helper()
-	resp, err := http.Get("http://" + g.node.HTTP + "/v1/groups/" + group)
+	status, body, err := g.node.Get(t.Context(), "/v1/groups/"+group)
 	require.NoError(t, err)
-	defer resp.Body.Close()
-	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.Equal(t, http.StatusOK, status)
 	var d described
-	require.NoError(t, json.NewDecoder(resp.Body).Decode(&d))
+	require.NoError(t, json.Unmarshal(body, &d))
 	return d
 }
 

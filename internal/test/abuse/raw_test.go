@@ -10,17 +10,27 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/load"
 )
 
 func dial(t *testing.T, addr string) net.Conn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, patience)
+	c, err := net.DialTimeout("tcp", addr, lab.Timeout)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// connect returns a client's connection, which retries what the coordinator refuses while Kafka is slow.
+func connect(t *testing.T, addr string) *load.Conn {
+	t.Helper()
+	c, err := load.Dial(addr)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	c.Retry, c.Patience = true, lab.Timeout
 	return c
 }
 
@@ -48,7 +58,7 @@ type outcome struct {
 // exchange sends bytes and waits for an answer or the end of the connection; neither within the time fails the test.
 func exchange(t *testing.T, addr string, send []byte) outcome {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, patience)
+	c, err := net.DialTimeout("tcp", addr, lab.Timeout)
 	require.NoError(t, err)
 	defer c.Close()
 	return exchangeOn(t, c, send)
@@ -59,7 +69,7 @@ func exchangeOn(t *testing.T, c net.Conn, send []byte) outcome {
 	if _, err := c.Write(send); err != nil {
 		return outcome{closed: true} // closed before all of it was taken
 	}
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(lab.Timeout)))
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "neither an answer nor a close to % x", send[:min(len(send), 64)])
@@ -74,11 +84,10 @@ func exchangeOn(t *testing.T, c net.Conn, send []byte) outcome {
 	return outcome{answer: answer.Bytes()}
 }
 
-// committed asks for one committed offset, and again as a client does while the daemon has not heard from Kafka whether it may know.
+// committed fetches one committed offset.
 func committed(t *testing.T, addr, group, topic string, partition int32) int64 {
 	t.Helper()
-	c, err := load.Dial(addr)
-	require.NoError(t, err)
+	c := connect(t, addr)
 	defer c.Close()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.SetVersion(7)
@@ -86,16 +95,9 @@ func committed(t *testing.T, addr, group, topic string, partition int32) int64 {
 	rt := kmsg.NewOffsetFetchRequestTopic()
 	rt.Topic, rt.Partitions = topic, []int32{partition}
 	req.Topics = append(req.Topics, rt)
-	var r *kmsg.OffsetFetchResponse
-	require.Eventually(t, func() bool {
-		var resp kmsg.Response
-		if resp, err = c.Request(req); err != nil {
-			return true
-		}
-		r = resp.(*kmsg.OffsetFetchResponse)
-		return !kerr.IsRetriable(kerr.ErrorForCode(r.ErrorCode))
-	}, patience, 20*time.Millisecond)
+	resp, err := c.Request(req)
 	require.NoError(t, err)
+	r := resp.(*kmsg.OffsetFetchResponse)
 	require.Zero(t, r.ErrorCode)
 	require.Len(t, r.Topics, 1)
 	return r.Topics[0].Partitions[0].Offset

@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -142,10 +141,9 @@ func TestSickKafka(t *testing.T) {
 					require.True(t, got.closed, "answered % x", got.answer)
 				}
 			}
-			require.Eventually(t, func() bool { return k.hit.Load() > 0 }, patience, time.Millisecond)
+			lab.Until(t, func() bool { return k.hit.Load() > 0 })
 			k.set(nil)
-			require.Eventually(t, func() bool { return !exchange(t, d.Bootstrap, metadata).closed }, patience, 20*time.Millisecond,
-				"metadata after Kafka is well again")
+			lab.Until(t, func() bool { return !exchange(t, d.Bootstrap, metadata).closed }, "metadata after Kafka is well again")
 			d.alive(t)
 		})
 	}
