@@ -21,8 +21,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/testca"
 )
 
-// heartbeat decides only how often the tests meet an election that they did not plan. They must pass with any value.
-var heartbeat = flag.Duration("heartbeat", 500*time.Millisecond, "--raft-heartbeat-timeout of the clusters under test")
+// heartbeat decides only how often the tests meet an election that they did not plan. With the default, the leader's lease outlasts a
+// pause of 1.2 s. With -heartbeat 500ms, the daemon's default, every such pause causes an election, and the tests must pass too. It is
+// not the default here because a machine that starves six clusters at once would elect without end.
+var heartbeat = flag.Duration("heartbeat", 3*time.Second, "--raft-heartbeat-timeout of the clusters under test")
 
 // testCluster is a cluster of package lab beside a fake Kafka. Its methods name nodes by id.
 type testCluster struct {
