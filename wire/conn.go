@@ -17,6 +17,7 @@ type Conn struct {
 	cfg        *Config
 	nc         net.Conn
 	up         AuthorizingUpstream
+	peeker     Peeker // up, or nil
 	local      Local
 	broker     int32
 	host       string
@@ -56,12 +57,15 @@ func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *
 	if !ok {
 		authorizing = permitAll{up}
 	}
-	return NewAuthorizedConn(cfg, nc, broker, authorizing, local)
+	c := NewAuthorizedConn(cfg, nc, broker, authorizing, local)
+	c.peeker, _ = up.(Peeker) // permitAll hides it
+	return c
 }
 
 // NewAuthorizedConn is [NewConn] for callers that depend on authorization: an upstream without Permit does not compile.
 func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
 	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker, host: hostOf(nc.RemoteAddr())}
+	c.peeker, _ = up.(Peeker)
 	c.change.L, c.ready.L = &c.mu, &c.mu
 	c.rd = NewReader(nc, c.beforeWait)
 	c.wr = NewWriter(nc, cfg.ProgressTimeout)

@@ -97,7 +97,25 @@ func (c *Conn) take(h Header) error {
 		return c.serve(h)
 	case Look:
 		return c.inspect(h)
+	case Peek:
+		return c.peek(h)
 	case Forward:
+	}
+	return c.forward(h)
+}
+
+// peek shows a request to the upstream while it is still in the read buffer.
+func (c *Conn) peek(h Header) error {
+	size := sizeLen + int(h.Size)
+	if c.peeker == nil || size > bufSize {
+		return c.forward(h)
+	}
+	b, err := c.rd.Peek(size)
+	if err != nil {
+		return unfinished(err)
+	}
+	if _, body, err := SplitRequest(h, b[sizeLen:size]); err == nil && c.peeker.Inspects(h, body) {
+		return c.inspect(h)
 	}
 	return c.forward(h)
 }

@@ -16,7 +16,16 @@ const (
 	Serve
 	// Look means "inspect": the whole request is read, and Upstream.Look decides how to handle it.
 	Look
+	// Peek is Look if the Upstream is a [Peeker] that inspects the request, and otherwise Forward. A request that is too large for the
+	// read buffer (64 KiB) is forwarded.
+	Peek
 )
+
+// Peeker is an [Upstream] that selects requests for Look by their content, at no cost in allocations or copies for the others.
+type Peeker interface {
+	// Inspects sees the body of a request with the route Peek. It must not keep or change body.
+	Inspects(h Header, body []byte) bool
+}
 
 // Slot identifies a request in its connection's response queue; Upstream.Receive gets it back.
 type Slot struct {
