@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// rewriteFetch replaces the endpoints of a Fetch answer of version 16 or above. It skips the records without decoding them.
+// rewriteFetch replaces the endpoints of a Fetch response of version 16 or above. It skips the records without decoding them.
 func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 	if version < 16 {
 		return body, nil
@@ -42,8 +42,8 @@ func (d *Directory) rewriteFetch(version int16, body []byte) ([]byte, error) {
 	return d.rewriteTrailingEndpoints(keyFetch, version, body, r)
 }
 
-// maxFetchHold bounds how long a fetch that must fail is held: a consumer asks again at once after an error, and a broker without
-// records would have let it wait too.
+// maxFetchHold bounds how long a fetch that must fail is held: a consumer retries at once after an error, and a broker without
+// records would have held the request too.
 const maxFetchHold = 500 * time.Millisecond
 
 func refuseFetch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
@@ -56,7 +56,7 @@ func refuseFetch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 // would reach few of them (KIP-227).
 func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if req.Version >= 7 && req.SessionID != 0 && req.SessionEpoch > 0 {
+	if req.Version >= versionFetchSessions && req.SessionID != 0 && req.SessionEpoch > 0 {
 		resp.ErrorCode = codeNoFetchSession
 		return resp
 	}
@@ -67,7 +67,7 @@ func notLeaderFetch(req *kmsg.FetchRequest) kmsg.Response {
 			p := kmsg.NewFetchResponseTopicPartition()
 			p.Partition, p.ErrorCode = req.Topics[i].Partitions[j].Partition, codeNotLeader
 			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = -1, -1, -1
-			p.RecordBatches = []byte{} // null would be of the type, but no broker sends it
+			p.RecordBatches = []byte{} // the field is nullable, but no broker sends null
 			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)

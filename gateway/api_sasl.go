@@ -23,6 +23,8 @@ var errNotLoggedIn = errors.New("a request before the client has logged in")
 // because group requests never reach the broker. SaslAuthenticate also succeeds in the middle of an exchange, so the end is recognized
 // by the mechanism's last message.
 type login struct {
+	principal loginPrincipal // belongs to the goroutine that reads from the client
+
 	mu        sync.Mutex
 	user      string // the claimed user name, for the log; empty if the mechanism does not reveal it
 	mechanism string // agreed in the last handshake that has had a response
@@ -74,6 +76,7 @@ func (l *login) inspect(h wire.Header, body []byte) (wire.Verdict, error) {
 	if err != nil {
 		return wire.Verdict{}, err
 	}
+	l.principal.observe(msg)
 	if auth, ok := msg.(*kmsg.SASLAuthenticateRequest); ok {
 		if user := userIn(auth.SASLAuthBytes); user != "" {
 			l.mu.Lock()

@@ -62,7 +62,7 @@ func init() {
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
-			newest: 18, inspectIf: withViews, inspect: (*upstream).viewFetch,
+			newest: 18, inspectIf: withViews, inspect: (*upstream).inspectFetch,
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {

@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -9,6 +12,11 @@ import (
 type clientTraits struct {
 	// marker is the kind of batch with which the client advances over offsets that hold no record for it.
 	marker cache.Marker
+	// allCodecs: the library decompresses snappy, lz4 and zstd as it is installed. In kafkajs, kafka-python, aiokafka and rskafka they are
+	// optional packages or features; those clients, and all that may be one of them, get such batches uncompressed.
+	allCodecs bool
+	// maybeKafkaGo: the client has sent ApiVersions v0, as kafka-go and aiokafka do. Only kafka-go continues with Fetch v10.
+	maybeKafkaGo bool
 	// aliases: the client may keep a coordinator's old address while the broker id stays the same, so it is given aliases.
 	aliases bool
 	// standbyAliases: the client is slow to leave the only broker that it knows. Java keeps dialling that broker instead of the bootstrap
@@ -20,21 +28,17 @@ type clientTraits struct {
 	retriesDeleteGroups bool
 }
 
-var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, aliases: true, lookupsBehindFetches: true}
+var librdkafka = &clientTraits{marker: cache.EmptyControlBatch, allCodecs: true, aliases: true, lookupsBehindFetches: true}
 
 // knownClients is keyed by the client software name of ApiVersions (KIP-511).
 var knownClients = map[string]*clientTraits{
-	// No name, or no ApiVersions request yet. kafka-go takes an empty batch for the start of the log, and hands control records to its
-	// application.
-	"": {marker: cache.NoMarker},
-
-	"apache-kafka-java": {marker: cache.EmptyBatch, standbyAliases: true, retriesDeleteGroups: true},
-	"kgo":               {marker: cache.EmptyBatch, aliases: true, standbyAliases: true, retriesDeleteGroups: true},
-	"sarama":            {marker: cache.EmptyBatch},
+	"apache-kafka-java": {marker: cache.EmptyBatch, allCodecs: true, standbyAliases: true, retriesDeleteGroups: true},
+	"kgo":               {marker: cache.EmptyBatch, allCodecs: true, aliases: true, standbyAliases: true, retriesDeleteGroups: true},
+	"sarama":            {marker: cache.EmptyBatch, allCodecs: true},
 	"kafka-python":      {marker: cache.EmptyBatch},
 	"aiokafka":          {marker: cache.CommitBatch},
 	"rskafka":           {marker: cache.NoMarker, aliases: true, lookupsBehindFetches: true}, // its consumer advances by records only
-	kafka.SoftwareName:  {marker: cache.EmptyBatch},
+	kafka.SoftwareName:  {marker: cache.EmptyBatch, allCodecs: true},
 
 	"librdkafka":                 librdkafka,
 	"confluent-kafka-dotnet":     librdkafka,
@@ -46,9 +50,33 @@ var knownClients = map[string]*clientTraits{
 // unknownClient is for every other name. Applications can rename most libraries, so it may be librdkafka or franz-go.
 var unknownClient = &clientTraits{marker: cache.CommitBatch, aliases: true, lookupsBehindFetches: true}
 
-func traitsOf(software string) *clientTraits {
-	if traits, ok := knownClients[software]; ok {
+// Clients without a name, or without an ApiVersions request on the connection: kafkajs sends one on its first connection only. They get
+// no marker, because kafka-go takes an empty batch for the start of the log, and hands control records to its application.
+var (
+	unnamedClient   = &clientTraits{marker: cache.NoMarker}
+	unnamedClientV0 = &clientTraits{marker: cache.NoMarker, maybeKafkaGo: true}
+)
+
+func traitsOf(req *kmsg.ApiVersionsRequest) *clientTraits {
+	switch traits, ok := knownClients[req.ClientSoftwareName]; {
+	case ok:
 		return traits
+	case req.Version == 0:
+		return unnamedClientV0
+	case req.ClientSoftwareName == "":
+		return unnamedClient
 	}
 	return unknownClient
+}
+
+// lacks returns the codecs that the client may be unable to decompress in a Fetch response of a version.
+func (c *clientTraits) lacks(fetchVersion int16) split.Codecs {
+	const kafkaGoFetch = 10
+	switch {
+	case !c.allCodecs && (!c.maybeKafkaGo || fetchVersion != kafkaGoFetch):
+		return split.Snappy | split.LZ4 | split.Zstd
+	case fetchVersion < versionFetchZstd:
+		return split.Zstd
+	}
+	return 0
 }

@@ -93,6 +93,7 @@ type Server struct {
 
 	cache      *cache.Cache
 	closeCache func()
+	fetch      fetchShared
 
 	since     time.Time // when the server was created
 	anonymous anonymous
@@ -162,6 +163,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 			source.Close()
 		}
 	}
+	s.initFetch()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -294,7 +296,8 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 	local, ended := s.open()
 	defer ended()
 	up := newUpstream(s, broker)
-	up.socket = accepted
+	up.socket, up.fetch.stop = accepted, stop
+	defer up.closeFetchSession()
 	if user != "" {
 		up.setCertUser(user)
 	}
@@ -342,6 +345,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.done.Wait()
 	}()
 	defer s.closeCache()
+	defer s.fetch.quotas.Close()
 	defer s.cancel()
 	select {
 	case <-ended:

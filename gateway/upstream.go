@@ -64,6 +64,7 @@ type upstream struct {
 
 	traits atomic.Pointer[clientTraits] // never nil
 	lookup coordinatorLookup
+	fetch  fetchConn
 
 	socket           net.Conn    // the client's, below TLS
 	needsOtherDaemon atomic.Bool // see noteNoCoordinator
@@ -79,7 +80,7 @@ type upstream struct {
 func newUpstream(srv *Server, broker int32) *upstream {
 	u := &upstream{srv: srv, broker: broker}
 	u.idle.L = &u.mu
-	u.traits.Store(traitsOf(""))
+	u.traits.Store(unnamedClient)
 	if srv.cfg.SASL {
 		u.login = &login{}
 	}
@@ -88,6 +89,7 @@ func newUpstream(srv *Server, broker int32) *upstream {
 
 // Route implements wire.Upstream.
 func (u *upstream) Route(h wire.Header) (wire.Route, error) {
+	u.awaitUnmuted()
 	if u.login != nil {
 		if err := u.permits(h); err != nil {
 			return 0, err
@@ -103,6 +105,9 @@ func (u *upstream) Route(h wire.Header) (wire.Route, error) {
 	}
 	if u.meets(apiOf(h.Key).inspectIf) || u.shortens(h) {
 		return wire.Look, nil
+	}
+	if h.Key == keyFetch {
+		return u.routeFetch(h), nil
 	}
 	if h.Key == keyTxnOffsetCommit && h.Version > newestTxnCommit(u.srv.dir.transactionLevel()) {
 		return 0, fmt.Errorf("api key %d is not served in version %d at this transaction.version", h.Key, h.Version)

@@ -132,6 +132,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	}
 	p.restoreRights(server)
 	p.server.Store(server)
+	registerFetches(registry, server)
 	p.registerViewStates(registry)
 	if err := p.announce(ctx); err != nil {
 		return err

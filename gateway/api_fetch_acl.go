@@ -6,20 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/auth/acl"
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
-// denied returns the error for each topic behind the parts that the client may not read. The feeds read with the daemon's login, so the
-// client's own right counts, whatever is set for groups.
-func (u *upstream) denied(parts []cache.Part) (map[string]int16, error) {
+// deniedTopics returns the error code for each topic that the client may not read. The cache reads with the daemon's login, so the
+// client's ACLs are checked whatever --group-authorization says.
+func (u *upstream) deniedTopics(names []string) (map[string]int16, error) {
 	if u.loggedOut() {
 		return nil, errLostLogin
 	}
 	u.collectProbes()
 	now := u.srv.clock()
 	var open []string
-	for i := range parts {
-		if name := parts[i].Bucket.Topic; !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
+	for _, name := range names {
+		if !slices.Contains(open, name) && !u.mayRead(acl.Topic, name, now) {
 			open = append(open, name)
 		}
 	}

@@ -1,0 +1,187 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/wire/krframe"
+)
+
+// A filter only permits the daemon to omit records. So whenever the cache cannot serve a filtered partition, the broker does: its
+// records are a correct response, and its errors are those of the real topic.
+
+const (
+	// metadataPause is the least time between two metadata refreshes for one connection, and metadataWait the longest wait for one.
+	metadataPause = 5 * time.Second
+	metadataWait  = time.Second
+	// maxRefreshed bounds the topics of one refresh.
+	maxRefreshed = 100
+
+	// bypassFor is how long a partition goes to the broker after a failure that the next request would meet again.
+	bypassFor = 30 * time.Second
+	// maxUnconfirmed is how long the cache may go without a response from a partition's leader before the partition bypasses it.
+	maxUnconfirmed = 5 * time.Second
+
+	deniedLogPause = 5 * time.Minute
+)
+
+// rackFilter is the filter in the rack field of a connection's Fetch requests (docs/protocol.md).
+type rackFilter struct {
+	*krframe.Filter // nil: text is malformed
+	text            string
+
+	refreshed   time.Time
+	bypassUntil map[fetch.Log]time.Time
+	unconfirmed map[fetch.Log]time.Time // since when results have had no bounds
+}
+
+// filterOf returns the filter in a request's rack field; nil if there is none, or it is malformed.
+func (u *upstream) filterOf(rack string) *rackFilter {
+	if !strings.HasPrefix(rack, krframe.MetadataPrefix) {
+		u.fetch.filter = nil
+		return nil
+	}
+	if u.fetch.filter == nil || u.fetch.filter.text != rack {
+		next := &rackFilter{bypassUntil: map[fetch.Log]time.Time{}, unconfirmed: map[fetch.Log]time.Time{}}
+		if u.fetch.filter != nil {
+			next.refreshed = u.fetch.filter.refreshed
+		}
+		if len(rack) <= krframe.MaxParsedRack {
+			next.text = strings.Clone(rack)
+		}
+		if filter, _, err := krframe.ParseRack(rack); err == nil {
+			next.Filter = filter
+		}
+		u.fetch.filter = next
+	}
+	if u.fetch.filter.Filter == nil {
+		u.srv.fetch.malformedFilters.Add(1)
+		return nil
+	}
+	return u.fetch.filter
+}
+
+func (r *rackFilter) names(topic string) bool {
+	_, ok := slices.BinarySearchFunc(r.Topics, topic, func(t krframe.FilterTopic, name string) int { return strings.Compare(t.Topic, name) })
+	return ok
+}
+
+// filteredTopic resolves a real topic. The result is empty unless the filter names it.
+func (f *cachedFetch) filteredTopic(t session.Topic) fetchTopic {
+	known := f.upstream.srv.dir.known
+	if t.Name == "" {
+		t.Name, _, _ = known.LookupID(t.ID)
+	} else {
+		t.ID, _, _ = known.LookupName(t.Name)
+	}
+	if !f.filter.names(t.Name) {
+		return fetchTopic{}
+	}
+	return fetchTopic{name: t.Name, id: t.ID}
+}
+
+// refreshMetadata requests the metadata of filtered topics about which the client seems to know more than the daemon. Without it their
+// partitions would go to the broker until the next periodic refresh, or for ever.
+func (f *cachedFetch) refreshMetadata() {
+	if time.Since(f.filter.refreshed) < metadataPause {
+		return
+	}
+	u := f.upstream
+	known := u.srv.dir.known
+	var names []string
+	var ids [][16]byte
+	for _, p := range f.session.Partitions {
+		if len(names)+len(ids) == maxRefreshed {
+			break
+		}
+		requested := p.Topic.Value()
+		if t := f.filteredTopic(requested); t.name != "" {
+			leader, epoch, ok := known.Leader(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
+			clientEpoch := p.Request.CurrentLeaderEpoch
+			if (!ok || clientEpoch > epoch || clientEpoch < 0 && !u.atPortOf(leader)) && !slices.Contains(names, t.name) {
+				names = append(names, t.name)
+			}
+		} else if _, _, ok := known.LookupID(requested.ID); !ok && requested.Name == "" && !slices.Contains(ids, requested.ID) {
+			ids = append(ids, requested.ID)
+		}
+	}
+	if names == nil && ids == nil {
+		return
+	}
+	f.filter.refreshed = time.Now()
+	ctx, cancel := context.WithTimeout(u.srv.ctx, metadataWait)
+	defer cancel()
+	_ = known.RefreshTopics(ctx, names, ids) // after a failure the broker serves these partitions
+}
+
+// atPortOf reports whether the client has connected to a broker's port. The bootstrap port stands for every broker.
+func (u *upstream) atPortOf(broker int32) bool { return u.broker < 0 || u.broker == broker }
+
+// filteredPart completes the part of a real partition, and returns false if the broker has to serve it. denied is the error code of the
+// client's ACLs.
+func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16, now time.Time) bool {
+	if t.name == "" {
+		return false
+	}
+	if part.Ranges = f.filter.Ranges(t.name, part.Partition); part.Ranges == nil {
+		return false
+	}
+	log := fetch.Log{Topic: t.name, TopicID: t.id, Partition: part.Partition}
+	leader, epoch, ok := f.upstream.srv.dir.known.Leader(log)
+	atLeader := ok && f.upstream.atPortOf(leader) && (part.LeaderEpoch < 0 || part.LeaderEpoch == epoch)
+	if !atLeader || denied != 0 || f.failed[log] || now.Before(f.filter.bypassUntil[log]) {
+		f.unfiltered++
+		return false
+	}
+	part.Topic, part.Bucket, part.FailOnDataLoss = t.name, fetch.Bucket{Log: log}, true
+	return true
+}
+
+// divertFailed notes the filtered parts that the cache could not serve, and reports whether there are any. The next plan gives them to
+// the broker. Most failures concern one offset or one leader epoch, so the next request tries the cache again.
+func (f *cachedFetch) divertFailed() (diverted bool) {
+	if f.filter == nil {
+		return false
+	}
+	now := time.Now()
+	for i := range f.parts {
+		p := &f.parts[i]
+		log := p.Bucket.Log
+		switch since, unconfirmed := f.filter.unconfirmed[log]; {
+		case p.Ranges == nil:
+			continue
+		case p.Code == kerr.TopicAuthorizationFailed.Code:
+			f.upstream.srv.logDaemonDenied(log.Topic)
+			f.filter.bypassUntil[log] = now.Add(bypassFor)
+		case p.Code != 0:
+		case p.Omit || p.High >= 0:
+			delete(f.filter.unconfirmed, log)
+			continue
+		case !unconfirmed:
+			f.filter.unconfirmed[log] = now
+			continue
+		case now.Sub(since) < maxUnconfirmed:
+			continue
+		default:
+			f.filter.bypassUntil[log] = now.Add(bypassFor)
+		}
+		delete(f.filter.unconfirmed, log)
+		f.failed[log], diverted = true, true
+	}
+	return diverted
+}
+
+func (s *Server) logDaemonDenied(topic string) {
+	last, now := s.fetch.deniedLogged.Load(), s.clock()
+	if (last == 0 || time.Duration(now-last) >= deniedLogPause) && s.fetch.deniedLogged.CompareAndSwap(last, now) {
+		s.log.Warn("cannot filter fetches, so each worker reads whole partitions: the daemon's user needs READ on the topic", zap.String("topic", topic))
+	}
+}

@@ -1,0 +1,105 @@
+package gateway
+
+import (
+	"time"
+	"unique"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/view"
+)
+
+// minOptionalWait is the least fetch.max.wait.ms with which idle partitions may be omitted. A client that waits less polls for the end
+// of the log.
+const minOptionalWait = 100
+
+// fetchTopic is the current meaning of a topic in a request.
+type fetchTopic struct {
+	view    *view.View // nil: a real topic
+	stopped bool       // the view cannot be read
+	// name and id are those of the real topic that the cache reads. The name is empty if the cache serves none of the partitions.
+	name string
+	id   [16]byte
+}
+
+func viewOf(views *view.Image, t session.Topic) *view.View {
+	if t.Name == "" {
+		return views.WithID(t.ID)
+	}
+	return views.Named(t.Name)
+}
+
+// resolveTopics fills f.topics, and returns the real topics that the cache would read.
+func (f *cachedFetch) resolveTopics() (names []string) {
+	known := f.upstream.srv.dir.known
+	views := known.Views()
+	clear(f.topics)
+	for _, p := range f.session.Partitions {
+		if _, ok := f.topics[p.Topic]; ok {
+			continue
+		}
+		var t fetchTopic
+		if v := viewOf(views, p.Topic.Value()); v != nil {
+			t = fetchTopic{view: v, stopped: known.ViewState(v) != nil, name: v.Topic, id: v.TopicID}
+		} else if f.filter != nil {
+			t = f.filteredTopic(p.Topic.Value())
+		}
+		if f.topics[p.Topic] = t; t.name != "" {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
+// plan divides the session's partitions between the cache and the broker, and keeps their order.
+func (f *cachedFetch) plan() error {
+	denied, err := f.upstream.deniedTopics(f.resolveTopics())
+	if err != nil {
+		return err
+	}
+	f.parts, f.cached, f.direct, f.unfiltered = f.parts[:0], f.cached[:0], nil, 0
+	now := time.Now()
+	mayOmit := session.Incremental(f.req) && f.req.MinBytes > 0 && f.req.MaxWaitMillis >= minOptionalWait
+	var lastDirect unique.Handle[session.Topic]
+	for _, p := range f.session.Partitions {
+		t, r := f.topics[p.Topic], &p.Request
+		part := cache.Part{
+			Partition: r.Partition, Offset: r.FetchOffset, LeaderEpoch: r.CurrentLeaderEpoch, MaxBytes: r.PartitionMaxBytes,
+			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
+		}
+		if t.view != nil {
+			f.viewPart(&part, t, denied[t.name])
+		} else if !f.filteredPart(&part, t, denied[t.name], now) {
+			if p.Topic != lastDirect {
+				topic := p.Topic.Value()
+				f.direct, lastDirect = append(f.direct, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}), p.Topic
+			}
+			last := &f.direct[len(f.direct)-1]
+			last.Partitions = append(last.Partitions, *r)
+			continue
+		}
+		f.parts, f.cached = append(f.parts, part), append(f.cached, cachedPartition{Partition: p, preferredReplica: -1})
+	}
+	return nil
+}
+
+// viewPart completes the part of a virtual partition. denied is the error code of the client's ACLs.
+func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, denied int16) {
+	v := t.view
+	part.Topic, part.FailOnDataLoss = v.Name, v.FailOnDataLoss
+	switch {
+	case f.req.Version < versionFetchBatches:
+		part.Refused = kerr.UnsupportedForMessageFormat.Code
+	case denied != 0:
+		part.Refused = denied
+	case !v.Has(part.Partition):
+		part.Refused = codeUnknownTopic
+	case t.stopped:
+		part.Refused = codeNotLeader // clients refresh their metadata, which has no leader
+	default:
+		part.Bucket, part.Refused = v.Bucket(part.Partition), f.upstream.srv.dir.known.EpochError(v, part.Partition, part.LeaderEpoch)
+	}
+}
