@@ -165,7 +165,7 @@ func TestDirectoryNoPort(t *testing.T) {
 			}
 		}
 		require.Equal(t, []int32{0}, d.Table().IDs())
-		require.Equal(t, 1, logs.FilterMessageSnippet("clients cannot reach all of Kafka's brokers").Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("some brokers have no port on this daemon").Len())
 	})
 }
 

@@ -41,7 +41,7 @@ func TestHTTPPort(t *testing.T) {
 		"by the certificate":   {[]string{"status", "--http", fmt.Sprintf("localhost:%d", p.http), "--http-token-file", token, "--http-tls-cert", server.Cert}, exitOK, "ready: yes"},
 		"as a probe":           {[]string{"status", "--short", "--http", at, "--http-tls-cert", server.Cert}, exitOK, "ready: yes"},
 		"without TLS":          {[]string{"status", "--short", "--http", at}, exitFailed, "speaks TLS: set --http-tls-ca"},
-		"without a token":      {[]string{"groups", "list", "--http", at, "--http-tls-ca", ca.File}, exitFailed, "answered 401: this port asks for the token of --http-token-file"},
+		"without a token":      {[]string{"groups", "list", "--http", at, "--http-tls-ca", ca.File}, exitFailed, "answered 401: this port requires the token of --http-token-file"},
 		"with a wrong token":   {[]string{"groups", "list", "--http", at, "--http-tls-ca", ca.File, "--http-token-file", wrong}, exitFailed, "answered 401"},
 		"another certificate":  {[]string{"status", "--http", at, "--http-tls-cert", other.Cert}, exitFailed, "its certificate is not the one in"},
 		"another host":         {[]string{"status", "--http", fmt.Sprintf("localhost:%d", p.http), "--http-tls-ca", ca.File}, exitFailed, "is not trusted"},
@@ -73,7 +73,7 @@ func TestHTTPPortOffLoopback(t *testing.T) {
 	require.NoError(t, os.WriteFile(token, []byte("t"), 0o600))
 	args := append([]string{"dev", "--data-dir", t.TempDir()}, lab.WithFlags(p.args(), "--http", fmt.Sprintf(":%d", p.http))...)
 	d := start(t, args...)
-	d.logged("WARN.*EVERYBODY WHO REACHES THE HTTP PORT.*--http-token-file")
+	d.logged("WARN.*THE HTTP PORT IS NOT AUTHENTICATED.*--http-token-file")
 	require.Equal(t, exitOK, d.terminate())
 	start(t, append(args, "--http-token-file", token)...).logged("WARN.*CLEAR TEXT.*--http-tls-cert")
 }

@@ -86,7 +86,7 @@ func TestDataDirectoryIsGuarded(t *testing.T) {
 	// What was known of Kafka is a help and no more: without it, or with rubbish in it, the directory still serves its own.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "brokers.json"), []byte("{"), 0o600))
 	d = start(t, serve()...)
-	d.logged("what was last known of Kafka cannot be used")
+	d.logged("cannot load the metadata cache")
 	require.Equal(t, 0, d.terminate())
 	require.NoError(t, os.Remove(filepath.Join(dir, "brokers.json")))
 	require.Equal(t, 0, start(t, serve()...).terminate())
@@ -121,7 +121,7 @@ func TestServeWithoutKafka(t *testing.T) {
 	kafka.Close()
 
 	d = start(t, args...)
-	d.logged("served without it")
+	d.logged("serving groups from the metadata cache")
 	status, body := d.get("/v1/groups/g")
 	require.Equal(t, http.StatusOK, status, body)
 	require.Contains(t, body, `"lag_partial":true`)
@@ -149,7 +149,11 @@ func TestServeWithoutKafka(t *testing.T) {
 	// Another Kafka takes the address.
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
+<<<<<<< HEAD
 	require.Contains(t, d.stderr(), "is of Kafka cluster")
+=======
+	require.Contains(t, d.stderr.String(), "belongs to Kafka cluster")
+>>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
 }
 
 // Another Kafka that takes the address of the one that was there ends the daemon: its records have other offsets.
@@ -163,7 +167,11 @@ func TestAnotherKafkaWhileServing(t *testing.T) {
 	kafka.Close()
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
+<<<<<<< HEAD
 	require.Contains(t, d.stderr(), "is of Kafka cluster")
+=======
+	require.Contains(t, d.stderr.String(), "belongs to Kafka cluster")
+>>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
 }
 
 // A stop does not wait for members that are still to come: the one that waits for them is told to look for the

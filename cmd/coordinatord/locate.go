@@ -96,7 +96,7 @@ func (l *locator) ask(ctx context.Context, kind, addr string) (told httpapi.Addr
 		if invalid != nil {
 			return told, invalid
 		}
-		answer, err = security.AskAddresses(ctx, addr)
+		answer, err = security.RequestAddresses(ctx, addr)
 	case nodeFlag:
 		l.peer.node = addr
 		client, invalid := l.peer.client()

@@ -33,9 +33,9 @@ func TestPeerPortOffLoopback(t *testing.T) {
 
 	d := start(t, append(args, "--peer-insecure")...)
 	require.Equal(t, exitOK, d.terminate())
-	require.NotContains(t, d.stderr(), "OPEN TO EVERYBODY")
+	require.NotContains(t, d.stderr(), "PEER PORT IS NOT AUTHENTICATED")
 	d = start(t, args...)
-	d.logged("WARN.*OPEN TO EVERYBODY.*--peer-insecure")
+	d.logged("WARN.*PEER PORT IS NOT AUTHENTICATED.*--peer-insecure")
 }
 
 // TestPeerPortWantsAMember: a certificate of the same authority that names no member does not open the port for daemons, and a node with a new

@@ -80,7 +80,7 @@ func TestSecretsAreShownNowhere(t *testing.T) {
 				}
 				d.logged("DEBUG")
 			} else {
-				d.logged("WARN.*Kafka does not answer")
+				d.logged("WARN.*cannot reach Kafka")
 			}
 
 			shown := make(map[string]string)

@@ -18,15 +18,15 @@ import (
 type Adopter interface {
 	// Enabled reports whether groups adopt offsets at present.
 	Enabled() bool
-	// Offsets returns the offsets of those groups that have some, by topic and partition. After an error the client has to try again.
+	// Offsets returns the offsets of those groups that have any, by topic and partition. After an error the client has to retry.
 	Offsets(ctx context.Context, groups []string, use Use) (map[string][]image.OffsetTopic, error)
 	// Upgraded returns an error while a daemon of the cluster does not know the records of links.
 	Upgraded() error
-	// Adopted is told of each group that has adopted offsets.
+	// Adopted is called for each group that has adopted offsets.
 	Adopted(group string)
 }
 
-// Use says what a request is about to do with a group.
+// Use is the kind of access that a request makes to a group.
 type Use uint8
 
 // The uses of a group.
@@ -66,7 +66,8 @@ func groupsOf(msg kmsg.Request) (groups []string, use Use) {
 	return groups, ToRead
 }
 
-// admit lets the new groups of a request adopt Kafka's offsets first. False means that the request has had a retriable answer.
+// admit lets the new groups of a request adopt Kafka's offsets first. False means that the request has been failed with a retriable
+// error.
 func (l *Loop) admit(r *Request, msg kmsg.Request) bool {
 	if l.cfg.Adopter == nil || !l.cfg.Adopter.Enabled() {
 		return true
@@ -165,18 +166,18 @@ func (l *Loop) withoutLink(groups []string) (unseen, unlinked []string, err erro
 	return unseen, unlinked, err
 }
 
-// readThrough is an OffsetFetch whose unseen groups are answered with Kafka's offsets.
+// readThrough is an OffsetFetch that returns Kafka's offsets for the groups that are unknown here.
 type readThrough struct {
 	protocol.Request
-	core    *Core
-	onKafka map[string][]image.OffsetTopic
-	asked   event.Fetch
+	core      *Core
+	onKafka   map[string][]image.OffsetTopic
+	requested event.Fetch
 }
 
 // Event implements protocol.Request.
 func (r *readThrough) Event(id event.ReqID) event.Event {
 	ev := r.Request.Event(id)
-	r.asked, _ = ev.(event.Fetch)
+	r.requested, _ = ev.(event.Fetch)
 	return ev
 }
 
@@ -188,10 +189,10 @@ func (r *readThrough) Answer(res event.Result) kmsg.Response {
 		g := &fetched.Groups[i]
 		switch topics := r.onKafka[g.Group]; {
 		case topics == nil || g.Code != image.None || st.Group(g.Group) != nil || st.Link(g.Group) != nil:
-		case !r.asked.Groups[i].All:
+		case !r.requested.Groups[i].All:
 			fillOffsets(g.Topics, topics)
 		case listed[g.Group]:
-			g.Code = image.UnknownServerError // a small request must not get an answer of any size
+			g.Code = image.UnknownServerError // a small request must not get a response of unbounded size
 		default:
 			g.Topics, listed[g.Group] = listOffsets(topics), true
 		}
@@ -214,8 +215,8 @@ func listOffsets(topics []image.OffsetTopic) []event.FetchedTopic {
 	return out
 }
 
-func fillOffsets(asked []event.FetchedTopic, topics []image.OffsetTopic) {
-	for _, t := range asked {
+func fillOffsets(requested []event.FetchedTopic, topics []image.OffsetTopic) {
+	for _, t := range requested {
 		at, ok := slices.BinarySearchFunc(topics, t.Topic, func(o image.OffsetTopic, name string) int { return cmp.Compare(o.Name, name) })
 		if !ok {
 			continue

@@ -9,11 +9,11 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// assignedGroups are the groups whose partitions the coordinator assigns, range groups and consumer groups, with the topics that their
-// members subscribe to. The loop writes them, the connections read them: they decide how a request is read, before it reaches the
-// loop. A reader may be a moment behind: the machine judges each request by its own image.
+// assignedGroups are the groups whose partitions the coordinator assigns (range groups and consumer groups), with their subscribed
+// topics. The loop writes them. The connections read them to decide how to parse a request before it reaches the loop. A reader may
+// lag slightly, which is safe: the state machine validates each request against its own image.
 type assignedGroups struct {
-	some   atomic.Bool // there is one at least: spares all others the lock
+	some   atomic.Bool // groups is not empty; lets readers skip the lock otherwise
 	mu     sync.RWMutex
 	groups map[string]assignedGroup
 
@@ -72,7 +72,7 @@ func (s *assignedGroups) lacksAny(group string, topics []string) bool {
 	})
 }
 
-// applied follows what a record has done to a group of the machine.
+// applied mirrors the effect of a record on a group.
 func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	var name string
 	switch r := rec.(type) {
@@ -115,11 +115,11 @@ func assignedGroupOf(st *image.State, name string) (assignedGroup, bool) {
 func (s *assignedGroups) signalChange() {
 	select {
 	case s.changed <- struct{}{}:
-	default: // it will be looked at
+	default: // a signal is pending
 	}
 }
 
-// load starts anew from a machine's image.
+// load replaces all groups by those of a state machine's image.
 func (s *assignedGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEachCommandOfALongBatchIsAppliedOnceAndInOrder(t *testing.T) {
-	for _, size := range []int{answerEvery - 1, answerEvery, answerEvery + 1, 3 * answerEvery} {
+	for _, size := range []int{replyEvery - 1, replyEvery, replyEvery + 1, 3 * replyEvery} {
 		subtest(t, fmt.Sprint(size), func(t *testing.T) {
 			w := newWorld(t).lead()
 			require.Zero(t, commitCode(t, w.commit("g", "", -1, 0))) // the topic has its record before the batch

@@ -2,7 +2,7 @@ package coordinator
 
 import "time"
 
-// SystemClock is the real one.
+// SystemClock is the real clock.
 type SystemClock struct{}
 
 // Now implements [Clock].

@@ -9,28 +9,29 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 )
 
-// Config says what a [Loop] works with. Group, Topics, Offsets, Logger and Metrics are required.
+// Config configures a [Loop]. Group, Topics, Offsets, Logger and Metrics are required.
 type Config struct {
 	Group   group.Config
 	Topics  resolver.Topics
 	Offsets resolver.Offsets
 	Logger  *zap.Logger
 
-	// Transactions is asked about the transactions in which offsets are committed, and TransactionVersion returns the
+	// Transactions reports the state of the transactions in which offsets are committed, and TransactionVersion returns the
 	// transaction.version that every daemon serves. Without both, TxnOffsetCommit gets COORDINATOR_NOT_AVAILABLE.
 	Transactions       txn.Kafka
 	TransactionVersion func() int16
 	// Gated reports whether every daemon holds EndTxn and InitProducerId with a [txn.Gate]. It must not block. nil: no.
 	Gated func() bool
 
-	// Metrics counts what happens; see [NewMetrics].
+	// Metrics is the result of [NewMetrics].
 	Metrics *Metrics
 
 	// Owner names the broker id that FindCoordinator gives for a group, so that each broker's port lists the groups that
 	// clients look for there. ok is false when no broker is known; then every port lists every group.
 	Owner func(group string) (broker int32, ok bool)
 
-	// GroupConfig returns what Kafka's group configs set for a group, or nil. It may block only with fresh. nil: no group has any.
+	// GroupConfig returns the values that Kafka's group configs set for a group, or nil. It may block only with fresh. nil: no group
+	// has any.
 	GroupConfig func(group string, fresh bool) *event.GroupConfig
 
 	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.

@@ -14,12 +14,12 @@ func (l *Loop) prepareHeartbeat(r *Request, h *protocol.ConsumerHeartbeat) {
 		h.Configure(l.cfg.GroupConfig(name, h.Joins()))
 	}
 	if h.Subscribes() || l.core.assigned.lacksAny(h.Group(), h.Matches()) {
-		l.resolve(r, h) // only a fetch can be without a safe answer
+		l.resolve(r, h) // only an OffsetFetch can fail to resolve
 	}
 }
 
-// endsMember reports whether an answer ends a consumer, or takes its partitions, on account of the group's state. Such an answer
-// needs a proof of leadership: a deposed leader knows nothing of newer groups, members and epochs.
+// endsMember reports whether a response terminates a consumer, or revokes its partitions, because of the group's state. Such a
+// response is held until leadership is verified: a deposed leader knows nothing of newer groups, members and epochs.
 func endsMember(key int16, code image.Code) bool {
 	if key != int16(kmsg.ConsumerGroupHeartbeat) {
 		return false

@@ -13,30 +13,30 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// Core is the synchronous half of the coordinator: it owns the machine, numbers what waits, turns the machine's effects
-// into commands and answers, and collects them in an [Output]. It has no goroutine, clock or lock; [Loop] drives it, and
-// so can a simulation.
+// Core is the synchronous part of the coordinator. It owns the group state machine, tracks waiting requests and proposals, turns the
+// machine's effects into log commands and responses, and collects them in an [Output]. It has no goroutine, clock or lock; [Loop]
+// drives it, and so can a simulation.
 type Core struct {
 	m        *group.Machine
 	decoder  image.Decoder
 	topics   *resolver.ImageTopics
 	assigned *assignedGroups
 	linked   sync.Map        // names of groups that are known to have a link; connections read it
-	staged   func(image.Txn) // is told of each TxnStage; may be nil
+	staged   func(image.Txn) // is called for each TxnStage; may be nil
 
-	leading bool
-	term    uint64 // the newest one in which this node has led
-	index   uint64 // of the last batch applied, or loaded
-	losing  fate   // of requests that the current step answers with NOT_COORDINATOR
+	leading   bool
+	term      uint64  // the newest one in which this node has led
+	index     uint64  // of the last batch applied, or loaded
+	declining outcome // of requests that the current step fails with NOT_COORDINATOR
 
-	waiting  slab[*Request] // requests that the machine has not answered
-	pending  slab[pending]  // proposals whose outcome is open
-	deadline deadlines      // of the proposals
-	held     []heldRead     // reads that no proof of leadership covers yet
-	proving  []heldRead     // reads that the proof under way covers
-	inProof  bool           // a proof is under way
-	seen     map[string]seenTopic
-	advanced advances
+	waiting         slab[*Request] // requests that wait for the state machine's result
+	pending         slab[pending]  // proposals whose outcome is open
+	deadline        deadlines      // of the proposals
+	held            []heldRead     // reads that wait for the next verification of leadership
+	verifying       []heldRead     // reads that the verification in flight covers
+	verifyingLeader bool           // a verification of leadership is in flight
+	seen            map[string]seenTopic
+	advanced        advances
 
 	out     Output
 	arena   []byte // the commands of out.Proposals
@@ -49,14 +49,14 @@ type Request struct {
 	Key  int16
 	Term uint64 // see [Call]
 	To   Replier
-	Read bool    // answered only after a proof of leadership
+	Read bool    // the response is held until leadership is verified
 	Seen []Topic // topics of the request that are missing or outdated in the image
 }
 
 type pending struct {
 	token event.Token
 	at    time.Time
-	rec   image.Record // kept for the hot records only, to spare the decoding; see applyOne
+	rec   image.Record // kept only for commits, to avoid decoding them; see applyOne
 }
 
 // seenTopic is a topic that was reported to the machine. Repeats are dropped for seenPause, so that a burst of commits proposes
@@ -86,14 +86,14 @@ func (c *Core) Serve(now time.Time, r *Request) {
 	}
 	if !c.serves(r) {
 		code := protocol.NotHere(r.Key)
-		c.reply(r, r.Fail(code), code, fateUntouched)
+		c.reply(r, r.Fail(code), code, outcomeUntouched)
 		return
 	}
 	id := c.waiting.add(r)
 	ev := r.Event(event.ReqID(id))
 	if ev == nil {
 		c.waiting.take(id)
-		c.reply(r, r.Answer(nil), image.None, fateAnswered)
+		c.reply(r, r.Answer(nil), image.None, outcomeServed)
 		return
 	}
 	if commit, ok := ev.(*event.Commit); ok && len(c.advanced) > 0 {
@@ -102,7 +102,7 @@ func (c *Core) Serve(now time.Time, r *Request) {
 	c.effects(now, c.m.Step(now, ev))
 }
 
-// Seen tells the machine of a topic.
+// Seen reports a topic to the state machine.
 func (c *Core) Seen(now time.Time, t Topic) {
 	if s := c.seen[t.Name]; !c.leading || s.topic == t && now.Before(s.until) {
 		return
@@ -111,17 +111,17 @@ func (c *Core) Seen(now time.Time, t Topic) {
 	c.effects(now, c.m.Step(now, event.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions}))
 }
 
-// Gone tells the machine that a topic does not exist any more.
+// Gone reports a deleted topic to the state machine.
 func (c *Core) Gone(now time.Time, t Topic) {
 	delete(c.seen, t.Name)
 	c.effects(now, c.m.Step(now, event.TopicGone{Name: t.Name, ID: t.ID}))
 }
 
-// Listed tells the answers to [Output.Asks], of one group or more, in any order.
-func (c *Core) Listed(now time.Time, answers []event.ListedOffset) {
+// Listed takes the responses to [Output.OffsetRequests], for one or more groups, in any order.
+func (c *Core) Listed(now time.Time, responses []event.ListedOffset) {
 	var order []string
 	byGroup := make(map[string][]event.ListedOffset)
-	for _, a := range answers {
+	for _, a := range responses {
 		if byGroup[a.Group] == nil {
 			order = append(order, a.Group)
 		}
@@ -132,7 +132,7 @@ func (c *Core) Listed(now time.Time, answers []event.ListedOffset) {
 	}
 }
 
-// Tick lets deadlines take effect.
+// Tick handles the deadlines that have passed.
 func (c *Core) Tick(now time.Time) {
 	for {
 		ref, ok := c.deadline.due(now, &c.pending)
@@ -146,7 +146,7 @@ func (c *Core) Tick(now time.Time) {
 	}
 }
 
-// NextDeadline says when Tick is next worth calling.
+// NextDeadline returns when Tick is next due.
 func (c *Core) NextDeadline() (time.Time, bool) {
 	a, okA := c.m.NextDeadline()
 	b, okB := c.deadline.next(&c.pending)
@@ -159,40 +159,40 @@ func (c *Core) NextDeadline() (time.Time, bool) {
 // Lead begins leadership in a term.
 func (c *Core) Lead(now time.Time, term uint64) {
 	if c.leading {
-		c.Resign(now) // a new term: what was proposed in the old one has no owner any more
+		c.Resign(now) // a new term: the proposals of the old one are abandoned
 	}
 	c.leading, c.term = true, term
 	clear(c.seen)
 	c.effects(now, c.m.Lead(now))
 }
 
-// Resign ends leadership: everything that waits is answered.
+// Resign ends leadership, and fails all waiting requests.
 func (c *Core) Resign(now time.Time) {
 	c.leading, c.advanced = false, nil
 	clear(c.seen)
-	c.losing = fateUnknown
+	c.declining = outcomeUnknown
 	c.effects(now, c.m.Resign())
-	c.losing = fateAnswered
+	c.declining = outcomeServed
 	c.pending.all(func(ref uint64) { c.pending.take(ref) })
 	c.deadline = deadlines{timeout: c.deadline.timeout}
 	c.waiting.all(func(id uint64) {
 		r, _ := c.waiting.take(id)
-		c.reply(r, r.Fail(image.NotCoordinator), image.NotCoordinator, fateUnknown)
+		c.reply(r, r.Fail(image.NotCoordinator), image.NotCoordinator, outcomeUnknown)
 	})
 	c.failReads(&c.held)
-	c.failReads(&c.proving)
+	c.failReads(&c.verifying)
 }
 
-// Confirmed tells the end of the proof that [Output.Confirm] asked for.
+// Confirmed takes the result of the verification that [Output.Confirm] requested.
 func (c *Core) Confirmed(err error) {
-	c.inProof = false
+	c.verifyingLeader = false
 	if err != nil {
-		c.failReads(&c.proving)
+		c.failReads(&c.verifying)
 		return
 	}
-	for _, h := range c.proving {
-		c.reply(h.req, h.resp, h.code, fateAnswered)
+	for _, h := range c.verifying {
+		c.reply(h.req, h.resp, h.code, outcomeServed)
 	}
-	clear(c.proving)
-	c.proving = c.proving[:0]
+	clear(c.verifying)
+	c.verifying = c.verifying[:0]
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Apply applies a committed batch; took, if not nil, is told how long each own proposal was under way. An error means that
-// this node cannot go on: it would no longer agree with the others.
+// Apply applies a committed batch. took, if not nil, is called with the latency of each proposal of this node. An error is fatal: this
+// node would diverge from the others.
 func (c *Core) Apply(now time.Time, b *Batch, took func(time.Duration)) error {
 	return c.applyPart(now, b, 0, len(b.Commands), took)
 }
 
-// applyPart applies the commands of a batch from one up to another. No other batch may be applied until this one is whole.
+// applyPart applies the commands [from, to) of a batch. No other batch may be applied until this one is complete.
 func (c *Core) applyPart(now time.Time, b *Batch, from, to int, took func(time.Duration)) error {
 	for i := from; i < to; i++ {
 		var ref uint64
@@ -35,8 +35,8 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	p, own := c.pending.take(ref)
 	var rec image.Record
 	if own && p.rec != nil {
-		// cmd was encoded from this record, so decoding would give an equal one. The record's memory lives until its request is
-		// answered.
+		// cmd was encoded from this record, so decoding would give an equal one. The record's memory is valid until its request gets a
+		// response.
 		rec = p.rec
 	} else {
 		var err error

@@ -2,8 +2,8 @@ package coordinator
 
 import "time"
 
-// deadlines is a queue of the proposals' time-outs. All are equally long, so arrival order is deadline order. Settled proposals
-// are dropped when they reach the front.
+// deadlines is a queue of the proposals' timeouts. All are equally long, so arrival order is deadline order. Completed proposals are
+// dropped when they reach the front.
 type deadlines struct {
 	timeout time.Duration
 	queue   []deadline

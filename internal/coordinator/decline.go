@@ -10,36 +10,36 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// fate says whether a request was answered, or declined because this node does not lead.
-type fate uint8
+// outcome says whether a request was served, or declined because this node is not the leader.
+type outcome uint8
 
 const (
-	fateAnswered  fate = iota
-	fateUntouched      // declined: the request has had no effect and never will
-	fateUnknown        // declined: it may have had one, or may yet
+	outcomeServed    outcome = iota
+	outcomeUntouched         // declined: the request has had no effect and never will
+	outcomeUnknown           // declined: it may have had one, or may yet
 )
 
-// serves reports whether a request goes to the machine. On a follower only requests that cannot be relayed do, and the machine
-// answers as a loading coordinator.
+// serves reports whether a request goes to the state machine. On a follower only requests that cannot be relayed do, and the machine
+// responds as a coordinator that is still loading.
 func (c *Core) serves(r *Request) bool {
 	if c.leading {
 		return r.Term == 0 || r.Term == c.term
 	}
-	_, elsewhere := r.To.(Decliner)
-	return !elsewhere
+	_, canRelay := r.To.(Decliner)
+	return !canRelay
 }
 
-// Failed tells that own proposals were not committed, or, with maybe, that nobody knows. Then the record may yet be applied;
-// the client has had a retriable error by then.
+// Failed reports that proposals of this node were not committed or, with maybe, that their outcome is unknown. In that case the record
+// may still be applied, after the client has got a retriable error.
 func (c *Core) Failed(now time.Time, refs []uint64, code image.Code, maybe bool) {
-	c.losing = fateUntouched
+	c.declining = outcomeUntouched
 	if maybe {
-		c.losing = fateUnknown
+		c.declining = outcomeUnknown
 	}
 	for _, ref := range refs {
 		c.fail(now, ref, code)
 	}
-	c.losing = fateAnswered
+	c.declining = outcomeServed
 }
 
 func (c *Core) fail(now time.Time, ref uint64, code image.Code) {
@@ -48,25 +48,25 @@ func (c *Core) fail(now time.Time, ref uint64, code image.Code) {
 	}
 }
 
-// fateOf returns the fate of a request with a result code. Commits, OffsetDelete and LeaveGroup share the fate of their one
-// record. (A LeaveGroup has also removed its member from memory, but a retry is harmless.) Any other request that waited for a
-// record has changed the machine.
-func (c *Core) fateOf(key int16, code image.Code) fate {
-	if c.losing == fateAnswered || code != image.NotCoordinator {
-		return fateAnswered
+// outcomeOf returns the outcome of a request with a result code. Commits, OffsetDelete and LeaveGroup share the outcome of their one
+// record. (A LeaveGroup has also removed its member from memory, but a retry is harmless.) Any other request that waited for a record
+// has changed the state machine.
+func (c *Core) outcomeOf(key int16, code image.Code) outcome {
+	if c.declining == outcomeServed || code != image.NotCoordinator {
+		return outcomeServed
 	}
 	switch kmsg.Key(key) { //nolint:exhaustive // everything else is the same.
 	case kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.OffsetDelete, kmsg.LeaveGroup:
-		return c.losing
+		return c.declining
 	}
-	return fateUnknown
+	return outcomeUnknown
 }
 
-// failReads declines reads that no proof of leadership will cover.
+// failReads declines reads for which leadership will not be verified.
 func (c *Core) failReads(reads *[]heldRead) {
 	for _, h := range *reads {
 		code := protocol.NotHere(h.req.Key)
-		c.reply(h.req, h.req.Fail(code), code, fateUntouched)
+		c.reply(h.req, h.req.Fail(code), code, outcomeUntouched)
 	}
 	clear(*reads)
 	*reads = (*reads)[:0]

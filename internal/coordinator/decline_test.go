@@ -12,19 +12,19 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// outcome is how a request ended that another node could serve.
-type outcome struct {
+// result is how a request ended that another node could serve.
+type result struct {
 	resp                kmsg.Response
 	declined, untouched bool
 }
 
 // elsewhere is a [Decliner].
-type elsewhere chan outcome
+type elsewhere chan result
 
-func (e elsewhere) Reply(resp kmsg.Response)                   { e <- outcome{resp: resp} }
-func (e elsewhere) Decline(resp kmsg.Response, untouched bool) { e <- outcome{resp, true, untouched} }
+func (e elsewhere) Reply(resp kmsg.Response)                   { e <- result{resp: resp} }
+func (e elsewhere) Decline(resp kmsg.Response, untouched bool) { e <- result{resp, true, untouched} }
 
-func (e elsewhere) get(t *testing.T) outcome {
+func (e elsewhere) get(t *testing.T) result {
 	t.Helper()
 	select {
 	case o := <-e:

@@ -137,7 +137,7 @@ type bench struct {
 func (b *bench) settle(now time.Time) {
 	for {
 		out := b.core.Take()
-		if len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.Asks) == 0 && !out.Confirm {
+		if len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.OffsetRequests) == 0 && !out.Confirm {
 			b.core.Reset()
 			return
 		}
@@ -153,7 +153,7 @@ func (b *bench) settle(now time.Time) {
 			back.SetVersion(r.Resp.GetVersion())
 			require.NoError(b.t, back.ReadFrom(raw))
 		}
-		confirm, answers := out.Confirm, answered(out.Asks)
+		confirm, answers := out.Confirm, answered(out.OffsetRequests)
 		b.core.Reset()
 		if confirm {
 			b.core.Confirmed(nil)

@@ -17,14 +17,14 @@ var _ raftstore.Handler = (*Loop)(nil)
 // Apply takes a committed batch. It only enqueues.
 func (l *Loop) Apply(b Batch) { l.push(input{batch: &b}) }
 
-// Failed tells that own commands were not committed, or, with unknown, that nobody knows whether they were. Then they may yet
-// come through Apply; their clients have been told to try again by then.
+// Failed reports that commands of this node were not committed or, with unknown, that their outcome is unknown. In that case they may
+// still arrive through Apply, after their clients have got a retriable error.
 func (l *Loop) Failed(refs []uint64, err error, unknown bool) {
 	code := l.code(err)
 	l.do(func(now time.Time) { l.core.Failed(now, refs, code, unknown) })
 }
 
-// Lead tells that this node leads, and that everything committed before has been given to Apply.
+// Lead reports that this node is the leader, and that all earlier committed entries have been passed to Apply.
 func (l *Loop) Lead(term uint64) {
 	l.do(func(now time.Time) {
 		l.core.Lead(now, term)
@@ -37,7 +37,7 @@ func (l *Loop) Lead(term uint64) {
 	})
 }
 
-// Resign tells that this node no longer leads; leader is the new one's id, 0 if it is not known.
+// Resign reports that this node is no longer the leader. leader is the new one's id, 0 if it is not known.
 func (l *Loop) Resign(leader uint64) {
 	l.do(func(now time.Time) {
 		if !l.core.leading {

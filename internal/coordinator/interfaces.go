@@ -8,21 +8,21 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Log is the replicated log, as the loop needs it; its errors are those of [raftstore.Store].
+// Log is the part of the replicated log that the loop uses. Its errors are those of [raftstore.Store].
 type Log interface {
 	// Propose queues one command and copies it. On an error neither Loop.Apply nor Loop.Failed will be called for ref.
 	Propose(ref uint64, cmd []byte) error
-	// Confirm calls done once this node has proved that it still leads; done may be called before Confirm returns.
+	// Confirm calls done once this node has verified that it is still the leader; done may be called before Confirm returns.
 	Confirm(done func(err error))
 }
 
 // Clock is the loop's only source of time.
 type Clock = resolver.Clock
 
-// Topic is what Kafka says of a topic.
+// Topic is a topic's name, id and partition count.
 type Topic = protocol.Topic
 
-// Replier takes the answer of one request; wire.Request is one.
+// Replier receives the response to one request. wire.Request implements it.
 type Replier interface {
 	// Reply is called exactly once, from any goroutine. The response belongs to the callee; nil closes the connection.
 	Reply(resp kmsg.Response)
@@ -31,8 +31,8 @@ type Replier interface {
 // Decliner is a [Replier] that can have its request served by another node.
 type Decliner interface {
 	Replier
-	// Decline is called instead of Reply when this node does not lead, or no longer does. untouched says that the request has
-	// had no effect and never will; otherwise nobody knows. resp is Kafka's retriable answer, for when nobody else can be asked.
+	// Decline is called instead of Reply if this node is not the leader. untouched means that the request has had no effect and never
+	// will; otherwise its effect is unknown. resp is a retriable error response, for use if no other node can serve the request.
 	Decline(resp kmsg.Response, untouched bool)
 }
 

@@ -28,7 +28,7 @@ func (l loopGroups) HeldBy(groups []string) (held []Topic) {
 	if len(groups) == 0 || !l.leading.Load() {
 		return nil
 	}
-	_ = l.call(func(time.Time) { // after Close there is no answer to prepare
+	_ = l.call(func(time.Time) { // after Close there is no response to prepare
 		for _, name := range groups {
 			l.core.m.Image().TopicsOf(name, func(topic string, id image.TopicID) { held = append(held, Topic{Name: topic, ID: id}) })
 		}
@@ -46,10 +46,10 @@ func (l loopGroups) TopicSeen(t Topic) { l.do(func(now time.Time) { l.core.Seen(
 
 func (l loopGroups) TopicGone(t Topic) { l.do(func(now time.Time) { l.core.Gone(now, t) }) }
 
-// askOffsets puts the machine's questions to Kafka, away from the loop; the answers come back through the inbox.
-func (l *Loop) askOffsets(asks []event.Ask) {
+// requestOffsets sends the state machine's offset requests to Kafka on another goroutine. The responses come back through the inbox.
+func (l *Loop) requestOffsets(requests []event.Ask) {
 	l.done.Go(func() {
-		answers := l.resolver.ListOffsets(asks)
-		l.do(func(now time.Time) { l.core.Listed(now, answers) })
+		responses := l.resolver.ListOffsets(requests)
+		l.do(func(now time.Time) { l.core.Listed(now, responses) })
 	})
 }

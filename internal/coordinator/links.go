@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Cursor says which changes [Loop.Changed] has reported. The zero value, like one of an earlier term, asks for all groups.
+// Cursor marks the changes that [Loop.Changed] has reported. The zero value, like one of an earlier term, selects all groups.
 type Cursor struct{ term, since uint64 }
 
 // Changed lists the groups that have changed or were deleted since the cursor, and advances it. Unless linked is set, it omits groups
@@ -54,13 +54,13 @@ type LinkedGroup struct {
 	Link       *image.Link          // nil: none; the link is shared and must not be changed
 }
 
-// Linked returns groups in the order of their names, after a proof of leadership.
+// Linked returns groups in the order of names, after verifying leadership.
 func (l *Loop) Linked(ctx context.Context, names []string) ([]LinkedGroup, error) {
-	groups, asked := make([]LinkedGroup, len(names)), make([]event.FetchGroup, len(names))
+	groups, requested := make([]LinkedGroup, len(names)), make([]event.FetchGroup, len(names))
 	for i, name := range names {
-		asked[i] = event.FetchGroup{Group: name, MemberEpoch: -1, All: true}
+		requested[i] = event.FetchGroup{Group: name, MemberEpoch: -1, All: true}
 	}
-	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.Fetch{Req: id, Groups: asked} }, func(res event.Result) image.Code {
+	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.Fetch{Req: id, Groups: requested} }, func(res event.Result) image.Code {
 		st := l.core.m.Image()
 		for i, g := range res.(event.FetchResult).Groups {
 			im := st.Group(g.Group)
@@ -94,7 +94,7 @@ func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {
 		return nil
 	}
 	codes, errs := make([]image.Code, len(records)), make([]error, len(records))
-	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.Replicate{Req: id, Records: records} }, func(res event.Result) image.Code {
+	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.Replicate{Req: id, Records: records} }, func(res event.Result) image.Code {
 		r := res.(*event.CommitResult)
 		copy(codes, r.Partitions)
 		return r.Code
@@ -104,7 +104,7 @@ func (l *Loop) Replicate(ctx context.Context, records []image.Record) []error {
 	}
 	for i := range errs {
 		if errs[i] = err; err == nil && codes[i] != image.None {
-			errs[i] = fmt.Errorf("the record was overtaken or not replicated: %s", codes[i])
+			errs[i] = fmt.Errorf("the record was stale or not replicated: %s", codes[i])
 		}
 	}
 	return errs

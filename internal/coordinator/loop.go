@@ -16,11 +16,11 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// ErrClosed tells that the loop has been closed.
+// ErrClosed means that the loop has been closed.
 var ErrClosed = errors.New("coordinator: closed")
 
-// Loop owns a [Core]: one goroutine, one inbox, one timer. Everything that happens to the machine comes through the inbox,
-// in the order in which it was put there, so the machine needs no lock.
+// Loop owns a [Core], with one goroutine, one inbox and one timer. Every input of the state machine passes through the inbox in order,
+// so the machine needs no lock.
 type Loop struct {
 	cfg      Config
 	core     *Core
@@ -37,7 +37,7 @@ type Loop struct {
 
 	mu     sync.Mutex
 	inbox  []input
-	since  time.Time // when the first of the inbox came
+	since  time.Time // arrival time of the first input in the inbox
 	closed bool
 	wake   chan struct{}
 
@@ -45,14 +45,14 @@ type Loop struct {
 	stop     func() bool
 	timerAt  time.Time
 	lastStat time.Time
-	stale    bool // something has happened since the gauges were set
+	stale    bool // the gauges may be out of date
 }
 
-// input is one thing that happened; exactly one field is set.
+// input is one entry of the inbox; exactly one field is set.
 type input struct {
 	req   *Request
 	batch *Batch
-	do    func(now time.Time) // anything that is rare
+	do    func(now time.Time) // any rare kind of input
 }
 
 // New returns a running loop. It serves once [Loop.Attach] has given it a log and the log has called [Loop.Lead].
@@ -69,7 +69,7 @@ func New(cfg Config) *Loop {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.resolver = resolver.New(l.ctx, resolver.Config{
 		Topics: cfg.Topics, Offsets: cfg.Offsets, Groups: loopGroups{l}, Image: l.core.topics, Clock: cfg.Clock, Logger: cfg.Logger,
-		TopicFailed: cfg.Metrics.askFailed.Inc, EndFailed: cfg.Metrics.endsFailed.Inc, Timing: cfg.Timing,
+		TopicFailed: cfg.Metrics.topicsFailed.Inc, EndFailed: cfg.Metrics.endsFailed.Inc, Timing: cfg.Timing,
 	})
 	l.startTransactions()
 	l.done.Go(l.run)
@@ -82,8 +82,8 @@ func (l *Loop) Attach(log Log) {
 	l.do(func(time.Time) { l.log = log })
 }
 
-// Close answers everything that waits with COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR and ends the loop. Later calls are
-// answered with COORDINATOR_NOT_AVAILABLE.
+// Close fails all waiting requests with COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, and ends the loop. Later requests get
+// COORDINATOR_NOT_AVAILABLE.
 func (l *Loop) Close() {
 	l.mu.Lock()
 	if l.closed {
@@ -97,7 +97,7 @@ func (l *Loop) Close() {
 	l.done.Wait()
 }
 
-// push puts something into the inbox; false means that the loop has been closed.
+// push adds an input to the inbox; false means that the loop has been closed.
 func (l *Loop) push(in input) bool {
 	l.mu.Lock()
 	if l.closed {
@@ -121,7 +121,7 @@ func (l *Loop) push(in input) bool {
 
 func (l *Loop) do(f func(now time.Time)) bool { return l.push(input{do: f}) }
 
-// call runs f on the loop and waits for it. What was pushed before the end is always handled.
+// call runs f on the loop and waits for it. Inputs that were pushed before Close are always handled.
 func (l *Loop) call(f func(now time.Time)) error {
 	end := make(chan struct{})
 	if !l.do(func(now time.Time) { f(now); close(end) }) {
@@ -131,7 +131,7 @@ func (l *Loop) call(f func(now time.Time)) error {
 	return nil
 }
 
-// maxInbox is what a burst may leave behind as buffer.
+// maxInbox is the largest capacity that is kept after a burst.
 const maxInbox = 1 << 14
 
 // flushEvery bounds how long the first of many inputs waits for the others before its proposal goes out.
@@ -160,8 +160,8 @@ func (l *Loop) run() {
 	}
 }
 
-// round handles a batch of inputs with one reading of the clock; since is when the first arrived. Inputs come before deadlines:
-// after a stall, heartbeats that have waited here save their members.
+// round handles a batch of inputs with one reading of the clock; since is when the first arrived. Inputs are handled before deadlines,
+// so that after a stall the queued heartbeats keep their members' sessions alive.
 func (l *Loop) round(batch []input, since time.Time) {
 	now := l.cfg.Clock.Now()
 	l.cfg.Metrics.round(len(batch), now.Sub(since))
@@ -185,13 +185,13 @@ func (l *Loop) round(batch []input, since time.Time) {
 	l.gauge(now)
 }
 
-// answerEvery is how many commands of a batch are applied before their answers go out. Other cores then write those answers while
+// replyEvery is how many commands of a batch are applied before their responses are sent. Other cores then write those responses while
 // the rest is applied.
-const answerEvery = 48
+const replyEvery = 48
 
 func (l *Loop) apply(now time.Time, b *Batch) {
-	for from := 0; ; from += answerEvery {
-		to := min(from+answerEvery, len(b.Commands))
+	for from := 0; ; from += replyEvery {
+		to := min(from+replyEvery, len(b.Commands))
 		if err := l.core.applyPart(now, b, from, to, l.cfg.Metrics.proposed); err != nil {
 			l.cfg.Fatal(err)
 			panic(err)
@@ -226,8 +226,8 @@ func (l *Loop) sleep() {
 	l.gauge(now)
 }
 
-// arm sets the timer. One that would fire too early stays: heartbeats move deadlines away all the time, and a spurious
-// look at them is cheaper than a timer for each.
+// arm sets the timer. A timer that would fire too early is kept: heartbeats postpone deadlines all the time, and a spurious wake-up is
+// cheaper than a new timer for each.
 func (l *Loop) arm() {
 	at, ok := l.core.NextDeadline()
 	if due := l.lastStat.Add(statPause); l.stale && (!ok || due.Before(at)) {
@@ -243,11 +243,11 @@ func (l *Loop) arm() {
 	l.timer, l.stop = l.cfg.Clock.NewTimer(max(0, at.Sub(l.cfg.Clock.Now())))
 }
 
-// flush carries out what the core has asked for, until it asks for nothing more.
+// flush carries out the core's output until there is none left.
 func (l *Loop) flush(now time.Time) {
 	for {
 		out := l.core.Take()
-		if len(out.Notices) == 0 && len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.Asks) == 0 && !out.Confirm {
+		if len(out.Notices) == 0 && len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.OffsetRequests) == 0 && !out.Confirm {
 			return
 		}
 		for i := range out.Notices {
@@ -257,8 +257,8 @@ func (l *Loop) flush(now time.Time) {
 		for _, p := range out.Proposals {
 			cmd := l.core.Command(p)
 			if err := l.propose(p.Ref, cmd); err != nil {
-				if errors.Is(err, raftstore.ErrTooLarge) { // nobody else says so
-					l.cfg.Logger.Warn("what was asked for is too large for the log and is refused", zap.Int("bytes", len(cmd)))
+				if errors.Is(err, raftstore.ErrTooLarge) { // not logged anywhere else
+					l.cfg.Logger.Warn("a record is too large for the Raft log; its request is refused", zap.Int("bytes", len(cmd)))
 				}
 				if errors.Is(err, raftstore.ErrClosed) {
 					err = raftstore.ErrNotLeader // this node is about to hand leadership over
@@ -272,21 +272,21 @@ func (l *Loop) flush(now time.Time) {
 				}
 			}
 		}
-		if len(out.Asks) > 0 {
-			l.askOffsets(slices.Clone(out.Asks))
+		if len(out.OffsetRequests) > 0 {
+			l.requestOffsets(slices.Clone(out.OffsetRequests))
 		}
 		if out.Confirm {
 			l.confirm()
 		}
 		for i := range out.Replies {
 			r := &out.Replies[i]
-			if r.Fate != fateAnswered {
+			if r.Outcome != outcomeServed {
 				if to, ok := r.To.(Decliner); ok {
-					to.Decline(r.Resp, r.Fate == fateUntouched)
+					to.Decline(r.Resp, r.Outcome == outcomeUntouched)
 					continue
 				}
 			}
-			l.cfg.Metrics.answered(r.Key, r.Code)
+			l.cfg.Metrics.countResponse(r.Key, r.Code)
 			if r.Refused != nil {
 				l.cfg.Metrics.refusedRanges(r.Refused)
 			}
@@ -322,8 +322,7 @@ func (l *Loop) confirm() {
 	l.log.Confirm(end)
 }
 
-// code is what a client gets for an error of the log: that there is another coordinator, that it will never work, or to
-// try again.
+// code maps an error of the log to the client's error code: find another coordinator, give up, or retry.
 func (l *Loop) code(err error) image.Code {
 	switch {
 	case errors.Is(err, raftstore.ErrNotLeader):
@@ -337,7 +336,7 @@ func (l *Loop) code(err error) image.Code {
 // statPause is the least time between two settings of the gauges.
 const statPause = time.Second
 
-// gauge brings the gauges up to date, unless it just has.
+// gauge updates the gauges, at most once every statPause.
 func (l *Loop) gauge(now time.Time) {
 	if now.Sub(l.lastStat) < statPause {
 		l.stale = true
@@ -347,7 +346,7 @@ func (l *Loop) gauge(now time.Time) {
 	l.cfg.Metrics.gauges(l.core.m.Stats(), l.core.waiting.len(), l.core.pending.len(), l.core.leading)
 }
 
-// end answers what still waits.
+// end fails the requests that are still waiting.
 func (l *Loop) end() {
 	if l.stop != nil {
 		l.stop()

@@ -17,14 +17,14 @@ type Metrics struct {
 	requests *prometheus.CounterVec
 	byKey    [maxKey]atomic.Pointer[byCode]
 
-	proposal   prometheus.Histogram
-	inputs     prometheus.Counter
-	rounds     prometheus.Counter
-	lag        prometheus.Gauge
-	maxLag     time.Duration // since the last look at the gauges
-	notices    *prometheus.CounterVec
-	askFailed  prometheus.Counter
-	endsFailed prometheus.Counter
+	proposal     prometheus.Histogram
+	inputs       prometheus.Counter
+	rounds       prometheus.Counter
+	lag          prometheus.Gauge
+	maxLag       time.Duration // since the gauges were last set
+	notices      *prometheus.CounterVec
+	topicsFailed prometheus.Counter
+	endsFailed   prometheus.Counter
 
 	groups     *prometheus.GaugeVec
 	members    prometheus.Gauge
@@ -66,28 +66,28 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "coordinatord_group_requests_total",
-			Help: "Group requests answered, by API and by the first error code in the answer (0: none).",
+			Help: "Group requests served, by API and by the first error code in the response (0: none).",
 		}, []string{"api", "code"}),
 		proposal: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "coordinatord_proposal_seconds",
 			Help:    "Time from proposing a record to having applied it.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
-		inputs: counter("loop_inputs_total", "Things the coordinator's loop has handled: requests, committed batches and others."),
-		rounds: counter("loop_rounds_total", "Rounds of the coordinator's loop; inputs per round tell how busy it is."),
-		lag:    gauge("loop_lag_seconds", "The longest that something has waited for the coordinator's loop in the last second of work."),
+		inputs: counter("loop_inputs_total", "Inputs that the coordinator's loop has handled: requests, committed batches and others."),
+		rounds: counter("loop_rounds_total", "Rounds of the coordinator's loop; inputs per round show how busy it is."),
+		lag:    gauge("loop_lag_seconds", "Longest wait of an input for the coordinator's loop, in the last second of work."),
 		notices: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "coordinatord_group_events_total", Help: "Events of groups, by kind.",
 		}, []string{"event"}),
-		askFailed:  counter("topic_questions_failed_total", "Times that Kafka could not be asked about a topic."),
-		endsFailed: counter("log_end_questions_failed_total", "Ends of logs that Kafka did not tell in time, for a commit of a range group."),
+		topicsFailed: counter("topic_questions_failed_total", "Failed Metadata requests for topics."),
+		endsFailed:   counter("log_end_questions_failed_total", "Requests for a log end offset that failed or timed out, for a commit of a range group."),
 		groups: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "coordinatord_groups", Help: "Groups, by state.",
 		}, []string{"state"}),
 		members:   gauge("group_members", "Members of all groups."),
 		offsets:   gauge("group_offsets", "Committed offsets of all groups."),
 		parked:    gauge("parked_requests", "JoinGroup and SyncGroup requests that wait for other members."),
-		waiting:   gauge("waiting_requests", "Requests that have not been answered yet, parked ones included."),
+		waiting:   gauge("waiting_requests", "Requests without a response yet, including parked ones."),
 		proposals: gauge("proposals_in_flight", "Records proposed and not yet committed."),
 		leading:   gauge("leading", "1 while this node is the coordinator."),
 		txns:      newTxnMetrics(reg),
@@ -95,12 +95,12 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			groups:       gauge("shared_groups", "Groups whose workers share partitions by key ranges."),
 			workers:      gauge("shared_workers", "Workers of shared groups; a plain member is one."),
 			partitions:   gauge("shared_partitions", "Partitions of shared groups that have a frontier."),
-			drains:       gauge("shared_drains", "Key ranges whose workers were told to give them back and have not done so yet."),
-			drainAge:     gauge("shared_drain_age_seconds", "Age of the oldest of the drains."),
-			lowAge:       gauge("shared_low_watermark_age_seconds", "The longest that a low watermark has stood while other keys of its partition went on."),
-			mostSteps:    gauge("shared_frontier_steps", "Steps of the frontier that has most."),
-			mostRanges:   gauge("shared_partition_ranges", "Key ranges of the partition that has most."),
-			widestSpread: gauge("shared_spread", "Offsets between the least and the greatest of the frontier where these are furthest apart."),
+			drains:       gauge("shared_drains", "Key ranges that are being revoked and that their workers have not released yet."),
+			drainAge:     gauge("shared_drain_age_seconds", "Age of the oldest drain."),
+			lowAge:       gauge("shared_low_watermark_age_seconds", "Longest time for which a low watermark has not moved while other keys of its partition advanced."),
+			mostSteps:    gauge("shared_frontier_steps", "Largest number of steps in a frontier."),
+			mostRanges:   gauge("shared_partition_ranges", "Largest number of key ranges in a partition."),
+			widestSpread: gauge("shared_spread", "Largest distance between the lowest and the highest offset of a frontier."),
 		},
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "coordinatord_refused_ranges_total",
@@ -108,18 +108,18 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"code"}),
 	}
 	for _, code := range []image.Code{image.RebalanceInProgress, image.IllegalGeneration, image.OffsetOutOfRange, image.CoordinatorLoadInProgress} {
-		m.refused.WithLabelValues(strconv.Itoa(int(code))) // there from the start, so that a rate can be taken
+		m.refused.WithLabelValues(strconv.Itoa(int(code))) // exported from the start, so that rate() works
 	}
-	reg.MustRegister(m.requests, m.proposal, m.inputs, m.rounds, m.lag, m.notices, m.askFailed, m.endsFailed, m.groups, m.members, m.offsets,
+	reg.MustRegister(m.requests, m.proposal, m.inputs, m.rounds, m.lag, m.notices, m.topicsFailed, m.endsFailed, m.groups, m.members, m.offsets,
 		m.parked, m.waiting, m.proposals, m.leading, m.refused,
 		m.ranges.groups, m.ranges.workers, m.ranges.partitions, m.ranges.drains, m.ranges.drainAge, m.ranges.lowAge,
 		m.ranges.mostSteps, m.ranges.mostRanges, m.ranges.widestSpread)
 	return m
 }
 
-// answered counts a response. It is on the path of every commit: the counters are found without a map.
-func (m *Metrics) answered(key int16, code image.Code) {
-	if key == ownQuestion {
+// countResponse counts a response. It is on the path of every commit, so the counters are found without a map.
+func (m *Metrics) countResponse(key int16, code image.Code) {
+	if key == internalKey {
 		return
 	}
 	k, c := int(key), int(code)+codeBase

@@ -58,7 +58,7 @@ func (m *modelTopics) Fresh(name string, within time.Duration) bool {
 	return m.ages[name] <= within
 }
 
-func (m *modelTopics) Ask(ctx context.Context, names []string, ids []image.TopicID) error {
+func (m *modelTopics) Refresh(ctx context.Context, names []string, ids []image.TopicID) error {
 	m.mu.Lock()
 	hold := m.hold
 	m.mu.Unlock()

@@ -76,7 +76,7 @@ func TestAnswerHasTheCachedEnds(t *testing.T) {
 		w.lead()
 		synctest.Wait()
 		w.ends(5)
-		answer, _, ok := w.loop.resolver.Answer(new(protocol.Question))
+		answer, _, ok := w.loop.resolver.Resolve(new(protocol.Question))
 		require.True(t, ok)
 		topic := image.RangeTopic{Name: orders.Name, ID: orders.ID, Compact: []image.CompactRange{{End: 7, Count: 1}}}
 		require.True(t, answer.CachedEnds(&topic))

@@ -266,7 +266,7 @@ func TestBadFrames(t *testing.T) {
 		lines := w.lines.FilterMessage(string(event.RequestRefused)).All()
 		require.Len(t, lines, 4)
 		for i, want := range []struct{ group, reason string }{
-			{"g", "version"}, {"g", "magic"}, {"g", "ends within"}, {"plain", "no range group"},
+			{"g", "version"}, {"g", "magic"}, {"g", "ends within"}, {"plain", "not a range group"},
 		} {
 			require.Contains(t, lines[i].ContextMap()["reason"], want.reason)
 			require.Equal(t, want.group, lines[i].ContextMap()["group"])

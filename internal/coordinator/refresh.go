@@ -12,7 +12,7 @@ func (l *Loop) RefreshMetrics(ctx context.Context) {
 	queued := l.do(func(now time.Time) {
 		l.lastStat = time.Time{}
 		l.gauge(now)
-		stats := l.core.m.Image().RangeStats() // only here: it looks at every step of every frontier
+		stats := l.core.m.Image().RangeStats() // only here, because it visits every step of every frontier
 		l.cfg.Metrics.ranges.set(&stats, now)
 		l.cfg.Metrics.txns.set(l.core.m.Image().Staging(), now)
 		close(done)

@@ -14,8 +14,9 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while
-// Kafka is asked about topics or log ends, within the bounds of [resolver.Timing], or about a transaction, and while a new group adopts offsets.
+// Serve takes a client's request. Requests of one connection take effect in the order of the calls. Serve blocks only while it queries
+// Kafka: for topics or log end offsets (within the bounds of [resolver.Timing]), for a transaction, or for the offsets that a new
+// group adopts.
 func (l *Loop) Serve(c Call) {
 	if l.serveGate(c) {
 		return
@@ -41,7 +42,7 @@ func (l *Loop) Serve(c Call) {
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
-			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka takes other codes for final here
+			l.refuse(r, image.CoordinatorLoadInProgress) // librdkafka treats other codes as fatal here
 			return
 		}
 	default:
@@ -63,29 +64,29 @@ func (l *Loop) Serve(c Call) {
 	}
 }
 
-// refuse answers a request that does not reach the loop.
+// refuse fails a request that does not reach the loop.
 func (l *Loop) refuse(r *Request, code image.Code) {
-	l.cfg.Metrics.answered(r.Key, code)
+	l.cfg.Metrics.countResponse(r.Key, code)
 	r.To.Reply(r.Fail(code))
 }
 
-// questions spares each commit the allocation of its question.
-var questions = sync.Pool{New: func() any { return new(protocol.Question) }}
+// lookups saves each commit the allocation of its [protocol.Question].
+var lookups = sync.Pool{New: func() any { return new(protocol.Question) }}
 
-// maxPooledTopics bounds the memory that a pooled question keeps.
+// maxPooledTopics bounds the memory that a pooled value keeps.
 const maxPooledTopics = 4096
 
-// resolve has a request's question about Kafka answered. False means that the client has to send the request again.
+// resolve looks up the topics that a request refers to. False means that the client has to retry.
 func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
-	q := questions.Get().(*protocol.Question)
+	q := lookups.Get().(*protocol.Question)
 	if r.Key == int16(kmsg.JoinGroup) {
 		req.Question(q, l.core.assigned.has)
 	} else {
 		req.Question(q, l.isRange)
 	}
-	answer, changed, ok := l.resolver.Answer(q)
+	resolved, changed, ok := l.resolver.Resolve(q)
 	if ok {
-		req.Accept(answer)
+		req.Accept(resolved)
 		r.Seen = changed
 		for _, part := range q.Refused {
 			n := event.Notice{Kind: event.RequestRefused, Group: part.Group, Reason: part.Reason}
@@ -94,7 +95,7 @@ func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	}
 	if cap(q.Topics) <= maxPooledTopics {
 		q.Reset()
-		questions.Put(q)
+		lookups.Put(q)
 	}
 	return ok
 }

@@ -92,10 +92,10 @@ func (s *sim) pick(n int) bool { return s.rnd.IntN(n) == 0 }
 func (s *sim) drain() {
 	for {
 		out := s.core.Take()
-		if len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.Notices) == 0 && len(out.Asks) == 0 && !out.Confirm {
+		if len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.Notices) == 0 && len(out.OffsetRequests) == 0 && !out.Confirm {
 			return
 		}
-		s.asks = append(s.asks, out.Asks...)
+		s.asks = append(s.asks, out.OffsetRequests...)
 		var refused []uint64
 		for _, p := range out.Proposals {
 			if s.pick(20) {

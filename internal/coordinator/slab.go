@@ -1,7 +1,7 @@
 package coordinator
 
-// slab hands out ids for values that are looked up again soon. An id is never given out twice: its low half is the
-// value's place, its high half counts how often the place was used. There is no id zero.
+// slab assigns ids to values that are looked up again soon. An id is never reused: its low half is the index of the value's slot, and
+// its high half counts the uses of that slot. There is no id zero.
 type slab[T any] struct {
 	slots []slot[T]
 	free  []uint32
@@ -52,7 +52,7 @@ func (s *slab[T]) take(id uint64) (v T, ok bool) {
 	return v, true
 }
 
-// all visits the ids in use, in the order of their places; the value may be taken meanwhile.
+// all visits the ids in use, in the order of their slots. f may take the value.
 func (s *slab[T]) all(f func(id uint64)) {
 	for i := range s.slots {
 		if u := s.slots[i].uses; u&1 == 1 {

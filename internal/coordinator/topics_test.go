@@ -255,13 +255,13 @@ func TestACommitWaitsForNoQuestionWhileTrustLasts(t *testing.T) {
 			w.topics.set(func() { w.topics.ages = map[string]time.Duration{"orders": age} })
 		}
 		commit := func() { require.Zero(t, commitCode(t, w.send(commitRequest("g", "", -1, "orders", 0, 5), 8))) }
-		ages(resolver.MinMaxAge / 2)
+		ages(resolver.MinCacheAge / 2)
 		commit()
 		synctest.Wait()
 		require.Empty(t, w.topics.done)
 		hold := make(chan struct{})
 		w.topics.set(func() { w.topics.hold = hold })
-		ages(resolver.MinMaxAge)
+		ages(resolver.MinCacheAge)
 		commit()
 		commit() // while the question is under way
 		close(hold)

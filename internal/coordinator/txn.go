@@ -15,7 +15,7 @@ import (
 type transactions struct {
 	*txn.Tracker
 	changes uint64 // the image's count of staged changes at the last decision
-	due     bool   // decide even though that count stands
+	due     bool   // decide even if that count is unchanged
 }
 
 func (l *Loop) startTransactions() {
@@ -33,7 +33,7 @@ func (l *Loop) startTransactions() {
 // serveTxnCommit has Kafka confirm the transaction of a commit, on the caller's goroutine, and passes the commit to the loop.
 func (l *Loop) serveTxnCommit(r *Request, c *protocol.TxnOffsetCommit) {
 	refuse := func(code image.Code) { // partitions that do not exist keep their own code
-		l.cfg.Metrics.answered(r.Key, code)
+		l.cfg.Metrics.countResponse(r.Key, code)
 		r.To.Reply(r.Answer(&event.CommitResult{Code: code}))
 	}
 	var verified txn.Verified
@@ -82,7 +82,7 @@ func (l *Loop) decideTransactions(now time.Time) {
 	}
 }
 
-// ErrStaged tells that a group has offsets in a transaction that has not ended.
+// ErrStaged means that a group has offsets in a transaction that has not ended.
 var ErrStaged = errors.New("coordinator: offsets are staged")
 
 // stagerOf returns a group with staged offsets of a topic; "" if there is none.

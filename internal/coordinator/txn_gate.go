@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// TxnHistory returns what this node's copy of the log shows of a transactional id. It does not wait for Raft.
+// TxnHistory returns the state of a transactional id in this node's copy of the log. It does not wait for Raft.
 func (l *Loop) TxnHistory(id string) txn.History {
 	h := txn.History{Staged: true} // a closed loop cannot rule it out
 	_ = l.call(func(time.Time) { h = l.txns.History(l.core.m.Image(), id) })
@@ -23,14 +23,14 @@ func (l *Loop) TxnHistory(id string) txn.History {
 func (l *Loop) serveGate(c Call) bool {
 	switch req := c.Msg.(type) {
 	case *kmsg.EndTxnRequest:
-		go l.settle(c, req.TransactionalID, true, func(code image.Code) kmsg.Response {
+		go l.awaitOutcome(c, req.TransactionalID, true, func(code image.Code) kmsg.Response {
 			return &kmsg.EndTxnResponse{Version: req.Version, ErrorCode: int16(code)}
 		})
 	case *kmsg.InitProducerIDRequest:
 		if req.TransactionalID == nil {
 			return false
 		}
-		go l.settle(c, *req.TransactionalID, false, func(code image.Code) kmsg.Response {
+		go l.awaitOutcome(c, *req.TransactionalID, false, func(code image.Code) kmsg.Response {
 			return &kmsg.InitProducerIDResponse{Version: req.Version, ErrorCode: int16(code)}
 		})
 	default:
@@ -39,8 +39,8 @@ func (l *Loop) serveGate(c Call) bool {
 	return true
 }
 
-// settle answers a gate once no ended transaction of the id has staged offsets. A repetition changes nothing.
-func (l *Loop) settle(c Call, id string, ended bool, response func(image.Code) kmsg.Response) {
+// awaitOutcome responds to a gate once no ended transaction of the id has staged offsets. It is idempotent.
+func (l *Loop) awaitOutcome(c Call, id string, ended bool, response func(image.Code) kmsg.Response) {
 	var log Log
 	_ = l.call(func(now time.Time) {
 		if l.core.leading && l.cfg.Transactions != nil && (c.Term == 0 || c.Term == l.core.term) {
@@ -57,11 +57,11 @@ func (l *Loop) settle(c Call, id string, ended bool, response func(image.Code) k
 			err = <-confirmed
 		}
 	}
-	to, elsewhere := c.To.(Decliner)
+	to, canRelay := c.To.(Decliner)
 	switch {
 	case err == nil:
 		c.To.Reply(response(image.None))
-	case elsewhere && (errors.Is(err, txn.ErrResigned) || errors.Is(err, raftstore.ErrNotLeader)):
+	case canRelay && (errors.Is(err, txn.ErrResigned) || errors.Is(err, raftstore.ErrNotLeader)):
 		to.Decline(response(image.CoordinatorNotAvailable), true)
 	default:
 		c.To.Reply(response(image.CoordinatorNotAvailable))

@@ -29,13 +29,13 @@ func newTxnMetrics(reg prometheus.Registerer) txnMetrics {
 			Name: "coordinatord_staged_age_seconds", Help: "Age of the oldest staged offset.",
 		}),
 		oldest: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "coordinatord_staged_oldest_info", Help: "Whose the oldest staged offset is; the labels are empty unless it is 30 s old.",
+			Name: "coordinatord_staged_oldest_info", Help: "Group and transactional id of the oldest staged offset; the labels are empty unless it is 30 s old.",
 		}, []string{"group", "transactional_id"}),
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "coordinatord_transaction_verdicts_total", Help: "Verdicts on staged offsets: committed, aborted, or unknown (dropped).",
 		}, []string{"verdict"}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "coordinatord_transaction_questions_failed_total", Help: "Times that Kafka could not be asked about a transaction or its markers.",
+			Name: "coordinatord_transaction_questions_failed_total", Help: "Failed requests to Kafka for a transaction's state or markers.",
 		}),
 	}
 	for _, verdict := range []image.Verdict{image.TxnCommitted, image.TxnAborted, image.TxnUnknown} {

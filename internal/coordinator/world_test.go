@@ -57,7 +57,7 @@ func newWorld(t testing.TB, edit ...func(*Config)) *world {
 	n := 0
 	cfg := Config{
 		Group: groupConfig(), Topics: w.topics, Offsets: w.kafka, Logger: zap.New(core), Metrics: NewMetrics(w.reg),
-		Clock: w.clock, Timing: resolver.Timing{AskAgain: 1000 * time.Hour},
+		Clock: w.clock, Timing: resolver.Timing{RetryInterval: 1000 * time.Hour},
 		FreshID: func() string {
 			n++
 			return "id-" + string(rune('0'+n))

@@ -5,16 +5,16 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// The types of this file translate between packages that do not know one another.
+// The types in this file adapt packages that do not import one another.
 
-// local hands the requests of the connections to the loop.
+// local passes the requests of client connections to the loop.
 type local struct{ loop *coordinator.Loop }
 
 func (l local) Serve(r *wire.Request) {
 	l.loop.Serve(coordinator.Call{Msg: r.Msg, ClientID: r.ClientID, Host: r.Host, Broker: r.Broker, To: r})
 }
 
-// handler is the loop, and also tells the relay and the daemon when leadership begins and ends.
+// handler wraps the loop, and also notifies the relay and the daemon when leadership begins and ends.
 type handler struct {
 	*coordinator.Loop
 	relay   *relays // nil: a single node

@@ -25,7 +25,7 @@ func (p *process) addresses() httpapi.Addresses {
 
 func (p *process) addressesForPeers() []byte { return encodeAddresses(p.addresses()) }
 
-// addressesForClients leaves the hosts out: whoever asks has not logged in, and must learn nothing about internal networks.
+// addressesForClients omits the hosts: the client has not authenticated, and must learn nothing about internal networks.
 func (p *process) addressesForClients() []byte {
 	a := p.addresses()
 	a.Bootstrap, a.HTTP, a.Raft = withHost(a.Bootstrap, ""), withHost(a.HTTP, ""), withHost(a.Raft, "")
@@ -45,8 +45,8 @@ func withHost(addr, host string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// AskAddresses asks the client port at addr for the daemon's [httpapi.Addresses], in JSON.
-func (s *Security) AskAddresses(ctx context.Context, addr string) ([]byte, error) {
+// RequestAddresses returns the [httpapi.Addresses], in JSON, of the daemon whose client port is at addr.
+func (s *Security) RequestAddresses(ctx context.Context, addr string) ([]byte, error) {
 	security, err := s.open(zap.NewNop(), true)
 	if err != nil {
 		return nil, err

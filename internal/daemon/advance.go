@@ -60,7 +60,7 @@ func (p *process) askWhoReads(ctx context.Context, places []advance.Place) [][]c
 	if !p.cfg.clustered() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerPatience)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	members := p.store.Load().Members()
 	all := make([][]cache.Seen, len(members))

@@ -13,24 +13,24 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// advertiser gives the gateway the daemon's address for each broker id. It follows the committed placement, and anticipates the
-// next one when a daemon has ended. Without a leader, this daemon stands in for silent ones.
+// advertiser tells the gateway which daemon's address to advertise for each broker id. It follows the committed placement, and
+// anticipates the next one when a daemon has exited. Without a leader, this daemon advertises itself in place of unreachable ones.
 type advertiser struct {
 	directory *kafka.Directory // nil: this daemon is alone
-	check     func()           // brings ended up to date
+	check     func()           // updates ended
 	probes    probes
 	self      uint64
 
 	mu         sync.Mutex
 	image      *nodes.Image
-	ended      []uint64         // nodes whose port refuses connections, until the image says so
+	ended      []uint64         // nodes whose port refuses connections, until the image marks them as gone
 	leaderless time.Time        // since when no leader is known; zero: there is one
-	silent     map[uint64]bool  // nodes that did not answer since: this daemon stands in for them
+	silent     map[uint64]bool  // nodes that have not responded since then; this daemon is advertised in their place
 	isolation  *kafka.Isolation // nil: there is a leader, or there was one lately
 	lost       []int32          // brokers that this daemon is cut off from
 }
 
-// follow takes the newest committed image.
+// follow applies the newest committed image.
 func (a *advertiser) follow(im *nodes.Image) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -43,8 +43,8 @@ func (a *advertiser) follow(im *nodes.Image) {
 	a.publish()
 }
 
-// lead is told whether there is a leader.
-func (a *advertiser) lead(known bool) {
+// setLeaderKnown records whether there is a leader.
+func (a *advertiser) setLeaderKnown(known bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
@@ -59,34 +59,34 @@ func (a *advertiser) lead(known bool) {
 	}
 }
 
-// abandoned tells whether the cluster has had no leader for leaderPatience.
-func (a *advertiser) abandoned() bool {
+// longLeaderless reports whether the cluster has had no leader for leaderTimeout.
+func (a *advertiser) longLeaderless() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !a.leaderless.IsZero() && time.Since(a.leaderless) >= leaderPatience
+	return !a.leaderless.IsZero() && time.Since(a.leaderless) >= leaderTimeout
 }
 
-// isolate begins the isolation once there has been no leader for patience, and tells whether the daemon is isolated.
-func (a *advertiser) isolate(patience time.Duration) bool {
+// isolate marks the daemon as isolated once there has been no leader for timeout, and reports whether it is isolated.
+func (a *advertiser) isolate(timeout time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.isolation == nil && !a.leaderless.IsZero() && time.Since(a.leaderless) >= patience {
+	if a.isolation == nil && !a.leaderless.IsZero() && time.Since(a.leaderless) >= timeout {
 		a.isolation = kafka.NewIsolation(time.Now())
 		a.publish()
 	}
 	return a.isolation != nil
 }
 
-// lose is told the brokers that this daemon is cut off from.
-func (a *advertiser) lose(brokers []int32) {
+// setLostBrokers records the brokers that this daemon is cut off from.
+func (a *advertiser) setLostBrokers(brokers []int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lost = brokers
 	a.publish()
 }
 
-// standIn advertises this daemon in place of the silent nodes, unless there is a leader by now.
-func (a *advertiser) standIn(silent map[uint64]bool) (changed bool) {
+// replaceSilent advertises this daemon in place of the unreachable nodes, unless there is a leader by now.
+func (a *advertiser) replaceSilent(silent map[uint64]bool) (changed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.leaderless.IsZero() {
@@ -114,8 +114,8 @@ func (a *advertiser) publish() {
 			next.Serving = nil // an alias might lead to a silent daemon
 		}
 	}
-	// An isolated daemon cannot stand in for a broker that it does not reach either. It advertises the placement that a leader
-	// elsewhere has made without it.
+	// An isolated daemon must not advertise itself for a broker that it cannot reach either. It advertises the placement that a leader
+	// elsewhere would have made without it.
 	var lost []int32
 	without := im
 	if a.isolation != nil {
@@ -140,14 +140,14 @@ func (a *advertiser) publish() {
 	a.directory.Advertise(next)
 }
 
-// What a daemon does while nobody leads.
+// Probes of the other daemons while there is no leader.
 const (
-	probePause   = time.Second // between looks at who answers
-	probeTimeout = time.Second // of one node's answer
+	probePause   = time.Second // between two rounds of probes
+	probeTimeout = time.Second // of one node's response
 )
 
-// watchSilent stands in for the daemons that do not answer while nobody leads. Without a majority clients can go on to
-// produce and fetch, but only through a daemon that is there.
+// watchSilent advertises this daemon in place of unreachable daemons while there is no leader. Without a majority clients can still
+// produce and fetch, but only through a daemon that is running.
 func (p *process) watchSilent() {
 	ticker := time.NewTicker(probePause)
 	defer ticker.Stop()
@@ -157,22 +157,22 @@ func (p *process) watchSilent() {
 		case <-p.ctx.Done():
 			return
 		}
-		p.checkPeers() // keeps the connections open, and the result current while no client asks
-		if !p.advertiser.abandoned() {
+		p.checkPeers() // keeps the connections open, and the result current while no client request triggers a check
+		if !p.advertiser.longLeaderless() {
 			continue
 		}
 		silent := p.silent()
-		if p.advertiser.standIn(silent) {
+		if p.advertiser.replaceSilent(silent) {
 			ids := make([]uint64, 0, len(silent))
 			for id := range silent {
 				ids = append(ids, id)
 			}
-			p.log.Warn("no leader is known: clients are told this daemon for the brokers of those that do not answer", zap.Uint64s("nodes", ids))
+			p.log.Warn("no leader is known: advertising this daemon for the brokers of unreachable daemons", zap.Uint64s("nodes", ids))
 		}
 	}
 }
 
-// silent asks all other daemons at their ports for daemons whether they are there.
+// silent probes the peer ports of all other daemons, and returns the nodes that do not respond.
 func (p *process) silent() map[uint64]bool {
 	ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
 	defer cancel()

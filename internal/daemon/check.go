@@ -17,16 +17,16 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Check dials everything that has to be reachable for a daemon with this configuration, which must be running, and says
-// in sentences what it finds. client, which may be nil, is shown to ports that ask for a certificate.
+// Check dials every address that a running daemon with this configuration depends on, and returns its findings as sentences. client,
+// which may be nil, is presented to ports that request a certificate.
 func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Logger) []gateway.Finding {
 	_, port, err := net.SplitHostPort(cfg.Listen)
 	if err != nil {
 		port = "" // validated before
 	}
 	var findings []gateway.Finding
-	if cfg.misleads() {
-		findings = append(findings, gateway.Finding{Text: cfg.misled("set --advertise-host to") + "."})
+	if cfg.advertisesWildcard() {
+		findings = append(findings, gateway.Finding{Text: cfg.wildcardMessage("set --advertise-host to") + "."})
 	}
 	security, err := cfg.Security.open(log, raftstore.Used(cfg.DataDir))
 	if err != nil {
@@ -41,14 +41,14 @@ func Check(ctx context.Context, cfg Config, client *tls.Certificate, log *zap.Lo
 		Tokens:      cfg.TLS.ClientPrincipal == principalCertificate,
 
 		CheckCertificate:  client,
-		ServerCertificate: cfg.TLS.demandingCertificate(),
+		ServerCertificate: cfg.TLS.mutualTLSCertificate(),
 	}, net.JoinHostPort(cfg.AdvertiseHost, port), log)...)
 	findings = append(findings, checkMigration(ctx, &cfg)...)
 	return append(findings, checkPeers(ctx, &cfg)...)
 }
 
-// demandingCertificate returns the daemon's certificate in DER if clients need one too, and nil otherwise.
-func (t *ClientTLS) demandingCertificate() []byte {
+// mutualTLSCertificate returns the daemon's certificate in DER if clients must present one too, and nil otherwise.
+func (t *ClientTLS) mutualTLSCertificate() []byte {
 	if clientAuths[t.ClientAuth] != tls.RequireAndVerifyClientCert {
 		return nil
 	}
@@ -59,10 +59,10 @@ func (t *ClientTLS) demandingCertificate() []byte {
 	return leaf.Raw
 }
 
-// peerPatience is how long each other daemon may take.
-const peerPatience = 5 * time.Second
+// peerTimeout bounds a request to another daemon.
+const peerTimeout = 5 * time.Second
 
-// checkPeers dials the port for daemons of every node of --cluster, this one included.
+// checkPeers dials the peer port of every node of --cluster, including this one.
 func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 	if len(cfg.Cluster) == 0 {
 		return nil
@@ -75,7 +75,7 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 	var wg sync.WaitGroup
 	for i, p := range cfg.Cluster {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, peerPatience)
+			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 			defer cancel()
 			c, err := (&peer.Dialer{TLS: encrypted}).Dial(ctx, peer.Admin, p.Addr, p.ID)
 			if err != nil {
@@ -83,14 +83,14 @@ func checkPeers(ctx context.Context, cfg *Config) []gateway.Finding {
 				return
 			}
 			_ = c.Close()
-			findings[i] = gateway.Finding{OK: true, Text: fmt.Sprintf("node %d answers at %s", p.ID, p.Addr)}
+			findings[i] = gateway.Finding{OK: true, Text: fmt.Sprintf("node %d responds at %s", p.ID, p.Addr)}
 		})
 	}
 	wg.Wait()
 	return findings
 }
 
-// CheckViews finds fault with a Kafka that creates topics by itself. It leaves a wrong configuration and an absent Kafka to [Check].
+// CheckViews warns if Kafka creates topics automatically. It leaves an invalid configuration and an unreachable Kafka to [Check].
 func CheckViews(ctx context.Context, cfg Config) []gateway.Finding {
 	security, err := cfg.Security.open(zap.NewNop(), raftstore.Used(cfg.DataDir))
 	if err != nil {

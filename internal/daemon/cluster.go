@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// clustered tells whether this daemon is or may become one of several.
+// clustered reports whether this daemon is part of a Raft cluster, or is joining one.
 func (c *Config) clustered() bool { return len(c.Cluster) > 0 || c.Join != "" }
 
 // raftAddress is where the others reach this node's --raft-listen.
@@ -34,19 +34,19 @@ func (c *Config) raftAddress() string {
 	return net.JoinHostPort(host, port)
 }
 
-// openPeers binds the port for the other daemons. What they ask is answered from here on.
+// openPeers binds the peer port, and starts to serve the requests of other daemons.
 func (p *process) openPeers(ctx context.Context) error {
 	if !p.cfg.clustered() {
 		return nil
 	}
-	// The key was not looked at once, so a daemon in use goes on with it.
+	// Earlier releases did not check the key's file mode, so a daemon with existing data only warns.
 	tls, err := p.cfg.PeerTLS.open(p.log.Named("peers"), raftstore.Used(p.cfg.DataDir))
 	if err != nil {
 		return err
 	}
 	if p.cfg.exposed() && !p.cfg.PeerTLS.Insecure {
-		p.log.Warn("THE PORT FOR DAEMONS IS OPEN TO EVERYBODY WHO CAN REACH IT: whoever speaks to it can read and change all groups; " +
-			"set --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or keep strangers away from it and set --peer-insecure")
+		p.log.Warn("THE PEER PORT IS NOT AUTHENTICATED: any host that reaches it can read and change all groups; " +
+			"set --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or restrict access to the port and set --peer-insecure")
 	}
 	port, err := peer.Listen(ctx, peer.Config{
 		NodeID: p.cfg.NodeID, Listen: p.cfg.RaftListen, Advertise: p.cfg.raftAddress(), ClusterID: p.clusterID,
@@ -60,7 +60,7 @@ func (p *process) openPeers(ctx context.Context) error {
 	port.Handle(peer.Admin, p.admin.Serve)
 	port.Handle(peer.Ping, peer.Echo)
 	p.peers.Store(port)
-	p.log.Info("other daemons are listened to", zap.Stringer("address", port.Addr()), zap.String("advertised", p.cfg.raftAddress()), zap.Bool("tls", tls != nil))
+	p.log.Info("listening for other daemons", zap.Stringer("address", port.Addr()), zap.String("advertised", p.cfg.raftAddress()), zap.Bool("tls", tls != nil))
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (p *process) clientOf(id uint64) *admin.Client {
 	return admin.ClientOf(p.peers.Load(), p.store.Load(), id)
 }
 
-// clusterID is Kafka's cluster.id as far as it is known.
+// clusterID returns Kafka's cluster.id; empty if it is not known yet.
 func (p *process) clusterID() string {
 	if store := p.store.Load(); store != nil {
 		if id := store.Identity().ClusterID; id != "" {
@@ -79,7 +79,7 @@ func (p *process) clusterID() string {
 	return p.directory.Table().ClusterID()
 }
 
-// loopback tells whether an address can be reached from this machine alone.
+// loopback reports whether an address is reachable only from this machine.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -89,7 +89,7 @@ func loopback(addr string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// clusterStore adds to the store's configuration what a node of a cluster needs.
+// clusterStore adds the settings of a clustered node to the store's configuration.
 func (p *process) clusterStore(ctx context.Context, cfg *raftstore.Config) {
 	port := p.peers.Load()
 	if port == nil {
@@ -101,7 +101,7 @@ func (p *process) clusterStore(ctx context.Context, cfg *raftstore.Config) {
 	cfg.LeaderChanged = p.leaderChanged
 	cfg.MembersChanged = p.relay.Load().server.MembersChanged
 	cfg.Found = func(f raftstore.Founding) (map[uint64]string, error) {
-		p.enter("first start: waiting until every other node of --cluster says that it is empty")
+		p.enter("first start: waiting until every other node of --cluster reports an empty data directory")
 		founders, err := p.admin.Bootstrap(ctx, f)
 		if err == nil && founders == nil {
 			p.log.Warn("the cluster exists already, and this node's data directory is empty")
@@ -110,9 +110,9 @@ func (p *process) clusterStore(ctx context.Context, cfg *raftstore.Config) {
 	}
 }
 
-// leaderChanged is told who leads; 0: nobody as far as this node knows.
+// leaderChanged is called with the id of the new leader; 0: no leader is known.
 func (p *process) leaderChanged(leader uint64) {
-	p.advertiser.lead(leader != 0)
+	p.advertiser.setLeaderKnown(leader != 0)
 	if leader == 0 {
 		p.log.Info("no leader is known")
 		return
@@ -121,24 +121,24 @@ func (p *process) leaderChanged(leader uint64) {
 	p.once.Do(func() { close(p.led) })
 }
 
-// Tries to join a cluster.
+// Timing of the attempts to join a cluster.
 const (
-	joinPause   = 500 * time.Millisecond
-	joinTimeout = 10 * time.Second // of one try
-	joinRemind  = 10 * time.Second // how often the log says why it has not succeeded
+	joinPause    = 500 * time.Millisecond
+	joinTimeout  = 10 * time.Second // of one attempt
+	joinLogEvery = 10 * time.Second // between two log lines about failed attempts
 )
 
-// join asks the cluster to add this node, until it is a member.
+// join requests to be added to the cluster, until this node is a member.
 func (p *process) join() {
 	client := admin.Client{Dial: p.peers.Load(), Addr: p.cfg.Join}
-	var reminded time.Time
+	var logged time.Time
 	for {
 		done, err := p.tryJoin(&client)
 		if done {
 			return
 		}
-		if now := time.Now(); now.Sub(reminded) > joinRemind {
-			reminded = now
+		if now := time.Now(); now.Sub(logged) > joinLogEvery {
+			logged = now
 			p.log.Warn("this node has not joined the cluster yet", zap.String("join", p.cfg.Join), zap.Error(err))
 		}
 		select {
@@ -149,8 +149,8 @@ func (p *process) join() {
 	}
 }
 
-// errLost says what an operator must do about a voter that lost its directory.
-var errLost = errors.New("it is a voter of the cluster, but its data directory is empty: remove it (coordinatord cluster remove), and it joins again by itself")
+// errLostData describes a voter that has lost its data directory, and the remedy.
+var errLostData = errors.New("it is a voter of the cluster, but its data directory is empty: remove it (coordinatord cluster remove), and it joins again by itself")
 
 func (p *process) tryJoin(client *admin.Client) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(p.ctx, joinTimeout)
@@ -159,13 +159,13 @@ func (p *process) tryJoin(client *admin.Client) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	p.met.Store(addresses(members))
+	p.joinAddrs.Store(addresses(members))
 	for _, m := range members.Nodes {
 		if m.ID != p.cfg.NodeID {
 			continue
 		}
 		if m.Voter && p.store.Load().Status().Voteless {
-			return false, fmt.Errorf("node %d: %w", m.ID, errLost)
+			return false, fmt.Errorf("node %d: %w", m.ID, errLostData)
 		}
 		return true, nil
 	}
@@ -184,7 +184,7 @@ func addresses(members *admin.Members) *[]string {
 	return &addrs
 }
 
-// waitingFor says what a daemon with an open log waits for before it serves.
+// waitingFor describes the condition that a daemon with an open log awaits before it serves.
 func (p *process) waitingFor() string {
 	switch st := p.store.Load().Status(); {
 	case !p.cfg.clustered():
@@ -192,27 +192,27 @@ func (p *process) waitingFor() string {
 	case st.Voteless && p.cfg.Join != "":
 		return "waiting to be added to the cluster at " + p.cfg.Join
 	case st.Voteless:
-		return "waiting for a leader, without a vote: this node may have forgotten what it acknowledged; remove it from the cluster and add it again"
+		return "waiting for a leader, without a vote: this node may have lost acknowledged log entries; remove it from the cluster and add it again"
 	}
 	return "waiting for a leader"
 }
 
-// leaderPatience is how long a daemon that is a member of a cluster waits for a leader before it serves what needs none.
-const leaderPatience = 5 * time.Second
+// leaderTimeout is how long a member of a cluster waits for a leader before it serves the requests that need none.
+const leaderTimeout = 5 * time.Second
 
-// awaitLeader waits until somebody leads. Without a majority, clients can still produce and fetch through this node; one
-// that is not a member yet, or may be the only voter, has nothing to serve.
+// awaitLeader waits until there is a leader. Without a majority, clients can still produce and fetch through this node, so the wait is
+// bounded. A node that is not a member yet, or may be the only voter, has nothing to serve and waits without a bound.
 func (p *process) awaitLeader(ctx context.Context) error {
 	var late <-chan time.Time
 	if st := p.store.Load().Standing(); p.cfg.clustered() && !st.Empty {
-		timer := time.NewTimer(leaderPatience)
+		timer := time.NewTimer(leaderTimeout)
 		defer timer.Stop()
 		late = timer.C
 	}
 	select {
 	case <-p.led:
 	case <-late:
-		p.log.Warn("no leader is known: what needs none is served, and group requests are refused until there is one")
+		p.log.Warn("no leader is known: serving produce and fetch requests; group requests are refused until there is a leader")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

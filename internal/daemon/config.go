@@ -10,8 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
 )
 
-// Config is everything that one daemon process is told. The command line fills it; [Config.Validate] says what is wrong
-// with it in the words of the flags.
+// Config is the configuration of one daemon process. The command line fills it; [Config.Validate] reports errors by flag name.
 type Config struct {
 	NodeID       uint64        // --node-id, at least 1
 	DataDir      string        // --data-dir
@@ -19,10 +18,10 @@ type Config struct {
 	KafkaRefresh time.Duration // --kafka-refresh-interval, at least 100 ms
 
 	Listen        string    // --listen, host:port of the bootstrap listener; an empty host is every interface
-	AdvertiseHost string    // --advertise-host, what clients are told, without a port
+	AdvertiseHost string    // --advertise-host, the host advertised to clients, without a port
 	BrokerPorts   PortRange // --broker-ports
 	FirstBrokerID int32     // --first-broker-id, the broker id behind the first port of the range; AnyBrokerID: not given
-	// AdvertiseReturnDelay is how long a daemon of a cluster must have been back before clients are told its address again.
+	// AdvertiseReturnDelay is how long a daemon of a cluster must have been back before its address is advertised again.
 	AdvertiseReturnDelay time.Duration // --advertise-return-delay
 
 	RaftListen   string // --raft-listen
@@ -44,7 +43,7 @@ type Config struct {
 	Migration Migration
 
 	GroupAuthorization gateway.RightsMode // --group-authorization: kafka, log or off
-	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 asks Kafka each time
+	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
 
 	Group                 group.Config
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms
@@ -57,11 +56,10 @@ type Config struct {
 	LogDropped func() uint64 // lines of the log that were dropped so far, for the metrics; nil: none ever is
 }
 
-// AnyBrokerID is the first broker id of a daemon that was not given one: any broker has a port, that of the remainder when its id is
-// divided by the number of ports.
+// AnyBrokerID is the value of FirstBrokerID when it is not set. A broker's port is then chosen by its id modulo the number of ports.
 const AnyBrokerID = -1
 
-// RaftTuning is how fast a dead leader is noticed, and how the log is kept short.
+// RaftTuning has the settings for failure detection and log compaction.
 type RaftTuning struct {
 	HeartbeatTimeout  time.Duration // --raft-heartbeat-timeout, 50 ms to 1 min; of a cluster
 	SnapshotInterval  time.Duration // --raft-snapshot-interval, at least 5 ms
@@ -76,8 +74,8 @@ type Peer struct {
 	Addr string
 }
 
-// Security is how connections to Kafka are encrypted, and how the daemon's own ones log in. The logins of clients are not touched by it:
-// their bytes pass to the broker.
+// Security configures TLS for connections to Kafka, and SASL for the daemon's own connections. It does not affect the SASL of clients,
+// whose bytes are passed to the broker.
 type Security struct {
 	Protocol  string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Mechanism string // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER
@@ -86,10 +84,10 @@ type Security struct {
 	// PasswordFile is read again when it changes, instead of Password.
 	PasswordFile string
 	OAuthToken   string
-	// OAuthTokenFile is read at every login, so that something else can renew the token.
+	// OAuthTokenFile is read at every login, so that another process can renew the token.
 	OAuthTokenFile string
 
-	TLSCA         string // --kafka-tls-ca, PEM; empty: the system's authorities
+	TLSCA         string // --kafka-tls-ca, PEM; empty: the system's CAs
 	TLSCert       string // --kafka-tls-cert, PEM
 	TLSKey        string // --kafka-tls-key, PEM
 	TLSServerName string // --kafka-tls-server-name: the name in the brokers' certificates, where it is not that of their address
@@ -135,7 +133,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// ConfigError is a setting that cannot be used: the keys name it as the operator wrote it.
+// ConfigError reports an invalid setting. Keys are the names of the flags involved.
 type ConfigError struct {
 	Keys   []string
 	Reason string

@@ -5,7 +5,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// metadataTopicIDs is the first version of Metadata with topic ids (Kafka 2.8), by which members are told their partitions.
+// metadataTopicIDs is the first version of Metadata with topic ids (Kafka 2.8). The consumer protocol assigns partitions by topic id.
 const metadataTopicIDs = 10
 
 // consumerProtocol reports whether Kafka and every daemon are ready for the consumer protocol.
@@ -19,7 +19,7 @@ func (p *process) consumerProtocol() bool {
 	p.awaitAnnouncements()
 	all := p.support(featureConsumer).offers(p.consumers.Load())
 	if p.consumers.Swap(all) != all {
-		p.log.Info("the offer of the consumer protocol has changed", zap.Bool("offered", all))
+		p.log.Info("the availability of the consumer protocol has changed", zap.Bool("offered", all))
 	}
 	return all
 }

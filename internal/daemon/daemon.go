@@ -25,24 +25,24 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Announce is called once, when the daemon serves, with the address that clients are to be given.
+// Announce is called once, when the daemon begins to serve, with the bootstrap address for clients.
 type Announce func(bootstrap string) error
 
-// Run runs a daemon until ctx ends, and stops it in order. An error is one sentence for the operator.
+// Run runs a daemon until ctx ends, and then shuts it down gracefully. An error is one sentence for the operator.
 func Run(ctx context.Context, cfg Config, log *zap.Logger, announce Announce) error {
 	p := newProcess(cfg, log)
 	defer p.stop()
 	if err := p.start(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil // told to stop while it was starting
+			return nil // stopped during the start
 		}
 		return err
 	}
 	bootstrap := p.bootstrap()
 	log.Info("serving", zap.String("bootstrap", bootstrap))
-	_ = log.Sync() // whoever waits for the announcement finds the log up to here
+	_ = log.Sync() // a process that waits for the announcement finds the log complete up to here
 	if err := announce(bootstrap); err != nil {
-		return fmt.Errorf("the address of the bootstrap listener cannot be printed: %w", err)
+		return fmt.Errorf("cannot print the address of the bootstrap listener: %w", err)
 	}
 	select {
 	case <-ctx.Done():
@@ -58,49 +58,49 @@ type process struct {
 	cfg Config
 	log *zap.Logger
 
-	http       *httpapi.Server
-	directory  *kafka.Directory
-	answers    *gateway.Directory              // builds clients' answers out of directory
-	shown      atomic.Pointer[kafka.Directory] // directory, once there is one
-	loop       atomic.Pointer[coordinator.Loop]
-	store      atomic.Pointer[raftstore.Store]
-	peers      atomic.Pointer[peer.Port] // nil: a single node
-	admin      *admin.Server             // likewise
-	relay      atomic.Pointer[relays]    // likewise
-	met        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
-	server     atomic.Pointer[gateway.Server]
-	httpAddr   atomic.Pointer[string]
-	keys       kafka.KeyFinder
-	serves     bool // start has succeeded
-	nodes      *cluster.Registry
-	views      *views.Registry
-	source     *kafka.ViewSource
-	cache      *cache.Cache
-	summaries  summaries
-	migration  migration
-	advertiser advertiser // which daemon for which broker
-	reach      reach
-	run        uint64 // tells this process from an earlier one of the node
+	http             *httpapi.Server
+	directory        *kafka.Directory
+	gatewayDirectory *gateway.Directory              // builds responses to clients from directory
+	sharedDirectory  atomic.Pointer[kafka.Directory] // directory, for readers that may run before it exists
+	loop             atomic.Pointer[coordinator.Loop]
+	store            atomic.Pointer[raftstore.Store]
+	peers            atomic.Pointer[peer.Port] // nil: a single node
+	admin            *admin.Server             // likewise
+	relay            atomic.Pointer[relays]    // likewise
+	joinAddrs        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
+	server           atomic.Pointer[gateway.Server]
+	httpAddr         atomic.Pointer[string]
+	keys             kafka.KeyFinder
+	serves           bool // start has succeeded
+	nodes            *cluster.Registry
+	views            *views.Registry
+	source           *kafka.ViewSource
+	cache            *cache.Cache
+	summaries        summaries
+	migration        migration
+	advertiser       advertiser // which daemon for which broker
+	reach            reach
+	run              uint64 // distinguishes this process from earlier ones of the node
 
 	txns     *txn.Brokers
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
 
-	consumers     atomic.Bool // all daemons knew the consumer protocol when last looked at
+	consumers     atomic.Bool // the consumer protocol was offered at the last check
 	announcements sync.Once   // see awaitAnnouncements
 
 	leads  atomic.Bool
 	once   sync.Once
 	led    chan struct{} // closed when the node has led, or known a leader, for the first time
-	failed chan error    // what ends the daemon from within; has room for one
+	failed chan error    // capacity 1: the error that shuts the daemon down
 
-	keep     chan struct{}     // capacity 1: what is known of Kafka has changed
-	keepMu   sync.Mutex        // of the files
-	inFile   map[string][]byte // what they hold
-	kept     bool              // they were written for the last time
-	workers  sync.WaitGroup
-	draining chan struct{}   // closed when the stop begins
-	ctx      context.Context // of the workers
-	cancel   context.CancelFunc
+	metadataChanged chan struct{}     // capacity 1: Kafka's metadata has changed
+	saveMu          sync.Mutex        // guards the cache files
+	saved           map[string][]byte // their contents, by file name
+	savedLast       bool              // they have been written for the last time
+	workers         sync.WaitGroup
+	draining        chan struct{}   // closed when the stop begins
+	ctx             context.Context // of the workers
+	cancel          context.CancelFunc
 
 	mu    sync.Mutex
 	phase string // why the daemon is not ready, in words; empty once it serves
@@ -109,8 +109,8 @@ type process struct {
 func newProcess(cfg Config, log *zap.Logger) *process {
 	p := &process{
 		cfg: cfg, log: log, phase: "starting", run: rand.Uint64(),
-		inFile: make(map[string][]byte),
-		led:    make(chan struct{}), failed: make(chan error, 1), keep: make(chan struct{}, 1), draining: make(chan struct{}),
+		saved: make(map[string][]byte),
+		led:   make(chan struct{}), failed: make(chan error, 1), metadataChanged: make(chan struct{}, 1), draining: make(chan struct{}),
 	}
 	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
 	p.nodes = p.newNodes()
@@ -120,8 +120,8 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 	return p
 }
 
-// waitingForKafka is the phase of a daemon that needs Kafka's first answer.
-const waitingForKafka = "waiting for Kafka, which has not answered yet"
+// waitingForKafka is the phase of a daemon that awaits Kafka's first response.
+const waitingForKafka = "waiting for Kafka, which has not responded yet"
 
 func (p *process) enter(phase string) {
 	p.mu.Lock()
@@ -129,7 +129,7 @@ func (p *process) enter(phase string) {
 	p.mu.Unlock()
 }
 
-// fail ends the daemon in order; the first reason counts.
+// fail shuts the daemon down gracefully. Only the first error is reported.
 func (p *process) fail(err error) {
 	select {
 	case p.failed <- err:
@@ -137,10 +137,10 @@ func (p *process) fail(err error) {
 	}
 }
 
-// start brings the parts up in the order in which they need one another, and returns once the daemon serves.
+// start starts the components in dependency order, and returns once the daemon serves.
 func (p *process) start(ctx context.Context) error {
-	if p.cfg.misleads() {
-		p.log.Warn(p.cfg.misled("set --advertise-host to"))
+	if p.cfg.advertisesWildcard() {
+		p.log.Warn(p.cfg.wildcardMessage("set --advertise-host to"))
 	}
 	p.warnData()
 	registry := newRegistry(p.cfg.LogDropped)
@@ -155,7 +155,7 @@ func (p *process) start(ctx context.Context) error {
 	p.openCache(registry)
 	p.registerCuts(registry)
 	p.enter(waitingForKafka)
-	clusterID, answered, err := p.findKafka(ctx)
+	clusterID, reachable, err := p.findKafka(ctx)
 	if err != nil {
 		return err
 	}
@@ -177,9 +177,9 @@ func (p *process) start(ctx context.Context) error {
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(p.growViews)
 	p.workers.Go(p.probeMarkers)
-	p.workers.Go(p.keepBrokers)
+	p.workers.Go(p.saveCachesLoop)
 	p.workers.Go(p.watchKafka)
-	if !answered {
+	if !reachable {
 		p.workers.Go(p.awaitKafka)
 	}
 	p.enter(p.waitingFor())
@@ -199,7 +199,7 @@ func (p *process) startDirectory() error {
 	if err != nil {
 		return err
 	}
-	answers, err := gateway.NewDirectory(gateway.DirectoryConfig{
+	gatewayDirectory, err := gateway.NewDirectory(gateway.DirectoryConfig{
 		Seeds:              p.cfg.KafkaBrokers,
 		Ports:              p.cfg.ports(),
 		LeaderHints:        p.cfg.LeaderHints,
@@ -212,7 +212,7 @@ func (p *process) startDirectory() error {
 		ConsumerProtocol:   p.consumerProtocol,
 		OnChange: func() {
 			select {
-			case p.keep <- struct{}{}:
+			case p.metadataChanged <- struct{}{}:
 			default:
 			}
 			p.nodes.Replan()
@@ -221,16 +221,16 @@ func (p *process) startDirectory() error {
 	if err != nil {
 		return err
 	}
-	p.answers = answers
-	directory := answers.Known()
+	p.gatewayDirectory = gatewayDirectory
+	directory := gatewayDirectory.Known()
 	p.directory = directory
 	p.txns = txn.NewBrokers(directory)
 	if p.cfg.clustered() {
 		p.advertiser.directory, p.advertiser.check = directory, p.checkPeers
-		p.advertiser.lead(false)
+		p.advertiser.setLeaderKnown(false)
 	}
-	p.shown.Store(directory)
-	p.restoreBrokers()
+	p.sharedDirectory.Store(directory)
+	p.loadMetadata()
 	p.directory.Start(p.ctx)
 	return nil
 }
@@ -245,22 +245,22 @@ func (c *Config) ports() gateway.Ports {
 	}
 }
 
-// kafkaPatience is how long a daemon that knows its Kafka waits for it at the start before it serves without.
-const kafkaPatience = 3 * time.Second
+// kafkaTimeout is how long a starting daemon with a metadata cache waits for Kafka before it serves without it.
+const kafkaTimeout = 3 * time.Second
 
-// findKafka returns Kafka's cluster.id: from Kafka, or, if it does not answer, from what the last run knew. A daemon that
-// knows nothing waits, for it could serve nobody.
-func (p *process) findKafka(ctx context.Context) (clusterID string, answered bool, err error) {
+// findKafka returns Kafka's cluster.id, from Kafka or, if that is unreachable, from the metadata cache. A daemon without a cache waits
+// for Kafka, because it could serve no client.
+func (p *process) findKafka(ctx context.Context) (clusterID string, reachable bool, err error) {
 	known := p.directory.Table().ClusterID()
-	wait, cancel := context.WithTimeout(ctx, kafkaPatience)
+	wait, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	clusterID, err = p.directory.Cluster(wait)
 	if known == "" && wait.Err() != nil && ctx.Err() == nil {
-		p.log.Warn("Kafka does not answer: nothing is served until it does, since nothing is known of it yet", zap.Error(err))
+		p.log.Warn("cannot reach Kafka, and there is no metadata cache: nothing is served until Kafka responds", zap.Error(err))
 		clusterID, err = p.directory.Cluster(ctx)
 	}
 	if err == nil {
-		p.log.Info("Kafka answers", zap.String("cluster_id", clusterID), zap.Int32s("brokers", p.directory.Table().IDs()))
+		p.log.Info("connected to Kafka", zap.String("cluster_id", clusterID), zap.Int32s("brokers", p.directory.Table().IDs()))
 		return clusterID, true, nil
 	}
 	if mismatch, ok := errors.AsType[*kafka.ClusterMismatchError](err); ok {
@@ -269,15 +269,15 @@ func (p *process) findKafka(ctx context.Context) (clusterID string, answered boo
 	if ctx.Err() != nil {
 		return "", false, err
 	}
-	p.log.Warn("Kafka does not answer: the known groups are served without it", zap.Error(err))
+	p.log.Warn("cannot reach Kafka: serving groups from the metadata cache", zap.Error(err))
 	return known, false, nil
 }
 
 func (p *process) wrongCluster(m *kafka.ClusterMismatchError) error {
-	return fmt.Errorf("the data directory %s is of Kafka cluster %q, and the brokers at %v are of %q", p.cfg.DataDir, m.Known, p.cfg.KafkaBrokers, m.Found)
+	return fmt.Errorf("the data directory %s belongs to Kafka cluster %q, but the brokers at %v belong to %q", p.cfg.DataDir, m.Known, p.cfg.KafkaBrokers, m.Found)
 }
 
-// awaitKafka takes a Kafka that was away at the start, once it answers.
+// awaitKafka stores the cluster.id of a Kafka that was unreachable at the start, once it responds.
 func (p *process) awaitKafka() {
 	clusterID, err := p.directory.Cluster(p.ctx)
 	if err != nil {
@@ -287,14 +287,14 @@ func (p *process) awaitKafka() {
 		p.fail(raftstore.Sentence(err))
 		return
 	}
-	p.log.Info("Kafka answers", zap.String("cluster_id", clusterID), zap.Int32s("brokers", p.directory.Table().IDs()))
+	p.log.Info("connected to Kafka", zap.String("cluster_id", clusterID), zap.Int32s("brokers", p.directory.Table().IDs()))
 }
 
-// watchKafkaEvery is how soon another cluster at Kafka's addresses ends the daemon after the directory has seen it.
+// watchKafkaEvery is how often the directory is checked for a changed cluster.id.
 const watchKafkaEvery = time.Second
 
-// watchKafka ends the daemon when another cluster answers at Kafka's addresses: offsets of one cluster say nothing about
-// the records of another.
+// watchKafka shuts the daemon down when the brokers turn out to belong to another cluster: offsets of one cluster are meaningless in
+// another.
 func (p *process) watchKafka() {
 	ticker := time.NewTicker(watchKafkaEvery)
 	defer ticker.Stop()
@@ -311,20 +311,20 @@ func (p *process) watchKafka() {
 	}
 }
 
-// keepTopicsEvery is how often topics that were learnt meanwhile are kept; brokers are kept when they change.
-const keepTopicsEvery = 10 * time.Second
+// saveCachesEvery is how often newly cached topics are saved. A change of the brokers is saved at once.
+const saveCachesEvery = 10 * time.Second
 
-func (p *process) keepBrokers() {
-	p.saveBrokers(false)
-	ticker := time.NewTicker(keepTopicsEvery)
+func (p *process) saveCachesLoop() {
+	p.saveCaches(false)
+	ticker := time.NewTicker(saveCachesEvery)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-p.keep:
+		case <-p.metadataChanged:
 		case <-ticker.C:
 		case <-p.ctx.Done():
 			return
 		}
-		p.saveBrokers(false)
+		p.saveCaches(false)
 	}
 }

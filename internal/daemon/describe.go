@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// logEndTimeout bounds how long a group's description waits for Kafka to tell the log ends; without them it has no lag.
+// logEndTimeout bounds how long a group's description waits for log end offsets. Without them it shows no lag.
 const logEndTimeout = 3 * time.Second
 
 // Groups implements httpapi.Source.
@@ -49,7 +49,7 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	return g, true, nil
 }
 
-// describe asks the machine for a group; ok is false when there is none.
+// describe returns the state machine's description of a group; ok is false if there is no such group.
 func (p *process) describe(ctx context.Context, name string) (d coordinator.Description, ok bool, err error) {
 	loop := p.loop.Load()
 	if loop == nil {
@@ -59,7 +59,7 @@ func (p *process) describe(ctx context.Context, name string) (d coordinator.Desc
 	return d, ok, unavailable(err)
 }
 
-// groupJSON is the only translation between the machine's description and what operators get.
+// groupJSON is the only translation from the state machine's description to the HTTP API's.
 func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	g := httpapi.Group{
 		Group: d.Group, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation, Leader: d.Leader,
@@ -138,15 +138,16 @@ func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.Topic
 	return out
 }
 
-// logEnds are high watermarks by partition, keyed by [endOf]. Those that could not be had are missing.
+// logEnds are high watermarks by partition, keyed by [endOf]. Those that Kafka did not return are missing.
 type logEnds map[kafka.OffsetRequest]int64
 
-// endOf asks for the end of a partition. The id says which topic is meant: another one may have the name by now.
+// endOf is the request for the log end offset of a partition. It has the topic id, because the topic may have been recreated.
 func endOf(topic string, id image.TopicID, partition int32) kafka.OffsetRequest {
 	return kafka.OffsetRequest{Topic: topic, ID: id, Partition: partition, At: kafka.AtLatest}
 }
 
-// logEnds asks Kafka where the logs end that the group has offsets of; what it does not tell within the bound is missing.
+// logEnds fetches the log end offsets of the partitions in which the group has offsets. Those that take longer than logEndTimeout are
+// missing.
 func (p *process) logEnds(ctx context.Context, d *coordinator.Description) logEnds {
 	ends := make(logEnds)
 	for _, t := range d.Offsets {
@@ -160,15 +161,15 @@ func (p *process) logEnds(ctx context.Context, d *coordinator.Description) logEn
 			ends[endOf(o.Topic, o.ID, o.Partition)] = 0
 		}
 	}
-	asks := slices.Collect(maps.Keys(ends))
+	requests := slices.Collect(maps.Keys(ends))
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
-	for i, end := range p.directory.ListOffsets(ctx, asks) {
+	for i, end := range p.directory.ListOffsets(ctx, requests) {
 		if end.Err != nil || end.Offset < 0 {
-			delete(ends, asks[i])
+			delete(ends, requests[i])
 			continue
 		}
-		ends[asks[i]] = end.Offset
+		ends[requests[i]] = end.Offset
 	}
 	return ends
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// rangeGroupJSON is a range group as operators see it.
+// rangeGroupJSON translates the description of a range group for the HTTP API.
 func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup {
 	if d == nil {
 		return nil
@@ -25,7 +25,7 @@ func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup
 	for i := range d.Partitions {
 		p := &d.Partitions[i]
 		if end, ok := ends[endOf(p.Topic, p.ID, p.Partition)]; ok {
-			p.LogEnd = end // newer than what the machine last heard
+			p.LogEnd = end // newer than the state machine's value
 		}
 		s.Partitions[i] = partitionJSON(p)
 		if n := readers(s.Partitions[i].Workers); n > 0 {
@@ -39,7 +39,7 @@ func rangeGroupJSON(d *event.RangeDescription, ends logEnds) *httpapi.RangeGroup
 	return s
 }
 
-// readers is how many members hold something of a partition. Each reads it once, for all its workers.
+// readers counts the members that hold a range of a partition. Each reads the partition once, for all its workers.
 func readers(workers []httpapi.WorkerOffset) int {
 	members := make(map[string]struct{}, len(workers))
 	for i := range workers {
@@ -99,7 +99,7 @@ func instant(ms int64) *time.Time {
 	return &t
 }
 
-// known is nil for a negative number, which stands for one that is not known.
+// known returns nil for a negative number, which means unknown.
 func known(n int64) *int64 {
 	if n < 0 {
 		return nil

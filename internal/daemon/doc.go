@@ -1,4 +1,3 @@
-// Package daemon wires one coordinatord process: the broker directory and the gateway in front, the coordinator loop and
-// its replicated log behind, the operator's HTTP, and, for coordinatord dev, an in-process Kafka stand-in. It starts the
-// parts in the order in which they need one another and stops them in the reverse of it.
+// Package daemon wires up one coordinatord process: the metadata cache and the gateway in front, the coordinator loop and its
+// replicated log behind, and the operator's HTTP API. It starts the components in dependency order and stops them in reverse.
 package daemon

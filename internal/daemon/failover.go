@@ -9,8 +9,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 )
 
-// pingPatience bounds how long a client's request waits for the pings of the other daemons.
-const pingPatience = 200 * time.Millisecond
+// pingTimeout bounds how long a client's request waits for the pings of the other daemons.
+const pingTimeout = 200 * time.Millisecond
 
 // probes holds a probe of each other daemon, made at its first use.
 type probes struct {
@@ -39,10 +39,11 @@ func (p *process) checkPeers() {
 	if p.store.Load() == nil || !featureFailover.announcedByAll(im) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, pingPatience)
+	ctx, cancel := context.WithTimeout(p.ctx, pingTimeout)
 	defer cancel()
-	// A leader that still advertises the daemon by then can reach it: a firewall rejects only this daemon's connections.
-	overruled := max(leaderPatience, 10*p.cfg.Raft.HeartbeatTimeout)
+	// If the leader still advertises the daemon after this time, the leader can reach it, and a firewall rejects only this daemon's
+	// connections.
+	overruled := max(leaderTimeout, 10*p.cfg.Raft.HeartbeatTimeout)
 	var pings sync.WaitGroup
 	for i := range im.Nodes {
 		n := &im.Nodes[i]
@@ -51,7 +52,7 @@ func (p *process) checkPeers() {
 		}
 		pings.Go(func() {
 			since := p.probe(n.ID).Refused(ctx)
-			p.advertiser.noteEnded(n.ID, !since.IsZero() && (time.Since(since) < overruled || p.advertiser.abandoned()))
+			p.advertiser.noteEnded(n.ID, !since.IsZero() && (time.Since(since) < overruled || p.advertiser.longLeaderless()))
 		})
 	}
 	pings.Wait()

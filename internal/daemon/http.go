@@ -13,9 +13,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// HTTPAccess says who may read the operator's HTTP, and how it is encrypted.
+// HTTPAccess configures authentication and TLS for the HTTP API.
 type HTTPAccess struct {
-	TokenFile string // --http-token-file; empty: everybody who reaches the port reads it
+	TokenFile string // --http-token-file; empty: no authentication
 	Cert      string // --http-tls-cert, PEM with the chain; empty: not encrypted
 	Key       string // --http-tls-key, PEM
 }
@@ -26,7 +26,7 @@ func (c *Config) validateHTTP() error {
 	case (a.Cert == "") != (a.Key == ""):
 		return bad("a certificate and its key belong together", "http-tls-cert", "http-tls-key")
 	case c.HTTP == "" && a.TokenFile != "":
-		return bad("a token is asked for on --http, which is off", "http-token-file", "http")
+		return bad("the token is for --http, which is off", "http-token-file", "http")
 	case c.HTTP == "" && a.Cert != "":
 		return bad("the certificate is for --http, which is off", "http-tls-cert", "http")
 	}
@@ -41,7 +41,7 @@ func (a *HTTPAccess) open(log *zap.Logger) (token func() string, encrypted *tls.
 			return nil, nil, err
 		}
 		if strings.ContainsFunc(secret.Value(), func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return nil, nil, fmt.Errorf("--http-token-file: %s has a space or a character that no HTTP header takes", a.TokenFile)
+			return nil, nil, fmt.Errorf("--http-token-file: %s has a space or a character that is not allowed in an HTTP header", a.TokenFile)
 		}
 		token = secret.Value
 	}
@@ -70,7 +70,7 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	switch {
 	case loopback(p.cfg.HTTP):
 	case token == nil:
-		log.Warn("EVERYBODY WHO REACHES THE HTTP PORT CAN READ WHICH GROUPS, MEMBERS AND OFFSETS THERE ARE: set --http-token-file",
+		log.Warn("THE HTTP PORT IS NOT AUTHENTICATED, SO ANY HOST THAT REACHES IT CAN READ GROUPS, MEMBERS AND OFFSETS: set --http-token-file",
 			zap.String("http", p.cfg.HTTP))
 	case encrypted == nil:
 		log.Warn("THE TOKEN FOR HTTP TRAVELS IN CLEAR TEXT: set --http-tls-cert and --http-tls-key", zap.String("http", p.cfg.HTTP))
@@ -81,16 +81,17 @@ func (p *process) startHTTP(ctx context.Context, registry *registry) error {
 	}
 	p.httpAddr.Store(new(ln.Addr().String()))
 	p.http = httpapi.Serve(ln, p, httpapi.Options{
-		Metrics: p.metricsHandler(registry), Elsewhere: p.elsewhere, Pprof: p.cfg.Pprof, Token: token, TLS: encrypted,
+		Metrics: p.metricsHandler(registry), Forward: p.forwardHTTP, Pprof: p.cfg.Pprof, Token: token, TLS: encrypted,
 		Addresses: p.addresses,
 	}, log)
-	p.log.Info("HTTP is served", zap.Stringer("address", ln.Addr()), zap.Bool("tls", encrypted != nil), zap.Bool("token", token != nil))
+	p.log.Info("serving HTTP", zap.Stringer("address", ln.Addr()), zap.Bool("tls", encrypted != nil), zap.Bool("token", token != nil))
 	return nil
 }
 
-// openSecret reads the file of a setting, which is read again when it changes, and warns where others can read it. lax is that of openPair.
+// openSecret reads the secret file of a setting, which is reloaded when it changes, and warns if other users can read it. For lax, see
+// openPair.
 func openSecret(log *zap.Logger, setting, path string, lax bool) (*certs.Secret, error) {
-	secret, err := certs.NewSecret(path, lax, renewal(log, path))
+	secret, err := certs.NewSecret(path, lax, logReload(log, path))
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", setting, err)
 	}
@@ -98,10 +99,10 @@ func openSecret(log *zap.Logger, setting, path string, lax bool) (*certs.Secret,
 	return secret, nil
 }
 
-// WarnExposed says that others can read, or write, a file with a secret.
+// WarnExposed logs a warning if other users can read or write a file with a secret.
 func WarnExposed(log *zap.Logger, setting, path string) {
 	if writable, readable := certs.Exposed(path); writable || readable {
-		log.Warn("OTHERS CAN READ OR WRITE A FILE WITH A SECRET: chmod 600 it, for whoever has it passes for this daemon or its operator",
+		log.Warn("OTHERS CAN READ OR WRITE A FILE WITH A SECRET: chmod 600 it, because the secret lets its holder impersonate this daemon or its operator",
 			zap.String("file", path), zap.String("setting", setting))
 	}
 }

@@ -19,10 +19,10 @@ import (
 
 type registry = prometheus.Registry
 
-// refreshTimeout is how long a look at the metrics waits for the loop, which may be stuck behind a stalled disk.
+// refreshTimeout is how long a scrape waits for the loop, which may be blocked by a stalled disk.
 const refreshTimeout = 2 * time.Second
 
-// metricsHandler serves the metrics, with the gauges of this moment.
+// metricsHandler serves the metrics, after refreshing the gauges.
 func (p *process) metricsHandler(reg *registry) http.Handler {
 	serve := promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 30 * time.Second})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -40,23 +40,23 @@ func newRegistry(dropped func() uint64) *registry {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if dropped != nil {
 		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "coordinatord_dropped_log_lines_total", Help: "Lines that were not logged, because the log was not read as fast as it was written.",
+			Name: "coordinatord_dropped_log_lines_total", Help: "Log lines dropped because the log's reader was too slow.",
 		}, func() float64 { return float64(dropped()) }))
 	}
 	return reg
 }
 
-// registerKafka adds what is known of Kafka.
+// registerKafka adds the gauges of the Kafka cluster.
 func registerKafka(reg prometheus.Registerer, d *kafka.Directory) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_kafka_reachable", Help: "1 if Kafka answered the latest look at the cluster.",
+		Name: "coordinatord_kafka_reachable", Help: "1 if the latest metadata refresh succeeded.",
 	}, func() float64 {
 		if d.Err() != nil {
 			return 0
 		}
 		return 1
 	}), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_kafka_brokers", Help: "Brokers that Kafka lists and that have a port here.",
+		Name: "coordinatord_kafka_brokers", Help: "Live brokers that have a port on this daemon.",
 	}, func() float64 { return float64(len(d.Table().IDs())) }))
 }
 
@@ -83,16 +83,16 @@ func newGatewayMetrics(reg prometheus.Registerer) *gatewayMetrics {
 	}, []string{"direction"})
 	m := &gatewayMetrics{
 		connections: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "coordinatord_connections", Help: "Clients' connections that are open.",
+			Name: "coordinatord_connections", Help: "Open client connections.",
 		}),
 		accepted: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "coordinatord_connections_accepted_total", Help: "Clients' connections since the start.",
+			Name: "coordinatord_connections_accepted_total", Help: "Client connections accepted.",
 		}),
 		plaintext: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "coordinatord_plaintext_connections_total", Help: "Clients' connections without TLS where it is optional: when they stop, it can be required.",
+			Name: "coordinatord_plaintext_connections_total", Help: "Client connections without TLS while TLS is optional. Once this stops rising, TLS can be required.",
 		}),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "coordinatord_requests_total", Help: "Requests of clients, answered here and passed to Kafka, by API and version.",
+			Name: "coordinatord_requests_total", Help: "Client requests, both served locally and forwarded to Kafka, by API and version.",
 		}, []string{"api", "version"}),
 		in:  bytes.WithLabelValues("in"),
 		out: bytes.WithLabelValues("out"),
@@ -104,7 +104,7 @@ func newGatewayMetrics(reg prometheus.Registerer) *gatewayMetrics {
 
 func (m *gatewayMetrics) Request(key, version int16) {
 	if key < 0 || key >= countedKeys || version < 0 || version >= countedVersions || !wire.KnownKey(key) {
-		m.unknown.Inc() // what a client claims must not grow the number of series
+		m.unknown.Inc() // values chosen by clients must not create new series
 		return
 	}
 	p := m.byVersion[key][version].Load()
@@ -153,9 +153,9 @@ func newLogMetrics(reg prometheus.Registerer, shard string) *logMetrics {
 		commands:      counter("commands_total", "Commands in these batches."),
 		bytes:         counter("bytes_total", "Bytes of these batches."),
 		batchCommands: histogram("batch_commands", "Commands in one batch.", prometheus.ExponentialBuckets(1, 2, 14)),
-		synced:        histogram("append_seconds", "Time of one append to the log, its sync included.", seconds),
+		synced:        histogram("append_seconds", "Duration of an append to the Raft log, including fsync.", seconds),
 		committed:     histogram("commit_seconds", "Time from handing a batch to Raft until it is applied.", seconds),
-		written:       histogram("write_behind_seconds", "Time of bringing the materialised copy up to date.", prometheus.ExponentialBuckets(0.001, 2, 14)),
+		written:       histogram("write_behind_seconds", "Duration of an update of the materialised copy.", prometheus.ExponentialBuckets(0.001, 2, 14)),
 	}
 	reg.MustRegister(m.batches, m.commands, m.bytes, m.batchCommands, m.synced, m.committed, m.written)
 	return m
@@ -171,7 +171,7 @@ func (m *logMetrics) Synced(_ int, d time.Duration)       { m.synced.Observe(d.S
 func (m *logMetrics) Committed(d time.Duration)           { m.committed.Observe(d.Seconds()) }
 func (m *logMetrics) Materialised(_ int, d time.Duration) { m.written.Observe(d.Seconds()) }
 
-// registerStatus adds gauges of the log's state, which are looked up when they are asked for.
+// registerStatus adds the metrics of the Raft state, which are read at each scrape.
 func registerStatus(reg prometheus.Registerer, shard string, status func() raftstore.Status) {
 	gauge := func(name, help string, f func(raftstore.Status) float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -191,11 +191,11 @@ func registerStatus(reg prometheus.Registerer, shard string, status func() rafts
 			Name: "coordinatord_raft_" + name, Help: help, ConstLabels: prometheus.Labels{"shard": shard},
 		}, func() float64 { return float64(f(status())) }))
 	}
-	counter("elections_total", "Times that this node began to stand for election.", func(s raftstore.Status) uint64 { return s.Elections })
-	counter("spurious_elections_total", "Elections that this node won although the leader before was alive.", func(s raftstore.Status) uint64 { return s.Spurious })
-	counter("leader_changes_total", "Times that another node was seen to lead.", func(s raftstore.Status) uint64 { return s.LeaderChanges })
-	counter("votes_withheld_total", "Times that this node was asked for a vote that it does not have.", func(s raftstore.Status) uint64 { return s.VotesWithheld })
-	gauge("voteless", "1 while this node has no vote because it may have forgotten what it acknowledged, or was not added yet.", func(s raftstore.Status) float64 {
+	counter("elections_total", "Times that this node became a candidate.", func(s raftstore.Status) uint64 { return s.Elections })
+	counter("spurious_elections_total", "Elections that this node won although the previous leader was alive.", func(s raftstore.Status) uint64 { return s.Spurious })
+	counter("leader_changes_total", "Leader changes that this node has observed.", func(s raftstore.Status) uint64 { return s.LeaderChanges })
+	counter("votes_withheld_total", "Vote requests refused because this node has no vote.", func(s raftstore.Status) uint64 { return s.VotesWithheld })
+	gauge("voteless", "1 while this node has no vote because it may have lost acknowledged entries, or has not been added yet.", func(s raftstore.Status) float64 {
 		if s.Voteless {
 			return 1
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 )
 
-// Migration says how offsets pass between the daemon and Kafka's own groups.
+// Migration configures how offsets are copied between the daemon and Kafka's own groups.
 type Migration struct {
 	Adopt    bool          // --adopt-offsets
 	Mirror   bool          // --mirror-offsets
@@ -83,19 +83,19 @@ func (p *process) newBridge(registry *registry) *migrate.Bridge {
 	})
 }
 
-// flushMirror gives Kafka the last commits of a daemon that stops while it leads.
+// flushMirror copies the last commits to Kafka when a leader shuts down.
 func (p *process) flushMirror(ctx context.Context) {
 	if p.serves && p.leads.Load() {
-		ctx, cancel := context.WithTimeout(ctx, kafkaPatience)
+		ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 		defer cancel()
 		p.migration.mirror.Flush(ctx)
 	}
 }
 
-// rightsPatience bounds the questions about ACLs. The first one may make Kafka create its offsets topic.
-const rightsPatience = 20 * time.Second
+// aclCheckTimeout bounds the check of ACLs. Its first request may make Kafka create the offsets topic.
+const aclCheckTimeout = 20 * time.Second
 
-// checkMigration asks Kafka whether the daemon's user may do what adoption and the mirror need.
+// checkMigration checks that the daemon's user has the ACLs that adoption and the mirror need.
 func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	flag := "--" + settingAdopt
 	if cfg.Migration.Mirror {
@@ -103,7 +103,7 @@ func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	} else if !cfg.Migration.Adopt {
 		return nil
 	}
-	switch missing, err := missingRights(ctx, cfg); {
+	switch missing, err := missingACLs(ctx, cfg); {
 	case err != nil:
 		return []gateway.Finding{{Text: fmt.Sprintf("The ACLs for %s cannot be checked: %v.", flag, err)}}
 	case len(missing) > 0:
@@ -112,7 +112,7 @@ func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	return []gateway.Finding{{OK: true, Text: fmt.Sprintf("The daemon's user has the ACLs for %s.", flag)}}
 }
 
-func missingRights(ctx context.Context, cfg *Config) ([]string, error) {
+func missingACLs(ctx context.Context, cfg *Config) ([]string, error) {
 	login, err := cfg.Security.ClientOptions()
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func missingRights(ctx context.Context, cfg *Config) ([]string, error) {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, rightsPatience)
+	ctx, cancel := context.WithTimeout(ctx, aclCheckTimeout)
 	defer cancel()
 	return migrate.Client{Client: client}.MissingACLs(ctx, cfg.Migration.Mirror)
 }

@@ -32,13 +32,13 @@ func sortSettings(s []nodes.Setting) {
 	slices.SortFunc(s, func(a, b nodes.Setting) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// newNodes makes this node's part of the registry of daemons; its log comes later.
+// newNodes creates this node's replica of the registry of daemons. Its log is attached later.
 func (p *process) newNodes() *cluster.Registry {
 	return cluster.New(cluster.Config{
 		Alone:            !p.cfg.clustered(),
 		Publish:          func(im *nodes.Image) { p.advertiser.follow(im); p.followMigration(im) },
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
-		Announcement:     p.ask,
+		Announcement:     p.fetchAnnouncement,
 		Fatal:            p.die,
 		HeartbeatTimeout: p.cfg.Raft.HeartbeatTimeout,
 		ReturnDelay:      p.cfg.AdvertiseReturnDelay,
@@ -64,8 +64,8 @@ func (p *process) self() nodes.Node {
 	}
 }
 
-// ask fetches a daemon's current announcement.
-func (p *process) ask(ctx context.Context, m raftstore.Member) (nodes.Node, error) {
+// fetchAnnouncement fetches a daemon's current announcement.
+func (p *process) fetchAnnouncement(ctx context.Context, m raftstore.Member) (nodes.Node, error) {
 	if m.ID == p.cfg.NodeID {
 		return p.self(), nil
 	}
@@ -73,13 +73,13 @@ func (p *process) ask(ctx context.Context, m raftstore.Member) (nodes.Node, erro
 	return report.Node, err
 }
 
-// announce tells the cluster of this daemon before it serves. Without a leader it serves what needs none, and is taken up
-// later.
+// announce registers this daemon with the cluster before it serves. Without a leader the daemon serves the requests that need none,
+// and is registered later.
 func (p *process) announce(ctx context.Context) error {
 	if !p.cfg.clustered() {
 		return nil
 	}
-	wait, cancel := context.WithTimeout(ctx, leaderPatience)
+	wait, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	err := p.admin.Announce(wait, p.self())
 	if errors.Is(err, admin.ErrRefused) {
@@ -89,14 +89,14 @@ func (p *process) announce(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		p.log.Warn("the cluster could not be told of this daemon yet", zap.Error(err))
+		p.log.Warn("cannot announce this daemon to the cluster yet", zap.Error(err))
 	}
 	p.workers.Go(p.keepAnnounced)
 	p.watchCuts()
 	return nil
 }
 
-// Tries to tell the cluster of this daemon.
+// Timing of the attempts to announce this daemon.
 const (
 	announcePause   = time.Second
 	announceTimeout = 10 * time.Second

@@ -91,10 +91,10 @@ func (p *process) lead(leads bool) {
 	}
 }
 
-// die ends the process at once: the disk has refused to keep something, or the log cannot be understood. What was
-// acknowledged is on disk; going on, or an orderly stop, which writes too, could only make it worse.
+// die exits the process at once, after a failed disk write or an undecodable log entry. All acknowledged data is on disk. Continuing,
+// or a graceful shutdown, which also writes, could only do damage.
 func (p *process) die(err error) {
-	p.log.Error("the process ends at once", zap.Error(raftstore.Sentence(err)))
+	p.log.Error("fatal error; exiting", zap.Error(raftstore.Sentence(err)))
 	_ = p.log.Sync()
 	os.Exit(1)
 }
@@ -123,14 +123,14 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Views:        p.views,
 		Transactions: p.newGate(),
 		Metrics:      newGatewayMetrics(registry),
-	}, p.answers, p.opener(), p.log.Named("gateway"))
+	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))
 	if err != nil {
 		return err
 	}
 	if err := server.Bind(); err != nil {
 		return portError("listen, --broker-ports", err)
 	}
-	p.restoreRights(server)
+	p.loadACLs(server)
 	p.server.Store(server)
 	registerFetches(registry, server)
 	p.registerViewStates(registry)
@@ -140,7 +140,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 	return server.Start()
 }
 
-// portError says in one sentence which port is taken and which setting chose it.
+// portError describes a failed bind, with the flag that chose the port.
 func portError(key string, err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Addr != nil && errors.Is(err, syscall.EADDRINUSE) {

@@ -12,29 +12,29 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// PeerTLS is how connections between daemons are encrypted, and who may open them.
+// PeerTLS configures encryption and authentication of the connections between daemons.
 type PeerTLS struct {
 	Cert     string   // --peer-tls-cert, PEM
 	Key      string   // --peer-tls-key, PEM
-	CA       string   // --peer-tls-ca, PEM: nobody without a certificate of it is listened to
-	Names    []string // --peer-tls-names: who may speak to this node, beside the members
+	CA       string   // --peer-tls-ca, PEM: peers must present a certificate of this CA
+	Names    []string // --peer-tls-names: certificate names that are accepted besides those of the members
 	Insecure bool     // --peer-insecure: off loopback without TLS
 }
 
-// Set tells whether TLS is asked for.
+// Set reports whether TLS is configured.
 func (t *PeerTLS) Set() bool { return t.Cert != "" || t.Key != "" || t.CA != "" }
 
 func (t *PeerTLS) validate() error {
 	for _, f := range []struct{ key, val string }{{"peer-tls-cert", t.Cert}, {"peer-tls-key", t.Key}, {"peer-tls-ca", t.CA}} {
 		if t.Set() && f.val == "" {
-			return bad("TLS between daemons takes a certificate, its key and the authority of all of them", f.key)
+			return bad("TLS between daemons needs a certificate, its key and the CA", f.key)
 		}
 	}
 	switch {
 	case t.Set() && t.Insecure:
-		return bad("the port for daemons is either encrypted or open to everybody", "peer-insecure", "peer-tls-cert")
+		return bad("the peer port is either encrypted or insecure, not both", "peer-insecure", "peer-tls-cert")
 	case !t.Set() && len(t.Names) > 0:
-		return bad("names are looked for in certificates, and TLS between daemons is off", "peer-tls-names", "peer-tls-cert")
+		return bad("the names are matched against certificates, but TLS between daemons is off", "peer-tls-names", "peer-tls-cert")
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (t *PeerTLS) open(log *zap.Logger, lax bool) (func() *tls.Config, error) {
 	if !t.Set() {
 		return nil, nil
 	}
-	from, err := certs.NewAuthorities(t.CA, renewal(log, t.CA))
+	from, err := certs.NewAuthorities(t.CA, logReload(log, t.CA))
 	if err != nil {
 		return nil, fmt.Errorf("--peer-tls-ca: %w", err)
 	}
@@ -70,16 +70,16 @@ func (t *PeerTLS) ClientConfig() (*tls.Config, error) {
 	return open(), nil
 }
 
-// exposed tells whether everybody who reaches the port for daemons can change all groups.
+// exposed reports whether the peer port is unauthenticated and reachable from other machines.
 func (c *Config) exposed() bool { return c.clustered() && !c.PeerTLS.Set() && !loopback(c.RaftListen) }
 
-// peerNames says whose certificates open this node's port. A directory that was made before names were looked at lets the others in, too,
-// until the operator has said which names may.
+// peerNames returns the certificate names that the peer port accepts. With a data directory from a release that did not check names,
+// other names are accepted too, until --peer-tls-names is set.
 func (p *process) peerNames() *peer.Names {
 	return &peer.Names{Known: p.knownPeers, Lax: len(p.cfg.PeerTLS.Names) == 0 && !raftstore.ClosedPorts(p.cfg.DataDir)}
 }
 
-// knownPeers returns the hosts of the members, and the other names that may speak to this node.
+// knownPeers returns the hosts of the members and the other accepted names. all means that the members are known.
 func (p *process) knownPeers() (names []string, all bool) {
 	names = append(names, p.cfg.PeerTLS.Names...)
 	add := func(addr string) {
@@ -93,8 +93,8 @@ func (p *process) knownPeers() (names []string, all bool) {
 	if p.cfg.Join != "" {
 		add(p.cfg.Join)
 	}
-	if met := p.met.Load(); met != nil { // of a cluster that this node is about to join
-		for _, addr := range *met {
+	if joinAddrs := p.joinAddrs.Load(); joinAddrs != nil { // of a cluster that this node is about to join
+		for _, addr := range *joinAddrs {
 			add(addr)
 		}
 		all = true

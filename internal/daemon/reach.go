@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	reachPause      = 500 * time.Millisecond // between looks at the probes; a client of a lost broker has that long to get Metadata
-	isolationPause  = 250 * time.Millisecond // between looks at the leader
+	reachPause      = 500 * time.Millisecond // between checks of the probes; a client of a lost broker has that long to get Metadata
+	isolationPause  = 250 * time.Millisecond // between checks for a leader
 	handOverTimeout = 2 * time.Second
 	handOverPause   = 5 * time.Second
-	// shareGroupsPause is below the life of a redirect.
+	// shareGroupsPause is shorter than the lifetime of a redirect.
 	shareGroupsPause = 20 * time.Second
 )
 
-// reach is how a daemon of a cluster gives up the clients of brokers from which it is cut off (ADR 29).
+// reach is the state by which a daemon of a cluster moves away the clients of brokers that it cannot reach (ADR 29).
 type reach struct {
 	prober   atomic.Pointer[kafka.Prober] // nil: a single node, or not started yet
 	verdict  atomic.Pointer[cluster.Verdict]
@@ -47,8 +47,8 @@ func (r *reach) settings() []nodes.Setting {
 	return nil
 }
 
-// answered returns, by broker id, the latest period in which the broker has answered every probe promptly.
-func (r *reach) answered() map[int32]nodes.Period {
+// responsive returns, by broker id, the latest period in which the broker has responded promptly to every probe.
+func (r *reach) responsive() map[int32]nodes.Period {
 	prober := r.prober.Load()
 	if prober == nil {
 		return nil
@@ -66,7 +66,7 @@ func periodOf(c kafka.Contact) nodes.Period {
 	return nodes.Period{From: time.Since(c.From), To: time.Since(c.To)}
 }
 
-// watchCuts starts what looks for cuts between this daemon and Kafka or its peers. The gateway must be there.
+// watchCuts starts to detect network partitions between this daemon and Kafka or its peers. The gateway must exist.
 func (p *process) watchCuts() {
 	prober := kafka.NewProber(p.directory)
 	p.reach.prober.Store(prober)
@@ -106,14 +106,14 @@ func (p *process) sight() *cluster.Probes {
 	s := &cluster.Probes{Brokers: table.IDs(), Silent: map[int32]nodes.Period{}, Failed: map[int32]time.Time{}, Isolated: table.Isolated()}
 	for id, c := range p.reach.prober.Load().Contacts() {
 		s.Failed[id] = c.Failed
-		if c.Err != nil && c.Probes > 1 { // one probe also fails when this process is held up
+		if c.Err != nil && c.Probes > 1 { // a single probe also fails when this process is paused
 			s.Silent[id] = periodOf(c)
 		}
 	}
 	return s
 }
 
-// otherReports asks the other daemons about themselves, and leaves out those that do not answer in time.
+// otherReports fetches the reports of the other daemons, and omits those that time out.
 func (p *process) otherReports() []nodes.Report {
 	ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
 	defer cancel()
@@ -144,7 +144,7 @@ func (p *process) takeVerdict(v *cluster.Verdict, known []int32) {
 		return
 	}
 	p.directory.SetUnreachable(v.Lost)
-	p.advertiser.lose(v.Lost)
+	p.advertiser.setLostBrokers(v.Lost)
 	contacts, table := p.reach.prober.Load().Contacts(), p.directory.Table()
 	for _, id := range v.Lost {
 		if !slices.Contains(before.Lost, id) {
@@ -159,8 +159,9 @@ func (p *process) takeVerdict(v *cluster.Verdict, known []int32) {
 	}
 }
 
-// closeLost closes the connections of the brokers that another daemon is advertised for by now: clients then ask for Metadata. It
-// must be repeated, because Java may connect again before the answer, and keeps a connection when the broker's address changes.
+// closeLost closes the client connections of the brokers for which another daemon is advertised by now, so that the clients refresh
+// their metadata. It must be repeated, because a Java client may reconnect before the Metadata response, and keeps a connection when
+// the broker's address changes.
 func (p *process) closeLost(brokers []int32) {
 	im, _ := p.nodes.Image()
 	for _, id := range brokers {
@@ -173,8 +174,8 @@ func (p *process) closeLost(brokers []int32) {
 	}
 }
 
-// handOverTo transfers leadership to the first of the nodes that takes it. The leader needs every broker: for topics, log ends and
-// the outcomes of transactions.
+// handOverTo transfers leadership to the first of the nodes that accepts it. The leader needs every broker: for topics, log end
+// offsets and the outcomes of transactions.
 func (p *process) handOverTo(successors []uint64) {
 	for _, id := range successors {
 		ctx, cancel := context.WithTimeout(p.ctx, handOverTimeout)
@@ -200,16 +201,16 @@ func (p *process) cutOffFromKafka() string {
 // do that, however short the timeout is.
 func (p *process) watchIsolation() {
 	const election = 4 // heartbeat timeouts
-	patience := max(p.cfg.RelayTimeout, election*p.cfg.Raft.HeartbeatTimeout)
+	timeout := max(p.cfg.RelayTimeout, election*p.cfg.Raft.HeartbeatTimeout)
 	var was bool
 	var listed time.Time
 	for kafka.Sleep(p.ctx, isolationPause) {
-		isolated := p.advertiser.isolate(patience)
+		isolated := p.advertiser.isolate(timeout)
 		if isolated != was {
 			was, listed = isolated, time.Time{}
 			p.relay.Load().router.Isolate(isolated)
 			if isolated {
-				p.log.Warn("no leader is known: group requests are refused at once, and other daemons are named as coordinators", zap.Duration("after", patience))
+				p.log.Warn("no leader is known: group requests are refused at once, and other daemons are named as coordinators", zap.Duration("after", timeout))
 			}
 		}
 		if !isolated {
@@ -225,11 +226,11 @@ func (p *process) watchIsolation() {
 
 func (p *process) registerCuts(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_kafka_brokers_cut_off", Help: "Brokers that answer another daemon and not this one.",
+		Name: "coordinatord_kafka_brokers_cut_off", Help: "Brokers that another daemon can reach and this one cannot.",
 	}, func() float64 {
 		return float64(len(p.reach.current().Elsewhere))
 	}), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "coordinatord_isolated", Help: "1 while this daemon names others as coordinators because it has no leader.",
+		Name: "coordinatord_isolated", Help: "1 while this daemon has no leader and sends clients to other daemons as their coordinators.",
 	}, func() float64 {
 		if p.directory.Table().Isolated() {
 			return 1

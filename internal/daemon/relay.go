@@ -12,14 +12,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// relays are the two halves by which the daemons of a cluster pass group requests to the one that leads. A single node has
-// neither.
+// relays are the sending and the receiving side of the relay, which forwards group requests to the leader. A single node has neither.
 type relays struct {
 	router *relay.Router
 	server *relay.Server
 }
 
-// openRelay prepares both before the store can make this node lead.
+// openRelay creates both sides before the store can make this node the leader.
 func (p *process) openRelay(registry *registry) {
 	metrics := relay.NewMetrics(registry)
 	port := p.peers.Load()
@@ -32,7 +31,7 @@ func (p *process) openRelay(registry *registry) {
 			Coordinator: p.loop.Load(), Timeout: p.cfg.RelayTimeout, Logger: log, Metrics: metrics,
 		}),
 		server: relay.NewServer(relay.ServerConfig{
-			NodeID: p.cfg.NodeID, Coordinator: p.loop.Load(), Members: p.members, Dial: port.Dial, Query: p.view(), Logger: log,
+			NodeID: p.cfg.NodeID, Coordinator: p.loop.Load(), Members: p.members, Dial: port.Dial, Query: p.serveForwardedHTTP(), Logger: log,
 		}),
 	}
 	port.Handle(peer.Relay, relays.router.Serve)
@@ -45,7 +44,7 @@ func (p *process) openRelay(registry *registry) {
 func (p *process) members() []relay.Member {
 	store := p.store.Load()
 	if store == nil {
-		return nil // openStore tells when there is one
+		return nil // openStore calls MembersChanged once the store is open
 	}
 	var members []relay.Member
 	for _, m := range store.Members() {
@@ -54,7 +53,7 @@ func (p *process) members() []relay.Member {
 	return members
 }
 
-// lead tells both halves that this node leads; the loop knows already.
+// lead notifies both sides that this node is the leader. The loop has been notified already.
 func (r *relays) lead(term uint64) {
 	if r != nil {
 		r.router.Lead(term)
@@ -62,7 +61,7 @@ func (r *relays) lead(term uint64) {
 	}
 }
 
-// resign tells both halves that it does not lead any more; the loop hears of it afterwards.
+// resign notifies both sides that this node is no longer the leader. The loop is notified afterwards.
 func (r *relays) resign() {
 	if r != nil {
 		r.router.Resign()
@@ -70,7 +69,7 @@ func (r *relays) resign() {
 	}
 }
 
-// opener returns what the gateway gives to each connection.
+// opener returns the source of the group request handler for each client connection.
 func (p *process) opener() gateway.Opener {
 	if relays := p.relay.Load(); relays != nil {
 		return relays.router.Open
@@ -78,7 +77,7 @@ func (p *process) opener() gateway.Opener {
 	return gateway.Always(local{p.loop.Load()})
 }
 
-// unpark answers requests that wait for other members: they could wait for minutes, and the daemon is stopping.
+// unpark fails the requests that wait for other members: they could wait for minutes, and the daemon is stopping.
 func (p *process) unpark() {
 	if relays := p.relay.Load(); relays != nil {
 		relays.router.Yield()
@@ -93,22 +92,23 @@ func (p *process) closeRelay() {
 	}
 }
 
-// errAlone is the error of a single node that is asked to look elsewhere.
+// errAlone is the error of forwardHTTP on a single node.
 var errAlone = errors.New("there is no other node")
 
-// elsewhere has the leader answer an HTTP view.
-func (p *process) elsewhere(ctx context.Context, target string) (status int, body []byte, err error) {
+// forwardHTTP has the leader serve an HTTP request.
+func (p *process) forwardHTTP(ctx context.Context, target string) (status int, body []byte, err error) {
 	if relays := p.relay.Load(); relays != nil {
 		return relays.router.Query(ctx, target)
 	}
 	return 0, nil, errAlone
 }
 
-// view answers HTTP views that other nodes were asked for. It does not look elsewhere, or two nodes could ask each other.
-func (p *process) view() func(ctx context.Context, target string) (status int, body []byte) {
+// serveForwardedHTTP returns the handler of HTTP requests that other nodes have forwarded. It does not forward them again, which could
+// form a loop.
+func (p *process) serveForwardedHTTP() func(ctx context.Context, target string) (status int, body []byte) {
 	handler := httpapi.Handler(p, httpapi.Options{}, p.log.Named("http"))
 	return func(ctx context.Context, target string) (int, []byte) {
-		a := &answer{header: make(http.Header), status: http.StatusOK}
+		a := &responseBuffer{header: make(http.Header), status: http.StatusOK}
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
 		if err != nil {
 			return http.StatusBadRequest, []byte("{\"error\":\"the path cannot be read\"}\n")
@@ -118,13 +118,13 @@ func (p *process) view() func(ctx context.Context, target string) (status int, b
 	}
 }
 
-// answer collects what a handler writes.
-type answer struct {
+// responseBuffer is an http.ResponseWriter that collects the response in memory.
+type responseBuffer struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (a *answer) Header() http.Header         { return a.header }
-func (a *answer) WriteHeader(status int)      { a.status = status }
-func (a *answer) Write(b []byte) (int, error) { return a.body.Write(b) }
+func (a *responseBuffer) Header() http.Header         { return a.header }
+func (a *responseBuffer) WriteHeader(status int)      { a.status = status }
+func (a *responseBuffer) Write(b []byte) (int, error) { return a.body.Write(b) }

@@ -12,11 +12,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 )
 
-// encrypted tells whether Kafka is reached by TLS.
+// encrypted reports whether connections to Kafka use TLS.
 func (s *Security) encrypted() bool { return strings.HasSuffix(s.Protocol, "SSL") }
 
-// open reads the files, which are read again when they change. lax takes a secret that others can write, with a warning: a daemon in use
-// goes on with what it had before this was looked at.
+// open reads the files, which are reloaded when they change. With lax, a secret that other users can write is accepted with a warning,
+// because earlier releases did not check file modes.
 func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 	out := gateway.Security{
 		Protocol:  s.Protocol,
@@ -33,7 +33,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 		}
 		out.PasswordFrom = new(password.Value)
 	}
-	if s.OAuthTokenFile != "" { // it need not be there yet: the gateway reads it at every login
+	if s.OAuthTokenFile != "" { // it need not exist yet: the gateway reads it at every login
 		if err := certs.Guarded(s.OAuthTokenFile); err != nil && !lax {
 			return out, fmt.Errorf("--kafka-sasl-oauth-token-file: %w", err)
 		}
@@ -51,7 +51,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 		}
 	}
 	if s.TLSCA != "" {
-		if from, err = certs.NewAuthorities(s.TLSCA, renewal(log, s.TLSCA)); err != nil {
+		if from, err = certs.NewAuthorities(s.TLSCA, logReload(log, s.TLSCA)); err != nil {
 			return out, fmt.Errorf("--kafka-tls-ca: %w", err)
 		}
 	}
@@ -69,7 +69,7 @@ func (s *Security) open(log *zap.Logger, lax bool) (gateway.Security, error) {
 	return out, nil
 }
 
-// ClientOptions returns what a Kafka client needs to connect and to log in so.
+// ClientOptions returns the options with which a Kafka client connects and authenticates as the daemon does.
 func (s *Security) ClientOptions() ([]kgo.Opt, error) {
 	security, err := s.open(zap.NewNop(), true)
 	if err != nil {

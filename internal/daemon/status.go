@@ -38,7 +38,7 @@ func (p *process) Cluster() httpapi.Cluster {
 
 // Kafka implements httpapi.Source.
 func (p *process) Kafka() httpapi.Kafka {
-	directory := p.shown.Load()
+	directory := p.sharedDirectory.Load()
 	if directory == nil {
 		return httpapi.Kafka{}
 	}
@@ -58,7 +58,7 @@ func (p *process) Reasons() []string {
 	phase := p.phase
 	p.mu.Unlock()
 	if phase == waitingForKafka {
-		if directory := p.shown.Load(); directory != nil && directory.Err() != nil {
+		if directory := p.sharedDirectory.Load(); directory != nil && directory.Err() != nil {
 			phase += ": " + directory.Err().Error()
 		}
 	}
@@ -78,7 +78,7 @@ func (p *process) Reasons() []string {
 	return reasons
 }
 
-// leaderless says that nobody coordinates the groups; empty: somebody does.
+// leaderless returns the reason for not being ready if no leader is known, and else "".
 func (p *process) leaderless() string {
 	if p.leads.Load() {
 		return ""
@@ -94,7 +94,7 @@ func (p *process) leaderless() string {
 	return fmt.Sprintf("no leader is known (Raft says %s): group requests are refused", state)
 }
 
-// bootstrap is the address that clients are told for the bootstrap listener.
+// bootstrap returns the advertised address of the bootstrap listener.
 func (p *process) bootstrap() string {
 	port := ""
 	if server := p.server.Load(); server != nil {

@@ -7,12 +7,12 @@ import (
 	"go.uber.org/zap"
 )
 
-// parkedGrace is how long a stop lets requests be answered by themselves before those that wait for other members (a
-// JoinGroup in a rebalance) are told to look for another coordinator. They could wait for minutes.
+// parkedGrace is how long a shutdown lets requests complete normally. After it, those that wait for other members (a JoinGroup in a
+// rebalance) are sent to another coordinator, because they could wait for minutes.
 const parkedGrace = 500 * time.Millisecond
 
-// stop stops whatever start has started: first what clients reach, last what keeps their state. It fails nothing that is
-// acknowledged: a commit is answered once it is on disk.
+// stop stops the components that start has started: first the listeners, last the storage. No acknowledged data is lost, because a
+// commit is acknowledged only once it is on disk.
 func (p *process) stop() {
 	p.enter("stopping")
 	close(p.draining)
@@ -25,7 +25,7 @@ func (p *process) stop() {
 	if server := p.server.Load(); server != nil {
 		unpark := time.AfterFunc(parkedGrace, p.unpark)
 		if err := server.Shutdown(ctx); err != nil {
-			p.log.Warn("some requests were not answered in time", zap.Duration("stop_timeout", p.cfg.StopTimeout))
+			p.log.Warn("some requests were still in flight at the end of --stop-timeout", zap.Duration("stop_timeout", p.cfg.StopTimeout))
 		}
 		unpark.Stop()
 	}
@@ -36,11 +36,11 @@ func (p *process) stop() {
 	p.flushMirror(ctx)
 	p.nodes.Close()
 	if store := p.store.Load(); store != nil {
-		p.saveBrokers(true)
-		// The copy is written in a time of its own: a drain that took all of its own must not cost it.
+		p.saveCaches(true)
+		// Closing the store has its own timeout, so that the materialised copy is written even if draining has used up --stop-timeout.
 		ctx, cancel := context.WithTimeout(context.Background(), p.cfg.StopTimeout+time.Second)
 		if err := store.Close(ctx); err != nil {
-			p.log.Error("the log was not closed in order; the next start repeats what it can from it", zap.Error(err))
+			p.log.Error("cannot close the Raft log cleanly; the next start replays it", zap.Error(err))
 		}
 		cancel()
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/principal"
 )
 
-// ClientTLS is how clients' connections are encrypted.
+// ClientTLS configures TLS for client connections.
 type ClientTLS struct {
 	Cert       string // --tls-cert, PEM with the chain; empty: clients are not encrypted
 	Key        string // --tls-key, PEM
 	Mode       string // --tls-mode: required, or optional for plaintext on the same ports
 	MinVersion string // --tls-min-version: 1.2 or 1.3
 	ClientAuth string // --tls-client-auth: none, requested or required
-	ClientCA   string // --tls-client-ca, PEM: whose certificates clients may show
+	ClientCA   string // --tls-client-ca, PEM: the CA of the clients' certificates
 
 	ClientPrincipal string // --tls-client-principal: login, or certificate for clients that do not log in
 	MappingRules    string // --tls-principal-mapping-rules, in Kafka's syntax; with certificate
 }
 
-// The words of --tls-mode, --tls-min-version and --tls-client-auth.
+// The values of --tls-mode, --tls-min-version and --tls-client-auth.
 var (
 	tlsModes    = map[string]bool{"required": false, "optional": true}
 	tlsVersions = map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
@@ -48,18 +48,18 @@ func (t *ClientTLS) validate() error {
 	}
 	switch {
 	case t.Cert == "" && t.Key != "", t.Cert != "" && t.Key == "":
-		return bad("TLS for clients takes a certificate and its key", "tls-cert", "tls-key")
+		return bad("TLS for clients needs a certificate and its key", "tls-cert", "tls-key")
 	case t.Cert == "" && (t.Mode != "required" || t.ClientAuth != "none" || t.ClientCA != ""):
 		return bad("TLS for clients is off without a certificate", "tls-cert")
 	case t.ClientAuth != "none" && t.ClientCA == "":
-		return bad("the authority of the clients' certificates is needed", "tls-client-ca")
+		return bad("the CA of the clients' certificates is required", "tls-client-ca")
 	case t.ClientAuth == "none" && t.ClientCA != "":
-		return bad("clients are not asked for certificates: set it to requested or required", "tls-client-auth")
+		return bad("client certificates are not requested: set it to requested or required", "tls-client-auth")
 	}
 	return t.validatePrincipal()
 }
 
-// The words of --tls-client-principal.
+// The values of --tls-client-principal.
 const (
 	principalLogin       = "login"
 	principalCertificate = "certificate"
@@ -70,13 +70,13 @@ func (t *ClientTLS) validatePrincipal() error {
 	case t.ClientPrincipal != principalLogin && t.ClientPrincipal != principalCertificate:
 		return bad(fmt.Sprintf("%q is not known; it is login or certificate", t.ClientPrincipal), "tls-client-principal")
 	case t.ClientPrincipal == principalLogin && t.MappingRules != principal.Default:
-		return bad("the names in certificates play no part: set it to certificate", "tls-client-principal")
+		return bad("the mapping rules apply only to certificates: set it to certificate", "tls-client-principal")
 	case t.ClientPrincipal == principalLogin:
 		return nil
 	case t.ClientAuth != "required":
-		return bad("a client without a certificate would be nobody: set it to required", "tls-client-auth")
+		return bad("a client without a certificate would have no principal: set it to required", "tls-client-auth")
 	case t.Mode != "required":
-		return bad("a client without TLS would be nobody: set it to required", "tls-mode")
+		return bad("a client without TLS would have no principal: set it to required", "tls-mode")
 	}
 	if _, err := principal.Parse(t.MappingRules); err != nil {
 		return bad(err.Error(), "tls-principal-mapping-rules")
@@ -84,7 +84,7 @@ func (t *ClientTLS) validatePrincipal() error {
 	return nil
 }
 
-// principal returns what says which of Kafka's users a client is; nil: clients log in.
+// principal returns the function that maps a client's certificate to its Kafka principal; nil: clients authenticate by SASL.
 func (t *ClientTLS) principal() *func(*x509.Certificate) (string, error) {
 	if t.ClientPrincipal != principalCertificate {
 		return nil
@@ -110,7 +110,7 @@ func (t *ClientTLS) open(log *zap.Logger) (gateway.TLS, error) {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Certificate(), nil },
 	}
 	if t.ClientCA != "" {
-		from, err := certs.NewAuthorities(t.ClientCA, renewal(log, t.ClientCA))
+		from, err := certs.NewAuthorities(t.ClientCA, logReload(log, t.ClientCA))
 		if err != nil {
 			return gateway.TLS{}, fmt.Errorf("--tls-client-ca: %w", err)
 		}
@@ -124,10 +124,10 @@ func (t *ClientTLS) open(log *zap.Logger) (gateway.TLS, error) {
 	return gateway.TLS{Config: config, Optional: tlsModes[t.Mode]}, nil
 }
 
-// openPair reads the certificate and the key of two settings that begin alike, and warns of a key that others can read. lax takes one
-// that they can write, too, with a warning.
+// openPair reads the files of the flags --SETTINGS-cert and --SETTINGS-key, and warns if other users can read the key. With lax, a key
+// that they can write is also accepted with a warning.
 func openPair(log *zap.Logger, settings, cert, key string, lax bool) (*certs.Pair, error) {
-	pair, err := certs.NewPair(cert, key, lax, renewal(log, cert))
+	pair, err := certs.NewPair(cert, key, lax, logReload(log, cert))
 	if err != nil {
 		return nil, fmt.Errorf("--%[1]s-cert, --%[1]s-key: %[2]w", settings, err)
 	}
@@ -135,21 +135,21 @@ func openPair(log *zap.Logger, settings, cert, key string, lax bool) (*certs.Pai
 	return pair, nil
 }
 
-// renewal says in the log what became of a file that has changed.
-func renewal(log *zap.Logger, file string) func(error) {
+// logReload returns a callback that logs the outcome of reloading a file.
+func logReload(log *zap.Logger, file string) func(error) {
 	return func(err error) {
 		switch {
 		case errors.Is(err, certs.ErrUnused):
 			log.Warn("a block of a PEM file is not used", zap.Error(err))
 		case err != nil:
-			log.Warn("a file has changed and cannot be used: what was read before stays", zap.String("file", file), zap.Error(err))
+			log.Warn("cannot reload a changed file; its previous contents stay in use", zap.String("file", file), zap.Error(err))
 		default:
-			log.Info("the changed file is used now", zap.String("file", file))
+			log.Info("reloaded a changed file", zap.String("file", file))
 		}
 	}
 }
 
-// registerExpiries adds when each of the daemon's certificates ends, so that an alarm can come before.
+// registerExpiries adds the expiry time of each of the daemon's certificates, for alerts.
 func (c *Config) registerExpiries(reg prometheus.Registerer) {
 	registered := make(map[string]bool) // one file may serve several ports
 	for _, f := range []struct{ cert, key string }{
@@ -160,11 +160,11 @@ func (c *Config) registerExpiries(reg prometheus.Registerer) {
 		}
 		pair, err := certs.NewPair(f.cert, f.key, true, nil)
 		if err != nil {
-			continue // the port that it is for says so
+			continue // reported when its listener is opened
 		}
 		registered[f.cert] = true
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "coordinatord_tls_certificate_expiry_timestamp_seconds", Help: "When a certificate ends, in Unix time.", ConstLabels: prometheus.Labels{"file": f.cert},
+			Name: "coordinatord_tls_certificate_expiry_timestamp_seconds", Help: "When a certificate expires, in Unix time.", ConstLabels: prometheus.Labels{"file": f.cert},
 		}, func() float64 { return float64(pair.Expires().Unix()) }))
 	}
 }

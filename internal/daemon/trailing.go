@@ -2,8 +2,8 @@ package daemon
 
 import "go.uber.org/zap"
 
-// minTrailing is how many log entries a cluster keeps behind a snapshot at least. With a few, each daemon that is a moment behind when
-// a snapshot is taken has to load the whole state.
+// minTrailing is the least number of log entries that a cluster keeps behind a snapshot. With fewer, every daemon that lags slightly
+// when a snapshot is taken has to load the whole state.
 const minTrailing = 100
 
 // trailingLogs is --raft-trailing-logs, 0 for the default. A value too low for a cluster is raised, not refused, so that existing

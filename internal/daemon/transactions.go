@@ -37,8 +37,8 @@ func commonTransactionVersion(im *nodes.Image, members []raftstore.Member, last 
 	return level
 }
 
-// kafkaTransactionVersion returns the highest level that the brokers allow: 1 takes DescribeTransactions (Kafka 3.0), and 2 the EndTxn
-// that raises the epoch (Kafka 4.0).
+// kafkaTransactionVersion returns the highest level that the brokers support: 1 needs DescribeTransactions (Kafka 3.0), and 2 the
+// EndTxn that raises the epoch (Kafka 4.0).
 func kafkaTransactionVersion(directory *kafka.Directory) int16 {
 	const endTxnRaisesEpoch = 5
 	level := int16(maxTransactionVersion)

@@ -16,20 +16,20 @@ import (
 
 // How long Kafka may take to create its internal topics.
 const (
-	startProbePatience = 15 * time.Second
-	checkProbePatience = 10 * time.Second
+	startProbeTimeout = 15 * time.Second
+	checkProbeTimeout = 10 * time.Second
 )
 
 var errOldKafka = errors.New("the brokers lack DescribeTransactions, which came with Kafka 3.0")
 
-// probeMarkers logs once, after the start, what keeps the daemon from reading transaction markers. It waits out an absent Kafka.
+// probeMarkers logs once, after the start, if the daemon cannot read transaction markers. It retries while Kafka is unreachable.
 func (p *process) probeMarkers() {
 	for p.cfg.TransactionVersion > 0 && p.ctx.Err() == nil {
 		if kafkaTransactionVersion(p.directory) == 0 {
 			p.log.Warn("transactional offset commits are not offered: " + errOldKafka.Error())
 			return
 		}
-		ctx, cancel := context.WithTimeout(p.ctx, startProbePatience)
+		ctx, cancel := context.WithTimeout(p.ctx, startProbeTimeout)
 		err := txn.ProbeMarkers(ctx, p.txns)
 		cancel()
 		switch {
@@ -42,8 +42,8 @@ func (p *process) probeMarkers() {
 	}
 }
 
-// CheckTransactions says whether Kafka lets a daemon with this configuration serve the transactions of a transactional id in a
-// group. It leaves a wrong configuration and an absent Kafka to [Check].
+// CheckTransactions checks that Kafka lets a daemon with this configuration serve the transactions of a transactional id in a group.
+// It leaves an invalid configuration and an unreachable Kafka to [Check].
 func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *zap.Logger) (findings []gateway.Finding) {
 	security, err := cfg.Security.open(zap.NewNop(), raftstore.Used(cfg.DataDir))
 	if err != nil || cfg.TransactionVersion == 0 {
@@ -60,7 +60,7 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	brokers := txn.NewBrokers(directory)
 	defer brokers.Close()
 	probe := func(success string, try func(context.Context) error) {
-		ctx, cancel := context.WithTimeout(ctx, checkProbePatience)
+		ctx, cancel := context.WithTimeout(ctx, checkProbeTimeout)
 		defer cancel()
 		finding := gateway.Finding{OK: true, Text: success}
 		if err := try(ctx); err != nil {

@@ -16,7 +16,7 @@ import (
 
 const gateWarnEvery = 30 * time.Second
 
-// gate is a [txn.Gate] that passes everything while an older release could lead.
+// gate is a [txn.Gate] that is bypassed while an older release could be the leader.
 type gate struct {
 	*txn.Gate
 	p   *process
@@ -33,7 +33,7 @@ func (p *process) newGate() gateway.TransactionGate {
 	}
 	return gate{p: p, log: log, Gate: txn.NewGate(txn.GateConfig{
 		Kafka: p.txns, Clock: coordinator.SystemClock{}, Alone: !p.cfg.clustered(),
-		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.settle,
+		Timeout: timeout, History: p.loop.Load().TxnHistory, Settle: p.awaitOutcome,
 		Offered: func() bool { return p.transactionVersion() > 0 }, Isolated: func() bool { return p.directory.Table().Isolated() },
 	})}
 }
@@ -60,28 +60,29 @@ func (g gate) InitProducerID(ctx context.Context, id string, broker int32, forwa
 	return g.report(id, g.Gate.InitProducerID(ctx, id, broker, forward))
 }
 
-func (g gate) report(id string, settled bool) bool {
-	if !settled {
+func (g gate) report(id string, replicated bool) bool {
+	if !replicated {
 		g.log.Warn("the leader has not replicated the outcome of a transaction within --relay-timeout; its producer tries again",
 			zap.String("transactional_id", id))
 	}
-	return settled
+	return replicated
 }
 
-// settle sends a gate's request to the leader, the way that group requests go.
-func (p *process) settle(ctx context.Context, msg kmsg.Request, broker int32) bool {
+// awaitOutcome sends a gate's request to the leader by the path of group requests, and reports whether the leader has replicated the
+// outcome of the transaction.
+func (p *process) awaitOutcome(ctx context.Context, msg kmsg.Request, broker int32) bool {
 	local, ended := p.opener()()
 	defer ended()
-	answered := make(chan kmsg.Response, 1)
-	req := wire.NewRequest(msg, "", "", broker, func(resp kmsg.Response) { answered <- resp })
+	responses := make(chan kmsg.Response, 1)
+	req := wire.NewRequest(msg, "", "", broker, func(resp kmsg.Response) { responses <- resp })
 	req.Body = msg.AppendTo(nil)
 	local.Serve(req)
 	select {
 	case <-ctx.Done():
 		return false
-	case answer := <-answered:
+	case got := <-responses:
 		resp := msg.ResponseKind()
-		if answer == nil || resp.ReadFrom(answer.AppendTo(nil)) != nil { // a follower gets the answer encoded
+		if got == nil || resp.ReadFrom(got.AppendTo(nil)) != nil { // on a follower the response arrives encoded
 			return false
 		}
 		switch resp := resp.(type) {

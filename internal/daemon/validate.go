@@ -14,15 +14,15 @@ import (
 
 // Bounds of settings, inclusive.
 const (
-	maxPorts     = 1024 // of --broker-ports: each is a listener for the daemon's whole life
-	minViewCache = 16 << 20
-	minRequest   = 1 << 10   // socket.request.max.bytes below this would refuse ordinary joins
-	maxRights    = time.Hour // of --authorization-cache: a right that was taken away lives on that long
-	minRefresh   = 100 * time.Millisecond
-	minPeriod    = time.Millisecond     // between two writings of the copy of the state
-	minSnapshots = 5 * time.Millisecond // between two looks whether a snapshot is due: Raft takes no less
+	maxPorts              = 1024 // of --broker-ports: each is a listener for the daemon's whole life
+	minViewCache          = 16 << 20
+	minRequest            = 1 << 10   // socket.request.max.bytes below this would refuse ordinary joins
+	maxAuthorizationCache = time.Hour // of --authorization-cache: a revoked permission stays in effect that long
+	minRefresh            = 100 * time.Millisecond
+	minPeriod             = time.Millisecond     // between two writes of the materialised copy
+	minSnapshots          = 5 * time.Millisecond // between two checks whether a snapshot is due; Raft's own minimum
 
-	minHeartbeat = 50 * time.Millisecond // below this a busy machine alone makes elections
+	minHeartbeat = 50 * time.Millisecond // below this a busy machine alone causes elections
 	maxHeartbeat = time.Minute
 	maxBrokerID  = math.MaxInt32 - maxPorts
 )
@@ -42,7 +42,7 @@ func bad(reason string, keys ...string) error { return &ConfigError{Keys: keys, 
 func (c *Config) validateNode() error {
 	switch {
 	case c.NodeID < 1:
-		return bad("the node id is at least 1", "node-id")
+		return bad("the node id must be at least 1", "node-id")
 	case c.DataDir == "":
 		return bad("a directory for the daemon's state is required", "data-dir")
 	}
@@ -54,14 +54,14 @@ func (c *Config) validateNode() error {
 		val, min time.Duration
 	}{{"raft-snapshot-interval", c.Raft.SnapshotInterval, minSnapshots}, {"raft-write-behind", c.Raft.WriteBehind, minPeriod}} {
 		if d.val < d.min {
-			return bad(fmt.Sprintf("it is at least %v", d.min), d.key)
+			return bad(fmt.Sprintf("it must be at least %v", d.min), d.key)
 		}
 	}
 	if t := c.Raft.HeartbeatTimeout; t < minHeartbeat || t > maxHeartbeat {
-		return bad(fmt.Sprintf("it is between %v and %v", minHeartbeat, maxHeartbeat), "raft-heartbeat-timeout")
+		return bad(fmt.Sprintf("it must be between %v and %v", minHeartbeat, maxHeartbeat), "raft-heartbeat-timeout")
 	}
 	if c.Raft.SnapshotThreshold < 1 {
-		return bad("it is at least 1", "raft-snapshot-threshold")
+		return bad("it must be at least 1", "raft-snapshot-threshold")
 	}
 	return c.validateCluster()
 }
@@ -124,7 +124,7 @@ func (c *Config) validateListeners() error {
 		return err
 	}
 	if c.AdvertiseHost == "" {
-		return bad("clients must be told a host name", "advertise-host")
+		return bad("a host name is required", "advertise-host")
 	}
 	if strings.ContainsAny(c.AdvertiseHost, " \t/,@") || strings.Contains(c.AdvertiseHost, ":") && net.ParseIP(c.AdvertiseHost) == nil {
 		return bad(fmt.Sprintf("%q is not a host name; it has no port, the ports come from --listen and --broker-ports", c.AdvertiseHost), "advertise-host")
@@ -136,10 +136,10 @@ func (c *Config) validateListeners() error {
 		return bad(fmt.Sprintf("%d ports are more than the %d that can be bound", n, maxPorts), "broker-ports")
 	}
 	if c.AdvertiseReturnDelay < 0 {
-		return bad("it is not negative", "advertise-return-delay")
+		return bad("it must not be negative", "advertise-return-delay")
 	}
 	if c.FirstBrokerID < AnyBrokerID || c.FirstBrokerID > maxBrokerID {
-		return bad("a broker id is at least 0", "first-broker-id")
+		return bad("a broker id must be at least 0", "first-broker-id")
 	}
 	for _, a := range []struct{ key, addr string }{{"listen", c.Listen}, {"http", c.HTTP}} {
 		if a.addr == "" && a.key == "http" {
@@ -156,7 +156,7 @@ func (c *Config) validateListeners() error {
 	if c.HTTP != "" {
 		lp, _ := splitPort(c.Listen)
 		if hp, _ := splitPort(c.HTTP); hp != 0 && hp == lp {
-			return bad(fmt.Sprintf("both want port %d", hp), "listen", "http")
+			return bad(fmt.Sprintf("both use port %d", hp), "listen", "http")
 		}
 	}
 	if c.Pprof && c.HTTP == "" {
@@ -192,19 +192,19 @@ func (c *Config) validateKafka() error {
 		}
 	}
 	if c.Migration.Interval < minMirrorInterval {
-		return bad(fmt.Sprintf("it is at least %v", minMirrorInterval), "mirror-interval")
+		return bad(fmt.Sprintf("it must be at least %v", minMirrorInterval), "mirror-interval")
 	}
 	if c.KafkaRefresh < minRefresh {
-		return bad(fmt.Sprintf("it is at least %v: each look costs every broker a request", minRefresh), "kafka-refresh-interval")
+		return bad(fmt.Sprintf("it must be at least %v: each refresh sends a request to every broker", minRefresh), "kafka-refresh-interval")
 	}
 	if c.Security.Protocol == "SSL" && c.Security.TLSCert != "" {
-		return bad("every client would be the daemon's own user at Kafka, which knows clients of SSL by the certificate: use SASL_SSL, with which each logs in", "kafka-tls-cert", "kafka-security-protocol")
+		return bad("Kafka identifies SSL clients by their certificate, so every client would have the daemon's principal: use SASL_SSL, with which each client authenticates itself", "kafka-tls-cert", "kafka-security-protocol")
 	}
 	if c.TLS.ClientPrincipal == principalCertificate && (c.Security.Protocol == "PLAINTEXT" || c.Security.Protocol == "SSL") {
 		return bad("the daemon logs clients in at Kafka, and the protocol "+c.Security.Protocol+" has no login: use SASL_PLAINTEXT or SASL_SSL", "tls-client-principal", "kafka-security-protocol")
 	}
-	if c.AuthorizationCache < 0 || c.AuthorizationCache > maxRights {
-		return bad(fmt.Sprintf("it is between 0 and %v", maxRights), "authorization-cache")
+	if c.AuthorizationCache < 0 || c.AuthorizationCache > maxAuthorizationCache {
+		return bad(fmt.Sprintf("it must be between 0 and %v", maxAuthorizationCache), "authorization-cache")
 	}
 	return c.Security.Validate()
 }
@@ -303,11 +303,11 @@ func (c *Config) validateLimits() error {
 	case c.TransactionVersion < 0 || c.TransactionVersion > maxTransactionVersion:
 		return bad(fmt.Sprintf("%d is not 0, 1 or 2", c.TransactionVersion), "transaction-version")
 	case c.ViewCacheBytes < minViewCache:
-		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it is at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
+		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it must be at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
 	case c.SocketRequestMaxBytes < minRequest:
-		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it is at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
+		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it must be at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
 	case c.StopTimeout < 0:
-		return bad("it is not negative", "stop-timeout")
+		return bad("it must not be negative", "stop-timeout")
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// growthTimeout bounds one attempt to record a growth; it rides out an election.
+// growthTimeout bounds one attempt to record a growth. It is longer than an election.
 const growthTimeout = 15 * time.Second
 
-// growViews has each view follow its topic. Every daemon does, through the one that leads, so that nothing depends on which of them hears
-// of a growth first, or on a leader's staying. An attempt that fails is repeated after the next check.
+// growViews extends each view when its topic gains partitions. Every daemon does so, through the leader, so that it does not matter
+// which daemon notices the growth first, or whether the leader changes. A failed attempt is repeated after the next check.
 func (p *process) growViews() {
 	var failed map[[16]byte]string // by view: the error that was logged last
 	for {
@@ -53,7 +53,7 @@ func (p *process) growView(v *view.View) error {
 	return p.views.Grow(ctx, v, p.directory.NewLogStarts(ctx, v, partitions))
 }
 
-// viewWarnings returns what needs an operator's attention in a view that serves.
+// viewWarnings returns the warnings for a view that is serving.
 func (p *process) viewWarnings(d *kafka.Directory, v *view.View) (warnings []string) {
 	if partitions := d.TopicPartitions(v); partitions > v.RealPartitions() {
 		warning := fmt.Sprintf("it shows %d of the %d partitions of its topic, until the growth is recorded", v.RealPartitions(), partitions)

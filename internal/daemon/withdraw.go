@@ -10,31 +10,31 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
-// Bounds of the parts of an orderly stop in a cluster, each within --stop-timeout.
+// Timeouts of the steps of a graceful shutdown in a cluster, all within --stop-timeout.
 const (
-	withdrawTimeout = 2 * time.Second       // of telling the cluster: after a death it finds out in that time by itself
-	toldTimeout     = time.Second           // for the other daemons to tell clients the new addresses
-	toldPause       = 10 * time.Millisecond // between questions whether they do
+	withdrawTimeout    = 2 * time.Second       // of announcing the shutdown; the cluster detects a crash in about that time
+	propagationTimeout = time.Second           // for the other daemons to advertise the new addresses
+	propagationPause   = 10 * time.Millisecond // between two checks of that
 )
 
-// withdraw has the others take over while this daemon still serves: clients are told other addresses, another node leads, and
-// then the clients go.
+// withdraw lets the other daemons take over while this one still serves: other addresses are advertised, leadership is transferred,
+// and then the clients reconnect.
 func (p *process) withdraw(ctx context.Context) {
 	self := p.self()
 	self.Draining = true
-	tell, cancel := context.WithTimeout(ctx, withdrawTimeout)
-	err := p.admin.Announce(tell, self)
+	bounded, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	err := p.admin.Announce(bounded, self)
 	cancel()
 	if err != nil {
-		p.log.Warn("the cluster could not be told that this daemon stops; it will find out", zap.Error(err))
+		p.log.Warn("cannot announce the shutdown to the cluster, which will detect it by timeout", zap.Error(err))
 	} else {
-		p.awaitTold(ctx, &self)
+		p.awaitPropagated(ctx, &self)
 	}
 	p.store.Load().HandOver(ctx)
 	if err != nil || !p.replaced() {
 		return
 	}
-	// What is left of the time then is for what is still asked.
+	// A fifth of the remaining time is reserved for the requests that are still in flight afterwards.
 	deadline, _ := ctx.Deadline()
 	ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*4/5)
 	defer cancel()
@@ -52,11 +52,11 @@ func (p *process) withdraw(ctx context.Context) {
 	unpark := time.AfterFunc(parkedGrace, p.unpark)
 	defer unpark.Stop()
 	if left := p.server.Load().Depart(ctx); left > 0 {
-		p.log.Info("some clients did not go to other daemons by themselves", zap.Int("connections", left))
+		p.log.Info("some clients did not reconnect to other daemons before the shutdown", zap.Int("connections", left))
 	}
 }
 
-// replaced tells whether clients are told another daemon's address for each broker, so that it is of use if they go.
+// replaced reports whether another daemon is advertised for every broker, so that clients can reconnect elsewhere.
 func (p *process) replaced() bool {
 	self := p.self()
 	im, _ := p.nodes.Image()
@@ -69,10 +69,10 @@ func (p *process) replaced() bool {
 	return len(ids) > 0
 }
 
-// awaitTold waits until what this daemon has said of itself is known to all daemons that answer, itself included: clients are told
-// by any of them.
-func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
-	ctx, cancel := context.WithTimeout(ctx, toldTimeout)
+// awaitPropagated waits until all reachable daemons, including this one, have applied this daemon's announcement, because any of them
+// may serve Metadata.
+func (p *process) awaitPropagated(ctx context.Context, self *nodes.Node) {
+	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	im, changed := p.nodes.Image()
 	for !im.HasAnnouncement(self) {
@@ -95,7 +95,7 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 					return
 				}
 				select {
-				case <-time.After(toldPause):
+				case <-time.After(propagationPause):
 				case <-ctx.Done():
 					return
 				}
@@ -105,8 +105,8 @@ func (p *process) awaitTold(ctx context.Context, self *nodes.Node) {
 	wg.Wait()
 }
 
-// report is this daemon's answer about itself.
+// report returns this daemon's status for other daemons.
 func (p *process) report() nodes.Report {
 	im, _ := p.nodes.Image()
-	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence, Answered: p.reach.answered()}
+	return nodes.Report{Node: p.self(), Sequence: im.Sequence, Views: p.views.Image().Sequence, Answered: p.reach.responsive()}
 }

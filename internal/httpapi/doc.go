@@ -1,3 +1,3 @@
-// Package httpapi serves the operator's HTTP: metrics, liveness, readiness and the JSON views under /v1/. It knows the
-// shapes of the answers and nothing of where they come from ([Source]); the command line decodes the same types.
+// Package httpapi serves the operator's HTTP API: metrics, liveness, readiness and the JSON endpoints under /v1/. It defines the types
+// of the responses, and gets their data from a [Source]. The command line decodes the same types.
 package httpapi

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// limit bounds how many connections are open at once: what comes beyond waits in the system's queue.
+// limit bounds the number of open connections. Further ones wait in the kernel's accept queue.
 func limit(ln net.Listener, n int) net.Listener {
 	return &limitListener{Listener: ln, slots: make(chan struct{}, n), done: make(chan struct{})}
 }

@@ -23,7 +23,7 @@ type Worker struct {
 type RangePartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	// LowWatermark is what a plain client sees as committed; High is how far the keys are that are furthest.
+	// LowWatermark is the committed offset as a plain client sees it; High is the highest offset of the frontier.
 	LowWatermark int64          `json:"low_watermark"`
 	High         int64          `json:"high"`
 	LowSince     *time.Time     `json:"low_since,omitempty"` // when the low watermark last moved
@@ -32,17 +32,17 @@ type RangePartition struct {
 	Lag          *int64         `json:"lag,omitempty"`
 	Frontier     []Step         `json:"frontier"`
 	Ranges       []Range        `json:"ranges"`
-	Workers      []WorkerOffset `json:"workers"` // those that hold something of it
+	Workers      []WorkerOffset `json:"workers"` // those that hold a range of it
 }
 
-// Step is how far the slots are processed from Lo up to the next step.
+// Step is the offset up to which the slots from Lo to the next step are processed.
 type Step struct {
 	Lo          uint32 `json:"lo"`
 	Offset      int64  `json:"offset"`
 	LeaderEpoch int32  `json:"leader_epoch"` // -1: none
 }
 
-// Range is who holds the slots from Lo to Hi, both included, and what goes on with them.
+// Range is the owner and the state of the slots from Lo to Hi, inclusive.
 type Range struct {
 	Lo       uint32     `json:"lo"`
 	Hi       uint32     `json:"hi"`
@@ -52,13 +52,13 @@ type Range struct {
 	Lease    uint64     `json:"lease,omitempty"`
 	State    string     `json:"state"` // free, owned, draining, returning
 	Since    *time.Time `json:"since,omitempty"`
-	Until    *int64     `json:"until,omitempty"` // while draining: the offset up to which the worker goes on
-	Offset   int64      `json:"offset"`          // the least of the frontier in it
+	Until    *int64     `json:"until,omitempty"` // while draining: the offset up to which the worker continues
+	Offset   int64      `json:"offset"`          // the lowest offset of the frontier in the range
 	Target   string     `json:"target,omitempty"`
-	Reason   string     `json:"reason,omitempty"` // what it waits for
+	Reason   string     `json:"reason,omitempty"` // why it is waiting
 }
 
-// WorkerOffset is how far a worker is in a partition: all that it holds there is processed up to the offset.
+// WorkerOffset is a worker's progress in a partition: all of its ranges there are processed up to the offset.
 type WorkerOffset struct {
 	Worker   string `json:"worker"`
 	MemberID string `json:"member_id"`
@@ -66,14 +66,14 @@ type WorkerOffset struct {
 	Lag      *int64 `json:"lag,omitempty"`
 }
 
-// KeyQuery asks where a key is.
+// KeyQuery is a request for the owner of a key.
 type KeyQuery struct {
 	Group, Topic string
 	Key          []byte // not nil
 	Partition    int32  // -1: search for the key
 }
 
-// Key is the answer of GET /v1/groups/{group}/key.
+// Key is the response to GET /v1/groups/{group}/key.
 type Key struct {
 	Group       string `json:"group"`
 	Topic       string `json:"topic"`
@@ -81,7 +81,7 @@ type Key struct {
 	PartitionBy string `json:"partition_by"` // "given"; "murmur2": as the Java client's default partitioner; "records": found elsewhere
 	Slot        uint32 `json:"slot"`
 	SlotHex     string `json:"slot_hex"`
-	// Range is who holds the slot. In a classic group it is all of the partition.
+	// Range is the range that contains the slot. In a classic group it is the whole partition.
 	Range    Range  `json:"range"`
 	Frontier int64  `json:"frontier"` // each record of the slot below it is processed; -1: nothing is committed
 	LogEnd   *int64 `json:"log_end,omitempty"`

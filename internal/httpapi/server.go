@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi/page"
 )
 
-// Bounds of the server.
+// Limits of the server.
 const (
 	headerTimeout  = 5 * time.Second
 	readTimeout    = 10 * time.Second
@@ -25,23 +25,23 @@ const (
 	maxHeaderBytes = MaxTargetBytes + 16<<10
 	maxBodyBytes   = 64 << 10
 	maxConnections = 256
-	viewTimeout    = 10 * time.Second // of one JSON view
-	profileTimeout = 5 * time.Minute  // a CPU profile or trace takes as long as it is asked to
+	requestTimeout = 10 * time.Second // of one JSON endpoint
+	profileTimeout = 5 * time.Minute  // a CPU profile or trace takes as long as its request says
 )
 
-// ErrUnavailable is wrapped by a [Source] that cannot answer now.
+// ErrUnavailable is wrapped by a [Source] that is temporarily unable to respond.
 var ErrUnavailable = errors.New("not available now")
 
-// ErrNotFound is wrapped by a [Source] that was asked for something that is not there.
+// ErrNotFound is wrapped by a [Source] if the requested group, topic or partition does not exist.
 var ErrNotFound = errors.New("there is no")
 
-// Source answers the views. Its methods are called from many goroutines.
+// Source supplies the data of the JSON endpoints. Its methods are called from many goroutines.
 type Source interface {
 	Cluster() Cluster
 	Kafka() Kafka
 	// Views returns ok false while they are not known.
 	Views() (views []View, ok bool)
-	// Reasons says why the daemon is not ready; none: it is.
+	// Reasons returns why the daemon is not ready; none if it is ready.
 	Reasons() []string
 	Groups(ctx context.Context) ([]GroupSummary, error)
 	// Group returns ok false where there is no such group.
@@ -50,19 +50,19 @@ type Source interface {
 	Key(ctx context.Context, q KeyQuery) (Key, error)
 }
 
-// Options says what is served besides the views.
+// Options configures the server beyond its JSON endpoints.
 type Options struct {
 	Metrics http.Handler // GET /metrics
-	// Elsewhere, if not nil, has another daemon answer a path with its query when the [Source] cannot; the body is JSON. An error
-	// means that there is none that could.
-	Elsewhere func(ctx context.Context, target string) (status int, body []byte, err error)
-	Pprof     bool // /debug/pprof/
-	// Token returns what everybody has to show who asks for more than whether the daemon lives and is ready; nil: nothing.
+	// Forward, if not nil, has another daemon serve a path with its query when the [Source] is unavailable; the body is JSON. An error
+	// means that no daemon could.
+	Forward func(ctx context.Context, target string) (status int, body []byte, err error)
+	Pprof   bool // /debug/pprof/
+	// Token returns the bearer token that all requests need, except liveness and readiness; nil: none.
 	Token func() string
-	TLS   *tls.Config // how [Serve] encrypts, with GetCertificate; nil: not at all
-	// Addresses answers GET /v1/addresses. May be nil.
+	TLS   *tls.Config // for [Serve], with GetCertificate; nil: plaintext
+	// Addresses serves GET /v1/addresses. May be nil.
 	Addresses func() Addresses
-	// Loopback says that the listener is on loopback, which [Serve] finds out by itself.
+	// Loopback means that the listener is on loopback. [Serve] detects that itself.
 	Loopback bool
 }
 
@@ -100,13 +100,13 @@ func Serve(ln net.Listener, src Source, opts Options, log *zap.Logger) *Server {
 			serve = func(ln net.Listener) error { return s.http.ServeTLS(ln, "", "") }
 		}
 		if err := serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("HTTP has stopped", zap.Error(err))
+			log.Error("the HTTP server has failed", zap.Error(err))
 		}
 	}()
 	return s
 }
 
-// Close waits for answers that are on their way until ctx ends.
+// Close stops the server, and waits for requests in flight until ctx ends.
 func (s *Server) Close(ctx context.Context) {
 	if err := s.http.Shutdown(ctx); err != nil {
 		_ = s.http.Close()
@@ -116,19 +116,19 @@ func (s *Server) Close(ctx context.Context) {
 
 // Handler returns the routes.
 func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
-	v := &views{src: src, elsewhere: opts.Elsewhere, log: log}
+	h := &handlers{src: src, forward: opts.Forward, log: log}
 	mux := http.NewServeMux()
 	get := func(path string, h http.Handler) {
-		// A pattern with a method would leave 405 to the mux, whose answer is no JSON.
+		// A pattern with a method would leave 405 to the mux, whose response is not JSON.
 		mux.Handle(path, onlyGet(h))
 	}
-	get("/livez", http.HandlerFunc(v.live))
-	get("/readyz", http.HandlerFunc(v.ready))
-	get("/v1/cluster", http.HandlerFunc(v.cluster))
-	get("/v1/kafka", http.HandlerFunc(v.kafka))
-	get("/v1/views", http.HandlerFunc(v.topicViews))
-	get("/v1/groups", http.HandlerFunc(v.groups))
-	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(v.group)), onlyGet(http.HandlerFunc(v.key))))
+	get("/livez", http.HandlerFunc(h.live))
+	get("/readyz", http.HandlerFunc(h.ready))
+	get("/v1/cluster", http.HandlerFunc(h.cluster))
+	get("/v1/kafka", http.HandlerFunc(h.kafka))
+	get("/v1/views", http.HandlerFunc(h.views))
+	get("/v1/groups", http.HandlerFunc(h.groups))
+	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(h.group)), onlyGet(http.HandlerFunc(h.key))))
 	if opts.Addresses != nil {
 		get("/v1/addresses", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, opts.Addresses()) }))
 	}
@@ -169,16 +169,15 @@ func refuseOtherSites(next http.Handler) http.Handler {
 	})
 }
 
-// guard refuses what no honest operator sends: a large body and, where
-// the port is on loopback, a Host that is neither an address nor localhost: a page in a browser on this machine could
-// otherwise read the port by pointing a name of its own at 127.0.0.1.
+// guard refuses a large body and, if the port is on loopback, a Host that is neither an IP address nor localhost. That prevents DNS
+// rebinding: a page in a browser on this machine could otherwise read the port by pointing its own name at 127.0.0.1.
 func guard(loopback bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cache-Control", "no-store")
 		if loopback && !localHost(r.Host) {
-			write(w, http.StatusForbidden, Problem{"this port is on loopback and is asked for as localhost or by address, not as " + r.Host})
+			write(w, http.StatusForbidden, Problem{"this port is on loopback: the Host header must be localhost or an IP address, not " + r.Host})
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
@@ -205,7 +204,7 @@ func onlyGet(next http.Handler) http.Handler {
 	})
 }
 
-// longer lifts the server's write deadline for answers that take long by themselves.
+// longer extends the server's write deadline for responses that are slow by design.
 func longer(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		deadline := time.Now().Add(profileTimeout)
@@ -217,7 +216,7 @@ func longer(next http.Handler) http.Handler {
 func write(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
-		status, body = http.StatusInternalServerError, []byte(`{"error":"the answer cannot be encoded"}`)
+		status, body = http.StatusInternalServerError, []byte(`{"error":"cannot encode the response"}`)
 	}
 	writeJSON(w, status, append(body, '\n'))
 }
@@ -225,5 +224,5 @@ func write(w http.ResponseWriter, status int, v any) {
 func writeJSON(w http.ResponseWriter, status int, body []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // a client that has gone needs no answer
+	_, _ = w.Write(body) // fails only if the client has gone
 }

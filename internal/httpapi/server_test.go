@@ -119,7 +119,7 @@ func TestAnswers(t *testing.T) {
 		"no pprof":             {target: "/debug/pprof/", status: 404, want: `{"error":"there is no /debug/pprof/"}`},
 		"address":              {target: "/livez", header: []string{"Host", "127.0.0.1:9191"}, status: 200, want: `{"live":true}`},
 		"address 6":            {target: "/livez", header: []string{"Host", "[::1]:9191"}, status: 200, want: `{"live":true}`},
-		"name of somebody":     {target: "/livez", header: []string{"Host", "evil.example:9191"}, status: 403, want: `{"error":"this port is on loopback and is asked for as localhost or by address, not as evil.example:9191"}`},
+		"name of somebody":     {target: "/livez", header: []string{"Host", "evil.example:9191"}, status: 403, want: `{"error":"this port is on loopback: the Host header must be localhost or an IP address, not evil.example:9191"}`},
 		"page of another site": {target: "/livez", header: []string{"Origin", "http://evil.example"}, status: 403, want: `{"error":"requests of web pages are refused"}`},
 	} {
 		t.Run(name, func(t *testing.T) {

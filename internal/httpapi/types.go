@@ -2,7 +2,7 @@ package httpapi
 
 import "time"
 
-// Cluster is the answer of GET /v1/cluster.
+// Cluster is the response to GET /v1/cluster.
 type Cluster struct {
 	NodeID   uint64 `json:"node_id"`
 	LeaderID uint64 `json:"leader_id"` // 0: none known
@@ -10,13 +10,13 @@ type Cluster struct {
 	Nodes    []Node `json:"nodes"`
 }
 
-// Kafka is the answer of GET /v1/kafka: what the node knows of the cluster behind it.
+// Kafka is the response to GET /v1/kafka: the node's cached state of the Kafka cluster.
 type Kafka struct {
 	ClusterID string  `json:"cluster_id"` // "": not known yet
-	Reachable bool    `json:"reachable"`  // whether the latest look at it was answered
-	Brokers   []int32 `json:"brokers"`    // ids of those that clients are told, ascending
+	Reachable bool    `json:"reachable"`  // whether the latest metadata refresh succeeded
+	Brokers   []int32 `json:"brokers"`    // ids of the advertised brokers, ascending
 	Error     string  `json:"error,omitempty"`
-	// Problem says which brokers clients cannot reach although Kafka answers, and what mends it.
+	// Problem says which brokers clients cannot reach although Kafka responds, and how to fix that.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -26,12 +26,12 @@ type Node struct {
 	Raft      string `json:"raft"`      // host:port
 	Bootstrap string `json:"bootstrap"` // host:port
 	Voter     bool   `json:"voter"`
-	// Of a cluster: the brokers for which clients are told this daemon, and whether it is about to stop.
+	// In a cluster: the brokers for which this daemon is advertised, and whether it is about to stop.
 	Brokers  []int32 `json:"brokers,omitempty"`
 	Draining bool    `json:"draining,omitempty"`
 }
 
-// Views is the answer of GET /v1/views, by name.
+// Views is the response to GET /v1/views, by name.
 type Views struct {
 	Views []View `json:"views"`
 }
@@ -44,7 +44,7 @@ type View struct {
 	Factor     int32  `json:"factor"`
 	Partitions int32  `json:"partitions"` // of the view
 	Serves     bool   `json:"serves"`
-	Problem    string `json:"problem,omitempty"` // why it does not serve, and what mends it
+	Problem    string `json:"problem,omitempty"` // why it does not serve, and how to fix that
 
 	TopicPartitions int32    `json:"topic_partitions"` // that it shows
 	Layout          string   `json:"layout"`           // such as "3x8,5x8": the topic's partitions and the factor at first, and at each growth
@@ -53,7 +53,7 @@ type View struct {
 	Warnings        []string `json:"warnings,omitempty"` // of a view that serves
 }
 
-// Groups is the answer of GET /v1/groups, by name.
+// Groups is the response to GET /v1/groups, by name.
 type Groups struct {
 	Groups []GroupSummary `json:"groups"`
 }
@@ -67,7 +67,7 @@ type GroupSummary struct {
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
 }
 
-// Group is the answer of GET /v1/groups/{group}.
+// Group is the response to GET /v1/groups/{group}.
 type Group struct {
 	Group        string   `json:"group"`
 	State        string   `json:"state"`
@@ -89,12 +89,12 @@ type Group struct {
 	Consumer *ConsumerGroup `json:"consumer,omitempty"` // absent: its type is classic
 }
 
-// ConsumerGroup is what a group of the type consumer (KIP-848) adds to a [Group], whose Generation is the group epoch.
+// ConsumerGroup has the additional fields of a [Group] of the type consumer (KIP-848), whose Generation is the group epoch.
 type ConsumerGroup struct {
 	AssignmentEpoch int32 `json:"assignment_epoch"` // the group epoch for which the targets were computed
 }
 
-// ConsumerMember is what a member of such a group adds to a [Member].
+// ConsumerMember has the additional fields of a [Member] of such a group.
 type ConsumerMember struct {
 	Protocol string           `json:"protocol"` // the member's group.protocol: consumer or classic
 	Epoch    int32            `json:"epoch"`    // -2: a static member that has left for now
@@ -111,9 +111,9 @@ type Member struct {
 	ClientID   string           `json:"client_id"`
 	Host       string           `json:"host"`             // "/127.0.0.1", as Kafka writes it
 	Assignment []TopicPartition `json:"assignment"`       // empty where it is not a consumer's
-	LastHeard  time.Time        `json:"last_heard"`       // when it last sent something, or was given a full session
-	Silent     bool             `json:"silent"`           // nothing has come since, for half its session timeout or longer
-	Reason     string           `json:"reason,omitempty"` // why a member of a range group has nothing
+	LastHeard  time.Time        `json:"last_heard"`       // when it last sent a request, or its session was restarted
+	Silent     bool             `json:"silent"`           // no request since then, for half its session timeout or longer
+	Reason     string           `json:"reason,omitempty"` // why a member of a range group has no assignment
 
 	Consumer *ConsumerMember `json:"consumer,omitempty"`
 }
@@ -143,13 +143,13 @@ type Uncommitted struct {
 	Lag       *int64 `json:"lag,omitempty"`
 }
 
-// Readiness is the answer of GET /readyz.
+// Readiness is the response to GET /readyz.
 type Readiness struct {
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons"` // why not; empty when ready
 }
 
-// Problem is the answer to a request that failed.
+// Problem is the response to a request that failed.
 type Problem struct {
 	Error string `json:"error"`
 }

@@ -26,7 +26,7 @@ func (t *Table) Alias(id int32) (alias Broker, ok bool) {
 	return all[int(id)%len(all)], true
 }
 
-// AnyAlias tells whether some broker needs an alias.
+// AnyAlias reports whether some broker needs an alias.
 func (t *Table) AnyAlias() bool {
 	return t.advertised.Stale != nil && slices.ContainsFunc(t.ids, t.advertised.Stale)
 }
@@ -56,7 +56,7 @@ func (t *Table) aliases(id int32) (all []Broker) {
 	return all
 }
 
-// IsAlias tells whether alias stands for this daemon's port of a broker, even if it is no longer advertised.
+// IsAlias reports whether alias stands for this daemon's port of a broker, even if it is no longer advertised.
 func (t *Table) IsAlias(alias, broker int32) bool {
 	port, ok := t.ports.Port(broker)
 	return ok && alias == aliasAt(t.ports.Host, port)

@@ -10,18 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AutoCreateWarning tells an operator what it means to views if [AutoCreatesTopics].
-const AutoCreateWarning = "Kafka has auto.create.topics.enable=true. A client that asks Kafka itself for the name of a view creates a topic of that name, " +
+// AutoCreateWarning explains to an operator how automatic topic creation ([AutoCreatesTopics]) affects views.
+const AutoCreateWarning = "Kafka has auto.create.topics.enable=true. A client that requests a view's name directly from Kafka creates a topic of that name, " +
 	"and the view stops if records are written there."
 
-// autoCreatePatience bounds the question, which only serves a warning.
-const autoCreatePatience = 3 * time.Second
+// autoCreateTimeout is short, because the result only serves a warning.
+const autoCreateTimeout = 3 * time.Second
 
-// AutoCreatesTopics tells whether a broker says that it creates the topics that clients ask for. It is false if none says: the question
+// AutoCreatesTopics reports whether any broker has auto.create.topics.enable set. It is false if no broker reveals the setting, which
 // needs DESCRIBE_CONFIGS on the cluster.
 func AutoCreatesTopics(ctx context.Context, client *kgo.Client) bool {
 	const setting = "auto.create.topics.enable"
-	ctx, cancel := context.WithTimeout(ctx, autoCreatePatience)
+	ctx, cancel := context.WithTimeout(ctx, autoCreateTimeout)
 	defer cancel()
 	brokers := kmsg.NewPtrMetadataRequest()
 	brokers.Topics = []kmsg.MetadataRequestTopic{}
@@ -35,7 +35,7 @@ func AutoCreatesTopics(ctx context.Context, client *kgo.Client) bool {
 		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.NodeID)), []string{setting}
 		req.Resources = append(req.Resources, r)
 	}
-	resp, _ := req.RequestWith(ctx, client) // with an error it has the answers of the other brokers
+	resp, _ := req.RequestWith(ctx, client) // after an error, resp still has the results of the other brokers
 	return resp != nil && slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
 		return slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 			return c.Name == setting && c.Value != nil && *c.Value == "true"

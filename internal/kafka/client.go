@@ -9,26 +9,26 @@ import (
 	"go.uber.org/zap"
 )
 
-// Bounds of the daemon's own requests to Kafka. A broker that accepts and never answers costs one RequestTimeout before
-// another broker is tried, and one that refuses costs nearly nothing; the whole of one question costs at most askTimeout,
-// and about a second and a half when all brokers refuse.
+// Limits of the daemon's own requests to Kafka. A broker that accepts connections but never responds costs one RequestTimeout before
+// another broker is tried; one that refuses costs almost nothing. With its retries, a request takes at most retryTimeout, and about
+// 1.5 s when all brokers refuse.
 const (
 	requestRetries = 5
 	DialTimeout    = 3 * time.Second
 	RequestTimeout = 3 * time.Second
-	askTimeout     = 12 * time.Second
+	retryTimeout   = 12 * time.Second
 )
 
-// What the daemon calls itself to brokers (KIP-511). Brokers refuse an ApiVersions request without it.
+// The daemon's software name and version (KIP-511). Brokers refuse an ApiVersions request without them.
 const (
 	SoftwareName    = "coordinatord"
 	SoftwareVersion = "1"
 )
 
-// KeepAlive finds a vanished peer within about 75 s.
+// KeepAlive detects a vanished peer within about 75 s.
 var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 15 * time.Second, Count: 4}
 
-// newClient builds the daemon's own client. It dials nothing until it is asked something.
+// newClient builds the daemon's own client. It dials nothing before its first request.
 func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -37,7 +37,7 @@ func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client,
 		kgo.DialTimeout(DialTimeout),
 		kgo.ConnIdleTimeout(4 * time.Minute), // Longer than the pause between refreshes, shorter than brokers keep idle connections.
 		kgo.RequestTimeoutOverhead(RequestTimeout),
-		kgo.RetryTimeout(askTimeout),
+		kgo.RetryTimeout(retryTimeout),
 		kgo.RequestRetries(requestRetries),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(25*time.Millisecond<<min(tries, 10), 500*time.Millisecond) }),
 		kgo.WithLogger(clientLog{log.Named("kafka")}),
@@ -48,12 +48,12 @@ func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client,
 	}
 	client, err := kgo.NewClient(append(opts, login...)...)
 	if err != nil {
-		return nil, fmt.Errorf("the client for Kafka: %w", err)
+		return nil, fmt.Errorf("cannot create the Kafka client: %w", err)
 	}
 	return client, nil
 }
 
-// clientLog passes the client's warnings on to zap. What it says below that level repeats what the directory says.
+// clientLog passes the client's errors to zap as warnings. Its other lines repeat the directory's, and are logged at debug level.
 type clientLog struct{ log *zap.Logger }
 
 // Level implements kgo.Logger.

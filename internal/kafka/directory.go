@@ -17,9 +17,9 @@ import (
 )
 
 var (
-	// ErrNoPort says that a broker id has no port in the configured range.
+	// ErrNoPort means that a broker id has no port in the configured range.
 	ErrNoPort = errors.New("the broker id is outside the configured port range")
-	// ErrUnknownBroker says that Kafka has not named the broker yet.
+	// ErrUnknownBroker means that Kafka's metadata has not listed the broker yet.
 	ErrUnknownBroker = errors.New("the broker is not known")
 )
 
@@ -27,7 +27,7 @@ const (
 	defaultRefresh = 30 * time.Second
 	// DefaultHold is the default of DirectoryConfig.Hold.
 	DefaultHold = 5 * time.Second
-	// failedFor is how long an address that could not be dialled is passed over for bootstrap connections.
+	// failedFor is how long bootstrap connections avoid an address after a failed dial.
 	failedFor = 10 * time.Second
 )
 
@@ -35,17 +35,17 @@ const (
 type DirectoryConfig struct {
 	// Seeds are the addresses (host:port) of real brokers to begin with. At least one.
 	Seeds []string
-	// Ports says what clients are told.
+	// Ports are the addresses that are advertised to clients.
 	Ports Ports
 	// Security is for the daemon's own client.
 	Security Security
-	// Refresh is the pause between refreshes; 0 means 30 s. Failed dials and changes that are seen in
-	// answers lead to a refresh at once.
+	// Refresh is the interval between refreshes; 0 means 30 s. A failed dial, or a change seen in a response, triggers a refresh at
+	// once.
 	Refresh time.Duration
 	// Hold is how long Wait waits for a broker to become known; 0 means 5 s.
 	Hold time.Duration
-	// OnChange is called after a refresh at which the brokers, what they support or the topics had changed, on the
-	// directory's own goroutine; that is the moment to keep a Snapshot. May be nil.
+	// OnChange is called on the directory's goroutine after a refresh that changed the brokers, their API versions or the topics. That
+	// is the time to save a Snapshot. May be nil.
 	OnChange func()
 }
 
@@ -77,34 +77,34 @@ func (c *DirectoryConfig) validate() error {
 	return nil
 }
 
-// Directory knows the real cluster: its brokers, their API versions and its topics. It refreshes itself and keeps the last known
-// state while Kafka is away. All methods are safe for concurrent use.
+// Directory is the metadata cache of the real cluster: its brokers, their API versions and its topics. It refreshes itself, and keeps
+// the last known state while Kafka is unreachable. All methods are safe for concurrent use.
 type Directory struct {
-	cfg    DirectoryConfig
-	log    *zap.Logger
-	client *kgo.Client
-	table  atomic.Pointer[Table]
-	put    sync.Mutex    // held while the table is replaced
-	kick   chan struct{} // capacity 1: a refresh is wanted soon
+	cfg     DirectoryConfig
+	log     *zap.Logger
+	client  *kgo.Client
+	table   atomic.Pointer[Table]
+	tableMu sync.Mutex    // held while the table is replaced
+	kick    chan struct{} // capacity 1: a refresh is wanted soon
 
 	redirects *Redirects
 	cutOff    atomic.Pointer[[]int32] // see SetUnreachable
 
-	versions  versionCache
-	views     atomic.Pointer[view.Image]
-	newViews  atomic.Bool // their topics have not been asked for
-	topics    topicCache
-	offsets   offsetAsker
-	lister    topicLister
-	configs   groupConfigs
-	viewWatch viewWatch
-	asked     map[int32]string // brokers that said what they support, and where; only run uses it
+	versions     versionCache
+	views        atomic.Pointer[view.Image]
+	newViews     atomic.Bool // the topics of the views have not been refreshed yet
+	topics       topicCache
+	offsets      offsetBatcher
+	lister       topicLister
+	configs      groupConfigs
+	viewWatch    viewWatch
+	versionAddrs map[int32]string // the addresses of the brokers whose API versions were fetched; only run uses it
 
 	mu          sync.Mutex
-	news        chan struct{}        // closed and replaced whenever a refresh has ended
-	seen        bool                 // Kafka itself has answered since the start
+	refreshed   chan struct{}        // closed and replaced whenever a refresh has ended
+	seen        bool                 // Kafka has responded since the start
 	lastErr     error                // of the latest refresh
-	unreachable error                // why no broker can be reached although Kafka answers; nil: one has been
+	unreachable error                // why no broker is reachable although the bootstrap address is; nil: one has been
 	failed      map[string]time.Time // addresses that could not be dialled, and when
 	next        int                  // rotates Bootstrap
 	logged      map[any]time.Time    // by subject of logDue: when it was last logged
@@ -114,7 +114,7 @@ type Directory struct {
 	shutdown    context.Context // done when Close has been called
 }
 
-// NewDirectory returns a directory that knows nothing yet. It dials nothing before Start.
+// NewDirectory returns an empty directory. It dials nothing before Start.
 func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -125,8 +125,8 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	}
 	d := &Directory{
 		cfg: cfg, log: log, client: client, redirects: newRedirects(),
-		kick: make(chan struct{}, 1), news: make(chan struct{}),
-		failed: map[string]time.Time{}, logged: map[any]time.Time{}, asked: map[int32]string{},
+		kick: make(chan struct{}, 1), refreshed: make(chan struct{}),
+		failed: map[string]time.Time{}, logged: map[any]time.Time{}, versionAddrs: map[int32]string{},
 		stopped: make(chan struct{}),
 	}
 	d.shutdown, d.cancel = context.WithCancel(context.Background())
@@ -157,7 +157,7 @@ func (d *Directory) Start(ctx context.Context) {
 	}()
 }
 
-// Close stops the directory and its client, and fails what waits for an answer.
+// Close stops the directory and its client, and fails pending requests.
 func (d *Directory) Close() {
 	d.cancel()
 	d.mu.Lock()
@@ -171,32 +171,32 @@ func (d *Directory) Close() {
 	d.client.Close()
 }
 
-// Client returns the daemon's own client for Kafka, for questions that the directory does not answer.
+// Client returns the daemon's own Kafka client, for requests that the directory has no method for.
 func (d *Directory) Client() *kgo.Client { return d.client }
 
 // Table returns the brokers as they are known now; never nil.
 func (d *Directory) Table() *Table { return d.table.Load() }
 
-// Advertise sets what clients are told from now on.
+// Advertise sets the addresses that are advertised to clients from now on.
 func (d *Directory) Advertise(a Advertised) {
-	d.put.Lock()
-	defer d.put.Unlock()
+	d.tableMu.Lock()
+	defer d.tableMu.Unlock()
 	d.table.Store(d.Table().advertising(a))
 }
 
-// replace puts a new table in the place of the one before.
+// replace installs a new table, and keeps the advertised addresses.
 func (d *Directory) replace(t *Table) {
-	d.put.Lock()
-	defer d.put.Unlock()
+	d.tableMu.Lock()
+	defer d.tableMu.Unlock()
 	d.table.Store(t.advertising(d.Table().advertised))
 }
 
-// Cluster waits until Kafka itself has answered since the start, and returns its cluster.id. A cluster other than the one
-// that was restored is an error at once. When ctx ends first, the error says what went wrong last.
+// Cluster waits for Kafka's first response since the start, and returns its cluster.id. It fails at once if that differs from the
+// restored one. If ctx ends first, the error wraps that of the latest refresh.
 func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 	for {
 		d.mu.Lock()
-		seen, last, news := d.seen, d.lastErr, d.news
+		seen, last, refreshed := d.seen, d.lastErr, d.refreshed
 		d.mu.Unlock()
 		if seen {
 			return d.Table().ClusterID(), nil
@@ -205,25 +205,25 @@ func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 			return "", mismatch
 		}
 		select {
-		case <-news:
+		case <-refreshed:
 		case <-ctx.Done():
 			if last == nil {
 				last = ctx.Err()
 			}
-			return "", fmt.Errorf("no answer from Kafka: %w", last)
+			return "", fmt.Errorf("no response from Kafka: %w", last)
 		}
 	}
 }
 
-// Err returns why the latest refresh failed; nil when it did not.
+// Err returns the error of the latest refresh; nil if it succeeded.
 func (d *Directory) Err() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.lastErr
 }
 
-// Unusable returns the cause and the remedy if Kafka answers but no client can use it through the daemon. It returns nil
-// otherwise; an outage of Kafka is no such cause.
+// Unusable returns the cause and the remedy if Kafka responds but no client can use it through the daemon. It returns nil otherwise,
+// also during an outage of Kafka.
 func (d *Directory) Unusable() error {
 	if t := d.Table(); len(t.ids) == 0 && t.lacking != "" {
 		return errors.New(t.lacking)
@@ -250,13 +250,13 @@ func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error)
 	d.RefreshSoon()
 	for {
 		d.mu.Lock()
-		news := d.news
+		refreshed := d.refreshed
 		d.mu.Unlock()
 		if addr, ok := d.Table().Upstream(id); ok {
 			return addr, nil
 		}
 		select {
-		case <-news:
+		case <-refreshed:
 		case <-ctx.Done():
 			return "", fmt.Errorf("broker %d: %w", id, ErrUnknownBroker)
 		case <-d.shutdown.Done():
@@ -307,7 +307,7 @@ func (d *Directory) Bootstrap(ctx context.Context) (addr string, err error) {
 	return oldest, nil
 }
 
-// Failed notes that an address could not be dialled, and asks for a refresh.
+// Failed records that an address could not be dialled, and requests a refresh.
 func (d *Directory) Failed(addr string) {
 	now := time.Now()
 	d.mu.Lock()
@@ -319,7 +319,7 @@ func (d *Directory) Failed(addr string) {
 	d.RefreshSoon()
 }
 
-// RefreshSoon asks for a refresh and does not wait for it.
+// RefreshSoon requests a refresh and does not wait for it.
 func (d *Directory) RefreshSoon() {
 	select {
 	case d.kick <- struct{}{}:

@@ -200,29 +200,29 @@ func TestDirectoryWait(t *testing.T) {
 			addr string
 			err  error
 		}
-		answers := make(chan answer, 1)
+		responses := make(chan answer, 1)
 		go func() {
 			addr, err := d.Wait(t.Context(), 3)
-			answers <- answer{addr, err}
+			responses <- answer{addr, err}
 		}()
 		synctest.Wait()
-		require.Empty(t, answers)
+		require.Empty(t, responses)
 		_, port, err := c.AddNode(3, 0)
 		require.NoError(t, err)
 		d.RefreshSoon()
-		got := <-answers
+		got := <-responses
 		require.NoError(t, got.err)
 		require.Equal(t, strconv.Itoa(port), portOf(t, got.addr))
 
 		// Close ends the waiting.
 		go func() {
 			addr, err := d.Wait(t.Context(), 4)
-			answers <- answer{addr, err}
+			responses <- answer{addr, err}
 		}()
 		synctest.Wait()
-		require.Empty(t, answers)
+		require.Empty(t, responses)
 		d.Close()
-		require.ErrorIs(t, (<-answers).err, ErrUnknownBroker)
+		require.ErrorIs(t, (<-responses).err, ErrUnknownBroker)
 	})
 }
 
@@ -253,7 +253,7 @@ func TestDirectoryRefusesAnotherCluster(t *testing.T) {
 		_, err = other.Cluster(testContext(t))
 		mismatch := (*ClusterMismatchError)(nil)
 		require.ErrorAs(t, err, &mismatch)
-		require.EqualError(t, mismatch, `the brokers belong to the Kafka cluster "two", but the state is of "one"`)
+		require.EqualError(t, mismatch, `the brokers belong to the Kafka cluster "two", but the daemon's state belongs to "one"`)
 		require.Equal(t, "one", other.Table().ClusterID())
 	})
 }
@@ -293,7 +293,7 @@ func TestClusterSaysWhatWentWrong(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		_, err = d.Cluster(ctx)
-		require.ErrorContains(t, err, "no answer from Kafka")
+		require.ErrorContains(t, err, "no response from Kafka")
 		require.ErrorContains(t, err, "connection refused")
 	})
 }

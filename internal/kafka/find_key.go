@@ -28,7 +28,7 @@ const (
 	searchBytes  = 64 << 20
 	searchFetch  = 256 << 10 // bytes of one Fetch
 	searchWindow = 256       // offsets of each partition in the first round; each further round has four times as many
-	// The web page repeats its question every few seconds, so the result of a search that read more than cheapSearch bytes is kept.
+	// The web page repeats its query every few seconds, so the result of a search that read more than cheapSearch bytes is cached.
 	cheapSearch  = 1 << 20
 	searchKept   = time.Minute
 	searchesKept = 64
@@ -47,10 +47,10 @@ type KeyPlace struct {
 // at a time. The zero value is ready for use.
 type KeyFinder struct {
 	mu   sync.Mutex
-	kept map[keyQuestion]keyResult
+	kept map[keyQuery]keyResult
 }
 
-type keyQuestion struct {
+type keyQuery struct {
 	topic [16]byte
 	key   string
 }
@@ -61,17 +61,17 @@ type keyResult struct {
 	at     time.Time
 }
 
-// Find returns a place for each partition of a known topic or view in which it met the key, the newest first; without a place, the error
-// says why. It reads backwards from the log ends, for at most 3 s and 64 MiB, and at the offsets in committed (by partition), where a
-// stuck key is.
+// Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
+// found none, the error says why. It reads backwards from the log end offsets, for at most 3 s and 64 MiB, and at the offsets in
+// committed (by partition), where a stuck key would be.
 func (f *KeyFinder) Find(ctx context.Context, now time.Time, d *Directory, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
 	bounded, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id, partitions, _ := d.LookupName(topic)
-	q := keyQuestion{id, string(key)}
-	maps.DeleteFunc(f.kept, func(_ keyQuestion, r keyResult) bool { return now.Sub(r.at) > searchKept })
+	q := keyQuery{id, string(key)}
+	maps.DeleteFunc(f.kept, func(_ keyQuery, r keyResult) bool { return now.Sub(r.at) > searchKept })
 	if r, ok := f.kept[q]; ok {
 		return r.places, r.err
 	}
@@ -90,7 +90,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, d *Directory, topic
 	}
 	if s.read > cheapSearch && ctx.Err() == nil {
 		if f.kept == nil || len(f.kept) >= searchesKept {
-			f.kept = map[keyQuestion]keyResult{}
+			f.kept = map[keyQuery]keyResult{}
 		}
 		f.kept[q] = r
 	}
@@ -137,14 +137,14 @@ func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]i
 }
 
 func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetResponse {
-	asks := make([]OffsetRequest, s.view.RealPartitions())
+	requests := make([]OffsetRequest, s.view.RealPartitions())
 	for p := range s.view.RealPartitions() {
-		asks[p] = OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
+		requests[p] = OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
 	}
-	return d.ListOffsets(ctx, asks)
+	return d.ListOffsets(ctx, requests)
 }
 
-// scan looks at the batches of a real partition that hold the offsets from up to end.
+// scan searches the batches of a real partition that hold the offsets in [from, end).
 func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) error {
 	visit := func(key []byte, offset, timestamp int64) {
 		if key != nil && bytes.Equal(key, s.key) && offset >= s.found[partition].Offset {
@@ -198,7 +198,7 @@ func likelyFirst(key []byte, partitions int32) []int32 {
 	return order
 }
 
-// JavaPartition says where the default partitioner of the Java client puts a key.
+// JavaPartition returns the partition that the default partitioner of the Java client chooses for a key.
 func JavaPartition(key []byte, partitions int32) int32 {
 	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, int(partitions)))
 }

@@ -30,8 +30,8 @@ const (
 )
 
 const (
-	groupsPerAsk = 1000
-	// deniedPause is how long the configs of a group are not asked for after a denial, which Kafka logs each time.
+	groupsPerRequest = 1000
+	// deniedPause is how long the configs of a group are not requested after an authorization failure, which Kafka logs each time.
 	deniedPause = time.Minute
 	// alterDelay is the time that brokers get to learn of an altered config from their controller.
 	alterDelay = 200 * time.Millisecond
@@ -43,17 +43,17 @@ var errConfigsDenied = errors.New("not allowed to describe the configs of a grou
 type groupConfigs struct {
 	*poller
 	groups  sync.Map    // name → *groupConfig
-	altered atomic.Bool // the next round asks for all groups
+	altered atomic.Bool // the next round requests the configs of all groups
 }
 
 type groupConfig struct {
 	value        atomic.Pointer[event.GroupConfig]
-	used, wanted atomic.Bool // since the last round: it was read; it is to be asked for
+	used, wanted atomic.Bool // since the last round: the config was read; it is to be requested
 	read, denied LastTime
 	lastUse      time.Time // only rounds touch it
 }
 
-// GroupConfig returns what Kafka's group configs set for a group; nil: nothing, or nothing is known yet. The result must not be
+// GroupConfig returns the values that Kafka's group configs set for a group; nil: none, or not known yet. The result must not be
 // changed. With fresh it waits for Kafka, at most a second; otherwise it never blocks.
 func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 	entry, known := d.configs.groups.Load(group)
@@ -74,7 +74,7 @@ func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 	return c.value.Load()
 }
 
-// GroupConfigsAltered has the group configs read again soon.
+// GroupConfigsAltered schedules a refresh of all group configs.
 func (d *Directory) GroupConfigsAltered() {
 	time.AfterFunc(alterDelay, func() {
 		d.configs.altered.Store(true)
@@ -82,7 +82,7 @@ func (d *Directory) GroupConfigsAltered() {
 	})
 }
 
-// due returns the groups to ask for, and forgets those that are no longer used.
+// due returns the groups whose configs are to be requested, and evicts those that are no longer used.
 func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsRequestResource) {
 	keys := []string{configSession, configHeartbeat, configAssignment}
 	for name, entry := range g.groups.Range {
@@ -105,7 +105,7 @@ func (d *Directory) readGroupConfigs(ctx context.Context, regular bool) error {
 	if len(due) == 0 || d.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), -1) < 1 { // group configs came with that version, in Kafka 4.0
 		return nil
 	}
-	for piece := range slices.Chunk(due, groupsPerAsk) {
+	for piece := range slices.Chunk(due, groupsPerRequest) {
 		resp, err := (&kmsg.DescribeConfigsRequest{Resources: piece}).RequestWith(ctx, d.client)
 		if err != nil {
 			return err

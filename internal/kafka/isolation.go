@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// detourTurn is how long lookups of one key name the same daemon. librdkafka repeats its lookup while it connects, and would start
-// over at each new answer.
+// detourTurn is how long coordinator lookups of one key return the same daemon. librdkafka repeats its lookup while it connects, and
+// would start over at each different response.
 const detourTurn = 7 * time.Second
 
 // Isolation is the state of a daemon that has had no leader for too long. Clients may reach daemons that it does not, so it names
@@ -34,7 +34,7 @@ func NewIsolation(now time.Time) *Isolation {
 	return &Isolation{since: now, named: map[int32]Broker{}, producers: map[uint64]bool{}}
 }
 
-// Isolated tells whether this daemon must not name itself as the coordinator of a group.
+// Isolated reports whether this daemon must not name itself as the coordinator of a group.
 func (t *Table) Isolated() bool { return t.advertised.Isolation != nil }
 
 // Detour returns a broker's port at another daemon, as the coordinator of key while this daemon is isolated. The other daemons take
@@ -88,7 +88,7 @@ func (t *Table) DetourProducer(id string) {
 	isolation.producers[fnv64a(id)] = true
 }
 
-// ProducerDetoured tells whether DetourProducer has noted a transactional id.
+// ProducerDetoured reports whether DetourProducer was called for a transactional id.
 func (t *Table) ProducerDetoured(id string) bool {
 	isolation := t.advertised.Isolation
 	if isolation == nil {
@@ -99,10 +99,10 @@ func (t *Table) ProducerDetoured(id string) bool {
 	return isolation.producers[fnv64a(id)]
 }
 
-// RedirectShareGroups redirects the share groups that Kafka lists. They need no leader among the daemons, but a lookup does not tell
-// them from other groups. A broker that does not answer is passed over.
+// RedirectShareGroups redirects the share groups that Kafka lists. They need no leader among the daemons, but FindCoordinator does not
+// distinguish them from other groups. A broker that does not respond is skipped.
 func (d *Directory) RedirectShareGroups(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	const share = "share"
 	req := kmsg.NewPtrListGroupsRequest()

@@ -11,55 +11,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What [OffsetRequest].At may be instead of a time.
+// Special values of [OffsetRequest].At.
 const (
 	AtLatest   = int64(-1) // the high watermark
 	AtEarliest = int64(-2) // the log start
 )
 
-// OffsetRequest asks for an offset of a partition.
+// OffsetRequest is the part of a ListOffsets request for one partition.
 type OffsetRequest struct {
 	Topic     string
-	ID        [16]byte // the topic that is meant; zero: whichever has the name
+	ID        [16]byte // the topic's id; zero: any topic of that name
 	Partition int32
-	At        int64 // Unix milliseconds: the first record that is not older; or AtLatest, or AtEarliest
+	At        int64 // Unix milliseconds: the first record at or after that time; or AtLatest, or AtEarliest
 	Committed bool  // read_committed: AtLatest is the last stable offset
 	Fenced    bool  // send the known leader epoch, so that a broker of another epoch refuses
 }
 
-// OffsetResponse answers an [OffsetRequest].
+// OffsetResponse is the result of an [OffsetRequest].
 type OffsetResponse struct {
-	Offset      int64 // the high watermark where no record is young enough
-	LeaderEpoch int32 // -1: not told
-	Err         error // why there is no answer, a *kerr.Error where Kafka said so; nil: there is one
+	Offset      int64 // the high watermark if no record is recent enough
+	LeaderEpoch int32 // -1: unknown
+	Err         error // a *kerr.Error if it is from Kafka
 }
 
-// ListOffsets asks the leaders of partitions, and returns answers in the order of asks. Questions to one broker that are
-// asked at one time share a request, and one broker's silence holds up only those who asked for its partitions, until ctx
-// ends. Where a leader is not where it was known to be, the topic is asked for again, once.
-func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetRequest) []OffsetResponse {
-	asks = d.realOffsets(asks)
-	out := make([]OffsetResponse, len(asks))
-	d.offsets.list(ctx, asks, out, indexes(len(asks)))
+// ListOffsets sends the requests to the partitions' leaders, and returns the responses in the same order. Concurrent calls share one
+// request to each broker. A broker that does not respond delays only the callers that need it, until their ctx ends. If a leader has
+// moved, the topic is refreshed and the request repeated, once.
+func (d *Directory) ListOffsets(ctx context.Context, requests []OffsetRequest) []OffsetResponse {
+	requests = d.realOffsets(requests)
+	out := make([]OffsetResponse, len(requests))
+	d.offsets.list(ctx, requests, out, indexes(len(requests)))
 	var again []int
 	for i := range out {
-		if out[i].Err != nil && asks[i].Topic != "" && elsewhere(out[i].Err) {
+		if out[i].Err != nil && requests[i].Topic != "" && staleMetadata(out[i].Err) {
 			again = append(again, i)
 		}
 	}
-	if again != nil && ctx.Err() == nil && d.RefreshTopics(ctx, namesOf(asks, again), nil) == nil {
-		d.offsets.list(ctx, asks, out, again)
+	if again != nil && ctx.Err() == nil && d.RefreshTopics(ctx, namesOf(requests, again), nil) == nil {
+		d.offsets.list(ctx, requests, out, again)
 	}
-	// Nothing is as young as was asked for: such a partition begins at its end.
-	latest := make([]OffsetRequest, len(asks))
-	var young []int
+	// A partition without a record at or after the requested time yields its log end offset.
+	latest := make([]OffsetRequest, len(requests))
+	var withoutRecord []int
 	for i := range out {
-		if out[i].Err == nil && out[i].Offset < 0 && asks[i].At >= 0 {
-			latest[i], young = asks[i], append(young, i)
+		if out[i].Err == nil && out[i].Offset < 0 && requests[i].At >= 0 {
+			latest[i], withoutRecord = requests[i], append(withoutRecord, i)
 			latest[i].At = AtLatest
 		}
 	}
-	d.offsets.list(ctx, latest, out, young)
+	d.offsets.list(ctx, latest, out, withoutRecord)
 	return out
 }
 
@@ -71,20 +71,20 @@ func indexes(n int) []int {
 	return which
 }
 
-func namesOf(asks []OffsetRequest, which []int) []string {
+func namesOf(requests []OffsetRequest, which []int) []string {
 	seen := make(map[string]bool)
 	var names []string
 	for _, i := range which {
-		if !seen[asks[i].Topic] {
-			seen[asks[i].Topic] = true
-			names = append(names, asks[i].Topic)
+		if !seen[requests[i].Topic] {
+			seen[requests[i].Topic] = true
+			names = append(names, requests[i].Topic)
 		}
 	}
 	return names
 }
 
-// elsewhere says whether an error may come of a leader that has moved, or of a topic that is not known yet.
-func elsewhere(err error) bool {
+// staleMetadata reports whether an error may be due to a leader that has moved, or to a topic that is not cached yet.
+func staleMetadata(err error) bool {
 	known, ok := errors.AsType[*kerr.Error](err)
 	if !ok {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errClosed)
@@ -97,8 +97,8 @@ func elsewhere(err error) bool {
 	return false
 }
 
-// offsetAsker has one question under way to each broker, and one that gathers meanwhile: a batch without a timer.
-type offsetAsker struct {
+// offsetBatcher keeps one batch in flight to each broker, and collects the next one meanwhile. This batches without a timer.
+type offsetBatcher struct {
 	d *Directory
 
 	mu      sync.Mutex
@@ -108,38 +108,38 @@ type offsetAsker struct {
 }
 
 type offsetQueue struct {
-	waiting *offsetQuestion // nil: none
-	asking  bool
+	waiting  *offsetBatch // nil: none
+	inFlight bool
 }
 
-// offsetQuestion is what several callers ask one broker.
-type offsetQuestion struct {
-	answers map[OffsetRequest]OffsetResponse // the keys have no ID: brokers are asked by name
-	done    chan struct{}                    // closed when the answers are final
+// offsetBatch holds the requests of several callers to one broker.
+type offsetBatch struct {
+	responses map[OffsetRequest]OffsetResponse // the keys have no ID: ListOffsets identifies topics by name
+	done      chan struct{}                    // closed when the responses are final
 }
 
-func (a *offsetAsker) init(d *Directory) {
+func (a *offsetBatcher) init(d *Directory) {
 	a.d = d
 	a.queues = make(map[int32]*offsetQueue)
 }
 
-// close fails later questions and waits for those under way, whose context has ended.
-func (a *offsetAsker) close() {
+// close fails later requests and waits for those in flight, whose context has ended.
+func (a *offsetBatcher) close() {
 	a.mu.Lock()
 	a.closed = true
 	a.mu.Unlock()
 	a.running.Wait()
 }
 
-// list asks for some of asks and puts the answers into their places of out.
-func (a *offsetAsker) list(ctx context.Context, asks []OffsetRequest, out []OffsetResponse, which []int) {
+// list sends the requests at the indexes in which, and stores the responses at the same indexes of out.
+func (a *offsetBatcher) list(ctx context.Context, requests []OffsetRequest, out []OffsetResponse, which []int) {
 	type part struct {
-		question *offsetQuestion
-		which    []int
+		batch *offsetBatch
+		which []int
 	}
 	byLeader := make(map[int32]*part)
 	for _, i := range which {
-		leader, err := a.leader(&asks[i])
+		leader, err := a.leader(&requests[i])
 		if err != nil {
 			out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			continue
@@ -152,13 +152,13 @@ func (a *offsetAsker) list(ctx context.Context, asks []OffsetRequest, out []Offs
 		p.which = append(p.which, i)
 	}
 	for leader, p := range byLeader {
-		p.question = a.join(leader, asks, p.which)
+		p.batch = a.join(leader, requests, p.which)
 	}
 	for _, p := range byLeader {
 		err := errClosed
-		if p.question != nil {
+		if p.batch != nil {
 			select {
-			case <-p.question.done:
+			case <-p.batch.done:
 				err = nil
 			case <-ctx.Done():
 				err = ctx.Err()
@@ -169,9 +169,9 @@ func (a *offsetAsker) list(ctx context.Context, asks []OffsetRequest, out []Offs
 				out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 				continue
 			}
-			out[i] = p.question.answers[asks[i].key()]
-			if _, now := a.leader(&asks[i]); errors.Is(now, kerr.UnknownTopicID) {
-				out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: now} // the name passed on while it was asked for
+			out[i] = p.batch.responses[requests[i].key()]
+			if _, now := a.leader(&requests[i]); errors.Is(now, kerr.UnknownTopicID) {
+				out[i] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: now} // the topic was recreated during the request
 			}
 		}
 	}
@@ -183,7 +183,7 @@ func (q OffsetRequest) key() OffsetRequest {
 }
 
 // leader returns the broker that leads the partition, as far as it is known.
-func (a *offsetAsker) leader(q *OffsetRequest) (int32, error) {
+func (a *offsetBatcher) leader(q *OffsetRequest) (int32, error) {
 	c := &a.d.topics
 	c.mu.RLock()
 	t, ok := c.byName[q.Topic]
@@ -199,8 +199,8 @@ func (a *offsetAsker) leader(q *OffsetRequest) (int32, error) {
 	return t.leaders[q.Partition], nil
 }
 
-// join adds to the question that waits for a broker, and sets one going when none is under way; nil after close.
-func (a *offsetAsker) join(broker int32, asks []OffsetRequest, which []int) *offsetQuestion {
+// join adds requests to the next batch of a broker, and starts to send if no batch is in flight. It returns nil after close.
+func (a *offsetBatcher) join(broker int32, requests []OffsetRequest, which []int) *offsetBatch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -212,52 +212,52 @@ func (a *offsetAsker) join(broker int32, asks []OffsetRequest, which []int) *off
 		a.queues[broker] = q
 	}
 	if q.waiting == nil {
-		q.waiting = &offsetQuestion{answers: make(map[OffsetRequest]OffsetResponse, len(which)), done: make(chan struct{})}
+		q.waiting = &offsetBatch{responses: make(map[OffsetRequest]OffsetResponse, len(which)), done: make(chan struct{})}
 	}
-	question := q.waiting
+	batch := q.waiting
 	for _, i := range which {
-		k := asks[i].key()
-		if _, twice := question.answers[k]; twice {
+		k := requests[i].key()
+		if _, twice := batch.responses[k]; twice {
 			continue
 		}
-		k.Topic = strings.Clone(k.Topic) // it may point into a request, which the question can outlive
-		question.answers[k] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: errNoAnswer}
+		k.Topic = strings.Clone(k.Topic) // it may point into a client's request, which the batch can outlive
+		batch.responses[k] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: errNoOffset}
 	}
-	if !q.asking {
-		q.asking = true
+	if !q.inFlight {
+		q.inFlight = true
 		a.running.Go(func() { a.run(broker, q) })
 	}
-	return question
+	return batch
 }
 
-var errNoAnswer = errors.New("the broker's answer leaves the partition out")
+var errNoOffset = errors.New("the broker's response omits the partition")
 
-// run asks what waits until nothing does.
-func (a *offsetAsker) run(broker int32, q *offsetQueue) {
+// run sends a broker's batches until none is waiting.
+func (a *offsetBatcher) run(broker int32, q *offsetQueue) {
 	for {
 		a.mu.Lock()
-		question := q.waiting
+		batch := q.waiting
 		q.waiting = nil
-		if question == nil {
-			q.asking = false
+		if batch == nil {
+			q.inFlight = false
 			delete(a.queues, broker) // brokers come and go
 			a.mu.Unlock()
 			return
 		}
 		a.mu.Unlock()
-		a.ask(broker, question)
-		close(question.done)
+		a.send(broker, batch)
+		close(batch.done)
 	}
 }
 
-// ask asks a broker in as many requests as needed: one may name a partition only once, and has one isolation level.
-func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
+// send sends a batch in as many ListOffsets requests as needed: each may name a partition only once, and has one isolation level.
+func (a *offsetBatcher) send(broker int32, batch *offsetBatch) {
 	type partition struct {
 		topic string
 		n     int32
 	}
-	open := make([]OffsetRequest, 0, len(question.answers))
-	for q := range question.answers {
+	open := make([]OffsetRequest, 0, len(batch.responses))
+	for q := range batch.responses {
 		open = append(open, q)
 	}
 	for len(open) > 0 {
@@ -265,42 +265,42 @@ func (a *offsetAsker) ask(broker int32, question *offsetQuestion) {
 		named := make(map[partition]bool, len(open))
 		for _, q := range open {
 			p := partition{q.Topic, q.Partition}
-			if named[p] || len(now) == offsetsPerAsk || len(now) > 0 && q.Committed != now[0].Committed {
+			if named[p] || len(now) == offsetsPerRequest || len(now) > 0 && q.Committed != now[0].Committed {
 				later = append(later, q)
 				continue
 			}
 			named[p] = true
 			now = append(now, q)
 		}
-		err := a.request(broker, now, question.answers)
+		err := a.request(broker, now, batch.responses)
 		for _, q := range now {
 			if err != nil {
-				question.answers[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
+				batch.responses[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			}
 		}
 		if open = later; err != nil {
-			for _, q := range later { // it would not answer these either, and others wait
-				question.answers[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
+			for _, q := range later { // the broker would fail these too, and other callers wait
+				batch.responses[q] = OffsetResponse{Offset: -1, LeaderEpoch: -1, Err: err}
 			}
 			return
 		}
 	}
 }
 
-// offsetsPerAsk bounds the partitions of one request.
-const offsetsPerAsk = 10_000
+// offsetsPerRequest bounds the partitions of one request.
+const offsetsPerRequest = 10_000
 
-func (a *offsetAsker) request(broker int32, asks []OffsetRequest, answers map[OffsetRequest]OffsetResponse) error {
+func (a *offsetBatcher) request(broker int32, requests []OffsetRequest, responses map[OffsetRequest]OffsetResponse) error {
 	ctx, cancel := context.WithTimeout(a.d.shutdown, RequestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
-	if asks[0].Committed {
+	if requests[0].Committed {
 		req.IsolationLevel = 1
 	}
 	at := make(map[string]int)
-	asked := make(map[OffsetRequest]OffsetRequest, len(asks)) // by topic and partition
-	for _, q := range asks {
+	requested := make(map[OffsetRequest]OffsetRequest, len(requests)) // by topic and partition
+	for _, q := range requests {
 		i, ok := at[q.Topic]
 		if !ok {
 			i = len(req.Topics)
@@ -317,28 +317,28 @@ func (a *offsetAsker) request(broker int32, asks []OffsetRequest, answers map[Of
 			}
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
-		asked[OffsetRequest{Topic: q.Topic, Partition: q.Partition}] = q
+		requested[OffsetRequest{Topic: q.Topic, Partition: q.Partition}] = q
 	}
 	resp, err := req.RequestWith(ctx, a.d.client.Broker(int(broker)))
 	if err != nil {
-		return fmt.Errorf("ask broker %d for offsets: %w", broker, err)
+		return fmt.Errorf("cannot list offsets at broker %d: %w", broker, err)
 	}
 	if resp.Version == 0 {
-		return fmt.Errorf("ask broker %d for offsets: %w", broker, kerr.UnsupportedVersion) // lists segments, not offsets
+		return fmt.Errorf("cannot list offsets at broker %d: %w", broker, kerr.UnsupportedVersion) // lists segments, not offsets
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			q, ok := asked[OffsetRequest{Topic: t.Topic, Partition: p.Partition}]
+			q, ok := requested[OffsetRequest{Topic: t.Topic, Partition: p.Partition}]
 			if !ok {
-				continue // not asked for
+				continue // not requested
 			}
-			ans := OffsetResponse{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)}
-			if ans.Err == nil && ans.Offset < 0 && q.At < 0 {
-				ans.Err = errNoAnswer // an end or a beginning is never negative
+			response := OffsetResponse{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode)}
+			if response.Err == nil && response.Offset < 0 && q.At < 0 {
+				response.Err = errNoOffset // a log start or end offset is never negative
 			}
-			answers[q] = ans
+			responses[q] = response
 		}
 	}
 	return nil

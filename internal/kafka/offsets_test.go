@@ -41,19 +41,19 @@ func TestListOffsets(t *testing.T) {
 		_, err := kadm.NewClient(c.client(t)).DeleteRecords(ctx, kadm.Offsets{"a": {5: {Topic: "a", Partition: 5, At: 2}}})
 		require.NoError(t, err)
 
-		var asks []OffsetRequest
+		var requests []OffsetRequest
 		for p := range int32(6) {
-			asks = append(asks, OffsetRequest{Topic: "a", Partition: p, At: AtLatest}, OffsetRequest{Topic: "a", Partition: p, At: AtEarliest})
+			requests = append(requests, OffsetRequest{Topic: "a", Partition: p, At: AtLatest}, OffsetRequest{Topic: "a", Partition: p, At: AtEarliest})
 		}
-		asks = append(asks,
+		requests = append(requests,
 			OffsetRequest{Topic: "a", Partition: 4, At: from.Add(1500 * time.Millisecond).UnixMilli()},
 			OffsetRequest{Topic: "a", Partition: 4, At: from.Add(time.Minute).UnixMilli()}, // younger than everything: the end
 			OffsetRequest{Topic: "a", Partition: 0, At: from.UnixMilli()},                  // there is no record at all
 		)
-		got := d.ListOffsets(ctx, asks)
+		got := d.ListOffsets(ctx, requests)
 		for i, want := range []int64{0, 0, 1, 0, 2, 0, 3, 0, 4, 0, 5, 2, 2, 4, 0} {
 			require.NoError(t, got[i].Err)
-			require.Equal(t, want, got[i].Offset, "%+v", asks[i])
+			require.Equal(t, want, got[i].Offset, "%+v", requests[i])
 		}
 		require.GreaterOrEqual(t, got[10].LeaderEpoch, int32(0))
 
@@ -113,12 +113,12 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		ctx := testContext(t)
 		require.NoError(t, d.RefreshTopics(ctx, []string{"a"}, nil))
 		release, held := make(chan struct{}), make(chan struct{})
-		var asked atomic.Int32
+		var requested atomic.Int32
 		var once sync.Once
 		c.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			if req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Partition != 0 {
-				asked.Add(1)
+				requested.Add(1)
 				c.SleepControl(func() {
 					once.Do(func() { close(held) })
 					<-release
@@ -145,10 +145,10 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		mixed := d.ListOffsets(short, []OffsetRequest{{Topic: "a", Partition: 1, At: AtLatest}, {Topic: "a", Partition: 0, At: AtLatest}})
 		require.ErrorIs(t, mixed[0].Err, context.DeadlineExceeded)
 		require.NoError(t, d.ListOffsets(ctx, []OffsetRequest{{Topic: "a", Partition: 0, At: AtLatest}})[0].Err)
-		require.EqualValues(t, 1, asked.Load())
+		require.EqualValues(t, 1, requested.Load())
 		close(release)
 		running.Wait()
-		require.EqualValues(t, 2, asked.Load(), "the callers who came meanwhile share a question")
+		require.EqualValues(t, 2, requested.Load(), "the callers who came meanwhile share a question")
 	})
 }
 

@@ -11,13 +11,13 @@ const (
 	pollEvery = 5 * time.Second
 	// pollDutyCycle is the least ratio of the pause after a regular round to the duration of that round.
 	pollDutyCycle = 20
-	// pollIdle is for how long a poller keeps up what nobody reads.
+	// pollIdle is how long a poller keeps refreshing data that is not read.
 	pollIdle = 2 * time.Minute
-	// pollPatience bounds how long a request waits for a round.
-	pollPatience = time.Second
+	// pollTimeout bounds how long a caller waits for a round.
+	pollTimeout = time.Second
 )
 
-// poller repeats a question to Kafka in the background. Callers that need a fresh answer share one extra round.
+// poller repeats a request to Kafka in the background. Callers that need fresh data share one extra round.
 type poller struct {
 	wake chan struct{} // capacity 1
 
@@ -46,7 +46,7 @@ func (p *poller) run(ctx context.Context, round func(ctx context.Context, regula
 		p.next = make(chan struct{})
 		p.mu.Unlock()
 		begin := time.Now()
-		bounded, cancel := context.WithTimeout(ctx, askTimeout)
+		bounded, cancel := context.WithTimeout(ctx, retryTimeout)
 		err := round(bounded, regular)
 		cancel()
 		p.setFailed(err != nil)
@@ -65,7 +65,8 @@ func (p *poller) setFailed(failed bool) {
 	p.failed = failed
 }
 
-// request asks for an extra round, and with wait awaits its end for pollPatience. While Kafka fails, the regular rounds have to do.
+// request triggers an extra round and, with wait, waits for its end for at most pollTimeout. While Kafka fails, only the regular
+// rounds run.
 func (p *poller) request(wait bool) {
 	p.mu.Lock()
 	done, failed := p.next, p.failed
@@ -80,7 +81,7 @@ func (p *poller) request(wait bool) {
 	if wait {
 		select {
 		case <-done:
-		case <-time.After(pollPatience):
+		case <-time.After(pollTimeout):
 			p.setFailed(true)
 		}
 	}

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Ports says at which addresses clients reach this daemon: every real broker keeps its id and has a port of its own, so that
-// nothing but addresses has to be rewritten.
+// Ports are the addresses at which clients reach this daemon. Every real broker keeps its id and has a port of its own, so that only
+// addresses have to be rewritten.
 type Ports struct {
-	Host    string // the host that clients are told
+	Host    string // the advertised host
 	First   int32  // the port of broker FirstID
 	Last    int32  // the last port, inclusive
 	FirstID int32  // the lowest broker id, ≥ 0
-	// Shared has the ids behind the range begin again at its first port, and so on: an id has the same port wherever and
-	// whenever it is looked for, whatever the other ids are. Of live brokers with one port only that of the lowest id is served.
+	// Shared makes ids beyond the range wrap around to its first port. An id then has the same port on every daemon and at all times,
+	// whatever the other ids are. Of live brokers that share a port, only the one with the lowest id is served.
 	Shared bool
 }
 
@@ -32,7 +32,7 @@ func (p Ports) Validate() error {
 	case p.FirstID < 0:
 		return fmt.Errorf("the first broker id %d is negative", p.FirstID)
 	case p.FirstID > 1<<31-1-(p.Last-p.First):
-		return fmt.Errorf("the first broker id %d leaves no room for %d ports", p.FirstID, p.count())
+		return fmt.Errorf("the first broker id %d is too high for %d ports", p.FirstID, p.count())
 	}
 	return nil
 }
@@ -61,8 +61,8 @@ func (p Ports) LastID() int32 { return p.FirstID + (p.Last - p.First) }
 // mostPorts bounds the advice for more ports.
 const mostPorts = 1024
 
-// lacking says which of the live brokers have no port, and which setting mends that. Both lists ascend, and the second is a part
-// of the first.
+// lacking describes the live brokers that have no port, and the setting that fixes that. Both lists ascend, and served is a subset of
+// live.
 func (p Ports) lacking(live, served []int32) string {
 	var without []string
 	for _, id := range live {
@@ -70,29 +70,29 @@ func (p Ports) lacking(live, served []int32) string {
 			without = append(without, fmt.Sprint(id))
 		}
 	}
-	who := "broker " + without[0] + " has no port"
+	problem := "broker " + without[0] + " has no port"
 	if len(without) > 1 {
-		who = "brokers " + strings.Join(without, ", ") + " have no port"
+		problem = "brokers " + strings.Join(without, ", ") + " have no port"
 	}
 	enough := p.count()
-	for enough < mostPorts && !apart(live, enough) {
+	for enough < mostPorts && !distinctPorts(live, enough) {
 		enough++
 	}
 	if p.Shared {
-		return fmt.Sprintf("%s: lower ids have what --broker-ports %d-%d hold for it; with %d ports each broker has one", who, p.First, p.Last, enough)
+		return fmt.Sprintf("%s: a lower id has the same port of --broker-ports %d-%d; with %d ports each broker has one", problem, p.First, p.Last, enough)
 	}
-	mend := "leave --first-broker-id out"
+	remedy := "leave --first-broker-id out"
 	switch {
 	case enough > p.count():
-		mend += fmt.Sprintf(", and give --broker-ports %d ports", enough)
+		remedy += fmt.Sprintf(", and give --broker-ports %d ports", enough)
 	case live[len(live)-1]-live[0] < p.count():
-		mend += fmt.Sprintf(", or set it to %d", live[0])
+		remedy += fmt.Sprintf(", or set it to %d", live[0])
 	}
-	return fmt.Sprintf("%s: with --first-broker-id %d, --broker-ports %d-%d stand for the ids %d-%d; %s", who, p.FirstID, p.First, p.Last, p.FirstID, p.LastID(), mend)
+	return fmt.Sprintf("%s: with --first-broker-id %d, --broker-ports %d-%d stand for the ids %d-%d; %s", problem, p.FirstID, p.First, p.Last, p.FirstID, p.LastID(), remedy)
 }
 
-// apart tells whether each id has a port of its own if they share so many.
-func apart(ids []int32, ports int32) bool {
+// distinctPorts reports whether all ids differ modulo ports.
+func distinctPorts(ids []int32, ports int32) bool {
 	taken := make(map[int32]bool, len(ids))
 	for _, id := range ids {
 		if taken[id%ports] {

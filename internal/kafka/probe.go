@@ -16,23 +16,23 @@ import (
 const (
 	probePause   = 500 * time.Millisecond
 	probeTimeout = 2 * time.Second
-	// probePrompt is well below probeTimeout, so that a broker that is slow for all daemons does not answer one promptly while it
-	// fails another.
+	// probePrompt is the longest time that counts as a prompt response. It is well below probeTimeout, so that a broker that is slow
+	// for all daemons does not look healthy to one and dead to another.
 	probePrompt = time.Second
 )
 
 // Contact is the latest run of probes of one broker that had the same result.
 type Contact struct {
-	Err      error     // of the last probe; nil: each probe of the run was answered promptly
+	Err      error     // of the last probe; nil: each probe of the run got a prompt response
 	From, To time.Time // the start of the run's first probe, and the end of its last
-	Probes   int       // 0: there was no probe yet, or the last answer was late
+	Probes   int       // 0: there was no probe yet, or the last response was late
 	Failed   time.Time // when a probe last failed; zero: never
 }
 
 // note returns the contact after one more probe.
 func (c Contact) note(began, ended time.Time, err error) Contact {
 	late := err == nil && ended.Sub(began) > probePrompt
-	stalled := err == nil && began.Sub(c.To) > probePause+probePrompt // this process did not run, and cannot vouch for that time
+	stalled := err == nil && began.Sub(c.To) > probePause+probePrompt // this process was paused, and has no data for that time
 	if late || stalled || c.Probes == 0 || (err == nil) != (c.Err == nil) {
 		c.From, c.Probes = began, 0
 	}
@@ -49,7 +49,7 @@ func (c Contact) note(began, ended time.Time, err error) Contact {
 }
 
 // Prober sends ApiVersions to each live broker twice a second. Each broker has a connection of its own, on which no other request can
-// delay the answer. A TCP handshake would not do: a proxy completes it for a broker that it cannot reach.
+// delay the response. A TCP handshake would not do: a proxy completes it for a broker that it cannot reach.
 type Prober struct {
 	directory *Directory
 
@@ -120,7 +120,7 @@ func (p *Prober) watch(ctx context.Context, b Broker) {
 		p.contacts[b.ID] = p.contacts[b.ID].note(began, time.Now(), err)
 		p.mu.Unlock()
 		if err != nil && client != nil {
-			// After a cut, TCP's backoff would keep the old connection silent for a long time.
+			// After a network partition, TCP's backoff would keep the old connection silent for a long time.
 			client.Close()
 			client = nil
 		}
@@ -132,23 +132,23 @@ func probe(ctx context.Context, client *kgo.Client) error {
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = SoftwareName, SoftwareVersion
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() { // the client does not heed ctx while it connects; closing it ends the request
 		_, err := client.SeedBrokers()[0].Request(ctx, req)
-		answered <- err
+		responded <- err
 	}()
 	select {
-	case err := <-answered:
+	case err := <-responded:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("no answer within %v", probeTimeout)
+		return fmt.Errorf("no response within %v", probeTimeout)
 	}
 }
 
 // SetUnreachable names the brokers from which this daemon is cut off. Clients' connections do not wait for them.
 func (d *Directory) SetUnreachable(ids []int32) { d.cutOff.Store(&ids) }
 
-// Unreachable tells whether addr is the real address of a broker that SetUnreachable has named.
+// Unreachable reports whether addr is the real address of a broker that was passed to SetUnreachable.
 func (d *Directory) Unreachable(addr string) bool {
 	ids := d.cutOff.Load()
 	return ids != nil && slices.ContainsFunc(*ids, func(id int32) bool { return d.Table().Broker(id).Addr == addr })

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// refreshSpacing bounds how often failed dials and clients' answers can make the daemon look at the cluster.
+	// refreshSpacing is the least time between two refreshes, which failed dials and responses to clients can trigger.
 	refreshSpacing = 250 * time.Millisecond
-	// logPause is the pause between two log lines about one thing that stays wrong.
+	// logPause is the least time between two log lines about the same persistent problem.
 	logPause = 5 * time.Minute
-	// versionAsks bounds how many brokers are asked for their versions at once.
-	versionAsks = 4
+	// maxVersionRequests bounds the concurrent ApiVersions requests.
+	maxVersionRequests = 4
 )
 
-var errKafkaAway = errors.New("no answer from Kafka")
+var errKafkaUnreachable = errors.New("no response from Kafka")
 
-// ClusterMismatchError says that the brokers belong to another cluster than the daemon's state.
+// ClusterMismatchError means that the brokers belong to another cluster than the daemon's state.
 type ClusterMismatchError struct {
 	Known string // the cluster.id that the daemon's state belongs to
 	Found string // the cluster.id that the brokers name
@@ -34,11 +34,11 @@ type ClusterMismatchError struct {
 
 // Error implements error.
 func (e *ClusterMismatchError) Error() string {
-	return fmt.Sprintf("the brokers belong to the Kafka cluster %q, but the state is of %q", e.Found, e.Known)
+	return fmt.Sprintf("the brokers belong to the Kafka cluster %q, but the daemon's state belongs to %q", e.Found, e.Known)
 }
 
-// run refreshes at once, at every interval and on request. A requested refresh covers only the brokers, so that failing clients
-// cannot make the daemon question every broker all the time. The others, and the first after an outage, are full.
+// run refreshes at once, at every interval and on request. A requested refresh covers only the list of brokers, so that failing
+// clients cannot make the daemon query every broker all the time. Regular refreshes, and the first after an outage, are full.
 func (d *Directory) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -84,8 +84,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// refresh updates the brokers, their API versions and the cached topics. Unless it is full, only new or moved brokers are asked
-// for their versions, and topics only after a change of views.
+// refresh updates the brokers, their API versions and the cached topics. Unless it is full, it fetches the versions only of new or
+// moved brokers, and the topics only after a change of views.
 func (d *Directory) refresh(ctx context.Context, full bool) error {
 	changed, err := d.RefreshBrokers(ctx)
 	d.mu.Lock()
@@ -95,16 +95,16 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	d.mu.Unlock()
 	if err != nil {
 		d.wake()
-		// The first failure is said, then one in a while: the reason changes from broker to broker.
-		if again := d.logDue(errKafkaAway); (again || !failedBefore) && ctx.Err() == nil {
-			d.log.Warn("cannot look at the Kafka cluster; what is known of it stays in use", zap.Error(err))
+		// Log the first failure, and then one every logPause. The error text differs between brokers, so it is not the key.
+		if again := d.logDue(errKafkaUnreachable); (again || !failedBefore) && ctx.Err() == nil {
+			d.log.Warn("cannot refresh Kafka's metadata; the cached metadata stays in use", zap.Error(err))
 		}
 		return err
 	}
 	if failedBefore {
-		d.log.Info("the Kafka cluster answers again")
+		d.log.Info("the Kafka cluster is reachable again")
 	}
-	// Callers of Wait need only an address, so they are woken before the versions are asked for.
+	// Callers of Wait need only an address, so they are woken before the versions are fetched.
 	d.wake()
 	if d.refreshVersions(ctx, full) {
 		changed = true
@@ -126,32 +126,32 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 // wake wakes the callers of Wait and Cluster.
 func (d *Directory) wake() {
 	d.mu.Lock()
-	close(d.news)
-	d.news = make(chan struct{})
+	close(d.refreshed)
+	d.refreshed = make(chan struct{})
 	d.mu.Unlock()
 }
 
-// RefreshBrokers asks for the live brokers and puts them into a new table.
+// RefreshBrokers fetches the list of live brokers and installs a new table.
 func (d *Directory) RefreshBrokers(ctx context.Context) (changed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // Empty is none; nil would be all.
 	resp, err := req.RequestWith(ctx, d.client)
 	if err != nil {
-		return false, fmt.Errorf("ask Kafka for its brokers: %w", err)
+		return false, fmt.Errorf("cannot fetch the list of brokers: %w", err)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return false, fmt.Errorf("ask Kafka for its brokers: %w", err)
+		return false, fmt.Errorf("cannot fetch the list of brokers: %w", err)
 	}
 	return d.apply(resp)
 }
 
-// apply replaces the table by what a Metadata answer says.
+// apply replaces the table by the brokers of a Metadata response.
 func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error) {
 	if len(resp.Brokers) == 0 {
-		// A broker that has just started may not know of anyone yet. That is no reason to forget all brokers.
-		return false, errors.New("ask Kafka for its brokers: the answer names none")
+		// A broker that has just started may list no brokers yet. That is no reason to forget them all.
+		return false, errors.New("cannot fetch the list of brokers: the response is empty")
 	}
 	old := d.Table()
 	clusterID := ""
@@ -165,7 +165,7 @@ func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error)
 	for i := range resp.Brokers {
 		b := &resp.Brokers[i]
 		if b.Host == "" || b.Port < 1 || b.Port > 65535 {
-			d.log.Warn("Kafka names a broker without a usable address", zap.Int32("broker", b.NodeID), zap.String("host", b.Host), zap.Int32("port", b.Port))
+			d.log.Warn("Kafka lists a broker without a usable address", zap.Int32("broker", b.NodeID), zap.String("host", b.Host), zap.Int32("port", b.Port))
 			continue
 		}
 		nb := Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
@@ -175,7 +175,7 @@ func (d *Directory) apply(resp *kmsg.MetadataResponse) (changed bool, err error)
 		live = append(live, nb)
 	}
 	if len(live) == 0 {
-		return false, errors.New("ask Kafka for its brokers: none has a usable address")
+		return false, errors.New("cannot fetch the list of brokers: none has a usable address")
 	}
 	table := newTable(d.cfg.Ports, clusterID, resp.ControllerID, live, old)
 	d.warnLacking(table)
@@ -206,8 +206,7 @@ func (d *Directory) logChanges(old, table *Table) {
 	}
 }
 
-// WarnNoPort is called for a broker without an advertised address. It logs the cause, and asks for a refresh if the broker is
-// new.
+// WarnNoPort is called for a broker without an advertised address. It logs the cause, and requests a refresh if the broker is new.
 func (d *Directory) WarnNoPort(id int32) {
 	table := d.Table()
 	if _, known := table.brokers[id]; !known {
@@ -216,45 +215,45 @@ func (d *Directory) WarnNoPort(id int32) {
 	d.warnLacking(table)
 }
 
-// warnLacking says, at most once in a while, which brokers cannot be reached through the daemon.
+// warnLacking logs, at most once every logPause, which brokers cannot be reached through the daemon.
 func (d *Directory) warnLacking(table *Table) {
 	if table.lacking != "" && d.logDue(table.lacking) {
-		d.log.Error("clients cannot reach all of Kafka's brokers, and the partitions of the others have no leader for them", zap.String("reason", table.lacking))
+		d.log.Error("some brokers have no port on this daemon; clients see their partitions as leaderless", zap.String("reason", table.lacking))
 	}
 }
 
 // logDue reports whether a subject has not been logged for logPause. It keeps clients from filling the log.
-func (d *Directory) logDue(what any) bool {
+func (d *Directory) logDue(subject any) bool {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if at, ok := d.logged[what]; ok && now.Sub(at) < logPause {
+	if at, ok := d.logged[subject]; ok && now.Sub(at) < logPause {
 		return false
 	}
 	if len(d.logged) >= 1024 {
 		clear(d.logged)
 	}
-	d.logged[what] = now
+	d.logged[subject] = now
 	return true
 }
 
-// refreshVersions asks the live brokers what they support: all of them, or those at addresses that have not been asked.
+// refreshVersions fetches the API versions of all live brokers, or only of those at new addresses.
 func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	table := d.Table()
-	// A broker that was away is asked again, since it may have been upgraded meanwhile.
-	maps.DeleteFunc(d.asked, func(id int32, addr string) bool { return table.brokers[id].Addr != addr })
+	// A broker that has been absent is queried again, because it may have been upgraded.
+	maps.DeleteFunc(d.versionAddrs, func(id int32, addr string) bool { return table.brokers[id].Addr != addr })
 	var ids []int32
 	for _, id := range table.ids {
-		if _, ok := d.asked[id]; all || !ok {
+		if _, ok := d.versionAddrs[id]; all || !ok {
 			ids = append(ids, id)
 		}
 	}
-	answers := make([]*kmsg.ApiVersionsResponse, len(ids))
+	responses := make([]*kmsg.ApiVersionsResponse, len(ids))
 	errs := make([]error, len(ids))
 	var group errgroup.Group
-	group.SetLimit(versionAsks)
+	group.SetLimit(maxVersionRequests)
 	for i, id := range ids {
 		group.Go(func() error {
 			req := kmsg.NewPtrApiVersionsRequest()
@@ -263,22 +262,22 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)
 			}
-			if err != nil { // What the broker said last stays.
-				d.log.Debug("cannot ask a broker for its versions", zap.Int32("broker", id), zap.Error(err))
+			if err != nil { // The cached versions stay.
+				d.log.Debug("cannot fetch a broker's API versions", zap.Int32("broker", id), zap.Error(err))
 				errs[i] = err
 				return nil
 			}
-			answers[i] = resp
+			responses[i] = resp
 			return nil
 		})
 	}
 	_ = group.Wait() // No function returns an error.
 	for i, id := range ids {
-		if answers[i] == nil {
+		if responses[i] == nil {
 			continue
 		}
-		d.asked[id] = table.brokers[id].Addr
-		if d.versions.put(id, answers[i]) {
+		d.versionAddrs[id] = table.brokers[id].Addr
+		if d.versions.put(id, responses[i]) {
 			changed = true
 		}
 	}
@@ -286,25 +285,25 @@ func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool
 	return changed
 }
 
-// noteUnreachable records whether no listed broker has ever answered at its advertised address, which points to wrong listeners.
-// A broker that has answered before is merely down.
+// noteUnreachable records whether no listed broker has ever responded at its advertised address, which points to wrong listeners. A
+// broker that has responded before is merely down.
 func (d *Directory) noteUnreachable(table *Table, ids []int32, errs []error) {
 	var unreachable error
-	if len(d.asked) == 0 && len(ids) > 0 {
+	if len(d.versionAddrs) == 0 && len(ids) > 0 {
 		b := table.brokers[ids[0]]
-		unreachable = fmt.Errorf("although Kafka answers, none of its brokers does at the address that it gives for itself (broker %d at %s: %w): the brokers' advertised.listeners must lead to them from here",
+		unreachable = fmt.Errorf("the bootstrap address responds, but no broker is reachable at its advertised address (broker %d at %s: %w): the brokers' advertised.listeners must be reachable from this daemon",
 			b.ID, b.Addr, errs[0])
 	}
 	d.mu.Lock()
-	news := d.unreachable == nil && unreachable != nil
+	first := d.unreachable == nil && unreachable != nil
 	d.unreachable = unreachable
 	d.mu.Unlock()
-	if news && d.shutdown.Err() == nil {
+	if first && d.shutdown.Err() == nil {
 		d.log.Error("no client can use Kafka", zap.Error(unreachable))
 	}
 }
 
-// Observe asks for a refresh if a response names a broker that table lacks or has at another address.
+// Observe requests a refresh if a response names a broker that table lacks or has at another address.
 func (d *Directory) Observe(table *Table, id int32, host []byte, port int32) {
 	if b, ok := table.brokers[id]; !ok || b.Port != port || b.Host != string(host) {
 		d.RefreshSoon()

@@ -16,32 +16,32 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 )
 
-// Security says how the daemon's own client logs in to Kafka. Clients that are passed through log in by themselves.
-// The functions are pointers so that the struct is comparable, as gateway.Security has to be.
+// Security configures TLS and SASL for the daemon's own client. Proxied clients authenticate themselves. The functions are pointers so
+// that the struct is comparable, as gateway.Security has to be.
 type Security struct {
 	// Protocol is Kafka's security.protocol: PLAINTEXT (also when empty), SSL, SASL_PLAINTEXT or SASL_SSL.
 	Protocol string
-	// TLS returns how connections to Kafka are encrypted, those of clients too; it is asked for each of them. nil: with the system's
-	// authorities. PLAINTEXT and SASL_PLAINTEXT do not use it.
+	// TLS returns the TLS configuration for each connection to Kafka, including those of clients. nil: the system's CAs. PLAINTEXT and
+	// SASL_PLAINTEXT do not use it.
 	TLS *func() *tls.Config
 	// Mechanism is Kafka's sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.
 	Mechanism string
 	Username  string // PLAIN and SCRAM
 	Password  string // PLAIN and SCRAM
-	// PasswordFrom is asked for the password at every login, so that it can change; nil: it is Password.
+	// PasswordFrom is called at every login, so that the password can change; nil: Password is used.
 	PasswordFrom *func() string
-	// Token is the bearer token of OAUTHBEARER. TokenFile names a file to read it from at every login instead, so that
-	// something else can renew it.
+	// Token is the bearer token of OAUTHBEARER. TokenFile names a file to read it from at every login instead, so that another process
+	// can renew it.
 	Token     string
 	TokenFile string
 
 	dial *DialFunc // nil: TCP
 }
 
-// SASL reports whether Kafka asks for a login.
+// SASL reports whether the protocol uses SASL.
 func (s Security) SASL() bool { return strings.HasPrefix(strings.ToUpper(s.Protocol), "SASL_") }
 
-// TLSConfig returns how a connection to Kafka is encrypted; nil: it is not.
+// TLSConfig returns the TLS configuration of a connection to Kafka; nil: plaintext.
 func (s Security) TLSConfig() *tls.Config {
 	switch {
 	case !strings.HasSuffix(strings.ToUpper(s.Protocol), "SSL"):
@@ -52,8 +52,8 @@ func (s Security) TLSConfig() *tls.Config {
 	return (*s.TLS)()
 }
 
-// ClientOptions returns what a client of the same cluster needs to log in as the daemon's own client does; none for
-// PLAINTEXT.
+// ClientOptions returns the options with which a client of the same cluster connects and authenticates as the daemon's own client
+// does; none for PLAINTEXT.
 func (s Security) ClientOptions() ([]kgo.Opt, error) {
 	mechanism, err := s.mechanism()
 	if err != nil {
@@ -69,14 +69,14 @@ func (s Security) ClientOptions() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-// mechanism returns the login of the daemon's own client; nil when none is asked for.
+// mechanism returns the SASL mechanism of the daemon's own client; nil without SASL.
 func (s Security) mechanism() (sasl.Mechanism, error) {
 	switch strings.ToUpper(s.Protocol) {
 	case "", "PLAINTEXT", "SSL":
 		if s.Mechanism != "" || s.Username != "" || s.Password != "" || s.PasswordFrom != nil || s.Token != "" || s.TokenFile != "" {
 			return nil, errors.New("SASL settings are given, but the security protocol has no login; set it to SASL_PLAINTEXT or SASL_SSL")
 		}
-		return nil, nil //nolint:nilnil // No mechanism is a valid answer: PLAINTEXT has no login.
+		return nil, nil //nolint:nilnil // No mechanism is a valid result: PLAINTEXT has no login.
 	case "SASL_PLAINTEXT", "SASL_SSL":
 	default:
 		return nil, fmt.Errorf("unknown security protocol %q: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", s.Protocol)
@@ -130,7 +130,7 @@ func (s Security) oauthBearer() (sasl.Mechanism, error) {
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 			raw, err := certs.ReadSecret(s.TokenFile)
 			if err != nil {
-				return oauth.Auth{}, fmt.Errorf("read the OAUTHBEARER token: %w", err)
+				return oauth.Auth{}, fmt.Errorf("cannot read the OAUTHBEARER token: %w", err)
 			}
 			token := strings.TrimSpace(raw)
 			if token == "" {

@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// snapshotFormat is the version of what Snapshot writes. Restore refuses another one.
+// snapshotFormat is the format version that Snapshot writes. Restore refuses any other.
 const snapshotFormat = 1
 
 // snapshot is the last known cluster as it is kept on disk.
@@ -25,7 +25,7 @@ type snapshot struct {
 	Controller int32              `json:"controller"`
 	Brokers    []snapshotBroker   `json:"brokers"`
 	Versions   []snapshotVersions `json:"versions"`
-	Topics     [][]byte           `json:"topics"` // each a Metadata answer of version snapshotMetadata with this topic only
+	Topics     [][]byte           `json:"topics"` // each a Metadata response of version snapshotMetadata with this topic only
 }
 
 type snapshotBroker struct {
@@ -35,16 +35,16 @@ type snapshotBroker struct {
 	Rack string `json:"rack,omitempty"`
 }
 
-// snapshotVersions is what one broker supports.
+// snapshotVersions holds the API versions of one broker.
 type snapshotVersions struct {
 	Broker int32 `json:"broker"`
-	// Version is the version that the broker answered in; Body is laid out as wire.APIVersionsMax nevertheless.
+	// Version is the version of the broker's response. Body is always encoded in wire.APIVersionsMax.
 	Version int16  `json:"version"`
 	Body    []byte `json:"body"`
 }
 
-// Snapshot returns what is known of the cluster, for a daemon that has to start while Kafka is away. Nil when nothing is
-// known.
+// Snapshot returns the cached metadata, for a daemon that has to start while Kafka is unreachable. It returns nil if the cache is
+// empty.
 func (d *Directory) Snapshot() []byte {
 	t := d.Table()
 	if len(t.brokers) == 0 {
@@ -64,7 +64,7 @@ func (d *Directory) Snapshot() []byte {
 	return out
 }
 
-// Restore puts back what Snapshot returned; call it before Start. On an error nothing is restored.
+// Restore loads a Snapshot; call it before Start. On an error nothing is restored.
 func (d *Directory) Restore(data []byte) error {
 	var s snapshot
 	dec := json.NewDecoder(bytes.NewReader(data))
@@ -73,53 +73,53 @@ func (d *Directory) Restore(data []byte) error {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(data, &format); err != nil {
-		return fmt.Errorf("the stored table of brokers is damaged: %w", err)
+		return fmt.Errorf("the metadata cache is damaged: %w", err)
 	}
 	if format.Format != snapshotFormat {
-		return fmt.Errorf("the stored table of brokers has the format %d, this program knows %d", format.Format, snapshotFormat)
+		return fmt.Errorf("the metadata cache has the format %d, this program knows %d", format.Format, snapshotFormat)
 	}
 	if err := dec.Decode(&s); err != nil {
-		return fmt.Errorf("the stored table of brokers is damaged: %w", err)
+		return fmt.Errorf("the metadata cache is damaged: %w", err)
 	}
 	if len(s.Brokers) == 0 {
-		return errors.New("the stored table of brokers is damaged: it has no broker")
+		return errors.New("the metadata cache is damaged: it has no broker")
 	}
 	live := make([]Broker, 0, len(s.Brokers))
 	for _, b := range s.Brokers {
 		if b.ID < 0 || b.Host == "" || b.Port < 1 || b.Port > 65535 {
-			return fmt.Errorf("the stored table of brokers is damaged: broker %d at %q port %d", b.ID, b.Host, b.Port)
+			return fmt.Errorf("the metadata cache is damaged: broker %d at %q port %d", b.ID, b.Host, b.Port)
 		}
 		live = append(live, Broker{
 			ID: b.ID, Host: b.Host, Port: b.Port, Rack: b.Rack,
 			Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))),
 		})
 	}
-	answers := make(map[int32]*kmsg.ApiVersionsResponse, len(s.Versions))
+	responses := make(map[int32]*kmsg.ApiVersionsResponse, len(s.Versions))
 	for _, v := range s.Versions {
 		resp, err := DecodeAPIVersions(wire.APIVersionsMax, v.Body)
 		if err != nil {
-			return fmt.Errorf("the stored table of brokers is damaged: broker %d: %w", v.Broker, err)
+			return fmt.Errorf("the metadata cache is damaged: broker %d: %w", v.Broker, err)
 		}
 		if v.Version < 0 || v.Version > wire.APIVersionsMax {
-			return fmt.Errorf("the stored table of brokers is damaged: broker %d answered in version %d", v.Broker, v.Version)
+			return fmt.Errorf("the metadata cache is damaged: broker %d has an ApiVersions response of version %d", v.Broker, v.Version)
 		}
 		resp.Version = v.Version
-		answers[v.Broker] = resp
+		responses[v.Broker] = resp
 	}
 	topics := make([]topic, 0, len(s.Topics))
 	for _, raw := range s.Topics {
 		resp := kmsg.NewPtrMetadataResponse()
 		resp.Version = snapshotMetadata
 		if err := resp.ReadFrom(raw); err != nil {
-			return fmt.Errorf("the stored table of brokers is damaged: a topic: %w", err)
+			return fmt.Errorf("the metadata cache is damaged: a topic: %w", err)
 		}
 		if len(resp.Topics) != 1 || resp.Topics[0].Topic == nil {
-			return errors.New("the stored table of brokers is damaged: a topic without a name")
+			return errors.New("the metadata cache is damaged: a topic without a name")
 		}
 		topics = append(topics, topicOf(&resp.Topics[0]))
 	}
 	d.replace(newTable(d.cfg.Ports, s.ClusterID, s.Controller, live, nil))
-	for id, resp := range answers {
+	for id, resp := range responses {
 		d.versions.put(id, resp)
 	}
 	d.topics.restore(topics)

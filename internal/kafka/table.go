@@ -24,9 +24,9 @@ type Table struct {
 	ids        []int32          // live brokers that have a port, ascending
 	brokers    map[int32]Broker // live brokers, also those without a port
 	holders    map[int32]int32  // port → the live broker that it leads to
-	lacking    string           // which live brokers have no port, and what to do about it; empty: all have one
+	lacking    string           // which live brokers have no port, and the remedy; empty: all have one
 	departed   map[int32]Broker // brokers with a port that were live earlier and are not listed now
-	lookup     []int32          // of ids, those that stand for coordinators
+	lookup     []int32          // the subset of ids that can be named as coordinators
 }
 
 // newTable builds a table out of the live brokers; departed keeps the last address of those that were live in prev.
@@ -67,19 +67,18 @@ func newTable(ports Ports, clusterID string, controller int32, live []Broker, pr
 	return t
 }
 
-// Advertised is what the daemons of a cluster have agreed on; the zero value is a daemon that is alone.
+// Advertised holds the addresses that the daemons of a cluster have agreed to advertise. The zero value is for a single daemon.
 type Advertised struct {
-	// Address returns which daemon's address clients are told for a broker id; false: this one's. May be nil.
+	// Address returns the daemon address that is advertised for a broker id; false: this daemon's. May be nil.
 	Address func(id int32) (host string, port int32, ok bool)
-	// Reachable tells whether whatever address a client may know for a broker id, the present one or an earlier one, leads to a
-	// daemon that runs. Such ids are preferred for coordinators of groups, as franz-go looks for them at the address
-	// that it knows, however old that is. May be nil.
+	// Reachable reports whether every address that a client may know for a broker id, current or earlier, leads to a running daemon.
+	// Such ids are preferred as group coordinators, because franz-go dials the address that it knows, however old. May be nil.
 	Reachable func(id int32) bool
-	// Stale tells whether clients may remember a dead daemon's address for a broker id. Such a broker has an alias. May be nil.
+	// Stale reports whether clients may remember a dead daemon's address for a broker id. Such a broker has an alias. May be nil.
 	Stale func(id int32) bool
 	// Serving yields the host and port that each serving daemon has for a broker id. May be nil.
 	Serving func(id int32) iter.Seq2[string, int32]
-	// Check is called before clients are told addresses. It may block briefly, and may advertise other addresses. May be nil.
+	// Check is called before addresses are sent to clients. It may block briefly, and may advertise other addresses. May be nil.
 	Check func()
 	// Isolation is set while this daemon must not name itself as the coordinator of a group.
 	Isolation *Isolation
@@ -105,9 +104,9 @@ func (t *Table) advertising(a Advertised) *Table {
 	return &next
 }
 
-// Advertised returns the address that clients are told for a broker id; false when the id has no port. It depends on the
-// table alone, so that Metadata, FindCoordinator and DescribeCluster can never disagree: librdkafka and Sarama reconnect
-// for ever when one id has two addresses.
+// Advertised returns the address that is advertised for a broker id; false if the id has no port. It depends on the table alone, so
+// that Metadata, FindCoordinator and DescribeCluster can never disagree: librdkafka and Sarama reconnect for ever when one id has two
+// addresses.
 func (t *Table) Advertised(id int32) (host string, port int32, ok bool) {
 	port, ok = t.ports.Port(id)
 	if holder, taken := t.holders[port]; !ok || taken && holder != id {
@@ -121,7 +120,7 @@ func (t *Table) Advertised(id int32) (host string, port int32, ok bool) {
 	return t.ports.Host, port, true
 }
 
-// Reachable tells whether whatever address a client may know for a broker id leads to a daemon that runs.
+// Reachable reports whether every address that a client may know for a broker id leads to a running daemon.
 func (t *Table) Reachable(id int32) bool {
 	return t.advertised.Reachable == nil || t.advertised.Reachable(id)
 }
@@ -174,7 +173,7 @@ func (t *Table) Broker(id int32) Broker { return t.brokers[id] }
 // Controller returns the id that Kafka gives as its controller's.
 func (t *Table) Controller() int32 { return t.controller }
 
-// Lacking says which live brokers have no port, and which setting mends that; empty when all have one.
+// Lacking describes the live brokers that have no port, and the setting that fixes that; empty if all have one.
 func (t *Table) Lacking() string { return t.lacking }
 
 // ClusterID returns Kafka's cluster.id; empty when it is not known yet.
@@ -215,7 +214,7 @@ func rendezvousScore(h uint64, id int32) uint64 {
 	return z ^ (z >> 31)
 }
 
-// same reports whether two tables say the same of the live brokers.
+// same reports whether two tables have the same cluster, controller and live brokers.
 func (t *Table) same(o *Table) bool {
 	if t.clusterID != o.clusterID || t.controller != o.controller || len(t.brokers) != len(o.brokers) {
 		return false

@@ -48,7 +48,7 @@ func TestAdviceForBrokersWithoutPorts(t *testing.T) {
 		{ports(32, 1, false), []int32{0, 1}, "broker 0 has no port: with --first-broker-id 1, --broker-ports 9193-9224 stand for the ids 1-32; leave --first-broker-id out, or set it to 0"},
 		{ports(32, 0, false), []int32{1, 1001}, "broker 1001 has no port: with --first-broker-id 0, --broker-ports 9193-9224 stand for the ids 0-31; leave --first-broker-id out"},
 		{ports(2, 0, false), []int32{0, 1, 2}, "broker 2 has no port: with --first-broker-id 0, --broker-ports 9193-9194 stand for the ids 0-1; leave --first-broker-id out, and give --broker-ports 3 ports"},
-		{ports(32, 0, true), []int32{5, 37}, "broker 37 has no port: lower ids have what --broker-ports 9193-9224 hold for it; with 33 ports each broker has one"},
+		{ports(32, 0, true), []int32{5, 37}, "broker 37 has no port: a lower id has the same port of --broker-ports 9193-9224; with 33 ports each broker has one"},
 		{ports(32, 0, true), []int32{0, 31, 1001}, ""},
 	} {
 		live := make([]Broker, len(tc.live))
@@ -94,7 +94,7 @@ func TestPortsRefused(t *testing.T) {
 		"the last broker port 1 is not within 2-65535":              {Host: "h", First: 2, Last: 1},
 		"the last broker port 65536 is not within 2-65535":          {Host: "h", First: 2, Last: 65536},
 		"the first broker id -1 is negative":                        {Host: "h", First: 1, Last: 2, FirstID: -1},
-		"the first broker id 2147483647 leaves no room for 2 ports": {Host: "h", First: 1, Last: 2, FirstID: math.MaxInt32},
+		"the first broker id 2147483647 is too high for 2 ports": {Host: "h", First: 1, Last: 2, FirstID: math.MaxInt32},
 	} {
 		require.EqualError(t, p.Validate(), text)
 	}

@@ -13,7 +13,7 @@ import (
 // TopicList has the sorted names of all topics that the daemon's user may describe, without views. It never changes.
 type TopicList struct{ Names []string }
 
-// topicLister keeps the list for as long as somebody subscribes by regex.
+// topicLister keeps the list current while any group subscribes by regex.
 type topicLister struct {
 	*poller
 	list atomic.Pointer[TopicList]
@@ -42,7 +42,7 @@ func (d *Directory) listTopics(ctx context.Context, _ bool) error {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		l.list.Store(nil) // an old list would take newer topics from a member that comes from another daemon
+		l.list.Store(nil) // a stale list would revoke newer topics from a member that comes from another daemon
 		return err
 	}
 	names, views := make([]string, 0, len(resp.Topics)), d.Views()

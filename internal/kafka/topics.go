@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errNoTopicIDs says that a broker cannot be asked by topic id.
+// errNoTopicIDs means that a broker does not support lookups by topic id.
 var errNoTopicIDs = errors.New("the broker does not know topic ids (Metadata below version 12)")
 
 var (
@@ -18,19 +18,19 @@ var (
 	errNotAllowed = errors.New("not allowed to describe a topic")
 )
 
-// topic is what Kafka says of a topic. The id is zero for brokers that have none.
+// topic is the cached metadata of a topic. The id is zero for brokers without topic ids.
 type topic struct {
 	name       string
 	id         [16]byte
 	partitions int32
 	leaders    []int32   // by partition; -1: none at present
-	epochs     []int32   // of the leaders; -1: not told
-	confirmed  time.Time // when Kafka last said so; zero: in an earlier run
-	raw        []byte    // a Metadata answer of version snapshotMetadata with this topic only
+	epochs     []int32   // of the leaders; -1: unknown
+	confirmed  time.Time // when Kafka last confirmed it; zero: in an earlier run
+	raw        []byte    // a Metadata response of version snapshotMetadata with this topic only
 }
 
-// topicCache holds the existing topics that were asked for, and batches concurrent questions. Absence is not cached: a topic may
-// be created at any moment.
+// topicCache holds the existing topics that were requested, and batches concurrent requests. Absence is not cached: a topic may be
+// created at any moment.
 type topicCache struct {
 	d *Directory
 
@@ -39,11 +39,11 @@ type topicCache struct {
 	byID    map[[16]byte]topic
 	changed bool // since the last takeChanged
 
-	askMu   sync.Mutex
-	waiting *topicAsk // gathers while another question is under way; nil: none waits
-	asking  bool
-	closed  bool
-	running sync.WaitGroup
+	batchMu  sync.Mutex
+	waiting  *topicBatch // collects while another batch is in flight; nil: none
+	inFlight bool
+	closed   bool
+	running  sync.WaitGroup
 }
 
 func (c *topicCache) init(d *Directory) {
@@ -52,15 +52,15 @@ func (c *topicCache) init(d *Directory) {
 	c.byID = map[[16]byte]topic{}
 }
 
-// close fails later questions and waits for the one under way, whose context has ended.
+// close fails later requests and waits for the one in flight, whose context has ended.
 func (c *topicCache) close() {
-	c.askMu.Lock()
+	c.batchMu.Lock()
 	c.closed = true
-	c.askMu.Unlock()
+	c.batchMu.Unlock()
 	c.running.Wait()
 }
 
-// LookupName returns what the cache has of a topic, or of a view; it never blocks. The id is zero where the brokers have no topic ids.
+// LookupName returns a cached topic or view; it never blocks. The id is zero if the brokers have no topic ids.
 func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
 	_, id, partitions, ok = d.LookupTopic(name)
 	return id, partitions, ok
@@ -88,7 +88,7 @@ func (d *Directory) FreshName(name string, within time.Duration) bool {
 	return !ok || t.id == ([16]byte{}) || time.Since(t.confirmed) <= within
 }
 
-// LookupID returns what the cache has of a topic id; it never blocks.
+// LookupID returns the cached topic or view with an id; it never blocks.
 func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok bool) {
 	if v := d.Views().WithID(id); v != nil {
 		return v.Name, v.Size(), true
@@ -99,7 +99,7 @@ func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok boo
 	return t.name, t.partitions, ok
 }
 
-// set puts a topic into the cache, or replaces what was known under its name.
+// set caches a topic, and replaces any other of its name.
 func (c *topicCache) set(t topic) {
 	if old, ok := c.byName[t.name]; ok && bytes.Equal(old.raw, t.raw) {
 		c.byName[t.name] = t
@@ -113,14 +113,15 @@ func (c *topicCache) set(t topic) {
 	}
 }
 
-// keepNewer returns a topic of a Metadata response with the cached partitions in the place of older ones. A broker that has lost its
-// controller goes on answering with old leaders and epochs (KIP-320), and without the partitions that were added since.
+// keepNewer returns a topic of a Metadata response, with its stale partitions replaced by the cached ones. A broker that has lost its
+// controller keeps returning old leaders and epochs (KIP-320), and omits the partitions that were added since.
 func (c *topicCache) keepNewer(t *kmsg.MetadataResponseTopic) *kmsg.MetadataResponseTopic {
 	old, ok := c.byName[*t.Topic]
 	older := func(p kmsg.MetadataResponseTopicPartition) bool {
 		return p.Partition >= 0 && int(p.Partition) < len(old.epochs) && p.LeaderEpoch >= 0 && p.LeaderEpoch < old.epochs[p.Partition]
 	}
-	// Without ids, a recreated topic cannot be told from an old answer. An earlier run may have known a Kafka that was restored since.
+	// Without ids, a recreated topic cannot be distinguished from a stale response. Data from an earlier run may predate a restore of
+	// Kafka.
 	if !ok || old.id != t.TopicID || old.id == ([16]byte{}) || old.confirmed.IsZero() ||
 		len(t.Partitions) >= int(old.partitions) && !slices.ContainsFunc(t.Partitions, older) {
 		return t
@@ -156,7 +157,7 @@ func (c *topicCache) forget(name string) {
 	}
 }
 
-// named returns what is kept of a topic of Kafka.
+// named returns a cached topic; never a view.
 func (c *topicCache) named(name string) (topic, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -164,7 +165,7 @@ func (c *topicCache) named(name string) (topic, bool) {
 	return t, ok
 }
 
-// leader returns who leads a partition of a topic of Kafka, as far as it is known. The epoch is -1 if Kafka has not told it.
+// leader returns the cached leader of a partition of a real topic. The epoch is -1 if Kafka has not reported it.
 func (d *Directory) leader(name string, id [16]byte, partition int32) (broker, epoch int32, ok bool) {
 	t, ok := d.topics.named(name)
 	if !ok || t.id != id || partition < 0 || int(partition) >= len(t.leaders) || t.leaders[partition] < 0 {
@@ -173,10 +174,10 @@ func (d *Directory) leader(name string, id [16]byte, partition int32) (broker, e
 	return t.leaders[partition], t.epochs[partition], true
 }
 
-// snapshotMetadata is the Metadata version that topics are kept in; it can say everything.
+// snapshotMetadata is the Metadata version in which topics are cached. It has all fields.
 const snapshotMetadata = int16(13)
 
-// topicOf takes what the cache keeps out of a Metadata answer.
+// topicOf builds a cache entry from a topic of a Metadata response.
 func topicOf(t *kmsg.MetadataResponseTopic) topic {
 	// Partitions are numbered from 0, but one that is in error could be missing from the list.
 	n := int32(0)
@@ -197,7 +198,7 @@ func topicOf(t *kmsg.MetadataResponseTopic) topic {
 	return topic{name: *t.Topic, id: t.TopicID, partitions: n, leaders: leaders, epochs: epochs, raw: one.AppendTo(nil)}
 }
 
-// find looks a topic up by what a Metadata request names: the id when there is one, else the name.
+// find looks up a topic of a Metadata request: by id if it has one, else by name.
 func (c *topicCache) find(t *kmsg.MetadataRequestTopic) (topic, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -147,14 +147,14 @@ func TestTopicsShareAQuestion(t *testing.T) {
 		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b"))
 		d := newDirectory(t, c, nil)
 		release, held := make(chan struct{}), make(chan struct{})
-		var asked atomic.Int32
+		var requested atomic.Int32
 		var once sync.Once
 		c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			if m := req.(*kmsg.MetadataRequest); len(m.Topics) == 0 {
 				return nil, nil, false
 			}
-			asked.Add(1)
+			requested.Add(1)
 			c.SleepControl(func() {
 				once.Do(func() { close(held) })
 				<-release
@@ -183,7 +183,7 @@ func TestTopicsShareAQuestion(t *testing.T) {
 		synctest.Wait() // all callers have joined the next batch
 		close(release)
 		callers.Wait()
-		require.Equal(t, int32(2), asked.Load())
+		require.Equal(t, int32(2), requested.Load())
 		_, _, ok := d.LookupName("b")
 		require.True(t, ok)
 	})
@@ -272,9 +272,9 @@ func TestTopicGone(t *testing.T) {
 		gone, err = d.TopicGone(ctx, id)
 		require.NoError(t, err)
 		require.True(t, gone)
-		asked := 0
-		nodes.Range(func(any, any) bool { asked++; return true })
-		require.Equal(t, 2, asked, "two different brokers")
+		requested := 0
+		nodes.Range(func(any, any) bool { requested++; return true })
+		require.Equal(t, 2, requested, "two different brokers")
 
 		// A broker that does not answer is passed over, but two have to answer.
 		var down atomic.Int32 // Broker ids as bits.
@@ -288,7 +288,7 @@ func TestTopicGone(t *testing.T) {
 		require.True(t, gone)
 		down.Store(0b011)
 		gone, err = d.TopicGone(ctx, id)
-		require.ErrorContains(t, err, "1 of 2 brokers answered")
+		require.ErrorContains(t, err, "1 of 2 brokers responded")
 		require.False(t, gone)
 	})
 }
@@ -306,10 +306,10 @@ func TestTopicsThatMayNotBeDescribed(t *testing.T) {
 				return nil, nil, false
 			}
 			resp := m.ResponseKind().(*kmsg.MetadataResponse)
-			for _, asked := range m.Topics {
+			for _, requested := range m.Topics {
 				answer := kmsg.NewMetadataResponseTopic()
-				answer.Topic = asked.Topic
-				if asked.TopicID == secret || asked.Topic != nil && *asked.Topic == "secret" {
+				answer.Topic = requested.Topic
+				if requested.TopicID == secret || requested.Topic != nil && *requested.Topic == "secret" {
 					answer.ErrorCode = 29 // Without an id: Kafka does not confirm it.
 				} else {
 					name := "open"

@@ -11,8 +11,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// Versions returns a broker's last ApiVersions answer, else what all known brokers have in common; nil if no broker has ever
-// answered. The caller must not change the result.
+// Versions returns a broker's latest ApiVersions response, or else the versions that all known brokers have in common; nil if no
+// broker has ever responded. The caller must not change the result.
 func (d *Directory) Versions(broker int32) *kmsg.ApiVersionsResponse {
 	if resp := d.versions.get(broker); resp != nil {
 		return resp
@@ -20,11 +20,11 @@ func (d *Directory) Versions(broker int32) *kmsg.ApiVersionsResponse {
 	return d.versions.common(d.Table().IDs())
 }
 
-// AllVersions returns the ApiVersions answers of the live brokers or, if there are none, of earlier ones. The caller must not
+// AllVersions returns the ApiVersions responses of the live brokers or, if there are none, of earlier ones. The caller must not
 // change them.
 func (d *Directory) AllVersions() []*kmsg.ApiVersionsResponse { return d.versions.all(d.Table().IDs()) }
 
-// NoteVersions keeps a successful ApiVersions answer that a broker gave to a client. resp must not change afterwards.
+// NoteVersions caches a successful ApiVersions response that a broker sent to a client. resp must not change afterwards.
 func (d *Directory) NoteVersions(broker int32, resp *kmsg.ApiVersionsResponse) {
 	d.versions.put(broker, resp)
 }
@@ -42,24 +42,24 @@ func (d *Directory) MaxVersion(key int16, broker int32) int16 {
 	return 0
 }
 
-// DecodeAPIVersions decodes the body of an ApiVersions answer. The result may point into body.
+// DecodeAPIVersions decodes the body of an ApiVersions response. The result may point into body.
 func DecodeAPIVersions(version int16, body []byte) (*kmsg.ApiVersionsResponse, error) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
 	if err := resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("decode the ApiVersions answer of version %d: %w", version, err)
+		return nil, fmt.Errorf("cannot decode the ApiVersions response of version %d: %w", version, err)
 	}
 	return resp, nil
 }
 
-// versionCache keeps each broker's last ApiVersions answer. The answers are immutable.
+// versionCache keeps each broker's last ApiVersions response. The responses are immutable.
 type versionCache struct {
 	mu       sync.RWMutex
 	byBroker map[int32]*kmsg.ApiVersionsResponse
 }
 
-// put notes an answer without error; true when it says something new. A later epoch alone is nothing new: it is the end of
-// the brokers' metadata log and grows all the time.
+// put caches a successful response, and reports whether it differs from the previous one. A later epoch alone is no difference: it is
+// the end of the brokers' metadata log, and grows all the time.
 func (c *versionCache) put(broker int32, resp *kmsg.ApiVersionsResponse) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +85,7 @@ func (c *versionCache) put(broker int32, resp *kmsg.ApiVersionsResponse) (change
 	return !bytes.Equal(encodeVersions(&was), encodeVersions(&kept))
 }
 
-// encodeVersions encodes an answer with everything it can say.
+// encodeVersions encodes a response in the version that has all fields.
 func encodeVersions(resp *kmsg.ApiVersionsResponse) []byte {
 	full := *resp
 	full.Version = wire.APIVersionsMax
@@ -98,7 +98,7 @@ func (c *versionCache) get(broker int32) *kmsg.ApiVersionsResponse {
 	return c.byBroker[broker]
 }
 
-// all returns the answers of the given brokers, or of all that ever answered when none of the given ones did.
+// all returns the responses of the given brokers or, if there are none, all cached responses.
 func (c *versionCache) all(ids []int32) []*kmsg.ApiVersionsResponse {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -116,15 +116,15 @@ func (c *versionCache) all(ids []int32) []*kmsg.ApiVersionsResponse {
 	return out
 }
 
-// common returns what every one of the brokers supports; nil when none is known.
+// common returns the versions that all of the brokers support; nil if none is known.
 func (c *versionCache) common(ids []int32) *kmsg.ApiVersionsResponse {
-	answers := c.all(ids)
-	if len(answers) == 0 {
+	responses := c.all(ids)
+	if len(responses) == 0 {
 		return nil
 	}
-	out := *answers[0]
+	out := *responses[0]
 	out.ApiKeys = slices.Clone(out.ApiKeys)
-	for _, other := range answers[1:] {
+	for _, other := range responses[1:] {
 		ranges := make(map[int16]wire.Range, len(other.ApiKeys))
 		for i := range other.ApiKeys {
 			k := &other.ApiKeys[i]

@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
-// brokerVersions is an ApiVersions answer of version 4 with keys, features and a tag.
+// brokerVersions is an ApiVersions response of version 4 with keys, features and a tag.
 func brokerVersions() *kmsg.ApiVersionsResponse {
 	resp := &kmsg.ApiVersionsResponse{
 		Version: 4, ThrottleMillis: 7, FinalizedFeaturesEpoch: 42,
@@ -44,18 +44,18 @@ func TestAPIVersionsAreAskedOnce(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCluster(t, kfake.NumBrokers(2))
 		var mu sync.Mutex
-		asked := map[int32]int{}
+		requested := map[int32]int{}
 		c.ControlKey(int16(kmsg.ApiVersions), func(kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			mu.Lock()
 			defer mu.Unlock()
-			asked[c.CurrentNode()]++
+			requested[c.CurrentNode()]++
 			return nil, nil, false
 		})
 		count := func(id int32) int {
 			mu.Lock()
 			defer mu.Unlock()
-			return asked[id]
+			return requested[id]
 		}
 		d := newDirectory(t, c, nil)
 		refreshUntil(t, d, func() bool { return len(d.versions.all(nil)) == 2 })

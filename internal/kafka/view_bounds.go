@@ -78,7 +78,7 @@ func (s *ViewSource) bounds(ctx context.Context, q *cache.BoundsRequest) cache.F
 
 // codeOf returns the code that readers of a view get for an error of the daemon's request.
 func codeOf(err error) int16 {
-	if known, ok := errors.AsType[*kerr.Error](err); ok && !elsewhere(err) {
+	if known, ok := errors.AsType[*kerr.Error](err); ok && !staleMetadata(err) {
 		return forClients(known.Code)
 	}
 	return codeNotLeader

@@ -12,8 +12,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// viewWatch follows the topics behind views, and stray topics: those that Kafka has under the name of a view, mostly because a client has
-// asked Kafka itself for the name.
+// viewWatch polls the topics behind views, and stray topics. A stray topic is one that Kafka has under the name of a view, usually
+// because a client has requested that name directly from Kafka.
 type viewWatch struct {
 	*poller
 	written atomic.Pointer[map[[16]byte]bool] // the ids of stray topics that have records; never changed
@@ -26,8 +26,8 @@ func (w *viewWatch) init() {
 	w.written.Store(new(map[[16]byte]bool))
 }
 
-// ViewsChecked receives a value when Kafka has been asked about the topics of all views: every few seconds, and soon after a client was
-// told of more partitions than a view shows. It is for one receiver.
+// ViewsChecked receives a value whenever the topics of all views have been refreshed: every few seconds, and soon after a Metadata
+// response had more partitions than a view shows. It is for one receiver.
 func (d *Directory) ViewsChecked() <-chan struct{} { return d.viewWatch.checked }
 
 func (d *Directory) checkViews(ctx context.Context, _ bool) error {
@@ -36,54 +36,54 @@ func (d *Directory) checkViews(ctx context.Context, _ bool) error {
 	for i := range views {
 		topics, names = append(topics, views[i].Topic), append(names, views[i].Name)
 	}
-	err := d.topics.askKafka(ctx, topics, nil)
+	err := d.topics.fetch(ctx, topics, nil)
 	select {
 	case d.viewWatch.checked <- struct{}{}:
 	default:
 	}
-	_ = d.topics.askKafka(ctx, names, nil) // the daemon's user need not have the right to describe these
+	_ = d.topics.fetch(ctx, names, nil) // the daemon's user need not be allowed to describe these
 	d.checkStrays(ctx, names)
 	d.logProblems(views, err == nil)
 	return err
 }
 
-// checkStrays finds out which stray topics have records. Where Kafka does not say, what was known stays.
+// checkStrays finds the stray topics that have records. If a request fails, the topic's previous result stays.
 func (d *Directory) checkStrays(ctx context.Context, names []string) {
-	var asks []OffsetRequest
+	var requests []OffsetRequest
 	for _, name := range names {
 		t, _ := d.topics.named(name)
 		for p := range int32(len(t.leaders)) {
-			asks = append(asks, OffsetRequest{Topic: name, ID: t.id, Partition: p, At: AtEarliest})
+			requests = append(requests, OffsetRequest{Topic: name, ID: t.id, Partition: p, At: AtEarliest})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
 	defer cancel()
-	// The ends come first: a start that is asked for later is below an end only if there are records.
-	latest := slices.Clone(asks)
+	// The log end offsets are fetched first: a log start offset that is fetched later is below the end only if there are records.
+	latest := slices.Clone(requests)
 	for i := range latest {
 		latest[i].At = AtLatest
 	}
-	ends, starts := make([]OffsetResponse, len(asks)), make([]OffsetResponse, len(asks))
-	d.offsets.list(ctx, latest, ends, indexes(len(asks)))
-	d.offsets.list(ctx, asks, starts, indexes(len(asks)))
+	ends, starts := make([]OffsetResponse, len(requests)), make([]OffsetResponse, len(requests))
+	d.offsets.list(ctx, latest, ends, indexes(len(requests)))
+	d.offsets.list(ctx, requests, starts, indexes(len(requests)))
 	before, written := *d.viewWatch.written.Load(), map[[16]byte]bool{}
-	for i, ask := range asks {
-		if unknown := starts[i].Err != nil || ends[i].Err != nil; unknown && before[ask.ID] || !unknown && starts[i].Offset < ends[i].Offset {
-			written[ask.ID] = true
+	for i, request := range requests {
+		if unknown := starts[i].Err != nil || ends[i].Err != nil; unknown && before[request.ID] || !unknown && starts[i].Offset < ends[i].Offset {
+			written[request.ID] = true
 		}
 	}
 	d.viewWatch.written.Store(&written)
 }
 
-// logProblems logs each change of a view's state. Unless Kafka has answered, a topic that is not known may well exist.
-func (d *Directory) logProblems(views []view.View, answered bool) {
+// logProblems logs each change of a view's state. Unless the refresh succeeded, a topic that is not cached may well exist.
+func (d *Directory) logProblems(views []view.View, responded bool) {
 	problems := make(map[[16]byte]string)
 	for i := range views {
 		v := &views[i]
 		before, stop := d.viewWatch.logged[v.ID], d.ViewState(v)
-		problem, level, message := "", zap.InfoLevel, "a view is in order again"
+		problem, level, message := "", zap.InfoLevel, "a view is healthy again"
 		switch {
-		case stop == errViewNoTopic && !answered: //nolint:errorlint // it is not wrapped
+		case stop == errViewNoTopic && !responded: //nolint:errorlint // it is not wrapped
 			problem = before
 		case stop != nil:
 			problem, level, message = stop.Error(), zap.ErrorLevel, "a view is stopped: its consumers wait"
@@ -102,13 +102,13 @@ func (d *Directory) logProblems(views []view.View, answered bool) {
 	d.viewWatch.logged = problems
 }
 
-// HasStray tells whether Kafka is known to have a topic of a view's name.
+// HasStray reports whether Kafka is known to have a topic with a view's name.
 func (d *Directory) HasStray(v *view.View) bool {
 	_, ok := d.topics.named(v.Name)
 	return ok
 }
 
-// StrayWarning tells an operator of an empty stray topic.
+// StrayWarning is the operator's warning about an empty stray topic.
 func StrayWarning(v *view.View) string {
 	return fmt.Sprintf("Kafka has an empty topic %s, and the view stops if it gets records: find the client that bypasses the daemon, and delete the topic directly at Kafka", v.Name)
 }
@@ -121,22 +121,23 @@ func (d *Directory) TopicPartitions(v *view.View) int32 {
 	return 0
 }
 
-// growthPatience bounds how long a growth waits for the log starts of the new partitions.
-const growthPatience = 2 * time.Second
+// growthTimeout bounds how long a growth waits for the log start offsets of the new partitions.
+const growthTimeout = 2 * time.Second
 
-// NewLogStarts returns an offset for each of so many partitions of a view's topic. For those that the view does not show yet it is the log
-// start. It is 0 for the others, and where Kafka does not tell, as for a partition that has no leader yet: no record lies below 0.
+// NewLogStarts returns an offset for each of the first partitions of a view's topic. For those that the view does not show yet it is
+// the log start offset. It is 0 for the others, and where the request fails, as for a partition without a leader: no record lies below
+// 0.
 func (d *Directory) NewLogStarts(ctx context.Context, v *view.View, partitions int32) []int64 {
-	ctx, cancel := context.WithTimeout(ctx, growthPatience)
+	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
 	defer cancel()
-	var asks []OffsetRequest
+	var requests []OffsetRequest
 	for p := v.RealPartitions(); p < partitions; p++ {
-		asks = append(asks, OffsetRequest{Topic: v.Topic, ID: v.TopicID, Partition: p, At: AtEarliest})
+		requests = append(requests, OffsetRequest{Topic: v.Topic, ID: v.TopicID, Partition: p, At: AtEarliest})
 	}
 	starts := make([]int64, partitions)
-	for i, a := range d.ListOffsets(ctx, asks) {
+	for i, a := range d.ListOffsets(ctx, requests) {
 		if a.Err == nil {
-			starts[asks[i].Partition] = max(a.Offset, 0)
+			starts[requests[i].Partition] = max(a.Offset, 0)
 		}
 	}
 	return starts

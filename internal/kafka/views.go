@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// SetViews tells the directory which views there are. Their topics are looked at soon.
+// SetViews sets the current views, and schedules a refresh of their topics.
 func (d *Directory) SetViews(im *view.Image) {
 	d.views.Store(im)
 	d.newViews.Store(true)
@@ -28,15 +28,15 @@ func (d *Directory) Views() *view.Image {
 
 var noViews view.Image
 
-// Why a view is stopped. Clients are told that its partitions have no leader, and wait.
+// Reasons for which a view is stopped. Clients see its partitions as leaderless, and wait.
 var (
 	errViewNameTaken = errors.New("a topic of the view's name has appeared in Kafka and has records: send its producers to the view's topic, and delete it directly at Kafka")
 	errViewNoTopic   = errors.New("its topic does not exist any more")
 	errViewRecreated = errors.New("its topic was deleted and created anew: update the view")
 )
 
-// ViewState returns nil if a view can be read, as far as is known of its topic; otherwise the error says in words why it is
-// stopped and what to do. A view whose topic has grown serves the partitions that it has.
+// ViewState returns nil if a view can be read, according to the cached metadata of its topic. Otherwise the error says why it is
+// stopped and how to fix that. A view whose topic has grown serves the partitions that it has.
 func (d *Directory) ViewState(v *view.View) error {
 	t, ok := d.topics.named(v.Topic)
 	if !ok {
@@ -59,13 +59,13 @@ func (d *Directory) viewState(v *view.View, topicID [16]byte, partitions int32) 
 	return err
 }
 
-// Recreated tells whether the topic that has the name of a view's topic is another one. Fewer partitions say so only where there are no
-// topic ids; otherwise they are the word of a broker that lags.
+// Recreated reports whether a view's topic has been deleted and created again. Fewer partitions show that only without topic ids; with
+// them, they come from a lagging broker.
 func Recreated(v *view.View, topicID [16]byte, partitions int32) bool {
 	return topicID != v.TopicID || topicID == [16]byte{} && partitions < v.RealPartitions()
 }
 
-// realTopics replaces the names and ids of views in a question about topics by those of the topics that they show.
+// realTopics replaces the names and ids of views by the names of their topics.
 func (d *Directory) realTopics(names []string, ids [][16]byte) ([]string, [][16]byte) {
 	views := d.Views()
 	if len(views.Views) == 0 {
@@ -89,16 +89,15 @@ func (d *Directory) realTopics(names []string, ids [][16]byte) ([]string, [][16]
 	return append(names, topics...), ids
 }
 
-// realOffsets replaces the virtual partitions in questions for offsets by the real ones. A view's partition has the offsets of
-// its real one.
-func (d *Directory) realOffsets(asks []OffsetRequest) []OffsetRequest {
+// realOffsets replaces the virtual partitions in offset requests by the real ones. A view's partition has the offsets of its real one.
+func (d *Directory) realOffsets(requests []OffsetRequest) []OffsetRequest {
 	views := d.Views()
 	if len(views.Views) == 0 {
-		return asks
+		return requests
 	}
-	asks = slices.Clone(asks)
-	for i := range asks {
-		q := &asks[i]
+	requests = slices.Clone(requests)
+	for i := range requests {
+		q := &requests[i]
 		v := views.Named(q.Topic)
 		if v == nil || q.ID != ([16]byte{}) && q.ID != v.ID {
 			continue
@@ -110,10 +109,11 @@ func (d *Directory) realOffsets(asks []OffsetRequest) []OffsetRequest {
 		}
 		q.Topic, q.ID = v.Topic, v.TopicID
 	}
-	return asks
+	return requests
 }
 
-// ViewStopped tells whether a view cannot be read, by what Kafka has just said of its topic. News of the topic has the views checked.
+// ViewStopped reports whether a view cannot be read, according to its topic in a fresh Metadata response. If the topic has changed, it
+// triggers a check of all views.
 func (d *Directory) ViewStopped(v *view.View, topic *kmsg.MetadataResponseTopic, version int16) bool {
 	known, _ := d.topics.named(v.Topic)
 	partitions := int32(len(topic.Partitions))
@@ -140,6 +140,6 @@ func (d *Directory) EpochError(v *view.View, partition, epoch int32) int16 {
 	case epoch < now:
 		return kerr.FencedLeaderEpoch.Code
 	}
-	_, _ = d.topics.join([]string{v.Topic}, nil) // nobody waits for the answer: the client asks again
+	_, _ = d.topics.join([]string{v.Topic}, nil) // in the background: the client retries
 	return codeNotLeader
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// An offset belongs to a topic's id. Clients name topics, and the daemon is not notified when a topic is deleted and created
-// anew. So Kafka is asked for the name's id before an offset is stored or fetched by name.
+// An offset belongs to a topic id. Clients name topics, and the daemon is not notified when a topic is deleted and created again. So
+// the name's id is confirmed with Kafka before an offset is committed or fetched by name.
 
 const (
 	// commitConfirmTimeout bounds how long a commit waits for Kafka to confirm its topics.
@@ -27,55 +27,57 @@ const (
 	// skips records.
 	fetchConfirmTimeout = time.Second
 
-	// MinMaxAge is how long a commit believes a cached topic: less than it takes to delete a topic and create it anew. Where
-	// Kafka is slow the time grows, up to maxTrust, so that commits wait for Kafka at most a twentieth of the time.
-	MinMaxAge  = 50 * time.Millisecond
-	maxTrust   = time.Second
-	trustShare = 20
+	// MinCacheAge is the age up to which a commit accepts a cached topic: less than it takes to delete and recreate a topic. If Kafka is
+	// slow, the age grows to cacheAgeFactor times its latency, up to maxCacheAge, so that commits wait for Kafka at most a twentieth of
+	// the time.
+	MinCacheAge    = 50 * time.Millisecond
+	maxCacheAge    = time.Second
+	cacheAgeFactor = 20
 )
 
-// askState tracks Kafka's recent failures and latency. After a failure requests do not wait for Kafka, since heartbeats would
+// kafkaHealth tracks Kafka's recent failures and latency. After a failure, requests do not wait for Kafka, because heartbeats would
 // queue behind them.
-type askState struct {
-	failed       kafka.LastTime
-	silent       kafka.LastTime     // the first failure since the last answer
-	everAnswered atomic.Bool        // there was an answer
-	took         atomic.Int64       // nanoseconds
-	again        chan topicQuestion // capacity 1: what to ask until Kafka answers
+type kafkaHealth struct {
+	failed        kafka.LastTime
+	silent        kafka.LastTime       // the first failure since the last response
+	everResponded atomic.Bool          // Kafka has responded at least once
+	latency       atomic.Int64         // of the latest request, in nanoseconds
+	retry         chan metadataRequest // capacity 1: the request to retry until Kafka responds
 }
 
-func (a *askState) answered() {
-	a.everAnswered.Store(true)
+func (a *kafkaHealth) responded() {
+	a.everResponded.Store(true)
 	a.silent.Clear()
 }
 
-func (a *askState) unanswered(now time.Time) {
+func (a *kafkaHealth) noteFailure(now time.Time) {
 	a.failed.Set(now)
 	if !a.silent.IsSet() {
 		a.silent.Set(now)
 	}
 }
 
-// away says that Kafka has not answered for some time, or not at all.
-func (a *askState) away(now time.Time) bool {
-	return !a.everAnswered.Load() || a.silent.IsSet() && !a.silent.Within(Backoff, now)
+// down reports whether Kafka has not responded for Backoff, or never.
+func (a *kafkaHealth) down(now time.Time) bool {
+	return !a.everResponded.Load() || a.silent.IsSet() && !a.silent.Within(Backoff, now)
 }
 
-// topicQuestion is a question that Kafka did not answer.
-type topicQuestion struct {
+// metadataRequest is a Metadata request that failed.
+type metadataRequest struct {
 	names []string
 	ids   []image.TopicID
 }
 
-// trust returns for how long a commit believes what Kafka has told of a topic.
-func (a *askState) trust() time.Duration {
-	return min(max(trustShare*time.Duration(a.took.Load()), MinMaxAge), maxTrust)
+// maxAge returns the age up to which a commit accepts a cached topic.
+func (a *kafkaHealth) maxAge() time.Duration {
+	return min(max(cacheAgeFactor*time.Duration(a.latency.Load()), MinCacheAge), maxCacheAge)
 }
 
-// renewals are topics with commits whose trust is half used up. They are confirmed in the background, so that no commit waits.
+// renewals are topics with commits whose cache entry has reached half of its maximum age. They are refreshed in the background, so
+// that no commit waits.
 type renewals struct {
 	mu    sync.Mutex
-	names map[string]struct{} // asked about, or about to be
+	names map[string]struct{} // being refreshed, or about to be
 	wake  chan struct{}       // capacity 1
 }
 
@@ -108,20 +110,20 @@ func (r *renewals) remove(names []string) {
 	}
 }
 
-// fresh says whether a commit may believe what Kafka has told of a topic.
+// fresh reports whether a commit may use the cached topic.
 func (r *Resolver) fresh(name string) bool {
-	trust := r.asked.trust()
-	if r.cfg.Topics.Fresh(name, trust/2) {
+	maxAge := r.health.maxAge()
+	if r.cfg.Topics.Fresh(name, maxAge/2) {
 		return true
 	}
-	if !r.cfg.Topics.Fresh(name, trust) {
+	if !r.cfg.Topics.Fresh(name, maxAge) {
 		return false
 	}
 	r.renewals.add(name)
 	return true
 }
 
-// renewTopics asks about the topics of renewals, one question at a time.
+// renewTopics refreshes the topics of renewals, one request at a time.
 func (r *Resolver) renewTopics() {
 	for {
 		select {
@@ -130,75 +132,75 @@ func (r *Resolver) renewTopics() {
 		case <-r.renewals.wake:
 		}
 		if names := r.renewals.all(); len(names) > 0 {
-			if !r.asked.failed.Within(Backoff, r.cfg.Clock.Now()) {
-				_ = r.askTopics(r.cfg.AskTimeout, names, nil)
+			if !r.health.failed.Within(Backoff, r.cfg.Clock.Now()) {
+				_ = r.refreshTopics(r.cfg.MetadataTimeout, names, nil)
 			}
 			r.renewals.remove(names)
 		}
 	}
 }
 
-// askTopics asks Kafka about topics. An error means that it did not tell of all of them.
-func (r *Resolver) askTopics(timeout time.Duration, names []string, ids []image.TopicID) error {
-	ctx, cancel := context.WithTimeout(r.ctx, min(timeout, r.cfg.AskTimeout))
+// refreshTopics refreshes topics in the cache. An error means that some of them were not refreshed.
+func (r *Resolver) refreshTopics(timeout time.Duration, names []string, ids []image.TopicID) error {
+	ctx, cancel := context.WithTimeout(r.ctx, min(timeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	begin := r.cfg.Clock.Now()
-	err := r.cfg.Topics.Ask(ctx, names, ids)
+	err := r.cfg.Topics.Refresh(ctx, names, ids)
 	now := r.cfg.Clock.Now()
-	r.asked.took.Store(int64(now.Sub(begin)))
+	r.health.latency.Store(int64(now.Sub(begin)))
 	if err == nil {
-		r.asked.answered()
-		r.asked.failed.Clear()
+		r.health.responded()
+		r.health.failed.Clear()
 		return nil
 	}
 	r.cfg.TopicFailed()
 	if isTopicError(err) {
-		r.asked.answered()
+		r.health.responded()
 		return err
 	}
-	r.asked.unanswered(now)
-	again := topicQuestion{make([]string, len(names)), slices.Clone(ids)}
+	r.health.noteFailure(now)
+	retry := metadataRequest{make([]string, len(names)), slices.Clone(ids)}
 	for i := range names {
-		again.names[i] = strings.Clone(names[i]) // it may point into a request
+		retry.names[i] = strings.Clone(names[i]) // it may point into a request
 	}
 	select {
-	case r.asked.again <- again:
+	case r.health.retry <- retry:
 	default:
 	}
 	return err
 }
 
-// isTopicError reports whether Kafka answered with an error for one topic, such as a missing right to describe it.
+// isTopicError reports whether Kafka responded with an error for one topic, such as TOPIC_AUTHORIZATION_FAILED.
 func isTopicError(err error) bool {
-	_, answered := errors.AsType[*kerr.Error](err)
-	return answered
+	_, responded := errors.AsType[*kerr.Error](err)
+	return responded
 }
 
-// awaitKafka repeats an unanswered question in the background until Kafka answers. Requests use the cache meanwhile.
+// awaitKafka retries a failed request in the background until Kafka responds. Client requests use the cache meanwhile.
 func (r *Resolver) awaitKafka() {
 	for {
-		var q topicQuestion
+		var q metadataRequest
 		select {
 		case <-r.ctx.Done():
 			return
-		case q = <-r.asked.again:
+		case q = <-r.health.retry:
 		}
-		fired, stop := r.cfg.Clock.NewTimer(r.cfg.AskAgain)
+		fired, stop := r.cfg.Clock.NewTimer(r.cfg.RetryInterval)
 		select {
 		case <-r.ctx.Done():
 			stop()
 			return
 		case <-fired:
 		}
-		if r.asked.failed.IsSet() {
-			_ = r.askTopics(r.cfg.AskTimeout, q.names, q.ids)
+		if r.health.failed.IsSet() {
+			_ = r.refreshTopics(r.cfg.MetadataTimeout, q.names, q.ids)
 		}
 	}
 }
 
-// confirm brings the request's topics up to date in the cache. When Kafka does not answer, the cache is believed. The exception
-// is an OffsetFetch just after Kafka has fallen silent, for which confirm returns false: a consumer that got another topic's
-// offset would skip records, whereas a retry costs it only a moment.
+// confirm refreshes the request's topics in the cache. If Kafka does not respond, the cache is used as it is. The exception is an
+// OffsetFetch just after Kafka has stopped responding, for which confirm returns false: a consumer that got another topic's offset
+// would skip records, whereas a retry costs it only a moment.
 func (r *Resolver) confirm(q *protocol.Question) bool {
 	switch q.Purpose {
 	case protocol.ToFetch:
@@ -212,34 +214,34 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 		return r.confirmHeld(held, names, ids)
 	case protocol.ToStore:
 		names, ids := q.Stale(r.known, r.isFresh)
-		if (names != nil || ids != nil) && !r.asked.failed.Within(Backoff+r.cfg.AskTimeout, r.cfg.Clock.Now()) {
-			_ = r.askTopics(commitConfirmTimeout, names, ids)
+		if (names != nil || ids != nil) && !r.health.failed.Within(Backoff+r.cfg.MetadataTimeout, r.cfg.Clock.Now()) {
+			_ = r.refreshTopics(commitConfirmTimeout, names, ids)
 		}
 	case protocol.ToDelete:
 	}
 	return true
 }
 
-// ConfirmGroup brings the topics in which a group has offsets up to date in the cache, as far as Kafka answers.
+// ConfirmGroup refreshes the topics in which a group has offsets, if Kafka responds.
 func (r *Resolver) ConfirmGroup(name string) {
 	r.confirmHeld(r.cfg.Groups.HeldBy([]string{name}), nil, nil)
 }
 
-// confirmHeld asks Kafka about held topics, whose offsets are about to be fetched, and about other names and ids. A held topic
-// is noted as deleted if Kafka knows neither its name nor its id. False means that Kafka has only just fallen silent.
+// confirmHeld refreshes the held topics, whose offsets are about to be fetched, and other names and ids. A held topic is marked as
+// deleted if Kafka knows neither its name nor its id. False means that Kafka has only just stopped responding.
 func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID) bool {
 	if names = append(names, topicNames(held)...); len(names) == 0 && len(ids) == 0 {
 		return true
 	}
 	now := r.cfg.Clock.Now()
-	away := r.asked.away(now)
-	if !r.cfg.Groups.Leading() || away && r.asked.failed.Within(ShortBackoff, now) {
+	down := r.health.down(now)
+	if !r.cfg.Groups.Leading() || down && r.health.failed.Within(ShortBackoff, now) {
 		return true
 	}
-	if err := r.askTopics(fetchConfirmTimeout, names, ids); err != nil {
-		return away || isTopicError(err)
+	if err := r.refreshTopics(fetchConfirmTimeout, names, ids); err != nil {
+		return down || isTopicError(err)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.AskTimeout))
+	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	for _, t := range held {
 		current, ok := r.known.ByName(t.Name)
@@ -251,7 +253,7 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 		}
 		gone, err := r.cfg.Topics.Gone(ctx, t.ID)
 		if err != nil {
-			break // the remaining topics count as existing until the next question
+			break // the remaining topics count as existing until the next request
 		}
 		if gone {
 			r.suspect(t)

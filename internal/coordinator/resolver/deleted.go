@@ -25,8 +25,8 @@ func (k *kafkaTopics) Deleted(id image.TopicID) bool {
 	return !back
 }
 
-// deletedTopics are the ids that Kafka has called unknown, and since when. Their offsets are hidden, and dropped only when Kafka
-// repeats the answer after TopicGone.
+// deletedTopics are the ids that Kafka has reported as unknown, and since when. Their offsets are hidden, and dropped only if Kafka
+// reports the same after TopicGone.
 type deletedTopics struct {
 	mu    sync.RWMutex
 	since map[image.TopicID]time.Time
@@ -39,8 +39,8 @@ func (d *deletedTopics) has(id image.TopicID) bool {
 	return ok
 }
 
-// note returns since when the id is called unknown, and whether that is news.
-func (d *deletedTopics) note(id image.TopicID, now time.Time) (since time.Time, news bool) {
+// note records an unknown id. It returns the time of the first report, and whether this is the first.
+func (d *deletedTopics) note(id image.TopicID, now time.Time) (since time.Time, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	since, ok := d.since[id]
@@ -59,7 +59,7 @@ func (d *deletedTopics) forget(id image.TopicID) {
 	delete(d.since, id)
 }
 
-// keep forgets every id that which rejects.
+// keep forgets every id for which the function returns false.
 func (d *deletedTopics) keep(which func(id image.TopicID) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,12 +70,12 @@ func (d *deletedTopics) keep(which func(id image.TopicID) bool) {
 	}
 }
 
-// suspect notes that Kafka has called a topic's id unknown, and returns for how long it has.
+// suspect records that Kafka has reported a topic's id as unknown, and returns the time since the first such report.
 func (r *Resolver) suspect(t Topic) time.Duration {
 	now := r.cfg.Clock.Now()
-	since, news := r.known.deleted.note(t.ID, now)
-	if news {
-		r.cfg.Logger.Info("topic is unknown to Kafka; asking again before its offsets are dropped", zap.String("topic", t.Name))
+	since, first := r.known.deleted.note(t.ID, now)
+	if first {
+		r.cfg.Logger.Info("topic is unknown to Kafka; its offsets are dropped if a second check confirms that", zap.String("topic", t.Name))
 	}
 	if stored, _ := r.cfg.Image.ByID(t.ID); r.missing(stored) {
 		r.cfg.Groups.TopicSeen(withdrawn(stored))
@@ -95,8 +95,8 @@ func (r *Resolver) missing(stored Topic) bool {
 	return !cached
 }
 
-// undisputed reports whether no broker that answers knows a topic that one broker has called unknown. That is enough to take it from
-// its members, who get it back if it turns up again. Dropping its offsets takes more.
+// undisputed reports whether no responding broker knows a topic that one broker has reported as unknown. That is enough to revoke its
+// partitions, which are assigned again if it reappears. Dropping its offsets needs stronger evidence.
 func (r *Resolver) undisputed(ctx context.Context, t Topic) bool {
 	gone, err := r.cfg.Topics.Gone(ctx, t.ID)
 	return gone || err != nil

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// followTopics polls the topics that range and consumer groups subscribe to, since no member leads such a group and watches them. The machine
-// learns of a new, grown or recreated topic within TopicFollow, also without commits.
+// followTopics polls the topics that range and consumer groups subscribe to, because such groups have no leading member that would
+// watch them. The state machine learns of a new, grown or recreated topic within TopicFollow, also without commits.
 func (r *Resolver) followTopics() {
 	f := follower{unknown: make(map[string]struct{})}
 	var due time.Time // of the next poll, which changes of subscriptions must not put off
@@ -39,24 +39,23 @@ func (r *Resolver) followTopics() {
 	}
 }
 
-// follower remembers the topics that Kafka did not know, so that a subscription to very many of them is not asked about each
-// time.
+// follower remembers the topics that Kafka did not know, so that a subscription to very many of them is not requested at every poll.
 type follower struct {
 	unknown map[string]struct{}
-	next    time.Time // when they are asked for again
+	next    time.Time // when they are requested again
 }
 
 const (
-	// unknownTopics is how many unknown topics lengthen the pause between questions about them by one interval.
+	// unknownTopics is how many unknown topics lengthen the pause between requests for them by one interval.
 	unknownTopics = 100
 	// unknownPause bounds that pause. It equals the default metadata.max.age.ms of clients.
 	unknownPause = 5 * time.Minute
 )
 
-// wanted returns the names to ask for: all that are subscribed to, or, after a change of subscriptions, only those that are
-// not known yet. What Kafka has called unknown waits for its time.
+// wanted returns the names to request: all subscribed ones or, after a change of subscriptions, only those that are not cached yet.
+// Topics that Kafka has reported as unknown are skipped until f.next.
 func (f *follower) wanted(now time.Time, subscribed []string, known func(string) bool, changed bool) []string {
-	again := !changed && !now.Before(f.next)
+	retry := !changed && !now.Before(f.next)
 	var names []string
 	for _, name := range subscribed {
 		_, unknown := f.unknown[name]
@@ -65,14 +64,14 @@ func (f *follower) wanted(now time.Time, subscribed []string, known func(string)
 			if !changed {
 				names = append(names, name)
 			}
-		case !unknown || again:
+		case !unknown || retry:
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// noteUnknown notes which topics Kafka does not know after an answer. The more there are, the later they are asked for again.
+// noteUnknown records the topics that are still unknown after a response. The more there are, the later they are requested again.
 func (f *follower) noteUnknown(now time.Time, subscribed []string, known func(string) bool, every time.Duration) {
 	clear(f.unknown)
 	for _, name := range subscribed {
@@ -83,20 +82,20 @@ func (f *follower) noteUnknown(now time.Time, subscribed []string, known func(st
 	f.next = now.Add(min(every*time.Duration(len(f.unknown)/unknownTopics), unknownPause))
 }
 
-// follow asks once for the topics that are subscribed to, as far as it is time for them.
+// follow refreshes the subscribed topics that are due, and reports changes to the coordinator.
 func (r *Resolver) follow(f *follower, changed bool) {
 	subscribed := r.cfg.Groups.Subscribed()
 	known := func(name string) bool { _, ok := r.cfg.Topics.ByName(name); return ok }
-	if asked := f.wanted(r.cfg.Clock.Now(), subscribed, known, changed); len(asked) > 0 {
-		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
-		err := r.askForAll(ctx, asked)
+	if requested := f.wanted(r.cfg.Clock.Now(), subscribed, known, changed); len(requested) > 0 {
+		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.MetadataTimeout)
+		err := r.refreshAll(ctx, requested)
 		cancel()
 		if err != nil {
 			r.cfg.TopicFailed()
-			r.cfg.Logger.Debug("subscribed topics could not be asked for", zap.Error(err))
+			r.cfg.Logger.Debug("cannot refresh the subscribed topics", zap.Error(err))
 		} else {
 			f.noteUnknown(r.cfg.Clock.Now(), subscribed, known, r.cfg.TopicFollow)
-			r.withdrawDeleted(asked)
+			r.withdrawDeleted(requested)
 		}
 	}
 	for _, name := range subscribed {
@@ -107,14 +106,14 @@ func (r *Resolver) follow(f *follower, changed bool) {
 	}
 }
 
-// withdrawDeleted takes from their members the topics that Kafka has just called unknown.
-func (r *Resolver) withdrawDeleted(asked []string) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.AskTimeout)
+// withdrawDeleted revokes the partitions of topics that Kafka has just reported as unknown.
+func (r *Resolver) withdrawDeleted(requested []string) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.MetadataTimeout)
 	defer cancel()
-	for _, name := range asked {
-		// The cache also lacks a topic about which Kafka has said nothing, so its answer for this one is needed.
+	for _, name := range requested {
+		// The cache also lacks a topic whose request failed, so this one needs a successful request of its own.
 		t, _ := r.cfg.Image.ByName(name)
-		if r.missing(t) && r.cfg.Topics.Ask(ctx, []string{name}, nil) == nil && r.missing(t) && r.undisputed(ctx, t) {
+		if r.missing(t) && r.cfg.Topics.Refresh(ctx, []string{name}, nil) == nil && r.missing(t) && r.undisputed(ctx, t) {
 			r.cfg.Groups.TopicSeen(withdrawn(t))
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// ImageTopics mirrors the topics of the replicated image. The loop writes and the connections read. Commits are checked against
-// these topics while Kafka is away.
+// ImageTopics mirrors the topics of the replicated image. The loop writes it, and the connections read it. Commits are checked against
+// these topics while Kafka is unreachable.
 type ImageTopics struct {
 	mu     sync.RWMutex
 	byName map[string]Topic
@@ -36,10 +36,10 @@ func (t *ImageTopics) ByID(id image.TopicID) (Topic, bool) {
 	return topic, ok
 }
 
-// Deleted implements [protocol.DeletedLookup]: what has been dropped is not there any more.
+// Deleted implements [protocol.DeletedLookup]. It is always false, because a dropped topic leaves no trace in the image.
 func (t *ImageTopics) Deleted(image.TopicID) bool { return false }
 
-// Applied follows what a record does to the image.
+// Applied mirrors the effect of a record on the image.
 func (t *ImageTopics) Applied(rec image.Record) {
 	switch r := rec.(type) {
 	case *image.TopicUpsert:
@@ -74,7 +74,7 @@ func (t *ImageTopics) put(topic Topic) {
 	}
 }
 
-// Load starts anew from a machine's image.
+// Load replaces all topics by those of a state machine's image.
 func (t *ImageTopics) Load(m *group.Machine) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -24,7 +24,7 @@ func TestEndsOfManyPartitionsAreCopiedSeldom(t *testing.T) {
 	}
 	require.LessOrEqual(t, copied, 2*partitions)
 	for p := range int32(partitions) {
-		require.EqualValues(t, p+1, e.topic(keyOf("t", id)).place(p).next.Load())
+		require.EqualValues(t, p+1, e.topic(keyOf("t", id)).entry(p).next.Load())
 	}
 }
 
@@ -61,7 +61,7 @@ func TestCachedEndsAreThoseAtOrAboveTheCommit(t *testing.T) {
 func TestEndsByName(t *testing.T) {
 	e := newLogEnds()
 	end := func(name string, id image.TopicID, partition int32) int64 {
-		if p := e.topic(keyOf(name, id)).place(partition); p != nil {
+		if p := e.topic(keyOf(name, id)).entry(partition); p != nil {
 			return p.next.Load() - 1
 		}
 		return image.EndUnknown

@@ -15,26 +15,25 @@ import (
 // Topic is a topic's name, id and partition count.
 type Topic = protocol.Topic
 
-// Topics answers whether topics exist. [Source] implements it.
+// Topics is the cache of Kafka's topics. [Source] implements it.
 type Topics interface {
-	// ByName and ByID look into the cache only and never block.
+	// ByName and ByID read only the cache, and never block.
 	ByName(name string) (Topic, bool)
 	ByID(id image.TopicID) (Topic, bool)
 	// Fresh reports whether Kafka has confirmed a cached topic within the given time. It is also true for a topic that is not cached
 	// or has no id.
 	Fresh(name string, within time.Duration) bool
-	// Ask asks Kafka for names and ids that the cache lacks, or whose partition count may have grown, and fills the cache
-	// with those that exist. An error means that Kafka could not be asked, which says nothing about the topics.
-	Ask(ctx context.Context, names []string, ids []image.TopicID) error
-	// Gone asks Kafka, at up to two different brokers, whether the id is unknown: true only if every one asked answered
-	// UNKNOWN_TOPIC_ID.
+	// Refresh fetches topics that the cache lacks, or whose partition count may have grown, and caches those that exist. An error
+	// means that the request failed, and says nothing about the topics.
+	Refresh(ctx context.Context, names []string, ids []image.TopicID) error
+	// Gone queries up to two brokers, and is true only if each returns UNKNOWN_TOPIC_ID for the id.
 	Gone(ctx context.Context, id image.TopicID) (bool, error)
 }
 
-// Offsets asks Kafka for offsets of partitions. [Source] implements it.
+// Offsets lists the offsets of partitions. [Source] implements it.
 type Offsets interface {
-	// List returns an answer for each ask, in their order, at the end of ctx at the latest. Asks are not kept.
-	List(ctx context.Context, asks []event.Ask) []event.ListedOffset
+	// List returns a response for each request, in the same order, at the latest when ctx ends. It does not retain the requests.
+	List(ctx context.Context, requests []event.Ask) []event.ListedOffset
 }
 
 // Clock is a resolver's only source of time.
@@ -57,25 +56,26 @@ type Groups interface {
 	Subscribed() []string
 	// SubscriptionsChanged receives a value when the result of Subscribed may have changed.
 	SubscriptionsChanged() <-chan struct{}
-	// TopicSeen reports a topic that is new to the image, has grown or has a new id; with no partitions, that Kafka calls its id unknown.
+	// TopicSeen reports a topic that is new to the image, has grown or has a new id. A topic without partitions means that Kafka
+	// reports its id as unknown.
 	TopicSeen(t Topic)
 	// TopicGone reports a deleted topic, whose offsets are to be dropped.
 	TopicGone(t Topic)
 }
 
-// Timing has a resolver's time-outs and intervals. Zero values get their defaults.
+// Timing has a resolver's timeouts and intervals. Zero values get their defaults.
 type Timing struct {
-	AskTimeout  time.Duration // how long a request waits for Kafka to tell of an unknown topic; default 3 s
-	EndTimeout  time.Duration // how long a commit waits for Kafka to tell where a log ends; default 1 s
-	TopicFollow time.Duration // how often the subscribed topics of range and consumer groups are asked about; default 5 s
-	AskAgain    time.Duration // how often Kafka is asked again while it does not answer; default 5 s
-	TopicCheck  time.Duration // how often the topics of the image are compared with Kafka's; default 30 s
-	TopicGone   time.Duration // least time between the two answers that make a topic gone; default 30 s
+	MetadataTimeout time.Duration // how long a request waits for the metadata of an unknown topic; default 3 s
+	EndTimeout      time.Duration // how long a commit waits for log end offsets; default 1 s
+	TopicFollow     time.Duration // how often the subscribed topics of range and consumer groups are refreshed; default 5 s
+	RetryInterval   time.Duration // how often a failed Metadata request is retried; default 5 s
+	TopicCheck      time.Duration // how often the topics of the image are compared with Kafka's; default 30 s
+	TopicGone       time.Duration // least time between the two responses that prove a topic deleted; default 30 s
 }
 
 func (c *Timing) setDefaults() {
-	if c.AskTimeout == 0 {
-		c.AskTimeout = 3 * time.Second
+	if c.MetadataTimeout == 0 {
+		c.MetadataTimeout = 3 * time.Second
 	}
 	if c.EndTimeout == 0 {
 		c.EndTimeout = time.Second
@@ -83,8 +83,8 @@ func (c *Timing) setDefaults() {
 	if c.TopicFollow == 0 {
 		c.TopicFollow = 5 * time.Second
 	}
-	if c.AskAgain == 0 {
-		c.AskAgain = Backoff
+	if c.RetryInterval == 0 {
+		c.RetryInterval = Backoff
 	}
 	if c.TopicCheck == 0 {
 		c.TopicCheck = 30 * time.Second
@@ -103,19 +103,19 @@ type Config struct {
 	Clock   Clock
 	Logger  *zap.Logger
 
-	TopicFailed func() // counts a question about topics that failed
-	EndFailed   func() // counts a log end that Kafka did not give in time
+	TopicFailed func() // counts a failed Metadata request
+	EndFailed   func() // counts a failed or timed-out request for a log end offset
 
 	Timing
 }
 
-// Resolver answers the questions of group requests about topics and log ends, and keeps the topics of the image in step with
-// Kafka's. It decides when a cached answer will do and how long a request waits for Kafka. It is safe for concurrent use.
+// Resolver looks up the topics and log end offsets of group requests, and keeps the topics of the image in step with Kafka's. It
+// decides when cached data suffices and how long a request waits for Kafka. It is safe for concurrent use.
 type Resolver struct {
 	cfg      Config
 	ctx      context.Context
 	known    *kafkaTopics
-	asked    askState
+	health   kafkaHealth
 	renewals renewals
 	ends     *logEnds
 
@@ -125,13 +125,13 @@ type Resolver struct {
 	cachedEnds func(topic *image.RangeTopic) bool
 }
 
-// New returns a resolver whose questions to Kafka end with ctx.
+// New returns a resolver whose requests to Kafka end with ctx.
 func New(ctx context.Context, cfg Config) *Resolver {
 	cfg.setDefaults()
 	r := &Resolver{
 		cfg: cfg, ctx: ctx, ends: newLogEnds(),
 		known:    &kafkaTopics{Topics: cfg.Topics},
-		asked:    askState{again: make(chan topicQuestion, 1)},
+		health:   kafkaHealth{retry: make(chan metadataRequest, 1)},
 		renewals: renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)},
 	}
 	r.isFresh, r.endsOf, r.cachedEnds = r.fresh, r.FindEnds, r.ends.fill

@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// Source is a directory in the types of the group machine: the [Topics] and [Offsets] of a [Resolver].
+// Source adapts a directory to the types of the group state machine. It is the [Topics] and [Offsets] of a [Resolver].
 type Source struct{ Directory *kafka.Directory }
 
 // ByName implements [Topics].
@@ -32,8 +32,8 @@ func (s Source) Fresh(name string, within time.Duration) bool {
 	return s.Directory.FreshName(name, within)
 }
 
-// Ask implements [Topics].
-func (s Source) Ask(ctx context.Context, names []string, ids []image.TopicID) error {
+// Refresh implements [Topics].
+func (s Source) Refresh(ctx context.Context, names []string, ids []image.TopicID) error {
 	plain := make([][16]byte, len(ids))
 	for i, id := range ids {
 		plain[i] = id
@@ -47,19 +47,19 @@ func (s Source) Gone(ctx context.Context, id image.TopicID) (bool, error) {
 }
 
 // List implements [Offsets].
-func (s Source) List(ctx context.Context, asks []event.Ask) []event.ListedOffset {
-	plain := make([]kafka.OffsetRequest, len(asks))
-	for i, a := range asks {
-		plain[i] = kafka.OffsetRequest{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both write "latest" and "earliest" as Kafka does
+func (s Source) List(ctx context.Context, requests []event.Ask) []event.ListedOffset {
+	plain := make([]kafka.OffsetRequest, len(requests))
+	for i, a := range requests {
+		plain[i] = kafka.OffsetRequest{Topic: a.Topic, ID: a.ID, Partition: a.Partition, At: a.At} // both encode "latest" and "earliest" as Kafka does
 	}
-	out := make([]event.ListedOffset, len(asks))
+	out := make([]event.ListedOffset, len(requests))
 	for i, a := range s.Directory.ListOffsets(ctx, plain) {
-		out[i] = event.ListedOffset{Ask: asks[i], Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Code: listCode(a.Err)}
+		out[i] = event.ListedOffset{Ask: requests[i], Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Code: listCode(a.Err)}
 	}
 	return out
 }
 
-// listCode is the code for an offset that could not be had: Kafka's own, where it gave one.
+// listCode returns the error code for a failed offset request: Kafka's own, if there is one.
 func listCode(err error) image.Code {
 	if err == nil {
 		return image.None

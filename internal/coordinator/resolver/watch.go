@@ -9,9 +9,9 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// watchTopics compares the topics of the image with Kafka's from time to time, while this node leads. Offsets are dropped
-// only for a topic whose id Kafka has called unknown twice, with time between the answers, at different brokers where
-// there are two: that a topic is missing from some list has never been a reason to lose offsets.
+// watchTopics periodically compares the topics of the image with Kafka's, while this node leads. Offsets are dropped only for a topic
+// whose id Kafka has reported as unknown twice, some time apart, and by two brokers if there are two. Mere absence from a list of
+// topics is never a reason to drop offsets.
 func (r *Resolver) watchTopics() {
 	for {
 		fired, stop := r.cfg.Clock.NewTimer(r.cfg.TopicCheck)
@@ -36,9 +36,9 @@ func (r *Resolver) checkTopics() {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.TopicCheck)
 	defer cancel()
-	if err := r.askForAll(ctx, topicNames(known, held)); err != nil {
+	if err := r.refreshAll(ctx, topicNames(known, held)); err != nil {
 		r.cfg.TopicFailed()
-		r.cfg.Logger.Debug("topics could not be checked", zap.Error(err))
+		r.cfg.Logger.Debug("cannot check for deleted topics", zap.Error(err))
 		return
 	}
 	for _, t := range known {
@@ -53,30 +53,29 @@ func (r *Resolver) checkTopics() {
 		}
 		checked[t.ID] = true
 		if err := r.checkTopic(ctx, t); err != nil {
-			r.cfg.Logger.Debug("topic could not be checked", zap.String("topic", t.Name), zap.Error(err))
+			r.cfg.Logger.Debug("cannot check whether a topic was deleted", zap.String("topic", t.Name), zap.Error(err))
 		}
 	}
 	r.known.deleted.keep(func(id image.TopicID) bool { return checked[id] })
 }
 
-// askForAll asks about topics in one question and, when Kafka does not answer for all of them, in one for each: a single
-// topic that the daemon may not describe must not keep the deletion of every other one from being noticed. It returns an
-// error if Kafka answered for none.
-func (r *Resolver) askForAll(ctx context.Context, names []string) error {
-	err := r.cfg.Topics.Ask(ctx, names, nil)
+// refreshAll refreshes topics in one request and, if that fails, in one request each: a single topic that the daemon may not describe
+// must not hide the deletion of all others. It returns an error if all requests fail.
+func (r *Resolver) refreshAll(ctx context.Context, names []string) error {
+	err := r.cfg.Topics.Refresh(ctx, names, nil)
 	if err == nil || len(names) == 1 {
 		return err
 	}
-	answered := false
+	responded := false
 	for _, name := range names {
 		if ctx.Err() != nil {
 			break
 		}
-		if r.cfg.Topics.Ask(ctx, []string{name}, nil) == nil {
-			answered = true
+		if r.cfg.Topics.Refresh(ctx, []string{name}, nil) == nil {
+			responded = true
 		}
 	}
-	if answered {
+	if responded {
 		return nil
 	}
 	return err
@@ -93,7 +92,7 @@ func topicNames(lists ...[]Topic) []string {
 	return slices.Compact(names)
 }
 
-// checkTopic asks about an id that Kafka did not give for any name, and drops it once it has been unknown for TopicGone.
+// checkTopic checks an id that Kafka did not return for any name, and drops it once it has been unknown for TopicGone.
 func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 	if _, ok := r.cfg.Topics.ByID(t.ID); ok {
 		r.known.deleted.forget(t.ID)
@@ -101,7 +100,7 @@ func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 	}
 	gone, err := r.cfg.Topics.Gone(ctx, t.ID)
 	if err != nil {
-		return err // says nothing either way; an earlier answer stands
+		return err // no evidence either way; an earlier result stands
 	}
 	if !gone {
 		r.known.deleted.forget(t.ID)

@@ -194,7 +194,7 @@ func (oneTopic) ByID(id image.TopicID) (coordinator.Topic, bool) { return input,
 
 func (oneTopic) Fresh(string, time.Duration) bool { return true }
 
-func (oneTopic) Ask(context.Context, []string, []image.TopicID) error { return nil }
+func (oneTopic) Refresh(context.Context, []string, []image.TopicID) error { return nil }
 
 func (oneTopic) Gone(context.Context, image.TopicID) (bool, error) { return false, nil }
 

@@ -14,29 +14,29 @@ const (
 	MaxHandler = 200 * time.Millisecond
 )
 
-// Config says what to show.
+// Config configures the demo.
 type Config struct {
 	Workers  int           // that share the partition, MinWorkers to MaxWorkers
-	Handler  time.Duration // what a record costs, MinHandler to MaxHandler
+	Handler  time.Duration // processing time of a record, MinHandler to MaxHandler
 	Seed     uint64        // of the order of the keys
 	Out      io.Writer     // where the table and the summary go
 	Terminal bool          // Out is a terminal: the table stays in its place
 	Sizes    Sizes         // the zero value stands for UsualSizes
-	Dir      string        // where the directory of the demo is made; "": where temporary ones are
+	Dir      string        // where the demo's directory is created; "": the system's temporary directory
 }
 
-// Sizes say how long the parts of the demo are.
+// Sizes are the lengths of the demo's phases.
 type Sizes struct {
 	Plain   int // records that the plain consumer is measured with alone
 	Backlog int // records for each worker, and for the plain consumer beside them
-	// Calm is for how long delays are measured before a key hangs, Hang for how long it hangs, Moved for how long the others
-	// are watched after each further change.
+	// Calm is how long delays are measured before a key hangs, Hang is how long it hangs, and Moved is how long the workers are
+	// observed after each further change.
 	Calm, Hang, Moved time.Duration
-	Session           time.Duration // of the members, at least ten heartbeats: for so long nobody notices a crash
-	Limit             time.Duration // of the whole, but for some seconds to clean up
+	Session           time.Duration // session timeout, at least ten heartbeats: a crash goes unnoticed for that long
+	Limit             time.Duration // of the whole demo, except for a few seconds of cleanup
 }
 
-// UsualSizes returns sizes for which the demo takes up to about 70 seconds, whatever a record costs.
+// UsualSizes returns sizes for which the demo takes up to about 70 seconds, for any processing time.
 func UsualSizes(handler time.Duration) Sizes {
 	return Sizes{
 		Plain:   min(400, int(4*time.Second/handler)),
@@ -59,8 +59,8 @@ func (c *Config) check() error {
 	return nil
 }
 
-// What the group and its members are told. Everything is short, so that what takes minutes with Kafka's defaults is seen
-// here within seconds.
+// Settings of the group and its members. All times are short, so that events that take minutes with Kafka's defaults take seconds
+// here.
 const (
 	topic       = "flights"
 	plainTopic  = "flights-plain"
@@ -70,11 +70,11 @@ const (
 
 	heartbeat      = 100 * time.Millisecond
 	commitInterval = 100 * time.Millisecond
-	// uncommitted is how much of a worker's past a crash may take back: some commits may be on their way.
+	// uncommitted is how long before a crash a worker's finished records may still be uncommitted, with commits in flight.
 	uncommitted = 20 * commitInterval
 	shutdown    = 4 * time.Second
 
-	// load is the part of what all workers but one can do that the steady feed takes: one of them will be busy with a key
-	// that hangs.
+	// load is the rate of the steady feed, as a fraction of the capacity of all workers but one. That one will be busy with a hanging
+	// key.
 	load = 0.55
 )

@@ -1,4 +1,4 @@
-// Package demo shows key ranges at work in one process: a daemon, an in-process stand-in for Kafka, a topic of one partition
-// with an uneven distribution of keys, workers that share it, and what can go wrong: a key that hangs, a worker that is
-// added, one that is killed, a plain consumer that comes and goes. An oracle judges the trace of all handlers at the end.
+// Package demo shows key ranges at work in one process: a daemon, a fake Kafka, a topic of one partition with an uneven distribution
+// of keys, and workers that share it. Then a key hangs, a worker is added, one is killed, and a plain consumer joins and leaves. At
+// the end an oracle checks the trace of all handlers.
 package demo

@@ -11,7 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker"
 )
 
-// faults lets things happen to the workers under a steady feed, and judges all of it.
+// faults injects each fault under a steady feed, and then checks the whole trace.
 func (s *show) faults(ctx context.Context) error {
 	s.watch(s.rangeTrace)
 	// On a busy machine there may have been no time at which all workers had records.
@@ -28,13 +28,13 @@ func (s *show) faults(ctx context.Context) error {
 	if err := stop(ctx); err != nil {
 		return err
 	}
-	s.enter("the feed has ended; what is left is processed, and the workers leave")
+	s.enter("the feed has ended; the remaining records are processed, and the workers leave")
 	t := s.rangeTrace
 	if err := s.await(ctx, t, "all is processed", func() bool { return t.handled == len(t.records) }); err != nil {
 		return err
 	}
 	ended := func(ctx context.Context) bool {
-		shared, err := s.host.view(ctx)
+		shared, err := s.host.describe(ctx)
 		return err == nil && shared != nil && len(shared.Partitions) == 1 && shared.Partitions[0].LowWatermark == int64(t.tally().written)
 	}
 	if err := s.poll(ctx, "all is committed", ended); err != nil {
@@ -45,7 +45,7 @@ func (s *show) faults(ctx context.Context) error {
 	}
 	for _, name := range s.workers() {
 		if err := s.members[name].leave(); err != nil {
-			return fmt.Errorf("the worker %s did not leave in good order: %w", name, err)
+			return fmt.Errorf("the worker %s did not leave cleanly: %w", name, err)
 		}
 	}
 	var err error
@@ -59,7 +59,7 @@ func (s *show) faults(ctx context.Context) error {
 // others picks the keys that do not hang.
 func others(hanging string) func(string) bool { return func(key string) bool { return key != hanging } }
 
-// hanging lets the most frequent key hang, and measures what that does to the others.
+// hanging makes the most frequent key hang, and measures the delay of the other keys.
 func (s *show) hanging(ctx context.Context) error {
 	t := s.rangeTrace
 	key, _ := s.keys.top()
@@ -95,7 +95,7 @@ func (s *show) hanging(ctx context.Context) error {
 	release()
 	until := t.now()
 	s.enter("the key %s goes on", key)
-	if err := s.await(ctx, t, "what had waited for the key is processed", func() bool { return t.processedUpTo(until, key) }); err != nil {
+	if err := s.await(ctx, t, "the records that waited for the key are processed", func() bool { return t.processedUpTo(until, key) }); err != nil {
 		return err
 	}
 	if err := watchFor(ctx, s.cfg.Sizes.Moved/2); err != nil {
@@ -119,7 +119,7 @@ func (s *show) adding(ctx context.Context) error {
 	if err := s.start(name); err != nil {
 		return err
 	}
-	if err := s.await(ctx, t, "the new worker processes something", func() bool { return t.finished[name] > 0 }); err != nil {
+	if err := s.await(ctx, t, "the new worker processes a record", func() bool { return t.finished[name] > 0 }); err != nil {
 		return err
 	}
 	s.report.added = t.now() - from
@@ -127,7 +127,7 @@ func (s *show) adding(ctx context.Context) error {
 	return watchFor(ctx, s.cfg.Sizes.Moved)
 }
 
-// killing kills a worker: the group hears of it when its session ends.
+// killing kills a worker. The group notices when its session expires.
 func (s *show) killing(ctx context.Context) error {
 	t := s.rangeTrace
 	victim := s.members[s.workers()[1]]
@@ -136,21 +136,21 @@ func (s *show) killing(ctx context.Context) error {
 	committedBy, written := t.now(), int64(t.tally().written)
 	// The worker may be handing all its ranges to the new worker.
 	if err := s.poll(ctx, name+" owns a range, and the earlier records are committed", func(ctx context.Context) bool {
-		shared, err := s.host.view(ctx)
+		shared, err := s.host.describe(ctx)
 		return err == nil && shared != nil && shared.Partitions[0].LowWatermark >= written && slices.ContainsFunc(shared.Partitions[0].Ranges, func(r httpapi.Range) bool {
 			return r.Worker == name && r.State == "owned"
 		})
 	}); err != nil {
 		return err
 	}
-	s.enter("the worker %s is killed: it neither gives back nor leaves", name)
+	s.enter("the worker %s is killed: it neither releases its ranges nor leaves", name)
 	at, had := victim.kill(committedBy)
 	s.mu.Lock()
 	s.gone[name] = "killed"
 	s.mu.Unlock()
 	its := func(key string) bool { return holds(had, key) }
 	gone := func(ctx context.Context) bool {
-		shared, err := s.host.view(ctx)
+		shared, err := s.host.describe(ctx)
 		if err != nil || shared == nil {
 			return false
 		}
@@ -163,11 +163,11 @@ func (s *show) killing(ctx context.Context) error {
 		}
 		return true
 	}
-	if err := s.poll(ctx, "others have what the killed worker had", gone); err != nil {
+	if err := s.poll(ctx, "other workers own the killed worker's ranges", gone); err != nil {
 		return err
 	}
 	until := t.now()
-	if err := s.await(ctx, t, "what the killed worker had is processed", func() bool { return t.processedUpTo(until, "") }); err != nil {
+	if err := s.await(ctx, t, "the killed worker's records are processed", func() bool { return t.processedUpTo(until, "") }); err != nil {
 		return err
 	}
 	records, runs, _ := t.snapshot()
@@ -198,7 +198,7 @@ func (s *show) plainBeside(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.await(ctx, t, "the plain consumer processes something", func() bool { return t.finished[plainWorker] > 0 }); err != nil {
+	if err := s.await(ctx, t, "the plain consumer processes a record", func() bool { return t.finished[plainWorker] > 0 }); err != nil {
 		return err
 	}
 	s.screen.say("it processes its first record %s after it was started", millis(t.now()-from))

@@ -32,7 +32,7 @@ func newFeed(bootstrap, topic string, t *trace, k *keys, seed uint64) (*feed, er
 
 func (f *feed) close() { f.client.Close() }
 
-// send writes one record; "" draws its key. Nobody waits for the answer.
+// send produces one record asynchronously; "" draws a random key.
 func (f *feed) send(key string) {
 	f.mu.Lock()
 	if key == "" {
@@ -40,13 +40,13 @@ func (f *feed) send(key string) {
 	}
 	f.mu.Unlock()
 	at := f.t.now()
-	// A key that began its way before the demo ends is to be counted, so the context is not the demo's.
+	// A record that was sent before the demo ends must be counted, so the context is not the demo's.
 	f.client.Produce(context.Background(), &kgo.Record{Key: []byte(key)}, func(r *kgo.Record, err error) {
 		if err != nil {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if f.err == nil {
-				f.err = fmt.Errorf("a record of the topic %s was not taken: %w", f.topic, err)
+				f.err = fmt.Errorf("a record of the topic %s was rejected: %w", f.topic, err)
 			}
 			return
 		}
@@ -72,8 +72,8 @@ func (f *feed) backlog(ctx context.Context, n int) error {
 	return f.flush(ctx)
 }
 
-// maxAhead is how many seconds a steady feed may be ahead of the workers: a machine that has become busy handles less than
-// what it was measured to, and would never catch up.
+// maxAhead is how many seconds a steady feed may be ahead of the workers. A machine that has become busy processes less than was
+// measured, and would never catch up.
 const maxAhead = 5
 
 // steady writes so many records a second until it is stopped.
@@ -92,7 +92,7 @@ func (f *feed) steady(perSecond float64) (stop func(context.Context) error) {
 			}
 			due := int(time.Since(began).Seconds() * perSecond)
 			if float64(f.t.lag()) > maxAhead*perSecond {
-				sent = due // what is left out does not come later
+				sent = due // skipped records are not sent later
 			}
 			for ; sent < due; sent++ {
 				f.send("")

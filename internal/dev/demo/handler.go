@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/worker"
 )
 
-// handling is what each record costs: the same for workers and plain consumers.
+// handling simulates the processing of records, in the same way for workers and plain consumers.
 type handling struct {
 	t    *trace
 	cost time.Duration

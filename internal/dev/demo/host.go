@@ -21,7 +21,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// host is a daemon with a stand-in for Kafka, in this process.
+// host is a daemon and a fake Kafka in this process.
 type host struct {
 	bootstrap string
 	http      string
@@ -30,7 +30,7 @@ type host struct {
 	err       error // why it ended; valid once ended is closed
 }
 
-// portTries is how often a daemon is started whose ports somebody else takes in the moment before it binds them.
+// portTries is how often the start is attempted, because another process may take a free port before the daemon binds it.
 const portTries = 5
 
 func startHost(ctx context.Context, dir string, session time.Duration, log *zap.Logger) (*host, error) {
@@ -54,7 +54,7 @@ func tryHost(ctx context.Context, dir string, session time.Duration, log *zap.Lo
 	cfg.Listen, cfg.AdvertiseHost = "127.0.0.1:0", "127.0.0.1"
 	cfg.BrokerPorts = daemon.PortRange{First: ports[0], Last: ports[0]}
 	cfg.HTTP = fmt.Sprintf("127.0.0.1:%d", ports[1])
-	cfg.StopTimeout = time.Second // fetches that wait for records are all that is under way then
+	cfg.StopTimeout = time.Second // only long-polling fetches are in flight then
 	g := &cfg.Group
 	g.MinSessionTimeout = session
 	g.InitialRebalanceDelay = 0
@@ -95,7 +95,7 @@ func (h *host) stop() {
 	<-h.ended
 }
 
-// committed returns the offset that a plain client would go on at.
+// committed returns the offset at which a plain client would resume.
 func (h *host) committed(ctx context.Context) (int64, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(h.bootstrap))
 	if err != nil {
@@ -113,7 +113,7 @@ func (h *host) committed(ctx context.Context) (int64, error) {
 	return o.At, o.Err
 }
 
-// freePorts returns ports of loopback that nobody listens on.
+// freePorts returns unused loopback ports.
 func freePorts(n int) ([]uint16, error) {
 	var out []uint16
 	for range n {
@@ -127,8 +127,8 @@ func freePorts(n int) ([]uint16, error) {
 	return out, nil
 }
 
-// view asks the daemon what it shows of the group. Shared is nil while nobody with key ranges is in it.
-func (h *host) view(ctx context.Context) (*httpapi.RangeGroup, error) {
+// describe returns the daemon's description of the range group; nil while the group has no range member.
+func (h *host) describe(ctx context.Context) (*httpapi.RangeGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/v1/groups/"+url.PathEscape(group), nil)
@@ -141,7 +141,7 @@ func (h *host) view(ctx context.Context) (*httpapi.RangeGroup, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the daemon answers %s", resp.Status)
+		return nil, fmt.Errorf("the daemon responds with %s", resp.Status)
 	}
 	var g httpapi.Group
 	if err := json.NewDecoder(resp.Body).Decode(&g); err != nil {

@@ -8,16 +8,16 @@ import (
 // speed is how fast a backlog was processed.
 type speed struct {
 	records  int           // of the backlog
-	from, to time.Duration // all workers had something to do: the window
+	from, to time.Duration // the window in which all workers were busy
 	counted  int           // records that were processed in it
 	overall  time.Duration // from the first record to the last
 	heaviest float64       // the part of the backlog that the busiest worker processed
 }
 
-// perSecond returns the rate while all workers had something to do.
+// perSecond returns the rate while all workers were busy.
 func (s speed) perSecond() float64 { return rate(s.counted, s.to-s.from) }
 
-// overallPerSecond returns the rate up to the last record, when only some workers still had something to do.
+// overallPerSecond returns the rate up to the last record, including the time in which some workers were idle.
 func (s speed) overallPerSecond() float64 { return rate(s.records, s.overall) }
 
 func rate(n int, in time.Duration) float64 {
@@ -61,7 +61,7 @@ func speedOf(runs []run, workers []string) speed {
 	for _, name := range workers {
 		w := spans[name]
 		if w == nil {
-			return s // it never had anything: there is no window
+			return s // the worker had no records, so there is no window
 		}
 		from, to = max(from, w.from), min(to, w.to)
 		s.heaviest = max(s.heaviest, float64(w.n)/float64(s.records))

@@ -49,16 +49,15 @@ func startMember(name, bootstrap string, session time.Duration, h *handling, log
 	return m, nil
 }
 
-// leave lets the worker finish, commit, give back and leave.
+// leave lets the worker finish, commit, release its ranges and leave the group.
 func (m *member) leave() error {
 	m.cancel()
 	<-m.ended
 	return m.err
 }
 
-// kill ends the worker as kill -9 does: what it runs does not count, and nothing that it says is heard any more. It
-// returns the moment, and the ranges that the worker had. All records that were written before committedBy are known to be
-// committed.
+// kill simulates kill -9: the worker's running handlers do not count, and it can send nothing more. It returns the moment, and the
+// ranges that the worker had. All records that were written before committedBy are known to be committed.
 func (m *member) kill(committedBy time.Duration) (event, []worker.RangeStatus) {
 	ranges := m.client.Status().Ranges
 	e := m.t.kill(m.name, uncommitted+m.t.now()-committedBy)

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// network is what a member dials through, so that it can be cut off as a process is that was killed: not a byte goes out
-// any more.
+// network is a member's dialer. It can be cut, so that the member sends no further byte, like a killed process.
 type network struct {
 	mu    sync.Mutex
 	isCut bool
@@ -18,7 +17,7 @@ type network struct {
 
 var errCut = errors.New("the process is dead")
 
-// cuttable is a connection that its network knows.
+// cuttable is a connection that its network tracks.
 type cuttable struct {
 	net.Conn
 	n *network

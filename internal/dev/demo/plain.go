@@ -39,7 +39,7 @@ func startPlain(ctx context.Context, bootstrap, group, topic string, session tim
 	return p, nil
 }
 
-// consume handles records until the consumer is told to leave.
+// consume handles records until leave is called.
 func (p *plain) consume(ctx context.Context, h *handling) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,20 +11,20 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 )
 
-// What the demo must show.
+// Thresholds that the demo must meet.
 const (
 	// needSpeed is the speed-up by worker, 7.5 of 8; with more workers than that it is needSpeedOfMany.
 	needSpeed       = 7.5 / 8
 	needSpeedOfMany = 0.9
-	// needWindow is the part of a backlog that must be processed while all workers have something to do, or the rate says nothing.
+	// needWindow is the fraction of a backlog that must be processed while all workers are busy, for the rate to be meaningful.
 	needWindow = 0.5
 	// mayHold is how much longer the other keys may wait because one hangs.
 	mayHold = time.Second
 )
 
-// Report is what the demo has shown.
+// Report is the result of the demo.
 type Report struct {
-	Log string // where the log was left, as something fell short; "": it was removed
+	Log string // the path of the log, which is kept if a check failed; "": it was removed
 
 	workers int
 	session time.Duration
@@ -34,7 +34,7 @@ type Report struct {
 	calm, hung, hangingKey time.Duration // worst delays: of the other keys without and with the hanging one, and of that
 	added, killed          time.Duration
 	plainHandled           int
-	committed              int64 // what a plain client would resume at
+	committed              int64 // the offset at which a plain client would resume
 	verdict, plainVerdict  oracle.Verdict
 }
 
@@ -78,7 +78,7 @@ func (r *Report) checks() []check {
 	}
 }
 
-// OK tells whether everything held.
+// OK reports whether all checks passed.
 func (r *Report) OK() bool {
 	return !slices.ContainsFunc(r.checks(), func(c check) bool { return !c.ok })
 }

@@ -20,16 +20,16 @@ const (
 	lineEvery = 2 * time.Second
 )
 
-// frame is what the table shows of a moment.
+// frame is the content of the table at one moment.
 type frame struct {
 	phase       string
 	now, before tally               // before: of the frame before
-	shared      *httpapi.RangeGroup // nil: nobody has key ranges
+	shared      *httpapi.RangeGroup // nil: no member has key ranges
 	workers     []string            // that were started, in their order
 	gone        map[string]string
 }
 
-// screen shows frames and says lines. On a terminal the frame stays below the lines; elsewhere it is a line too.
+// screen prints frames and lines. On a terminal the frame stays below the lines; elsewhere it is printed as a line too.
 type screen struct {
 	mu       sync.Mutex
 	out      io.Writer
@@ -136,11 +136,11 @@ func (f *frame) line() string {
 	return text + fmt.Sprintf("; %d steps; ", len(p.Frontier)) + strings.Join(parts, ", ")
 }
 
-// holding is what a worker has.
+// holding summarises the ranges of a worker.
 type holding struct {
 	ranges int
 	share  float64 // of the slots
-	offset int64   // everything that it has is processed below; -1: it has nothing
+	offset int64   // all its ranges are processed below this offset; -1: it has none
 	states []string
 }
 

@@ -35,7 +35,7 @@ type show struct {
 	handling   *handling
 	feed       *feed
 
-	mu      sync.Mutex // of what the screen shows
+	mu      sync.Mutex // guards the fields that the screen shows
 	phase   string
 	shown   *trace
 	since   tally    // of shown, when it was first shown
@@ -46,7 +46,7 @@ type show struct {
 	cleanups []func()
 }
 
-// Run shows the demo. The error is why it could not be shown to its end; what fell short is in the report.
+// Run runs the demo. An error means that it could not run to its end; failed checks are in the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	dir, err := os.MkdirTemp(cfg.Dir, "coordinatord-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("there is no directory for the demo: %w", err)
+		return nil, fmt.Errorf("cannot create the demo's directory: %w", err)
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -92,7 +92,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return &s.report, nil
 }
 
-// end undoes what was started, the last first.
+// end runs the cleanups in reverse order.
 func (s *show) end() {
 	for _, f := range slices.Backward(s.cleanups) {
 		f()
@@ -143,7 +143,7 @@ func (s *show) phases(ctx context.Context) error {
 	return nil
 }
 
-// enter names what happens from now on.
+// enter begins a new phase on the screen.
 func (s *show) enter(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s.mu.Lock()
@@ -174,7 +174,7 @@ func (s *show) draw(ctx context.Context) (stop func()) {
 				return
 			case <-tick.C:
 			}
-			shared, _ := s.host.view(ctx) // without an answer the rest is shown
+			shared, _ := s.host.describe(ctx) // after an error, the rest is still shown
 			s.mu.Lock()
 			f := &frame{phase: s.phase}
 			if s.shown == s.rangeTrace {
@@ -198,19 +198,19 @@ func (s *show) draw(ctx context.Context) (stop func()) {
 	}
 }
 
-// patience bounds each wait for something that is to happen.
-const patience = 40 * time.Second
+// stepTimeout bounds each wait for an expected event.
+const stepTimeout = 40 * time.Second
 
-// await waits for a condition on the trace, which is looked at with its lock held.
+// await waits for a condition on the trace, which is evaluated with the trace's lock held.
 func (s *show) await(ctx context.Context, t *trace, what string, condition func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("it took more than %v until %s", patience, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("it took more than %v until %s", stepTimeout, what))
 	defer cancel()
 	return t.await(ctx, condition)
 }
 
-// poll waits until a condition holds that nobody signals.
+// poll evaluates a condition periodically until it holds.
 func (s *show) poll(ctx context.Context, what string, condition func(context.Context) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("it took more than %v until %s", patience, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("it took more than %v until %s", stepTimeout, what))
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -224,7 +224,7 @@ func (s *show) poll(ctx context.Context, what string, condition func(context.Con
 	return nil
 }
 
-// watchFor lets things go on for a while.
+// watchFor lets the demo run for d.
 func watchFor(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

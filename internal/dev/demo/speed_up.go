@@ -31,8 +31,8 @@ func (s *show) plainAlone(ctx context.Context) error {
 	return nil
 }
 
-// plainBacklog starts a plain consumer on so many records more. It returns what waits until they are processed and the
-// consumer has left, and returns how fast that was.
+// plainBacklog produces n more records and starts a plain consumer. finish waits until they are processed and the consumer has left,
+// and returns its speed.
 func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Context) (speed, error), err error) {
 	t := s.plainTrace
 	if err := s.plainFeed.backlog(ctx, n); err != nil {
@@ -58,8 +58,8 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 	}, nil
 }
 
-// together measures the workers on a backlog. The plain consumer has as much to do as each of them at the same time, so that
-// whatever else the machine does slows all of them alike.
+// together measures the workers on a backlog. At the same time the plain consumer gets as many records as each worker, so that other
+// load on the machine slows all of them alike.
 func (s *show) together(ctx context.Context) error {
 	t := s.rangeTrace
 	s.watch(t)
@@ -77,7 +77,7 @@ func (s *show) together(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.settled(ctx, s.workers()); err != nil {
+	if err := s.awaitStable(ctx, s.workers()); err != nil {
 		return err
 	}
 	each := s.cfg.Sizes.Backlog
@@ -141,15 +141,15 @@ func (s *show) workers() []string {
 	return out
 }
 
-// calm is how long nothing may move for the ranges to count as settled.
-const calm = 5 * heartbeat
+// stableFor is how long the ranges must stay unchanged to count as stable.
+const stableFor = 5 * heartbeat
 
-// settled waits until each of the workers has something and nothing moves.
-func (s *show) settled(ctx context.Context, workers []string) error {
+// awaitStable waits until each of the workers owns a range and no range moves.
+func (s *show) awaitStable(ctx context.Context, workers []string) error {
 	var last []httpapi.Range
 	var since time.Time
 	return s.poll(ctx, "each worker has its part of the keys", func(ctx context.Context) bool {
-		shared, err := s.host.view(ctx)
+		shared, err := s.host.describe(ctx)
 		if err != nil || shared == nil || len(shared.Partitions) != 1 {
 			since = time.Time{}
 			return false
@@ -175,6 +175,6 @@ func (s *show) settled(ctx context.Context, workers []string) error {
 			since = time.Now()
 			return false
 		}
-		return time.Since(since) >= calm
+		return time.Since(since) >= stableFor
 	})
 }

@@ -31,15 +31,15 @@ type run struct {
 	done       bool // the record counts as processed
 }
 
-// mishap is something that explains why a record is handled twice.
+// mishap is an event that explains why a record is handled twice.
 type mishap struct {
 	cause  oracle.Cause
 	worker string
-	reach  time.Duration // what the worker had finished longer before is not explained: it was committed
+	reach  time.Duration // records that the worker finished longer before were committed, and are not explained
 	event
 }
 
-// trace is what happened, as the handlers saw it.
+// trace records the events that the handlers observe.
 type trace struct {
 	mu       sync.Mutex
 	began    time.Time
@@ -101,7 +101,7 @@ func (t *trace) start(r run) (number int, ok bool) {
 	return len(t.runs) - 1, true
 }
 
-// end notes that a handler returns. It tells whether that counts: not if the worker was killed meanwhile.
+// end records that a handler returns, and reports whether that counts: not if the worker was killed meanwhile.
 func (t *trace) end(number int, done bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,8 +128,8 @@ func (t *trace) end(number int, done bool) bool {
 	return true
 }
 
-// kill ends all that the worker runs; nothing that it does from now on counts. What it had finished longer than reach ago
-// was committed.
+// kill ends the worker's running handlers; nothing that it does afterwards counts. Records that it finished more than reach ago were
+// committed.
 func (t *trace) kill(worker string, reach time.Duration) event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -143,7 +143,7 @@ func (t *trace) kill(worker string, reach time.Duration) event {
 	return e
 }
 
-// lose notes that the group has taken what the worker had without being given it; reach is as for kill.
+// lose records that the worker has lost its ranges without releasing them; reach is as for kill.
 func (t *trace) lose(worker string, reach time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +152,7 @@ func (t *trace) lose(worker string, reach time.Duration) {
 	}
 }
 
-// tally is what a trace comes to at a time.
+// tally is the totals of a trace at one time.
 type tally struct {
 	at       time.Duration
 	written  int
@@ -173,8 +173,8 @@ func (t *trace) lag() int {
 	return len(t.records) - t.handled
 }
 
-// processedUpTo tells whether all records of a key, or of all keys if it is "", are processed that were sent up to a time.
-// It is a condition for await.
+// processedUpTo reports whether all records of a key ("": of all keys) that were sent up to a time are processed. It is a condition
+// for await.
 func (t *trace) processedUpTo(until time.Duration, key string) bool {
 	for offset := t.low; offset < len(t.records); offset++ {
 		r := &t.records[offset]

@@ -25,7 +25,7 @@ import (
 // topicTimeout bounds one request for topics to the fake Kafka.
 const topicTimeout = 10 * time.Second
 
-// Config says what the in-process Kafka of coordinatord dev has.
+// Config configures the in-process Kafka of coordinatord dev.
 type Config struct {
 	Dir               string      // records and topics are kept here
 	Brokers           int         // at least 1; ids start at 0
@@ -52,14 +52,14 @@ type Cluster struct {
 
 	mu       sync.Mutex
 	known    map[string]bool // topics that exist and are on disk
-	drops    int             // counts DeleteTopics, so that an answer from before one is not remembered
+	drops    int             // counts DeleteTopics requests, so that a result from before one is not cached
 	creating map[string]bool // topics with settings, whose creation is passed on by createWithSettings
 }
 
 // Start opens or creates the fake Kafka's directory and starts its brokers.
 func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
-		return nil, fmt.Errorf("the records' directory cannot be made: %w", err)
+		return nil, fmt.Errorf("cannot create the fake Kafka's directory: %w", err)
 	}
 	lock, err := lockDir(cfg.Dir)
 	if err != nil {
@@ -80,7 +80,7 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 	c := &Cluster{fake: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), known: make(map[string]bool), creating: make(map[string]bool)}
 	if c.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...)); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("the fake Kafka has no client: %w", err)
+		return nil, fmt.Errorf("cannot create a client of the fake Kafka: %w", err)
 	}
 	c.admin = kadm.NewClient(c.client)
 	if err := WriteMarkers(cluster, c.client); err != nil {
@@ -88,7 +88,7 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 		return nil, err
 	}
 	c.watchTopics()
-	c.unguarded()
+	c.disableACLs()
 	for _, t := range cfg.Topics {
 		if err := c.ensure(ctx, t); err != nil {
 			c.Close()
@@ -110,8 +110,9 @@ func (c *Cluster) Close() {
 	_ = c.lock.Close()
 }
 
-// unguarded has the fake Kafka say what a Kafka without an authorizer says of access control lists: nobody has to ask for rights.
-func (c *Cluster) unguarded() {
+// disableACLs makes DescribeACLs return SECURITY_DISABLED, as a Kafka without an authorizer does, so that the daemon skips its ACL
+// checks.
+func (c *Cluster) disableACLs() {
 	c.fake.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
@@ -120,8 +121,8 @@ func (c *Cluster) unguarded() {
 	})
 }
 
-// watchTopics creates topics on first use by way of CreateTopics. The fake Kafka can do it on Metadata by itself, but then
-// keeps the new topic in memory until it is closed cleanly: records that were acknowledged would vanish with a kill.
+// watchTopics creates topics on first use through CreateTopics. kfake can create them on Metadata by itself, but then keeps the new
+// topic only in memory until a clean shutdown: acknowledged records would vanish with a kill.
 func (c *Cluster) watchTopics() {
 	c.fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.fake.KeepControl()
@@ -165,8 +166,8 @@ func (c *Cluster) begin(create *kmsg.CreateTopicsRequest) (begun bool) {
 	return begun
 }
 
-// createWithSettings says in the answer where the settings come from. The fake Kafka leaves that out, and Kafka Streams, which creates its
-// changelogs so, takes no such answer.
+// createWithSettings adds the source of each config to the response. kfake omits it, and Kafka Streams, which creates its changelogs
+// with configs, rejects such a response.
 func (c *Cluster) createWithSettings(create *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
 	defer func() {
 		c.mu.Lock()
@@ -211,7 +212,7 @@ func (c *Cluster) create(names []string) {
 	c.mu.Unlock()
 	resps, err := c.admin.CreateTopics(ctx, c.defaultPartitions, -1, nil, names...)
 	if err != nil {
-		c.log.Warn("topics cannot be created on first use", zap.Strings("topics", names), zap.Error(err))
+		c.log.Warn("cannot create topics on first use", zap.Strings("topics", names), zap.Error(err))
 		return
 	}
 	c.mu.Lock()
@@ -222,7 +223,7 @@ func (c *Cluster) create(names []string) {
 			c.log.Info("topic created on first use", zap.String("topic", r.Topic), zap.Int32("partitions", r.NumPartitions))
 		case errors.Is(r.Err, kerr.TopicAlreadyExists):
 		default:
-			c.log.Warn("topic cannot be created on first use", zap.String("topic", r.Topic), zap.Error(r.Err))
+			c.log.Warn("cannot create a topic on first use", zap.String("topic", r.Topic), zap.Error(r.Err))
 			continue
 		}
 		if drops == c.drops {
@@ -251,7 +252,7 @@ func (c *Cluster) ensure(ctx context.Context, t TopicSpec) error {
 	case have == t.Partitions:
 		return nil
 	case have > t.Partitions:
-		c.log.Warn("the topic keeps its partitions: Kafka cannot take any away",
+		c.log.Warn("the topic has more partitions than requested, and Kafka cannot remove any",
 			zap.String("topic", t.Name), zap.Int32("partitions", have), zap.Int32("asked", t.Partitions))
 		return nil
 	}
@@ -266,11 +267,11 @@ func (c *Cluster) ensure(ctx context.Context, t TopicSpec) error {
 	return nil
 }
 
-// lockDir takes the directory for this process; the lock ends with the process, however that ends.
+// lockDir locks the directory for this process. The lock is released when the process exits, even by a crash.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o640)
 	if err != nil {
-		return nil, fmt.Errorf("the records' directory cannot be locked: %w", err)
+		return nil, fmt.Errorf("cannot lock the fake Kafka's directory: %w", err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		_ = f.Close()
@@ -289,7 +290,7 @@ func newClusterID() string {
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// logAdapter puts the fake Kafka's lines among the daemon's; its informational ones are of interest to its own authors.
+// logAdapter writes kfake's log lines to the daemon's log. Its informational lines matter only for debugging kfake.
 type logAdapter struct{ log *zap.SugaredLogger }
 
 func (l logAdapter) Logf(level kfake.LogLevel, format string, args ...any) {

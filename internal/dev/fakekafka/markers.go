@@ -17,9 +17,9 @@ import (
 
 const requestTimeout = 10 * time.Second
 
-// WriteMarkers has the fake Kafka write transaction markers into __consumer_offsets and report the outcome of transactions, as Kafka
-// does. By itself it has no such topic, and calls every transaction that has ended Empty.
-// client is a client of the cluster that lives as long as the cluster. The markers have the epochs of transaction.version 1.
+// WriteMarkers makes a kfake cluster write transaction markers into __consumer_offsets and report the outcome of transactions, as
+// Kafka does. By itself kfake has no such topic, and reports every ended transaction as Empty. client must be a client of the cluster
+// that lives as long as the cluster. The markers have the epochs of transaction.version 1.
 func WriteMarkers(cluster *kfake.Cluster, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(client.Context(), requestTimeout)
 	defer cancel()

@@ -12,10 +12,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 )
 
-// ownTag marks the DescribeTransactions requests that the fake Kafka answers by itself.
+// ownTag marks the DescribeTransactions requests that are left to kfake.
 const ownTag = 10000
 
-// endTxnRaisesEpoch is the first version of EndTxn that does.
+// endTxnRaisesEpoch is the first version of EndTxn that raises the producer epoch.
 const endTxnRaisesEpoch = 5
 
 type state = kmsg.DescribeTransactionsResponseTransactionState
@@ -30,7 +30,7 @@ type outcomes struct {
 }
 
 func reportOutcomes(cluster *kfake.Cluster, like *kgo.Client) error {
-	client, err := kgo.NewClient(like.Opts()...) // a request that waits for an answer must not share its connection
+	client, err := kgo.NewClient(like.Opts()...) // a request that blocks another must not share its connection
 	if err != nil {
 		return fmt.Errorf("the fake Kafka cannot connect to itself: %w", err)
 	}
@@ -41,20 +41,20 @@ func reportOutcomes(cluster *kfake.Cluster, like *kgo.Client) error {
 	return nil
 }
 
-// ask returns the own answer of the broker whose request is being controlled; nil if there is none.
-func (o *outcomes) ask(ids ...string) (resp *kmsg.DescribeTransactionsResponse) {
+// describeRaw returns kfake's own response at the broker whose request is being controlled; nil if there is none.
+func (o *outcomes) describeRaw(ids ...string) (resp *kmsg.DescribeTransactionsResponse) {
 	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
 	req.UnknownTags.Set(ownTag, nil)
 	broker := o.client.Broker(int(o.cluster.CurrentNode()))
-	answers := make(chan *kmsg.DescribeTransactionsResponse, 1)
+	responses := make(chan *kmsg.DescribeTransactionsResponse, 1)
 	o.cluster.SleepControl(func() {
 		ctx, cancel := context.WithTimeout(o.client.Context(), requestTimeout)
 		defer cancel()
 		resp, _ := req.RequestWith(ctx, broker)
-		answers <- resp
+		responses <- resp
 	})
 	select {
-	case resp = <-answers:
+	case resp = <-responses:
 	default: // the cluster is closing
 	}
 	return resp
@@ -64,7 +64,7 @@ func (o *outcomes) ask(ids ...string) (resp *kmsg.DescribeTransactionsResponse) 
 func (o *outcomes) endTxn(req kmsg.Request) (kmsg.Response, error, bool) {
 	o.cluster.KeepControl()
 	end := req.(*kmsg.EndTxnRequest)
-	resp := o.ask(end.TransactionalID)
+	resp := o.describeRaw(end.TransactionalID)
 	if resp == nil || len(resp.TransactionStates) == 0 {
 		return nil, nil, false
 	}
@@ -92,7 +92,7 @@ func (o *outcomes) describe(req kmsg.Request) (kmsg.Response, error, bool) {
 	if describe.UnknownTags.Len() > 0 {
 		return nil, nil, false
 	}
-	resp := o.ask(describe.TransactionalIDs...)
+	resp := o.describeRaw(describe.TransactionalIDs...)
 	if resp == nil {
 		return nil, nil, false
 	}

@@ -32,7 +32,7 @@ type Handling struct {
 	Done      bool    // the record counts as processed
 }
 
-func (h *Handling) who() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
+func (h *Handling) handler() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
 
 func (h *Handling) record() Record { return Record{h.Partition, h.Offset, h.Key} }
 
@@ -49,6 +49,6 @@ type Cause string
 const (
 	ByKill      Cause = "kill"        // the previous handler was killed before it could commit
 	ByPlain     Cause = "plain"       // the previous handler was a plain consumer that had not committed
-	ByOutage    Cause = "outage"      // the coordinator was away
+	ByOutage    Cause = "outage"      // the coordinator was unavailable
 	Unexplained Cause = "unexplained" // a broken promise
 )

@@ -38,7 +38,7 @@ func (e *Evidence) Judge() *Verdict {
 	return v
 }
 
-// foreign says what is wrong with a handling of something that is not in the topic.
+// foreign describes a handling of a record that is not in the topic; "" for any other.
 func (e *Evidence) foreign(h *Handling) string {
 	keys := e.Keys[h.Partition]
 	switch {
@@ -65,7 +65,7 @@ func (e *Evidence) firstEnds(handlings []Handling) map[int32][]int64 {
 	return first
 }
 
-// checkLoss counts what was processed and what never was. What a member may have dropped is taken for processed.
+// checkLoss counts the processed and the lost records. A record that a closed member may have dropped counts as processed.
 func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][]int64) {
 	for _, m := range e.Closed {
 		last := map[int32]int64{}
@@ -137,8 +137,8 @@ func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32]
 	}
 }
 
-// checkKeys looks at the handlings of each key, in the order of their beginnings: they do not overlap, and leases do not
-// go back. A record without a key is one of its own.
+// checkKeys checks the handlings of each key, in the order of their starts: they do not overlap, and leases do not go back. A record
+// without a key counts as a key of its own.
 func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
 	type keyOf struct {
 		partition int32
@@ -162,7 +162,7 @@ func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
 			continue
 		}
 		if l := s.longest; l.Begun < h.Ended && h.Begun < l.Ended {
-			v.violate(Overlap, h, "it begins %s the end of offset %d in worker %s", e.lead(l.Ended-h.Begun), l.Offset, l.who())
+			v.violate(Overlap, h, "it begins %s the end of offset %d in worker %s", e.lead(l.Ended-h.Begun), l.Offset, l.handler())
 		}
 		if h.Lease != 0 && h.Lease < s.newest.Lease {
 			v.violate(Stale, h, "it is handled under lease %d, after lease %d was seen", h.Lease, s.newest.Lease)
@@ -176,7 +176,7 @@ func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
 	}
 }
 
-// checkRepetition looks for what explains that a record was handled again.
+// checkRepetition finds the cause of each duplicate.
 func (e *Evidence) checkRepetition(v *Verdict, handlings []Handling) {
 	type recordID struct {
 		partition int32
@@ -221,7 +221,7 @@ func (e *Evidence) cause(before, again *Handling) Cause {
 	return Unexplained
 }
 
-// lead says by how much one instant precedes another, if the unit is known.
+// lead formats by how much one instant precedes another, if the unit is known.
 func (e *Evidence) lead(by int64) string {
 	if e.Unit == 0 {
 		return "before"

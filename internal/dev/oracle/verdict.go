@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Verdict is what the evidence shows. Each entry of the three lists is a broken promise.
+// Verdict is the result of [Evidence.Judge]. Each entry of the three lists is a broken promise.
 type Verdict struct {
 	Records    int           // in the topic
 	Processed  int           // different records that were processed
@@ -62,14 +62,14 @@ type Violation struct {
 }
 
 func (v Violation) String() string {
-	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.Handling.record(), v.Handling.who(), v.Detail)
+	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.Handling.record(), v.Handling.handler(), v.Detail)
 }
 
 // Duplicate is a second handling of a record without a cause.
 type Duplicate struct{ Before, Again Handling }
 
 func (d Duplicate) String() string {
-	return fmt.Sprintf("%v, first by %s, again by %s: %s", d.Again.record(), d.Before.who(), d.Again.who(), Unexplained)
+	return fmt.Sprintf("%v, first by %s, again by %s: %s", d.Again.record(), d.Before.handler(), d.Again.handler(), Unexplained)
 }
 
 func (v *Verdict) violate(rule Rule, h *Handling, format string, args ...any) {

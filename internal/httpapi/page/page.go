@@ -17,7 +17,7 @@ var files embed.FS
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// contentTypes replaces package mime, whose answers depend on the host's configuration. Browsers refuse a module of the wrong type.
+// contentTypes replaces package mime, whose results depend on the host's configuration. Browsers refuse a module of the wrong type.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -42,6 +42,6 @@ func File(urlPath string) http.Handler {
 		h.Set("Content-Type", contentTypes[path.Ext(name)])
 		h.Set("Content-Length", strconv.Itoa(len(body)))
 		h.Set("Content-Security-Policy", policy)
-		_, _ = w.Write(body) // a client that has gone needs no answer
+		_, _ = w.Write(body) // fails only if the client has gone
 	})
 }

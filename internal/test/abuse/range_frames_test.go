@@ -333,6 +333,6 @@ func TestTextOfPlainClients(t *testing.T) {
 	ps := resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions
 	require.Equal(t, kerr.InvalidRequest.Code, ps[0].ErrorCode)
 	require.Zero(t, ps[1].ErrorCode)
-	d.logs(t, from, "request refused", "simple", "no range group")
+	d.logs(t, from, "request refused", "simple", "not a range group")
 	d.stop(t)
 }

@@ -29,7 +29,7 @@ func TestFrameTooLargeForTheLog(t *testing.T) {
 	b := krframe.AppendSubscription(nil, &sub)
 	from := len(d.node.Log.String())
 	require.Equal(t, kerr.UnknownServerError.Code, joinBytes(t, d.Bootstrap, "g", "steady", b))
-	d.logs(t, from, "too large for the log", "bytes")
+	d.logs(t, from, "too large for the Raft log", "bytes")
 	sub.Held = sub.Held[:6000]
 	require.Zero(t, joinBytes(t, d.Bootstrap, "g", "steady", krframe.AppendSubscription(nil, &sub)), "what fits is taken")
 	s.undisturbed(t)

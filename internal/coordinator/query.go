@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// ErrNotLeading tells that this node does not coordinate groups at present, or could not prove that it does.
+// ErrNotLeading means that this node is not the leader, or could not verify that it is.
 var ErrNotLeading = errors.New("coordinator: this node does not lead")
 
 // Description is a group with its committed offsets, as the machine returns them.
@@ -24,7 +24,7 @@ type Description struct {
 // Groups lists all groups by name.
 func (l *Loop) Groups(ctx context.Context) ([]event.ListedGroup, error) {
 	out := new([]event.ListedGroup) // not a result of this function: the loop may write it after ctx has ended
-	code, err := l.ask(ctx, func(id event.ReqID) event.Event { return event.List{Req: id} }, func(res event.Result) image.Code {
+	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.List{Req: id} }, func(res event.Result) image.Code {
 		r := res.(event.ListResult)
 		*out = r.Groups
 		return r.Code
@@ -41,8 +41,8 @@ func (l *Loop) Groups(ctx context.Context) ([]event.ListedGroup, error) {
 // Group describes one group; ok is false when there is none.
 func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, err error) {
 	out := new(Description)
-	code, err := l.ask(ctx, func(id event.ReqID) event.Event {
-		// v6 of DescribeGroups tells a missing group from one that is dead.
+	code, err := l.query(ctx, func(id event.ReqID) event.Event {
+		// v6 of DescribeGroups distinguishes a missing group from a dead one.
 		return event.Describe{Req: id, Version: 6, Groups: []string{name}}
 	}, func(res event.Result) image.Code {
 		g := &res.(event.DescribeResult).Groups[0]
@@ -56,7 +56,7 @@ func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, 
 		return d, false, ErrNotLeading
 	}
 	l.resolver.ConfirmGroup(name)
-	code, err = l.ask(ctx, func(id event.ReqID) event.Event {
+	code, err = l.query(ctx, func(id event.ReqID) event.Event {
 		return event.Fetch{Req: id, Groups: []event.FetchGroup{{Group: name, MemberEpoch: -1, All: true}}}
 	}, func(res event.Result) image.Code {
 		g := &res.(event.FetchResult).Groups[0]
@@ -72,25 +72,25 @@ func (l *Loop) Group(ctx context.Context, name string) (d Description, ok bool, 
 	return *out, true, nil
 }
 
-// ask puts an event of our own to the machine and waits until its result has been read and leadership has been proved.
-func (l *Loop) ask(ctx context.Context, ev func(event.ReqID) event.Event, read func(event.Result) image.Code) (image.Code, error) {
-	q := &question{event: ev, read: read, done: make(chan struct{})}
-	if !l.push(input{req: &Request{Request: q, Key: ownQuestion, To: q, Read: true}}) {
+// query sends an internal event to the state machine, and waits until its result has been read and leadership has been verified.
+func (l *Loop) query(ctx context.Context, ev func(event.ReqID) event.Event, read func(event.Result) image.Code) (image.Code, error) {
+	q := &internalRequest{event: ev, read: read, done: make(chan struct{})}
+	if !l.push(input{req: &Request{Request: q, Key: internalKey, To: q, Read: true}}) {
 		return 0, ErrClosed
 	}
 	select {
 	case <-q.done:
 		return q.code, nil
 	case <-ctx.Done():
-		return 0, ctx.Err() // the answer goes to q, which nobody reads any more
+		return 0, ctx.Err() // the result is written to q, which is no longer read
 	}
 }
 
-// ownQuestion stands in a [Request] where a client's request has its key.
-const ownQuestion = -1
+// internalKey takes the place of the API key in a [Request] of query.
+const internalKey = -1
 
-// question is a [Request] that nobody sent.
-type question struct {
+// internalRequest is a [Request] of the daemon itself.
+type internalRequest struct {
 	event func(event.ReqID) event.Event
 	read  func(event.Result) image.Code
 	code  image.Code
@@ -98,25 +98,25 @@ type question struct {
 }
 
 // Event implements protocol.Request.
-func (q *question) Event(id event.ReqID) event.Event { return q.event(id) }
+func (q *internalRequest) Event(id event.ReqID) event.Event { return q.event(id) }
 
 // Answer implements protocol.Request.
-func (q *question) Answer(res event.Result) kmsg.Response {
+func (q *internalRequest) Answer(res event.Result) kmsg.Response {
 	q.code = q.read(res)
 	return nil
 }
 
 // Fail implements protocol.Request.
-func (q *question) Fail(code image.Code) kmsg.Response {
+func (q *internalRequest) Fail(code image.Code) kmsg.Response {
 	q.code = code
 	return nil
 }
 
 // Reply implements [Replier].
-func (q *question) Reply(kmsg.Response) { close(q.done) }
+func (q *internalRequest) Reply(kmsg.Response) { close(q.done) }
 
-// WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of one. What groups decide later comes
-// behind the proposal in the log. A group with staged offsets of the topic is returned too, with the error [ErrStaged].
+// WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of one that does. Later decisions
+// of groups follow the proposal in the log. A group with staged offsets of the topic is returned too, with the error [ErrStaged].
 func (l *Loop) WhileUnread(topic string, id image.TopicID, propose func() error) (reader string, err error) {
 	closed := l.call(func(time.Time) {
 		if reader = l.core.m.ReaderOf(topic, id); reader != "" {

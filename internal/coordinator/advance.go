@@ -28,7 +28,7 @@ type topicPartition struct {
 	partition int32
 }
 
-// advance says that a client has committed origin, and that the offset was advanced up to limit at most.
+// advance records that a client has committed origin, and that the offset was advanced to limit at most.
 type advance struct {
 	id            image.TopicID
 	origin, limit int64
@@ -90,7 +90,7 @@ func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 	return all
 }
 
-// Advance has committed offsets moved, see [image.OffsetRest]. It does not wait for that.
+// Advance proposes to move committed offsets; see [image.OffsetRest]. It does not wait for the result.
 func (l *Loop) Advance(records []*image.OffsetRest) {
 	l.do(func(now time.Time) { l.core.Advance(now, records) })
 }

@@ -13,85 +13,84 @@ import (
 	"go.uber.org/zap"
 )
 
-// Bounds of one Metadata question about topics.
+// Limits of one Metadata request for topics.
 const (
-	topicsPerAsk   = 2000
-	versionTopicID = 12 // the first Metadata version that can ask by topic id (KIP-516)
+	topicsPerRequest = 2000
+	versionTopicID   = 12 // the first Metadata version with lookups by topic id (KIP-516)
 )
 
-// topicAsk is one question that several callers share. For each topic it ends with why Kafka did not say whether the topic
-// exists, or nil.
-type topicAsk struct {
+// topicBatch is a Metadata request that several callers share. When it is done, each topic maps to nil if Kafka has reported whether
+// it exists, and else to the error.
+type topicBatch struct {
 	names map[string]error
 	ids   map[[16]byte]error
 	done  chan struct{} // closed when the maps are final
 }
 
-// RefreshTopics asks Kafka for topics by name and by id, and afterwards the cache has those that exist, as they are now. Calls
-// at one time share a question. An error means that Kafka could not be asked, which says nothing about the topics. Asking
-// creates no topic. Of a view its topic is asked for.
+// RefreshTopics fetches the metadata of topics by name and by id. Afterwards the cache has the current state of those that exist.
+// Concurrent calls share a request. An error means that the request failed, and says nothing about the topics. No topic is created.
+// For a view, its topic is refreshed.
 func (d *Directory) RefreshTopics(ctx context.Context, names []string, ids [][16]byte) error {
 	names, ids = d.realTopics(names, ids)
-	return d.topics.askKafka(ctx, names, ids)
+	return d.topics.fetch(ctx, names, ids)
 }
 
-func (c *topicCache) askKafka(ctx context.Context, names []string, ids [][16]byte) error {
+func (c *topicCache) fetch(ctx context.Context, names []string, ids [][16]byte) error {
 	if len(names) == 0 && len(ids) == 0 {
 		return nil
 	}
-	ask, err := c.join(names, ids)
+	batch, err := c.join(names, ids)
 	if err != nil {
 		return err
 	}
 	select {
-	case <-ask.done:
+	case <-batch.done:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	for _, name := range names {
-		if err := ask.names[name]; err != nil {
+		if err := batch.names[name]; err != nil {
 			return err
 		}
 	}
 	for _, id := range ids {
-		if err := ask.ids[id]; err != nil {
+		if err := batch.ids[id]; err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// join adds to the question that waits, and sets one going when none is under way. Names that no topic can have are not
-// asked for: they do not exist, and they may be long.
-func (c *topicCache) join(names []string, ids [][16]byte) (*topicAsk, error) {
-	c.askMu.Lock()
-	defer c.askMu.Unlock()
+// join adds topics to the next batch, and starts to send if no batch is in flight. Illegal names are left out: they cannot exist, and
+// they may be long.
+func (c *topicCache) join(names []string, ids [][16]byte) (*topicBatch, error) {
+	c.batchMu.Lock()
+	defer c.batchMu.Unlock()
 	if c.closed {
 		return nil, errClosed
 	}
 	if c.waiting == nil {
-		c.waiting = &topicAsk{names: map[string]error{}, ids: map[[16]byte]error{}, done: make(chan struct{})}
+		c.waiting = &topicBatch{names: map[string]error{}, ids: map[[16]byte]error{}, done: make(chan struct{})}
 	}
-	ask := c.waiting
+	batch := c.waiting
 	for _, name := range names {
 		if LegalTopic(name) {
-			ask.names[strings.Clone(name)] = nil // It may point into a request, which the question can outlive.
+			batch.names[strings.Clone(name)] = nil // It may point into a client's request, which the batch can outlive.
 		}
 	}
 	for _, id := range ids {
 		if id != ([16]byte{}) {
-			ask.ids[id] = nil
+			batch.ids[id] = nil
 		}
 	}
-	if !c.asking {
-		c.asking = true
+	if !c.inFlight {
+		c.inFlight = true
 		c.running.Go(c.run)
 	}
-	return ask, nil
+	return batch, nil
 }
 
-// LegalTopic reports whether Kafka takes a topic of this name: 1 to 249 letters, digits, dots, underscores and dashes, and
-// neither of the two names that are directories.
+// LegalTopic reports whether Kafka accepts a topic name: 1 to 249 letters, digits, dots, underscores and dashes, but not "." or "..".
 func LegalTopic(name string) bool {
 	if name == "" || len(name) > 249 || name == "." || name == ".." {
 		return false
@@ -106,24 +105,24 @@ func LegalTopic(name string) bool {
 	return true
 }
 
-// run asks what waits until nothing does. While it asks, the next question gathers: a batch without a timer.
+// run sends batches until none is waiting. The next batch collects while one is in flight, which batches without a timer.
 func (c *topicCache) run() {
 	for {
-		c.askMu.Lock()
-		ask := c.waiting
+		c.batchMu.Lock()
+		batch := c.waiting
 		c.waiting = nil
-		if ask == nil {
-			c.asking = false
-			c.askMu.Unlock()
+		if batch == nil {
+			c.inFlight = false
+			c.batchMu.Unlock()
 			return
 		}
-		c.askMu.Unlock()
-		c.ask(c.d.shutdown, ask)
-		close(ask.done)
+		c.batchMu.Unlock()
+		c.send(c.d.shutdown, batch)
+		close(batch.done)
 	}
 }
 
-// refresh asks again for all topics that the cache has, so that new partitions, deletions and new ids are seen.
+// refresh fetches all cached topics again, to detect new partitions, deletions and new ids.
 func (c *topicCache) refresh(ctx context.Context) {
 	c.mu.RLock()
 	names := slices.Collect(maps.Keys(c.byName))
@@ -135,36 +134,36 @@ func (c *topicCache) refresh(ctx context.Context) {
 		return
 	}
 	slices.Sort(names)
-	_ = c.askKafka(ctx, slices.Compact(names), nil) // What is known stays when Kafka cannot be asked.
+	_ = c.fetch(ctx, slices.Compact(names), nil) // After an error the cached topics stay.
 }
 
-// ask asks Kafka in pieces and updates the cache.
-func (c *topicCache) ask(ctx context.Context, ask *topicAsk) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// send sends a batch in chunks, and updates the cache.
+func (c *topicCache) send(ctx context.Context, batch *topicBatch) {
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
-	for piece := range slices.Chunk(slices.Sorted(maps.Keys(ask.names)), topicsPerAsk) {
+	for piece := range slices.Chunk(slices.Sorted(maps.Keys(batch.names)), topicsPerRequest) {
 		resp, err := c.d.metadata(ctx, c.d.client, piece, nil)
 		if err == nil {
-			c.store(resp, ask)
+			c.store(resp, batch)
 			continue
 		}
 		for _, name := range piece {
-			ask.names[name] = err
+			batch.names[name] = err
 		}
 	}
-	for piece := range slices.Chunk(slices.Collect(maps.Keys(ask.ids)), topicsPerAsk) {
+	for piece := range slices.Chunk(slices.Collect(maps.Keys(batch.ids)), topicsPerRequest) {
 		resp, err := c.d.metadata(ctx, c.d.client, nil, piece)
 		if err == nil {
-			c.store(resp, ask)
+			c.store(resp, batch)
 			continue
 		}
 		for _, id := range piece {
-			ask.ids[id] = err
+			batch.ids[id] = err
 		}
 	}
 }
 
-// metadata asks a broker for topics by name or by id, not both: a broker that gets ids ignores names.
+// metadata requests topics by name or by id, but not both: a broker that gets ids ignores names.
 func (d *Directory) metadata(ctx context.Context, to kmsg.Requestor, names []string, ids [][16]byte) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = false
@@ -181,20 +180,20 @@ func (d *Directory) metadata(ctx context.Context, to kmsg.Requestor, names []str
 	}
 	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
-		return nil, fmt.Errorf("ask Kafka for topics: %w", err)
+		return nil, fmt.Errorf("cannot fetch topic metadata: %w", err)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, fmt.Errorf("ask Kafka for topics: %w", err)
+		return nil, fmt.Errorf("cannot fetch topic metadata: %w", err)
 	}
 	if len(ids) > 0 && resp.Version < versionTopicID {
-		return nil, fmt.Errorf("ask Kafka for topics: %w", errNoTopicIDs)
+		return nil, fmt.Errorf("cannot fetch topic metadata: %w", errNoTopicIDs)
 	}
 	return resp, nil
 }
 
-// store puts an answer into the cache: topics that exist, and out of it those that do not. Other errors say nothing about
-// the topic and go to those who asked.
-func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
+// store caches the topics of a response that exist, and evicts those that do not. Other errors say nothing about the topic, and are
+// returned to the callers.
+func (c *topicCache) store(resp *kmsg.MetadataResponse, batch *topicBatch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -216,39 +215,39 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, ask *topicAsk) {
 				c.forget(known.name)
 			}
 		default:
-			c.fail(t, ask)
+			c.fail(t, batch)
 		}
 	}
 }
 
-// fail records in ask that a broker did not say whether a topic exists.
-func (c *topicCache) fail(t *kmsg.MetadataResponseTopic, ask *topicAsk) {
-	err := fmt.Errorf("ask Kafka for topics: %w", kerr.ErrorForCode(t.ErrorCode))
+// fail records in batch that a broker did not report whether a topic exists.
+func (c *topicCache) fail(t *kmsg.MetadataResponseTopic, batch *topicBatch) {
+	err := fmt.Errorf("cannot fetch topic metadata: %w", kerr.ErrorForCode(t.ErrorCode))
 	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && c.d.logDue(errNotAllowed) {
 		c.d.log.Error("the daemon's own user may not describe a topic, so that its offsets cannot be committed; it needs the operation DESCRIBE on topics",
 			zap.Stringp("topic", t.Topic))
 	}
 	if t.Topic != nil {
-		if _, ok := ask.names[*t.Topic]; ok {
-			ask.names[*t.Topic] = err
+		if _, ok := batch.names[*t.Topic]; ok {
+			batch.names[*t.Topic] = err
 			return
 		}
 	}
-	if _, ok := ask.ids[t.TopicID]; ok {
-		ask.ids[t.TopicID] = err
+	if _, ok := batch.ids[t.TopicID]; ok {
+		batch.ids[t.TopicID] = err
 		return
 	}
-	// A broker does not repeat the id of a topic that may not be described, so it can be any of those asked for by id.
-	for id := range ask.ids {
+	// A broker does not echo the id of an unauthorized topic, so the error may be for any of the requested ids.
+	for id := range batch.ids {
 		if _, known := c.byID[id]; !known {
-			ask.ids[id] = err
+			batch.ids[id] = err
 		}
 	}
 }
 
-// TopicGone asks Kafka whether a topic id is unknown, at two different brokers where there are two. True only if each of
-// them answered UNKNOWN_TOPIC_ID: a broker that has just started, or lags, may not know of a topic that exists. An error
-// means that not enough brokers could be asked.
+// TopicGone reports whether Kafka considers a topic id unknown. It queries two brokers if there are two, and is true only if each
+// returns UNKNOWN_TOPIC_ID: a broker that has just started, or lags, may not know a topic that exists. An error means that too few
+// brokers responded.
 func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	if id == ([16]byte{}) {
 		return false, errNoTopicIDs
@@ -256,7 +255,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	if d.Views().WithID(id) != nil {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	table := d.Table()
 	brokers := table.AllIDs()
@@ -264,7 +263,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 		return false, ErrUnknownBroker
 	}
 	// Brokers that are down count too: the last live broker must not decide alone.
-	wanted, answered := min(2, len(brokers)+len(table.departed)), 0
+	wanted, responded := min(2, len(brokers)+len(table.departed)), 0
 	var lastErr error
 	for _, b := range brokers {
 		resp, err := d.metadata(ctx, d.client.Broker(int(b)), nil, [][16]byte{id})
@@ -273,7 +272,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 			continue
 		}
 		if len(resp.Topics) != 1 || resp.Topics[0].TopicID != id {
-			lastErr = fmt.Errorf("broker %d did not answer for the topic id", b)
+			lastErr = fmt.Errorf("the response of broker %d omits the topic id", b)
 			continue
 		}
 		switch t := &resp.Topics[0]; t.ErrorCode {
@@ -284,12 +283,12 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 			lastErr = fmt.Errorf("broker %d: %w", b, kerr.ErrorForCode(t.ErrorCode))
 			continue
 		}
-		if answered++; answered == wanted {
+		if responded++; responded == wanted {
 			return true, nil
 		}
 	}
 	if lastErr == nil {
 		lastErr = ErrUnknownBroker
 	}
-	return false, fmt.Errorf("%d of %d brokers answered for a topic id: %w", answered, wanted, lastErr)
+	return false, fmt.Errorf("only %d of %d brokers responded about a topic id: %w", responded, wanted, lastErr)
 }

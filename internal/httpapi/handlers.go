@@ -12,20 +12,19 @@ import (
 	"go.uber.org/zap"
 )
 
-type views struct {
-	src       Source
-	elsewhere func(ctx context.Context, target string) (status int, body []byte, err error) // may be nil
-	log       *zap.Logger
+type handlers struct {
+	src     Source
+	forward func(ctx context.Context, target string) (status int, body []byte, err error) // may be nil
+	log     *zap.Logger
 }
 
-// live says that the process answers; nothing that another process could fix is looked at, or a restart would be asked
-// for where it helps nobody.
-func (v *views) live(w http.ResponseWriter, _ *http.Request) {
+// live reports that the process responds. It checks no other process, because a failure would trigger a restart that does not help.
+func (h *handlers) live(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, map[string]bool{"live": true})
 }
 
-func (v *views) ready(w http.ResponseWriter, _ *http.Request) {
-	reasons := v.src.Reasons()
+func (h *handlers) ready(w http.ResponseWriter, _ *http.Request) {
+	reasons := h.src.Reasons()
 	if len(reasons) > 0 {
 		write(w, http.StatusServiceUnavailable, Readiness{Reasons: reasons})
 		return
@@ -33,25 +32,25 @@ func (v *views) ready(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, Readiness{Ready: true, Reasons: []string{}})
 }
 
-func (v *views) cluster(w http.ResponseWriter, _ *http.Request) {
-	c := v.src.Cluster()
+func (h *handlers) cluster(w http.ResponseWriter, _ *http.Request) {
+	c := h.src.Cluster()
 	if c.Nodes == nil {
 		c.Nodes = []Node{}
 	}
 	write(w, http.StatusOK, c)
 }
 
-func (v *views) kafka(w http.ResponseWriter, _ *http.Request) {
-	k := v.src.Kafka()
+func (h *handlers) kafka(w http.ResponseWriter, _ *http.Request) {
+	k := h.src.Kafka()
 	if k.Brokers == nil {
 		k.Brokers = []int32{}
 	}
 	write(w, http.StatusOK, k)
 }
 
-// topicViews lists the views of topics, which every daemon knows.
-func (v *views) topicViews(w http.ResponseWriter, _ *http.Request) {
-	list, ok := v.src.Views()
+// views lists the views of topics, which every daemon knows.
+func (h *handlers) views(w http.ResponseWriter, _ *http.Request) {
+	list, ok := h.src.Views()
 	if !ok {
 		write(w, http.StatusServiceUnavailable, Problem{"the views are not known yet: the daemon is starting"})
 		return
@@ -62,12 +61,12 @@ func (v *views) topicViews(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, Views{list})
 }
 
-func (v *views) groups(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+func (h *handlers) groups(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	list, err := v.src.Groups(ctx)
+	list, err := h.src.Groups(ctx)
 	if err != nil {
-		v.fail(w, r, err)
+		h.fail(w, r, err)
 		return
 	}
 	if list == nil {
@@ -76,14 +75,14 @@ func (v *views) groups(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusOK, Groups{list})
 }
 
-func (v *views) group(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+func (h *handlers) group(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	name := r.PathValue("group")
-	g, ok, err := v.src.Group(ctx, name)
+	g, ok, err := h.src.Group(ctx, name)
 	switch {
 	case err != nil:
-		v.fail(w, r, err)
+		h.fail(w, r, err)
 	case !ok:
 		write(w, http.StatusNotFound, Problem{"there is no group " + name})
 	default:
@@ -102,21 +101,21 @@ func (v *views) group(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// key answers which worker has a key. The key is text, or with key_encoding=hex bytes in hexadecimal.
-func (v *views) key(w http.ResponseWriter, r *http.Request) {
+// key serves the owner of a key. The key is text or, with key_encoding=hex, bytes in hexadecimal.
+func (h *handlers) key(w http.ResponseWriter, r *http.Request) {
 	q, err := keyQuery(r)
 	if err != nil {
 		write(w, http.StatusBadRequest, Problem{err.Error()})
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	k, err := v.src.Key(ctx, q)
+	k, err := h.src.Key(ctx, q)
 	switch {
 	case errors.Is(err, ErrNotFound):
 		write(w, http.StatusNotFound, Problem{err.Error()})
 	case err != nil:
-		v.fail(w, r, err)
+		h.fail(w, r, err)
 	default:
 		write(w, http.StatusOK, k)
 	}
@@ -168,11 +167,11 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 	return q, nil
 }
 
-func (v *views) fail(w http.ResponseWriter, r *http.Request, err error) {
-	if errors.Is(err, ErrUnavailable) && v.elsewhere != nil {
-		ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
+	if errors.Is(err, ErrUnavailable) && h.forward != nil {
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
-		if status, body, err := v.elsewhere(ctx, r.URL.RequestURI()); err == nil {
+		if status, body, err := h.forward(ctx, r.URL.RequestURI()); err == nil {
 			writeJSON(w, status, body)
 			return
 		}
@@ -182,6 +181,6 @@ func (v *views) fail(w http.ResponseWriter, r *http.Request, err error) {
 		write(w, http.StatusServiceUnavailable, Problem{err.Error()})
 		return
 	}
-	v.log.Warn("a view failed", zap.String("path", r.URL.Path), zap.Error(err))
+	h.log.Warn("cannot serve an HTTP request", zap.String("path", r.URL.Path), zap.Error(err))
 	write(w, http.StatusInternalServerError, Problem{err.Error()})
 }

@@ -8,25 +8,25 @@ import (
 	"github.com/coordinatord/coordinatord/protocol"
 )
 
-// How long requests do not wait for Kafka after it has failed to answer.
+// After a failed Metadata request, client requests do not wait for Kafka for this long.
 const (
 	Backoff      = 5 * time.Second // requests whose topics the image knows
 	ShortBackoff = time.Second     // other requests, which get a retriable error
 )
 
-// Answer answers a request's question from the cache, else from Kafka, else from the image: while Kafka is away, a topic that
-// existed still exists, so groups go on. Each wait for Kafka is bounded by AskTimeout.
+// Resolve looks up the topics of a request in the cache, else in Kafka, else in the image: while Kafka is unreachable, a topic that
+// existed is taken to still exist, so groups keep working. Each wait for Kafka is bounded by MetadataTimeout.
 //
-// changed has the topics that the image must learn before the request is served. If ok is false there is no safe answer, and
-// the client has to send the request again.
-func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []Topic, ok bool) {
+// changed has the topics that the image must learn before the request is served. If ok is false there is no safe result, and the
+// client has to retry.
+func (r *Resolver) Resolve(q *protocol.Question) (a protocol.Answer, changed []Topic, ok bool) {
 	if !r.confirm(q) {
 		return a, nil, false
 	}
 	if r.upToDate(q) {
 		return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
 	}
-	if !r.askMissing(q) {
+	if !r.fetchMissing(q) {
 		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
 	}
 	if q.Purpose == protocol.ToStore {
@@ -35,7 +35,7 @@ func (r *Resolver) Answer(q *protocol.Question) (a protocol.Answer, changed []To
 	return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, changed, true
 }
 
-// upToDate reports the ordinary case, with one lookup for each topic: the cache has all partitions, and the image agrees.
+// upToDate detects the common case, with one lookup for each topic: the cache has all partitions, and the image agrees.
 func (r *Resolver) upToDate(q *protocol.Question) bool {
 	for i := range q.Topics {
 		ref := &q.Topics[i]
@@ -52,24 +52,24 @@ func (r *Resolver) upToDate(q *protocol.Question) bool {
 
 func (r *Resolver) knownOrImage() protocol.DeletedLookup { return either{r.known, r.cfg.Image} }
 
-// askMissing asks Kafka for the topics that the cache lacks. It reports whether the cache is definite afterwards.
-func (r *Resolver) askMissing(q *protocol.Question) bool {
+// fetchMissing fetches the topics that the cache lacks. It reports whether the cache is authoritative afterwards.
+func (r *Resolver) fetchMissing(q *protocol.Question) bool {
 	names, ids := q.Missing(r.known)
 	if names == nil && ids == nil {
 		return true
 	}
-	if now := r.cfg.Clock.Now(); r.asked.failed.Within(Backoff, now) {
-		if n, i := q.Missing(r.knownOrImage()); r.asked.failed.Within(ShortBackoff, now) || n == nil && i == nil {
+	if now := r.cfg.Clock.Now(); r.health.failed.Within(Backoff, now) {
+		if n, i := q.Missing(r.knownOrImage()); r.health.failed.Within(ShortBackoff, now) || n == nil && i == nil {
 			return false
 		}
 	}
-	return r.askTopics(r.cfg.AskTimeout, names, ids) == nil
+	return r.refreshTopics(r.cfg.MetadataTimeout, names, ids) == nil
 }
 
-// changedTopics returns the request's topics that differ between Kafka and the image. The image needs them to serve while
-// Kafka is away, and to notice their deletion.
+// changedTopics returns the request's topics that differ between Kafka and the image. The image needs them to serve while Kafka is
+// unreachable, and to notice their deletion.
 func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
-	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.AskTimeout))
+	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	for i := range q.Topics {
 		ref := &q.Topics[i]
@@ -93,7 +93,7 @@ func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
 	return changed
 }
 
-// either looks into the first, then into the second.
+// either looks a topic up in first, then in second.
 type either struct{ first, second protocol.DeletedLookup }
 
 func (e either) ByName(name string) (Topic, bool) {

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// exposedData returns the first file or directory of the data directory that others than its owner and group can write, and the first file
-// that they can read; empty: there is none.
+// exposedData returns the first world-writable file or directory and the first world-readable file in the data directory; empty: there
+// is none.
 func exposedData(dir string) (writable, readable string) {
 	const read, write, enter = 0o004, 0o002, 0o001
 	if followed, err := filepath.EvalSymlinks(dir); err == nil {
@@ -16,7 +16,7 @@ func exposedData(dir string) (writable, readable string) {
 	}
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
-			return nil //nolint:nilerr // What is not there, or not ours to look at, is for the store to say.
+			return nil //nolint:nilerr // The store reports missing and inaccessible files.
 		}
 		info, err := e.Info()
 		switch {
@@ -36,7 +36,7 @@ func exposedData(dir string) (writable, readable string) {
 	return writable, readable
 }
 
-// warnData says what others can do with the data directory of a daemon that goes on all the same.
+// warnData warns if other users can read or write the data directory.
 func (p *process) warnData() {
 	writable, readable := exposedData(p.cfg.DataDir)
 	if writable != "" {

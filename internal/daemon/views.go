@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// newViews makes this node's part of the registry of views; its log comes later.
+// newViews creates this node's replica of the registry of views. Its log is attached later.
 func (p *process) newViews() *views.Registry {
 	cfg := views.Config{NodeID: p.cfg.NodeID, Publish: func(im *view.Image) { p.directory.SetViews(im) }, Fatal: p.die, Logger: p.log.Named("views")}
 	cfg.Unread = func(v *view.View, propose func() error) error {
@@ -39,7 +39,7 @@ func (p *process) newViews() *views.Registry {
 
 // Views implements httpapi.Source.
 func (p *process) Views() ([]httpapi.View, bool) {
-	directory := p.shown.Load()
+	directory := p.sharedDirectory.Load()
 	if directory == nil || p.store.Load() == nil {
 		return nil, false
 	}

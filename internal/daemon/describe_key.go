@@ -55,17 +55,17 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	return k, nil
 }
 
-// topic returns what Kafka has of a topic.
+// topic returns the id and the partition count of a topic, refreshed from Kafka if possible.
 func (p *process) topic(ctx context.Context, name string) (id image.TopicID, partitions int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
-	askErr := p.directory.RefreshTopics(ctx, []string{name}, nil)
+	refreshErr := p.directory.RefreshTopics(ctx, []string{name}, nil)
 	id, partitions, ok := p.directory.LookupName(name)
 	switch {
 	case ok:
 		return id, partitions, nil
-	case askErr != nil:
-		return id, 0, fmt.Errorf("the topic is %w: %w", httpapi.ErrUnavailable, askErr)
+	case refreshErr != nil:
+		return id, 0, fmt.Errorf("the topic is %w: %w", httpapi.ErrUnavailable, refreshErr)
 	default:
 		return id, 0, fmt.Errorf("%w topic %s", httpapi.ErrNotFound, name)
 	}
@@ -114,7 +114,7 @@ func positionsIn(d *coordinator.Description, topic string) (committed map[int32]
 	return committed, reads
 }
 
-// findSlot tells who holds the slot in a range group.
+// findSlot fills in the owner of the key's slot in a range group.
 func findSlot(k *httpapi.Key, d *event.RangeDescription, id image.TopicID) {
 	whole := keyrange.Whole()
 	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(event.RangeFree), Offset: -1, Reason: "the group has no offset of the partition yet"}
@@ -124,7 +124,7 @@ func findSlot(k *httpapi.Key, d *event.RangeDescription, id image.TopicID) {
 		if p.Topic != k.Topic || p.Partition != k.Partition {
 			continue
 		}
-		if p.ID == id || p.ID == (image.TopicID{}) && found == nil { // any other id is of a topic that had the name before
+		if p.ID == id || p.ID == (image.TopicID{}) && found == nil { // any other id belongs to an earlier topic of the same name
 			found = p
 		}
 	}
@@ -141,7 +141,7 @@ func findSlot(k *httpapi.Key, d *event.RangeDescription, id image.TopicID) {
 	}
 }
 
-// findOwner tells who holds the partition in a classic group.
+// findOwner fills in the owner of the key's partition in a classic group.
 func findOwner(k *httpapi.Key, d *coordinator.Description) {
 	whole := keyrange.Whole()
 	k.Range = httpapi.Range{Lo: whole.Lo, Hi: whole.Hi, State: string(event.RangeFree), Offset: -1}
