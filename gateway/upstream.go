@@ -13,7 +13,6 @@ import (
 )
 
 const (
-
 	// checkInterval is the least time between two checks of a broker connection: whether it is still open, and whether it can return
 	// from a fallback broker to the port's own.
 	checkInterval = 100 * time.Millisecond
@@ -55,7 +54,7 @@ type upstream struct {
 	topicNames  map[[16]byte]string   // of topics that the client has named by their ids
 	openProbes  []pendingProbe        // probes in flight; guarded by mu
 	probeCount  atomic.Int32          // len(openProbes)
-	sent        uint64                // forwarded requests that have a response
+	sent        uint64                // forwarded requests so far, except acks=0 Produce
 	received    atomic.Uint64         // responses to them so far
 	peer        string                // the address of nc's broker
 	loginLostAt time.Time             // when the connection with the client's login was found closed; zero: it is open
