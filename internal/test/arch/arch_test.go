@@ -76,6 +76,7 @@ var allowed = map[string][]string{
 	"internal/daemon":                   {"assignment", "gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/auth/principal", "internal/cluster", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/cluster/relay", "internal/codec/consumerproto", "internal/coordinator", "internal/coordinator/migrate", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/daemon/setting", "internal/fetch/cache", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/replicated", "internal/view", "internal/view/advance", "internal/view/registry", "keyrange", "raftstore", "wire", "wire/krframe"},
 	"internal/test/arch":                {},
 	"internal/plant":                    {},
+	"internal/test/bubble":              {},
 	"internal/test/leak":                {},
 	"internal/test/realkafka":           {},
 	"internal/test/realkafka/cmd/kafka": {"internal/test/realkafka"},
