@@ -62,11 +62,7 @@ func TestBrokerIDsLeaveADeadDaemon(t *testing.T) {
 	c.node(1).Kill()
 	c.node(2).Kill()
 	c.awaitAdvertised([]int{3}, func(nodes []int) bool { return slices.Equal(nodes, []int{3, 3, 3}) })
-<<<<<<< HEAD
-	c.node(3).logged("clients are told this daemon for the brokers of those that do not answer")
-=======
-	c.daemons[2].logged("advertising this daemon for the brokers of unreachable daemons")
->>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
+	c.node(3).logged("advertising this daemon for the brokers of unreachable daemons")
 	c.start(1)
 	c.awaitAdvertised([]int{1, 3}, func(nodes []int) bool { return slices.Contains(nodes, 1) && slices.Contains(nodes, 3) })
 }

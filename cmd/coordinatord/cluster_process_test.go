@@ -67,17 +67,10 @@ func TestClusterBadInput(t *testing.T) {
 
 	// A node that is not in its own list, an address that two nodes have, a cluster and a join: the command line is wrong.
 	for says, args := range map[string][]string{
-<<<<<<< HEAD
 		"not among the voters":         lab.WithFlags(c.node(1).Args, "--node-id", "7"),
 		"have the address":             lab.WithFlags(c.node(1).Args, "--cluster", fmt.Sprintf("1@%s,2@%s", c.node(1).Raft, c.node(1).Raft)),
 		"--cluster is for the first":   append(slices.Clone(c.node(1).Args), "--join", c.node(2).Raft),
-		"takes a certificate, its key": append(slices.Clone(c.node(1).Args), "--peer-tls-cert", "x.pem"),
-=======
-		"not among the voters":         replaceFlag(c.args[0], "--node-id", "7"),
-		"have the address":             replaceFlag(c.args[0], "--cluster", fmt.Sprintf("1@%s,2@%s", c.raft[0], c.raft[0])),
-		"--cluster is for the first":   append(slices.Clone(c.args[0]), "--join", c.raft[1]),
-		"needs a certificate, its key": append(slices.Clone(c.args[0]), "--peer-tls-cert", "x.pem"),
->>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
+		"needs a certificate, its key": append(slices.Clone(c.node(1).Args), "--peer-tls-cert", "x.pem"),
 	} {
 		r := runCommand(t, nil, args...)
 		require.Equal(t, exitUsage, r.code, r.stderr)
@@ -88,13 +81,8 @@ func TestClusterBadInput(t *testing.T) {
 	require.NoError(t, c.kafka.CreateTopic("__consumer_offsets", 1, nil))
 	r := runCommand(t, nil, append([]string{"check"}, c.node(1).Args[1:]...)...)
 	require.Equal(t, exitOK, r.code, r.stdout+r.stderr)
-<<<<<<< HEAD
-	require.Contains(t, r.stdout, "node 3 answers at "+c.node(3).Raft)
+	require.Contains(t, r.stdout, "node 3 responds at "+c.node(3).Raft)
 	r = runCommand(t, nil, append([]string{"check"}, lab.WithFlags(c.node(1).Args, "--cluster", strings.NewReplacer(c.node(2).Raft, c.node(3).Raft, c.node(3).Raft, c.node(2).Raft).Replace(list))[1:]...)...)
-=======
-	require.Contains(t, r.stdout, "node 3 responds at "+c.raft[2])
-	r = runCommand(t, nil, append([]string{"check"}, replaceFlag(c.args[0], "--cluster", strings.NewReplacer(c.raft[1], c.raft[2], c.raft[2], c.raft[1]).Replace(list))[1:]...)...)
->>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
 	require.Equal(t, exitFailed, r.code)
 	require.Contains(t, r.stdout, "WRONG node 2 at "+c.node(3).Raft)
 

@@ -149,11 +149,7 @@ func TestServeWithoutKafka(t *testing.T) {
 	// Another Kafka takes the address.
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
-<<<<<<< HEAD
-	require.Contains(t, d.stderr(), "is of Kafka cluster")
-=======
-	require.Contains(t, d.stderr.String(), "belongs to Kafka cluster")
->>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
+	require.Contains(t, d.stderr(), "belongs to Kafka cluster")
 }
 
 // Another Kafka that takes the address of the one that was there ends the daemon: its records have other offsets.
@@ -167,11 +163,7 @@ func TestAnotherKafkaWhileServing(t *testing.T) {
 	kafka.Close()
 	runKafka(t, port, "BBBBBBBBBBBBBBBBBBBBBB")
 	require.Equal(t, exitFailed, d.exit())
-<<<<<<< HEAD
-	require.Contains(t, d.stderr(), "is of Kafka cluster")
-=======
-	require.Contains(t, d.stderr.String(), "belongs to Kafka cluster")
->>>>>>> d3a1151 (daemon, coordinator, kafka, httpapi, dev: standard terms)
+	require.Contains(t, d.stderr(), "belongs to Kafka cluster")
 }
 
 // A stop does not wait for members that are still to come: the one that waits for them is told to look for the
