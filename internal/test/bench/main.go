@@ -53,6 +53,7 @@ var measurements = []measurement{
 	{"failover", failover},
 	{"range-commits", rangeCommits},
 	{"range-speed", rangeSpeed},
+	{"range-many", rangeMany},
 	{"range-times", rangeTimes},
 	{"range-decide", rangeDecide},
 	{"range-join", rangeJoin},
@@ -75,6 +76,7 @@ var alsoSelects = map[string][]string{
 	"commits":      {"disk", "cluster-commits", "range-commits", "range-join", "small-requests"},
 	"cluster":      {"cluster-commits", "cluster-kills"},
 	"gateway":      {"small-requests"},
+	"range-speed":  {"range-many"},
 	"range-decide": {"range-join"},
 }
 

@@ -12,7 +12,9 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
@@ -99,6 +101,18 @@ func (h *herd) anyEnded() <-chan struct{} {
 		}()
 	}
 	return ended
+}
+
+// cpu returns the processor time that the members have used so far.
+func (h *herd) cpu() (total time.Duration, err error) {
+	for _, m := range h.members {
+		used, err := (&lab.Daemon{Process: m.Process}).CPU()
+		if err != nil {
+			return 0, err
+		}
+		total += used
+	}
+	return total, nil
 }
 
 // end sends a signal to a member that ends it. Nobody waits for that.

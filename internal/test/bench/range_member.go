@@ -26,6 +26,7 @@ const memberCommand = "member"
 type memberFlags struct {
 	addr, group, topic, workers string
 	session, heartbeat, cost    time.Duration
+	bare                        int
 }
 
 // set returns a set of flags that has the values of f as defaults and changes them.
@@ -38,6 +39,7 @@ func (f *memberFlags) set() *flag.FlagSet {
 	fs.DurationVar(&f.session, "session", f.session, "session timeout; 0: the usual one")
 	fs.DurationVar(&f.heartbeat, "heartbeat", f.heartbeat, "heartbeat interval; 0: the usual one")
 	fs.DurationVar(&f.cost, "cost", f.cost, "what a record takes")
+	fs.IntVar(&f.bare, "bare", f.bare, "run the handler for so many made-up records, without the library and Kafka")
 	return fs
 }
 
@@ -56,6 +58,18 @@ func runMember(args []string) error {
 		return err
 	}
 	var waits waiters
+	handle := func(worker string, r *kgo.Record) error {
+		h, err := waits.handle(worker, r, f.cost)
+		if err == nil {
+			_, err = os.Stdout.WriteString(h.line())
+		}
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if f.bare > 0 {
+		return runBare(ctx, f, handle)
+	}
 	var read reading
 	cfg := worker.Config{
 		Brokers: []string{f.addr}, Group: f.group, Topics: []string{f.topic}, Concurrency: 1,
@@ -64,11 +78,7 @@ func runMember(args []string) error {
 		Options: []kgo.Opt{kgo.WithHooks(&read)},
 		Handler: func(ctx context.Context, r *kgo.Record) error {
 			info, _ := worker.InfoFrom(ctx)
-			h, err := waits.handle(info.Worker, r, f.cost)
-			if err == nil {
-				_, err = os.Stdout.WriteString(h.line())
-			}
-			return err
+			return handle(info.Worker, r)
 		},
 	}
 	for id := range strings.SplitSeq(f.workers, ",") {
@@ -78,8 +88,6 @@ func runMember(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	if err := c.Run(ctx); err != nil {
 		return err
 	}

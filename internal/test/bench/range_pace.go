@@ -64,6 +64,8 @@ type pace struct {
 	read       float64 // bytes that were fetched for each record
 	outOfOrder int     // records that began before an earlier one of their key had ended, or after a later one had begun
 	again      int     // records that were handled before
+
+	membersCPU, daemonCPU time.Duration // processor time for each record; 0: not measured
 }
 
 // pace sums up what so many workers did, who have fetched so many bytes.

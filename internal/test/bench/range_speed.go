@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 // What each record costs, how many each worker gets, and how many the plain consumer is measured with.
@@ -17,11 +20,7 @@ const (
 // rangeSpeed compares workers that share the one partition of a topic with a plain consumer of it, and with a share group.
 // A backlog becomes visible to the workers, all of it at once, when they have come to rest.
 func rangeSpeed(ctx context.Context, e *env) error {
-	s, err := e.server("--group.keyrange.max.owners.per.partition", "64", "--group.keyrange.isolation", "read_committed")
-	if err != nil {
-		return err
-	}
-	d, err := s.Start(ctx)
+	d, api, err := speedDaemon(ctx, e)
 	if err != nil {
 		return err
 	}
@@ -30,21 +29,18 @@ func rangeSpeed(ctx context.Context, e *env) error {
 		return plainPace(ctx, e, d.Bootstrap, law, e.few(speedPlain))
 	}
 	ranges := func(law keyLaw, members, workers int) (pace, error) {
-		return rangePace(ctx, e, d.Bootstrap, s.HTTP, law, members, workers)
+		return rangePace(ctx, e, d, api, law, members, workers)
 	}
-	for _, c := range []struct {
-		workers int
-		each    float64 // of the plain consumer's rate, at least
-	}{{2, 0.95}, {8, 0.95}, {32, 0.9}, {64, 0.8}} {
+	for _, workers := range []int{2, 8} {
 		one, err := plain(manyKeys)
 		if err != nil {
 			return err
 		}
-		all, err := ranges(manyKeys, c.workers, 1)
+		all, err := ranges(manyKeys, workers, 1)
 		if err != nil {
-			return fmt.Errorf("%d workers: %w", c.workers, err)
+			return fmt.Errorf("%d workers: %w", workers, err)
 		}
-		e.addSpeed(fmt.Sprintf("%d workers on 1 partition, records/s", c.workers), all, one, c.each*float64(c.workers), true)
+		e.addSpeed(fmt.Sprintf("%d workers on 1 partition, records/s", workers), all, one, 0.95*float64(workers), true, 0)
 	}
 	one, err := plain(skewedKeys)
 	if err != nil {
@@ -54,12 +50,12 @@ func rangeSpeed(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	e.addSpeed("8 workers of one process, records/s", together, one, 0.95*8, true)
+	e.addSpeed("8 workers of one process, records/s", together, one, 0.95*8, true, 0)
 	skewed, err := ranges(skewedKeys, 8, 1)
 	if err != nil {
 		return err
 	}
-	e.addSpeed("8 workers, uneven keys, records/s", skewed, one, 0.95*8, false)
+	e.addSpeed("8 workers, uneven keys, records/s", skewed, one, 0.95*8, false, 0)
 	share, err := sharePace(ctx, e, skewedKeys, 8, 8*e.few(speedRecords))
 	if err != nil {
 		return fmt.Errorf("share group: %w", err)
@@ -72,6 +68,16 @@ func rangeSpeed(ctx context.Context, e *env) error {
 	e.table.note("workers on 1 partition: %v of waiting for each record, one record at a time, each worker a process unless it says otherwise; %d records of %d bytes for each worker, which come all at once when the ranges are at rest; the rate is from the first record to the last. Keys by Zipf's law: the most frequent has %.2g %% of the records (uneven: %.2g %%, where the busiest worker alone bounds the rate to the last record, so the rate while all have work is judged). Kafka's column is a plain consumer of %d such records behind the same daemon, measured just before.",
 		speedCost, e.few(speedRecords), backlogValue, 100*manyKeys.top(), 100*skewedKeys.top(), e.few(speedPlain))
 	return nil
+}
+
+// speedDaemon starts a daemon, and returns it and its HTTP address.
+func speedDaemon(ctx context.Context, e *env) (*lab.Daemon, string, error) {
+	s, err := e.server("--group.keyrange.max.owners.per.partition", "64", "--group.keyrange.isolation", "read_committed")
+	if err != nil {
+		return nil, "", err
+	}
+	d, err := s.Start(ctx)
+	return d, s.HTTP, err
 }
 
 // few is how many records a run takes; a try of the benchmark itself takes less.
@@ -90,14 +96,14 @@ func (e *env) speedTopic(ctx context.Context) (string, error) {
 }
 
 // rangePace measures range members on a backlog.
-func rangePace(ctx context.Context, e *env, addr, api string, law keyLaw, members, workers int) (pace, error) {
+func rangePace(ctx context.Context, e *env, d *lab.Daemon, api string, law keyLaw, members, workers int) (pace, error) {
 	topic, err := e.speedTopic(ctx)
 	if err != nil {
 		return pace{}, err
 	}
 	all := members * workers
 	t := newTally(all * e.few(speedRecords))
-	h := newHerd(memberFlags{addr: addr, group: topic, topic: topic, heartbeat: speedHeartbeat, cost: speedCost}, t.add)
+	h := newHerd(memberFlags{addr: d.Bootstrap, group: topic, topic: topic, heartbeat: speedHeartbeat, cost: speedCost}, t.add)
 	defer h.close()
 	var names []string
 	for i := range members {
@@ -111,10 +117,17 @@ func rangePace(ctx context.Context, e *env, addr, api string, law keyLaw, member
 	if err := settled(ctx, api, topic, names); err != nil {
 		return pace{}, err
 	}
+	membersBefore, err1 := h.cpu()
+	daemonBefore, err2 := d.CPU()
 	if err := backlog(ctx, e.kafka, topic, law, t.want); err != nil {
 		return pace{}, err
 	}
 	if err := t.await(ctx, h.anyEnded()); err != nil {
+		return pace{}, err
+	}
+	membersAfter, err3 := h.cpu()
+	daemonAfter, err4 := d.CPU()
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return pace{}, err
 	}
 	bytes, err := h.leave(ctx)
@@ -122,6 +135,7 @@ func rangePace(ctx context.Context, e *env, addr, api string, law keyLaw, member
 		return pace{}, err
 	}
 	p := t.pace(all, bytes)
+	p.membersCPU, p.daemonCPU = (membersAfter-membersBefore)/time.Duration(t.want), (daemonAfter-daemonBefore)/time.Duration(t.want)
 	if p.outOfOrder > 0 {
 		return pace{}, fmt.Errorf("%d records were handled out of order", p.outOfOrder)
 	}
@@ -129,8 +143,8 @@ func rangePace(ctx context.Context, e *env, addr, api string, law keyLaw, member
 }
 
 // addSpeed adds what workers did beside the plain consumer. The rate to the last record is judged if toLast, or else the one
-// while all had work.
-func (e *env) addSpeed(what string, all, one pace, goal float64, toLast bool) {
+// while all had work. readGoal bounds the bytes read for each byte that the plain consumer reads; 0: no bound.
+func (e *env) addSpeed(what string, all, one pace, goal float64, toLast bool, readGoal float64) {
 	e.say("%s: %+v; plain: %+v", what, all, one)
 	whole := row{what: what, ours: fmt.Sprintf("%.1f", all.overall), theirs: fmt.Sprintf("%.1f (plain)", one.overall), ratio: fmt.Sprintf("%.2f", all.overall/one.overall)}
 	busy := row{
@@ -144,5 +158,9 @@ func (e *env) addSpeed(what string, all, one pace, goal float64, toLast bool) {
 	judged.target, judged.holds = fmt.Sprintf(">= %.2f x", goal), verdictIf(got >= goal)
 	e.table.add(whole)
 	e.table.add(busy)
-	e.table.add(row{what: "  bytes read a record", ours: fmt.Sprintf("%.0f", all.read), theirs: fmt.Sprintf("%.0f (plain)", one.read), ratio: fmt.Sprintf("%.1f", all.read/one.read)})
+	read := row{what: "  bytes read a record", ours: fmt.Sprintf("%.0f", all.read), theirs: fmt.Sprintf("%.0f (plain)", one.read), ratio: fmt.Sprintf("%.2f", all.read/one.read)}
+	if readGoal > 0 {
+		read.target, read.holds = fmt.Sprintf("<= %.2f x", readGoal), verdictIf(all.read/one.read <= readGoal)
+	}
+	e.table.add(read)
 }
