@@ -204,7 +204,7 @@ func filterOf(held heldSlots, rack string) *krframe.Filter {
 
 // start starts a pair unless it runs. The caller holds fs.mu.
 func (fs *fetchers) start(pair *fetcherPair, mode fetchMode, serves func(scheduler.Part) bool) error {
-	if pair.cancel != nil || fs.ctx.Err() != nil {
+	if pair.cancel != nil {
 		return nil
 	}
 	newFetcher := func(catchUp bool) *fetcher {
