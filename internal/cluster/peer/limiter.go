@@ -18,7 +18,7 @@ type limiter struct {
 	last map[string]time.Time
 }
 
-// allow tells whether a refusal is to be logged.
+// allow reports whether a refusal is to be logged.
 func (l *limiter) allow(host, reason string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

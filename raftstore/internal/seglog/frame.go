@@ -75,7 +75,7 @@ func putSums(b []byte, salt uint32, offset int) {
 	binary.BigEndian.PutUint32(b[28:], headSum(b, salt, offset))
 }
 
-// hasHead tells whether a frame begins at an offset of a segment's bytes.
+// hasHead reports whether a frame begins at an offset of a segment's bytes.
 func hasHead(data []byte, salt uint32, offset int) bool {
 	b := data[offset:]
 	return len(b) >= headSize && (b[0] == kindChange || b[0] == kindSeal) && binary.BigEndian.Uint32(b[28:]) == headSum(b, salt, offset)
