@@ -69,7 +69,7 @@ func TestOldLeaderWritesUnderItsOwnTerm(t *testing.T) {
 			_ = third.s.clusterTransport.NetworkTransport.AppendEntries(
 				serverID(old.cfg.NodeID), raft.ServerAddress(old.cfg.advertised()), beat, &raft.AppendEntriesResponse{})
 		}()
-		bubble.Advance(2 * c.network.Latency)
+		bubble.Advance(300 * time.Millisecond)
 		close(stop.release)
 		require.Error(t, <-removed)
 
