@@ -30,11 +30,11 @@ var theTopic = coordinator.Topic{Name: "orders", ID: image.TopicID{7}, Partition
 
 func (orders) ByName(name string) (coordinator.Topic, bool) { return theTopic, name == theTopic.Name }
 
-func (orders) ByID(id image.TopicID) (coordinator.Topic, bool)        { return theTopic, id == theTopic.ID }
-func (orders) Fresh(string, time.Duration) bool                       { return true }
-func (orders) Ask(context.Context, []string, []image.TopicID) error   { return nil }
-func (orders) Gone(context.Context, image.TopicID) (bool, error)      { return false, nil }
-func (orders) List(context.Context, []event.Ask) []event.ListedOffset { return nil }
+func (orders) ByID(id image.TopicID) (coordinator.Topic, bool)          { return theTopic, id == theTopic.ID }
+func (orders) Fresh(string, time.Duration) bool                         { return true }
+func (orders) Refresh(context.Context, []string, []image.TopicID) error { return nil }
+func (orders) Gone(context.Context, image.TopicID) (bool, error)        { return false, nil }
+func (orders) List(context.Context, []event.Ask) []event.ListedOffset   { return nil }
 
 // member is a node with a real log and a real coordinator. It is the owner that the log calls.
 type member struct {
