@@ -54,7 +54,7 @@ func (t *ClientTLS) mutualTLSCertificate() []byte {
 	}
 	leaf, err := certs.ReadLeaf(t.Cert)
 	if err != nil {
-		return nil // check may run on a machine without the file, and then asks for a client certificate
+		return nil // check may run on a machine without the file, and then requests a client certificate
 	}
 	return leaf.Raw
 }

@@ -88,12 +88,12 @@ func TestTheLowestIDHasASharedPort(t *testing.T) {
 
 func TestPortsRefused(t *testing.T) {
 	for text, p := range map[string]Ports{
-		"the advertised host is empty":                              {First: 1, Last: 2},
-		"the first broker port 0 is not within 1-65535":             {Host: "h", Last: 2},
-		"the first broker port 70000 is not within 1-65535":         {Host: "h", First: 70000, Last: 70001},
-		"the last broker port 1 is not within 2-65535":              {Host: "h", First: 2, Last: 1},
-		"the last broker port 65536 is not within 2-65535":          {Host: "h", First: 2, Last: 65536},
-		"the first broker id -1 is negative":                        {Host: "h", First: 1, Last: 2, FirstID: -1},
+		"the advertised host is empty":                           {First: 1, Last: 2},
+		"the first broker port 0 is not within 1-65535":          {Host: "h", Last: 2},
+		"the first broker port 70000 is not within 1-65535":      {Host: "h", First: 70000, Last: 70001},
+		"the last broker port 1 is not within 2-65535":           {Host: "h", First: 2, Last: 1},
+		"the last broker port 65536 is not within 2-65535":       {Host: "h", First: 2, Last: 65536},
+		"the first broker id -1 is negative":                     {Host: "h", First: 1, Last: 2, FirstID: -1},
 		"the first broker id 2147483647 is too high for 2 ports": {Host: "h", First: 1, Last: 2, FirstID: math.MaxInt32},
 	} {
 		require.EqualError(t, p.Validate(), text)
