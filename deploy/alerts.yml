@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach a broker that another daemon reaches. Its log names the broker."
 
+      - alert: CoordinatordThrottled
+        expr: rate(coordinatord_kafka_throttled_seconds_total[5m]) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A Kafka quota throttles the reads of {{ $labels.instance }}, which slows the consumers of all views. Its log names the user."
+
       - alert: CoordinatordIsolated
         expr: coordinatord_isolated == 1 and on (job) max by (job) (coordinatord_leading) == 1
         for: 1m

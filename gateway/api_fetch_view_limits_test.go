@@ -60,7 +60,7 @@ func TestMixedFetchDoesNotSpin(t *testing.T) {
 			s.cluster.ControlKey(int16(kmsg.Fetch), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
 				s.cluster.KeepControl()
 				req := kreq.(*kmsg.FetchRequest)
-				if req.Topics[0].Topic != "other" {
+				if len(req.Topics) == 0 || req.Topics[0].Topic != "other" { // the daemon's own fetch session names no topic
 					return nil, nil, false
 				}
 				asked.Add(1)

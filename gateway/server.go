@@ -16,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -156,11 +157,11 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.cache, s.closeCache = cfg.Cache, func() {}
 	if s.cache == nil {
-		source := kafka.NewViewSource(dir.known)
-		s.cache = cache.New(cache.Config{Source: source, CacheBytes: cfg.ViewCacheBytes, Log: log})
+		brokers := source.New(dir.known, source.Config{Log: log})
+		s.cache = cache.New(cache.Config{Source: brokers, CacheBytes: cfg.ViewCacheBytes, Log: log})
 		s.closeCache = func() {
 			s.cache.Close()
-			source.Close()
+			brokers.Close()
 		}
 	}
 	s.initFetch()

@@ -4,16 +4,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // openCache makes the cache of the fetch path. It reads nothing before the first fetch.
 func (p *process) openCache(reg prometheus.Registerer) {
-	p.source = kafka.NewViewSource(p.directory)
 	p.cache = cache.New(cache.Config{
 		Source: p.source, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
 	})
 	registerCache(reg, p.cache)
+	registerSource(reg, p.source)
 }
 
 // registerCache adds what the readers of views cost.

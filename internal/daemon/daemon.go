@@ -20,6 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	views "github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -70,11 +71,11 @@ type process struct {
 	joinAddrs        atomic.Pointer[[]string]  // addresses of the members of a cluster that this node is about to join; nil: not known
 	server           atomic.Pointer[gateway.Server]
 	httpAddr         atomic.Pointer[string]
-	keys             kafka.KeyFinder
+	keys             source.KeyFinder
 	serves           bool // start has succeeded
 	nodes            *cluster.Registry
 	views            *views.Registry
-	source           *kafka.ViewSource
+	source           *source.Source
 	cache            *cache.Cache
 	summaries        summaries
 	migration        migration
@@ -224,7 +225,8 @@ func (p *process) startDirectory() error {
 	p.gatewayDirectory = gatewayDirectory
 	directory := gatewayDirectory.Known()
 	p.directory = directory
-	p.txns = txn.NewBrokers(directory)
+	p.source = source.New(directory, source.Config{Log: p.log.Named("kafka")})
+	p.txns = txn.NewBrokers(directory, p.source)
 	if p.cfg.clustered() {
 		p.advertiser.directory, p.advertiser.check = directory, p.checkPeers
 		p.advertiser.setLeaderKnown(false)

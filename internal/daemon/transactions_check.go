@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -57,7 +58,9 @@ func CheckTransactions(ctx context.Context, cfg Config, id, group string, log *z
 	if _, err := directory.RefreshBrokers(ctx); err != nil {
 		return nil
 	}
-	brokers := txn.NewBrokers(directory)
+	from := source.New(directory, source.Config{Log: log})
+	defer from.Close()
+	brokers := txn.NewBrokers(directory, from)
 	defer brokers.Close()
 	probe := func(success string, try func(context.Context) error) {
 		ctx, cancel := context.WithTimeout(ctx, checkProbeTimeout)

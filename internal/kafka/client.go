@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,7 +30,7 @@ const (
 var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 15 * time.Second, Count: 4}
 
 // newClient builds the daemon's own client. It dials nothing before its first request.
-func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client, error) {
+func newClient(seeds []string, security Security, log *zap.Logger, more ...kgo.Opt) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(SoftwareName),
@@ -46,7 +47,7 @@ func newClient(seeds []string, security Security, log *zap.Logger) (*kgo.Client,
 	if err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(opts, login...)...)
+	client, err := kgo.NewClient(slices.Concat(opts, login, more)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the Kafka client: %w", err)
 	}

@@ -25,6 +25,7 @@ type topic struct {
 	partitions int32
 	leaders    []int32   // by partition; -1: none at present
 	epochs     []int32   // of the leaders; -1: unknown
+	inSync     [][]int32 // the in-sync replicas
 	confirmed  time.Time // when Kafka last confirmed it; zero: in an earlier run
 	raw        []byte    // a Metadata response of version snapshotMetadata with this topic only
 }
@@ -185,17 +186,17 @@ func topicOf(t *kmsg.MetadataResponseTopic) topic {
 		n = max(n, t.Partitions[i].Partition+1)
 	}
 	leaders := make([]int32, min(int(n), 2*len(t.Partitions))) // a partition's number is not trusted as a length
-	epochs := make([]int32, len(leaders))
+	epochs, inSync := make([]int32, len(leaders)), make([][]int32, len(leaders))
 	for i := range leaders {
 		leaders[i], epochs[i] = -1, -1
 	}
 	for i := range t.Partitions {
 		if p := &t.Partitions[i]; p.Partition >= 0 && int(p.Partition) < len(leaders) {
-			leaders[p.Partition], epochs[p.Partition] = p.Leader, p.LeaderEpoch
+			leaders[p.Partition], epochs[p.Partition], inSync[p.Partition] = p.Leader, p.LeaderEpoch, p.ISR
 		}
 	}
 	one := kmsg.MetadataResponse{Version: snapshotMetadata, ControllerID: -1, Topics: []kmsg.MetadataResponseTopic{*t}}
-	return topic{name: *t.Topic, id: t.TopicID, partitions: n, leaders: leaders, epochs: epochs, raw: one.AppendTo(nil)}
+	return topic{name: *t.Topic, id: t.TopicID, partitions: n, leaders: leaders, epochs: epochs, inSync: inSync, raw: one.AppendTo(nil)}
 }
 
 // find looks up a topic of a Metadata request: by id if it has one, else by name.

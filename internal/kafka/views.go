@@ -141,5 +141,5 @@ func (d *Directory) EpochError(v *view.View, partition, epoch int32) int16 {
 		return kerr.FencedLeaderEpoch.Code
 	}
 	_, _ = d.topics.join([]string{v.Topic}, nil) // in the background: the client retries
-	return codeNotLeader
+	return kerr.NotLeaderForPartition.Code
 }

@@ -24,6 +24,7 @@ var sick = map[string]string{
 	"CoordinatordDown":              `up{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordVoteless":          `coordinatord_raft_voteless{job="coordinatord",instance="a",shard="0"} 1x400`,
 	"CoordinatordKafkaAway":         `coordinatord_kafka_reachable{job="coordinatord",instance="a"} 0x400`,
+	"CoordinatordThrottled":         `coordinatord_kafka_throttled_seconds_total{job="coordinatord",instance="a"} 0+2x400`,
 	"CoordinatordCutOffFromBroker":  `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordSpuriousElections": `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordKeyStuck":          `coordinatord_shared_low_watermark_age_seconds{job="coordinatord",instance="a"} 0+5x400`,

@@ -16,6 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 )
 
 const (
@@ -36,7 +37,7 @@ const (
 // Brokers implements [Kafka] with the daemon's own login.
 type Brokers struct {
 	dir     *kafka.Directory
-	source  *kafka.ViewSource
+	source  *source.Source
 	adding  chan struct{} // a semaphore
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -48,22 +49,21 @@ type Brokers struct {
 }
 
 // NewBrokers returns a client of the directory's cluster. It connects on first use.
-func NewBrokers(dir *kafka.Directory) *Brokers {
+func NewBrokers(dir *kafka.Directory, from *source.Source) *Brokers {
 	b := &Brokers{
-		dir: dir, source: kafka.NewViewSource(dir), adding: make(chan struct{}, maxAdding),
+		dir: dir, source: from, adding: make(chan struct{}, maxAdding),
 		coordinators: map[string]int32{}, queues: map[int32][]*describeBatch{},
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
 
-// Close cancels the pending requests and closes the connections.
+// Close ends the requests that no caller waits for. The source stays open.
 func (b *Brokers) Close() {
 	b.mu.Lock()
 	b.cancel()
 	b.mu.Unlock()
 	b.running.Wait()
-	b.source.Close()
 }
 
 func needsRead(err error) error {
@@ -104,7 +104,7 @@ func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait 
 	if wait {
 		q.Wait = readWait
 	}
-	a := b.source.Fetch(ctx, q)
+	a := b.source.FetchFromLeader(ctx, q)
 	if err := kerr.ErrorForCode(a.Code); err != nil {
 		return nil, offset, needsRead(err)
 	}

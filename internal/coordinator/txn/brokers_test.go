@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 )
 
@@ -33,7 +34,9 @@ func startBrokers(t *testing.T, n int) (*kfake.Cluster, *Brokers) {
 	t.Cleanup(dir.Close)
 	_, err = dir.RefreshBrokers(t.Context())
 	require.NoError(t, err)
-	b := NewBrokers(dir)
+	from := source.New(dir, source.Config{})
+	t.Cleanup(from.Close)
+	b := NewBrokers(dir, from)
 	t.Cleanup(b.Close)
 	return cluster, b
 }

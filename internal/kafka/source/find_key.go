@@ -1,4 +1,4 @@
-package kafka
+package source
 
 import (
 	"bytes"
@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -64,19 +65,19 @@ type keyResult struct {
 // Find returns one record with the key for each partition of a known topic or view in which it found the key, the newest first. If it
 // found none, the error says why. It reads backwards from the log end offsets, for at most 3 s and 64 MiB, and at the offsets in
 // committed (by partition), where a stuck key would be.
-func (f *KeyFinder) Find(ctx context.Context, now time.Time, d *Directory, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
+func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic string, key []byte, committed map[int32]int64) ([]KeyPlace, error) {
 	bounded, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	d := from.dir
 	id, partitions, _ := d.LookupName(topic)
 	q := keyQuery{id, string(key)}
 	maps.DeleteFunc(f.kept, func(_ keyQuery, r keyResult) bool { return now.Sub(r.at) > searchKept })
 	if r, ok := f.kept[q]; ok {
 		return r.places, r.err
 	}
-	s := keySearch{source: NewViewSource(d), batches: split.New(1, 1), key: key, found: map[int32]KeyPlace{}}
-	defer s.source.Close()
+	s := keySearch{source: from, batches: split.New(1, 1), key: key, found: map[int32]KeyPlace{}}
 	if s.view = d.Views().Named(topic); s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}
@@ -99,7 +100,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, d *Directory, topic
 
 // keySearch is one search. A real topic is searched as its own view of factor 1.
 type keySearch struct {
-	source  *ViewSource
+	source  *Source
 	batches *split.Splitter
 	view    *view.View
 	key     []byte
@@ -109,9 +110,9 @@ type keySearch struct {
 	err   error              // the first reason why records were left out
 }
 
-func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]int64) {
+func (s *keySearch) run(ctx context.Context, d *kafka.Directory, committed map[int32]int64) {
 	order := likelyFirst(s.key, s.view.RealPartitions())
-	starts, ends := s.offsets(ctx, d, AtEarliest), s.offsets(ctx, d, AtLatest)
+	starts, ends := s.offsets(ctx, d, kafka.AtEarliest), s.offsets(ctx, d, kafka.AtLatest)
 	for window := int64(searchWindow); len(order) > 0 && len(s.found) == 0; window *= 4 {
 		var unfinished []int32
 		for _, p := range order {
@@ -136,10 +137,10 @@ func (s *keySearch) run(ctx context.Context, d *Directory, committed map[int32]i
 	}
 }
 
-func (s *keySearch) offsets(ctx context.Context, d *Directory, at int64) []OffsetResponse {
-	requests := make([]OffsetRequest, s.view.RealPartitions())
+func (s *keySearch) offsets(ctx context.Context, d *kafka.Directory, at int64) []kafka.OffsetResponse {
+	requests := make([]kafka.OffsetRequest, s.view.RealPartitions())
 	for p := range s.view.RealPartitions() {
-		requests[p] = OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
+		requests[p] = kafka.OffsetRequest{Topic: s.view.Topic, ID: s.view.TopicID, Partition: p, At: at}
 	}
 	return d.ListOffsets(ctx, requests)
 }
@@ -155,7 +156,7 @@ func (s *keySearch) scan(ctx context.Context, partition int32, from, end int64) 
 		if s.read >= searchBytes || ctx.Err() != nil {
 			return errSearchLimit
 		}
-		a := s.source.Fetch(ctx, cache.FetchRequest{Log: fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition}, Offset: from, MaxBytes: searchFetch})
+		a := s.source.FetchFromLeader(ctx, cache.FetchRequest{Log: fetch.Log{Topic: s.view.Topic, TopicID: s.view.TopicID, Partition: partition}, Offset: from, MaxBytes: searchFetch})
 		if a.Code != 0 && ctx.Err() == nil {
 			return kerr.ErrorForCode(a.Code)
 		}
@@ -189,16 +190,11 @@ func likelyFirst(key []byte, partitions int32) []int32 {
 			order, seen[p] = append(order, p), true
 		}
 	}
-	add(JavaPartition(key, partitions))
+	add(kafka.JavaPartition(key, partitions))
 	add(int32(crc32.ChecksumIEEE(key) % uint32(partitions)))
 	add(int32(kgo.SaramaCompatHasher(fnv1a)(key, int(partitions))))
 	for p := range partitions {
 		add(p)
 	}
 	return order
-}
-
-// JavaPartition returns the partition that the default partitioner of the Java client chooses for a key.
-func JavaPartition(key []byte, partitions int32) int32 {
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, int(partitions)))
 }

@@ -1,4 +1,4 @@
-package kafka
+package source
 
 import (
 	"sync/atomic"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,14 +16,13 @@ import (
 
 func TestKeySearchSparesKafka(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		ctx := testContext(t)
-		c := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "keys"))
-		d := newDirectory(t, c, nil)
-		require.NoError(t, d.RefreshTopics(ctx, []string{"keys"}, nil))
-		producer := c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
+		ctx := t.Context()
+		rig := newRig(t, 1, 2, Config{})
+		c, d := rig.kafka, rig.dir
+		producer := rig.newProducer(kgo.ProducerBatchMaxBytes(16 << 10))
 		records := make([]*kgo.Record, 4000)
 		for i := range records {
-			records[i] = &kgo.Record{Topic: "keys", Partition: 1, Value: make([]byte, 500)}
+			records[i] = &kgo.Record{Topic: topic, Partition: 1, Value: make([]byte, 500)}
 		}
 		records[5].Key = []byte("stuck")
 		require.NoError(t, producer.ProduceSync(ctx, records...).FirstErr())
@@ -40,25 +38,25 @@ func TestKeySearchSparesKafka(t *testing.T) {
 
 		var f KeyFinder
 		var now time.Time
-		places, err := f.Find(ctx, now, d, "keys", []byte("stuck"), map[int32]int64{1: 5})
+		places, err := f.Find(ctx, now, rig.source, topic, []byte("stuck"), map[int32]int64{1: 5})
 		require.NoError(t, err)
 		require.EqualValues(t, 5, places[0].Offset)
 		require.EqualValues(t, 2, fetches.Swap(0), "at the log end and at the committed offset")
 
 		for _, reads := range []bool{true, false, true} {
 			now = now.Add(searchKept * 2 / 3)
-			_, err = f.Find(ctx, now, d, "keys", []byte{}, nil)
+			_, err = f.Find(ctx, now, rig.source, topic, []byte{}, nil)
 			require.Error(t, err, "a null key is not the empty key")
 			require.Equal(t, reads, fetches.Swap(0) > 0, "a long search is repeated only after searchKept")
 		}
 
-		id, _, _ := d.LookupName("keys")
-		spent := keySearch{view: &view.View{Topic: "keys", TopicID: id, Partitions: 2, Factor: 1}, key: []byte("stuck"), read: searchBytes}
+		id, _, _ := d.LookupName(topic)
+		spent := keySearch{view: &view.View{Topic: topic, TopicID: id, Partitions: 2, Factor: 1}, key: []byte("stuck"), read: searchBytes}
 		spent.run(ctx, d, nil)
 		require.ErrorIs(t, spent.err, errSearchLimit)
 
 		denied.Store(true)
-		_, err = f.Find(ctx, now, d, "keys", []byte("other"), nil)
+		_, err = f.Find(ctx, now, rig.source, topic, []byte("other"), nil)
 		require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 	})
 }

@@ -1,0 +1,122 @@
+package source
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+const (
+	// A topic's cleanup.policy is requested again after policyRefresh, and counts as unknown after policyMaxAge.
+	policyRefresh = 20 * time.Second
+	policyMaxAge  = 40 * time.Second
+	// deniedRefresh is longer, because brokers log every denial.
+	deniedRefresh = 5 * time.Minute
+
+	cleanupPolicy = "cleanup.policy"
+)
+
+// policies caches which topics are not compacted.
+type policies struct {
+	mu         sync.Mutex
+	topics     map[topicKey]policy
+	wanted     []topicKey
+	describing bool
+}
+
+type topicKey struct {
+	name string
+	id   [16]byte
+}
+
+type policy struct {
+	refresh     time.Time // when the next request is due
+	uncompacted time.Time // until when the topic counts as not compacted
+}
+
+// MayCompact implements [cache.Source]. It needs DESCRIBE_CONFIGS on the topic to ever return false.
+func (s *Source) MayCompact(log fetch.Log) bool {
+	p, key, now := &s.policies, topicKey{log.Topic, log.TopicID}, time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known := p.topics[key]
+	if !now.Before(known.refresh) {
+		if p.topics == nil {
+			p.topics = map[topicKey]policy{}
+		}
+		known.refresh = now.Add(policyRefresh)
+		p.topics[key], p.wanted = known, append(p.wanted, key)
+		if !p.describing {
+			p.describing = true
+			s.start(s.describePolicies)
+		}
+	}
+	return !now.Before(known.uncompacted)
+}
+
+// describePolicies sends requests until no topic is wanted.
+func (s *Source) describePolicies() {
+	p := &s.policies
+	for {
+		p.mu.Lock()
+		wanted, sent := p.wanted, time.Now()
+		p.wanted, p.describing = nil, len(wanted) > 0
+		maps.DeleteFunc(p.topics, func(_ topicKey, known policy) bool { return sent.Sub(known.refresh) > policyMaxAge })
+		p.mu.Unlock()
+		if len(wanted) == 0 {
+			return
+		}
+		described := s.describeConfigs(wanted)
+		p.mu.Lock()
+		for _, key := range wanted {
+			switch r := described[key.name]; {
+			case r == nil: // the previous result holds until it is too old
+			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+				p.topics[key] = policy{refresh: sent.Add(deniedRefresh)}
+			case r.ErrorCode == 0 && lacksCompaction(r.Configs):
+				p.topics[key] = policy{refresh: sent.Add(policyRefresh), uncompacted: sent.Add(policyMaxAge)}
+			default:
+				p.topics[key] = policy{refresh: sent.Add(policyRefresh)}
+			}
+		}
+		p.mu.Unlock()
+	}
+}
+
+// describeConfigs returns the topics that Kafka has described, by name.
+func (s *Source) describeConfigs(topics []topicKey) map[string]*kmsg.DescribeConfigsResponseResource {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, t := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: []string{cleanupPolicy},
+		})
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, 2*kafka.RequestTimeout)
+	defer cancel()
+	resp, err := req.RequestWith(ctx, s.dir.Client())
+	if err != nil {
+		return nil
+	}
+	described := make(map[string]*kmsg.DescribeConfigsResponseResource, len(resp.Resources))
+	for i := range resp.Resources {
+		described[resp.Resources[i].ResourceName] = &resp.Resources[i]
+	}
+	return described
+}
+
+func lacksCompaction(configs []kmsg.DescribeConfigsResponseResourceConfig) bool {
+	for i := range configs {
+		if c := &configs[i]; c.Name == cleanupPolicy && c.Value != nil {
+			return !strings.Contains(strings.ToLower(*c.Value), "compact")
+		}
+	}
+	return false
+}
