@@ -16,7 +16,7 @@ func TestTruncatedLog(t *testing.T) {
 		r.elect(1)
 		r.produce(1, 1)
 		require.Equal(r.t, codeOutOfRange, r.fetch(0, 4).Code)
-		require.LessOrEqual(r.t, r.feeds.Cached(r.view.Bucket(1), 1).To, int64(1), "a committed offset would pass the record at 1")
+		require.LessOrEqual(r.t, r.cache.Cached(r.view.Bucket(1), 1).To, int64(1), "a committed offset would pass the record at 1")
 		require.Equal(r.t, []int64{1}, r.fetch(1, 1).offsets)
 		require.Empty(r.t, r.fetch(0, 1).offsets, "the lost records")
 	})
@@ -27,12 +27,13 @@ func TestNewEpochIsNoticedWithoutARead(t *testing.T) {
 	for name, named := range map[string]bool{"within a second": false, "at once if the daemon knows it": true} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 0, func(r *rig) {
-				r.produce(100, 0)
+				r.valueBytes = 40_000 // one record is a batch
+				r.produce(20, 0)
 				small := r.part(0, 10)
 				small.MaxBytes = 1
 				require.Equal(r.t, []int64{10}, r.request(Request{Parts: []Part{small}}, maxWait)[0].offsets)
 				r.elect(10)
-				r.produce(100, 1, 0)
+				r.produce(20, 1, 0)
 				if named {
 					r.change(func() { r.knownEpoch = 1 })
 					small.LeaderEpoch = 1
@@ -70,7 +71,7 @@ func TestMarkerHasTheEpochOfItsOffset(t *testing.T) {
 		r.elect(10)
 		got := r.request(Request{Parts: []Part{r.part(1, 0)}, Marker: EmptyBatch}, maxWait)[0]
 		require.Equal(r.t, []any{int64(10), int32(1)}, []any{got.next, got.markerEpoch})
-		require.Equal(r.t, Seen{To: 10, Epoch: 2, BatchEpoch: 1}, r.feeds.Cached(r.view.Bucket(1), 0))
+		require.Equal(r.t, Seen{To: 10, Epoch: 2, BatchEpoch: 1}, r.cache.Cached(r.view.Bucket(1), 0))
 	})
 }
 

@@ -4,56 +4,68 @@ import (
 	"context"
 	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 
-	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
-// Config configures [Cache].
+// Config configures a [Cache].
 type Config struct {
 	Source Source
 	// Replicated returns the newest replicated summaries without blocking; see [Cache.Publish]. nil: there are none.
 	Replicated func() *summary.Image
-	// CacheBytes bounds the records that are kept. 256 MiB.
+	// CacheBytes bounds the memory of the cached records. 256 MiB.
 	CacheBytes int64
-	// ReadBytes is the most that one read of a log asks for. 2 MiB.
+	// ReadBytes is the most that one read of a log requests. 2 MiB.
 	ReadBytes int32
-	Log       *zap.Logger
+	// Spill may be nil. The caller closes it after the cache.
+	Spill *Spill
+	// SaveCPU sends records uncompressed; see [split.Encoding].
+	SaveCPU bool
+	Log     *zap.Logger
 }
 
-// Cache has the feeds of all views.
+// Cache caches the logs that are read by bucket or by key range. It is safe for concurrent use.
 type Cache struct {
 	cfg       Config
-	room      *room
+	arena     *arena
 	summaries summaries
-	clock     atomic.Uint64 // counts uses of chunks
-	lagging   atomic.Int64  // feeds with a reader behind the end
+	refusals  refusals
+	encoders  sync.Pool
 
-	read, served, broken, unverified atomic.Uint64 // see Stats
+	clock           atomic.Uint64 // counts uses of segments
+	lagging         atomic.Int64  // logs with a reader behind the end
+	evictedAt       atomic.Int64  // how soon the most urgent segment that the last eviction dropped was due
+	spilledOverhead atomic.Int64  // bytes of memory that spilled segments take
 
-	// splits bounds how many batches are divided at a time, so that what else the daemon does gets its share of the processors.
-	splits chan struct{}
+	read, served, broken, unverified, spillWritten, spillErrors atomic.Uint64 // see Stats
+
+	inFlight  *semaphore.Weighted  // bytes of reads below the end of a log
+	splitters chan *split.Splitter // the idle ones; their number leaves processors and memory for the rest of the daemon
+	large     chan struct{}        // full while a largeBuffer has memory
 
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu        sync.Mutex // taken before a feed's
-	feeds     map[summary.Key]*Feed
-	splitters map[fetch.Rule][]*split.Splitter
+	evicting sync.Mutex // taken before mu
+	mu       sync.Mutex // taken before a logCache's
+	logs     map[key]*logCache
+	variants []split.Codecs // all values that key.uncompressed has had
 
 	leaf    sync.Mutex // guards closed and warned; its holder takes no other lock
 	closed  bool
-	warned  map[string]time.Time // by topic
+	warned  map[string]time.Time // by subject
 	running sync.WaitGroup
 }
 
-// New returns feeds that read from a source. They read nothing before the first fetch.
+// New returns a cache that reads from a source. It reads nothing before the first fetch.
 func New(cfg Config) *Cache {
 	if cfg.CacheBytes == 0 {
 		cfg.CacheBytes = 256 << 20
@@ -65,119 +77,115 @@ func New(cfg Config) *Cache {
 		none := new(summary.Image)
 		cfg.Replicated = func() *summary.Image { return none }
 	}
-	f := &Cache{
-		cfg: cfg, room: newRoom(cfg.CacheBytes), splits: make(chan struct{}, runtime.GOMAXPROCS(0)),
+	c := &Cache{
+		cfg: cfg, arena: newArena(cfg.CacheBytes), logs: make(map[key]*logCache), warned: make(map[string]time.Time),
 		summaries: summaries{source: cfg.Source, replicated: cfg.Replicated, logs: make(map[summary.Key]*local)},
-		feeds:     make(map[summary.Key]*Feed), splitters: make(map[fetch.Rule][]*split.Splitter), warned: make(map[string]time.Time),
+		refusals:  refusals{all: make(map[refusalKey]refusal)},
+		encoders:  sync.Pool{New: func() any { return new(split.Encoder) }},
+		splitters: make(chan *split.Splitter, min(runtime.GOMAXPROCS(0), max(2, int(cfg.CacheBytes/(4*split.ScratchBytes))))),
+		large:     make(chan struct{}, 1),
 	}
-	f.ctx, f.cancel = context.WithCancel(context.Background())
-	return f
+	for range cap(c.splitters) {
+		c.splitters <- new(split.Splitter)
+	}
+	c.inFlight = semaphore.NewWeighted(c.inFlightBytes())
+	c.evictedAt.Store(int64(never))
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
 }
 
-// feed returns the feed of a key. Views of one topic with the same rule share it.
-func (f *Cache) feed(k summary.Key) *Feed {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	found := f.feeds[k]
-	if found == nil {
-		found = newFeed(f, k, time.Now())
-		f.feeds[k] = found
-		if len(f.feeds) == 1 {
-			f.start(f.tidy)
+func (c *Cache) inFlightBytes() int64 { return c.cfg.CacheBytes / 8 }
+
+func (c *Cache) encoding(uncompressed split.Codecs) split.Encoding {
+	return split.Encoding{Uncompressed: uncompressed, SaveCPU: c.cfg.SaveCPU}
+}
+
+// log returns the logCache of a key, and creates it if need be.
+func (c *Cache) log(k key) *logCache {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.logs[k]
+	if l == nil {
+		l = newLogCache(c, k, time.Now())
+		if c.logs[k] = l; len(c.logs) == 1 {
+			c.start(c.tidy)
+		}
+		if !slices.Contains(c.variants, k.uncompressed) {
+			c.variants = append(c.variants, k.uncompressed)
 		}
 	}
-	return found
+	return l
 }
 
-// Stats is what feeds have done since they were made.
+// Stats has the counters of a cache, and its present size.
 type Stats struct {
 	Read   uint64 // bytes of records that came from Kafka, as compressed as they were
-	Served uint64 // bytes of records that were taken
-	Held   int64  // bytes of memory that the kept records take now
+	Served uint64 // bytes of records in responses
+	Held   int64  // bytes of memory that the cache takes now
 	Broken uint64 // reads that met a batch that cannot be divided
 	// Unverified counts the positions below the log start from which readers went on although the deleted offsets may have had records
 	// for them.
 	Unverified uint64
+
+	SpillHeld    int64  // bytes of the spill file that are in use now
+	SpillWritten uint64 // bytes
+	SpillErrors  uint64 // failed reads and writes
 }
 
-// Stats returns them.
-func (f *Cache) Stats() Stats {
-	return Stats{Read: f.read.Load(), Served: f.served.Load(), Held: f.room.held(), Broken: f.broken.Load(), Unverified: f.unverified.Load()}
+// Stats returns the present values.
+func (c *Cache) Stats() Stats {
+	return Stats{
+		Read: c.read.Load(), Served: c.served.Load(), Held: c.arena.held(), Broken: c.broken.Load(), Unverified: c.unverified.Load(),
+		SpillHeld: c.cfg.Spill.held(), SpillWritten: c.spillWritten.Load(), SpillErrors: c.spillErrors.Load(),
+	}
 }
 
 // Close ends all reads. Fetches get an error from then on.
-func (f *Cache) Close() {
-	f.leaf.Lock()
-	f.closed = true
-	f.leaf.Unlock()
-	f.cancel()
-	f.running.Wait()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, feed := range f.feeds {
-		feed.mu.Lock()
-		feed.reset()
-		feed.mu.Unlock()
+func (c *Cache) Close() {
+	c.leaf.Lock()
+	c.closed = true
+	c.leaf.Unlock()
+	c.cancel()
+	c.running.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.logs {
+		l.mu.Lock()
+		l.reset()
+		l.mu.Unlock()
 	}
-	f.room.release()
+	c.arena.release()
 }
 
 // start runs a function in the background until Close; false after that.
-func (f *Cache) start(run func(context.Context)) bool {
-	f.leaf.Lock()
-	defer f.leaf.Unlock()
-	if !f.closed {
-		f.running.Go(func() { run(f.ctx) })
+func (c *Cache) start(run func(context.Context)) bool {
+	c.leaf.Lock()
+	defer c.leaf.Unlock()
+	if !c.closed {
+		c.running.Go(func() { run(c.ctx) })
 	}
-	return !f.closed
+	return !c.closed
 }
 
-// splitter waits for its turn to divide batches.
-func (f *Cache) splitter(rule fetch.Rule) *split.Splitter {
-	f.splits <- struct{}{}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if free := f.splitters[rule]; len(free) > 0 {
-		f.splitters[rule] = free[:len(free)-1]
-		return free[len(free)-1]
-	}
-	return split.New(rule.Partitions, rule.Factor)
-}
-
-func (f *Cache) giveSplitter(rule fetch.Rule, s *split.Splitter) {
-	s.Begin(nil, nil, 0) // lets go of the records
-	f.mu.Lock()
-	f.splitters[rule] = append(f.splitters[rule], s)
-	f.mu.Unlock()
-	<-f.splits
-}
-
-// refused tells of a batch that cannot be divided.
-func (f *Cache) refused(of *Feed, err error) {
-	f.broken.Add(1)
-	f.cfg.Log.Error("records of a topic cannot be divided among the partitions of its view: consumers of the view stand still here",
-		zap.String("topic", of.key.Topic), zap.Int32("partition", of.key.Partition), zap.Error(err))
-}
-
-// warnPause is the least time between two warnings about one view: retention passes all its partitions at once.
+// warnPause is the least time between two warnings on one subject. Retention, for one, passes all partitions of a view at once.
 const warnPause = 5 * time.Minute
 
-// passedUnverified tells of a reader that goes on at the log start and may have lost records.
-func (f *Cache) passedUnverified(p *Part, deleted summary.Span) {
-	f.unverified.Add(1)
-	f.leaf.Lock()
-	maps.DeleteFunc(f.warned, func(_ string, at time.Time) bool { return time.Since(at) >= warnPause })
-	_, warned := f.warned[p.Topic]
+func (c *Cache) warningDue(subject string) bool {
+	c.leaf.Lock()
+	defer c.leaf.Unlock()
+	maps.DeleteFunc(c.warned, func(_ string, at time.Time) bool { return time.Since(at) >= warnPause })
+	_, warned := c.warned[subject]
 	if !warned {
-		f.warned[p.Topic] = time.Now()
+		c.warned[subject] = time.Now()
 	}
-	f.leaf.Unlock()
-	if !warned {
-		f.cfg.Log.Warn("a consumer of a view goes on at the log start; it is not known whether the deleted offsets had records for it",
-			zap.String("view", p.Topic), zap.Int32("partition", p.Partition), zap.Int64("offset", deleted.From), zap.Int64("log_start", deleted.To))
-	}
+	return !warned
 }
 
-func keyOf(b fetch.Bucket, committed bool) summary.Key {
-	return summary.Key{Log: b.Log, Rule: b.Rule, Committed: committed}
+// passedUnverified reports a reader that goes on at the log start and may have lost records.
+func (c *Cache) passedUnverified(p *Part, deleted summary.Span) {
+	c.unverified.Add(1)
+	if c.warningDue(p.Topic) {
+		c.cfg.Log.Warn("a consumer of a view goes on at the log start; it is not known whether the deleted offsets had records for it",
+			zap.String("view", p.Topic), zap.Int32("partition", p.Partition), zap.Int64("offset", deleted.From), zap.Int64("log_start", deleted.To))
+	}
 }

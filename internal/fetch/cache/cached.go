@@ -8,20 +8,20 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 )
 
-// Seen is what is known of a log from an offset on, for one virtual partition. Aborted records count as records.
+// Seen says how far a bucket has no record from an offset on. Aborted records count as records.
 type Seen struct {
-	To int64 `json:"to"` // there is no record of it before this offset, which is the one asked for where nothing is known
-	// Epoch is that of the leader that has told so; -1: none has. It may be deposed by now: the caller checks that.
+	To int64 `json:"to"` // there is no record before this offset; the requested one if nothing is known
+	// Epoch is that of the leader from which this was read; -1: none. It may be deposed by now: the caller checks that.
 	Epoch      int32 `json:"epoch"`
 	BatchEpoch int32 `json:"batch_epoch"` // under which the offset before To was written; -1: not known
-	// More says that there is, or was, a record of it at or after To; else that is not known.
+	// More says that there is, or was, a record at or after To; else that is not known.
 	More bool `json:"more,omitempty"`
 }
 
 // Unseen is the [Seen] of an offset of which nothing is known.
 func Unseen(offset int64) Seen { return Seen{To: offset, Epoch: -1, BatchEpoch: -1} }
 
-// Better tells whether s is of a later leader epoch than o, or says more of the same.
+// Better reports whether s is of a later leader epoch than o, or says more of the same.
 func (s Seen) Better(o Seen) bool {
 	if s.Epoch != o.Epoch {
 		return s.Epoch > o.Epoch
@@ -29,49 +29,53 @@ func (s Seen) Better(o Seen) bool {
 	return s.To > o.To || s.To == o.To && s.More && !o.More
 }
 
-// cached returns what is cached of the log from an offset on. It does not affect eviction. Deleted offsets are passed only if they are
-// known to have had no record; t is the task without which that cannot be said.
-func (f *Feed) cached(sub int32, offset int64, now time.Time) (seen Seen, t *task) {
-	if f.bounds == nil || offset <= f.aborted { // whose records were aborted is not known
+// cached returns the [Seen] of an offset by the cache alone. It does not affect eviction. Deleted offsets are passed only if they are
+// known to have had no record; t is the task without which that cannot be decided.
+func (l *logCache) cached(bucket int32, offset int64, now time.Time) (seen Seen, t *task) {
+	if l.bounds == nil || offset <= l.aborted { // the buckets of aborted records are not known
 		return Unseen(offset), nil
 	}
-	at, more := position{offset, -1}, false
-	if !f.key.Committed { // its stretches may have come from summaries, which leave aborted records out
-		at = f.empty[sub].skip(at)
+	b, at, more := &l.buckets[bucket], position{offset, -1}, false
+	if !l.key.Committed { // its stretches may have come from summaries, which leave aborted records out
+		at = b.empty.skip(at)
 	}
-	if at.offset < f.bounds.logStart {
+	if at.offset < l.bounds.logStart {
 		var verdict summary.Verdict
-		if verdict, t = f.judge(false, sub, summary.Span{From: at.offset, To: f.bounds.logStart}, now); verdict == summary.Empty {
-			at = position{f.bounds.logStart, -1}
+		if verdict, t = l.judge(false, bucket, summary.Span{From: at.offset, To: l.bounds.logStart}, now); verdict == summary.Empty {
+			at = position{l.bounds.logStart, -1}
 		}
 		more = verdict == summary.HasRecords
 	}
-	for at.offset >= f.bounds.logStart && !more {
-		at = f.empty[sub].skip(at)
-		c := f.find(at.offset, now)
-		if c == nil {
+	for at.offset >= l.bounds.logStart && !more {
+		at = b.empty.skip(at)
+		s := b.find(at.offset, l.readAfter(now))
+		if s == nil {
 			break
 		}
-		if more = c.emptyEnd(int(sub)).from > at.offset; !more {
-			at = c.end()
+		if more = s.batches[len(s.batches)-1].Last >= at.offset; !more {
+			at = s.end()
 		}
 	}
-	return Seen{To: at.offset, Epoch: f.bounds.epoch, BatchEpoch: at.epoch, More: more}, t
+	return Seen{To: at.offset, Epoch: l.bounds.epoch, BatchEpoch: at.epoch, More: more}, t
 }
 
-// Cached returns what recent reads have shown of a virtual partition's log from an offset on.
-func (f *Cache) Cached(b fetch.Bucket, offset int64) Seen {
+// Cached returns the [Seen] of an offset by recent reads. The bucket's rule is not the zero Rule.
+func (c *Cache) Cached(b fetch.Bucket, offset int64) Seen {
 	best := Unseen(offset)
+	c.mu.Lock()
+	var logs []*logCache
 	for _, committed := range []bool{false, true} {
-		f.mu.Lock()
-		feed := f.feeds[keyOf(b, committed)]
-		f.mu.Unlock()
-		if feed == nil {
-			continue
+		for _, uncompressed := range c.variants {
+			if l := c.logs[keyOf(b, committed, uncompressed)]; l != nil {
+				logs = append(logs, l)
+			}
 		}
-		feed.mu.Lock()
-		seen, _ := feed.cached(b.Index, offset, time.Now())
-		feed.mu.Unlock()
+	}
+	c.mu.Unlock()
+	for _, l := range logs {
+		l.mu.Lock()
+		seen, _ := l.cached(b.Index, offset, time.Now())
+		l.mu.Unlock()
 		if seen.Better(best) {
 			best = seen
 		}
@@ -79,46 +83,46 @@ func (f *Cache) Cached(b fetch.Bucket, offset int64) Seen {
 	return best
 }
 
-// Search reads the log from an offset on until it comes to a record of a virtual partition or to the end, with so many reads at most. It
-// returns what is known then, and how many reads are left.
-func (f *Cache) Search(ctx context.Context, b fetch.Bucket, offset int64, reads int) (Seen, int) {
-	feed, news, began := f.feed(keyOf(b, false)), make(chan struct{}, 1), time.Now()
+// Search reads the log from an offset on until it comes to a record of a bucket or to the end, with so many reads at most. It returns
+// the [Seen] of the offset, and how many reads are left. The bucket's rule is not the zero Rule.
+func (c *Cache) Search(ctx context.Context, b fetch.Bucket, offset int64, reads int) (Seen, int) {
+	l, signal, began := c.log(keyOf(b, false, 0)), make(chan struct{}, 1), time.Now()
 	for {
-		seen, waits := feed.search(b.Index, offset, began, &reads, news)
+		seen, waits := l.search(b.Index, offset, began, &reads, signal)
 		if !waits {
 			return seen, reads
 		}
 		select {
-		case <-news:
+		case <-signal:
 		case <-ctx.Done():
 			return seen, reads
 		}
 	}
 }
 
-// search is one step of [Cache.Search]; with waits, news will be told when the next one is due.
-func (f *Feed) search(sub int32, offset int64, began time.Time, reads *int, news chan<- struct{}) (seen Seen, waits bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+// search is one step of [Cache.Search]; with waits, signal says when the next one is due.
+func (l *logCache) search(bucket int32, offset int64, began time.Time, reads *int, signal chan<- struct{}) (seen Seen, waits bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := time.Now()
-	if f.used = now; f.removed {
+	if l.used = now; l.removed {
 		return Unseen(offset), false
 	}
-	if !f.verified(now) {
-		return Unseen(offset), f.requestBounds(now).await(news) == 0
+	if !l.verified(now) {
+		return Unseen(offset), l.requestBounds(now).await(signal) == 0
 	}
-	seen, t := f.cached(sub, offset, now)
+	seen, t := l.cached(bucket, offset, now)
 	switch {
 	case t != nil:
-	case seen.More, seen.To < f.bounds.logStart:
+	case seen.More, seen.To < l.bounds.logStart:
 		return seen, false
-	case seen.To < f.bounds.end && *reads > 0:
+	case seen.To < l.bounds.end && *reads > 0:
 		*reads--
-		t = f.read(seen.To, began, now)
-	case seen.To >= f.bounds.end && f.bounds.asked.Before(began):
-		t = f.requestBounds(now)
+		t = l.load(bucket, seen.To, began, now)
+	case seen.To >= l.bounds.end && l.bounds.requested.Before(began):
+		t = l.requestBounds(now)
 	default:
 		return seen, false
 	}
-	return seen, t.await(news) == 0
+	return seen, t.await(signal) == 0
 }

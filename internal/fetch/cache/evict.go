@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -9,120 +10,178 @@ import (
 )
 
 const (
-	// idleAfter is how long a feed without readers is kept.
-	idleAfter = time.Minute
-	// readerTimeout is how long a reader that does not fetch again is expected to come back.
-	readerTimeout = 30 * time.Second
-	tidyEvery     = 5 * time.Second
+	// idleAfter is how long a log without readers is kept.
+	idleAfter = readerTimeout
+	tidyEvery = 5 * time.Second
+	// never is when a segment is due that all readers have passed.
+	never = time.Duration(math.MaxInt64)
 )
 
-// share returns how many bytes of the cache one feed may fill ahead of a reader. The feeds that lag share half of the cache; the other
-// half is for readers that are not in step.
-func (f *Cache) share() int64 { return f.cfg.CacheBytes / (2 * max(f.lagging.Load(), 4)) }
+// share returns how many bytes of the cache one log may fill ahead of a reader. The logs that lag share a quarter of the cache; the rest
+// is for readers that are not in step.
+func (c *Cache) share() int64 { return c.cfg.CacheBytes / (4 * max(c.lagging.Load(), 2)) }
 
-// lag notes that a reader is behind the end of the log, or may be.
-func (f *Feed) lag(now time.Time) {
-	if f.lagged.IsZero() {
-		f.of.lagging.Add(1)
+// horizon returns how soon a new segment must be due to stay in the cache until then; never if there is space for all.
+func (c *Cache) horizon() time.Duration {
+	if c.arena.held() < c.cfg.CacheBytes/4*3 {
+		return never
 	}
-	f.lagged = now
+	return time.Duration(c.evictedAt.Load())
 }
 
-// tidy frees old records and idle feeds, and ends with the last feed.
-func (f *Cache) tidy(ctx context.Context) {
-	ticker := time.NewTicker(tidyEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		f.mu.Lock()
-		for k, feed := range f.feeds {
-			if removed := feed.tidy(time.Now()); removed {
-				delete(f.feeds, k)
-			}
-		}
-		last := len(f.feeds) == 0
-		f.mu.Unlock()
+// tidy frees old segments and idle logs, and ends with the last log.
+func (c *Cache) tidy(ctx context.Context) {
+	for pause(ctx, tidyEvery) {
+		c.mu.Lock()
+		maps.DeleteFunc(c.logs, func(_ key, l *logCache) bool { return l.tidy(time.Now()) })
+		last := len(c.logs) == 0
+		c.mu.Unlock()
+		c.cfg.Spill.trim()
 		if last {
-			f.room.release()
+			c.arena.release()
+			return
+		}
+		c.arena.trim()
+	}
+}
+
+func (l *logCache) tidy(now time.Time) (removed bool) {
+	mayCompact := l.cache.cfg.Source.MayCompact(l.key.Log)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mayCompact = mayCompact
+	l.expireReaders(now)
+	for i := range l.buckets {
+		l.buckets[i].drop(l.cache, func(s *segment) bool {
+			needed := l.dueIn(i, s.first, s.next, now) != never
+			return now.Sub(s.read) >= MaxAge && (mayCompact || !needed) || s.spilled != nil && !needed
+		})
+	}
+	maps.DeleteFunc(l.reads, func(_ int64, t *task) bool { return !t.holds(now) })
+	if l.removed = now.Sub(l.used) >= idleAfter; l.removed {
+		l.reset() // a read that ends later frees its memory
+		l.setLagging(false)
+	}
+	return l.removed
+}
+
+// store copies records into the arena, and reserves overhead bytes beside them.
+func (c *Cache) store(pieces [][]byte, size int, overhead int64) *region {
+	c.reserve(regionBytes(size) + overhead)
+	return c.arena.store(pieces, size)
+}
+
+// reserve evicts segments until n more bytes fit. If all are in use, the limit is exceeded rather than a reader refused. The caller holds
+// no lock of a log.
+func (c *Cache) reserve(n int64) {
+	for !c.arena.tryReserve(n) {
+		if !c.evict(n) {
+			c.arena.adjust(n)
 			return
 		}
 	}
 }
 
-func (f *Feed) tidy(now time.Time) (removed bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.drop(func(c *chunk) bool { return c.expired(now) })
-	maps.DeleteFunc(f.reads, func(_ int64, t *task) bool { return !t.holds(now) })
-	if !f.lagged.IsZero() && now.Sub(f.lagged) >= readerTimeout {
-		f.lagged = time.Time{}
-		f.of.lagging.Add(-1)
-	}
-	if f.removed = now.Sub(f.used) >= idleAfter; f.removed {
-		f.reset() // a read that ends later gives its memory back
-	}
-	return f.removed
+// victim is a segment that may be evicted.
+type victim struct {
+	log     *logCache
+	segment *segment
+	due     time.Duration
+	used    uint64
 }
 
-// evict lets go of the chunk that is needed least; false if there is none.
-func (f *Cache) evict() bool {
-	f.mu.Lock()
-	feeds := slices.Collect(maps.Values(f.feeds))
-	f.mu.Unlock()
-	var from *Feed
-	var least need
-	now := time.Now()
-	for _, feed := range feeds {
-		if n, ok := feed.least(now); ok && (from == nil || n.below(least)) {
-			from, least = feed, n
-		}
+// evict makes space for n bytes, and reports whether it could evict anything. It looks at all segments, so it frees a sixteenth of the
+// cache beyond that.
+func (c *Cache) evict(n int64) bool {
+	c.evicting.Lock()
+	defer c.evicting.Unlock()
+	before := c.arena.held()
+	if before+n <= c.cfg.CacheBytes {
+		return true
 	}
-	if from == nil {
+	c.mu.Lock()
+	logs := slices.Collect(maps.Values(c.logs))
+	c.mu.Unlock()
+	var victims []victim
+	now := time.Now()
+	for _, l := range logs {
+		victims = l.appendVictims(victims, now)
+	}
+	slices.SortFunc(victims, func(a, b victim) int { return cmp.Or(cmp.Compare(b.due, a.due), cmp.Compare(a.used, b.used)) })
+	horizon, excess := never, c.arena.held()+n-c.cfg.CacheBytes+c.cfg.CacheBytes/16
+	dropped := make(map[*logCache]map[*segment]bool)
+	for _, v := range victims {
+		if excess <= 0 {
+			break
+		}
+		excess -= regionBytes(v.segment.size)
+		if v.due != never && v.log.spill(v.segment) {
+			continue
+		}
+		if dropped[v.log] == nil {
+			dropped[v.log] = make(map[*segment]bool)
+		}
+		dropped[v.log][v.segment], horizon, excess = true, v.due, excess-v.segment.overhead()
+	}
+	for l, segments := range dropped {
+		l.mu.Lock()
+		l.drop(func(s *segment) bool { return segments[s] })
+		l.mu.Unlock()
+	}
+	c.evictedAt.Store(int64(horizon))
+	return len(victims) > 0 || c.arena.held() < before
+}
+
+// appendVictims appends the segments whose memory can be freed. It drops the spilled ones that no reader needs any more.
+func (l *logCache) appendVictims(victims []victim, now time.Time) []victim {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.buckets {
+		l.buckets[i].drop(l.cache, func(s *segment) bool {
+			due := l.dueIn(i, s.first, s.next, now)
+			if s.spilled != nil && due == never {
+				return true
+			}
+			if s.memory != nil && s.pins == 0 {
+				victims = append(victims, victim{l, s, due, s.used})
+			}
+			return false
+		})
+	}
+	return victims
+}
+
+// spill moves a segment's records to the spill file, and reports whether they are there.
+func (l *logCache) spill(s *segment) bool {
+	c := l.cache
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.gone || c.cfg.Spill == nil {
 		return false
 	}
-	from.mu.Lock()
-	defer from.mu.Unlock()
-	from.drop(func(c *chunk) bool { return c.used == least.used })
-	return true // also if it was served meanwhile: then there is another one to try
-}
-
-// need says how much a chunk is needed.
-type need struct {
-	ahead bool   // a reader has yet to reach the chunk
-	used  uint64 // last
-}
-
-// below orders chunks for eviction: chunks that all readers have passed go first. So a lone reader of old records does not evict
-// the chunks that others are about to read.
-func (n need) below(o need) bool {
-	if n.ahead != o.ahead {
-		return o.ahead
-	}
-	return n.used < o.used
-}
-
-// least returns how much the chunk is needed that is needed least.
-func (f *Feed) least(now time.Time) (least need, ok bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	behind, since := int64(math.MaxInt64), now.Add(-readerTimeout)
-	for i := range f.readers {
-		if r := &f.readers[i]; r.offset < behind && r.at.After(since) {
-			behind = r.offset
+	if s.spilled == nil {
+		if c.spilledOverhead.Load() > c.cfg.CacheBytes/2 { // the segments themselves stay in memory
+			return false
+		}
+		memory := s.memory
+		s.pins++
+		l.mu.Unlock()
+		copied, err := c.cfg.Spill.write(memory)
+		if err != nil {
+			c.spillFailed("cannot write the spill file; slower readers of views will read from Kafka again", err)
+		}
+		l.mu.Lock()
+		if s.spilled = copied; copied != nil {
+			c.spilledOverhead.Add(s.overhead())
+			c.spillWritten.Add(uint64(s.size))
+		}
+		if c.unpin(s); copied == nil {
+			return false
 		}
 	}
-	for _, c := range f.chunks {
-		if c.pins > 0 {
-			continue // letting go of it would give no room
-		}
-		n := need{ahead: behind < c.next, used: c.used}
-		if !ok || n.below(least) {
-			least, ok = n, true
-		}
+	if s.pins == 0 {
+		c.arena.free(s.memory)
+		s.memory = nil
 	}
-	return least, ok
+	return true
 }

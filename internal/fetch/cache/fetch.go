@@ -3,6 +3,7 @@ package cache
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
@@ -10,7 +11,7 @@ import (
 
 const (
 	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would answer at once; the pause
-	// paces clients of silent virtual partitions on a busy topic.
+	// paces clients of silent buckets on a busy topic.
 	markerWait = 25 * time.Millisecond
 	// verifyWait is how long a response is held back for one request for the bounds of a partition.
 	verifyWait = time.Second
@@ -19,7 +20,7 @@ const (
 	readWait = time.Second
 )
 
-// Request is the part of a Fetch request that concerns views.
+// Request is the part of a Fetch request that the cache serves.
 type Request struct {
 	Parts              []Part
 	MinBytes, MaxBytes int
@@ -34,30 +35,32 @@ type Request struct {
 // Fetch is a request that is being answered. It is for one goroutine, which calls [Fetch.Release] in the end.
 type Fetch struct {
 	Request
-	of      *Cache
-	arrived time.Time
-	news    chan struct{} // a task has ended for which a part waits
-	size    int
+	cache      *Cache
+	arrived    time.Time
+	signal     chan struct{} // a task has ended for which a part waits
+	released   atomic.Bool
+	size       int
+	readBudget int64 // bytes of the cache for the reads of further parts
 }
 
 // Begin begins a fetch that has arrived just now. The fetch owns the parts.
-func (f *Cache) Begin(req Request) *Fetch {
-	fetch := &Fetch{Request: req, of: f, arrived: time.Now(), news: make(chan struct{}, 1)}
+func (c *Cache) Begin(req Request) *Fetch {
+	f := &Fetch{Request: req, cache: c, arrived: time.Now(), signal: make(chan struct{}, 1)}
 	for i := range req.Parts {
 		if p := &req.Parts[i]; p.Refused == 0 {
-			p.feed = fetch.feedOf(p) // all of them first: the first read must know with how many it shares the cache
+			p.log = f.logOf(p) // all of them first: the first read must know with how many it shares the cache
 		}
 	}
-	return fetch
+	return f
 }
 
-func (f *Fetch) feedOf(p *Part) *Feed {
-	return f.of.feed(keyOf(p.Bucket, f.Committed))
+func (f *Fetch) logOf(p *Part) *logCache {
+	return f.cache.log(keyOf(p.Bucket, f.Committed, f.Uncompressed))
 }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
-// the response is due. It waits beyond the deadline, for a second or two at most, while Kafka is being asked for records or bounds
-// that it has already. It may be called again.
+// the response is due. It waits beyond the deadline, for a second or two at most, while records or bounds that Kafka
+// has already are being read. It may be called again.
 func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	var timer *time.Timer
 	for {
@@ -65,6 +68,7 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 		s := f.takeAll(now, limits{f.MaxBytes, true})
 		until, due := f.waitUntil(&s, deadline, now)
 		if !until.After(now) || ctx.Err() != nil {
+			f.encodeSelections()
 			return due
 		}
 		f.unpin()
@@ -75,7 +79,7 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 			timer.Reset(until.Sub(now))
 		}
 		select {
-		case <-f.news:
+		case <-f.signal:
 		case <-timer.C:
 		case <-ctx.Done():
 		}
@@ -92,7 +96,7 @@ type state struct {
 	verifying       time.Time
 }
 
-// waitUntil returns when the response goes out unless there are news, and whether it is due by then rather than timed out.
+// waitUntil returns when the response goes out unless the fetch is signalled, and whether it is due by then rather than timed out.
 func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, due bool) {
 	until = deadline
 	switch marked := f.arrived.Add(markerWait); {
@@ -123,13 +127,16 @@ func later(a, b time.Time) time.Time {
 // takeAll makes the results anew, in the order of the request. As at Kafka, only the first batch of the response may exceed a limit.
 func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.unpin()
-	f.size = 0
+	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
 	for i := range f.Parts {
 		p := &f.Parts[i]
 		p.clear()
 		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0}
-		for p.Refused == 0 && !p.feed.take(f, p, limit, now) {
-			p.feed = f.feedOf(p)
+		if p.Ranges != nil {
+			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
+		}
+		for p.Refused == 0 && !p.log.take(f, p, limit, now) {
+			p.log = f.logOf(p)
 		}
 		f.size += p.Size
 		s.failed, s.records, s.backlog = s.failed || p.Code != 0, s.records || p.Size > 0, s.backlog || p.backlog
@@ -141,13 +148,17 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	}
 	for i := range f.Parts { // markers come second, so that they keep no first batch out
 		p := &f.Parts[i]
-		if f.Marker == NoMarker || p.Code != 0 || p.reached.offset <= p.after {
+		kind := f.Marker
+		if p.Ranges != nil {
+			kind = progressBatch
+		}
+		if kind == NoMarker || p.Code != 0 || p.reached.offset <= p.after {
 			continue
 		}
-		marker := f.Marker.Append(nil, p.reached.offset-1, p.reached.epoch)
+		marker := kind.Append(nil, p.reached.offset-1, p.reached.epoch)
 		if n := len(marker); total.first && f.size == 0 || p.Size+n <= int(p.MaxBytes) && f.size+n <= total.bytes {
 			p.Records, p.Size, f.size = append(p.Records, marker), p.Size+n, f.size+n
-			s.counted, s.gap = s.counted+n, s.gap || p.behind
+			s.counted, s.gap = s.counted+n, s.gap || p.behind && p.Ranges == nil // or each batch would wake every worker
 		}
 	}
 	return s
@@ -156,28 +167,27 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 // Size returns the bytes of records in all results.
 func (f *Fetch) Size() int { return f.size }
 
-// HasRecords tells whether the results have more than markers.
+// HasRecords reports whether the results have more than markers.
 func (f *Fetch) HasRecords() bool {
-	return slices.ContainsFunc(f.Parts, func(p Part) bool { return p.pinned != nil })
+	return slices.ContainsFunc(f.Parts, func(p Part) bool { return p.after > p.Offset })
 }
 
 // Shrink makes the results anew, with so many bytes at most: they follow other records in the response.
-func (f *Fetch) Shrink(maxBytes int) { f.takeAll(time.Now(), limits{bytes: maxBytes}) }
+func (f *Fetch) Shrink(maxBytes int) {
+	f.takeAll(time.Now(), limits{bytes: maxBytes})
+	f.encodeSelections()
+}
 
 func (f *Fetch) unpin() {
 	for i := range f.Parts {
-		if p := &f.Parts[i]; p.pinned != nil {
-			p.feed.mu.Lock()
-			p.feed.unpin(p.pinned)
-			p.feed.mu.Unlock()
-			p.pinned, p.Records = nil, nil
-		}
+		f.Parts[i].unpin()
 	}
 }
 
 // Release says that the response has been written, or will not be.
 func (f *Fetch) Release() {
-	f.of.served.Add(uint64(f.size))
+	f.released.Store(true)
+	f.cache.served.Add(uint64(f.size))
 	f.size = 0
 	f.unpin()
 }

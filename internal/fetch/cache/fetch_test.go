@@ -68,7 +68,7 @@ func TestMinBytes(t *testing.T) {
 func TestRecordsEvictedDuringTheWait(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.produce(1, 0)
-		time.AfterFunc(maxWait-10*roundTrip, func() { r.feeds.evict() })
+		time.AfterFunc(maxWait-10*roundTrip, func() { r.cache.evict(r.cache.cfg.CacheBytes) })
 		require.Equal(r.t, []int64{0}, r.request(Request{Parts: []Part{r.part(0, 0)}, MinBytes: 5000}, maxWait)[0].offsets)
 	})
 }
@@ -107,5 +107,26 @@ func TestBrokenBatch(t *testing.T) {
 		offsets, last := r.drain(0, 0)
 		require.Equal(r.t, []int64{0}, offsets, "the batch before it is served")
 		require.Equal(r.t, codeCorruptMessage, last.Code)
+	})
+}
+
+func TestOptionalPartsCostNoRequestForTheEnd(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(1, 1)
+		r.fetch(1, 0)
+		time.Sleep(roundTrip)
+		optional := func(bucket int32, offset int64) response {
+			p := r.part(bucket, offset)
+			p.Optional = true
+			return r.request(Request{Parts: []Part{p}, Marker: EmptyBatch}, 100*time.Millisecond)[0]
+		}
+		probes := r.probes
+		require.True(r.t, optional(0, 1).Omit)
+		require.Equal(r.t, probes, r.probes)
+
+		time.AfterFunc(10*time.Millisecond, func() { r.produce(1, 0) })
+		got := optional(0, 1)
+		require.Equal(r.t, []any{false, []int64{1}, int64(2)}, []any{got.Omit, got.offsets, got.High})
+		require.Equal(r.t, codeOutOfRange, optional(0, 5).Code)
 	})
 }

@@ -22,8 +22,8 @@ type Replicate func(ctx context.Context, news []*summary.Summary) error
 
 // Publish replicates the summaries that have changed since they were last published, and forgets those of logs that are not shown. It may
 // be called after Close, and by one goroutine at a time. After an error the next call repeats the rest.
-func (f *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool, replicate Replicate) error {
-	s := &f.summaries
+func (c *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool, replicate Replicate) error {
+	s := &c.summaries
 	keys := s.unpublished(shown)
 	s.each(ctx, keys, func(ctx context.Context, k summary.Key) {
 		s.reconcile(ctx, k, s.source.LeaderEpoch(k.Log)) // after a failure the key waits for the next call
@@ -82,8 +82,8 @@ func (s *summaries) newest(k summary.Key) (sum *summary.Summary, version uint64)
 // Refresh brings the replicated summaries up to the present leader epochs and log starts, for the next Publish. One daemon calls it every
 // few seconds, also without readers: once retention has passed the first offset of a leader epoch, Kafka cannot tell any more whether
 // the log was truncated before it.
-func (f *Cache) Refresh(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool) {
-	s := &f.summaries
+func (c *Cache) Refresh(ctx context.Context, shown func(fetch.Log, fetch.Rule) bool) {
+	s := &c.summaries
 	var keys []summary.Key
 	for _, sum := range s.replicated().Summaries {
 		if shown(sum.Log, sum.Rule) && (sum.LogStart < sum.End() || sum.Epoch < s.source.LeaderEpoch(sum.Log)) {

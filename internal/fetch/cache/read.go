@@ -2,190 +2,249 @@ package cache
 
 import (
 	"context"
-	"errors"
+	"math"
+	"sync"
 	"time"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 const (
-	// tailWait is how long a broker is asked to wait at the end of a log. It answers as soon as there is a record.
+	// tailWait is how long a broker may wait at the end of a log. It responds as soon as there is a record.
 	tailWait = 5 * time.Second
-	// readsAhead is how many reads are kept ready ahead of a consumer, so that a sequential consumer does not wait.
+	// minTailBytes lets a burst at the end of a log come in one response, however many logs share the cache.
+	minTailBytes = 64 << 10
+	// readsAhead is how many reads are kept ready ahead of a reader, so that a sequential reader does not wait.
 	readsAhead = 3
-	// minBatches is the least number of batches for which a read asks by size. A broker cuts the last batch of a response off, and
-	// it is read again; a smaller read asks for one batch, which comes whole.
-	minBatches = 5
+	// minBatches is the least number of batches for which a read requests any size. A broker cuts the last batch of a response off, and
+	// it is read again; a smaller read requests whole batches.
+	minBatches = 8
+	// maxPlainBytes bounds the uncompressed records of one read, and so the time until the first is served.
+	maxPlainBytes = 32 << 20
+	anyOffsets    = math.MaxInt64
+	// inFlightHold is how long a read counts against the bytes in flight: a silent broker must not hold up the others.
+	inFlightHold = time.Second
 )
 
-// sizes is what recent reads have shown of a log's batches. The zero value means that there was none.
+// sizes describes recent reads of a log. The zero value means that there was none.
 type sizes struct {
-	stored, batches int64 // bytes as Kafka has them, and their number of batches
-	cached          int64 // bytes of the cache that they took
+	stored, plain, cached int64 // bytes in Kafka, uncompressed, and in the cache
+	batches, offsets      int64
+	largest               int64 // bytes of a batch in Kafka
 }
 
 // add weighs a read as much as all before it.
 func (s *sizes) add(read sizes) {
-	*s = sizes{(s.stored + read.stored + 1) / 2, (s.batches + read.batches + 1) / 2, (s.cached + read.cached + 1) / 2}
+	if read.batches == 0 {
+		return
+	}
+	// Sums, not means: only ratios are used, and they stay exact.
+	*s = sizes{
+		s.stored/2 + read.stored*scale, s.plain/2 + read.plain*scale, s.cached/2 + read.cached*scale,
+		s.batches/2 + read.batches*scale, s.offsets/2 + read.offsets*scale, max(read.largest, (s.largest+read.largest)/2),
+	}
 }
 
-// plan returns how many bytes a read asks for so that it takes about room bytes of the cache, and how many it is likely to take.
-func (s *sizes) plan(room int64, most int32) (maxBytes int32, takes int64) {
-	if s.stored == 0 {
-		return int32(min(int64(most), max(room/4, 1))), room // the splitter keeps what was compressed more than 4:1 compressed
+// scale keeps the rounding in [sizes.add] small.
+const scale = 1 << 10
+
+// perOffset returns the bytes of the cache that one offset takes in all buckets.
+func (s *sizes) perOffset() float64 {
+	return float64(max(s.stored, s.cached)) / float64(max(s.offsets, 1))
+}
+
+// plan returns how many bytes a read of at most so many offsets requests, and how many bytes of the cache it is likely to take.
+func (l *logCache) plan(offsets int64) (maxBytes int32, takes int64) {
+	s, cfg := &l.sizes, &l.cache.cfg
+	budget := l.cache.share() / 2
+	if s.batches == 0 {
+		size := min(int64(cfg.ReadBytes), max(budget/2, 1))
+		return int32(size), max(size, cfg.CacheBytes/256) // the first batch comes whole, and may be large
 	}
-	growth := max(1, float64(s.cached)/float64(s.stored))
-	size, batch := min(int64(most), int64(float64(room)/growth)), s.stored/s.batches
-	if size < minBatches*batch {
-		return 1, int64(float64(batch) * growth)
+	growth, batch := max(1, float64(s.cached)/float64(s.stored)), s.stored/s.batches
+	size := min(int64(cfg.ReadBytes), int64(float64(budget)/growth), int64(maxPlainBytes*float64(s.stored)/float64(max(s.plain, s.stored))))
+	if gap := float64(offsets)*float64(s.stored)/float64(s.offsets) + float64(s.largest); gap < float64(size) {
+		size = int64(gap)
+	}
+	switch {
+	case size >= s.largest && s.largest <= batch+batch/10:
+		size -= size % s.largest
+	case size >= minBatches*batch:
+	default:
+		return 1, int64(float64(batch) * growth) // one batch
 	}
 	return int32(size), int64(float64(size) * growth)
 }
 
-// read returns the read from an offset on that is under way or has just failed, or begins one. OFFSET_OUT_OF_RANGE holds only for
-// fetches that had arrived when it was sent: the log may have grown since.
-func (f *Feed) read(offset int64, arrived, now time.Time) *task {
-	if t := f.reads[offset]; t.holds(now) && (t.code != codeOutOfRange || !t.sent.Before(arrived)) {
-		return t
+// load returns the task that brings a bucket's records at an offset into memory.
+func (l *logCache) load(bucket int32, offset int64, arrived, now time.Time) *task {
+	b := &l.buckets[bucket]
+	if s := b.find(offset, l.readAfter(now)); s != nil {
+		return l.restore(b, s, now)
 	}
-	share, before := f.of.share(), f.highWatermark()
-	q := FetchRequest{Log: f.key.Log, Offset: offset, Committed: f.key.Committed, Wait: tailWait}
-	q.MaxBytes, _ = f.sizes.plan(share/(readsAhead+1), f.of.cfg.ReadBytes)
-	t := f.start(now, func(ctx context.Context, t *task) { f.complete(t, f.load(ctx, &q, share/2), before) })
-	f.reads[offset] = t
+	missing := int64(anyOffsets)
+	if i := b.search(offset); i < len(b.segments) && b.segments[i].first > offset {
+		missing = b.segments[i].first - offset
+	}
+	t := l.read(offset, missing, arrived, now)
+	t.want(bucket)
 	return t
 }
 
-// readAhead begins the next read of a consumer that is at an offset, if the feed's share of the cache has room for it. Only fetches
-// call it, so that reading ends with the last consumer.
-func (f *Feed) readAhead(offset int64, now time.Time) {
-	share := f.of.share()
-	_, ahead := f.sizes.plan(share/(readsAhead+1), f.of.cfg.ReadBytes)
-	for reads := 0; reads < readsAhead && ahead <= share && offset < f.bounds.end; {
-		c := f.find(offset, now)
-		if c == nil {
-			f.read(offset, time.Time{}, now)
+// read returns the read from an offset on that is in flight or has just failed, or begins one for the missing offsets. OFFSET_OUT_OF_RANGE holds only for
+// fetches that had arrived when it was sent: the log may have grown since.
+func (l *logCache) read(offset, missing int64, arrived, now time.Time) *task {
+	if t := l.reads[offset]; t.holds(now) && (t.code != codeOutOfRange || !t.sent.Before(arrived)) {
+		return t
+	}
+	r := &read{request: FetchRequest{Log: l.key.Log, Offset: offset, Committed: l.key.Committed}, high: l.bounds.high, logStart: l.bounds.logStart}
+	r.request.MaxBytes, r.takes = l.plan(missing)
+	if offset >= l.bounds.end {
+		r.request.Wait, r.request.MaxBytes = tailWait, max(r.request.MaxBytes, min(minTailBytes, l.cache.cfg.ReadBytes))
+	}
+	t := l.start(now, func(ctx context.Context, t *task) {
+		r.task = t
+		l.run(ctx, r)
+		l.complete(r)
+	})
+	l.reads[offset] = t
+	return t
+}
+
+// readAhead begins the next read of a reader that is at an offset, if the log's share of the cache has space for it.
+func (l *logCache) readAhead(bucket int32, from int64, now time.Time) {
+	_, takes := l.plan(anyOffsets)
+	b, window := &l.buckets[bucket], float64(min(l.cache.share()-takes, readsAhead*takes))
+	for offset := from; offset < l.bounds.end && float64(offset-from)*l.sizes.perOffset() <= window; {
+		s := b.find(offset, l.readAfter(now))
+		if s == nil || s.memory == nil {
+			l.load(bucket, offset, time.Time{}, now)
 			return
 		}
-		if offset, ahead = c.next, ahead+int64(cap(c.region)); c.last {
-			reads++
+		offset = b.empty.skip(s.end()).offset
+	}
+}
+
+// read is one Fetch request to Kafka and its outcome.
+type read struct {
+	task           *task
+	request        FetchRequest
+	takes          int64 // see plan
+	high, logStart int64 // as known when it began
+
+	code     int16
+	response *FetchResponse // without records; nil: the bounds are not known
+	chunks   []*chunk
+	sizes    sizes
+}
+
+// run reads from Kafka and divides the records. The lock is not held.
+func (l *logCache) run(ctx context.Context, r *read) {
+	c, q := l.cache, &r.request
+	if q.Wait == 0 { // responses lie on the heap until they are divided
+		weight := min(r.takes, c.inFlightBytes())
+		if c.inFlight.Acquire(ctx, weight) != nil {
+			r.code = codeUnknown
+			return
 		}
+		release := sync.OnceFunc(func() { c.inFlight.Release(weight) })
+		defer release()
+		timer := time.AfterFunc(inFlightHold, release)
+		defer timer.Stop()
 	}
-}
-
-// loaded is the outcome of a read.
-type loaded struct {
-	offset int64
-	code   int16          // of the read
-	bounds *FetchResponse // nil: not known
-	chunks []*chunk
-	sizes  sizes
-}
-
-// load reads from the leader and divides the records, into about room bytes at most.
-func (f *Feed) load(ctx context.Context, q *FetchRequest, room int64) *loaded {
-	a := f.of.cfg.Source.Fetch(ctx, *q)
-	f.of.read.Add(uint64(len(a.Records)))
-	l := &loaded{offset: q.Offset, code: a.Code}
-	switch {
-	case a.Code == codeOutOfRange: // the response does not say on which side
-		if a = f.of.cfg.Source.Bounds(ctx, BoundsRequest{Log: f.key.Log, LastStable: q.Committed, LogStart: true}); a.Code != 0 {
-			l.code = a.Code
-		} else if q.Offset < a.LogStart {
-			l.code = 0 // the fetch decides by the new log start
+	resp := c.cfg.Source.Fetch(ctx, *q)
+	c.read.Add(uint64(len(resp.Records)))
+	switch r.code = resp.Code; {
+	case resp.Code == codeOutOfRange: // the response does not say on which side
+		if resp = c.cfg.Source.Bounds(ctx, BoundsRequest{Log: q.Log, LastStable: q.Committed, LogStart: true}); resp.Code != 0 {
+			r.code = resp.Code
+		} else if q.Offset < resp.LogStart {
+			r.code = 0 // the fetch decides by the new log start
 		}
-	case a.Code != 0:
-	case len(a.Records) > 0:
-		f.divide(l, &a, room)
-	case q.Offset < a.LastStable:
-		pause(ctx, failedFor) // offsets without a batch: the broker may not have waited, and the fetch asks again at once
+	case resp.Code != 0:
+	case len(resp.Records) > 0:
+		l.divide(r, &resp)
+	case q.Offset < resp.LastStable || q.Wait == 0:
+		pause(ctx, failedFor) // offsets without a batch: the broker has not waited, and the fetch would read again at once
 	}
-	if a.Code == 0 {
-		a.Records, a.Aborted = nil, nil
-		l.bounds = &a
+	if resp.Code == 0 {
+		resp.Records, resp.Aborted = nil, nil
+		r.response = &resp
 	}
-	return l
 }
 
-func pause(ctx context.Context, d time.Duration) {
+// pause waits, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }
 
-// divide splits a response into chunks. A few compressed megabytes may hold any amount, so the rest beyond room is read again.
-func (f *Feed) divide(l *loaded, a *FetchResponse, room int64) {
-	s := f.of.splitter(f.key.Rule)
-	defer f.of.giveSplitter(f.key.Rule, s)
-	s.Begin(a.Records, a.Aborted, a.LogStart)
-	now, next := time.Now(), l.offset
-	for l.chunks == nil || l.sizes.cached < room {
-		c := &chunk{read: now}
-		parts, err := s.Next(func(n int) []byte {
-			c.region = f.of.room.take(n, f.of.evict)
-			return c.region
-		})
-		if parts.Next > next {
-			c.first = max(min(parts.First, next), a.LogStart) // compaction may have left nothing between two batches
-			c.next, c.epoch, c.aborted, c.shares = parts.Next, parts.Epoch, parts.Aborted, parts.Shares
-			l.chunks, next = append(l.chunks, c), c.next
-			l.sizes = sizes{l.sizes.stored + int64(parts.Bytes), l.sizes.batches + int64(parts.Batches), l.sizes.cached + int64(len(c.region))}
-		} else {
-			f.of.room.give(c.region)
-		}
-		if err != nil && l.chunks == nil {
-			f.of.refused(f, err)
-			l.code = codeOf(err)
-			return
-		}
-		if err != nil || parts.Next == parts.First {
-			break // a batch that cannot be split is met again, first of all, by the next read
+// complete caches the outcome of a read, unless the log was reset after it was sent.
+func (l *logCache) complete(r *read) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t, offset, before, now := r.task, r.request.Offset, l.bounds, time.Now()
+	defer t.wake()
+	current := l.reads[offset] == t
+	if current {
+		delete(l.reads, offset)
+		l.noteRead(r, now)
+		if r.code != 0 {
+			t.fail(r.code)
+			l.reads[offset] = t
 		}
 	}
-	if l.chunks == nil {
-		l.code = codeCorruptMessage // whole batches, and none that reaches the offset
+	if !current || l.bounds == nil || r.chunks == nil {
+		for _, c := range r.chunks {
+			for _, s := range c.segments {
+				l.cache.discard(s.segment)
+			}
+		}
 		return
 	}
-	l.chunks[len(l.chunks)-1].last = true
+	l.sizes.add(r.sizes)
+	if !l.key.indexed() {
+		l.cache.summaries.add(l.key.Key, l.bounds, r.chunks)
+	}
+	for _, c := range r.chunks {
+		l.insert(c, now)
+	}
+	if next := r.chunks[len(r.chunks)-1].next; l.bounds == before && next >= l.bounds.end {
+		l.keepWaiting(r, next, now)
+	}
 }
 
-func codeOf(err error) int16 {
-	if errors.Is(err, split.ErrOldFormat) {
-		return codeUnsupportedFormat
+// noteRead takes the bounds from the response of a read.
+func (l *logCache) noteRead(r *read, now time.Time) {
+	resp, sent, confirmed, high := r.response, r.task.sent, now, r.high
+	if resp == nil {
+		return
 	}
-	return codeCorruptMessage
+	if !resp.Sent.IsZero() && resp.Sent.Before(sent) {
+		sent, high = resp.Sent, -1
+	}
+	if !resp.Received.IsZero() {
+		confirmed = resp.Received
+	}
+	if r.chunks == nil {
+		confirmed = sent // it has waited for seconds, at a leader that may have been deposed meanwhile without knowing
+	}
+	if resp.Follower { // it confirms nothing, and may lag
+		resp.LogStart, sent, high = -1, time.Time{}, -1
+	}
+	l.note(resp, sent, confirmed, high)
 }
 
-// complete caches the outcome of a read, unless the feed was reset after it was sent.
-func (f *Feed) complete(t *task, l *loaded, before int64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	defer t.wake()
-	current := f.reads[l.offset] == t
-	if current {
-		delete(f.reads, l.offset)
-		if l.bounds != nil {
-			confirmed := time.Now()
-			if l.chunks == nil {
-				confirmed = t.sent // it has waited for seconds, at a leader that may have been deposed meanwhile without knowing
-			}
-			f.note(l.bounds, t.sent, confirmed, before)
+// keepWaiting passes the parts that a read at the end of the log has brought no record on to the next read, without waking their fetches.
+func (l *logCache) keepWaiting(r *read, next int64, now time.Time) {
+	for part, w := range r.task.idle {
+		if w.fetch.released.Load() || w.hasRecords(r.chunks) {
+			continue
 		}
-		if l.code != 0 {
-			t.fail(l.code)
-			f.reads[l.offset] = t
-		}
-	}
-	if current = current && f.bounds != nil; current && l.chunks != nil {
-		f.sizes.add(l.sizes)
-		f.of.summaries.add(f.key, f.bounds, l.chunks)
-	}
-	for _, c := range l.chunks {
-		if current && c.first >= f.bounds.logStart {
-			f.insert(c)
-		} else {
-			f.of.room.give(c.region)
+		if t := l.load(w.bucket, next, now, now); t.awaitRecords(part, w) == 0 {
+			delete(r.task.idle, part)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestRetentionPassesASilentPartition(t *testing.T) {
 			r.restart()
 			for _, step := range []func(){func() { r.elect(110) }, func() { r.trim(110) }, func() { r.elect(110) }} {
 				step()
-				r.feeds.Refresh(r.t.Context(), all)
+				r.cache.Refresh(r.t.Context(), all)
 				r.restart()
 			}
 		},
@@ -42,7 +42,7 @@ func TestRetentionPassesASilentPartition(t *testing.T) {
 				require.Equal(r.t, []int64{110, 111}, r.fetch(0, 10).offsets)
 				require.Equal(r.t, codeOutOfRange, r.fetch(0, 9).Code, "an unread record was deleted")
 				require.Equal(r.t, codeOutOfRange, r.fetch(1, 50).Code)
-				require.Zero(r.t, r.feeds.Stats().Unverified)
+				require.Zero(r.t, r.cache.Stats().Unverified)
 			})
 		})
 	}
@@ -58,9 +58,9 @@ func TestDeletedOffsetsThatNoDaemonHasRead(t *testing.T) {
 			require.Zero(r.t, r.fetch(0, 10).Code)
 		}
 		require.Zero(r.t, r.fetch(2, 0).Code)
-		require.Equal(r.t, uint64(2), r.feeds.Stats().Unverified, "one for each position")
+		require.Equal(r.t, uint64(2), r.cache.Stats().Unverified, "one for each position")
 		require.Equal(r.t, 1, r.lines.Len(), "one line for the view")
-		require.Equal(r.t, int64(10), r.feeds.Cached(r.view.Bucket(0), 10).To, "a committed offset stays")
+		require.Equal(r.t, int64(10), r.cache.Cached(r.view.Bucket(0), 10).To, "a committed offset stays")
 
 		r.produce(1, 0)
 		require.Equal(r.t, []int64{120}, r.fetch(0, 10).offsets)
@@ -79,7 +79,7 @@ func TestSummariesOfATruncatedLog(t *testing.T) {
 				r.elect(10)
 				r.produce(100, 0)
 				if refreshed {
-					r.feeds.Refresh(r.t.Context(), all)
+					r.cache.Refresh(r.t.Context(), all)
 					r.restart()
 				}
 				r.trim(100)
@@ -96,9 +96,9 @@ func TestCommittedOffsetPassesDeletedOffsetsOfOthers(t *testing.T) {
 		silentSince(r)
 		r.restart()
 		r.trim(100)
-		seen, _ := r.feeds.Search(r.t.Context(), r.view.Bucket(0), 10, 5)
+		seen, _ := r.cache.Search(r.t.Context(), r.view.Bucket(0), 10, 5)
 		require.Equal(r.t, Seen{To: 110}, seen)
-		seen, _ = r.feeds.Search(r.t.Context(), r.view.Bucket(0), 9, 5)
+		seen, _ = r.cache.Search(r.t.Context(), r.view.Bucket(0), 9, 5)
 		require.Equal(r.t, Seen{To: 9, BatchEpoch: -1, More: true}, seen)
 	})
 }

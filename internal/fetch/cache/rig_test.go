@@ -46,6 +46,7 @@ type model struct {
 	probeTakes time.Duration
 	code       int16
 	valueBytes int
+	deleteOnly bool // the cleanup policy
 }
 
 func (m *model) change(do func()) {
@@ -146,11 +147,11 @@ func (m *model) EpochEnd(_ context.Context, _ fetch.Log, batchEpoch int32) Epoch
 	return EpochEnd{Epoch: m.epoch, BatchEpoch: batchEpoch, End: max(m.start, slices.Min(append(slices.Clone(m.epochs[batchEpoch+1:]), m.end)))}
 }
 
-// rig is a daemon's feeds before a model, with a view of factor 4.
+// rig is a daemon's cache before a model, with a view of factor 4.
 type rig struct {
 	*model
 	t     *testing.T
-	feeds *Cache
+	cache *Cache
 	view  *view.View
 	cfg   Config
 	lines *observer.ObservedLogs
@@ -172,8 +173,8 @@ func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
 			defer r.imageMu.Unlock()
 			return r.image
 		}}
-		r.feeds = New(r.cfg)
-		defer func() { r.feeds.Close() }()
+		r.cache = New(r.cfg)
+		defer func() { r.cache.Close() }()
 		test(r)
 	})
 }
@@ -181,7 +182,7 @@ func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
 func all(fetch.Log, fetch.Rule) bool { return true }
 
 func (r *rig) publish() {
-	require.NoError(r.t, r.feeds.Publish(r.t.Context(), all, func(_ context.Context, news []*summary.Summary) (err error) {
+	require.NoError(r.t, r.cache.Publish(r.t.Context(), all, func(_ context.Context, news []*summary.Summary) (err error) {
 		r.imageMu.Lock()
 		defer r.imageMu.Unlock()
 		next, _ := r.image.With(news, all)
@@ -192,17 +193,17 @@ func (r *rig) publish() {
 
 // crash replaces the daemon by one that has only the replicated summaries.
 func (r *rig) crash() {
-	r.feeds.Close()
-	r.feeds = New(r.cfg)
+	r.cache.Close()
+	r.cache = New(r.cfg)
 }
 
 func (r *rig) restart() {
-	r.feeds.Close()
+	r.cache.Close()
 	r.publish()
-	r.feeds = New(r.cfg)
+	r.cache = New(r.cfg)
 }
 
-// key returns a key of a sub-index.
+// key returns a key of a bucket.
 func (r *rig) key(sub int32) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("key", i); r.view.RuleOf(0).Bucket([]byte(key), 0) == sub {
@@ -211,7 +212,7 @@ func (r *rig) key(sub int32) string {
 	}
 }
 
-// produce writes n batches, each with a record for each of the sub-indexes.
+// produce writes n batches, each with a record for each of the buckets.
 func (r *rig) produce(n int, subs ...int32) {
 	keys := make([]string, len(subs))
 	for i, sub := range subs {
@@ -225,6 +226,8 @@ func (r *rig) produce(n int, subs ...int32) {
 // response is the result of a part, decoded.
 type response struct {
 	Result
+	bytes       []byte
+	controlKey  []byte // of the last control record
 	offsets     []int64
 	next        int64 // the client's position afterwards
 	markerEpoch int32
@@ -242,25 +245,29 @@ func (r *rig) request(req Request, wait time.Duration) []response {
 		req.MaxBytes = 50 << 20
 	}
 	req.MinBytes = max(req.MinBytes, 1)
-	began, f := time.Now(), r.feeds.Begin(req)
+	began, f := time.Now(), r.cache.Begin(req)
 	defer f.Release()
 	f.Await(r.t.Context(), began.Add(wait))
 	out := make([]response, len(f.Parts))
 	for i := range f.Parts {
 		p := &f.Parts[i]
-		out[i] = response{Result: p.Result, next: p.Offset, took: time.Since(began)}
-		for set := bytes.Join(p.Records, nil); len(set) > 0; {
+		out[i] = response{Result: p.Result, next: p.Offset, took: time.Since(began), bytes: bytes.Join(p.Records, nil)}
+		for set := out[i].bytes; len(set) > 0; {
 			var b kmsg.RecordBatch
 			size := 12 + int(binary.BigEndian.Uint32(set[8:]))
-			require.NoError(r.t, b.ReadFrom(set[:size]))
-			if set = set[size:]; b.NumRecords == 0 {
+			if err := b.ReadFrom(set[:size]); err != nil || uint32(b.CRC) != crc32.Checksum(set[21:size], castagnoli) {
+				r.t.Fatalf("a damaged batch: %v", err)
+			}
+			if set = set[size:]; b.NumRecords == 0 || b.Attributes&0x20 != 0 {
 				out[i].next, out[i].markerEpoch = b.FirstOffset+1, b.PartitionLeaderEpoch
 			}
 			for records := b.Records; len(records) > 0; {
 				length, n := binary.Varint(records)
 				var record kmsg.Record
 				require.NoError(r.t, record.ReadFrom(records[:n+int(length)]))
-				if offset := b.FirstOffset + int64(record.OffsetDelta); offset >= p.Offset {
+				if offset := b.FirstOffset + int64(record.OffsetDelta); b.Attributes&0x20 != 0 {
+					out[i].controlKey = record.Key
+				} else if offset >= p.Offset {
 					out[i].offsets, out[i].next = append(out[i].offsets, offset), offset+1
 				}
 				records = records[n+int(length):]
@@ -292,4 +299,12 @@ func span(from, to int64) (offsets []int64) {
 	return offsets
 }
 
-func (m *model) MayCompact(fetch.Log) bool { return true }
+func (m *model) MayCompact(fetch.Log) bool { return !m.deleteOnly }
+
+// size returns the bytes of the log.
+func (m *model) size() (n uint64) {
+	for _, b := range m.batches {
+		n += uint64(len(b.bytes))
+	}
+	return n
+}

@@ -8,7 +8,7 @@ type position struct {
 	epoch  int32
 }
 
-// stretches remembers where a log holds no record of a virtual partition. A client whose keys are silent asks for the same offset
+// stretches remembers where a log holds no record of a bucket. A client whose keys are silent fetches the same offset
 // again and again; without this the log behind it would have to be read again each time.
 type stretches struct {
 	list []stretch // disjoint and not adjacent; the one that was used last comes last
@@ -52,4 +52,14 @@ func (s *stretches) skip(at position) position {
 		}
 	}
 	return at
+}
+
+// startOf returns the lowest offset from which there is no record up to the given one.
+func (s *stretches) startOf(offset int64) int64 {
+	for _, x := range s.list {
+		if x.from <= offset && offset <= x.to.offset {
+			return x.from
+		}
+	}
+	return offset
 }

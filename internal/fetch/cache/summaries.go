@@ -10,12 +10,12 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// summaries holds what this daemon has read of logs, until the replicated image has it too. It outlives the feeds.
+// summaries holds the summaries of the reads of this daemon, until the replicated image has them too. It outlives the logs of the cache.
 type summaries struct {
 	source     Source
 	replicated func() *summary.Image
 
-	mu   sync.Mutex // taken after a feed's
+	mu   sync.Mutex // taken after a logCache's
 	logs map[summary.Key]*local
 }
 
@@ -54,10 +54,8 @@ func (s *summaries) add(k summary.Key, b *bounds, chunks []*chunk) {
 		if c.aborted >= 0 {
 			sum.AbortedEnd, sum.AbortsBelow = max(sum.AbortedEnd, c.aborted+1), max(sum.AbortsBelow, b.high)
 		}
-		for sub := range c.shares {
-			for _, batch := range c.shares[sub].Batches {
-				sum.AddRun(int32(sub), summary.Run{First: batch.First, Last: batch.Last, Gap: int64(batch.Gap)})
-			}
+		for _, r := range c.runs {
+			sum.AddRun(r.Bucket, summary.Run{First: r.First, Last: r.Last, Gap: int64(r.Gap)})
 		}
 	}
 }
@@ -93,7 +91,7 @@ func (s *summaries) of(k summary.Key, epoch int32) (current, earlier []*summary.
 }
 
 // judge is [summary.Judge] by all that is known; ok is false while summaries of earlier leader epochs are to be reconciled first.
-func (s *summaries) judge(k summary.Key, epoch, sub int32, span summary.Span) (verdict summary.Verdict, ok bool) {
+func (s *summaries) judge(k summary.Key, epoch, bucket int32, span summary.Span) (verdict summary.Verdict, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []*summary.Summary
@@ -104,7 +102,7 @@ func (s *summaries) judge(k summary.Key, epoch, sub int32, span summary.Span) (v
 		}
 		all = append(all, current...)
 	}
-	verdict = summary.Judge(all, k.Committed, sub, span)
+	verdict = summary.Judge(all, k.Committed, bucket, span)
 	if plant.ForgottenStretch && verdict == summary.Empty && s.logs[k] == nil {
 		verdict = summary.Unknown
 	}
@@ -169,32 +167,32 @@ func (s *summaries) unchangedBelow(ctx context.Context, sum *summary.Summary, ep
 	return sum.LogStart, 0
 }
 
-// judge tells whether readers of an isolation level had records of a sub-index at deleted offsets, or returns the task that has to end
+// judge reports whether readers of an isolation level had records of a bucket at deleted offsets, or returns the task that has to end
 // first.
-func (f *Feed) judge(committed bool, sub int32, deleted summary.Span, now time.Time) (summary.Verdict, *task) {
-	k, epoch := f.key, f.bounds.epoch
+func (l *logCache) judge(committed bool, bucket int32, deleted summary.Span, now time.Time) (summary.Verdict, *task) {
+	k, epoch := l.key.Key, l.bounds.epoch
 	k.Committed = committed
-	if verdict, ok := f.of.summaries.judge(k, epoch, sub, deleted); ok {
+	if verdict, ok := l.cache.summaries.judge(k, epoch, bucket, deleted); ok {
 		return verdict, nil
 	}
-	if f.reconcile.holds(now) {
-		return summary.Unknown, f.reconcile
+	if l.reconcile.holds(now) {
+		return summary.Unknown, l.reconcile
 	}
-	f.reconcile = f.start(now, func(ctx context.Context, t *task) {
+	l.reconcile = l.start(now, func(ctx context.Context, t *task) {
 		code := int16(0)
 		for _, level := range bothLevels(k) {
 			if code == 0 {
-				code = f.of.summaries.reconcile(ctx, level, epoch)
+				code = l.cache.summaries.reconcile(ctx, level, epoch)
 			}
 		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		if code != 0 {
 			t.fail(code)
-		} else if f.reconcile == t {
-			f.reconcile = nil
+		} else if l.reconcile == t {
+			l.reconcile = nil
 		}
 		t.wake()
 	})
-	return summary.Unknown, f.reconcile
+	return summary.Unknown, l.reconcile
 }

@@ -4,18 +4,19 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Part is one virtual partition of a [Fetch].
+// Part is one partition of a [Fetch], as the client sees it.
 type Part struct {
 	// Topic and Partition are the names that the client uses, for log lines.
 	Topic     string
 	Partition int32
 	Bucket    fetch.Bucket
-	// Ranges selects the records of a Bucket with the zero Rule by their slots. The cache keeps the slice, and nobody changes it.
+	// Ranges selects the records of a Bucket with the zero Rule by their slots; at least one, and none is empty. The slice must not change.
 	Ranges []keyrange.Range
 	// FailOnDataLoss refuses an offset below the log start unless the deleted offsets are known to have had no record of the bucket.
 	FailOnDataLoss bool
@@ -29,9 +30,12 @@ type Part struct {
 
 	Result
 
-	feed *Feed
+	log *logCache
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
+	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.
+	scanned   position
+	scannedIn *bounds
 }
 
 // Result is the response for a [Part].
@@ -45,12 +49,14 @@ type Result struct {
 	High, LastStable, LogStart int64
 
 	after   int64    // the offset behind the last record
-	reached position // from after up to here the log has no record of the virtual partition
+	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
 	backlog bool     // the log goes on behind reached, and is being read
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
 	verifying time.Time
-	pinned    []*chunk // in which the records lie
+	pinned    []*segment        // in which the records lie
+	selected  []split.Selection // by pinned, until they are encoded
+	encoded   *region           // has the selected records
 }
 
 // limits says how much a part may take.
@@ -60,70 +66,107 @@ type limits struct {
 }
 
 // take fills in the result of a part from the cache. It does not wait: missing records and bounds are requested in the background, and the
-// fetch is told of the responses. false: the feed has been removed.
-func (f *Feed) take(fetch *Fetch, p *Part, limit limits, now time.Time) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.removed {
+// fetch is signalled when they arrive. false: the log has been removed from the cache.
+func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.removed {
 		return false
 	}
-	f.used = now
-	if !f.verified(now) {
-		p.Code = p.verify(f.requestBounds(now), fetch.news)
+	l.used = now
+	if !l.verified(now) {
+		p.Code = p.verify(l.requestBounds(now), f.signal)
 		return true
 	}
-	b, sub := f.bounds, p.Bucket.Index
+	b := l.bounds
 	if p.Code = b.refuses(p); p.Code != 0 {
 		return true
 	}
-	if p.reached = f.empty[sub].skip(p.reached); p.reached.offset < b.logStart && !f.passDeleted(fetch, p, sub, now) {
+	if p.scannedIn == b {
+		p.reached = p.scanned
+	}
+	if p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached); p.reached.offset < b.logStart && !l.passDeleted(f, p, now) {
 		return true
 	}
-	size := f.collect(p, sub, limit, now)
-	f.readers[sub].offset, f.readers[sub].at = p.reached.offset, now
-	if p.full {
-		f.readAhead(p.reached.offset, now)
-	} else if code := f.readOn(fetch, p, now); code != 0 && size == 0 {
+	l.collect(p, limit, now)
+	if p.Ranges != nil && p.Size == 0 {
+		p.scanned, p.scannedIn = p.reached, b
+	}
+	l.track(f.Reader, p, now)
+	if code := l.readOn(f, p, now); code != 0 && p.Size == 0 {
 		p.Code = code
 		return true
 	}
-	if p.full || p.backlog {
-		f.lag(now)
-	}
-	fresh := !b.asked.Before(fetch.arrived) || plant.StaleEnd
+	fresh := !b.requested.Before(f.arrived) || plant.StaleEnd
 	if !p.ended {
 		p.behind, p.ended = p.Offset < b.end, fresh
 	}
 	if !fresh && p.reached.offset >= b.end {
 		// Not even the records: an application that compares the last one with the high watermark would stop there.
-		f.unpin(p.pinned)
+		omit := p.Optional && p.Size == 0 && p.reached.offset <= b.high
+		p.unpinLocked()
 		p.clear()
-		p.Code = p.verify(f.requestBounds(now), fetch.news)
+		if p.Omit = omit; !omit {
+			p.Code = p.verify(l.requestBounds(now), f.signal)
+		}
 		return true
 	}
 	p.High, p.LastStable, p.LogStart = b.high, b.lastStable, b.logStart
 	return true
 }
 
-// clear empties the result.
+// clear empties a result that has no pins.
 func (p *Part) clear() {
 	p.Result = Result{Code: p.Refused, High: -1, LastStable: -1, LogStart: -1, after: p.Offset, reached: position{p.Offset, -1}}
 }
 
-// readOn has the log read behind the cached records, and returns the error of that read.
-func (f *Feed) readOn(fetch *Fetch, p *Part, now time.Time) (code int16) {
-	t := f.read(p.reached.offset, fetch.arrived, now)
-	if p.reached.offset > f.bounds.high {
-		return p.verify(t, fetch.news) // only the leader knows whether that is out of range
+// unpin releases the memory of a result.
+func (p *Part) unpin() {
+	if p.pinned != nil {
+		p.log.mu.Lock()
+		p.unpinLocked()
+		p.log.mu.Unlock()
 	}
-	code = t.await(fetch.news)
-	p.backlog = code == 0 && p.reached.offset < f.bounds.end
+	if p.encoded != nil {
+		p.log.cache.arena.free(p.encoded)
+		p.encoded, p.Records = nil, nil
+	}
+}
+
+func (p *Part) unpinLocked() {
+	for _, s := range p.pinned {
+		p.log.cache.unpin(s)
+	}
+	p.pinned, p.selected, p.Records = nil, nil, nil
+}
+
+// readOn has the log read behind the records of a result, and returns the error of the read for which the part waits.
+func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
+	bucket, offset := p.Bucket.Index, p.reached.offset
+	if offset >= l.bounds.end && !p.full {
+		t := l.load(bucket, offset, f.arrived, now)
+		if offset > l.bounds.high {
+			return p.verify(t, f.signal) // only the leader knows whether that is out of range
+		}
+		return t.awaitRecords(p, idlePart{f, bucket, p.Ranges})
+	}
+	// Each read brings at least one batch, and those of all parts may be more than the cache holds. The first parts go first.
+	_, takes := l.plan(anyOffsets)
+	admitted := f.readBudget > 0 && (p.Size == 0 || takes <= l.cache.share())
+	f.readBudget -= takes
+	switch {
+	case p.full && admitted:
+		l.readAhead(bucket, offset, now)
+	case admitted:
+		code = l.load(bucket, offset, f.arrived, now).await(f.signal)
+	}
+	p.backlog = code == 0 && !p.full
 	return code
 }
 
 // verify has the part wait for a task, and returns the task's error.
-func (p *Part) verify(t *task, news chan<- struct{}) int16 {
-	code := t.await(news)
+func (p *Part) verify(t *task, signal chan<- struct{}) int16 {
+	code := t.await(signal)
 	if code == 0 {
 		p.verifying = t.sent
 	}
@@ -144,44 +187,70 @@ func (b *bounds) refuses(p *Part) int16 {
 	return 0
 }
 
-// collect takes the cached batches of a sub-index from p.reached on, and returns their size.
-func (f *Feed) collect(p *Part, sub int32, limit limits, now time.Time) int {
+// collect takes the records in memory from p.reached on.
+func (l *logCache) collect(p *Part, limit limits, now time.Time) {
+	b := &l.buckets[p.Bucket.Index]
 	for {
-		c := f.find(p.reached.offset, now)
-		if c == nil {
-			return p.Size
+		s := b.find(p.reached.offset, l.readAfter(now))
+		if s == nil || s.memory == nil {
+			return
 		}
-		c.used = f.of.clock.Add(1)
-		batches, after, whole := from(&c.shares[sub], p.reached.offset, limit.bytes-p.Size, limit.first && p.Size == 0)
-		if len(batches) > 0 {
-			c.pins++
-			p.pinned, p.Records, p.Size = append(p.pinned, c), append(p.Records, batches), p.Size+len(batches)
-			p.after, p.reached = after, position{after, -1}
+		s.used = l.cache.clock.Add(1)
+		left := limits{limit.bytes - p.Size, limit.first && p.Size == 0}
+		if s.index != nil {
+			p.full = !p.selectFrom(s, left)
+		} else {
+			p.full = !p.takeFrom(s, left)
 		}
-		if p.full = !whole; p.full {
-			return p.Size
+		if p.full {
+			return
 		}
-		p.reached = f.empty[sub].skip(c.end())
+		p.reached = b.empty.skip(s.end())
 	}
 }
 
+// takeFrom adds the batches of a segment to a part's result, and reports whether none is left.
+func (p *Part) takeFrom(s *segment, limit limits) (whole bool) {
+	i := s.batchAt(p.reached.offset)
+	if p.Size > 0 && i < len(s.batches) && s.batches[i].First < p.after {
+		return false // two reads have merged these records differently; clients skip repeated ones only at the start of a response
+	}
+	start, end, after, whole := s.batchesFrom(i, limit)
+	if end > start {
+		p.Records = s.memory.appendRange(p.Records, start, end)
+		p.add(s, end-start, after)
+	}
+	return whole
+}
+
+// add notes size bytes of a segment's records in a result, which end before the offset after.
+func (p *Part) add(s *segment, size int, after int64) {
+	s.pins++
+	p.pinned, p.Size, p.after, p.reached = append(p.pinned, s), p.Size+size, after, position{after, -1}
+}
+
 // passDeleted decides on a fetch below the log start. It moves p.reached there and returns true, or the part has an error or waits.
-func (f *Feed) passDeleted(fetch *Fetch, p *Part, sub int32, now time.Time) bool {
-	deleted, start := summary.Span{From: p.reached.offset, To: f.bounds.logStart}, position{f.bounds.logStart, -1}
-	verdict, t := f.judge(f.key.Committed, sub, deleted, now)
+func (l *logCache) passDeleted(f *Fetch, p *Part, now time.Time) bool {
+	if l.key.indexed() { // there are no summaries of key ranges
+		p.Code = codeOutOfRange
+		return false
+	}
+	deleted, start := summary.Span{From: p.reached.offset, To: l.bounds.logStart}, position{l.bounds.logStart, -1}
+	b, r := &l.buckets[p.Bucket.Index], &l.readers[p.Bucket.Index]
+	verdict, t := l.judge(l.key.Committed, p.Bucket.Index, deleted, now)
 	switch {
 	case t != nil:
-		p.Code = p.verify(t, fetch.news)
+		p.Code = p.verify(t, f.signal)
 		return false
 	case verdict == summary.Empty:
-		f.empty[sub].add(stretch{deleted.From, start})
+		b.empty.add(stretch{deleted.From, start})
 	case verdict == summary.HasRecords || p.FailOnDataLoss:
 		p.Code = codeOutOfRange
 		return false
-	case f.readers[sub].unverified != p.Offset+1: // a client without markers repeats the fetch until it gets a record
-		f.readers[sub].unverified = p.Offset + 1
-		f.of.passedUnverified(p, deleted)
+	case r.unverified != p.Offset+1: // a client without markers repeats the fetch until it gets a record
+		r.unverified = p.Offset + 1
+		l.cache.passedUnverified(p, deleted)
 	}
-	p.reached = f.empty[sub].skip(start)
+	p.reached = b.empty.skip(start)
 	return true
 }

@@ -1,58 +1,99 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// failedFor is how long an error is told to all who need the same before the leader is asked again.
+// failedFor is how long all fetches that need a failed request get its error, before it is sent again.
 const failedFor = 250 * time.Millisecond
 
-// task is one request to Kafka in the background, or its failure. The feed's lock guards it.
+// task is one request in the background, or its failure. The lock of its logCache guards it.
 type task struct {
 	sent    time.Time
 	waiters map[chan<- struct{}]struct{}
 	code    int16
-	failed  time.Time // zero: under way
+	failed  time.Time // zero: in flight
+	// repeatAfter replaces failedFor. The task's own goroutine sets it, before it fails.
+	repeatAfter time.Duration
+
+	// Of a read:
+	wanted map[int32]bool     // the buckets for which it was begun or joined
+	idle   map[*Part]idlePart // parts at the end of the log; the key is only compared
+}
+
+// idlePart is a part that waits for a record at the end of a log.
+type idlePart struct {
+	fetch  *Fetch
+	bucket int32
+	ranges []keyrange.Range
 }
 
 // start runs a task in the background. After Close the task has failed at once.
-func (f *Feed) start(now time.Time, run func(context.Context, *task)) *task {
+func (l *logCache) start(now time.Time, run func(context.Context, *task)) *task {
 	t := &task{sent: now}
-	if !f.of.start(func(ctx context.Context) { run(ctx, t) }) {
+	if !l.cache.start(func(ctx context.Context) { run(ctx, t) }) {
 		t.fail(codeUnknown)
 	}
 	return t
 }
 
-// holds tells whether a task, which may be nil, is under way or has just failed.
+// holds reports whether a task, which may be nil, is in flight or has just failed.
 func (t *task) holds(now time.Time) bool {
-	return t != nil && (t.failed.IsZero() || now.Sub(t.failed) < failedFor)
+	return t != nil && (t.failed.IsZero() || now.Sub(t.failed) < cmp.Or(t.repeatAfter, failedFor))
 }
 
-// await has news told of the end of the task, or returns its error. news must have room for one; nil: nobody waits.
-func (t *task) await(news chan<- struct{}) (code int16) {
-	if t.code == 0 && news != nil {
+func (t *task) want(bucket int32) {
+	if t.wanted == nil {
+		t.wanted = make(map[int32]bool)
+	}
+	t.wanted[bucket] = true
+}
+
+// await has a channel with a capacity of one signalled at the end of the task, or returns the task's error.
+func (t *task) await(signal chan<- struct{}) (code int16) {
+	if t.code == 0 {
 		if t.waiters == nil {
 			t.waiters = make(map[chan<- struct{}]struct{})
 		}
-		t.waiters[news] = struct{}{}
+		t.waiters[signal] = struct{}{}
+	}
+	return t.code
+}
+
+// awaitRecords is await for a part that need not be woken by the records of others.
+func (t *task) awaitRecords(p *Part, w idlePart) (code int16) {
+	if t.code == 0 {
+		if t.idle == nil {
+			t.idle = make(map[*Part]idlePart)
+		}
+		t.idle[p] = w
 	}
 	return t.code
 }
 
 func (t *task) fail(code int16) { t.code, t.failed = code, time.Now() }
 
-// wake tells the waiters of a task, which may be nil.
+// wake signals the waiters of a task, which may be nil.
 func (t *task) wake() {
 	if t == nil {
 		return
 	}
-	for news := range t.waiters {
-		select {
-		case news <- struct{}{}:
-		default: // it was told already
-		}
+	for signal := range t.waiters {
+		notify(signal)
 	}
-	t.waiters = nil
+	for _, w := range t.idle {
+		notify(w.fetch.signal)
+	}
+	t.waiters, t.idle = nil, nil
+}
+
+func notify(signal chan<- struct{}) {
+	select {
+	case signal <- struct{}{}:
+	default: // it is signalled already
+	}
 }

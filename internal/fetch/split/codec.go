@@ -44,115 +44,131 @@ func (c codec) String() string {
 	return "codec " + strconv.Itoa(int(c))
 }
 
-// maxRecords is how many bytes of records a batch may decompress to. Producers bound a batch by what it has uncompressed, a megabyte
-// if they are not told otherwise; this leaves room for those that are, and keeps a few hostile bytes from taking all memory.
-const maxRecords = 256 << 20
-
 var errUnknownCodec = errors.New("there is no such codec")
 
-var errTooLarge = errors.New("they decompress to more than a batch may hold")
+var errNoSpace = errors.New("the records do not fit into the buffer")
 
-// codecs holds the state that compression and decompression reuse. What a batch needs first is made when it comes.
-type codecs struct {
-	most       int // bytes that a batch may decompress to: maxRecords, or less in tests
-	source     bytes.Reader
-	gzipReader gzip.Reader
-	gzipWriter *gzip.Writer
-	gzipOut    bytes.Buffer
-	lz4Writer  *lz4.Compressor
-	zstdReader *zstd.Decoder
-	zstdWriter *zstd.Encoder
+// zstdSlack is the end of a large buffer that is kept free. The decoder checks its limit after each block, and would copy the whole
+// buffer to the heap for a block that does not fit.
+const zstdSlack = 256 << 10
+
+// decoder holds the state that decompression reuses. The zero value is ready.
+type decoder struct {
+	source bytes.Reader
+	gzip   gzip.Reader
+	zstd   *zstd.Decoder
 }
 
-// decompress appends the records that src holds to dst. Where a codec has checksums of its own that can be left alone, they are: the
-// batch has one over the same bytes.
-func (c *codecs) decompress(dst, src []byte, with codec) ([]byte, error) {
+// decompress appends the records that src holds to dst, within its capacity, or returns errNoSpace. A codec's own checksums are skipped
+// where possible: the batch has one over the same bytes.
+func (d *decoder) decompress(dst, src []byte, with codec) ([]byte, error) {
 	switch with {
-	case codecNone:
-		return append(dst, src...), nil
 	case codecGzip:
-		return c.gunzip(dst, src)
+		return d.gunzip(dst, src)
 	case codecSnappy:
-		return c.unsnappy(dst, src)
+		return unsnappy(dst, src)
 	case codecLZ4:
-		return c.unlz4(dst, src)
+		return unlz4(dst, src)
 	case codecZstd:
-		if c.zstdReader == nil {
-			var err error
-			c.zstdReader, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(c.most)), zstd.IgnoreChecksum(true))
-			if err != nil {
-				return dst, err
-			}
-		}
-		records, err := c.zstdReader.DecodeAll(src, dst)
-		if errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-			err = errTooLarge
-		}
-		return records, err
-	default:
-		return dst, errUnknownCodec
+		return d.unzstd(dst, src)
+	case codecNone:
 	}
+	return dst, errUnknownCodec
 }
 
-func (c *codecs) gunzip(dst, src []byte) ([]byte, error) {
-	c.source.Reset(src)
-	defer c.source.Reset(nil) // the caller's memory is not kept
-	if err := c.gzipReader.Reset(&c.source); err != nil {
+func (d *decoder) unzstd(dst, src []byte) (out []byte, err error) {
+	reader, limit, large := d.zstd, MaxBatchBytes, cap(dst) > ScratchBytes
+	if large {
+		limit = cap(dst) - zstdSlack
+	}
+	if reader == nil || large {
+		reader, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)),
+			zstd.WithDecodeAllCapLimit(true), zstd.IgnoreChecksum(true))
+		if err != nil {
+			return dst, err
+		}
+		if !large {
+			d.zstd = reader
+		}
+	}
+	out, err = reader.DecodeAll(src, dst)
+	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) ||
+		err != nil && len(out) > cap(dst)-zstdSlack { // a block that does not fit may be reported as damaged
+		return dst, errNoSpace
+	}
+	return out, err
+}
+
+func (d *decoder) gunzip(dst, src []byte) ([]byte, error) {
+	d.source.Reset(src)
+	defer d.source.Reset(nil) // the caller's memory is not kept
+	if err := d.gzip.Reset(&d.source); err != nil {
 		return dst, err
 	}
-	for {
-		dst = slices.Grow(dst, 512)
-		n, err := c.gzipReader.Read(dst[len(dst):cap(dst)])
-		dst = dst[:len(dst)+n]
-		switch {
-		case len(dst) > c.most:
-			return dst, errTooLarge
-		case errors.Is(err, io.EOF):
+	for len(dst) < cap(dst) {
+		n, err := d.gzip.Read(dst[len(dst):cap(dst)])
+		if dst = dst[:len(dst)+n]; errors.Is(err, io.EOF) {
 			return dst, nil
-		case err != nil:
+		} else if err != nil {
 			return dst, err
 		}
 	}
+	return dst, errNoSpace
 }
 
-// compress appends the records to dst, compressed with the given codec at the level that costs least.
-func (c *codecs) compress(dst, records []byte, with codec) ([]byte, error) {
+// compressor holds the state that compression reuses. The zero value is ready.
+type compressor struct {
+	gzip    *gzip.Writer
+	gzipOut bytes.Buffer
+	lz4     *lz4.Compressor
+	zstd    *zstd.Encoder
+}
+
+// compress appends the records to dst, compressed at the level that costs least, and reports whether that has made them smaller.
+// If a codec fails, the records are sent uncompressed.
+func (c *compressor) compress(dst, records []byte, with codec) (out []byte, smaller bool) {
+	var err error
 	switch with {
-	case codecNone:
-		return append(dst, records...), nil
 	case codecGzip:
-		if c.gzipWriter == nil {
-			var err error
-			if c.gzipWriter, err = gzip.NewWriterLevel(nil, gzip.BestSpeed); err != nil {
-				return dst, err
-			}
-		}
-		c.gzipOut = *bytes.NewBuffer(dst)
-		c.gzipWriter.Reset(&c.gzipOut)
-		if _, err := c.gzipWriter.Write(records); err != nil {
+		out, err = c.appendGzip(dst, records)
+	case codecSnappy:
+		out = slices.Grow(dst, s2.MaxEncodedLen(len(records)))
+		out = out[:len(dst)+len(s2.EncodeSnappy(out[len(dst):cap(out)], records))]
+	case codecLZ4:
+		out, err = c.appendLZ4(dst, records)
+	case codecZstd:
+		out, err = c.appendZstd(dst, records)
+	case codecNone:
+		return dst, false
+	}
+	return out, err == nil && len(out)-len(dst) < len(records)
+}
+
+func (c *compressor) appendGzip(dst, records []byte) (out []byte, err error) {
+	if c.gzip == nil {
+		if c.gzip, err = gzip.NewWriterLevel(nil, gzip.BestSpeed); err != nil {
 			return dst, err
 		}
-		err := c.gzipWriter.Close()
-		return c.gzipOut.Bytes(), err
-	case codecSnappy:
-		dst = slices.Grow(dst, s2.MaxEncodedLen(len(records)))
-		block := s2.EncodeSnappy(dst[len(dst):cap(dst)], records)
-		return dst[:len(dst)+len(block)], nil
-	case codecLZ4:
-		return c.lz4(dst, records)
-	case codecZstd:
-		if c.zstdWriter == nil {
-			var err error
-			c.zstdWriter, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
-				zstd.WithWindowSize(128<<10), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true))
-			if err != nil {
-				return dst, err
-			}
-		}
-		return c.zstdWriter.EncodeAll(records, dst), nil
-	default:
-		return dst, errUnknownCodec
 	}
+	c.gzipOut = *bytes.NewBuffer(dst)
+	defer func() { c.gzipOut = bytes.Buffer{} }()
+	c.gzip.Reset(&c.gzipOut)
+	if _, err := c.gzip.Write(records); err != nil {
+		return dst, err
+	}
+	err = c.gzip.Close()
+	return c.gzipOut.Bytes(), err
+}
+
+func (c *compressor) appendZstd(dst, records []byte) (out []byte, err error) {
+	if c.zstd == nil {
+		c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
+			zstd.WithWindowSize(128<<10), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true))
+		if err != nil {
+			return dst, err
+		}
+	}
+	return c.zstd.EncodeAll(records, dst), nil
 }
 
 // xerialMagic begins the framing of snappy-java, which Kafka's Java clients write: 8 bytes of versions follow, and then blocks, each after
@@ -161,9 +177,9 @@ var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const xerialHeader = 16
 
-func (c *codecs) unsnappy(dst, src []byte) ([]byte, error) {
+func unsnappy(dst, src []byte) ([]byte, error) {
 	if !bytes.HasPrefix(src, xerialMagic) {
-		return c.unsnappyBlock(dst, src)
+		return unsnappyBlock(dst, src)
 	}
 	for len(src) > 0 {
 		if bytes.HasPrefix(src, xerialMagic) { // snappy-java reads streams one after another as one
@@ -178,7 +194,7 @@ func (c *codecs) unsnappy(dst, src []byte) ([]byte, error) {
 		}
 		end := 4 + int(binary.BigEndian.Uint32(src))
 		var err error
-		if dst, err = c.unsnappyBlock(dst, src[4:end]); err != nil {
+		if dst, err = unsnappyBlock(dst, src[4:end]); err != nil {
 			return dst, err
 		}
 		src = src[end:]
@@ -186,19 +202,18 @@ func (c *codecs) unsnappy(dst, src []byte) ([]byte, error) {
 	return dst, nil
 }
 
-func (c *codecs) unsnappyBlock(dst, src []byte) ([]byte, error) {
+func unsnappyBlock(dst, src []byte) ([]byte, error) {
 	// An element of three bytes makes at most 64.
 	const most = 22
 	n, err := s2.DecodedLen(src)
 	switch {
 	case err != nil:
 		return dst, err
-	case n > c.most-len(dst):
-		return dst, errTooLarge
 	case n > most*len(src):
 		return dst, fmt.Errorf("a snappy block of %d bytes claims to hold %d", len(src), n)
+	case n > cap(dst)-len(dst):
+		return dst, errNoSpace
 	}
-	dst = slices.Grow(dst, n)
 	if _, err := s2.Decode(dst[len(dst):len(dst)+n], src); err != nil {
 		return dst, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDecompressionIsBounded: what a batch claims to hold is not believed, and what it really holds has a bound.
+// TestDecompressionIsBounded: the size that a batch claims is not believed, and its real size has a bound.
 func TestDecompressionIsBounded(t *testing.T) {
 	// A zstd frame without checksum, of blocks that each repeat a byte 128 KiB times.
 	bomb := []byte{0x28, 0xB5, 0x2F, 0xFD, 0x00, 0x48}
@@ -24,17 +24,17 @@ func TestDecompressionIsBounded(t *testing.T) {
 		data []byte
 		says string
 	}{
-		{"gzip", codecGzip, bombOf(packers[1]), "more than a batch may hold"},
-		{"lz4", codecLZ4, bombOf(packers[5]), "more than a batch may hold"},
-		{"snappy of Java", codecSnappy, bombOf(packers[3]), "more than a batch may hold"},
-		{"zstd", codecZstd, bomb, "more than a batch may hold"},
-		{"zstd that claims a size", codecZstd, []byte{0x28, 0xB5, 0x2F, 0xFD, 0xE0, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0}, "more than a batch may hold"},
-		{"snappy that claims a size", codecSnappy, append(claim, 0, 'x'), "more than a batch may hold"},
+		{"gzip", codecGzip, bombOf(packers[1]), "do not fit"},
+		{"lz4", codecLZ4, bombOf(packers[5]), "do not fit"},
+		{"snappy of Java", codecSnappy, bombOf(packers[3]), "do not fit"},
+		{"zstd", codecZstd, bomb, "do not fit"},
+		{"zstd that claims a size", codecZstd, []byte{0x28, 0xB5, 0x2F, 0xFD, 0xE0, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0}, "do not fit"},
+		{"snappy that claims a size", codecSnappy, append(claim, 0, 'x'), "claims to hold"},
 		{"snappy that claims less", codecSnappy, append(binary.AppendUvarint(nil, 1000), 0, 'x'), "claims to hold 1000"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := codecs{most: 1 << 20}
-			_, err := c.decompress(nil, tt.data, tt.with)
+			var c decoder
+			_, err := c.decompress(make([]byte, 0, 1<<20), tt.data, tt.with)
 			require.ErrorContains(t, err, tt.says)
 		})
 	}
@@ -47,36 +47,36 @@ func TestLinkedLZ4Blocks(t *testing.T) {
 	block := append([]byte{0x04, 12, 0}, append([]byte{0x50}, "12345"...)...) // 8 bytes from 12 before, then 5 of its own
 	frame = append(binary.LittleEndian.AppendUint32(frame, uint32(len(block))), block...)
 	frame = append(frame, 0, 0, 0, 0)
-	c := codecs{most: maxRecords}
-	got, err := c.decompress([]byte("before"), frame, codecLZ4)
+	var c decoder
+	got, err := c.decompress(append(make([]byte, 0, 100), "before"...), frame, codecLZ4)
 	require.NoError(t, err)
 	require.Equal(t, "beforeabcdefghijklabcdefgh12345", string(got))
 	for n := range frame {
-		_, err := c.decompress(nil, frame[:n], codecLZ4)
+		_, err := c.decompress(make([]byte, 0, 1<<20), frame[:n], codecLZ4)
 		require.Error(t, err)
 	}
 }
 
 // TestSnappyStreamsOneAfterAnother: snappy-java reads them as one.
 func TestSnappyStreamsOneAfterAnother(t *testing.T) {
-	c := codecs{most: maxRecords}
+	var c decoder
 	two := append(xerial.Encode(nil, []byte("one")), xerial.Encode(nil, []byte("two"))...)
-	got, err := c.decompress(nil, two, codecSnappy)
+	got, err := c.decompress(make([]byte, 0, 1<<20), two, codecSnappy)
 	require.NoError(t, err)
 	require.Equal(t, "onetwo", string(got))
-	_, err = c.decompress(nil, two[:len(two)-1], codecSnappy)
+	_, err = c.decompress(make([]byte, 0, 1<<20), two[:len(two)-1], codecSnappy)
 	require.Error(t, err)
 }
 
-// TestCompressedAgain also has what does not compress, and more than one block.
+// TestCompressedAgain also has incompressible bytes, and more than one block.
 func TestCompressedAgain(t *testing.T) {
-	c := codecs{most: maxRecords}
+	var c decoder
 	for _, data := range [][]byte{nil, []byte("x"), bytes.Repeat([]byte(words), 3000), append([]byte("0123456789abcdef"), lz4Header...)} {
-		for with := codecNone; with <= codecZstd; with++ {
-			packed, err := c.compress([]byte("before"), data, with)
-			require.NoError(t, err)
+		for with := codecGzip; with <= codecZstd; with++ {
+			packed, smaller := new(compressor).compress([]byte("before"), data, with)
+			require.Equal(t, len(data) > 100, smaller)
 			require.Equal(t, "before", string(packed[:6]))
-			got, err := c.decompress(nil, packed[6:], with)
+			got, err := c.decompress(make([]byte, 0, 1<<20), packed[6:], with)
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(data, got), "codec %d", with)
 		}

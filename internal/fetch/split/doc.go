@@ -1,12 +1,14 @@
-// Package split divides the record batches of a real partition among the virtual partitions of a view.
+// Package split divides the record batches of a real partition by key.
 //
-// A [Splitter] takes a record set as Kafka's Fetch answer has it and makes a [Share] for each sub-index that [view.Sub] knows: batches
-// that keep the offsets, timestamps and producer of the batch that they come from, with those of its records that belong to the
-// share, copied byte for byte. Nothing beyond a record's key is decoded. A batch of which a share has nothing is left out of it, so
-// that its offsets have holes, as those of a compacted topic have.
+// A [Splitter] decompresses a record set, a chunk at a time, and hashes each key once. A chunk then takes one of two forms:
+//   - Under a [fetch.Rule], [Splitter.Bucket] encodes the finished batches of each bucket. They serve any number of readers without a
+//     copy, and can be freed bucket by bucket.
+//   - Without a rule, [Splitter.Index] keeps the records beside their slots, and an [Encoder] selects a reader's key ranges at each
+//     fetch. Ranges can change without a new read.
 //
-// A batch is answered uncompressed unless it was compressed so well that this would multiply the traffic, or make a large share larger than the batch;
-// then each share is compressed again with the codec of the batch, and never with another one, since not every client has every codec.
+// In both forms the records of consecutive batches are merged, and then compressed once with the codec that they had, never with another
+// one, since not every client has every codec. Offsets, timestamps, keys, values and headers are unchanged. The offsets have holes, as
+// those of a compacted topic have, and a batch ends at its last record.
 //
 // The package holds no goroutine, clock or I/O.
 package split

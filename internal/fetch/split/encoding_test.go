@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // The encoder and the decoder of these tests are those of a client; they share no code with the package.
@@ -105,7 +107,7 @@ func checksummed(b []byte) []byte {
 
 // decoded is a batch as a client sees it.
 type decoded struct {
-	kmsg.RecordBatch          // without what differs between a batch and its shares: Length, CRC, NumRecords, Records and the codec
+	kmsg.RecordBatch          // without what differs between a batch and its parts: Length, CRC, NumRecords, Records and the codec
 	codec            int16    //
 	records          [][]byte // each with its length
 	parsed           []kmsg.Record
@@ -152,7 +154,7 @@ const words = "the quick brown fox jumps over a lazy dog and comes to an end whe
 
 // randomRecord returns a record whose value compresses about 2:1, or very well.
 func randomRecord(random *rand.Rand, delta int32, size int, dull bool) kmsg.Record {
-	r := kmsg.Record{OffsetDelta: delta, TimestampDelta64: random.Int64N(1 << random.IntN(40))}
+	r := kmsg.Record{OffsetDelta: delta, TimestampDelta64: random.Int64N(1<<random.IntN(34)) - 100}
 	switch random.IntN(8) {
 	case 0: // a null key
 	case 1:
@@ -180,12 +182,13 @@ func randomRecord(random *rand.Rand, delta int32, size int, dull bool) kmsg.Reco
 // too, as compaction leaves them.
 func randomBatch(random *rand.Rand, dst []byte, base int64, p packer) ([]byte, int64) {
 	b := kmsg.RecordBatch{
-		FirstOffset: base, PartitionLeaderEpoch: random.Int32N(99), ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		FirstTimestamp: random.Int64N(1 << 41), MaxTimestamp: random.Int64N(1 << 41),
+		FirstOffset: base, PartitionLeaderEpoch: random.Int32N(5) / 4, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+		FirstTimestamp: 1<<40 + random.Int64N(1<<20), MaxTimestamp: 1<<40 + random.Int64N(2),
 		Attributes: int16(random.IntN(2))<<3 | int16(random.IntN(8)/7)<<6, // log append time, delete horizon
 	}
 	if random.IntN(2) == 0 {
-		b.ProducerID, b.ProducerEpoch, b.FirstSequence = random.Int64N(1<<40), int16(random.IntN(1<<15)), random.Int32()
+		b.ProducerID, b.ProducerEpoch, b.FirstSequence = random.Int64N(2), int16(random.IntN(2)), random.Int32()
+		b.Attributes |= int16(random.IntN(2)) << 4 // transactional
 	}
 	dull, size := random.IntN(3) == 0, random.IntN(1000)
 	var records []kmsg.Record
@@ -201,30 +204,75 @@ func randomBatch(random *rand.Rand, dst []byte, base int64, p packer) ([]byte, i
 	return encodeBatch(dst, b, p, records...), base + int64(b.LastOffsetDelta) + 1
 }
 
-// Split divides a whole record set and puts the chunks together.
-func (s *Splitter) Split(records []byte, aborted []Aborted) (Chunk, error) {
-	s.Begin(records, aborted, 0)
-	all := Chunk{Aborted: -1, Shares: make([]Share, s.factor)}
-	for first := true; ; first = false {
-		c, err := s.Next(func(size int) []byte { return make([]byte, size) })
-		if first {
-			all.First = c.First
-		}
-		if c.Next > c.First {
-			all.Next = c.Next
-		}
-		all.Transactional = all.Transactional || c.Transactional
-		all.Aborted = max(all.Aborted, c.Aborted)
-		for i, share := range c.Shares {
-			to := &all.Shares[i]
-			for _, b := range share.Batches {
-				b.End += int32(len(to.Bytes))
-				to.Batches = append(to.Batches, b)
+// seen is a record as a client sees it.
+type seen struct {
+	offset, timestamp int64
+	key, value        []byte
+	headers           []kmsg.Header
+	epoch             int32
+	attributes        int16 // timestamp type and transactional
+	producer          int64 // of a transaction
+}
+
+func recordsOf(batches ...decoded) (all []seen) {
+	for _, b := range batches {
+		for _, r := range b.parsed {
+			s := seen{
+				offset: b.FirstOffset + int64(r.OffsetDelta), timestamp: b.FirstTimestamp + r.TimestampDelta64, key: r.Key, value: r.Value,
+				headers: r.Headers, epoch: b.PartitionLeaderEpoch, attributes: b.Attributes & 0x38,
 			}
-			to.Bytes = append(to.Bytes, share.Bytes...)
+			if b.Attributes&0x08 != 0 {
+				s.timestamp = b.MaxTimestamp
+			}
+			if b.Attributes&0x10 != 0 {
+				s.producer = b.ProducerID
+			}
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// result is all chunks of a record set together.
+type result struct {
+	first, next int64
+	chunks      []Chunk
+	buckets     [][]byte
+	runs        []Run
+}
+
+// divide splits a record set by its rule.
+func divide(t testing.TB, s *Splitter, in Input, how Encoding) (all result, err error) {
+	s.Begin(in)
+	all.buckets = make([][]byte, in.Rule.Factor)
+	for {
+		c, err := s.Next()
+		if c.Next > c.First {
+			all.chunks, all.runs = append(all.chunks, c), s.AppendRuns(all.runs)
+			all.first, all.next = all.chunks[0].First, c.Next
+		}
+		for bucket := range in.Rule.Factor {
+			all.buckets[bucket] = append(all.buckets[bucket], joined(t, s.Bucket(bucket, 0, how))...)
 		}
 		if err != nil || c.Next == c.First {
 			return all, err
 		}
 	}
+}
+
+// joined returns the bytes of an output, and checks its list of batches against them.
+func joined(t testing.TB, out Output) []byte {
+	set, at := bytes.Join(out.Pieces, nil), int32(0)
+	for _, want := range out.Batches {
+		b := set[at:]
+		at += 12 + int32(binary.BigEndian.Uint32(b[8:]))
+		first := int64(binary.BigEndian.Uint64(b))
+		require.Equal(t, want, Batch{First: first, Last: first + int64(binary.BigEndian.Uint32(b[23:])), End: at})
+	}
+	require.Len(t, set, out.Size())
+	return set
+}
+
+func rule(partitions, factor int32) fetch.Rule {
+	return fetch.Rule{Partitions: partitions, Factor: factor}
 }

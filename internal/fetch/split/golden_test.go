@@ -1,6 +1,7 @@
 package split
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,37 +21,30 @@ func TestBatchesOfRealClients(t *testing.T) {
 			client, kind, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".bin"), "-")
 			set, err := os.ReadFile(file)
 			require.NoError(t, err)
-			s := New(3, 4)
+			s := new(Splitter)
 			if kind == "transactions" {
-				c, err := s.Split(set, []Aborted{{ProducerID: 1, FirstOffset: 0}})
+				got, err := divide(t, s, Input{Records: set, Aborted: []Aborted{{ProducerID: 1, FirstOffset: 0}}, Rule: rule(3, 4)}, Encoding{})
 				require.NoError(t, err)
-				require.True(t, c.Transactional)
-				require.Equal(t, []int64{0, 6}, []int64{c.First, c.Next})
+				require.Equal(t, []int64{0, 6}, []int64{got.first, got.next})
 				var offsets []int64
-				for _, share := range c.Shares {
-					for _, b := range decode(t, share.Bytes) {
-						for _, r := range b.parsed {
-							offsets = append(offsets, b.FirstOffset+int64(r.OffsetDelta))
-						}
-					}
+				for _, r := range recordsOf(decode(t, bytes.Join(got.buckets, nil))...) {
+					offsets = append(offsets, r.offset)
 				}
 				require.ElementsMatch(t, []int64{3, 4}, offsets)
 				return
 			}
-			checkSplit(t, s, set)
+			got := checkSplit(t, s, set, rule(3, 4))
 			records, kinds := 0, map[string]bool{}
 			for _, b := range decode(t, set) {
 				records += len(b.records)
 				kinds[codec(b.codec).String()] = true
 			}
-			c, err := s.Split(set, nil)
-			require.NoError(t, err)
 			if client == "java" {
 				require.Equal(t, 50+30+30, records)
-				require.Equal(t, int64(300), c.Next)
+				require.Equal(t, int64(300), got.next)
 			} else {
 				require.Equal(t, 150, records)
-				require.Equal(t, int64(150), c.Next)
+				require.Equal(t, int64(150), got.next)
 			}
 			if kind != "none" {
 				require.True(t, kinds[kind])

@@ -1,13 +1,11 @@
 package split
 
-import "encoding/binary"
-
 // EachKey calls visit for each record in the first batch of set, with the newest timestamp of that batch in Unix milliseconds. The key is
 // nil for a null key, and valid only during the call. Control batches have no keys.
 //
 // It returns the rest of set and the offset after the batch; after is 0 if set has no whole batch. The error is an [*Error].
 func (s *Splitter) EachKey(set []byte, visit func(key []byte, offset, timestamp int64)) (rest []byte, after int64, err error) {
-	defer s.reset()
+	s.Begin(Input{})
 	b, err := cut(set)
 	if err == nil && b == nil {
 		return nil, 0, nil
@@ -16,24 +14,23 @@ func (s *Splitter) EachKey(set []byte, visit func(key []byte, offset, timestamp 
 		err = s.visitKeys(b, visit)
 	}
 	if err != nil {
-		return nil, 0, &Error{Base: baseOffset(set), Err: err}
+		return nil, 0, errorAt(set, err)
 	}
 	return set[len(b):], b.last() + 1, nil
 }
 
 func (s *Splitter) visitKeys(b batch, visit func(key []byte, offset, timestamp int64)) error {
-	records, err := s.codecs.decompress(s.plain, b[headerSize:], b.codec())
+	records, err := s.decompress(b, true)
 	if err != nil {
 		return err
 	}
-	s.plain = records
-	timestamp := int64(binary.BigEndian.Uint64(b[maxTimeAt:]))
+	h := b.header()
 	for range b.count() {
 		r, err := next(records)
 		if err != nil {
 			return err
 		}
-		visit(r.key, b.base()+r.delta, timestamp)
+		visit(r.key, h.base+r.delta, h.maxTime)
 		records = records[r.size:]
 	}
 	return nil

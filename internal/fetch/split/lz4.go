@@ -35,8 +35,8 @@ const (
 // last byte is the checksum of the two before.
 var lz4Header = []byte{0x04, 0x22, 0x4D, 0x18, lz4Version | lz4Independent, 0x40, 0x82}
 
-// unlz4 appends what the first frame of src holds to dst. As in Kafka's clients, what follows the frame does not count.
-func (c *codecs) unlz4(dst, src []byte) ([]byte, error) {
+// unlz4 appends the content of the first frame of src to dst. As in Kafka's clients, bytes behind the frame are ignored.
+func unlz4(dst, src []byte) ([]byte, error) {
 	if len(src) < len(lz4Header) {
 		return dst, io.ErrUnexpectedEOF
 	}
@@ -80,37 +80,43 @@ func (c *codecs) unlz4(dst, src []byte) ([]byte, error) {
 			if n > blockSize {
 				return dst, fmt.Errorf("an LZ4 block has %d bytes in a frame of %d", n, blockSize)
 			}
+			if n > cap(dst)-len(dst) {
+				return dst, errNoSpace
+			}
 			dst = append(dst, block...)
 		} else {
-			room := min(blockSize, 255*n) // a byte makes at most 255
-			dst = slices.Grow(dst, room)
+			most := min(blockSize, 255*n) // a byte makes at most 255
+			space := min(most, cap(dst)-len(dst))
+			if space == 0 { // the library's assembly takes no empty buffer
+				return dst, errNoSpace
+			}
 			var before []byte
 			if flags&lz4Independent == 0 {
 				before = dst[max(start, len(dst)-lz4Window):]
 			}
-			n, err := lz4.UncompressBlockWithDict(block, dst[len(dst):len(dst)+room], before)
+			n, err := lz4.UncompressBlockWithDict(block, dst[len(dst):len(dst)+space], before)
+			if err != nil && space < most {
+				return dst, errNoSpace // the library has one error for this and for damage
+			}
 			if err != nil {
 				return dst, err
 			}
 			dst = dst[:len(dst)+n]
 		}
-		if len(dst)-start > c.most {
-			return dst, errTooLarge
-		}
 	}
 }
 
-// lz4 appends the records to dst as a frame.
-func (c *codecs) lz4(dst, records []byte) ([]byte, error) {
-	if c.lz4Writer == nil {
-		c.lz4Writer = new(lz4.Compressor)
+// appendLZ4 appends the records to dst as a frame.
+func (c *compressor) appendLZ4(dst, records []byte) ([]byte, error) {
+	if c.lz4 == nil {
+		c.lz4 = new(lz4.Compressor)
 	}
 	dst = append(dst, lz4Header...)
 	for block := range slices.Chunk(records, lz4BlockSize) {
 		at := len(dst)
 		dst = slices.Grow(dst, 4+len(block))
 		// Without room for more bytes than the block has, the compressor gives up on what does not get smaller.
-		n, err := c.lz4Writer.CompressBlock(block, dst[at+4:at+4+len(block)])
+		n, err := c.lz4.CompressBlock(block, dst[at+4:at+4+len(block)])
 		if err != nil {
 			return dst, err
 		}

@@ -5,16 +5,18 @@ import (
 	"errors"
 )
 
-// record is what a record says up to its key.
+// record is the fields of a record up to its key.
 type record struct {
-	size  int    // bytes, its own length included
-	delta int64  // offset after that of the batch
-	key   []byte // nil: null
+	size      int   // bytes, its own length included
+	body      int   // index at which the length of the key begins
+	delta     int64 // of its offset from the batch's
+	timeDelta int64
+	key       []byte // nil: null
 }
 
 var errRecord = errors.New("a record in it is broken")
 
-// next reads the first of the records: length, attributes, timestamp, offset and key. What follows the key is not looked at.
+// next reads the first of the records: length, attributes, timestamp, offset and key. The value and the headers are not decoded.
 func next(records []byte) (r record, err error) {
 	length, at := varint(records, 0)
 	if at < 0 || length < 0 || length > int64(len(records)-at) {
@@ -23,12 +25,13 @@ func next(records []byte) (r record, err error) {
 	r.size = at + int(length)
 	records = records[:r.size]
 	at++ // attributes: none is in use
-	if _, at = varint(records, at); at < 0 {
+	if r.timeDelta, at = varint(records, at); at < 0 {
 		return r, errRecord
 	}
 	if r.delta, at = varint(records, at); at < 0 {
 		return r, errRecord
 	}
+	r.body = at
 	size, at := varint(records, at)
 	if at < 0 || size > int64(len(records)-at) {
 		return r, errRecord

@@ -1,171 +1,294 @@
 package split
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"math"
 
-const (
-	// wellCompressed is how many times larger the records of a batch are than what came over the network, from which on the shares
-	// are compressed again. Below it, the copies cost less than the compression.
-	wellCompressed = 4
-	// largePart is the size in bytes above which a part must not be larger than the whole batch was in Kafka: a client whose limits
-	// fit the topic's batches could never receive it.
-	largePart = 256 << 10
-	// portion is how many bytes of records Next divides at a time, and the rest of the batch that goes over it: little enough to stay in
-	// the processor's cache between decompression and copy.
-	portion = 512 << 10
-	// maxKept is how many bytes a buffer of a Splitter may have that is used again.
-	maxKept = 16 << 20
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Chunk is what Next made of some batches.
+// A chunk has about one full batch for each bucket, within these bounds on its uncompressed records. A small one stays in the processor's
+// cache between decompression and encoding.
+const (
+	minChunkBytes   = 512 << 10
+	maxChunkBytes   = 4 << 20
+	maxChunkRecords = 32 << 10
+)
+
+// Input is a record set as a Fetch response has it, and the way to divide it.
+type Input struct {
+	// Records has batches of magic 2, and must not change until the next Begin. A last batch that is cut off is left out, as are control
+	// batches.
+	Records []byte
+	// Aborted is the response's list for read_committed, in any order. The records of these transactions are left out.
+	Aborted []Aborted
+	// LogStart leaves out the records below it: Kafka sends the batch whole in which the log starts.
+	LogStart int64
+	Rule     fetch.Rule
+	// MaxBatch is the most bytes of uncompressed records that a batch may have; 0: [MaxBatchBytes].
+	MaxBatch int
+	// Borrow returns an empty buffer with a capacity of at least size bytes, for a batch above [ScratchBytes]. Each call ends the use of
+	// the buffer before. nil: buffers come from the heap.
+	Borrow func(size int) []byte
+	// TooLarge reports whether a batch is known to exceed MaxBatch, so that it is not decompressed again. It may be nil.
+	TooLarge func(base int64, crc uint32) bool
+}
+
+// Chunk describes the records that [Splitter.Next] has decoded.
 type Chunk struct {
-	// First is the base offset of the first batch, and Next is one more than the last offset of the last: what there is between them
-	// was split, left out as control or aborted batches, or is a hole in the log. They are equal if there was no whole batch.
+	// First and Next are the offsets that the chunk covers, from First up to, but not including, Next. Offsets without a record are control
+	// batches, aborted records or holes in the log. The two are equal after the last whole batch.
 	First, Next int64
-	// Transactional tells whether there were batches of transactions, control batches among them. If not, readers of both isolation
-	// levels see the same.
-	Transactional bool
-	// Aborted is the last offset of what was left out of aborted transactions; -1: nothing was.
+	// Aborted is the last offset that was left out of an aborted transaction; -1: none was.
 	Aborted int64
 	// Epoch is the leader epoch under which the last batch was written.
 	Epoch int32
-	// Batches and Bytes count the batches that were consumed, as they lie in the record set.
-	Batches, Bytes int
-	Shares         []Share // by sub-index
+	// Partial says that the chunk ends within a large batch.
+	Partial bool
+	// Batches counts the batches that have ended in the chunk. Stored is their bytes in the record set, and Largest those of the largest.
+	Batches, Stored, Largest int
+	// Plain is the bytes of uncompressed records.
+	Plain int
 }
 
-// Share is what belongs to one sub-index.
-type Share struct {
-	Bytes   []byte  // batches one after another, as a Fetch answer carries them; none is without records
-	Batches []Batch // where they lie in Bytes
-}
-
-// Batch is a batch of a share.
-type Batch struct {
-	End int32 // where it ends in Bytes; it begins where the one before ends
-	Gap int32 // the largest number of offsets between two successive records of this share in it
-	// First and Last are the offsets of the first and the last record of this share in it.
-	First, Last int64
-}
-
-// Splitter divides record batches among the shares of a real partition. It reuses its memory, and is for one goroutine at a time.
+// Splitter divides record batches. The zero value is ready. It reuses its memory, and is for one goroutine at a time.
 type Splitter struct {
-	partitions, factor int32
-	portion            int // or less in tests
-	codecs             *codecs
+	chunkBytes int // tests lower it; 0: by the rule
 
-	set     []byte // what Next has not divided yet
-	next    int64  // the least base offset that the next batch may have
-	start   int64  // the log start offset
+	in      Input // Records is the part that is not yet opened
+	next    int64 // the first offset that no chunk has covered
 	aborted aborted
+	open    openBatch
+	scratch []byte // decompressed records
+	decoder decoder
+	encoder Encoder
 
-	// Of the portion at hand:
-	batches []source
-	parts   []part  // in the order of the batches
-	runs    []run   // in the order of the records
-	size    int     // bytes of uncompressed records
-	plain   []byte  // decompressed records
-	packed  []byte  // parts that were compressed again
-	part    []int32 // by sub-index: which part the batch at hand has for it, counted from 1; all zero between two batches
+	// Of the present chunk:
+	chunk   Chunk
+	sources []source
+	entries []entry
+	order   []int32 // indexes of entries, by bucket
+	ends    []int32 // by bucket: where its part of order ends
 }
 
-// source is a batch that is divided.
+// openBatch is the batch that is being decoded; batch is nil between two.
+type openBatch struct {
+	batch   batch
+	header  header
+	records []byte // uncompressed, and not yet decoded
+	left    int32  // their number
+	last    int64  // offset of the record before them
+}
+
+// source is the part of a batch that lies in the chunk.
 type source struct {
-	records     []byte // uncompressed; nil where the parts are packed
-	parts, runs int    // where its own end
+	header  header
+	records []byte
 }
 
-// part is what a share gets of a batch.
-type part struct {
-	of     batch // the source of the header
-	sub    int32
-	count  int32 // records
-	gap    int32 // see Batch
-	first  int64 // offset of the first record
-	last   int64 // offset of the last record
-	size   int   // bytes of records
-	at     int   // where the next run goes
-	codec  codec
-	packed []byte // its records, where they were compressed again
+// entry is a record of the chunk.
+type entry struct {
+	offset, timestamp int64
+	start, end        int32  // in the records of its source
+	hash              uint32 // bucket, or slot under the zero Rule
+	source            uint16
+	body              uint8 // where the key begins, from start
 }
 
-// run is records of one part that follow one another in the batch.
-type run struct {
-	part int32
-	size int32
-}
-
-// New returns a Splitter for a topic with so many real partitions, and for views that show it with factor times as many.
-func New(partitions, factor int32) *Splitter {
-	return &Splitter{
-		partitions: partitions,
-		factor:     factor,
-		portion:    portion,
-		codecs:     &codecs{most: maxRecords},
-		part:       make([]int32, factor),
+// Begin starts on a record set. With the zero Input it releases the one before.
+func (s *Splitter) Begin(in Input) {
+	if in.MaxBatch == 0 {
+		in.MaxBatch = MaxBatchBytes
 	}
+	s.in, s.next, s.open = in, 0, openBatch{}
+	s.aborted.reset(in.Aborted)
+	s.forget()
 }
 
-// Begin hands in a record set, which [Splitter.Next] divides: batches of magic 2 one after another, as a Fetch answer has them. The last
-// one may be cut off and is then left out, as are control batches and the records of the aborted transactions. aborted is what Kafka
-// lists in the same answer for read_committed, in any order. Records below logStart are left out too: Kafka sends the batch
-// whole in which the log starts. The records must not change until the last Next.
-func (s *Splitter) Begin(records []byte, aborted []Aborted, logStart int64) {
-	s.set, s.next, s.start = records, 0, logStart
-	s.aborted.reset(aborted)
+func (s *Splitter) forget() {
+	clear(s.sources) // they hold the memory of record sets
+	s.chunk, s.sources, s.entries = Chunk{Aborted: -1}, s.sources[:0], s.entries[:0]
+	if s.open.batch == nil {
+		s.scratch = s.scratch[:0]
+	}
+	s.encoder.Reset(Encoding{})
 }
 
-// Next divides the next batches of the record set. The shares lie in the memory that place returns for them, which is asked once for
-// all of them, or not at all if there are no records. After the last whole batch the Chunk is empty.
+// Next decodes the next chunk, which the other methods then work on.
 //
-// The error is an [*Error], and says which batch cannot be split. The batches before it are in the Chunk.
-func (s *Splitter) Next(place func(size int) []byte) (Chunk, error) {
-	defer s.reset()
-	c := Chunk{Aborted: -1}
+// The error is an [*Error], and says which batch cannot be split. The batches before it are in the chunk.
+func (s *Splitter) Next() (Chunk, error) {
+	s.forget()
+	c := &s.chunk
+	c.First, c.Next = s.next, s.next
+	limit := s.chunkBytes
+	if limit == 0 {
+		limit = min(max(int(s.in.Rule.Factor)*mergeBytes, minChunkBytes), maxChunkBytes)
+	}
 	var failed error
-	for first := true; s.size < s.portion; first = false {
-		b, err := cut(s.set)
-		if err == nil && b == nil {
+	for c.Plain < limit && len(s.entries) < maxChunkRecords && !c.Partial {
+		if s.open.batch == nil {
+			if opened, err := s.openNext(); err != nil {
+				failed = errorAt(s.in.Records, err)
+				break
+			} else if !opened {
+				break
+			}
+		}
+		if err := s.decode(); err != nil {
+			failed, s.open, s.in.Records = errorAt(s.open.batch, err), openBatch{}, nil
 			break
 		}
-		if err == nil && b.base() < s.next {
-			err = errors.New("its offsets lie before those of the batch in front of it")
+	}
+	if c.Next <= c.First {
+		c.First = c.Next
+	}
+	s.next = c.Next
+	s.sortByBucket()
+	return *c, failed
+}
+
+// openNext opens the next batch; false if there is none, or if it belongs to the next chunk.
+func (s *Splitter) openNext() (bool, error) {
+	c := &s.chunk
+	b, err := cut(s.in.Records)
+	if b == nil {
+		return false, err
+	}
+	empty := c.Next == c.First
+	switch {
+	case b.base() < c.Next:
+		return false, errors.New("its offsets lie before those of the batch in front of it")
+	case !empty && b.last()-c.First > math.MaxInt32: // an Index counts offsets in 32 bits
+		return false, nil
+	}
+	skipped, err := s.aborted.skips(b)
+	if err != nil {
+		return false, err
+	}
+	open := openBatch{batch: b, header: b.header(), last: b.base()}
+	if skipped && !b.has(control) {
+		c.Aborted = b.last()
+	}
+	if !skipped && b.count() > 0 {
+		if open.records, err = s.decompress(b, empty); errors.Is(err, errNoSpace) {
+			return false, nil
+		} else if err != nil {
+			return false, err
 		}
-		var skipped bool
-		if err == nil {
-			skipped, err = s.aborted.skips(b)
-		}
-		if err == nil && !skipped {
-			err = s.divide(b)
+		open.left, open.header.shrunk = b.count(), len(open.records) > len(b)+len(b)/4
+	}
+	if empty {
+		c.First = b.base()
+	}
+	s.open, s.in.Records = open, s.in.Records[len(b):]
+	return true, nil
+}
+
+// decode adds the records of the open batch to the chunk, or as many of a large one as fit. After an error it has added none.
+func (s *Splitter) decode() error {
+	c, o, before := &s.chunk, &s.open, len(s.entries)
+	base, last, index := o.header.base, o.batch.last(), uint16(len(s.sources))
+	at, size := 0, 0
+	for ; o.left > 0; o.left-- {
+		r, err := next(o.records[at:])
+		offset := base + r.delta
+		switch {
+		case err != nil:
+		case r.delta < 0 || r.delta > last-base:
+			err = errors.New("a record lies outside of its offsets")
+		case offset < o.last:
+			err = errors.New("the offsets of its records descend")
 		}
 		if err != nil {
-			failed = &Error{Base: baseOffset(s.set), Err: err}
+			s.entries = s.entries[:before]
+			return err
+		}
+		if c.Partial = (size >= maxChunkBytes || len(s.entries)-before >= maxChunkRecords) && offset > o.last; c.Partial {
 			break
 		}
-		if first {
-			c.First = b.base()
+		if offset >= s.in.LogStart {
+			s.entries = append(s.entries, entry{
+				offset: offset, timestamp: o.header.baseTime + r.timeDelta, start: int32(at), end: int32(at + r.size),
+				hash: s.hash(r.key, offset), source: index, body: uint8(r.body),
+			})
+			size += r.size
 		}
-		c.Next, c.Epoch = b.last()+1, b.epoch()
-		c.Batches, c.Bytes = c.Batches+1, c.Bytes+len(b)
-		if skipped && !b.has(control) {
-			c.Aborted = b.last()
-		}
-		c.Transactional = c.Transactional || b.has(transactional|control)
-		s.set, s.next = s.set[len(b):], c.Next
+		at, o.last = at+r.size, offset
 	}
-	c.Shares = s.write(place)
-	return c, failed
+	if !c.Partial && at < len(o.records) {
+		s.entries = s.entries[:before]
+		return errors.New("there is more behind its last record")
+	}
+	if size > 0 {
+		s.sources = append(s.sources, source{o.header, o.records[:at]})
+	}
+	c.Plain, c.Epoch = c.Plain+size, o.header.epoch
+	if c.Partial {
+		c.Next, o.records = o.last+1, o.records[at:]
+		return nil
+	}
+	c.Next, c.Batches, c.Stored, c.Largest = last+1, c.Batches+1, c.Stored+len(o.batch), max(c.Largest, len(o.batch))
+	*o = openBatch{}
+	return nil
 }
 
-// reset forgets the portion at hand, and lets go of its memory if it was very large.
-func (s *Splitter) reset() {
-	keep := func(b []byte) []byte {
-		if cap(b) > maxKept {
-			return nil
-		}
-		return b[:0]
+func (s *Splitter) hash(key []byte, offset int64) uint32 {
+	if s.in.Rule.Factor == 0 {
+		return keyrange.Slot(key, offset)
 	}
-	s.plain, s.packed = keep(s.plain), keep(s.packed)
-	clear(s.batches) // they hold the memory of record sets
-	clear(s.parts)
-	s.batches, s.parts, s.runs, s.size = s.batches[:0], s.parts[:0], s.runs[:0], 0
+	return uint32(s.in.Rule.Bucket(key, offset))
+}
+
+// Bounds on the uncompressed records of one batch, in bytes.
+const (
+	// ScratchBytes is the most that a Splitter decompresses into its own memory.
+	ScratchBytes = 8 << 20
+	// MaxBatchBytes leaves room for producers that raise their limit, a megabyte by default, and keeps a few hostile bytes from taking all
+	// memory.
+	MaxBatchBytes = 256 << 20
+
+	firstScratchBytes = 128 << 10
+)
+
+// decompress returns the records of a batch. Their size is not known beforehand, so it tries larger and larger buffers. A batch that
+// needs more than the rest of the scratch buffer must come first in its chunk; otherwise the error is errNoSpace.
+func (s *Splitter) decompress(b batch, first bool) ([]byte, error) {
+	src, with := []byte(b[headerSize:]), b.codec()
+	if with == codecNone && len(src) <= s.in.MaxBatch {
+		return src, nil
+	}
+	tooLarge := func() error { return fmt.Errorf("%w of %d MiB", ErrTooLarge, s.in.MaxBatch>>20) }
+	known := func() bool { return s.in.TooLarge != nil && s.in.TooLarge(b.base(), b.crc()) }
+	if with == codecNone || known() {
+		return nil, tooLarge()
+	}
+	for buffer, size := s.scratch, cap(s.scratch); ; {
+		out, err := s.decoder.decompress(buffer, src, with)
+		switch {
+		case err == nil:
+			if size <= ScratchBytes {
+				s.scratch = s.scratch[:len(out)]
+			}
+			return out[len(buffer):], nil
+		case !errors.Is(err, errNoSpace):
+			return nil, fmt.Errorf("its records, compressed with %v: %w", with, err)
+		case size < ScratchBytes: // the records of earlier batches stay in the old buffer
+			size = max(4*size, firstScratchBytes)
+			s.scratch = make([]byte, 0, size)
+			buffer = s.scratch
+		case !first:
+			return nil, err
+		case size >= s.in.MaxBatch || known(): // another splitter may have found it out meanwhile
+			return nil, tooLarge()
+		case s.in.Borrow == nil:
+			size = min(4*size, s.in.MaxBatch)
+			buffer = make([]byte, 0, size+zstdSlack)
+		default:
+			size = min(4*size, s.in.MaxBatch)
+			buffer = s.in.Borrow(size + zstdSlack)
+		}
+	}
 }

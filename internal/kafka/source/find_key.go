@@ -77,7 +77,7 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic
 	if r, ok := f.kept[q]; ok {
 		return r.places, r.err
 	}
-	s := keySearch{source: from, batches: split.New(1, 1), key: key, found: map[int32]KeyPlace{}}
+	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyPlace{}}
 	if s.view = d.Views().Named(topic); s.view == nil {
 		s.view = &view.View{Topic: topic, TopicID: id, Partitions: max(partitions, 1), Factor: 1}
 	}

@@ -1,0 +1,99 @@
+package cache
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// readerTimeout is how long a reader that does not fetch again is expected to come back.
+	readerTimeout = 2 * time.Minute
+	// joinWindow is how long all buckets are encoded after a reader has arrived: the other members of its group follow soon.
+	joinWindow  = 5 * time.Second
+	speedWindow = 10 * time.Second
+	// maxReaders bounds the readers of a bucket; the one that has been silent longest is forgotten first.
+	maxReaders = 256
+)
+
+// reader is the position of a consumer in a bucket.
+type reader struct {
+	id      uint64
+	fetched int64 // its last fetch offset
+	offset  int64 // from which it needs records next
+	behind  bool  // the log has more for it
+	at      time.Time
+	// Its speed is measured from older; newer replaces that when it is speedWindow old.
+	older, newer milestone
+}
+
+type milestone struct {
+	offset int64
+	at     time.Time
+}
+
+// timeTo estimates the nanoseconds until the reader needs an offset. They grow while it does not fetch.
+func (r *reader) timeTo(offset int64, now time.Time) float64 {
+	return float64(max(offset-r.offset, 0)) * float64(now.Sub(r.older.at)+time.Millisecond) / float64(max(r.offset-r.older.offset, 1))
+}
+
+// readers is the consumers of one bucket.
+type readers struct {
+	list       []reader
+	unverified int64 // one more than the last fetch offset that was counted in Stats.Unverified
+}
+
+// track notes the position of a part's reader after a take.
+func (l *logCache) track(id uint64, p *Part, now time.Time) {
+	r := &l.readers[p.Bucket.Index]
+	i := slices.IndexFunc(r.list, func(r reader) bool { return r.id == id })
+	known := i >= 0 && p.Offset >= r.list[i].fetched
+	if i < 0 {
+		if len(r.list) == maxReaders {
+			oldest := slices.MinFunc(r.list, func(a, b reader) int { return a.at.Compare(b.at) })
+			r.list = slices.DeleteFunc(r.list, func(r reader) bool { return r.id == oldest.id })
+		}
+		i, r.list = len(r.list), append(r.list, reader{id: id})
+	}
+	own, here := &r.list[i], milestone{p.Offset, now}
+	if !known {
+		l.joined, own.older, own.newer = now, here, here
+	} else if now.Sub(own.newer.at) >= speedWindow {
+		own.older, own.newer = own.newer, here
+	}
+	own.fetched, own.offset, own.behind, own.at = p.Offset, p.reached.offset, p.reached.offset < l.bounds.end, now
+	if own.behind {
+		l.setLagging(true)
+	}
+}
+
+// expireReaders forgets silent readers, and stops counting the log as lagging once the others are at its end.
+func (l *logCache) expireReaders(now time.Time) {
+	behind := false
+	for i := range l.readers {
+		r := &l.readers[i]
+		r.list = slices.DeleteFunc(r.list, func(r reader) bool { return now.Sub(r.at) >= readerTimeout })
+		behind = behind || slices.ContainsFunc(r.list, func(r reader) bool { return r.behind })
+	}
+	l.setLagging(behind)
+}
+
+func (l *logCache) setLagging(lagging bool) {
+	switch {
+	case lagging && !l.lagging:
+		l.cache.lagging.Add(1)
+	case !lagging && l.lagging:
+		l.cache.lagging.Add(-1)
+	}
+	l.lagging = lagging
+}
+
+// dueIn estimates the time until a reader of a bucket needs the offsets from first up to next; never if none has them ahead.
+func (l *logCache) dueIn(bucket int, first, next int64, now time.Time) time.Duration {
+	due := never
+	for i := range l.readers[bucket].list {
+		if r := &l.readers[bucket].list[i]; r.offset < next {
+			due = min(due, time.Duration(min(r.timeTo(first, now), float64(never/2))))
+		}
+	}
+	return due
+}

@@ -1,0 +1,143 @@
+package split
+
+import (
+	"sort"
+	"unsafe"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Index has the slots of a chunk's records, which lie uncompressed, one after another, in memory of the caller. It never changes.
+type Index struct {
+	first   int64 // offset of the first record
+	records []indexed
+	batches []indexedBatch
+}
+
+type indexed struct {
+	slot  uint32
+	delta uint32 // of its offset from Index.first
+	end   uint32 // in the bytes of all records
+}
+
+type indexedBatch struct {
+	header header
+	end    int // in Index.records
+}
+
+// Index returns the records of a chunk that was read under the zero Rule, and their index; nil if it has none. The pieces are valid
+// until the next chunk.
+func (s *Splitter) Index() (pieces [][]byte, x *Index) {
+	if len(s.entries) == 0 {
+		return nil, nil
+	}
+	x = &Index{first: s.entries[0].offset, records: make([]indexed, len(s.entries)), batches: make([]indexedBatch, len(s.sources))}
+	pieces = make([][]byte, len(s.sources))
+	end := uint32(0)
+	for i := range s.entries {
+		e := &s.entries[i]
+		if in := &s.sources[e.source]; pieces[e.source] == nil {
+			pieces[e.source], x.batches[e.source].header = in.records[e.start:], in.header
+		}
+		end += uint32(e.end - e.start)
+		x.records[i], x.batches[e.source].end = indexed{e.hash, uint32(e.offset - x.first), end}, i+1
+	}
+	return pieces, x
+}
+
+// First returns the offset of the first record.
+func (x *Index) First() int64 { return x.first }
+
+// Size returns the bytes of memory that the index takes.
+func (x *Index) Size() int {
+	return int(unsafe.Sizeof(*x)) + len(x.records)*int(unsafe.Sizeof(indexed{})) + len(x.batches)*int(unsafe.Sizeof(indexedBatch{}))
+}
+
+func (x *Index) start(i int) uint32 {
+	if i == 0 {
+		return 0
+	}
+	return x.records[i-1].end
+}
+
+// Selection is the records of some key ranges within a part of an [Index].
+type Selection struct {
+	Size  int   // at least the bytes of their batches; 0: there is no record
+	Last  int64 // offset of the last record
+	Whole bool  // no later record of the index lies in the ranges
+
+	from, to int // in Index.records
+}
+
+// recordOverhead is the most that encoding adds to a record: a batch of its own, or longer deltas.
+const recordOverhead = headerSize
+
+// Select returns the records of ranges at or after an offset, as many as fit into limit bytes, or with atLeastOne at least one.
+func (x *Index) Select(ranges []keyrange.Range, offset int64, limit int, atLeastOne bool) Selection {
+	var s Selection
+	for i := sort.Search(len(x.records), func(i int) bool { return x.first+int64(x.records[i].delta) >= offset }); i < len(x.records); i++ {
+		r := &x.records[i]
+		if !has(ranges, r.slot) {
+			continue
+		}
+		size := int(r.end-x.start(i)) + recordOverhead
+		if s.Size+size > limit && (s.Size > 0 || !atLeastOne) {
+			return s
+		}
+		if s.Size == 0 {
+			s.from = i
+		}
+		s.Size, s.Last, s.to = s.Size+size, x.first+int64(r.delta), i+1
+	}
+	s.Whole = true
+	return s
+}
+
+func has(ranges []keyrange.Range, slot uint32) bool {
+	for _, r := range ranges {
+		if slot-r.Lo <= r.Hi-r.Lo { // one branch, and one that is rarely taken
+			return true
+		}
+	}
+	return false
+}
+
+// Add encodes a selection that was made with the same ranges, none of which is empty. The pieces have the bytes that came with the
+// index, cut anywhere; they are only read. Successive selections of one log are merged.
+func (e *Encoder) Add(x *Index, s Selection, ranges []keyrange.Range, pieces [][]byte) {
+	batches, skipped := x.batches, 0 // bytes before pieces[0]
+	for i := s.from; i < s.to; i++ {
+		if !has(ranges, x.records[i].slot) {
+			continue
+		}
+		for batches[0].end <= i {
+			batches = batches[1:]
+		}
+		start, end := int(x.start(i)), int(x.records[i].end)
+		for skipped+len(pieces[0]) <= start {
+			skipped, pieces = skipped+len(pieces[0]), pieces[1:]
+		}
+		raw := e.contiguous(pieces, start-skipped, end-start)
+		r, _ := next(raw) // it was decoded before
+		h := &batches[0].header
+		e.add(h, h.base+r.delta, h.baseTime+r.timeDelta, raw, r.body)
+	}
+}
+
+// contiguous returns size bytes of pieces, from an index of the first. A large record gets memory of its own, as flushLarge needs it.
+func (e *Encoder) contiguous(pieces [][]byte, at, size int) []byte {
+	var b []byte
+	switch {
+	case size > largeRecordBytes:
+		b = make([]byte, size)
+	case at+size <= len(pieces[0]):
+		return pieces[0][at : at+size]
+	default:
+		e.joined = append(e.joined[:0], make([]byte, size)...)
+		b = e.joined
+	}
+	for n := 0; n < size; pieces, at = pieces[1:], 0 {
+		n += copy(b[n:], pieces[0][at:])
+	}
+	return b
+}
