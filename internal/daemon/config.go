@@ -49,6 +49,9 @@ type Config struct {
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms
 	SocketRequestMaxBytes int32         // socket.request.max.bytes
 	ViewCacheBytes        int64         // --view-cache-bytes, at least 16 MiB
+	ViewCompression       string        // --view-compression: producer or none
+	ViewSpillDir          string        // --view-spill-dir; empty: none
+	ViewSpillBytes        int64         // --view-spill-bytes, at least 16 MiB
 	TransactionVersion    int32         // --transaction-version: 1 or 2; 0 hides TxnOffsetCommit
 	StopTimeout           time.Duration // --stop-timeout: how long a stop waits for requests that are in flight
 
@@ -128,6 +131,8 @@ func DefaultConfig() Config {
 		ConnectionsMaxIdle:    10 * time.Minute,
 		SocketRequestMaxBytes: 100 << 20,
 		ViewCacheBytes:        256 << 20,
+		ViewCompression:       compressionProducer,
+		ViewSpillBytes:        10 << 30,
 		TransactionVersion:    1,
 		StopTimeout:           10 * time.Second,
 	}

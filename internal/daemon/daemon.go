@@ -77,6 +77,7 @@ type process struct {
 	views            *views.Registry
 	source           *source.Source
 	cache            *cache.Cache
+	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration
 	advertiser       advertiser // which daemon for which broker
@@ -153,7 +154,9 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	registerKafka(registry, p.directory)
-	p.openCache(registry)
+	if err := p.openCache(registry); err != nil {
+		return err
+	}
 	p.registerCuts(registry)
 	p.enter(waitingForKafka)
 	clusterID, reachable, err := p.findKafka(ctx)

@@ -29,9 +29,7 @@ func (p *process) stop() {
 		}
 		unpark.Stop()
 	}
-	if p.cache != nil {
-		p.cache.Close()
-	}
+	p.closeCache()
 	p.flushSummaries(ctx)
 	p.flushMirror(ctx)
 	p.nodes.Close()

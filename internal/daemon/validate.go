@@ -304,6 +304,10 @@ func (c *Config) validateLimits() error {
 		return bad(fmt.Sprintf("%d is not 0, 1 or 2", c.TransactionVersion), "transaction-version")
 	case c.ViewCacheBytes < minViewCache:
 		return bad(fmt.Sprintf("%d bytes hold too few records for readers to share them; it must be at least %d", c.ViewCacheBytes, minViewCache), "view-cache-bytes")
+	case c.ViewSpillBytes < minViewCache:
+		return bad(fmt.Sprintf("%d bytes hold too few records to help a reader; it must be at least %d", c.ViewSpillBytes, minViewCache), "view-spill-bytes")
+	case c.ViewCompression != compressionProducer && c.ViewCompression != compressionNone:
+		return bad(fmt.Sprintf("%q is neither producer nor none", c.ViewCompression), "view-compression")
 	case c.SocketRequestMaxBytes < minRequest:
 		return bad(fmt.Sprintf("%d bytes are too few for ordinary requests; it must be at least %d", c.SocketRequestMaxBytes, minRequest), "socket.request.max.bytes")
 	case c.StopTimeout < 0:

@@ -16,9 +16,14 @@ type level struct{ user, clientID match }
 
 // precedence lists Kafka's levels, the most specific first.
 var precedence = [...]level{
-	{byName, byName}, {byName, byDefault}, {byName, absent},
-	{byDefault, byName}, {byDefault, byDefault}, {byDefault, absent},
-	{absent, byName}, {absent, byDefault},
+	{byName, byName},
+	{byName, byDefault},
+	{byName, absent},
+	{byDefault, byName},
+	{byDefault, byDefault},
+	{byDefault, absent},
+	{absent, byName},
+	{absent, byDefault},
 }
 
 // entity is the subject of a quota. A name is empty unless it is matched byName.
