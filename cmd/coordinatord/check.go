@@ -16,35 +16,36 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
-// checkedSettings are the settings that say what is dialled, beside those of Kafka, and how the command logs.
+// checkedSettings are the settings of serve that the help of check lists besides Kafka's: the addresses to dial, and logging.
 var checkedSettings = []string{"listen", "advertise-host", "broker-ports", "first-broker-id", "cluster", "tls-cert", "tls-key", "tls-client-auth", "tls-client-ca", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "adopt-offsets", "mirror-offsets", "transaction-version", "log-format", "log-level"}
 
 // finding is one line of check as JSON.
 type finding struct {
 	OK   bool   `json:"ok"`
 	Text string `json:"text"`
-	// Note marks a fault that matters only to a feature that nobody has asked for; OK is true.
+	// Note marks a problem that affects only a feature that is not enabled; OK is true.
 	Note bool `json:"note,omitempty"`
 }
 
 func (a *app) checkCommand() *cobra.Command {
 	d := newDaemonFlags()
-	d.logLevel = "error" // the findings say it
+	d.logLevel = "error" // the findings report the problems
 	output, timeout := formatText, time.Minute
 	var certFile, keyFile, transactionalID, group string
 	cmd := &cobra.Command{
 		Use:   "check --kafka-brokers host:port,...",
-		Short: "Dial the brokers and all advertised addresses; exit 1 on a fault",
-		Long: `Dials the brokers at the addresses that they give for themselves, and every address
-that clients would be told instead, which must lead to the daemon, and with --cluster
-the port for daemons of each of its nodes. Give it the
-settings of the daemon (--config, or the same environment); the daemon must be
-running. What it finds holds for the machine that it runs on. Settings of serve that
-are not listed below are taken too, and play no part.`,
+		Short: "Dial the brokers and all advertised addresses; exit 1 on a problem",
+		Long: `Dials the brokers at their advertised listeners, and every address that the
+daemon advertises to clients, which must lead to the daemon. With --cluster it
+also dials each node's peer port.
+
+Give it the daemon's settings (--config, or the same environment) while the
+daemon runs. The result holds for the machine that check runs on. Settings of
+serve that are not listed below are accepted and ignored.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
-			d.config.DataDir = "unused" // as a required setting it would be missed
-			cfg, err := d.finish()
+			d.config.DataDir = "unused" // validation requires it
+			cfg, err := d.validConfig()
 			if err != nil {
 				return err
 			}
@@ -71,16 +72,16 @@ are not listed below are taken too, and play no part.`,
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		f.Hidden = !strings.HasPrefix(f.Name, "kafka-") && !slices.Contains(checkedSettings, f.Name)
 	})
-	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate to show to the daemon")
+	cmd.Flags().StringVar(&certFile, "check-tls-cert", "", "PEM file with a client certificate for the daemon")
 	cmd.Flags().StringVar(&keyFile, "check-tls-key", "", "PEM file with the certificate's key")
 	cmd.Flags().StringVar(&transactionalID, "check-transactional-id", "coordinatord-check", "transactional id for which the daemon's ACLs are checked")
-	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which they are checked with --transaction-version 2")
+	cmd.Flags().StringVar(&group, "check-group", "coordinatord-check", "group for which the daemon's ACLs are checked with --transaction-version 2")
 	registerOutput(cmd, &output)
-	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long the whole command may take")
+	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "time limit for the whole command")
 	return cmd
 }
 
-// findingsOf turns faults into notes unless what was checked is required.
+// findingsOf turns problems into notes unless the checked feature is required.
 func findingsOf(findings []gateway.Finding, required bool) []finding {
 	list := make([]finding, len(findings))
 	for i, f := range findings {

@@ -17,22 +17,22 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// clientFlags say how an operator's command reaches a running daemon.
+// clientFlags configure the connection of a command to a running daemon.
 type clientFlags struct {
 	http      httpClient
 	bootstrap []string
 	timeout   time.Duration
 	output    format
-	security  daemonFlags // only what concerns SASL
+	security  daemonFlags // only the TLS and SASL settings are used
 }
 
-// httpFlags adds what a command needs that asks the daemon's HTTP.
+// httpFlags registers the flags of a command that uses the daemon's HTTP API.
 func (c *clientFlags) httpFlags(cmd *cobra.Command) {
 	c.http.register(cmd)
 	c.common(cmd)
 }
 
-// kafkaFlags adds what a command needs that speaks Kafka's protocol with the daemon.
+// kafkaFlags registers the flags of a command that connects to the daemon as a Kafka client.
 func (c *clientFlags) kafkaFlags(cmd *cobra.Command) {
 	c.bootstrap = []string{"localhost:9192"}
 	cmd.Flags().Var(&hostsValue{&c.bootstrap}, "bootstrap", "the daemon's bootstrap listener, host:port")
@@ -43,14 +43,14 @@ func (c *clientFlags) kafkaFlags(cmd *cobra.Command) {
 
 func (c *clientFlags) common(cmd *cobra.Command) {
 	c.timeout, c.output = 15*time.Second, formatText
-	cmd.Flags().DurationVar(&c.timeout, "timeout", c.timeout, "how long the whole command may take")
+	cmd.Flags().DurationVar(&c.timeout, "timeout", c.timeout, "time limit for the whole command")
 	registerOutput(cmd, &c.output)
 }
 
-// get fetches one JSON answer into v.
+// get fetches a JSON response into v.
 func (c *clientFlags) get(ctx context.Context, path string, v any) error {
 	if len(path) > httpapi.MaxTargetBytes {
-		return usagef("a name or key is too long: the request has %d bytes, and the daemon takes %d", len(path), httpapi.MaxTargetBytes)
+		return usagef("a name or key is too long: the request has %d bytes, and the limit is %d", len(path), httpapi.MaxTargetBytes)
 	}
 	status, body, err := c.http.fetch(ctx, path)
 	if err != nil {
@@ -61,30 +61,30 @@ func (c *clientFlags) get(ctx context.Context, path string, v any) error {
 		if json.Unmarshal(body, &p) != nil || p.Error == "" {
 			p.Error = http.StatusText(status)
 		} else if status == http.StatusNotFound {
-			return errors.New(printable(p.Error)) // the daemon names what is missing
+			return errors.New(printable(p.Error)) // it names the missing group, topic or partition
 		}
-		return fmt.Errorf("the daemon at %s answered %d: %s", c.http.addr, status, printable(p.Error))
+		return fmt.Errorf("the daemon at %s responded with status %d: %s", c.http.addr, status, printable(p.Error))
 	}
 	if err := json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("what answers at %s is no coordinatord: %w", c.http.addr, err)
+		return fmt.Errorf("the server at %s is not coordinatord: %w", c.http.addr, err)
 	}
 	return nil
 }
 
-// refused returns the cause of a failed request; when nobody could be asked, it names the address.
-func (c *clientFlags) refused(err error) error {
+// explain returns the cause of a failed request. A connection error gets the address and the flag to check.
+func (c *clientFlags) explain(err error) error {
 	addr := strings.Join(c.bootstrap, ",")
 	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-		return fmt.Errorf("no daemon answers at --bootstrap %s: %w", addr, dial)
+		return fmt.Errorf("cannot connect to --bootstrap %s: %w", addr, dial)
 	}
-	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](causeOf(err)); ok {
-		// Only its text tells whether the port takes TLS, or a login, that the command did not bring.
+	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](firstShardError(err)); ok {
+		// Only the error's text distinguishes a missing SASL login from a TLS mismatch.
 		if strings.Contains(closed.Error(), "SASL") {
-			return fmt.Errorf("the port at --bootstrap %s asks for a login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and what it needs", addr)
+			return fmt.Errorf("the port at --bootstrap %s requires a SASL login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and its credentials", addr)
 		}
-		return fmt.Errorf("the port at --bootstrap %s closes the connection at once: see whether --kafka-security-protocol fits it, which may ask for TLS or not", addr)
+		return fmt.Errorf("the port at --bootstrap %s closed the connection at once: check that --kafka-security-protocol matches its use of TLS", addr)
 	}
-	return unwrapShard(err)
+	return rootCause(err)
 }
 
 // admin connects to the daemon as a Kafka client; the caller closes it.
@@ -96,9 +96,9 @@ func (c *clientFlags) admin() (*kadm.Client, error) {
 	return kadm.NewClient(client), nil
 }
 
-// client is admin for requests that kadm does not have.
+// client is like admin, for requests that kadm lacks.
 func (c *clientFlags) client() (*kgo.Client, error) {
-	security, err := c.security.finishSecurity()
+	security, err := c.security.validSecurity()
 	if err != nil {
 		return nil, err
 	}

@@ -19,22 +19,22 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
-// maxAnswerBytes bounds what is read of one HTTP answer: a group of 10,000 members and 100,000 offsets stays below.
-const maxAnswerBytes = 256 << 20
+// maxResponseBytes bounds an HTTP response. A group of 10,000 members and 100,000 offsets fits.
+const maxResponseBytes = 256 << 20
 
-// httpClient is how a command reaches the daemon's HTTP.
+// httpClient is a client of the daemon's HTTP API.
 type httpClient struct{ addr, tokenFile, ca, cert string }
 
 func (h *httpClient) register(cmd *cobra.Command) {
 	h.addr = daemon.DefaultConfig().HTTP
 	fs := cmd.Flags()
 	fs.StringVar(&h.addr, "http", h.addr, "the daemon's --http, host:port")
-	fs.StringVar(&h.tokenFile, "http-token-file", "", "file with the token that the daemon's --http asks for")
-	fs.StringVar(&h.ca, "http-tls-ca", "", "PEM file with the authority of the daemon's certificate: ask by TLS")
-	fs.StringVar(&h.cert, "http-tls-cert", "", "PEM file with the daemon's certificate itself: ask by TLS, whatever host it is for")
+	fs.StringVar(&h.tokenFile, "http-token-file", "", "file with the token of the daemon's HTTP port")
+	fs.StringVar(&h.ca, "http-tls-ca", "", "PEM file with the CA of the daemon's certificate; enables TLS")
+	fs.StringVar(&h.cert, "http-tls-cert", "", "PEM file with the daemon's own certificate; enables TLS without host name verification")
 }
 
-// tls returns how the connection is encrypted; nil: not at all.
+// tls returns the TLS configuration, or nil for plaintext.
 func (h *httpClient) tls() (*tls.Config, error) {
 	switch {
 	case h.ca != "":
@@ -50,7 +50,7 @@ func (h *httpClient) tls() (*tls.Config, error) {
 		}
 		return &tls.Config{
 			MinVersion: tls.VersionTLS12,
-			// A health check asks for localhost, which the certificate need not be for: it is compared as a whole instead.
+			// A health check connects to localhost, which the certificate need not name. The whole certificate is compared instead.
 			InsecureSkipVerify: true,
 			VerifyConnection: func(s tls.ConnectionState) error {
 				if !own.Equal(s.PeerCertificates[0]) {
@@ -60,7 +60,7 @@ func (h *httpClient) tls() (*tls.Config, error) {
 			},
 		}, nil
 	}
-	return nil, nil //nolint:nilnil // No encryption is a valid answer.
+	return nil, nil //nolint:nilnil // Plaintext is a valid configuration.
 }
 
 func (h *httpClient) fetch(ctx context.Context, path string) (status int, body []byte, err error) {
@@ -69,7 +69,7 @@ func (h *httpClient) fetch(ctx context.Context, path string) (status int, body [
 		return 0, nil, usagef("--http: %q is not host:port", h.addr)
 	}
 	if host == "" {
-		host = "localhost" // the daemon's own form of "every interface"
+		host = "localhost" // the daemon listens on every interface
 	}
 	config, err := h.tls()
 	if err != nil {
@@ -96,29 +96,29 @@ func (h *httpClient) fetch(ctx context.Context, path string) (status int, body [
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return 0, nil, h.unanswered(err, config != nil)
+		return 0, nil, h.connectError(err, config != nil)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
-		return 0, nil, fmt.Errorf("the daemon at %s stopped in the middle of its answer: %w", h.addr, err)
+		return 0, nil, fmt.Errorf("cannot read the response of the daemon at %s: %w", h.addr, err)
 	}
-	if len(body) > maxAnswerBytes {
-		return 0, nil, fmt.Errorf("the answer of %s is larger than %d bytes", h.addr, maxAnswerBytes)
+	if len(body) > maxResponseBytes {
+		return 0, nil, fmt.Errorf("the response of %s is larger than %d bytes", h.addr, maxResponseBytes)
 	}
 	if config == nil && resp.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("to an HTTPS server")) {
-		return 0, nil, fmt.Errorf("the daemon at --http %s speaks TLS: set --http-tls-ca, or --http-tls-cert to its certificate", h.addr)
+		return 0, nil, fmt.Errorf("the daemon at --http %s requires TLS: set --http-tls-ca, or --http-tls-cert to its certificate", h.addr)
 	}
 	return resp.StatusCode, body, nil
 }
 
-// unanswered says why a request got no answer, without the words of net/http about the URL.
-func (h *httpClient) unanswered(err error, encrypted bool) error {
+// connectError explains a failed request, without the URL that net/http adds.
+func (h *httpClient) connectError(err error, encrypted bool) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	if _, network := errors.AsType[net.Error](err); encrypted && !network {
-		return fmt.Errorf("what answers at --http %s is not trusted, or does not speak TLS: %w", h.addr, err)
+		return fmt.Errorf("the server at --http %s is not trusted, or does not use TLS: %w", h.addr, err)
 	}
-	return fmt.Errorf("no daemon answers at --http %s: %w", h.addr, err)
+	return fmt.Errorf("cannot connect to --http %s: %w", h.addr, err)
 }

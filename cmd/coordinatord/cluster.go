@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
-// clusterFlags say which node is asked.
+// clusterFlags configure the connection of a command to a node's peer port.
 type clusterFlags struct {
 	node    string
 	tls     daemon.PeerTLS
@@ -26,14 +26,14 @@ type clusterFlags struct {
 func (f *clusterFlags) register(cmd *cobra.Command) {
 	f.node, f.timeout, f.output = daemon.DefaultConfig().RaftListen, 15*time.Second, formatText
 	fs := cmd.Flags()
-	fs.StringVar(&f.node, "node", f.node, "--raft-listen of any node of the cluster, host:port")
-	fs.StringVar(&f.tls.Cert, "peer-tls-cert", "", "PEM file with a certificate of the nodes' authority, where they use TLS")
+	fs.StringVar(&f.node, "node", f.node, "peer port (--raft-listen) of any node of the cluster, host:port")
+	fs.StringVar(&f.tls.Cert, "peer-tls-cert", "", "PEM file with a certificate signed by the nodes' CA, if they use TLS")
 	fs.StringVar(&f.tls.Key, "peer-tls-key", "", "PEM file with the certificate's key")
-	fs.StringVar(&f.tls.CA, "peer-tls-ca", "", "PEM file with the authority of all nodes' certificates")
-	fs.DurationVar(&f.timeout, "timeout", f.timeout, "how long the whole command may take")
+	fs.StringVar(&f.tls.CA, "peer-tls-ca", "", "PEM file with the CA of the nodes' certificates")
+	fs.DurationVar(&f.timeout, "timeout", f.timeout, "time limit for the whole command")
 }
 
-// client asks the node; the commands open connections as nobody in particular.
+// client returns an admin client of the node. Its connections carry no node id.
 func (f *clusterFlags) client() (*admin.Client, error) {
 	if err := checkHostPort(f.node); err != nil {
 		return nil, usagef("--node: %w", err)
@@ -48,11 +48,11 @@ func (f *clusterFlags) client() (*admin.Client, error) {
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show and change which daemons form the cluster",
-		Long: `Shows and changes which daemons form the cluster. The commands speak to the
---raft-listen of any node, which passes them on to the leader. One change is made at
-a time, and one that could leave the cluster without a majority is refused. A node is
-added without a vote, and promoted when it has caught up.`,
+		Short: "Show and change the cluster's membership",
+		Long: `Shows and changes the membership of the Raft cluster. The commands connect to
+the peer port (--raft-listen) of any node, which forwards them to the leader.
+Changes are made one at a time, and a change that could cost the quorum is
+refused. A node is added as a learner, and promoted when it has caught up.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(*cobra.Command, []string) error {
 			return usagef("cluster needs one of members, add, promote, remove, transfer, snapshot, recover")
@@ -65,8 +65,8 @@ added without a vote, and promoted when it has caught up.`,
 	return cmd
 }
 
-// order is a command that asks for one thing and says what was done.
-func (a *app) order(use, short, long string, args cobra.PositionalArgs, f func(ctx context.Context, c *admin.Client, args []string) (done string, err error)) (*cobra.Command, *clusterFlags) {
+// adminCommand returns a command that sends one admin request and prints a line on success.
+func (a *app) adminCommand(use, short, long string, args cobra.PositionalArgs, f func(ctx context.Context, c *admin.Client, args []string) (done string, err error)) (*cobra.Command, *clusterFlags) {
 	flags := &clusterFlags{}
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long, Args: args,
@@ -79,7 +79,7 @@ func (a *app) order(use, short, long string, args cobra.PositionalArgs, f func(c
 			defer cancel()
 			done, err := f(ctx, client, args)
 			if err != nil {
-				return asked(flags, err)
+				return nodeError(flags, err)
 			}
 			_, err = fmt.Fprintln(a.stdout, done)
 			return err
@@ -89,20 +89,20 @@ func (a *app) order(use, short, long string, args cobra.PositionalArgs, f func(c
 	return cmd, flags
 }
 
-// asked explains why a node could not be asked; its own refusals are sentences already.
-func asked(f *clusterFlags, err error) error {
+// nodeError adds the address to a connection error. Errors in the node's response are complete already.
+func nodeError(f *clusterFlags, err error) error {
 	for _, own := range []error{admin.ErrRefused, admin.ErrNoLeader, admin.ErrStarting, admin.ErrFailed} {
 		if errors.Is(err, own) {
 			return errors.New(printable(err.Error()))
 		}
 	}
-	return fmt.Errorf("--node %s: %s (a daemon without --cluster and --join listens to nobody)", f.node, printable(err.Error()))
+	return fmt.Errorf("--node %s: %s (the peer port is open only with --cluster or --join)", f.node, printable(err.Error()))
 }
 
 func parseNode(s string) (uint64, error) {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil || n == 0 {
-		return 0, usagef("%q is not a node id; it is a number of at least 1", s)
+		return 0, usagef("%q is not a node id: must be a number, at least 1", s)
 	}
 	return n, nil
 }
@@ -111,7 +111,7 @@ func (a *app) clusterMembersCommand() *cobra.Command {
 	f := &clusterFlags{}
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "Show the nodes of the cluster as its leader sees them; exit 1 when a voter does not answer it",
+		Short: "List the nodes as the leader sees them; exit 1 if a voter is down",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			client, err := f.client()
@@ -122,7 +122,7 @@ func (a *app) clusterMembersCommand() *cobra.Command {
 			defer cancel()
 			members, err := client.Members(ctx)
 			if err != nil {
-				return asked(f, err)
+				return nodeError(f, err)
 			}
 			return a.printMembers(f.output, members)
 		}),
@@ -136,28 +136,28 @@ func (a *app) printMembers(output format, m *admin.Members) error {
 	dead := false
 	t := table{heading: []string{"NODE", "ROLE", "RAFT", "ANSWERS", "LAST-INDEX", "BEHIND"}}
 	for _, n := range m.Nodes {
-		role, answers, last, behind := "voter", "yes", fmt.Sprint(n.LastIndex), "0"
+		role, responds, last, behind := "voter", "yes", fmt.Sprint(n.LastIndex), "0"
 		switch {
 		case n.ID == m.Leader:
 			role = "leader"
 		case !n.Voter:
 			role = "learner"
 		case n.Voteless:
-			role = "voter without a vote" // it lost its directory
+			role = "voter without a vote" // it lost its data directory
 		}
 		if m.Last > n.LastIndex {
 			behind = fmt.Sprint(m.Last - n.LastIndex)
 		}
 		if !n.Alive {
 			dead = dead || n.Voter
-			answers = "no"
+			responds = "no"
 			if n.SilentMs >= 0 {
-				answers = "not for " + (time.Duration(n.SilentMs) * time.Millisecond).Round(100*time.Millisecond).String()
+				responds = "not for " + (time.Duration(n.SilentMs) * time.Millisecond).Round(100*time.Millisecond).String()
 			} else {
 				last, behind = "", ""
 			}
 		}
-		t.add(n.ID, role, n.Raft, answers, last, behind)
+		t.add(n.ID, role, n.Raft, responds, last, behind)
 	}
 	var err error
 	if output == formatJSON {
@@ -172,10 +172,11 @@ func (a *app) printMembers(output format, m *admin.Members) error {
 }
 
 func (a *app) clusterAddCommand() *cobra.Command {
-	cmd, _ := a.order("add ID@host:port", "Add a node without a vote, at the address of its --raft-listen",
-		`Adds a node as a learner: it gets everything, but has no vote before it is promoted.
-A daemon with that id must be running there, with an empty data directory: start it
-with --join, which adds it by itself, or with --cluster of all nodes.`,
+	cmd, _ := a.adminCommand("add ID@host:port", "Add a node as a learner, at the address of its peer port",
+		`Adds a node as a learner: it replicates the log, but has no vote until it is
+promoted. A daemon with that id must run at the address, with an empty data
+directory. Start it with --cluster listing all nodes; a daemon that is started
+with --join adds itself.`,
 		cobra.ExactArgs(1), func(ctx context.Context, c *admin.Client, args []string) (string, error) {
 			number, addr, ok := strings.Cut(args[0], "@")
 			if !ok {
@@ -188,14 +189,14 @@ with --join, which adds it by itself, or with --cluster of all nodes.`,
 			if err := checkHostPort(addr); err != nil {
 				return "", usagef("%w", err)
 			}
-			return fmt.Sprintf("node %d is a learner; coordinatord cluster promote %d gives it a vote when it has caught up", id, id), c.Add(ctx, id, addr)
+			return fmt.Sprintf("node %d is a learner; coordinatord cluster promote %d makes it a voter when it has caught up", id, id), c.Add(ctx, id, addr)
 		})
 	return cmd
 }
 
 func (a *app) clusterPromoteCommand() *cobra.Command {
 	wait := false
-	cmd, _ := a.order("promote ID", "Give a learner that has caught up a vote", "", cobra.ExactArgs(1),
+	cmd, _ := a.adminCommand("promote ID", "Promote a learner that has caught up to a voter", "", cobra.ExactArgs(1),
 		func(ctx context.Context, c *admin.Client, args []string) (string, error) {
 			id, err := parseNode(args[0])
 			if err != nil {
@@ -203,12 +204,12 @@ func (a *app) clusterPromoteCommand() *cobra.Command {
 			}
 			return fmt.Sprintf("node %d is a voter", id), promote(ctx, c, id, wait)
 		})
-	cmd.Flags().BoolVar(&wait, "wait", false, "ask again until the node has caught up, or --timeout is over")
+	cmd.Flags().BoolVar(&wait, "wait", false, "retry until the node has caught up, or until --timeout")
 	_ = cmd.Flags().SetAnnotation("wait", commandLineOnly, []string{"yes"})
 	return cmd
 }
 
-// promotePause is between two requests for a vote.
+// promotePause is the backoff of promote --wait.
 const promotePause = 200 * time.Millisecond
 
 func promote(ctx context.Context, c *admin.Client, id uint64, wait bool) error {
@@ -217,11 +218,11 @@ func promote(ctx context.Context, c *admin.Client, id uint64, wait bool) error {
 		if !wait || err == nil || !errors.Is(err, admin.ErrRefused) {
 			return err
 		}
-		members, lookErr := c.Members(ctx)
-		if lookErr != nil {
-			return lookErr
+		members, membersErr := c.Members(ctx)
+		if membersErr != nil {
+			return membersErr
 		}
-		// Only a learner can become what is waited for.
+		// Waiting helps only a learner.
 		learner := false
 		for _, m := range members.Nodes {
 			learner = learner || m.ID == id && !m.Voter
@@ -238,22 +239,22 @@ func promote(ctx context.Context, c *admin.Client, id uint64, wait bool) error {
 }
 
 func (a *app) clusterRemoveCommand() *cobra.Command {
-	cmd, _ := a.order("remove ID", "Remove a node; the leader hands leadership over first",
-		`Removes a node. It is refused when those that are left could not form a majority.
-The removed daemon goes on running without taking part: stop it, and empty its data
-directory before it is added again.`,
+	cmd, _ := a.adminCommand("remove ID", "Remove a node; a leader transfers leadership first",
+		`Removes a node. It is refused if the remaining nodes could not form a quorum.
+The removed daemon keeps running but takes no part: stop it, and empty its data
+directory before you add it again.`,
 		cobra.ExactArgs(1), func(ctx context.Context, c *admin.Client, args []string) (string, error) {
 			id, err := parseNode(args[0])
 			if err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("node %d is no member any more", id), c.Remove(ctx, id)
+			return fmt.Sprintf("node %d was removed", id), c.Remove(ctx, id)
 		})
 	return cmd
 }
 
 func (a *app) clusterTransferCommand() *cobra.Command {
-	cmd, _ := a.order("transfer [ID]", "Hand leadership to a voter; without an id to the one that has the most of the log", "", cobra.MaximumNArgs(1),
+	cmd, _ := a.adminCommand("transfer [ID]", "Transfer leadership to a voter, by default the most up-to-date one", "", cobra.MaximumNArgs(1),
 		func(ctx context.Context, c *admin.Client, args []string) (string, error) {
 			var id uint64
 			if len(args) == 1 {
@@ -262,13 +263,13 @@ func (a *app) clusterTransferCommand() *cobra.Command {
 					return "", err
 				}
 			}
-			return "leadership was handed over", c.Transfer(ctx, id)
+			return "leadership was transferred", c.Transfer(ctx, id)
 		})
 	return cmd
 }
 
 func (a *app) clusterSnapshotCommand() *cobra.Command {
-	cmd, f := a.order("snapshot", "Have the node at --node take a snapshot, and shorten its log behind it", "", cobra.NoArgs,
+	cmd, f := a.adminCommand("snapshot", "Make the node at --node take a snapshot and compact its log", "", cobra.NoArgs,
 		func(ctx context.Context, c *admin.Client, _ []string) (string, error) {
 			return "a snapshot was taken", c.Snapshot(ctx)
 		})

@@ -14,9 +14,10 @@ func (a *app) convertLogCommand() *cobra.Command {
 		Use:   "convert-log --data-dir DIR --to STORE",
 		Short: "Move the Raft log of a stopped daemon to another log store",
 		Long: `Copies the Raft log into another log store, switches the data directory over in
-one step, and removes the old log. Run it as the daemon's user. It needs room for
-a second copy of the log. After an interruption the directory is usable; run the
-command again to finish. The nodes of a cluster may have different log stores.`,
+one step, and removes the old log. Run it as the daemon's user. It needs disk
+space for a second copy of the log. After an interruption the directory is
+usable; run the command again to finish. The nodes of a cluster may have
+different log stores.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(*cobra.Command, []string) error {
 			if dir == "" {

@@ -17,12 +17,12 @@ func (a *app) demoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Show key ranges at work; needs nothing else",
-		Long: `Runs a daemon, a Kafka stand-in and workers in this process, and shows how several
+		Long: `Runs a daemon, a fake Kafka and workers in this process, and shows how several
 workers share one partition by key ranges: how much faster they are than a plain
-consumer, and what happens when a key hangs, a worker is added, one is killed, and
-a plain consumer joins and leaves. An oracle checks the order of each key's records
-and that none is lost. It ends by itself within 90 seconds, and exits with a status
-other than 0 if anything falls short.`,
+consumer, and what happens when a key hangs, a worker is added, one is killed,
+and a plain consumer joins and leaves. It verifies that each key's records stay
+in order and that none is lost. It ends within 90 seconds, and exits 1 if a
+check fails.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			if cfg.Workers < demo.MinWorkers || cfg.Workers > demo.MaxWorkers {
@@ -46,13 +46,13 @@ other than 0 if anything falls short.`,
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.IntVar(&cfg.Workers, "workers", cfg.Workers, "workers that share the partition")
-	fs.IntVar(&handler, "handler-ms", handler, "milliseconds that a record takes")
-	fs.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "of the order in which the keys come")
-	fs.BoolVar(&plain, "plain", plain, "print lines, also on a terminal")
+	fs.IntVar(&handler, "handler-ms", handler, "processing time of a record, in milliseconds")
+	fs.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for the order of the keys")
+	fs.BoolVar(&plain, "plain", plain, "print plain lines, even on a terminal")
 	return cmd
 }
 
-// isTerminal tells whether w is a terminal, where what was written can be replaced.
+// isTerminal reports whether w is a terminal, on which lines can be redrawn.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {

@@ -27,15 +27,16 @@ func (a *app) devCommand() *cobra.Command {
 	kafka := fakekafka.Config{Brokers: 1, DefaultPartitions: devPartitions}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run the daemon with an in-process Kafka stand-in",
-		Long: `Runs the daemon with an in-process Kafka stand-in on loopback: nothing else is
-needed. Records, topics, groups and offsets are kept under --data-dir; a restart
-continues where the last run ended, however that ended. Topics are created on first
-use. It is for development: the stand-in has no replication, quotas or security, so
-clients elsewhere reach it only if --listen or --advertise-host says so.`,
+		Short: "Run the daemon with an in-process fake Kafka",
+		Long: `Runs the daemon with an in-process fake Kafka on loopback: nothing else is
+needed. Records, topics, groups and offsets are kept under --data-dir and
+survive a restart or a crash. Topics are created on first use.
+
+It is for development. The fake Kafka has no replication, quotas or security, so
+other machines can connect only if you set --listen or --advertise-host.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
-			cfg, err := d.finishDev(&kafka)
+			cfg, err := d.devConfig(&kafka)
 			if err != nil {
 				return err
 			}
@@ -43,19 +44,19 @@ clients elsewhere reach it only if --listen or --advertise-host says so.`,
 			if !cmd.Flags().Changed("listen") {
 				cfg.Listen, open = devListens(&cfg)
 			}
-			outliveReaders()
+			ignoreBrokenPipe()
 			log, queue := startLog(d.logFormat, d.logLevel, a.stderr)
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()
-			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", given(cmd.Flags())))
+			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", explicitSettings(cmd.Flags())))
 			a.logWarnings(log)
 			if open {
-				log.Warn("DEV IS OPEN TO EVERYBODY WHO REACHES THIS MACHINE, as it was when this data directory was made: set --listen "+devListen+
-					", or --listen "+cfg.Listen+" if it is meant", zap.String("listen", cfg.Listen))
+				log.Warn("DEV LISTENS ON ALL INTERFACES WITHOUT AUTHENTICATION, as it did when this data directory was created: set --listen "+devListen+
+					", or --listen "+cfg.Listen+" if that is intended", zap.String("listen", cfg.Listen))
 			}
 			return dev.Run(cmd.Context(), cfg, kafka, log, func(bootstrap string) error {
 				err := a.announce(bootstrap)
-				if err == nil && d.logFormat != "json" { // a program reads that log
+				if err == nil && d.logFormat != "json" { // a JSON log must hold JSON only
 					fmt.Fprint(queue, nextSteps(os.Args[0], bootstrap, &cfg, &kafka))
 				}
 				return err
@@ -64,14 +65,14 @@ clients elsewhere reach it only if --listen or --advertise-host says so.`,
 	}
 	fs := cmd.Flags()
 	d.register(cmd)
-	fs.Var(&topicsValue{&kafka.Topics}, "topics", "topics to have at start: name:partitions,...; existing ones grow to it")
+	fs.Var(&topicsValue{&kafka.Topics}, "topics", "topics to create at startup: name:partitions,...; existing topics grow to that size")
 	fs.IntVar(&kafka.DefaultPartitions, "default-partitions", kafka.DefaultPartitions, "partitions of topics that are created on first use")
-	fs.IntVar(&kafka.Brokers, "brokers", kafka.Brokers, "brokers of the stand-in, ids from 0")
+	fs.IntVar(&kafka.Brokers, "brokers", kafka.Brokers, "number of brokers in the fake Kafka, with ids from 0")
 	return cmd
 }
 
-// devListens returns where dev listens that was not told: on loopback, unless it was told a host for clients elsewhere, or goes on with a
-// directory from when it listened everywhere.
+// devListens returns dev's default for --listen. It is loopback, unless --advertise-host is meant for other machines or the data
+// directory was created by a release that listened on all interfaces. open reports the latter case.
 func devListens(cfg *daemon.Config) (listen string, open bool) {
 	everywhere := daemon.DefaultConfig()
 	elsewhere := cfg.AdvertiseHost != everywhere.AdvertiseHost && !net.ParseIP(cfg.AdvertiseHost).IsLoopback()
@@ -82,18 +83,18 @@ func devListens(cfg *daemon.Config) (listen string, open bool) {
 	return cfg.Listen, false
 }
 
-func (d *daemonFlags) finishDev(kafka *fakekafka.Config) (daemon.Config, error) {
+func (d *daemonFlags) devConfig(kafka *fakekafka.Config) (daemon.Config, error) {
 	switch {
 	case kafka.Brokers < 1 || kafka.Brokers > d.config.BrokerPorts.Len():
 		return daemon.Config{}, usagef("--brokers, --broker-ports: %d brokers do not fit %s", kafka.Brokers, d.config.BrokerPorts)
 	case kafka.DefaultPartitions < 1 || kafka.DefaultPartitions > maxPartitions:
 		return daemon.Config{}, usagef("--default-partitions: %d is not between 1 and %d", kafka.DefaultPartitions, maxPartitions)
 	case d.config.FirstBrokerID > 0:
-		return daemon.Config{}, usagef("--first-broker-id: the stand-in's brokers have ids from 0")
+		return daemon.Config{}, usagef("--first-broker-id: the fake Kafka's brokers have ids from 0")
 	}
-	// The stand-in's addresses are known once it runs; this one only stands for them in the validation.
+	// A placeholder for validation: the fake Kafka's addresses are known only once it runs.
 	d.config.KafkaBrokers = []string{"127.0.0.1:1"}
-	cfg, err := d.finishStart()
+	cfg, err := d.startConfig()
 	if err != nil {
 		return daemon.Config{}, err
 	}

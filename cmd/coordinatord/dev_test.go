@@ -53,7 +53,7 @@ func TestDevResumesAfterKill(t *testing.T) {
 	require.Equal(t, 0, d.terminate())
 }
 
-// A producer that lives on through kill -9 of the daemon and its stand-in goes on, and each acknowledged record is there
+// A producer that lives on through kill -9 of the daemon and its fake Kafka goes on, and each acknowledged record is there
 // once and in its order.
 func TestDevProducerGoesOnAfterKill(t *testing.T) {
 	t.Parallel()

@@ -31,16 +31,16 @@ func (a *app) groupsCommand() *cobra.Command {
 	return cmd
 }
 
-// someGroups refuses a command line that names no group.
-func someGroups(_ *cobra.Command, args []string) error {
+// atLeastOneGroup refuses a command line that names no group.
+func atLeastOneGroup(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usagef("name at least one GROUP")
 	}
 	return nil
 }
 
-// counted is a number with its noun.
-func counted(n int, noun string) string {
+// plural returns a number with its noun: "1 group", "2 groups".
+func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
@@ -69,7 +69,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 				if g.Shared {
 					assigns = "key-ranges"
 				} else if g.ProtocolType != "" && g.ProtocolType != "consumer" {
-					assigns = "" // Kafka Connect and others assign things of their own
+					assigns = "" // Kafka Connect and others assign other resources
 				}
 				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns)
 			}
@@ -86,7 +86,7 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show members, offsets and lag of groups",
-		Args:  someGroups,
+		Args:  atLeastOneGroup,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -118,14 +118,14 @@ func (a *app) groupsDescribeCommand() *cobra.Command {
 func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	about := ""
 	if g.LagPartial {
-		about = " (at least: some log ends are not known)"
+		about = " (at least: some log end offsets are unknown)"
 	}
 	generation, protocol := "generation", "protocol"
 	if g.Consumer != nil {
 		generation, protocol = "epoch", "assignor"
 	}
 	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n", printable(g.Group), g.State,
-		generation, g.Generation, counted(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
+		generation, g.Generation, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
 		return err
 	}
 	if t := memberTable(g); len(t.rows) > 0 {
@@ -160,7 +160,7 @@ func memberTable(g *httpapi.Group) *table {
 		if m.MemberID == g.Leader {
 			id += " (leader)"
 		}
-		heard := moment(&m.LastHeard)
+		heard := timeText(&m.LastHeard)
 		if m.Silent {
 			heard = "silent since " + heard
 		}
@@ -255,7 +255,7 @@ func (a *app) groupsDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP...",
 		Short: "Delete groups that have no members, with their offsets",
-		Args:  someGroups,
+		Args:  atLeastOneGroup,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -266,7 +266,7 @@ func (a *app) groupsDeleteCommand() *cobra.Command {
 	return cmd
 }
 
-// deletion is one line of what delete did.
+// deletion is the result of deleting one group.
 type deletion struct {
 	Group   string `json:"group"`
 	Deleted bool   `json:"deleted"`
@@ -281,7 +281,7 @@ func (a *app) deleteGroups(ctx context.Context, c *clientFlags, names []string) 
 	defer admin.Close()
 	resps, err := admin.DeleteGroups(ctx, names...)
 	if err != nil && len(resps) == 0 {
-		return fmt.Errorf("the groups cannot be deleted: %w", c.refused(err))
+		return fmt.Errorf("cannot delete the groups: %w", c.explain(err))
 	}
 	results := make([]deletion, 0, len(names))
 	failed := false
@@ -290,7 +290,7 @@ func (a *app) deleteGroups(ctx context.Context, c *clientFlags, names []string) 
 		r, ok := resps[name]
 		switch {
 		case !ok:
-			d.Error = "the daemon did not answer"
+			d.Error = "the daemon's response omits the group"
 		case r.Err != nil:
 			d.Error = groupError(r.Err)
 		default:
@@ -314,9 +314,9 @@ func (a *app) deleteGroups(ctx context.Context, c *clientFlags, names []string) 
 	return err
 }
 
-// unwrapShard returns the first cause of an error that several brokers have a part in.
-func unwrapShard(err error) error {
-	err = causeOf(err)
+// rootCause returns the innermost error; of a request to several brokers, that of the first one.
+func rootCause(err error) error {
+	err = firstShardError(err)
 	for {
 		next := errors.Unwrap(err)
 		if next == nil {
@@ -326,8 +326,8 @@ func unwrapShard(err error) error {
 	}
 }
 
-// causeOf returns what the first of several brokers has said; any other error is its own cause.
-func causeOf(err error) error {
+// firstShardError returns the first broker's error of a request to several brokers, and any other error unchanged.
+func firstShardError(err error) error {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		return shards.Errs[0].Err
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// The flags that name Kafka, and with it the direction of a copy.
+// The flags for Kafka's address, which also determine the direction of a copy.
 const (
 	importFlag = "from"
 	exportFlag = "to"
@@ -55,7 +55,7 @@ func (a *app) groupsExportCommand() *cobra.Command {
 		Use:   "export --to host:port (--group GROUP | --all-groups)",
 		Short: "Copy the offsets of groups from the daemon to Kafka",
 		Long: `Stop the members of a group, export it, and start them with Kafka in
-bootstrap.servers. Of key ranges and views Kafka gets the lowest offset within
+bootstrap.servers. For key ranges and views, Kafka gets the lowest offset of
 each real partition. The daemon keeps its offsets. Without --execute nothing
 changes.`,
 		Example: `  coordinatord groups export --to kafka-1:9092 --group billing --execute`,
@@ -73,17 +73,17 @@ func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
 	})
 	fs := cmd.Flags()
 	fs.Var(&hostsValue{&f.brokers}, flag, "Kafka's own brokers: host:port,...")
-	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it is not --kafka-security-protocol; the login is the same")
-	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the authority of Kafka's certificates, if it is not --kafka-tls-ca")
+	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it differs from --kafka-security-protocol; the login is the same")
+	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the CA of Kafka's certificates, if it differs from --kafka-tls-ca")
 	fs.StringArrayVar(&f.groups, "group", nil, "a group, which must have no members; can be repeated")
 	fs.BoolVar(&f.all, "all-groups", false, "every consumer group that has offsets")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "only show (the default)")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
 	for _, name := range []string{flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
 	f.kafkaFlags(cmd)
-	fs.Lookup("timeout").Usage = "how long each group may take"
+	fs.Lookup("timeout").Usage = "time limit for each group"
 	return cmd
 }
 
@@ -92,13 +92,13 @@ func (f *copyFlags) check() error {
 	case len(f.brokers) == 0:
 		return usagef("--%s is needed: the address of a Kafka broker", f.flag)
 	case f.all && len(f.groups) > 0:
-		return usagef("--all-groups and --group contradict one another")
+		return usagef("--all-groups and --group are mutually exclusive")
 	case !f.all && len(f.groups) == 0:
 		return usagef("--group or --all-groups is needed")
 	case slices.Contains(f.groups, ""):
 		return usagef("--group: the name is empty")
 	case f.execute && f.dryRun:
-		return usagef("--execute and --dry-run contradict one another")
+		return usagef("--execute and --dry-run are mutually exclusive")
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (f *copyFlags) brokerClient() (*kgo.Client, error) {
 	return client, nil
 }
 
-// identify tells which cluster a client has reached, and whether through a daemon.
+// identify returns the id of the cluster that a client has reached, and whether it has reached a daemon.
 func identify(ctx context.Context, client *kgo.Client) (cluster string, isDaemon bool, err error) {
 	metadata, err := kadm.NewClient(client).BrokerMetadata(ctx)
 	if err != nil {
@@ -140,24 +140,25 @@ func identify(ctx context.Context, client *kgo.Client) (cluster string, isDaemon
 	return metadata.Cluster, isDaemon, nil
 }
 
-// checkSides refuses swapped addresses, which would copy the wrong way, and another cluster, whose offsets mean other records.
+// checkSides refuses swapped addresses, which would copy in the wrong direction, and a different cluster, where the offsets would
+// refer to other records.
 func (f *copyFlags) checkSides(ctx context.Context, daemon, brokers *kgo.Client) error {
 	named := fmt.Sprintf("--%s %s", f.flag, strings.Join(f.brokers, ","))
 	theirs, isDaemon, err := identify(ctx, brokers)
 	switch {
 	case err != nil:
-		return fmt.Errorf("no Kafka answers at %s: %w", named, err)
+		return fmt.Errorf("cannot connect to Kafka at %s: %w", named, err)
 	case isDaemon:
 		return fmt.Errorf("%s is a daemon: name a broker of Kafka itself", named)
 	}
 	ours, isDaemon, err := identify(ctx, daemon)
 	switch {
 	case err != nil:
-		return f.refused(err)
+		return f.explain(err)
 	case !isDaemon:
 		return fmt.Errorf("--bootstrap %s is Kafka itself: name the daemon", strings.Join(f.bootstrap, ","))
 	case ours != theirs:
-		return fmt.Errorf("%s is the Kafka cluster %q, and the daemon is beside %q: offsets hold in one cluster only", named, theirs, ours)
+		return fmt.Errorf("%s is the Kafka cluster %q, but the daemon serves %q: offsets are valid in one cluster only", named, theirs, ours)
 	}
 	return nil
 }
@@ -168,7 +169,7 @@ func (f *copyFlags) names(ctx context.Context, from migrate.Side) ([]string, err
 	if f.all {
 		listed, err := kadm.NewClient(from.Client.Client).ListGroups(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("the groups on %s cannot be listed: %w", from.Name, unwrapShard(err))
+			return nil, fmt.Errorf("cannot list the groups on %s: %w", from.Name, rootCause(err))
 		}
 		for name, g := range listed {
 			if g.ProtocolType == "" || g.ProtocolType == consumerproto.Type {
@@ -180,7 +181,7 @@ func (f *copyFlags) names(ctx context.Context, from migrate.Side) ([]string, err
 	return slices.Compact(names), nil
 }
 
-// copyReport is what import and export print as JSON.
+// copyReport is the JSON output of import and export.
 type copyReport struct {
 	Executed bool             `json:"executed"`
 	Groups   []migrate.Copied `json:"groups"`
@@ -217,7 +218,7 @@ func (a *app) copyGroups(ctx context.Context, f *copyFlags) error {
 	return a.printCopies(f, f.copyEach(ctx, &copier, names))
 }
 
-// copyEach goes on after a group that fails. With --all-groups it omits groups that have nothing to copy.
+// copyEach continues after a group that fails. With --all-groups it omits groups that have nothing to copy.
 func (f *copyFlags) copyEach(ctx context.Context, copier *migrate.Copier, names []string) []migrate.Copied {
 	groups := make([]migrate.Copied, len(names))
 	var running errgroup.Group
@@ -253,7 +254,7 @@ func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {
 			t.add(g.Group, p.Topic, p.Partition, orDash(p.Current), p.New, p.LogEnd, p.LagBefore, p.LagAfter, note)
 		}
 	}
-	summary := "%s would be copied. Nothing has been changed; --execute does it.\n"
+	summary := "%s would be copied. Nothing has been changed; add --execute to apply.\n"
 	if f.execute {
 		summary = "%s copied.\n"
 	}
@@ -263,7 +264,7 @@ func (a *app) printCopies(f *copyFlags, groups []migrate.Copied) error {
 		err = a.printJSON(copyReport{f.execute, groups})
 	case len(t.rows) > 0:
 		if err = a.printTable(&t); err == nil {
-			_, err = fmt.Fprintf(a.stdout, summary, counted(len(groups)-len(refusals), "group"))
+			_, err = fmt.Fprintf(a.stdout, summary, plural(len(groups)-len(refusals), "group"))
 		}
 	case refusals == nil:
 		_, err = fmt.Fprintln(a.stdout, "No group has committed offsets.")

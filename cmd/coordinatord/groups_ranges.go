@@ -8,13 +8,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// printRanges shows what a range group has beyond its members and offsets.
+// printRanges prints the workers and key ranges of a range group.
 func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
 	if s == nil {
 		return nil
 	}
 	if _, err := fmt.Fprintf(a.stdout, "shared by key ranges: epoch %d, %s, each partition read %.2f times\n",
-		s.Epoch, counted(len(s.Workers), "worker"), s.ReadAmplification); err != nil {
+		s.Epoch, plural(len(s.Workers), "worker"), s.ReadAmplification); err != nil {
 		return err
 	}
 	var tables []*table
@@ -53,7 +53,7 @@ func workerTable(s *httpapi.RangeGroup) *table {
 	return t
 }
 
-// workerName is what stands for a worker; a plain member's has no id.
+// workerName returns the label of a worker. A plain member has no worker id.
 func workerName(id string, plain bool) string {
 	if plain {
 		return "(plain)"
@@ -65,7 +65,7 @@ func frontierTable(s *httpapi.RangeGroup) *table {
 	t := &table{heading: []string{"TOPIC", "PARTITION", "LOW", "HIGH", "LOG-END", "LAG", "LOW-SINCE", "STEPS", "RANGES"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
-		t.add(p.Topic, p.Partition, p.LowWatermark, p.High, optional(p.LogEnd), optional(p.Lag), moment(p.LowSince), len(p.Frontier), len(p.Ranges))
+		t.add(p.Topic, p.Partition, p.LowWatermark, p.High, optional(p.LogEnd), optional(p.Lag), timeText(p.LowSince), len(p.Frontier), len(p.Ranges))
 	}
 	return t
 }
@@ -76,7 +76,7 @@ func rangeTable(s *httpapi.RangeGroup) *table {
 		p := &s.Partitions[i]
 		for j := range p.Ranges {
 			r := &p.Ranges[j]
-			t.add(p.Topic, p.Partition, slots(r), workerName(r.Worker, r.Plain), lease(r.Lease), r.State, moment(r.Since), r.Offset, why(r))
+			t.add(p.Topic, p.Partition, slots(r), workerName(r.Worker, r.Plain), lease(r.Lease), r.State, timeText(r.Since), r.Offset, waitReason(r))
 		}
 	}
 	return t
@@ -91,15 +91,15 @@ func lease(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-func moment(t *time.Time) string {
+func timeText(t *time.Time) string {
 	if t == nil {
 		return ""
 	}
 	return t.UTC().Format(time.RFC3339)
 }
 
-// why tells what a range waits for, and where it is to go.
-func why(r *httpapi.Range) string {
+// waitReason describes why a range waits, and its next owner.
+func waitReason(r *httpapi.Range) string {
 	text := r.Reason
 	add := func(s string) {
 		if text != "" {
@@ -108,10 +108,10 @@ func why(r *httpapi.Range) string {
 		text += s
 	}
 	if r.Until != nil {
-		add(fmt.Sprintf("goes on up to %d", *r.Until))
+		add(fmt.Sprintf("drains up to offset %d", *r.Until))
 	}
 	if r.Target != "" {
-		add("to go to " + r.Target)
+		add("moves to " + r.Target)
 	}
 	return text
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// resetFlags say which offsets go where.
+// resetFlags are the flags of groups reset-offsets.
 type resetFlags struct {
 	clientFlags
 	topics    []string
@@ -34,10 +34,10 @@ func (a *app) groupsResetCommand() *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
 		Use:   "reset-offsets GROUP (--topic T... | --all-topics) --to-...",
-		Short: "Move the committed offsets of a group that has no members",
-		Long: `Shows where the offsets would go, and moves them with --execute. A target outside
-the log is moved to its nearer end. A group that has members is refused: their next
-commit would undo it.`,
+		Short: "Reset the committed offsets of a group that has no members",
+		Long: `Shows the new offsets, and commits them with --execute. A target outside the log
+is clamped to its start or end. A group that has members is refused: their next
+commit would undo the reset.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usagef("name one GROUP")
@@ -55,13 +55,13 @@ commit would undo it.`,
 	}
 	fs := cmd.Flags()
 	fs.StringArrayVar(&f.topics, "topic", nil, "topic, or topic:0,1,2 for some of its partitions; can be repeated")
-	fs.BoolVar(&f.allTopics, "all-topics", false, "every topic that the group has offsets of")
-	fs.BoolVar(&f.toEarliest, "to-earliest", false, "to the start of the log")
-	fs.BoolVar(&f.toLatest, "to-latest", false, "to the end of the log")
+	fs.BoolVar(&f.allTopics, "all-topics", false, "every topic for which the group has offsets")
+	fs.BoolVar(&f.toEarliest, "to-earliest", false, "to the log start offset")
+	fs.BoolVar(&f.toLatest, "to-latest", false, "to the log end offset")
 	fs.Int64Var(&f.toOffset, "to-offset", 0, "to this offset")
 	fs.StringVar(&f.toDatetime, "to-datetime", "", "to the first record at or after this time, such as 2026-01-31T15:04:05Z")
-	fs.Int64Var(&f.shiftBy, "shift-by", 0, "by this many records from the committed offset, negative: back")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "only show (the default)")
+	fs.Int64Var(&f.shiftBy, "shift-by", 0, "by this many offsets from the committed one; a negative number rewinds")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the new offsets")
 	for _, name := range append([]string{"topic", "all-topics", "dry-run", "execute"}, resetTargets...) {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
@@ -81,19 +81,19 @@ func (f *resetFlags) check(cmd *cobra.Command) error {
 	case len(given) == 0:
 		return usagef("one of --%s is needed", strings.Join(resetTargets, ", --"))
 	case len(given) > 1:
-		return usagef("%s contradict one another", strings.Join(given, " and "))
+		return usagef("%s are mutually exclusive", strings.Join(given, " and "))
 	case f.allTopics && len(f.topics) > 0:
-		return usagef("--all-topics and --topic contradict one another")
+		return usagef("--all-topics and --topic are mutually exclusive")
 	case !f.allTopics && len(f.topics) == 0:
 		return usagef("--topic or --all-topics is needed")
 	case f.execute && f.dryRun:
-		return usagef("--execute and --dry-run contradict one another")
+		return usagef("--execute and --dry-run are mutually exclusive")
 	case cmd.Flags().Changed("to-offset") && f.toOffset < 0:
-		return usagef("--to-offset: an offset is at least 0")
+		return usagef("--to-offset: must be at least 0")
 	case cmd.Flags().Changed("to-earliest") && !f.toEarliest:
-		return usagef("--to-earliest: it is given or left out")
+		return usagef("--to-earliest: cannot be false; omit the flag instead")
 	case cmd.Flags().Changed("to-latest") && !f.toLatest:
-		return usagef("--to-latest: it is given or left out")
+		return usagef("--to-latest: cannot be false; omit the flag instead")
 	case cmd.Flags().Changed("to-datetime"):
 		_, err := parseTime(f.toDatetime)
 		return err
@@ -112,7 +112,7 @@ type move struct {
 	Note      string `json:"note,omitempty"`
 }
 
-// resetReport is what reset-offsets prints as JSON.
+// resetReport is the JSON output of reset-offsets.
 type resetReport struct {
 	Group    string `json:"group"`
 	Executed bool   `json:"executed"`
@@ -130,7 +130,7 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 	}
 	current, err := admin.FetchOffsets(ctx, group)
 	if err != nil {
-		return fmt.Errorf("the offsets of group %s cannot be read: %w", printable(group), unwrapShard(err))
+		return fmt.Errorf("cannot fetch the offsets of group %s: %w", printable(group), rootCause(err))
 	}
 	wanted, err := f.partitions(ctx, admin, group, current)
 	if err != nil {
@@ -160,7 +160,7 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 		return err
 	}
 	if !f.execute {
-		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; --execute does it.")
+		_, err = fmt.Fprintln(a.stdout, "Nothing has been changed; add --execute to apply.")
 	}
 	return err
 }
@@ -169,7 +169,7 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 func (c *clientFlags) refuseMembers(ctx context.Context, admin *kadm.Client, group string) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
-		return fmt.Errorf("group %s cannot be looked up: %w", printable(group), c.refused(err))
+		return fmt.Errorf("cannot describe group %s: %w", printable(group), c.explain(err))
 	}
 	g := described[group]
 	members := len(g.Members)
@@ -180,11 +180,11 @@ func (c *clientFlags) refuseMembers(ctx context.Context, admin *kadm.Client, gro
 	}
 	switch {
 	case errors.Is(g.Err, kerr.GroupIDNotFound):
-		return nil // offsets can be set before the first member comes
+		return nil // offsets can be set before the first member joins
 	case g.Err != nil:
-		return fmt.Errorf("group %s cannot be looked up: %s", printable(group), groupError(g.Err))
+		return fmt.Errorf("cannot describe group %s: %s", printable(group), groupError(g.Err))
 	case g.State != "Empty" && g.State != "Dead":
-		return fmt.Errorf("group %s has %s (%s): stop its members first, their next commit would undo it", printable(group), counted(members, "member"), g.State)
+		return fmt.Errorf("group %s has %s (%s): stop its members first, or their next commit would undo the change", printable(group), plural(members, "member"), g.State)
 	}
 	return nil
 }
@@ -203,14 +203,14 @@ func (f *resetFlags) partitions(ctx context.Context, admin *kadm.Client, group s
 		name, list, some := cutPartitions(arg)
 		details, err := admin.ListTopics(ctx, name)
 		if err != nil {
-			return nil, fmt.Errorf("topic %s cannot be looked up: %w", printable(name), unwrapShard(err))
+			return nil, fmt.Errorf("cannot look up topic %s: %w", printable(name), rootCause(err))
 		}
 		d, ok := details[name]
 		if !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 			return nil, fmt.Errorf("there is no topic %s", printable(name))
 		}
 		if d.Err != nil {
-			return nil, fmt.Errorf("topic %s cannot be looked up: %w", printable(name), d.Err)
+			return nil, fmt.Errorf("cannot look up topic %s: %w", printable(name), d.Err)
 		}
 		if !some {
 			for p := range d.Partitions {
@@ -239,11 +239,11 @@ func (f *resetFlags) plan(ctx context.Context, admin *kadm.Client, cmd *cobra.Co
 	topics := wanted.Topics()
 	starts, err := listed(admin.ListStartOffsets(ctx, topics...))
 	if err != nil {
-		return nil, fmt.Errorf("the starts of the logs cannot be read: %w", err)
+		return nil, fmt.Errorf("cannot list the log start offsets: %w", err)
 	}
 	ends, err := listed(admin.ListEndOffsets(ctx, topics...))
 	if err != nil {
-		return nil, fmt.Errorf("the ends of the logs cannot be read: %w", err)
+		return nil, fmt.Errorf("cannot list the log end offsets: %w", err)
 	}
 	target := ends
 	switch {
@@ -255,7 +255,7 @@ func (f *resetFlags) plan(ctx context.Context, admin *kadm.Client, cmd *cobra.Co
 			return nil, err
 		}
 		if target, err = listed(admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...)); err != nil {
-			return nil, fmt.Errorf("the offsets of that time cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot list the offsets for that time: %w", err)
 		}
 	}
 	var moves []move
@@ -264,7 +264,7 @@ func (f *resetFlags) plan(ctx context.Context, admin *kadm.Client, cmd *cobra.Co
 			start, ok1 := starts.Lookup(t.Topic, p)
 			end, ok2 := ends.Lookup(t.Topic, p)
 			if !ok1 || !ok2 {
-				return nil, fmt.Errorf("partition %s-%d is gone from Kafka: leave it out", printable(t.Topic), p)
+				return nil, fmt.Errorf("partition %s-%d no longer exists in Kafka: leave it out", printable(t.Topic), p)
 			}
 			m := move{Topic: t.Topic, Partition: p, LogStart: start.Offset, LogEnd: end.Offset}
 			if o, ok := current.Lookup(t.Topic, p); ok && o.At >= 0 {
@@ -279,7 +279,7 @@ func (f *resetFlags) plan(ctx context.Context, admin *kadm.Client, cmd *cobra.Co
 				}
 				m.New = shift(*m.Current, f.shiftBy)
 			default:
-				m.New = end.Offset // of a time after the last record
+				m.New = end.Offset // for a time after the last record
 				if o, ok := target.Lookup(t.Topic, p); ok && o.Offset >= 0 {
 					m.New = o.Offset
 				}
@@ -317,7 +317,7 @@ func listed(offsets kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
 		err = offsets.Error()
 	}
 	if err != nil {
-		return nil, unwrapShard(err)
+		return nil, rootCause(err)
 	}
 	return offsets, nil
 }
@@ -342,18 +342,18 @@ func commitMoves(ctx context.Context, admin *kadm.Client, group string, moves []
 		err = resps.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("the new offsets of group %s are not committed: %s", printable(group), groupError(unwrapShard(err)))
+		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(group), groupError(rootCause(err)))
 	}
 	return nil
 }
 
-// groupError says what a coordinator's code means to the operator.
+// groupError describes a coordinator's error code for the operator.
 func groupError(err error) string {
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
 		return "the group has members"
 	case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.IllegalGeneration):
-		return "the group has got members meanwhile"
+		return "a member has joined the group meanwhile"
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return "there is no such group"
 	}

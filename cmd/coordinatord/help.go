@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// helpWidth is the width of a terminal that nobody has resized.
+// helpWidth is the default width of a terminal.
 const helpWidth = 80
 
 var commandGroups = []struct {

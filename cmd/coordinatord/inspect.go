@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// inspectFlags say what of a data directory is shown.
+// inspectFlags are the flags of inspect.
 type inspectFlags struct {
 	dir     string
 	group   string
@@ -28,21 +28,21 @@ func (a *app) inspectCommand() *cobra.Command {
 	f := inspectFlags{output: formatText}
 	cmd := &cobra.Command{
 		Use:   "inspect --data-dir DIR",
-		Short: "Read the data directory of a daemon that does not run",
-		Long: `Reads a data directory without changing it: what it says of itself, and the groups
-as the next start would find them, from the copy of the state and the log after it.
-A directory that a daemon holds is refused; with --in-use its newest snapshot, which
-may be old, is read.`,
+		Short: "Read the data directory of a stopped daemon",
+		Long: `Reads a data directory without changing it. It shows the node's identity, and
+the groups as the next start would load them: from the on-disk copy of the state
+and the log entries after it. A directory in use is refused, unless --in-use is
+given, which reads its newest snapshot. That snapshot may be old.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(*cobra.Command, []string) error {
 			if f.dir == "" {
 				return usagef("--data-dir: a directory to read is required")
 			}
 			if f.entries && f.group != "" {
-				return usagef("--entries and --group contradict one another")
+				return usagef("--entries and --group are mutually exclusive")
 			}
 			if f.entries && f.inUse {
-				return usagef("--entries and --in-use contradict one another: the log of a directory in use cannot be read")
+				return usagef("--entries and --in-use are mutually exclusive: the log of a directory in use cannot be read")
 			}
 			return a.inspect(&f)
 		}),
@@ -50,8 +50,8 @@ may be old, is read.`,
 	fs := cmd.Flags()
 	fs.StringVar(&f.dir, "data-dir", "", "the daemon's data directory")
 	fs.StringVar(&f.group, "group", "", "show this group's members and offsets")
-	fs.BoolVar(&f.entries, "entries", false, "show the log's entries after the copy instead of the groups")
-	fs.BoolVar(&f.inUse, "in-use", false, "read the newest snapshot of a directory that a daemon holds")
+	fs.BoolVar(&f.entries, "entries", false, "show the log entries after the on-disk copy instead of the groups")
+	fs.BoolVar(&f.inUse, "in-use", false, "read the newest snapshot of a running daemon's directory")
 	for _, name := range []string{"group", "entries", "in-use"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
@@ -59,16 +59,16 @@ may be old, is read.`,
 	return cmd
 }
 
-// inspection is what inspect prints as JSON.
+// inspection is the JSON output of inspect.
 type inspection struct {
 	NodeID    uint64            `json:"node_id"`
 	ClusterID string            `json:"cluster_id"`
 	Format    int               `json:"format"`
 	LogStore  string            `json:"log_store"`
-	Source    string            `json:"source"` // what the state was read from
-	Index     uint64            `json:"index"`  // of the last entry that it holds
+	Source    string            `json:"source"` // the file or snapshot that the state was read from
+	Index     uint64            `json:"index"`  // of the last entry in Source
 	Term      uint64            `json:"term"`
-	Applied   uint64            `json:"applied"` // with the log after it
+	Applied   uint64            `json:"applied"` // the index after replaying the log
 	Faults    []string          `json:"faults,omitempty"`
 	Snapshots []inspectSnapshot `json:"snapshots"`
 	Nodes     []inspectNode     `json:"nodes,omitempty"` // of a cluster
@@ -93,7 +93,7 @@ type inspectTopic struct {
 
 type inspectGroup struct {
 	Group        string             `json:"group"`
-	State        string             `json:"state"` // Kafka's word
+	State        string             `json:"state"` // as Kafka names it
 	Sequence     uint64             `json:"sequence"`
 	Generation   int32              `json:"generation"`
 	ProtocolType string             `json:"protocol_type"`
@@ -175,7 +175,7 @@ func (a *app) inspect(f *inspectFlags) (err error) {
 	return a.printInspection(f, &out)
 }
 
-// readState reads the values of the copy, and lets a machine say what the log after it changes.
+// readState loads the on-disk copy of the state into a state machine, and replays the log entries after it.
 func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 	m := group.New(group.DefaultConfig())
 	groups, topics := make(map[string]inspectGroup), make(map[string]inspectTopic)
@@ -194,9 +194,9 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 			}
 		}
 	}
-	whole := images{&nodes.Image{}, &view.Image{}}
+	other := images{&nodes.Image{}, &view.Image{}}
 	err := r.Values(func(k, v []byte) error {
-		if taken, err := whole.value(k, v); taken {
+		if taken, err := other.value(k, v); taken {
 			return err
 		}
 		key, err := image.DecodeKey(k)
@@ -205,14 +205,14 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 		}
 		rec, err := image.DecodeRecord(v)
 		if err != nil {
-			return fmt.Errorf("the value of %q: %w", key.Name, err)
+			return fmt.Errorf("cannot decode the value of %q: %w", key.Name, err)
 		}
 		keep(key, rec)
 		m.Apply(rec)
 		return nil
 	})
 	if err == nil && !f.inUse {
-		err = out.applyLog(r, m, &whole)
+		err = out.applyLog(r, m, &other)
 	}
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 		}
 	}
 	if f.group == "" {
-		out.Nodes, out.Views = inspectedNodes(whole.nodes), inspectedViews(whole.views)
+		out.Nodes, out.Views = inspectedNodes(other.nodes), inspectedViews(other.views)
 		for _, name := range sortedKeys(topics) {
 			out.Topics = append(out.Topics, topics[name])
 		}
@@ -232,14 +232,14 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 	return nil
 }
 
-func (out *inspection) applyLog(r *raftstore.Reader, m *group.Machine, whole *images) error {
+func (out *inspection) applyLog(r *raftstore.Reader, m *group.Machine, other *images) error {
 	return r.Entries(func(e raftstore.LogEntry) error {
 		out.Applied = e.Index
 		if e.Envelope == nil {
 			return nil
 		}
 		for i, cmd := range e.Envelope.Commands {
-			_, taken, err := whole.apply(cmd)
+			_, taken, err := other.apply(cmd)
 			if err == nil && !taken {
 				var rec image.Record
 				if rec, err = image.DecodeRecord(cmd); err == nil {
@@ -302,13 +302,13 @@ func inspectedGroup(g *image.GroupImage) inspectGroup {
 func millisText(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
 func (out *inspection) readEntries(r *raftstore.Reader) error {
-	whole := images{&nodes.Image{}, &view.Image{}}
+	other := images{&nodes.Image{}, &view.Image{}}
 	return r.Entries(func(e raftstore.LogEntry) error {
 		entry := inspectEntry{Index: e.Index, Term: e.Term, Type: e.Type}
 		if e.Envelope != nil {
 			entry.Time = millisText(e.Envelope.Time.UnixMilli())
 			for _, cmd := range e.Envelope.Commands {
-				text, taken, err := whole.apply(cmd)
+				text, taken, err := other.apply(cmd)
 				if err == nil && !taken {
 					var rec image.Record
 					if rec, err = image.DecodeRecord(cmd); err == nil {
@@ -327,7 +327,7 @@ func (out *inspection) readEntries(r *raftstore.Reader) error {
 	})
 }
 
-// recordText is a record in a line.
+// recordText formats a record as one line.
 func recordText(rec image.Record) string {
 	switch r := rec.(type) {
 	case *image.OffsetCommit:

@@ -10,13 +10,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// images is what the log and the copy hold beside groups and topics: each is replicated as a whole.
+// images is the replicated state besides groups and topics. Each record holds a whole image.
 type images struct {
 	nodes *nodes.Image
 	views *view.Image
 }
 
-// value takes a value of the copy, if it is one of these.
+// value loads a value of the on-disk copy. taken is false if the value is not one of these images.
 func (im *images) value(key, value []byte) (taken bool, err error) {
 	switch {
 	case bytes.Equal(key, nodes.CopyKey):
@@ -31,7 +31,8 @@ func (im *images) value(key, value []byte) (taken bool, err error) {
 	return true, err
 }
 
-// apply takes a command of the log, if it is one of these, and says in a line what it holds. One that also concerns groups is not taken.
+// apply applies a command of the log and formats it as one line. taken is false if the command is not one of these images, or if the
+// groups must apply it too.
 func (im *images) apply(cmd []byte) (text string, taken bool, err error) {
 	switch {
 	case nodes.IsRecord(cmd):
@@ -86,7 +87,7 @@ func inspectedViews(im *view.Image) []inspectView {
 	return out
 }
 
-// viewsText is a record of the views in a line.
+// viewsText formats a record of the views as one line.
 func viewsText(im *view.Image) string {
 	list := make([]string, len(im.Views))
 	for i, v := range im.Views {

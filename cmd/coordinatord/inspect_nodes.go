@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 )
 
-// inspectNode is what the cluster knows of one of its daemons.
+// inspectNode is a daemon's registration in the cluster.
 type inspectNode struct {
 	ID          uint64            `json:"id"`
 	Release     string            `json:"release"`
@@ -17,7 +17,7 @@ type inspectNode struct {
 	BrokerPorts string            `json:"broker_ports"` // first-last
 	FirstBroker int32             `json:"first_broker"`
 	State       string            `json:"state"`
-	Brokers     []int32           `json:"brokers"` // for which clients are told its address
+	Brokers     []int32           `json:"brokers"` // the broker ids for which it is advertised
 	Settings    map[string]string `json:"settings"`
 }
 
@@ -50,7 +50,7 @@ func nodeState(n *nodes.Node) string {
 	return "serving"
 }
 
-// nodesText is a record of the nodes in a line.
+// nodesText formats a record of the nodes as one line.
 func nodesText(im *nodes.Image) string {
 	states := make([]string, len(im.Nodes))
 	for i := range im.Nodes {

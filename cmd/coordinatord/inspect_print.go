@@ -18,7 +18,7 @@ func (a *app) printInspection(f *inspectFlags, out *inspection) error {
 		return err
 	}
 	for _, fault := range out.Faults {
-		if _, err := fmt.Fprintln(a.stdout, "passed over:", printable(fault)); err != nil {
+		if _, err := fmt.Fprintln(a.stdout, "skipped:", printable(fault)); err != nil {
 			return err
 		}
 	}

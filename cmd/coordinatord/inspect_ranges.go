@@ -11,7 +11,7 @@ import (
 // inspectRangeGroup is the extra state of a present or former range group.
 type inspectRangeGroup struct {
 	Active     bool               `json:"active"`      // false: it is a classic group again
-	Epoch      uint64             `json:"epoch"`       // the newest lease that was given
+	Epoch      uint64             `json:"epoch"`       // the newest lease granted
 	NextWorker uint32             `json:"next_worker"` // the number that the next new worker gets
 	Workers    []inspectWorker    `json:"workers"`
 	Partitions []inspectPartition `json:"partitions"`
@@ -24,19 +24,19 @@ type inspectWorker struct {
 	Plain      bool   `json:"plain"`
 	Weight     uint32 `json:"weight"`
 	Generation int32  `json:"generation"` // of its member
-	Applied    uint64 `json:"applied"`    // the epoch that its member was last told
+	Applied    uint64 `json:"applied"`    // the epoch of its member's last assignment
 }
 
 type inspectPartition struct {
 	Topic     string         `json:"topic"`
 	TopicID   string         `json:"topic_id"`
 	Partition int32          `json:"partition"`
-	LowSince  string         `json:"low_since"` // since when the low watermark is where it is
+	LowSince  string         `json:"low_since"` // when the low watermark last moved
 	Steps     []inspectStep  `json:"frontier"`
 	Ranges    []inspectRange `json:"ranges"`
 }
 
-// inspectStep is where the slots from Lo on are.
+// inspectStep is a step of the frontier: the position of the slots from Lo up to the next step.
 type inspectStep struct {
 	Lo          uint32 `json:"lo"`
 	Offset      int64  `json:"offset"`
@@ -50,8 +50,8 @@ type inspectRange struct {
 	Worker string           `json:"worker,omitempty"`
 	Lease  uint64           `json:"lease,omitempty"`
 	State  event.RangeState `json:"state"`
-	Since  string           `json:"since,omitempty"` // when its worker was told to give it back
-	Until  *int64           `json:"until,omitempty"` // the offset up to which the worker goes on
+	Since  string           `json:"since,omitempty"` // when its revocation began
+	Until  *int64           `json:"until,omitempty"` // the offset up to which the worker drains it
 }
 
 func inspectedRangeGroup(g *image.GroupImage) *inspectRangeGroup {
@@ -139,7 +139,7 @@ func (a *app) printInspectedRangeGroup(s *inspectRangeGroup) error {
 	if !s.Active {
 		what = "was shared by key ranges"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "%s: epoch %d, %s\n", what, s.Epoch, counted(len(s.Workers), "worker")); err != nil {
+	if _, err := fmt.Fprintf(a.stdout, "%s: epoch %d, %s\n", what, s.Epoch, plural(len(s.Workers), "worker")); err != nil {
 		return err
 	}
 	workers := table{heading: []string{"WORKER", "NUMBER", "WEIGHT", "MEMBER", "GENERATION", "APPLIED"}}
@@ -179,13 +179,13 @@ func untilText(until *int64) string {
 	return fmt.Sprint(*until)
 }
 
-// changeNames are the kinds of changes in the words of an operator.
+// changeNames are the labels of the kinds of change.
 var changeNames = map[image.ChangeKind]string{
 	image.ChangeOpen: "open", image.ChangeGrant: "grant", image.ChangeDrain: "drain", image.ChangeReturn: "return", image.ChangeRelet: "relet",
 	image.ChangeFree: "free", image.ChangeCarve: "carve", image.ChangeLower: "lower", image.ChangeRaise: "raise", image.ChangeClose: "close",
 }
 
-// rangeUpdateText is a SharedUpdate in a line, with how many changes of each kind it makes.
+// rangeUpdateText formats a RangeUpdate as one line, with the number of changes of each kind. Its label there is SharedUpdate.
 func rangeUpdateText(r *image.RangeUpdate) string {
 	text := new(strings.Builder)
 	fmt.Fprintf(text, "SharedUpdate group=%q sequence=%d generation=%d members=%d removed=%d applied=%d",

@@ -16,7 +16,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// locator finds one port of a daemon from another. A kind of port goes by the name of its flag.
+// locator finds one port of a daemon from another. A kind of port is identified by the name of its flag.
 type locator struct {
 	flags  *pflag.FlagSet // the addresses and credentials of all three ports
 	client clientFlags
@@ -34,84 +34,85 @@ func newLocator() *locator {
 	return l
 }
 
-// find returns the address of the port want of the daemon whose port of that kind is at addr.
+// find returns the address of the daemon's port of kind want, given the address of its port of the given kind.
 func (l *locator) find(ctx context.Context, kind, addr, want string) (string, error) {
 	if kind == want {
 		return addr, nil
 	}
-	kind, told, err := l.identify(ctx, kind, addr)
+	kind, addrs, err := l.identify(ctx, kind, addr)
 	if err != nil || kind == want {
 		return addr, err
 	}
-	target := map[string]string{bootstrapFlag: told.Bootstrap, httpFlag: told.HTTP, nodeFlag: told.Raft}[want]
+	target := map[string]string{bootstrapFlag: addrs.Bootstrap, httpFlag: addrs.HTTP, nodeFlag: addrs.Raft}[want]
 	switch {
 	case target == "" && want == nodeFlag:
-		return "", errors.New("the daemon is no node of a cluster: it runs without --cluster and --join")
+		return "", errors.New("the daemon is not in a cluster: it runs without --cluster and --join")
 	case target == "":
-		return "", fmt.Errorf("this command needs the daemon's --%s, which is off", want)
+		return "", fmt.Errorf("this command needs the daemon's --%s, which is disabled", want)
 	}
 	var failures []string
 	for _, candidate := range candidates(ctx, addr, target) {
 		// Behind a port mapping the same number may belong to another daemon, whose groups the command must not touch.
-		there, err := l.ask(ctx, want, candidate)
-		if err == nil && there.Process == told.Process {
+		there, err := l.requestAddresses(ctx, want, candidate)
+		if err == nil && there.Process == addrs.Process {
 			return candidate, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("another daemon answers at %s", candidate)
+			err = fmt.Errorf("another daemon listens at %s", candidate)
 		}
 		failures = append(failures, printable(err.Error()))
 	}
 	return "", fmt.Errorf("this command needs the daemon's --%s; set that flag or its credentials:\n  %s", want, strings.Join(failures, "\n  "))
 }
 
-// identify asks the port at addr. For --daemon it tries each protocol, and returns the kind that answered.
+// identify requests the daemon's addresses at addr. For --daemon it tries each protocol, and returns the kind of port that responded.
 func (l *locator) identify(ctx context.Context, kind, addr string) (string, httpapi.Addresses, error) {
 	if kind != daemonFlag {
-		told, err := l.ask(ctx, kind, addr)
-		return kind, told, err
+		addrs, err := l.requestAddresses(ctx, kind, addr)
+		return kind, addrs, err
 	}
 	var failures []string
 	for _, kind := range portFlags {
-		told, err := l.ask(ctx, kind, addr)
+		addrs, err := l.requestAddresses(ctx, kind, addr)
 		if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-			return kind, told, fmt.Errorf("no daemon answers: %w", dial)
+			return kind, addrs, fmt.Errorf("cannot connect: %w", dial)
 		}
 		if err == nil || errors.Is(err, gateway.ErrNoAddresses) {
-			return kind, told, err
+			return kind, addrs, err
 		}
 		failures = append(failures, fmt.Sprintf("as --%s: %s", kind, printable(err.Error())))
 	}
-	return "", httpapi.Addresses{}, fmt.Errorf("it does not answer as a port of a daemon:\n  %s", strings.Join(failures, "\n  "))
+	return "", httpapi.Addresses{}, fmt.Errorf("it is not a port of a daemon:\n  %s", strings.Join(failures, "\n  "))
 }
 
-func (l *locator) ask(ctx context.Context, kind, addr string) (told httpapi.Addresses, err error) {
-	var answer json.RawMessage
+func (l *locator) requestAddresses(ctx context.Context, kind, addr string) (addrs httpapi.Addresses, err error) {
+	var response json.RawMessage
 	switch kind {
 	case httpFlag:
 		l.client.http.addr = addr
-		err = l.client.get(ctx, "/v1/addresses", &answer)
+		err = l.client.get(ctx, "/v1/addresses", &response)
 	case bootstrapFlag:
-		security, invalid := l.client.security.finishSecurity()
+		security, invalid := l.client.security.validSecurity()
 		if invalid != nil {
-			return told, invalid
+			return addrs, invalid
 		}
-		answer, err = security.RequestAddresses(ctx, addr)
+		response, err = security.RequestAddresses(ctx, addr)
 	case nodeFlag:
 		l.peer.node = addr
 		client, invalid := l.peer.client()
 		if invalid != nil {
-			return told, invalid
+			return addrs, invalid
 		}
-		answer, err = client.Addresses(ctx)
+		response, err = client.Addresses(ctx)
 	}
 	if err == nil {
-		err = json.Unmarshal(answer, &told)
+		err = json.Unmarshal(response, &addrs)
 	}
-	return told, err
+	return addrs, err
 }
 
-// candidates returns where the port that the daemon calls target may be, seen from here. The daemon has answered at reached.
+// candidates returns the addresses at which this machine may reach the port that the daemon reports as target. reached is the address
+// at which the daemon has responded.
 func candidates(ctx context.Context, reached, target string) []string {
 	reachedHost, _, _ := net.SplitHostPort(reached)
 	host, port, _ := net.SplitHostPort(target)
@@ -129,7 +130,7 @@ func candidates(ctx context.Context, reached, target string) []string {
 }
 
 func isThisMachine(ctx context.Context, host string) bool {
-	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // without an answer the host counts as remote
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // if the lookup fails, the host counts as remote
 	own, _ := net.InterfaceAddrs()
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
 		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// The flags that name a running daemon: by any of its ports, or by a certain one.
+// The flags that name a running daemon: by any of its ports, or by a specific one.
 const (
 	daemonFlag    = "daemon"
 	bootstrapFlag = "bootstrap"
@@ -51,8 +51,8 @@ func (a *app) acceptAnyPort(cmd *cobra.Command) {
 	})
 }
 
-// namingFlag returns the flag that says where the port want is. The flag of another port counts on the command line only: in the
-// environment or a file it is meant for other commands, and may name another daemon.
+// namingFlag returns the flag from which the port want is to be found. The flag of another port counts only on the command line: in
+// the environment or a file it is meant for other commands, and may name another daemon.
 func (a *app) namingFlag(fs *pflag.FlagSet, want string) string {
 	best := want
 	if a.sources[daemonFlag] > a.sources[want] && fs.Lookup(daemonFlag).Value.String() != "" {
@@ -66,7 +66,7 @@ func (a *app) namingFlag(fs *pflag.FlagSet, want string) string {
 	return best
 }
 
-// setPort sets the flag want to that port of the daemon which the flag from names.
+// setPort sets the flag want to the matching port of the daemon that the flag from names.
 func (l *locator) setPort(ctx context.Context, fs *pflag.FlagSet, from, want string) (err error) {
 	fs.Visit(func(f *pflag.Flag) {
 		if own := l.flags.Lookup(f.Name); own != nil && own != f && err == nil {

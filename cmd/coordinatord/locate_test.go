@@ -71,11 +71,11 @@ func TestFindingTheDaemon(t *testing.T) {
 		"another port's setting": {[]string{"COORDINATORD_BOOTSTRAP=" + dead}, []string{"status", "--config", writeFile(t, "http: "+d.HTTP)}, "ready: yes"},
 		"own flag first":         {nil, []string{"status", "--daemon", dead, "--http", d.HTTP}, "ready: yes"},
 		"list":                   {nil, []string{"status", "--daemon", dead + "," + d.Bootstrap}, "ready: yes"},
-		"nobody":                 {nil, []string{"status", "--daemon", dead}, "no daemon answers"},
+		"nobody":                 {nil, []string{"status", "--daemon", dead}, "cannot connect"},
 		"no port":                {nil, []string{"status", "--daemon", "127.0.0.1"}, "host:port"},
 		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(d)}, "it is a Kafka broker"},
-		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.Bootstrap}, "no node of a cluster"},
-		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon answers at " + d.Bootstrap},
+		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.Bootstrap}, "not in a cluster"},
+		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon listens at " + d.Bootstrap},
 		"https":                  {nil, []string{"cluster", "members", "--daemon", "https://" + d.HTTP}, "https needs --http-tls-ca"},
 	} {
 		r := runCommand(t, tc.env, tc.args...)

@@ -24,11 +24,11 @@ func newLogger(format, level string, w io.Writer) *zap.Logger {
 	return loggerTo(newEncoder(format), level, &lockedWriter{w: w})
 }
 
-// startLog is newLogger for a daemon: whoever reads w may stand still. The queue is to be closed at the end.
+// startLog is newLogger for a daemon, which must not block when the reader of w stalls. The caller closes the queue.
 func startLog(format, level string, w io.Writer) (*zap.Logger, *logQueue) {
 	encoder := newEncoder(format)
 	queue := newLogQueue(w, func(dropped uint64) []byte {
-		e := zapcore.Entry{Level: zapcore.WarnLevel, Time: time.Now(), Message: "lines of the log were dropped, because it was not read as fast as it was written"}
+		e := zapcore.Entry{Level: zapcore.WarnLevel, Time: time.Now(), Message: "log lines were dropped: the reader of standard error is too slow"}
 		line, err := encoder.EncodeEntry(e, []zapcore.Field{zap.Uint64("dropped", dropped)})
 		if err != nil {
 			return nil

@@ -25,7 +25,7 @@ func TestCommandsNameTheMissingLogin(t *testing.T) {
 		command = append(command, "--bootstrap", d.Bootstrap)
 		r := runCommand(t, nil, command...)
 		require.Equal(t, exitFailed, r.code, command)
-		require.Regexp(t, "asks for a login: set --kafka-security-protocol", r.stdout+r.stderr, command)
+		require.Regexp(t, "requires a SASL login: set --kafka-security-protocol", r.stdout+r.stderr, command)
 		r = runCommand(t, nil, append(command, login...)...)
 		require.NotContains(t, r.stdout+r.stderr, "login", command)
 	}

@@ -8,38 +8,37 @@ import (
 )
 
 const (
-	// logQueueBytes bounds the lines that wait for whoever reads the log: some thousands of them.
+	// logQueueBytes bounds the buffered lines: some thousands of them.
 	logQueueBytes = 1 << 20
-	// logFlushTimeout bounds how long the daemon's end waits for a reader that stands still.
+	// logFlushTimeout bounds how long the daemon's exit waits for a stalled reader.
 	logFlushTimeout = time.Second
 )
 
-// logQueue stands between the logger and standard error: a reader of the log that stands still must not stop the groups, for
-// whose goroutine a line is an ordinary write. Lines that do not fit are dropped and counted, and a line says so once there
-// is room. It implements zapcore.WriteSyncer.
+// logQueue buffers the log on its way to standard error, so that a stalled reader cannot block the coordinator's goroutine. Lines that
+// do not fit are dropped and counted, and a later line reports their number. It implements zapcore.WriteSyncer.
 type logQueue struct {
-	w    io.Writer
-	tell func(dropped uint64) []byte // makes the line about dropped ones
+	w        io.Writer
+	dropLine func(dropped uint64) []byte // formats the line that reports dropped lines
 
 	dropped atomic.Uint64 // since the start; changed under mu
 
-	mu      sync.Mutex
-	changed sync.Cond       // waiting, dropped or closed
-	waiting []byte          // whole lines
-	told    uint64          // of dropped
-	flushed []chan struct{} // closed once everything that waits has been written
-	closed  bool
+	mu       sync.Mutex
+	changed  sync.Cond       // waiting, dropped or closed
+	waiting  []byte          // whole lines
+	reported uint64          // the value of dropped that was last reported
+	flushed  []chan struct{} // closed once the waiting lines are written
+	closed   bool
 }
 
 // newLogQueue starts the goroutine that writes to w; close ends it.
-func newLogQueue(w io.Writer, tell func(dropped uint64) []byte) *logQueue {
-	q := &logQueue{w: w, tell: tell}
+func newLogQueue(w io.Writer, dropLine func(dropped uint64) []byte) *logQueue {
+	q := &logQueue{w: w, dropLine: dropLine}
 	q.changed.L = &q.mu
 	go q.run()
 	return q
 }
 
-// Write takes one line, copies it and returns at once. It never fails.
+// Write queues a copy of one line. It never blocks or fails.
 func (q *logQueue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -52,7 +51,7 @@ func (q *logQueue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Sync waits until what was taken so far is written, for at most logFlushTimeout.
+// Sync waits until the queued lines are written, for at most logFlushTimeout.
 func (q *logQueue) Sync() error {
 	done := make(chan struct{})
 	q.mu.Lock()
@@ -73,7 +72,7 @@ func (q *logQueue) Sync() error {
 	return nil
 }
 
-// close is Sync, and the goroutine's end.
+// close flushes like Sync, and ends the goroutine.
 func (q *logQueue) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -86,7 +85,7 @@ func (q *logQueue) run() {
 	for {
 		batch, flushed, closed := q.take(spare)
 		if len(batch) > 0 {
-			_, _ = q.w.Write(batch) // there is nowhere to tell of a log that cannot be written
+			_, _ = q.w.Write(batch) // there is nowhere to report the error
 		}
 		for _, done := range flushed {
 			close(done)
@@ -98,17 +97,17 @@ func (q *logQueue) run() {
 	}
 }
 
-// take waits for something to do; spare becomes the buffer of what comes meanwhile.
+// take waits for lines, drops or a flush, and returns them. spare becomes the buffer for the next lines.
 func (q *logQueue) take(spare []byte) (batch []byte, flushed []chan struct{}, closed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.waiting) == 0 && len(q.flushed) == 0 && q.told == q.dropped.Load() {
+	for len(q.waiting) == 0 && len(q.flushed) == 0 && q.reported == q.dropped.Load() {
 		q.changed.Wait()
 	}
 	batch, q.waiting = q.waiting, spare
-	if n := q.dropped.Load(); n > q.told {
-		batch = append(batch, q.tell(n-q.told)...)
-		q.told = n
+	if n := q.dropped.Load(); n > q.reported {
+		batch = append(batch, q.dropLine(n-q.reported)...)
+		q.reported = n
 	}
 	flushed, q.flushed = q.flushed, nil
 	return batch, flushed, q.closed && len(flushed) > 0

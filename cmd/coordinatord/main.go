@@ -16,7 +16,7 @@ func main() {
 	go func() {
 		<-signals
 		cancel()
-		// Whoever asks twice does not want to wait for clients that are slow to leave.
+		// A second signal skips the graceful shutdown.
 		<-signals
 		os.Exit(exitInterrupted)
 	}()

@@ -118,20 +118,20 @@ func TestImportAndExport(t *testing.T) {
 	require.Zero(t, kafka.offset("w"), "a virtual partition has no offset")
 
 	for words, args := range map[string][]string{
-		"has members on the daemon": {"export", "--to", kafka.addr, "--group", "a"},
-		"on the daemon: stop them":  {"import", "--from", kafka.addr, "--group", "a"},
-		"no committed offsets":      {"import", "--from", kafka.addr, "--group", "typo"},
-		"is a daemon":               {"import", "--from", daemon.addr, "--group", "v"},
-		`cluster "two"`:             {"export", "--to", runKafka(t, freePort(t), "two").ListenAddrs()[0], "--group", "v"},
-		"no Kafka answers at --to":  {"export", "--to", fmt.Sprintf("127.0.0.1:%d", freePort(t)), "--group", "v"},
+		"has members on the daemon":       {"export", "--to", kafka.addr, "--group", "a"},
+		"on the daemon: stop them":        {"import", "--from", kafka.addr, "--group", "a"},
+		"no committed offsets":            {"import", "--from", kafka.addr, "--group", "typo"},
+		"is a daemon":                     {"import", "--from", daemon.addr, "--group", "v"},
+		`cluster "two"`:                   {"export", "--to", runKafka(t, freePort(t), "two").ListenAddrs()[0], "--group", "v"},
+		"cannot connect to Kafka at --to": {"export", "--to", fmt.Sprintf("127.0.0.1:%d", freePort(t)), "--group", "v"},
 	} {
 		require.Contains(t, run(exitFailed, append(args, "--execute")...).stderr, words)
 	}
 	for words, args := range map[string][]string{
 		"--from is needed":         {"--group", "a"},
 		"--all-groups is needed":   {"--from", kafka.addr},
-		"--group contradict":       {"--from", kafka.addr, "--group", "a", "--all-groups"},
-		"--dry-run contradict":     {"--from", kafka.addr, "--group", "a", "--execute", "--dry-run"},
+		"--group are mutually":     {"--from", kafka.addr, "--group", "a", "--all-groups"},
+		"--dry-run are mutually":   {"--from", kafka.addr, "--group", "a", "--execute", "--dry-run"},
 		"--from-security-protocol": {"--from", kafka.addr, "--group", "a", "--from-security-protocol", "TLS"},
 	} {
 		require.Contains(t, run(exitUsage, append([]string{"import"}, args...)...).stderr, words)

@@ -79,7 +79,7 @@ func TestOperatorCommands(t *testing.T) {
 		for _, args := range [][]string{{"delete", "g"}, {"reset-offsets", "g", "--all-topics", "--to-latest"}} {
 			r = runCommand(t, nil, append(append([]string{"groups"}, args...), "--bootstrap", "127.0.0.1:1")...)
 			require.Equal(t, exitFailed, r.code)
-			require.Contains(t, r.stderr, "no daemon answers at --bootstrap 127.0.0.1:1")
+			require.Contains(t, r.stderr, "cannot connect to --bootstrap 127.0.0.1:1")
 		}
 	})
 	t.Run("list", func(t *testing.T) {

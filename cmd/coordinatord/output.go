@@ -27,7 +27,7 @@ func (f *format) Set(s string) error {
 		*f = format(s)
 		return nil
 	}
-	return errors.New("it is text or json")
+	return errors.New("must be text or json")
 }
 
 func registerOutput(cmd *cobra.Command, f *format) {
@@ -67,7 +67,7 @@ func (a *app) printTable(t *table) error {
 	return w.Flush()
 }
 
-// printable replaces control characters: names come from clients and must not steer the operator's terminal.
+// printable replaces control characters: names come from clients and must not control the operator's terminal.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f && r < 0xa0 {

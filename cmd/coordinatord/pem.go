@@ -10,10 +10,10 @@ import (
 	"github.com/coordinatord/coordinatord/internal/auth/certs"
 )
 
-// warnUnusedBlocks warns of the blocks that play no part in the PEM files of a command, as a daemon does in its log. Errors are
-// reported where a file is used.
+// warnUnusedBlocks warns of unused blocks in a command's PEM files, as a daemon does in its log. Errors are reported where a file is
+// used.
 func (a *app) warnUnusedBlocks(flags *pflag.FlagSet) {
-	told := func(err error) {
+	warn := func(err error) {
 		if errors.Is(err, certs.ErrUnused) && !slices.Contains(a.warnings, err.Error()) {
 			a.warnf("%v", err)
 		}
@@ -24,9 +24,9 @@ func (a *app) warnUnusedBlocks(flags *pflag.FlagSet) {
 			return
 		}
 		if strings.HasSuffix(f.Name, "tls-ca") {
-			_, _ = certs.NewAuthorities(path, told)
+			_, _ = certs.NewAuthorities(path, warn)
 		} else if port, ok := strings.CutSuffix(f.Name, "tls-cert"); ok && flags.Lookup(port+"tls-key") != nil {
-			_, _ = certs.NewPair(path, flags.Lookup(port+"tls-key").Value.String(), true, told)
+			_, _ = certs.NewPair(path, flags.Lookup(port+"tls-key").Value.String(), true, warn)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
-// runBrokerOf runs a stand-in for Kafka whose only broker has the id.
+// runBrokerOf runs a fake Kafka whose only broker has the id.
 func runBrokerOf(t *testing.T, id int32) *kfake.Cluster {
 	t.Helper()
 	kafka := runKafka(t, freePort(t), "ids")
@@ -53,7 +53,7 @@ func (d *node) notReady(words ...string) {
 			r := runCommand(d.t, nil, append(args, "--http", d.HTTP)...)
 			require.Equal(a, exitFailed, r.code, r.stdout)
 			require.Contains(a, r.stdout, "ready: no: ")
-			require.NotContains(a, r.stdout, "does not answer")
+			require.NotContains(a, r.stdout, "is unreachable")
 			said = append(said, r.stdout)
 		}
 		for _, text := range said {

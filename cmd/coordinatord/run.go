@@ -17,7 +17,7 @@ const (
 	exitOK          = 0
 	exitFailed      = 1
 	exitUsage       = 2
-	exitInterrupted = 130 // a second signal while the first one's stop was under way
+	exitInterrupted = 130 // a second signal during the graceful shutdown
 )
 
 // usageError is a mistake in how the command was called: the message names the flag, variable or key.
@@ -28,11 +28,12 @@ func (e *usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
-// app is what the commands share: the process's surroundings, so that tests can run a command within theirs.
+// app is the state that the commands share. It holds the environment and the output streams, so that tests can run a command
+// in-process.
 type app struct {
 	env            []string
 	stdout, stderr io.Writer
-	started        bool     // a command's own code has been reached: what fails from there on is no usage error by itself
+	started        bool     // a command's RunE was reached: later errors are usage errors only if their type says so
 	warnings       []string // about the settings; a daemon logs them, other commands print them at their end
 
 	sources map[string]source // by flag
@@ -49,8 +50,7 @@ func (a *app) logWarnings(log *zap.Logger) {
 	a.warnings = nil
 }
 
-// run executes one command line (without the program's name) and returns the exit code. A command that runs until it is
-// told to stop ends when ctx does.
+// run executes one command line, without the program's name, and returns the exit code. A daemon stops when ctx is done.
 func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
 	a := &app{env: env, stdout: stdout, stderr: stderr}
 	root := a.rootCommand()
@@ -76,7 +76,7 @@ func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int 
 	return exitFailed
 }
 
-// errReported ends a command with exit code 1 after it has said on its output what is wrong.
+// errReported ends a command with exit code 1 after the command has printed the problem itself.
 var errReported = errors.New("reported")
 
 func (a *app) rootCommand() *cobra.Command {
@@ -84,8 +84,8 @@ func (a *app) rootCommand() *cobra.Command {
 		Use:   "coordinatord",
 		Short: "A consumer-group coordinator beside an unmodified Apache Kafka",
 		Long: `coordinatord runs beside an Apache Kafka cluster. Clients set bootstrap.servers
-to its listener: it answers the consumer-group requests itself, from state that
-is replicated and synced to disk, and passes everything else to the brokers.
+to its listener: it serves the consumer-group requests itself, from state that
+is replicated and synced to disk, and forwards all other requests to the brokers.
 
 Commands find a running daemon with --daemon, which takes any of its addresses.
 
@@ -121,7 +121,7 @@ key). A flag wins over the environment, the environment over the file.`,
 	return root
 }
 
-// body marks the command's own code as reached and runs it.
+// body wraps a command's RunE: it sets started, and warns of unused PEM blocks.
 func (a *app) body(f func(cmd *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.started = true

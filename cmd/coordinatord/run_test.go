@@ -215,7 +215,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 	cmd := &cobra.Command{}
 	d.registerKafka(cmd)
 	require.NoError(t, cmd.Flags().Parse([]string{"--kafka-sasl-password=hunter2", "--kafka-sasl-oauth-token=hunter2", "--kafka-sasl-username=u"}))
-	settings := given(cmd.Flags())
+	settings := explicitSettings(cmd.Flags())
 	require.Equal(t, "(secret)", settings["kafka-sasl-password"])
 	require.Equal(t, "(secret)", settings["kafka-sasl-oauth-token"])
 	require.Equal(t, "u", settings["kafka-sasl-username"])

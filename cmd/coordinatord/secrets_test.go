@@ -23,7 +23,7 @@ import (
 // planted is the secret of TestSecretsAreShownNowhere.
 const planted = "Ex7raordinary-5ecret"
 
-// saslKafka runs a stand-in for Kafka that asks for a login.
+// saslKafka runs a fake Kafka that asks for a login.
 func saslKafka(t *testing.T, password string) *kfake.Cluster {
 	t.Helper()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ops", password), kfake.SeedTopics(1, "orders"))

@@ -17,22 +17,22 @@ func (a *app) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --data-dir DIR --kafka-brokers host:port,...",
 		Short: "Run the daemon beside a Kafka cluster",
-		Long: `Runs the daemon beside a Kafka cluster. When it serves, it prints one line on
-standard output, BOOTSTRAP=host:port; logs go to standard error. SIGTERM, SIGHUP or
-Ctrl-C stops accepting, finishes what is in flight and exits 0; a second SIGTERM or
-Ctrl-C exits at once.`,
+		Long: `Runs the daemon beside a Kafka cluster. Once it serves, it prints one line on
+standard output, BOOTSTRAP=host:port; logs go to standard error. On SIGTERM,
+SIGHUP or Ctrl-C it stops accepting connections, finishes the requests in flight
+and exits 0; on a second SIGTERM or Ctrl-C it exits at once.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
-			cfg, err := d.finishStart()
+			cfg, err := d.startConfig()
 			if err != nil {
 				return err
 			}
-			outliveReaders()
+			ignoreBrokenPipe()
 			keepHeap()
 			log, queue := startLog(d.logFormat, d.logLevel, a.stderr)
 			defer queue.close()
 			cfg.LogDropped, cfg.Release = queue.dropped.Load, version()
-			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", given(cmd.Flags())))
+			log.Info("starting", zap.String("version", version()), zap.String("data_dir", cfg.DataDir), zap.Any("settings", explicitSettings(cmd.Flags())))
 			a.logWarnings(log)
 			cmd.Flags().Visit(func(f *pflag.Flag) {
 				if file := f.Annotations[fromFile]; file != nil {
@@ -47,11 +47,11 @@ Ctrl-C exits at once.`,
 	return cmd
 }
 
-// outliveReaders keeps the daemon running when whoever reads its log or its standard output goes away: a write then fails,
-// where it would by default end the process by SIGPIPE.
-func outliveReaders() { signal.Ignore(syscall.SIGPIPE) }
+// ignoreBrokenPipe keeps the daemon running when the reader of its log or its standard output goes away. A write then fails instead of
+// ending the process with SIGPIPE.
+func ignoreBrokenPipe() { signal.Ignore(syscall.SIGPIPE) }
 
-// announce tells whoever started the daemon that it serves: this is the one line of standard output.
+// announce prints the BOOTSTRAP line, the daemon's only standard output, once it serves.
 func (a *app) announce(bootstrap string) error {
 	_, err := fmt.Fprintf(a.stdout, "BOOTSTRAP=%s\n", bootstrap)
 	return err

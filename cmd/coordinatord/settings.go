@@ -27,9 +27,9 @@ const cacheVariable = envPrefix + "CACHE"
 
 // Annotations of flags.
 const (
-	commandLineOnly = "coordinatord_command_line_only" // neither environment nor file may set it: it says to act
+	commandLineOnly = "coordinatord_command_line_only" // it selects or triggers an action, so neither environment nor file may set it
 	secret          = "coordinatord_secret"            // never logged
-	fromFile        = "coordinatord_from_file"         // a secret that the named file holds
+	fromFile        = "coordinatord_from_file"         // the settings file from which a secret was read
 )
 
 // source is where a setting came from. A greater one takes precedence; 0 is the default.
@@ -45,9 +45,9 @@ const (
 // "coordinatord"; no setting has such a name.
 var kubernetesLink = regexp.MustCompile(`^COORDINATORD_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
 
-// applySettings sets the flags of cmd that the command line has not set, from the environment and then from the file.
-// A name that no command knows is an error wherever it stands. The environment may hold settings of other commands (a
-// daemon's container is where its operator calls status), and so may the file for the operator's commands.
+// applySettings sets the flags of cmd that the command line has not set, from the environment and then from the file. A name that no
+// command knows is an error in both. The environment may hold settings of other commands, since operators run status in a daemon's
+// container. So may the file, unless cmd runs a daemon.
 func (a *app) applySettings(cmd *cobra.Command) error {
 	if !cmd.HasParent() || cmd.Name() == "help" || cmd.Parent().Name() == "completion" {
 		return nil
@@ -142,7 +142,7 @@ func (a *app) applyEnvironment(cmd *cobra.Command, known map[string]bool) error 
 			continue
 		}
 		if err := cmd.Flags().Set(name, value); err != nil {
-			return usagef("%s=%s: %s", key, shown(flag, value), cause(err))
+			return usagef("%s=%s: %s", key, maskedValue(flag, value), cause(err))
 		}
 		a.sources[name] = sourceEnvironment
 	}
@@ -167,7 +167,7 @@ func (a *app) applyFile(cmd *cobra.Command, path string, known map[string]bool) 
 			continue
 		}
 		if err := cmd.Flags().Set(s.key, s.value); err != nil {
-			return usagef("%s:%d: %s: %s: %s", path, s.line, s.key, shown(flag, s.value), cause(err))
+			return usagef("%s:%d: %s: %s: %s", path, s.line, s.key, maskedValue(flag, s.value), cause(err))
 		}
 		a.sources[s.key] = sourceFile
 		if flag.Annotations[secret] != nil {
@@ -209,7 +209,7 @@ func (a *app) readFile(path string) ([]fileEntry, error) {
 	if doc.Content[0].Kind != yaml.MappingNode {
 		return nil, usagef("%s:%d: settings are written as key: value", path, doc.Content[0].Line)
 	}
-	if hasMore(documents) { // no error: daemons run with such files
+	if hasMore(documents) { // only a warning: running deployments have such files
 		a.warnf("%s: only the first YAML document is read; the settings after the next --- have no effect", path)
 	}
 	var out []fileEntry
@@ -219,14 +219,14 @@ func (a *app) readFile(path string) ([]fileEntry, error) {
 	seen := make(map[string]int, len(out))
 	for _, s := range out {
 		if first, twice := seen[s.key]; twice {
-			return nil, usagef("%s:%d: key %q is set already in line %d", path, s.line, s.key, first)
+			return nil, usagef("%s:%d: key %q is already set in line %d", path, s.line, s.key, first)
 		}
 		seen[s.key] = s.line
 	}
 	return out, nil
 }
 
-// pasteHint names what pasting leaves in a file. The parser's errors name neither the character nor always the right line.
+// pasteHint names typical leftovers of pasting. The parser's errors do not name the character, and sometimes have the wrong line.
 func pasteHint(text string) string {
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(strings.TrimLeft(line, " "), "#")
@@ -242,7 +242,7 @@ func pasteHint(text string) string {
 	return ""
 }
 
-// hasMore tells whether anything but empty documents is left.
+// hasMore reports whether a document follows that is not empty.
 func hasMore(documents *yaml.Decoder) bool {
 	for {
 		var doc yaml.Node
@@ -261,7 +261,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 		key := prefix + k.Value
 		switch {
 		case k.Kind != yaml.ScalarNode:
-			return usagef("%s:%d: a key is a name", path, k.Line)
+			return usagef("%s:%d: a key must be a plain name", path, k.Line)
 		case v.Kind == yaml.MappingNode:
 			if err := flatten(path, key+".", v, out); err != nil {
 				return err
@@ -275,7 +275,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 			items := make([]string, 0, len(v.Content))
 			for _, item := range v.Content {
 				if item.Kind != yaml.ScalarNode || item.Tag == "!!null" {
-					return usagef("%s:%d: key %q is a list of something else than plain values", path, item.Line, key)
+					return usagef("%s:%d: key %q must be a list of plain values", path, item.Line, key)
 				}
 				items = append(items, item.Value)
 			}
@@ -287,7 +287,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 	return nil
 }
 
-// cause drops pflag's own words about the flag: the caller names the variable or the key.
+// cause strips pflag's mention of the flag: the caller names the variable or the key.
 func cause(err error) string {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return invalid.Unwrap().Error()
@@ -295,7 +295,7 @@ func cause(err error) string {
 	return err.Error()
 }
 
-func shown(f *pflag.Flag, value string) string {
+func maskedValue(f *pflag.Flag, value string) string {
 	if f.Annotations[secret] != nil {
 		return "(secret)"
 	}
@@ -321,7 +321,7 @@ func similar(key string, names map[string]string) string {
 	return "; did you mean " + best + "?"
 }
 
-// distance is the number of bytes to insert, delete or replace.
+// distance returns the Levenshtein distance of two strings, in bytes.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

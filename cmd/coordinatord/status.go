@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// statusReport is what status prints as JSON.
+// statusReport is the JSON output of status.
 type statusReport struct {
 	httpapi.Cluster
 	httpapi.Readiness
@@ -27,7 +27,7 @@ func (a *app) statusCommand() *cobra.Command {
 	var short bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show what a running daemon is doing; exit 1 when it is not ready",
+		Short: "Show the status of a running daemon; exit 1 if it is not ready",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
@@ -36,7 +36,7 @@ func (a *app) statusCommand() *cobra.Command {
 		}),
 	}
 	c.httpFlags(cmd)
-	cmd.Flags().BoolVar(&short, "short", false, "only whether it is ready, and why not: a health check for containers")
+	cmd.Flags().BoolVar(&short, "short", false, "show only readiness and its reasons: a health check for containers")
 	return cmd
 }
 
@@ -47,7 +47,7 @@ func (a *app) status(ctx context.Context, c *clientFlags, short bool) error {
 		return err
 	}
 	if code != http.StatusOK && code != http.StatusServiceUnavailable || json.Unmarshal(body, &report.Readiness) != nil {
-		return fmt.Errorf("what answers at %s is no coordinatord", c.http.addr)
+		return fmt.Errorf("the server at %s is not coordinatord", c.http.addr)
 	}
 	if short {
 		return a.printReady(c.output, &report.Readiness)
@@ -86,9 +86,9 @@ func (a *app) printReady(output format, r *httpapi.Readiness) (err error) {
 	return reported(r.Ready)
 }
 
-// reported makes the exit status of a command that has said what is wrong.
-func reported(right bool) error {
-	if !right {
+// reported returns errReported unless ok is true.
+func reported(ok bool) error {
+	if !ok {
 		return errReported
 	}
 	return nil
@@ -114,7 +114,7 @@ func (a *app) printStatus(output format, r *statusReport) error {
 	}
 	kafka := r.Kafka
 	if slices.ContainsFunc(r.Reasons, func(reason string) bool { return strings.HasSuffix(reason, kafka.Problem) }) {
-		kafka.Problem = "" // it has been said
+		kafka.Problem = "" // already printed among the reasons
 	}
 	if _, err := fmt.Fprintf(a.stdout, "Kafka: %s\n", kafkaText(&kafka)); err != nil {
 		return err
@@ -155,8 +155,8 @@ func kafkaText(k *httpapi.Kafka) string {
 		}
 		return text
 	case k.ClusterID == "":
-		return "has not answered yet: " + cmp.Or(printable(k.Error), "it is being asked")
+		return "no response yet: " + cmp.Or(printable(k.Error), "connecting")
 	default:
-		return fmt.Sprintf("cluster %s does not answer: %s", printable(k.ClusterID), printable(k.Error))
+		return fmt.Sprintf("cluster %s is unreachable: %s", printable(k.ClusterID), printable(k.Error))
 	}
 }

@@ -12,7 +12,7 @@ import (
 // maxSuggestions bounds the names in one "did you mean".
 const maxSuggestions = 3
 
-// nearest returns the names that typed is most likely a slip for: a few edits away, or with words missing or added.
+// nearest returns the names of which typed is most likely a misspelling: a few edits away, or with words missing or added.
 func nearest(typed string, names []string) (best []string) {
 	normal := strings.NewReplacer("_", "-", ".", "-")
 	typed = normal.Replace(strings.ToLower(typed))

@@ -14,7 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
-// transactionalKafka runs a stand-in that writes markers and has the topic "in", and returns the settings of a daemon beside it.
+// transactionalKafka runs a fake Kafka that writes markers and has the topic "in", and returns the settings of a daemon beside it.
 func transactionalKafka(t *testing.T, partitions int32) (kafka *kfake.Cluster, settings []string) {
 	t.Helper()
 	kafka = runKafka(t, freePort(t), "transactional")

@@ -11,10 +11,10 @@ import (
 // release is set by make build and make release (-ldflags "-X main.release=v1.2.3").
 var release string
 
-// archivedCommit is filled in by git archive (see .gitattributes), because a source archive has no repository to ask.
+// archivedCommit is filled in by git archive (see .gitattributes), because a source archive has no repository.
 var archivedCommit = "$Format:%H$"
 
-// version says what was built: the release, else the module version or the commit.
+// version returns the release, else the module version or the commit.
 func version() string {
 	if release != "" {
 		return release

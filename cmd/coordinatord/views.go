@@ -41,15 +41,15 @@ func oneView(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// someViews refuses a command line that names no view.
-func someViews(_ *cobra.Command, args []string) error {
+// atLeastOneView refuses a command line that names no view.
+func atLeastOneView(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usagef("name at least one VIEW")
 	}
 	return nil
 }
 
-// changedView is what a command prints as JSON that changes a view.
+// changedView is the JSON output of views create.
 type changedView struct {
 	View       string `json:"view"`
 	Topic      string `json:"topic"`
@@ -64,14 +64,14 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 	var failOnDataLoss bool
 	cmd := &cobra.Command{
 		Use:   "create VIEW --of TOPIC --factor N",
-		Short: "Show a topic under another name with N times as many partitions",
+		Short: "Create a view with N times as many partitions as its topic",
 		Args:  oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			switch {
 			case of == "":
 				return usagef("--of is needed: the topic that the view shows")
 			case !cmd.Flags().Changed("factor"):
-				return usagef("--factor is needed: how many times as many partitions the view has")
+				return usagef("--factor is needed: the number of virtual partitions per real partition")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -79,7 +79,7 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&of, "of", "", "the topic that the view shows")
-	cmd.Flags().Int32Var(&factor, "factor", 0, "how many times as many partitions the view has, at least 2")
+	cmd.Flags().Int32Var(&factor, "factor", 0, "virtual partitions per real partition, at least 2")
 	for _, name := range []string{"of", "factor"} {
 		_ = cmd.Flags().SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
@@ -102,7 +102,7 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, f
 	}
 	made, err := admin.CreateTopic(ctx, -1, -1, settings, name)
 	if err != nil {
-		return fmt.Errorf("the view %s is not created: %w", printable(name), c.topicError(made.ErrMessage, err))
+		return fmt.Errorf("cannot create the view %s: %w", printable(name), c.topicError(made.ErrMessage, err))
 	}
 	if kafka.AutoCreatesTopics(ctx, client) {
 		_, _ = fmt.Fprintln(a.stderr, "Warning:", kafka.AutoCreateWarning)
@@ -114,17 +114,17 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, f
 	return err
 }
 
-// topicError returns what was said of a topic that could not be created or deleted.
+// topicError explains the error of a topic request. message is the error message of the response, if it has one.
 func (c *clientFlags) topicError(message string, err error) error {
 	switch {
 	case strings.HasPrefix(message, "Unknown topic config name"):
-		return fmt.Errorf("what answers at --bootstrap %s is Kafka itself, or a daemon that does not know views", strings.Join(c.bootstrap, ","))
+		return fmt.Errorf("the server at --bootstrap %s is Kafka itself, or a daemon that does not support views", strings.Join(c.bootstrap, ","))
 	case message != "":
 		return errors.New(printable(message))
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return errors.New("there is none of this name")
+		return errors.New("there is no such view")
 	}
-	return c.refused(err)
+	return c.explain(err)
 }
 
 func (a *app) viewsListCommand() *cobra.Command {
@@ -158,8 +158,8 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "describe VIEW...",
-		Short: "Show what views show, and whether they serve",
-		Args:  someViews,
+		Short: "Show the topic, partitions and state of views",
+		Args:  atLeastOneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -190,10 +190,10 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 	return cmd
 }
 
-// describeView returns a line for a view, and an indented one for each thing that is special about it.
+// describeView returns a summary line for a view, and an indented line for each setting or warning.
 func describeView(v *httpapi.View) string {
 	lines := []string{fmt.Sprintf("view %s (%s): the topic %s with %s instead of %d, %s", printable(v.View), v.ID, printable(v.Topic),
-		counted(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 does not tell the first
+		plural(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 omits TopicPartitions
 		cmp.Or(prefixed("stopped: ", v.Problem), "serves"))}
 	if v.Grown {
 		lines = append(lines, fmt.Sprintf("grown with its topic (layout %s): %s", printable(v.Layout), view.GrowthCost))
@@ -215,7 +215,7 @@ func prefixed(prefix, text string) string {
 	return prefix + printable(text)
 }
 
-// viewDeletion is one line of what delete did.
+// viewDeletion is the result of deleting one view.
 type viewDeletion struct {
 	View    string `json:"view"`
 	Deleted bool   `json:"deleted"`
@@ -227,10 +227,11 @@ func (a *app) viewsDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete VIEW...",
 		Short: "Delete views; their topics stay",
-		Long: `Deletes views, also while they are read. Do not give the name to another view afterwards: with another
-factor, or after the topic has grown, its numbers have another meaning.
+		Long: `Deletes views, even while they are read. Do not reuse the name for another view:
+with another factor, or after the topic has grown, its partition numbers refer
+to other records.
 ` + ownOffsetsRisk + `.`,
-		Args: someViews,
+		Args: atLeastOneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
@@ -275,8 +276,8 @@ func (a *app) deleteViews(ctx context.Context, c *clientFlags, names []string) e
 	return err
 }
 
-// deleteView deletes a view as a topic. It is named by its id, and only once it has turned out to be a view: a typing error must not cost a
-// topic with its records.
+// deleteView deletes a view with DeleteTopics. It first verifies that the name is a view, and then deletes by id: a typo must not
+// delete a real topic.
 func (c *clientFlags) deleteView(ctx context.Context, client *kgo.Client, name string) error {
 	admin := kadm.NewClient(client)
 	topics, err := admin.ListTopics(ctx, name)
@@ -295,7 +296,7 @@ func (c *clientFlags) deleteView(ctx context.Context, client *kgo.Client, name s
 	case err == nil && configs.Err != nil:
 		return c.topicError(configs.ErrMessage, configs.Err)
 	case err != nil || !slices.ContainsFunc(configs.Configs, func(c kadm.Config) bool { return c.Key == view.ConfigOf }):
-		return errors.New("it is a topic and no view")
+		return errors.New("it is a topic, not a view")
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis = int32(c.timeout.Milliseconds())
@@ -305,9 +306,9 @@ func (c *clientFlags) deleteView(ctx context.Context, client *kgo.Client, name s
 	resp, err := req.RequestWith(ctx, client)
 	switch {
 	case err != nil:
-		return c.refused(err)
+		return c.explain(err)
 	case len(resp.Topics) != 1:
-		return errors.New("the daemon did not answer for it")
+		return errors.New("the daemon's response omits the view")
 	}
 	message := ""
 	if m := resp.Topics[0].ErrorMessage; m != nil {

@@ -30,7 +30,7 @@ type viewStand struct {
 	args  []string
 }
 
-// newViewStand starts a daemon beside a stand-in or, with COORDINATORD_KAFKA=1, beside a real Kafka.
+// newViewStand starts a daemon beside a fake Kafka or, with COORDINATORD_KAFKA=1, beside a real Kafka.
 func newViewStand(t *testing.T, flags ...string) *viewStand {
 	t.Helper()
 	s := &viewStand{t: t}
@@ -363,7 +363,7 @@ func TestAStrayTopic(t *testing.T) {
 	s := newViewStand(t)
 	s.resize("orders", 1)
 	created := s.must("create", "orders.x8", "--of", "orders", "--factor", "8")
-	if besideKafka { // the stand-in does not tell the setting
+	if besideKafka { // the fake Kafka does not tell the setting
 		require.Contains(t, created.stderr, "Warning: Kafka has auto.create.topics.enable=true")
 		checked := runCommand(t, nil, append([]string{"check"}, s.args[1:]...)...)
 		require.Contains(t, checked.stdout, "note  Kafka has auto.create.topics.enable=true", checked.stderr)

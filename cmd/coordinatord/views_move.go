@@ -18,7 +18,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// moveFlags say which group goes over to what.
+// moveFlags are the flags of views move.
 type moveFlags struct {
 	clientFlags
 	group, from string
@@ -33,16 +33,19 @@ func (a *app) viewsMoveCommand() *cobra.Command {
 	var f moveFlags
 	cmd := &cobra.Command{
 		Use:   "move --group GROUP --to NAME",
-		Short: "Take the offsets of a group from a topic to its view, to another view of it, or back",
-		Long: `Stop the consumers of the group, move it, and start them on NAME. Each partition goes on where all that
-it has was read: nothing is lost, and each key stays in order. Where NAME has fewer partitions than what the
-group has read, some records come again. The offsets of what the group has read before are deleted.
+		Short: "Move a group's offsets between a topic and its views",
+		Long: `Stop the group's consumers, move it, and start them on NAME. Each partition of
+NAME starts at an offset below which all its records were consumed: nothing is
+lost, and each key stays in order. If NAME has fewer partitions than the group's
+previous input, some records are repeated. The previous offsets are deleted.
 
-A Kafka Streams application with state cannot go on under its application.id when the number of partitions
-changes. With --streams its changelogs are copied to a new id, each key to the task that has it then, and the
-new id goes on where the old one was. The old id keeps all it has: one can go back to it. Copying may take as
-long as --timeout says, an hour by default. After an error, give the same command again.
-Where the command cannot tell how a store or a repartition topic is keyed, it names it and asks for a flag.`,
+A Kafka Streams application with state cannot keep its application.id when the
+number of partitions changes. With --streams its changelogs are copied to a new
+id, each key to its new task, and the new id resumes where the old one stopped.
+The old id is left unchanged, so you can go back to it. The copy is limited by
+--timeout, one hour by default. After an error, run the same command again. If
+the command cannot detect how a store or a repartition topic is keyed, it names
+the flag that declares it.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			switch {
@@ -51,7 +54,7 @@ Where the command cannot tell how a store or a repartition topic is keyed, it na
 			case len(f.to) == 0 || slices.Contains(f.to, ""):
 				return usagef("--to is needed: a view, or the topic itself")
 			case slices.Contains(f.to, f.from):
-				return usagef("--from and --to name the same")
+				return usagef("--from and --to must differ")
 			}
 			if err := f.checkApplication(); err != nil {
 				return err
@@ -67,11 +70,11 @@ Where the command cannot tell how a store or a repartition topic is keyed, it na
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.group, "group", "", "the group, which must have no members")
-	fs.StringArrayVar(&f.to, "to", nil, "what the group will read: a view, or the topic itself; may be repeated for other topics")
-	fs.StringVar(&f.from, "from", "", "what it has read; only needed where it has offsets of several views of the topic")
-	fs.BoolVar(&f.streams, "streams", false, "the group is that of a Kafka Streams application: take its state along, too")
+	fs.StringArrayVar(&f.to, "to", nil, "the view or topic that the group will read; can be repeated for other topics")
+	fs.StringVar(&f.from, "from", "", "the view or topic that the group has read; needed only if it has offsets in several views of the topic")
+	fs.BoolVar(&f.streams, "streams", false, "the group is a Kafka Streams application: move its state too")
 	fs.StringVar(&f.application, "application-id", "", "with --streams: the application's new id (default GROUP.NAME)")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "only show")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the new offsets without committing them")
 	for _, name := range []string{"group", "to", "from", "streams", "application-id", "dry-run"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
@@ -80,11 +83,11 @@ Where the command cannot tell how a store or a repartition topic is keyed, it na
 	return cmd
 }
 
-// relocation is where a group goes on in one partition.
+// relocation is a group's new offset in one partition.
 type relocation struct {
 	Partition int32  `json:"partition"`
 	Current   *int64 `json:"current"` // null: nothing committed
-	New       *int64 `json:"new"`     // null: nothing, as before
+	New       *int64 `json:"new"`     // null: nothing is committed, as before
 	From      *int32 `json:"from"`    // the partition that the offset comes from; null: the start of the log
 	LogStart  int64  `json:"log_start"`
 	Note      string `json:"note,omitempty"`
@@ -93,7 +96,7 @@ type relocation struct {
 	metadata string
 }
 
-// input is a topic that the group reads, or a view of it, and what takes its place.
+// input is a topic or view that the group reads, and its replacement.
 type input struct {
 	From       string       `json:"from"`
 	To         string       `json:"to"`
@@ -102,7 +105,7 @@ type input struct {
 	from, to *view.View // a real topic is a view of factor 1
 }
 
-// relocationReport is what move prints as JSON.
+// relocationReport is the JSON output of move.
 type relocationReport struct {
 	Group    string  `json:"group"`
 	Executed bool    `json:"executed"`
@@ -161,9 +164,9 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 	if f.streams {
 		return a.printApplication(f, before, after, application)
 	}
-	done := "Nothing has been changed: %s would go on in %s where it is in %s.\n"
+	done := "Nothing has been changed: %s would resume in %s from its offsets in %s.\n"
 	if !f.dryRun {
-		done = "%s goes on in %s where it was in %s.\n"
+		done = "%s resumes in %s from its offsets in %s.\n"
 	}
 	_, err = fmt.Fprintf(a.stdout, done, printable(f.group), after, before)
 	return err
@@ -176,7 +179,7 @@ func orDash[T int32 | int64](n *T) string {
 	return strconv.FormatInt(int64(*n), 10)
 }
 
-// stableOffsets returns what the group has committed. Offsets of a transaction that is under way could still come, or not.
+// stableOffsets returns the group's committed offsets. It fails if an open transaction could still change them.
 func (f *moveFlags) stableOffsets(ctx context.Context, client *kgo.Client) (kadm.OffsetResponses, error) {
 	admin := kadm.NewClient(client)
 	committed, err := admin.FetchOffsets(ctx, f.group)
@@ -193,18 +196,18 @@ func (f *moveFlags) stableOffsets(ctx context.Context, client *kgo.Client) (kadm
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		return nil, fmt.Errorf("group %s has offsets in a transaction that has not ended: let it end first", printable(f.group))
 	case err != nil:
-		return nil, fmt.Errorf("the offsets of group %s cannot be read: %w", printable(f.group), f.refused(err))
+		return nil, fmt.Errorf("cannot fetch the offsets of group %s: %w", printable(f.group), f.explain(err))
 	}
 	return committed, nil
 }
 
-// inputs finds for each --to what the group has read: the topic behind it, or a view of that.
+// inputs finds the group's previous input for each --to: the underlying topic, or another view of it.
 func (f *moveFlags) inputs(ctx context.Context, admin *kadm.Client, committed kadm.OffsetResponses) ([]input, error) {
 	names := append(slices.Sorted(maps.Keys(committed)), f.to...)
 	if f.from != "" {
 		names = append(names, f.from)
 	}
-	of, err := f.shown(ctx, admin, names)
+	of, err := f.realTopics(ctx, admin, names)
 	if err != nil {
 		return nil, err
 	}
@@ -216,12 +219,12 @@ func (f *moveFlags) inputs(ctx context.Context, admin *kadm.Client, committed ka
 			return nil, fmt.Errorf("there is no view or topic %s", printable(to))
 		}
 		if by[topic] != "" {
-			return nil, usagef("--to names %s and %s, which are of one topic", printable(by[topic]), printable(to))
+			return nil, usagef("--to names %s and %s, which belong to the same topic", printable(by[topic]), printable(to))
 		}
 		by[topic] = to
 	}
 	if to := by[of[f.from]]; f.from != "" && to == "" {
-		return nil, fmt.Errorf("%s is not of the topic %s, as %s is", printable(f.from), printable(of[f.to[0]]), printable(f.to[0]))
+		return nil, fmt.Errorf("%s does not belong to the topic %s, as %s does", printable(f.from), printable(of[f.to[0]]), printable(f.to[0]))
 	}
 	for _, to := range f.to {
 		from, err := f.source(of, to, committed)
@@ -237,7 +240,7 @@ func (f *moveFlags) source(of map[string]string, to string, committed kadm.Offse
 	topic := of[to]
 	if f.from != "" && of[f.from] == topic {
 		if len(committed[f.from]) == 0 {
-			return "", fmt.Errorf("group %s has committed nothing of %s", printable(f.group), printable(f.from))
+			return "", fmt.Errorf("group %s has no committed offsets for %s", printable(f.group), printable(f.from))
 		}
 		return f.from, nil
 	}
@@ -249,18 +252,18 @@ func (f *moveFlags) source(of map[string]string, to string, committed kadm.Offse
 	}
 	switch len(sources) {
 	case 0:
-		return "", fmt.Errorf("group %s has committed nothing of the topic %s but for %s itself", printable(f.group), printable(topic), printable(to))
+		return "", fmt.Errorf("group %s has no committed offsets for the topic %s, except in %s itself", printable(f.group), printable(topic), printable(to))
 	case 1:
 		return sources[0], nil
 	}
-	return "", fmt.Errorf("group %s has offsets of %s: name one with --from", printable(f.group), strings.Join(sources, " and "))
+	return "", fmt.Errorf("group %s has offsets for %s: name one with --from", printable(f.group), strings.Join(sources, " and "))
 }
 
-// shown returns for each name which topic it shows: a view another one, a topic itself. What does not exist is missing.
-func (f *moveFlags) shown(ctx context.Context, admin *kadm.Client, names []string) (map[string]string, error) {
+// realTopics maps each name to its real topic: a view to the topic behind it, a topic to itself. Unknown names are omitted.
+func (f *moveFlags) realTopics(ctx context.Context, admin *kadm.Client, names []string) (map[string]string, error) {
 	configs, err := admin.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, f.refused(err)
+		return nil, f.explain(err)
 	}
 	of := make(map[string]string, len(names))
 	for _, c := range configs {
@@ -268,7 +271,7 @@ func (f *moveFlags) shown(ctx context.Context, admin *kadm.Client, names []strin
 		case errors.Is(c.Err, kerr.UnknownTopicOrPartition):
 			continue
 		case c.Err != nil:
-			return nil, fmt.Errorf("what %s is cannot be found out: %w", printable(c.Name), f.topicError(c.ErrMessage, c.Err))
+			return nil, fmt.Errorf("cannot describe the configs of %s: %w", printable(c.Name), f.topicError(c.ErrMessage, c.Err))
 		}
 		of[c.Name] = c.Name
 		for _, setting := range c.Configs {
@@ -280,15 +283,15 @@ func (f *moveFlags) shown(ctx context.Context, admin *kadm.Client, names []strin
 	return of, nil
 }
 
-// relocate finds where the group goes on in each partition of what it will read.
+// relocate computes the group's new offset in each partition of in.To.
 func (f *moveFlags) relocate(ctx context.Context, client *kgo.Client, in *input, committed kadm.OffsetResponses) error {
 	from, _, err := migrate.Client{Client: client}.View(ctx, in.From)
 	if err != nil {
-		return fmt.Errorf("no group can move from %s: %w", printable(in.From), err)
+		return fmt.Errorf("cannot move a group from %s: %w", printable(in.From), err)
 	}
 	to, starts, err := migrate.Client{Client: client}.View(ctx, in.To)
 	if err != nil {
-		return fmt.Errorf("no group can move to %s: %w", printable(in.To), err)
+		return fmt.Errorf("cannot move a group to %s: %w", printable(in.To), err)
 	}
 	if shown := int(to.RealPartitions()); shown < len(starts) {
 		return fmt.Errorf("%s shows %d of the %d partitions of %s: see coordinatord views describe", printable(in.To), shown, len(starts), printable(to.Topic))
@@ -343,14 +346,14 @@ func newOffsets(inputs []input) kadm.Offsets {
 	return offsets
 }
 
-// commit stores the new offsets first, and deletes the old ones then: whatever fails between the two can be done again.
+// commit stores the new offsets before it deletes the old ones, so that the command can be repeated after a failure in between.
 func (f *moveFlags) commit(ctx context.Context, admin *kadm.Client, inputs []input, committed kadm.OffsetResponses) error {
 	resps, err := admin.CommitOffsets(ctx, f.group, newOffsets(inputs))
 	if err == nil {
 		err = resps.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("the new offsets of group %s are not committed: %s", printable(f.group), groupError(unwrapShard(err)))
+		return fmt.Errorf("cannot commit the new offsets of group %s: %s", printable(f.group), groupError(rootCause(err)))
 	}
 	old := make(kadm.TopicsSet)
 	for _, in := range inputs {
@@ -363,8 +366,8 @@ func (f *moveFlags) commit(ctx context.Context, admin *kadm.Client, inputs []inp
 		err = deleted.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("group %s goes on in %s, but its offsets of what it has read before are still there: %s",
-			printable(f.group), printable(strings.Join(f.to, " and ")), groupError(unwrapShard(err)))
+		return fmt.Errorf("group %s was moved to %s, but its previous offsets could not be deleted: %s",
+			printable(f.group), printable(strings.Join(f.to, " and ")), groupError(rootCause(err)))
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 // copyTimeout is the default of --timeout where state is copied.
 const copyTimeout = time.Hour
 
-// applicationID is what an id may be: it begins the names of topics.
+// applicationID matches a valid application.id, which is a prefix of topic names.
 var applicationID = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
 
 // applicationTopic is a topic of a Kafka Streams application, and its copy.
@@ -45,20 +45,20 @@ type raisedRetention struct {
 	Copy     int64 `json:"copy"`
 }
 
-// stateFlags tell --streams what it cannot find out, and which losses are accepted.
+// stateFlags declare the layouts that --streams cannot detect, and the losses that are accepted.
 type stateFlags struct {
 	stores, repartitions []string
 	move                 streams.Move // has the flags after parse
 }
 
 func (s *stateFlags) register(fs *pflag.FlagSet) {
-	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window or session: it is keyed as the records that its tasks read; "+
-		"keep: its tasks keep their number. A wrong one puts state out of its task's reach. May be repeated")
+	fs.StringArrayVar(&s.stores, "store", nil, "with --streams: `NAME=KIND` of a store. key-value, window or session: it has the same keys as its tasks' input; "+
+		"keep: its number of tasks does not change. A wrong kind sends state to the wrong task. Can be repeated")
 	fs.StringArrayVar(&s.repartitions, "repartition", nil, "with --streams: `NAME=KIND` of a repartition topic. resize: it has the input's size and the default partitioner; "+
-		"keep: its size is fixed. May be repeated")
-	fs.BoolVar(&s.move.AcceptExpired, "accept-expired-windows", false, "with --streams: go on although Kafka may have deleted open windows from a changelog, which then begin anew")
+		"keep: its size is fixed. Can be repeated")
+	fs.BoolVar(&s.move.AcceptExpired, "accept-expired-windows", false, "with --streams: continue even if Kafka may have deleted open windows from a changelog; they restart empty")
 	fs.BoolVar(&s.move.AcceptMisplaced, "accept-misplaced-records", false,
-		"with --streams, from a view whose topic has grown: go on although records from before the growth will reach a task without the state of their key")
+		"with --streams, from a view whose topic has grown: continue even if records from before the growth will reach a task without the state of their key")
 	for _, name := range []string{"store", "repartition", "accept-expired-windows", "accept-misplaced-records"} {
 		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
@@ -94,7 +94,7 @@ func parseKinds(flag string, values []string, kinds map[string]streams.Kind) (ma
 	return declared, nil
 }
 
-// checkApplication completes the flags of an application that takes its state along.
+// checkApplication validates the flags of --streams and sets their defaults.
 func (f *moveFlags) checkApplication() error {
 	switch {
 	case !f.streams && f.application != "":
@@ -110,12 +110,12 @@ func (f *moveFlags) checkApplication() error {
 		return usagef("--application-id: the application needs another id than %s, whose changelogs have the old number of partitions", printable(f.group))
 	}
 	if !applicationID.MatchString(f.application) {
-		return usagef("--application-id: %q is no id: letters, digits, '.', '_' and '-', and no more than 200 of them", f.application)
+		return usagef("--application-id: %q is not a valid id: use up to 200 letters, digits, '.', '_' and '-'", f.application)
 	}
 	return f.state.parse()
 }
 
-// moveApplication copies the state of the application, and commits the offsets of its new id. It corrects the offsets in inputs to these.
+// moveApplication copies the state of the application, and commits the offsets of its new id. It updates inputs to these offsets.
 func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committed kadm.OffsetResponses) (report applicationReport, err error) {
 	client, err := f.client()
 	if err != nil {
@@ -139,15 +139,15 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 	}
 	if err != nil {
 		if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-			err = fmt.Errorf("%w: is the daemon at --bootstrap there?", err)
+			err = fmt.Errorf("%w: is the daemon at --bootstrap running?", err)
 		}
-		return report, fmt.Errorf("the state of %s is not moved: %w", printable(f.group), err)
+		return report, fmt.Errorf("cannot move the state of %s: %w", printable(f.group), err)
 	}
 	for _, in := range inputs {
 		for v := range in.Partitions {
 			r := &in.Partitions[v]
 			if o, ok := plan.Offsets.Lookup(in.To, r.Partition); ok && o.At != *r.New {
-				r.New, r.From, r.Note = &o.At, nil, "behind the last record that is in the state"
+				r.New, r.From, r.Note = &o.At, nil, "after the last record that is in the state"
 			}
 		}
 	}
@@ -175,14 +175,14 @@ func (a *app) printApplication(f *moveFlags, before, after string, report applic
 		return err
 	}
 	for _, name := range report.Skipped {
-		fmt.Fprintf(&text, "%s is left out, as a topic of another application whose id begins alike. If it is not, name its store with --store.\n", printable(name))
+		fmt.Fprintf(&text, "%s is skipped: it seems to belong to another application whose id has the same prefix. If it does not, name its store with --store.\n", printable(name))
 	}
 	if report.Misplaced > 0 {
 		fmt.Fprintf(&text, "%d records of the input will reach a task that does not have the state of their key.\n", report.Misplaced)
 	}
-	done := "%sNothing has been changed: the application would go on with application.id=%s and %s where it is in %s.\n"
+	done := "%sNothing has been changed: the application would resume with application.id=%s in %s from its offsets in %s.\n"
 	if !f.dryRun {
-		done = "%sStart the application with application.id=%s on %s: it goes on where it was in %s. Under its old id all is as it was.\n"
+		done = "%sStart the application with application.id=%s on %s: it resumes from its offsets in %s. The old id is unchanged.\n"
 	}
 	_, err := fmt.Fprintf(a.stdout, done, text.String(), f.application, after, before)
 	return err

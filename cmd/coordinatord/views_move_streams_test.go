@@ -80,7 +80,7 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 	require.Equal(t, exitOK, r.code, r.stderr)
 	r = run("--group", "app-2.orders", "--to", "orders.x4", "--to", "names.x2")
 	require.Equal(t, exitOK, r.code, r.stderr)
-	require.Contains(t, r.stdout, "app-2.orders goes on in orders.x4 and names.x2 where it was in orders and names.")
+	require.Contains(t, r.stdout, "app-2.orders resumes in orders.x4 and names.x2 from its offsets in orders and names.")
 	moved, err = admin.FetchOffsets(t.Context(), "app-2.orders")
 	require.NoError(t, err)
 	require.Equal(t, "names.x2 1 5, names.x2 3 5, orders.x4 0 30, orders.x4 1 30, orders.x4 2 30, orders.x4 3 30", committedText(moved))
@@ -90,9 +90,9 @@ func TestAnApplicationMovesWithItsState(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--streams", "--application-id", "app-2"}, exitFailed, "the state of app is not moved: the group app-2 has offsets already: choose another id"},
+		{[]string{"--streams", "--application-id", "app-2"}, exitFailed, "cannot move the state of app: the group app-2 has offsets already: choose another id"},
 		{[]string{"--streams", "--application-id", "app"}, exitUsage, "the application needs another id than app"},
-		{[]string{"--streams", "--application-id", "a b"}, exitUsage, `"a b" is no id`},
+		{[]string{"--streams", "--application-id", "a b"}, exitUsage, `"a b" is not a valid id`},
 		{[]string{"--application-id", "app-2"}, exitUsage, "--application-id is for --streams"},
 		{[]string{"--store", "counts=window"}, exitUsage, "are for --streams"},
 		{[]string{"--streams", "--store", "counts"}, exitUsage, `--store: "counts" is not NAME=KIND with one of the kinds keep, key-value, session, window`},

@@ -71,12 +71,12 @@ func TestAGroupMovesToAViewAndBack(t *testing.T) {
 		{[]string{"--group", "g"}, "--to is needed"},
 		{[]string{"--to", "orders"}, "--group is needed"},
 		{[]string{"--group", "g", "--to", "orders.x9"}, "there is no view or topic orders.x9"},
-		{[]string{"--group", "g", "--to", "other"}, "has committed nothing of the topic other"},
-		{[]string{"--group", "nobody", "--to", "orders.x2"}, "has committed nothing of the topic orders"},
-		{[]string{"--group", "g", "--to", "orders"}, "but for orders itself"},
-		{[]string{"--group", "g", "--to", "orders.x2", "--from", "orders.x6"}, "has committed nothing of orders.x6"},
-		{[]string{"--group", "g", "--to", "orders.x2", "--from", "other"}, "other is not of the topic orders"},
-		{[]string{"--group", "g", "--to", "orders.x2", "--to", "orders.x6"}, "--to names orders.x2 and orders.x6, which are of one topic"},
+		{[]string{"--group", "g", "--to", "other"}, "has no committed offsets for the topic other"},
+		{[]string{"--group", "nobody", "--to", "orders.x2"}, "has no committed offsets for the topic orders"},
+		{[]string{"--group", "g", "--to", "orders"}, "except in orders itself"},
+		{[]string{"--group", "g", "--to", "orders.x2", "--from", "orders.x6"}, "has no committed offsets for orders.x6"},
+		{[]string{"--group", "g", "--to", "orders.x2", "--from", "other"}, "other does not belong to the topic orders"},
+		{[]string{"--group", "g", "--to", "orders.x2", "--to", "orders.x6"}, "--to names orders.x2 and orders.x6, which belong to the same topic"},
 	} {
 		r := views(append([]string{"move"}, tc.args...)...)
 		require.NotEqual(t, exitOK, r.code, tc.args)

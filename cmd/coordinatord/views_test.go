@@ -48,8 +48,8 @@ func TestViewsCommands(t *testing.T) {
 
 	r = views("delete", "orders", "ghost", "orders.x8")
 	require.Equal(t, exitFailed, r.code)
-	require.Regexp(t, `(?m)^orders +false +it is a topic and no view$`, r.stdout)
-	require.Regexp(t, `(?m)^ghost +false +there is none of this name$`, r.stdout)
+	require.Regexp(t, `(?m)^orders +false +it is a topic, not a view$`, r.stdout)
+	require.Regexp(t, `(?m)^ghost +false +there is no such view$`, r.stdout)
 	require.Regexp(t, `(?m)^orders.x8 +true`, r.stdout)
 	require.Contains(t, r.stderr, ownOffsetsRisk)
 	require.NotContains(t, views("list").stdout, "orders.x8")

@@ -16,14 +16,14 @@ const failOnDataLossFlag = "fail-on-data-loss"
 
 func registerFailOnDataLoss(cmd *cobra.Command, value *bool) {
 	cmd.Flags().BoolVar(value, failOnDataLossFlag, false,
-		"answer OFFSET_OUT_OF_RANGE below the log start also where it is not known whether the reader has missed records")
+		"return OFFSET_OUT_OF_RANGE below the log start offset even if it is unknown whether the consumer has missed records")
 	_ = cmd.Flags().SetAnnotation(failOnDataLossFlag, commandLineOnly, []string{"yes"})
 }
 
-// ownOffsetsRisk says what happens when the numbers of a view change their meaning under its name.
+// ownOffsetsRisk is the consequence of renumbering a view's partitions under the same name.
 const ownOffsetsRisk = "Readers that keep their own offsets, such as Flink and Spark, would skip records without an error"
 
-// updatedView is what update prints as JSON.
+// updatedView is the JSON output of update.
 type updatedView struct {
 	View       string `json:"view"`
 	Partitions int32  `json:"partitions"`
@@ -34,23 +34,24 @@ func (a *app) viewsUpdateCommand() *cobra.Command {
 	var renumber, failOnDataLoss bool
 	cmd := &cobra.Command{
 		Use:   "update VIEW",
-		Short: "Change a view's settings, bind it to a topic that was created anew, or renumber it",
-		Long: `A view follows its topic's growth by itself, and needs no update for that. Its settings can be
-changed while it is read.
+		Short: "Change a view's settings, bind it to a recreated topic, or renumber it",
+		Long: `A view grows with its topic by itself, and needs no update for that. Its
+settings can be changed while it is read.
 
-A view stops when its topic is deleted and created anew. Stop its consumers, update it, and start
-them again: they begin as groups without offsets do.
+A view stops when its topic is deleted and recreated. Stop its consumers, update
+it, and start them again: they start like groups without committed offsets.
 
---renumber gives a view whose topic has grown the numbers of a new view, with even shares. Stop its
-consumers first. Groups go on where they have missed nothing, and some records come again. But the
-numbers change their meaning, and only the offsets of groups go along.
+--renumber gives a view whose topic has grown the partition numbers of a new
+view, with even shares. Stop its consumers first. Groups resume without a loss,
+and some records are repeated. But the numbers then refer to other records, and
+only the committed offsets of groups are converted.
 ` + ownOffsetsRisk + `:
 give those a new view of another name instead.`,
 		Args: oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			// A daemon of v0.2.0 would renumber unasked. It refuses the second setting.
+			// A daemon of v0.2.0 would always renumber. It refuses the second setting, which prevents that.
 			settings := map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new(strconv.FormatBool(renumber))}
 			if cmd.Flags().Changed(failOnDataLossFlag) {
 				settings[view.ConfigFailOnDataLoss] = new(strconv.FormatBool(failOnDataLoss))
@@ -58,7 +59,7 @@ give those a new view of another name instead.`,
 			return a.updateView(ctx, &c, args[0], settings)
 		}),
 	}
-	cmd.Flags().BoolVar(&renumber, "renumber", false, "number the partitions anew after growth; readers that keep their own offsets then skip records")
+	cmd.Flags().BoolVar(&renumber, "renumber", false, "renumber the partitions after the topic has grown; readers that keep their own offsets then skip records")
 	_ = cmd.Flags().SetAnnotation("renumber", commandLineOnly, []string{"yes"})
 	registerFailOnDataLoss(cmd, &failOnDataLoss)
 	c.kafkaFlags(cmd)
@@ -77,7 +78,7 @@ func (a *app) updateView(ctx context.Context, c *clientFlags, name string, setti
 		updated.ErrMessage = "the daemon runs v0.2.0, which would renumber it: upgrade the daemon first"
 	}
 	if err != nil {
-		return fmt.Errorf("the view %s is not updated: %w", printable(name), c.topicError(updated.ErrMessage, err))
+		return fmt.Errorf("cannot update the view %s: %w", printable(name), c.topicError(updated.ErrMessage, err))
 	}
 	if c.output == formatJSON {
 		return a.printJSON(updatedView{name, updated.NumPartitions})

@@ -13,7 +13,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
-// whoisFlags say which key is meant.
+// whoisFlags identify a key.
 type whoisFlags struct {
 	group, topic string
 	key, keyHex  string
@@ -25,9 +25,9 @@ func (a *app) whoisCommand() *cobra.Command {
 	var w whoisFlags
 	cmd := &cobra.Command{
 		Use:   "whois --group G --topic T --key K",
-		Short: "Show which worker has a key, its progress and why it waits",
-		Long: `Shows the slot and the partition of a key, which worker holds it under which
-lease, how far it is processed, and why it does not go on if it waits.
+		Short: "Show which worker owns a key, its progress and why it waits",
+		Long: `Shows a key's slot and partition, the worker that owns it and its lease, the
+offset up to which it is processed, and the reason if it is waiting.
 
 Without --partition the daemon searches the topic's newest records for the key.
 If none has it, the partition is the one that the Java client would choose.`,
@@ -68,7 +68,7 @@ If none has it, the partition is the one that the Java client would choose.`,
 	return cmd
 }
 
-// path is what is asked of the daemon.
+// path validates the flags and returns the path of the HTTP request.
 func (w *whoisFlags) path(text, inHex bool) (string, error) {
 	switch {
 	case w.group == "":
@@ -76,7 +76,7 @@ func (w *whoisFlags) path(text, inHex bool) (string, error) {
 	case w.topic == "":
 		return "", usagef("--topic is required")
 	case text && inHex:
-		return "", usagef("--key, --key-hex: only one of them can give the key")
+		return "", usagef("--key, --key-hex: set only one of them")
 	case !text && !inHex:
 		return "", usagef("--key is required")
 	case w.partition < -1:
@@ -106,10 +106,10 @@ func (a *app) printKey(k *httpapi.Key) error {
 		owner += " of member " + k.Range.MemberID
 	}
 	state := k.Range.State
-	if since := moment(k.Range.Since); since != "" {
+	if since := timeText(k.Range.Since); since != "" {
 		state += " since " + since
 	}
-	if text := why(&k.Range); text != "" {
+	if text := waitReason(&k.Range); text != "" {
 		state += ": " + text
 	}
 	frontier := "nothing is committed"

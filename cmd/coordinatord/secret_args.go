@@ -9,8 +9,8 @@ import (
 // secretFlags are the settings whose values are secrets themselves, not files that hold them.
 var secretFlags = []string{"kafka-sasl-password", "kafka-sasl-oauth-token"}
 
-// takeArguments returns the command line, and overwrites the secrets in args, which must be the process's own: everybody on the machine sees
-// them with ps, and whoever reads /debug/pprof/cmdline. curl and mysql do the same.
+// takeArguments returns a copy of the command line and overwrites the secrets in args, which must be os.Args: ps and
+// /debug/pprof/cmdline would show them. curl and mysql do the same.
 func takeArguments(args []string) []string {
 	own := make([]string, len(args))
 	for i, arg := range args {
@@ -29,7 +29,7 @@ func takeArguments(args []string) []string {
 	return own
 }
 
-// overwrite changes a string in place: the system gave the process this memory to write to.
+// overwrite changes a string in place. The memory of os.Args is writable.
 func overwrite(s string) {
 	for i := range unsafe.Slice(unsafe.StringData(s), len(s)) {
 		unsafe.Slice(unsafe.StringData(s), len(s))[i] = 'x'

@@ -8,9 +8,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 )
 
-// nextSteps says what to type once dev serves. program is the name under which it was started.
+// nextSteps returns the commands that dev suggests once it serves. program is the name under which it was started.
 func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *fakekafka.Config) string {
-	topic := "orders" // the stand-in creates it on first use
+	topic := "orders" // the fake Kafka creates it on first use
 	if len(kafka.Topics) > 0 {
 		topic = kafka.Topics[0].Name
 	}
@@ -31,7 +31,7 @@ func nextSteps(program, bootstrap string, cfg *daemon.Config, kafka *fakekafka.C
 		fmt.Fprintf(&b, "  browse:   %s%s/\n", prefix, cfg.HTTP)
 	}
 	if cfg.TLS.Cert != "" || cfg.HTTPAccess != (daemon.HTTPAccess{}) {
-		b.WriteString("Add the TLS settings or the token that this daemon asks for.\n")
+		b.WriteString("Add the TLS settings or the token that this daemon requires.\n")
 	}
 	b.WriteString("Ctrl-C stops the daemon.\n\n")
 	return b.String()

@@ -25,7 +25,7 @@ func (v *brokerIDValue) String() string {
 func (v *brokerIDValue) Set(s string) error {
 	id, err := strconv.ParseInt(s, 0, 32)
 	if err != nil || id < 0 {
-		return errors.New("a broker id is a whole number, at least 0")
+		return errors.New("must be a broker id: an integer, at least 0")
 	}
 	*v.id = int32(id)
 	return nil
@@ -48,7 +48,7 @@ func (v *portsValue) Set(s string) error {
 	f, err1 := strconv.ParseUint(strings.TrimSpace(first), 10, 16)
 	l, err2 := strconv.ParseUint(strings.TrimSpace(last), 10, 16)
 	if !ok || err1 != nil || err2 != nil || f == 0 || l < f {
-		return errors.New("it is first-last with ports between 1 and 65535, such as 9193-9224")
+		return errors.New("must be first-last with ports between 1 and 65535, such as 9193-9224")
 	}
 	*v.r = daemon.PortRange{First: uint16(f), Last: uint16(l)}
 	return nil
@@ -151,7 +151,7 @@ func (v *peersValue) Set(s string) error {
 
 func (v *peersValue) Type() string { return "voters" }
 
-// maxPartitions bounds what one --topics entry asks of the in-process Kafka.
+// maxPartitions bounds the partitions of a topic of dev's fake Kafka.
 const maxPartitions = 10_000
 
 // topicsValue is name:partitions,...; several uses add up.
@@ -175,11 +175,11 @@ func (v *topicsValue) Set(s string) error {
 			return fmt.Errorf("%q is not name:partitions", part)
 		}
 		if !kafka.LegalTopic(name) {
-			return fmt.Errorf("%q is no name that Kafka takes: up to 249 letters, digits, dots, underscores and dashes", name)
+			return fmt.Errorf("%q is not a valid topic name: use up to 249 letters, digits, dots, underscores and dashes", name)
 		}
 		n, err := strconv.ParseInt(count, 10, 32)
 		if err != nil || n < 1 || n > maxPartitions {
-			return fmt.Errorf("%q: partitions are a number from 1 to %d", part, maxPartitions)
+			return fmt.Errorf("%q: the partition count must be from 1 to %d", part, maxPartitions)
 		}
 		for _, t := range *v.topics {
 			if t.Name == name {
