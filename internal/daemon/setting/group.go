@@ -28,39 +28,39 @@ func Group(g *group.Config) []Setting {
 		},
 		{
 			"group.min.session.timeout.ms", Millis(&g.MinSessionTimeout, 1),
-			"shortest session that a member may ask for, milliseconds",
+			"minimum session timeout of a member, in milliseconds",
 		},
 		{
 			"group.max.session.timeout.ms", Millis(&g.MaxSessionTimeout, 1),
-			"longest session that a member may ask for, milliseconds",
+			"maximum session timeout of a member, in milliseconds",
 		},
 		{
 			"group.max.size", count(&g.MaxSize, 1, unbounded),
-			"most members of one group",
+			"maximum number of members in a group",
 		},
 		{
 			"offset.metadata.max.bytes", count(&g.OffsetMetadataMaxBytes, 0, unbounded),
-			"longest metadata of a committed offset",
+			"maximum size of a committed offset's metadata",
 		},
 		{
 			"offsets.retention.minutes", minutes(&g.OffsetsRetention, 1),
-			"minutes that offsets outlive their group's last member",
+			"minutes that offsets are kept after their group becomes empty",
 		},
 		{
 			"offsets.retention.check.interval.ms", Millis(&g.RetentionCheckInterval, 1),
-			"milliseconds between searches for expired offsets",
+			"milliseconds between checks for expired offsets",
 		},
 		{
 			"offsets.commit.timeout.ms", Millis(&g.OffsetCommitTimeout, 1),
-			"milliseconds after which a commit that the log has not taken is refused",
+			"milliseconds after which a commit that is not yet stored fails with a retriable error",
 		},
 		{
 			"group.keyrange.drain.timeout.ms", Millis(&g.DrainTimeout, 1),
-			"milliseconds that a worker may take to give a key range back",
+			"milliseconds that a worker may take to release a key range",
 		},
 		{
 			"group.keyrange.drain.policy", Word(&g.DrainPolicy, group.DrainWait, group.DrainSteal),
-			"what happens to a key range that is not given back in time: wait withholds it, steal takes it (duplicates and a short overlap are possible)",
+			"for a key range that is not released in time: wait leaves it with its worker, steal reassigns it (duplicates and a short overlap are possible)",
 		},
 		{
 			"group.keyrange.plain.join", Word(&g.PlainJoin, group.PlainAlign, group.PlainLW, group.PlainReject, group.PlainTake),
@@ -68,35 +68,35 @@ func Group(g *group.Config) []Setting {
 		},
 		{
 			"group.keyrange.align.timeout.ms", Millis(&g.AlignTimeout, 1),
-			"milliseconds that a hand-over to a plain member may be prepared before the workers get their ranges back",
+			"milliseconds that the alignment for a plain member may take before the workers get their ranges back",
 		},
 		{
 			"group.keyrange.max.steps", count(&g.MaxSteps, 1, krframe.MaxSteps),
-			"most steps of a partition's frontier, at most 1024 and at least group.keyrange.max.ranges; beyond it neighbours are merged to the lower offset",
+			"maximum steps in a partition's frontier, at most 1024 and at least group.keyrange.max.ranges; beyond it, adjacent steps are merged to the lower offset",
 		},
 		{
 			"group.keyrange.max.ranges", count(&g.MaxRanges, 1, krframe.MaxRanges),
-			"most key ranges of a partition, at most 1024",
+			"maximum key ranges per partition, at most 1024",
 		},
 		{
 			"group.keyrange.max.owners.per.partition", count(&g.MaxOwners, 1, krframe.MaxRanges),
-			"most workers that share a partition; each of them reads all of it",
+			"maximum workers per partition; each of their processes reads the whole partition",
 		},
 		{
 			"group.keyrange.isolation", either(&g.ReadCommitted, "read_uncommitted", "read_committed"),
-			"what workers read: read_uncommitted or read_committed",
+			"isolation level of workers: read_uncommitted or read_committed",
 		},
 		{
 			"group.keyrange.hot.slot.permille", count(&g.HotSlotPerMille, 0, 1000),
-			"thousandths of its worker's time beyond which a slot gets a key range of its own; 0: never",
+			"a slot that takes more than this many thousandths of its worker's time gets its own key range; 0 disables this",
 		},
 		{
 			"group.keyrange.rebalance.pause.ms", Millis(&g.RebalancePause, 0),
-			"least milliseconds between two decisions that take key ranges from live workers",
+			"minimum milliseconds between rebalances that take key ranges from live workers",
 		},
 		{
 			"group.keyrange.log.check.ms", Millis(&g.LogCheck, minLogCheck),
-			"milliseconds between looks at the ends of the logs that range groups read",
+			"milliseconds between checks of the start and end offsets of the partitions that range groups read",
 		},
 	}, consumer(&g.Consumer)...)
 }
@@ -109,19 +109,19 @@ func consumer(c *group.ConsumerConfig) []Setting {
 		},
 		{
 			"group.consumer.heartbeat.interval.ms", Millis(&c.HeartbeatInterval, 1),
-			"milliseconds between the heartbeats of such a member",
+			"milliseconds between the heartbeats of a member with group.protocol=consumer",
 		},
 		{
 			"group.consumer.rebalance.heartbeat.interval.ms", Millis(&c.RebalanceInterval, 0),
-			"milliseconds between its heartbeats while it gives up or awaits partitions; 0: the usual interval",
+			"milliseconds between heartbeats while a member revokes or awaits partitions; 0 keeps the usual interval",
 		},
 		{
 			"group.consumer.assignment.interval.ms", Millis(&c.AssignmentInterval, 0),
-			"least milliseconds between two target assignments of a consumer group",
+			"minimum milliseconds between two target assignments of a consumer group",
 		},
 		{
 			"group.consumer.max.size", count(&c.MaxSize, 1, unbounded),
-			"most members of one consumer group",
+			"maximum number of members in a consumer group",
 		},
 		{
 			"group.consumer.migration.policy", Word(&c.Migration, group.MigrateBoth, group.MigrateUpgrade, group.MigrateDowngrade, group.MigrateNever),
