@@ -34,7 +34,7 @@ func (a *app) checkCommand() *cobra.Command {
 	var certFile, keyFile, transactionalID, group string
 	cmd := &cobra.Command{
 		Use:   "check --kafka-brokers host:port,...",
-		Short: "Dial the brokers and all advertised addresses; exit 1 on a problem",
+		Short: "Dial the brokers and all advertised addresses; exit 1 on errors",
 		Long: `Dials the brokers at their advertised listeners, and every address that the
 daemon advertises to clients, which must lead to the daemon. With --cluster it
 also dials each node's peer port.

@@ -135,11 +135,11 @@ func (a *app) printInspectedRangeGroup(s *inspectRangeGroup) error {
 	if s == nil {
 		return nil
 	}
-	what := "shared by key ranges"
+	label := "shared by key ranges"
 	if !s.Active {
-		what = "was shared by key ranges"
+		label = "was shared by key ranges"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "%s: epoch %d, %s\n", what, s.Epoch, plural(len(s.Workers), "worker")); err != nil {
+	if _, err := fmt.Fprintf(a.stdout, "%s: epoch %d, %s\n", label, s.Epoch, plural(len(s.Workers), "worker")); err != nil {
 		return err
 	}
 	workers := table{heading: []string{"WORKER", "NUMBER", "WEIGHT", "MEMBER", "GENERATION", "APPLIED"}}

@@ -85,7 +85,7 @@ func (a *app) rootCommand() *cobra.Command {
 		Short: "A consumer-group coordinator beside an unmodified Apache Kafka",
 		Long: `coordinatord runs beside an Apache Kafka cluster. Clients set bootstrap.servers
 to its listener: it serves the consumer-group requests itself, from state that
-is replicated and synced to disk, and forwards all other requests to the brokers.
+is replicated and synced to disk, and forwards everything else to the brokers.
 
 Commands find a running daemon with --daemon, which takes any of its addresses.
 

@@ -22,7 +22,7 @@ const (
 	maxConfigBytes = 1 << 20
 )
 
-// cacheVariable tells the make targets where to keep Kafka. A shell that exports it also runs the daemon.
+// cacheVariable is the download directory of the make targets. A shell that exports it also runs the daemon.
 const cacheVariable = envPrefix + "CACHE"
 
 // Annotations of flags.
