@@ -34,8 +34,10 @@ func retry(ctx context.Context, request func() (kmsg.Response, error)) (kmsg.Res
 		if err != nil || !hasBusyCode(reflect.ValueOf(resp).Elem()) {
 			return resp, err
 		}
-		if pause(ctx, busyPause); ctx.Err() != nil {
+		select {
+		case <-ctx.Done():
 			return resp, nil
+		case <-time.After(busyPause):
 		}
 	}
 }
@@ -47,8 +49,8 @@ func hasBusyCode(v reflect.Value) bool {
 		if code := v.FieldByName("ErrorCode"); code.IsValid() && slices.Contains(busyCodes, int16(code.Int())) {
 			return true
 		}
-		for i := range v.NumField() {
-			if hasBusyCode(v.Field(i)) {
+		for _, field := range v.Fields() {
+			if hasBusyCode(field) {
 				return true
 			}
 		}
