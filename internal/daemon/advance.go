@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// advanceOffsets brings the lag of groups that read views to rest, while this daemon leads.
+// advanceOffsets lets the lag of groups that read views reach 0, while this daemon leads.
 func (p *process) advanceOffsets() {
 	advance.New(advance.Config{
 		Views:   p.directory.Views,
@@ -21,12 +21,12 @@ func (p *process) advanceOffsets() {
 		Refresh: func(ctx context.Context, topics []string) error { return p.directory.RefreshTopics(ctx, topics, nil) },
 		Cached:  p.cache.Cached,
 		Search:  p.cache.Search,
-		Ask:     p.askWhoReads,
+		Peers:   p.cachedAtPeers,
 		Move:    p.moveOffsets,
 	}).Run(p.ctx)
 }
 
-// viewOffsets returns what groups have committed for views; nil where this daemon may not change it.
+// viewOffsets returns the committed offsets in views; nil if this daemon may not change them.
 func (p *process) viewOffsets(views []view.View) []advance.Stored {
 	if !p.leads.Load() || !p.allKnowSummaries() {
 		return nil
@@ -43,8 +43,8 @@ func (p *process) viewOffsets(views []view.View) []advance.Stored {
 	return all
 }
 
-// lookAll answers another daemon.
-func (p *process) lookAll(places []advance.Place) []cache.Seen {
+// cachedPlaces looks places up in the cache, for another daemon.
+func (p *process) cachedPlaces(places []advance.Place) []cache.Seen {
 	all, views := make([]cache.Seen, len(places)), p.directory.Views()
 	for i, at := range places {
 		all[i] = cache.Unseen(at.Offset)
@@ -55,8 +55,8 @@ func (p *process) lookAll(places []advance.Place) []cache.Seen {
 	return all
 }
 
-// askWhoReads asks the other daemons what they have read for their clients. Those that do not answer know nothing.
-func (p *process) askWhoReads(ctx context.Context, places []advance.Place) [][]cache.Seen {
+// cachedAtPeers looks places up in the caches of the other daemons. The result of a daemon that does not respond is nil.
+func (p *process) cachedAtPeers(ctx context.Context, places []advance.Place) [][]cache.Seen {
 	if !p.cfg.clustered() {
 		return nil
 	}
@@ -64,18 +64,18 @@ func (p *process) askWhoReads(ctx context.Context, places []advance.Place) [][]c
 	defer cancel()
 	members := p.store.Load().Members()
 	all := make([][]cache.Seen, len(members))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, m := range members {
 		if m.ID == p.cfg.NodeID {
 			continue
 		}
-		asked.Go(func() { all[i] = p.lookAt(ctx, m, places) })
+		requests.Go(func() { all[i] = p.cachedAtPeer(ctx, m, places) })
 	}
-	asked.Wait()
+	requests.Wait()
 	return all
 }
 
-func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []advance.Place) []cache.Seen {
+func (p *process) cachedAtPeer(ctx context.Context, m raftstore.Member, places []advance.Place) []cache.Seen {
 	seen, err := p.clientOf(m.ID).InspectCache(ctx, places)
 	if err != nil {
 		return nil
@@ -83,12 +83,12 @@ func (p *process) lookAt(ctx context.Context, m raftstore.Member, places []advan
 	return seen
 }
 
-// moveOffsets has committed offsets moved on.
-func (p *process) moveOffsets(moves []advance.Move) { p.loop.Load().Advance(restRecords(moves)) }
+// moveOffsets proposes the records that replace committed offsets.
+func (p *process) moveOffsets(moves []advance.Move) { p.loop.Load().Advance(advanceRecords(moves)) }
 
-// restRecords makes one record for each group. It names views by the ids that they had when the moves were found out: one that was updated
+// advanceRecords makes one record for each group. It names views by the ids that they had when the moves were computed: one that was updated
 // meanwhile has other records behind the same offset.
-func restRecords(moves []advance.Move) (records []*image.OffsetRest) {
+func advanceRecords(moves []advance.Move) (records []*image.OffsetRest) {
 	byGroup := map[string]*image.OffsetRest{}
 	for _, m := range moves {
 		r := byGroup[m.Group]

@@ -18,7 +18,7 @@ func TestOffsetsOfAnUpdatedViewStay(t *testing.T) {
 	at := func(partition int32) advance.Move {
 		return advance.Move{Committed: advance.Committed{Group: "g", Place: advance.Place{View: "v", ID: before, Partition: partition, Offset: 5}}, To: 9}
 	}
-	records := restRecords([]advance.Move{at(0), at(1)})
+	records := advanceRecords([]advance.Move{at(0), at(1)})
 	require.Len(t, records, 1)
 	require.Len(t, records[0].Topics[0].Partitions, 2)
 	m.Apply(&image.ViewUpdate{Name: "v", From: before, ID: now, Size: 4, Partitions: 1, Starts: []int64{0, 0}})

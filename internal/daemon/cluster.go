@@ -55,7 +55,7 @@ func (p *process) openPeers(ctx context.Context) error {
 	if err != nil {
 		return portError("raft-listen", err)
 	}
-	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, InspectCache: p.lookAll, Summaries: p.mergeSummaries}
+	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, InspectCache: p.cachedPlaces, Summaries: p.mergeSummaries}
 	p.admin.Addresses = p.addressesForPeers
 	port.Handle(peer.Admin, p.admin.Serve)
 	port.Handle(peer.Ping, peer.Echo)

@@ -14,23 +14,23 @@ const uncommittedReads = 16
 
 // addUncommitted adds the partitions without an offset to a group and its lag. Their whole log is unread.
 func (p *process) addUncommitted(ctx context.Context, g *httpapi.Group) {
-	asks := p.uncommitted(ctx, g)
-	n := len(asks)
-	for _, start := range asks[:n] {
+	requests := p.uncommitted(ctx, g)
+	n := len(requests)
+	for _, start := range requests[:n] {
 		start.At = kafka.AtEarliest
-		asks = append(asks, start)
+		requests = append(requests, start)
 	}
-	answers, reads := p.directory.ListOffsets(ctx, asks), uncommittedReads
-	for i, ask := range asks[:n] {
-		u := httpapi.Uncommitted{Topic: ask.Topic, Partition: ask.Partition}
-		end, start := answers[i], answers[n+i]
+	offsets, reads := p.directory.ListOffsets(ctx, requests), uncommittedReads
+	for i, req := range requests[:n] {
+		u := httpapi.Uncommitted{Topic: req.Topic, Partition: req.Partition}
+		end, start := offsets[i], offsets[n+i]
 		known := end.Err == nil && start.Err == nil
 		if known {
 			u.LogEnd = &end.Offset
 		}
 		// A virtual partition without records never gets an offset, and must not keep the lag above 0.
-		if v := p.directory.Views().Named(ask.Topic); known && v != nil && v.Has(ask.Partition) && start.Offset < end.Offset {
-			seen, left := p.cache.Search(ctx, v.Bucket(ask.Partition), start.Offset, reads)
+		if v := p.directory.Views().Named(req.Topic); known && v != nil && v.Has(req.Partition) && start.Offset < end.Offset {
+			seen, left := p.cache.Search(ctx, v.Bucket(req.Partition), start.Offset, reads)
 			start.Offset, known, reads = seen.To, seen.More || seen.To >= end.Offset, left
 		}
 		if known {
@@ -43,8 +43,8 @@ func (p *process) addUncommitted(ctx context.Context, g *httpapi.Group) {
 	}
 }
 
-// uncommitted asks for the log end of each partition without an offset, in the topics that a group has offsets or assignments of.
-func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (asks []kafka.OffsetRequest) {
+// uncommitted returns a request for the log end of each partition without an offset, in the topics that a group has offsets or assignments of.
+func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (requests []kafka.OffsetRequest) {
 	committed := make(map[string]map[int32]bool)
 	for i := range g.Members {
 		for _, t := range g.Members[i].Assignment {
@@ -65,9 +65,9 @@ func (p *process) uncommitted(ctx context.Context, g *httpapi.Group) (asks []kaf
 		id, partitions, _ := p.directory.LookupName(topic)
 		for partition := range partitions {
 			if !committed[topic][partition] {
-				asks = append(asks, endOf(topic, id, partition))
+				requests = append(requests, endOf(topic, id, partition))
 			}
 		}
 	}
-	return asks
+	return requests
 }

@@ -87,13 +87,13 @@ func (p *process) publishSummaries(ctx context.Context, timeout time.Duration) e
 	return p.cache.Publish(ctx, p.views.Image().Divides(), replicate)
 }
 
-// mergeSummaries commits news, on the node that leads.
-func (p *process) mergeSummaries(ctx context.Context, news []*summary.Summary) error {
+// mergeSummaries commits updates, on the node that leads.
+func (p *process) mergeSummaries(ctx context.Context, updates []*summary.Summary) error {
 	if !p.allKnowSummaries() { // the sender may know the members less well
 		return errors.New("not every daemon of the cluster knows summaries")
 	}
 	return p.summaries.value.Change(ctx, func(now *summary.Image) (*summary.Image, error) {
-		next, dropped := now.With(news, p.views.Image().Divides())
+		next, dropped := now.With(updates, p.views.Image().Divides())
 		if dropped > 0 {
 			p.summaries.full.Do(func() {
 				p.log.Warn("the summaries of views' logs exceed their limit; after a restart some readers below the log start count as unverified",

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would answer at once; the pause
+	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would respond at once; the pause
 	// paces clients of silent buckets on a busy topic.
 	markerWait = 25 * time.Millisecond
 	// verifyWait is how long a response is held back for one request for the bounds of a partition.

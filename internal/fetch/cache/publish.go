@@ -18,7 +18,7 @@ const (
 )
 
 // Replicate has summaries merged into the replicated image ([summary.Image.With]), and returns when that is committed.
-type Replicate func(ctx context.Context, news []*summary.Summary) error
+type Replicate func(ctx context.Context, updates []*summary.Summary) error
 
 // Publish replicates the summaries that have changed since they were last published, and forgets those of logs that are not shown. It may
 // be called after Close, and by one goroutine at a time. After an error the next call repeats the rest.
@@ -29,21 +29,21 @@ func (c *Cache) Publish(ctx context.Context, shown func(fetch.Log, fetch.Rule) b
 		s.reconcile(ctx, k, s.source.LeaderEpoch(k.Log)) // after a failure the key waits for the next call
 	})
 	for len(keys) > 0 {
-		var news []*summary.Summary
+		var updates []*summary.Summary
 		var versions []uint64
 		for size := 0; len(keys) > 0 && size < publishBytes; keys = keys[1:] {
 			if sum, version := s.newest(keys[0]); sum != nil {
-				news, versions, size = append(news, sum), append(versions, version), size+sum.Size()
+				updates, versions, size = append(updates, sum), append(versions, version), size+sum.Size()
 			}
 		}
-		if news == nil {
+		if updates == nil {
 			break
 		}
-		if err := replicate(ctx, news); err != nil {
+		if err := replicate(ctx, updates); err != nil {
 			return err
 		}
 		s.mu.Lock()
-		for i, sum := range news {
+		for i, sum := range updates {
 			s.logs[sum.Key].published = versions[i]
 		}
 		s.mu.Unlock()

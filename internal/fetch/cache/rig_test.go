@@ -182,10 +182,10 @@ func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
 func all(fetch.Log, fetch.Rule) bool { return true }
 
 func (r *rig) publish() {
-	require.NoError(r.t, r.cache.Publish(r.t.Context(), all, func(_ context.Context, news []*summary.Summary) (err error) {
+	require.NoError(r.t, r.cache.Publish(r.t.Context(), all, func(_ context.Context, updates []*summary.Summary) (err error) {
 		r.imageMu.Lock()
 		defer r.imageMu.Unlock()
-		next, _ := r.image.With(news, all)
+		next, _ := r.image.With(updates, all)
 		r.image, err = summary.Decode(summary.Append(nil, next))
 		return err
 	}))

@@ -12,7 +12,7 @@ import (
 type Source interface {
 	// Fetch reads from one partition, and waits at its end.
 	Fetch(ctx context.Context, q FetchRequest) FetchResponse
-	// Bounds returns the bounds of a log, by requests that are sent after the call. The answer has no records.
+	// Bounds returns the bounds of a log, by requests that are sent after the call. The response has no records.
 	Bounds(ctx context.Context, q BoundsRequest) FetchResponse
 	// LeaderEpoch returns the newest leader epoch that is known, -1 if none is. It does not block.
 	LeaderEpoch(log fetch.Log) int32
@@ -22,7 +22,7 @@ type Source interface {
 	EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) EpochEnd
 }
 
-// FetchRequest asks for records.
+// FetchRequest requests records of one partition.
 type FetchRequest struct {
 	fetch.Log
 	Offset    int64
@@ -31,16 +31,16 @@ type FetchRequest struct {
 	Wait      time.Duration // how long the broker may wait for a first byte; 0: Offset is known to be below the end of the log
 }
 
-// BoundsRequest asks for the high watermark of a log. The other bounds are -1 in the answer unless they are asked for too.
+// BoundsRequest requests the high watermark of a log. The other bounds are -1 in the response unless they are requested too.
 type BoundsRequest struct {
 	fetch.Log
 	LastStable, LogStart bool
 }
 
-// FetchResponse is what the partition's leader said.
+// FetchResponse is a broker's response for one partition.
 type FetchResponse struct {
 	Code       int16 // Kafka's; 0: the other fields count
-	Epoch      int32 // of the leader, which would have refused the request under another one; -1: Kafka tells none
+	Epoch      int32 // of the leader, which would have refused the request under another one; -1: Kafka reports none
 	High       int64 // high watermark
 	LastStable int64
 	LogStart   int64
@@ -57,7 +57,7 @@ type FetchResponse struct {
 type EpochEnd struct {
 	Code  int16 // Kafka's; 0: the other fields count
 	Epoch int32 // of the leader, as in [FetchResponse]
-	// BatchEpoch is the epoch that was asked for, or the newest one before it if the log has no batch of that; -1: the leader cannot tell.
+	// BatchEpoch is the requested epoch, or the newest one before it if the log has no batch of that; -1: unknown to the leader.
 	BatchEpoch int32
-	End        int64 // the first offset of a later epoch, at least the log start offset; -1: the leader cannot tell
+	End        int64 // the first offset of a later epoch, at least the log start offset; -1: unknown to the leader
 }

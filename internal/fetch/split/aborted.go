@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// Aborted is an aborted transaction, as Kafka lists it in a Fetch answer of read_committed.
+// Aborted is an aborted transaction, as Kafka lists it in a Fetch response for read_committed.
 type Aborted struct{ ProducerID, FirstOffset int64 }
 
-// aborted knows in which transactions a record set is, from its beginning to the batch at hand.
+// aborted tracks the aborted transactions that are open at the current batch of a record set.
 type aborted struct {
 	list []Aborted          // by first offset
-	next int                // in list: the first transaction that begins after the batch at hand
+	next int                // in list: the first transaction that begins after the current batch
 	open map[int64]struct{} // producers in an aborted transaction
 }
 
@@ -22,7 +22,7 @@ func (a *aborted) reset(list []Aborted) {
 	clear(a.open)
 }
 
-// skips tells whether readers see nothing of a batch. It follows the rules of Kafka's consumer, and is to be asked once for each batch,
+// skips reports whether readers see nothing of a batch. It follows the rules of Kafka's consumer, and is called for each batch,
 // in order.
 func (a *aborted) skips(b batch) (bool, error) {
 	for ; a.next < len(a.list) && a.list[a.next].FirstOffset <= b.last(); a.next++ {
@@ -45,7 +45,7 @@ func (a *aborted) skips(b batch) (bool, error) {
 	return skip, nil
 }
 
-// isAbort tells whether a control batch ends an aborted transaction. One that lost its record to compaction does not.
+// isAbort reports whether a control batch ends an aborted transaction. One that lost its record to compaction does not.
 func isAbort(b batch) (bool, error) {
 	if b.count() == 0 {
 		return false, nil

@@ -84,7 +84,7 @@ type header struct {
 	base, baseTime, maxTime, producer int64
 	epoch                             int32
 	producerEpoch                     int16
-	// attributes lacks the flag of the delete horizon: that says what baseTime means, and a new batch has another one.
+	// attributes lacks the flag of the delete horizon: it changes the meaning of baseTime, which a new batch replaces.
 	attributes int16
 	shrunk     bool // its codec has saved a fifth of the bytes, or more
 }

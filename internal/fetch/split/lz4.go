@@ -115,7 +115,7 @@ func (c *compressor) appendLZ4(dst, records []byte) ([]byte, error) {
 	for block := range slices.Chunk(records, lz4BlockSize) {
 		at := len(dst)
 		dst = slices.Grow(dst, 4+len(block))
-		// Without room for more bytes than the block has, the compressor gives up on what does not get smaller.
+		// The buffer is no larger than the block, so the compressor gives up on a block that does not shrink.
 		n, err := c.lz4.CompressBlock(block, dst[at+4:at+4+len(block)])
 		if err != nil {
 			return dst, err

@@ -11,7 +11,7 @@ import (
 // CopyKey is the key under which the materialised copy has the image.
 var CopyKey = []byte{6}
 
-// IsRecord tells whether a record is an image of the summaries, in whatever format.
+// IsRecord reports whether a record is an image of the summaries, in any format.
 func IsRecord(record []byte) bool { return len(record) > 1 && record[1] == codec.KindSummaries }
 
 // Append appends the byte form of an image to dst; the same bytes are its record and its value in the materialised copy.
@@ -41,11 +41,11 @@ func appendSummary(dst []byte, s *Summary) []byte {
 	for _, read := range s.Read {
 		dst, at = appendDistances(dst, read.From-at, read.To-read.From), read.To
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(s.Subs)))
-	for i := range s.Subs {
-		sub := &s.Subs[i]
-		dst, at = appendDistances(dst, sub.From, int64(len(sub.Runs))), 0
-		for _, r := range sub.Runs {
+	dst = binary.AppendUvarint(dst, uint64(len(s.Buckets)))
+	for i := range s.Buckets {
+		bucket := &s.Buckets[i]
+		dst, at = appendDistances(dst, bucket.From, int64(len(bucket.Runs))), 0
+		for _, r := range bucket.Runs {
 			dst, at = appendDistances(dst, r.First-at, r.Last-r.First, r.Gap), r.Last+1
 		}
 	}
@@ -63,7 +63,7 @@ func appendDistances(dst []byte, distances ...int64) []byte {
 const (
 	summaryBytes = 1 + 16 + 10
 	spanBytes    = 2
-	subBytes     = 2
+	bucketBytes  = 2
 	runBytes     = 3
 )
 
@@ -105,18 +105,18 @@ func readSummary(r *codec.Reader) *Summary {
 		at = readOffset(r, from)
 		s.Read = append(s.Read, Span{from, at})
 	}
-	s.Subs = make([]Sub, r.Count(subBytes))
-	s.Rule.Factor = int32(len(s.Subs))
-	for i := range s.Subs {
-		sub := &s.Subs[i]
-		sub.From, at = readOffset(r, 0), 0
+	s.Buckets = make([]Bucket, r.Count(bucketBytes))
+	s.Rule.Factor = int32(len(s.Buckets))
+	for i := range s.Buckets {
+		bucket := &s.Buckets[i]
+		bucket.From, at = readOffset(r, 0), 0
 		for range r.Count(runBytes) {
 			first := readOffset(r, at)
 			last := readOffset(r, first)
-			sub.Runs, at = append(sub.Runs, Run{first, last, readOffset(r, 0)}), last+1
+			bucket.Runs, at = append(bucket.Runs, Run{first, last, readOffset(r, 0)}), last+1
 		}
 	}
-	if level > 1 || s.Partition < 0 || len(s.Subs) == 0 {
+	if level > 1 || s.Partition < 0 || len(s.Buckets) == 0 {
 		r.Fail(codec.ErrRange)
 	}
 	return s

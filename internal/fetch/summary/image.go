@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
-// MaxBytes bounds the byte form of an [Image], since each change writes all of it. That is room for about 100,000 virtual partitions.
+// MaxBytes bounds the byte form of an [Image], since each change writes all of it. That is room for about 100,000 buckets in all.
 const MaxBytes = 2 << 20
 
 // Image is the summaries that replicas have. It is never changed: a change makes another one.
@@ -17,7 +17,7 @@ type Image struct {
 	Summaries []*Summary // by key
 }
 
-// Follows tells whether a record makes the image before obsolete.
+// Follows reports whether a record makes the image before obsolete.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
 
 func compareKeys(a, b *Key) int {
@@ -43,12 +43,12 @@ func (im *Image) Of(k Key) *Summary {
 	return nil
 }
 
-// With returns the next image, which also knows the news and has only keys that are shown; the image itself if that changes nothing.
+// With returns the next image, which includes the updates and has only keys that are shown (by a view); the image itself if that changes nothing.
 // A summary of a later leader epoch replaces the present one, and one of an earlier epoch is ignored. At [MaxBytes] summaries are
-// left out, those without news first; dropped counts them.
-func (im *Image) With(news []*Summary, shown func(fetch.Log, fetch.Rule) bool) (next *Image, dropped int) {
+// left out, those without an update first; dropped counts them.
+func (im *Image) With(updates []*Summary, shown func(fetch.Log, fetch.Rule) bool) (next *Image, dropped int) {
 	next = &Image{Sequence: im.Sequence + 1, Summaries: slices.Clone(im.Summaries)}
-	for _, s := range news {
+	for _, s := range updates {
 		switch i, ok := next.search(s.Key); {
 		case !ok:
 			next.Summaries = slices.Insert(next.Summaries, i, s)

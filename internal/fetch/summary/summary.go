@@ -16,19 +16,19 @@ type Key struct {
 // Span is the offsets from From up to, but not including, To.
 type Span struct{ From, To int64 }
 
-// Run is successive records of one virtual partition.
+// Run is successive records of one bucket.
 type Run struct {
 	First, Last int64 // offsets of records
 	Gap         int64 // at most so many offsets lie between two successive records
 }
 
-// Sub is what is known of one virtual partition: within [Summary.Read], from the offset From on, all its records lie in Runs.
-type Sub struct {
+// Bucket summarises one bucket: within [Summary.Read], from the offset From on, all its records lie in Runs.
+type Bucket struct {
 	From int64
 	Runs []Run // ascending and disjoint
 }
 
-// Summary is what daemons have read of a log.
+// Summary describes the parts of a log that daemons have read.
 type Summary struct {
 	Key
 	// Epoch is the leader epoch whose log this describes; the log of a later one may differ, see [Summary.Truncate].
@@ -40,36 +40,36 @@ type Summary struct {
 	AbortedEnd int64
 	// AbortsBelow lies above the markers that have aborted those batches.
 	AbortsBelow int64
-	Read        []Span // ascending, neither overlapping nor adjacent
-	Subs        []Sub  // by sub-index
+	Read        []Span   // ascending, neither overlapping nor adjacent
+	Buckets     []Bucket // by index
 }
 
 // maxSpans bounds [Summary.Read]; the lowest span is forgotten first.
 const maxSpans = 8
 
-// maxRuns bounds the runs of a virtual partition, so that a summary has about a thousand in all.
+// maxRuns bounds the runs of a bucket, so that a summary has about a thousand in all.
 func (k *Key) maxRuns() int { return min(max(1024/int(k.Rule.Factor), 3), 16) }
 
 // New returns the summary of a log of which nothing has been read.
 func New(k Key, epoch int32) *Summary {
-	return &Summary{Key: k, Epoch: epoch, BatchEpoch: -1, Subs: make([]Sub, k.Rule.Factor)}
+	return &Summary{Key: k, Epoch: epoch, BatchEpoch: -1, Buckets: make([]Bucket, k.Rule.Factor)}
 }
 
 // Clone returns a copy that shares no memory.
 func (s *Summary) Clone() *Summary {
 	c := *s
-	c.Read, c.Subs = slices.Clone(s.Read), slices.Clone(s.Subs)
-	for i := range c.Subs {
-		c.Subs[i].Runs = slices.Clone(c.Subs[i].Runs)
+	c.Read, c.Buckets = slices.Clone(s.Read), slices.Clone(s.Buckets)
+	for i := range c.Buckets {
+		c.Buckets[i].Runs = slices.Clone(c.Buckets[i].Runs)
 	}
 	return &c
 }
 
-// Equal tells whether two summaries say the same.
+// Equal reports whether two summaries say the same.
 func (s *Summary) Equal(o *Summary) bool {
 	return s.Key == o.Key && s.Epoch == o.Epoch && s.BatchEpoch == o.BatchEpoch && s.LogStart == o.LogStart &&
 		s.AbortedEnd == o.AbortedEnd && s.AbortsBelow == o.AbortsBelow && slices.Equal(s.Read, o.Read) &&
-		slices.EqualFunc(s.Subs, o.Subs, func(a, b Sub) bool { return a.From == b.From && slices.Equal(a.Runs, b.Runs) })
+		slices.EqualFunc(s.Buckets, o.Buckets, func(a, b Bucket) bool { return a.From == b.From && slices.Equal(a.Runs, b.Runs) })
 }
 
 // End returns the offset behind the last one that was read; 0 if none was.
@@ -107,10 +107,10 @@ func addSpan(spans []Span, add Span) []Span {
 	return slices.Replace(spans, i, j, add)
 }
 
-// AddRun notes records of a virtual partition. At the bound the two closest runs become one: the longest gaps are those in which the
+// AddRun notes records of a bucket. At the bound the two closest runs become one: the longest gaps are those in which the
 // start of the log is likely to lie one day.
-func (s *Summary) AddRun(sub int32, r Run) {
-	runs := addRun(s.Subs[sub].Runs, r)
+func (s *Summary) AddRun(bucket int32, r Run) {
+	runs := addRun(s.Buckets[bucket].Runs, r)
 	if len(runs) > s.maxRuns() {
 		closest := 1
 		for i := 2; i < len(runs); i++ {
@@ -120,7 +120,7 @@ func (s *Summary) AddRun(sub int32, r Run) {
 		}
 		runs = slices.Replace(runs, closest-1, closest+1, join(runs[closest-1], runs[closest]))
 	}
-	s.Subs[sub].Runs = runs
+	s.Buckets[bucket].Runs = runs
 }
 
 func addRun(runs []Run, add Run) []Run {
@@ -143,12 +143,12 @@ func join(a, b Run) Run {
 // Trim notes the log start offset. Of the records below it only the last one matters any more, so their runs become one.
 func (s *Summary) Trim(logStart int64) {
 	s.LogStart = max(s.LogStart, logStart)
-	for i := range s.Subs {
-		runs := s.Subs[i].Runs
+	for i := range s.Buckets {
+		runs := s.Buckets[i].Runs
 		for len(runs) > 1 && runs[1].Last < s.LogStart {
 			runs = slices.Replace(runs, 0, 2, join(runs[0], runs[1]))
 		}
-		s.Subs[i].Runs = runs
+		s.Buckets[i].Runs = runs
 	}
 }
 
@@ -157,9 +157,9 @@ func (s *Summary) Merge(o *Summary) {
 	for _, read := range o.Read {
 		s.AddRead(read, o.BatchEpoch)
 	}
-	for i := range o.Subs {
-		s.Subs[i].From = max(s.Subs[i].From, o.Subs[i].From)
-		for _, r := range o.Subs[i].Runs {
+	for i := range o.Buckets {
+		s.Buckets[i].From = max(s.Buckets[i].From, o.Buckets[i].From)
+		for _, r := range o.Buckets[i].Runs {
 			s.AddRun(int32(i), r)
 		}
 	}
@@ -172,8 +172,8 @@ func (s *Summary) Truncate(epoch int32, end int64) {
 	s.Epoch, s.LogStart, s.AbortedEnd = epoch, min(s.LogStart, end), min(s.AbortedEnd, end)
 	if end < s.AbortsBelow { // a transaction whose abort marker is gone may commit
 		s.AbortsBelow = end
-		for i := range s.Subs {
-			s.Subs[i].From = max(s.Subs[i].From, s.AbortedEnd)
+		for i := range s.Buckets {
+			s.Buckets[i].From = max(s.Buckets[i].From, s.AbortedEnd)
 		}
 	}
 	if end >= s.End() {
@@ -183,18 +183,18 @@ func (s *Summary) Truncate(epoch int32, end int64) {
 	if n := len(s.Read); n > 0 {
 		s.Read[n-1].To = min(s.Read[n-1].To, end)
 	}
-	for i := range s.Subs {
-		sub := &s.Subs[i]
-		sub.From = min(sub.From, end)
-		sub.Runs = slices.DeleteFunc(sub.Runs, func(r Run) bool { return r.First >= end })
-		if n := len(sub.Runs); n > 0 && sub.Runs[n-1].Last >= end {
-			first := sub.Runs[n-1].First // the only record of the run whose offset is still known
-			sub.From, sub.Runs[n-1] = end, Run{First: first, Last: first}
+	for i := range s.Buckets {
+		bucket := &s.Buckets[i]
+		bucket.From = min(bucket.From, end)
+		bucket.Runs = slices.DeleteFunc(bucket.Runs, func(r Run) bool { return r.First >= end })
+		if n := len(bucket.Runs); n > 0 && bucket.Runs[n-1].Last >= end {
+			first := bucket.Runs[n-1].First // the only record of the run whose offset is still known
+			bucket.From, bucket.Runs[n-1] = end, Run{First: first, Last: first}
 		}
 	}
 }
 
-// Verdict says whether a virtual partition had records at some offsets.
+// Verdict says whether a bucket had records at some offsets.
 type Verdict int
 
 // The verdicts.
@@ -204,19 +204,19 @@ const (
 	HasRecords
 )
 
-// Judge tells whether readers of an isolation level had records of a sub-index in a span. The summaries are of one log, rule and epoch,
+// Judge reports whether readers of an isolation level had records of a bucket in a span. The summaries are of one log, rule and epoch,
 // and of either isolation level.
-func Judge(summaries []*Summary, committed bool, sub int32, span Span) Verdict {
+func Judge(summaries []*Summary, committed bool, bucket int32, span Span) Verdict {
 	var read []Span
 	for _, s := range summaries {
-		certain, possible := s.Subs[sub].has(span)
+		certain, possible := s.Buckets[bucket].has(span)
 		if certain && (s.Committed || !committed) { // else the records may be aborted ones
 			return HasRecords
 		}
 		if possible {
 			continue
 		}
-		from := s.Subs[sub].From
+		from := s.Buckets[bucket].From
 		if !committed {
 			from = max(from, s.AbortedEnd)
 		}
@@ -232,8 +232,8 @@ func Judge(summaries []*Summary, committed bool, sub int32, span Span) Verdict {
 	return Unknown
 }
 
-// has tells whether the runs prove a record in a span, and whether they allow one.
-func (s *Sub) has(span Span) (certain, possible bool) {
+// has reports whether the runs prove a record in a span, and whether they allow one.
+func (s *Bucket) has(span Span) (certain, possible bool) {
 	for _, r := range s.Runs {
 		if r.Last >= span.From && r.First < span.To {
 			return r.First >= span.From || r.Last < span.To || span.To-span.From > r.Gap, true

@@ -17,7 +17,7 @@ var key = Key{Log: fetch.Log{Topic: "orders", TopicID: [16]byte{1, 15: 2}, Parti
 
 func all(fetch.Log, fetch.Rule) bool { return true }
 
-// read notes a span of a log, which has the sub-index of each offset.
+// read notes a span of a log, which has the bucket-index of each offset.
 func read(s *Summary, log []int32, span Span) {
 	s.AddRead(span, s.Epoch)
 	for offset := span.From; offset < span.To; offset++ {
@@ -61,12 +61,12 @@ func TestVerdictsAreNeverWrong(t *testing.T) {
 			default:
 				read(s, log, span())
 			}
-			require.LessOrEqual(t, len(s.Subs[0].Runs), key.maxRuns())
+			require.LessOrEqual(t, len(s.Buckets[0].Runs), key.maxRuns())
 			for range 10 {
-				sub, asked := random.Int32N(3), span()
-				verdict := Judge(daemons, false, sub, asked)
+				bucket, asked := random.Int32N(3), span()
+				verdict := Judge(daemons, false, bucket, asked)
 				verdicts[verdict]++
-				require.True(t, verdict == Unknown || verdict == HasRecords == slices.Contains(log[asked.From:asked.To], sub), "%v in %v", verdict, asked)
+				require.True(t, verdict == Unknown || verdict == HasRecords == slices.Contains(log[asked.From:asked.To], bucket), "%v in %v", verdict, asked)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func TestTruncatedAbortMarker(t *testing.T) {
 func sample() *Image {
 	a, b := New(key, 7), New(key, 2)
 	a.BatchEpoch, a.LogStart, a.Read = 6, 300, []Span{{100, 5000}, {6000, 1 << 40}}
-	a.Subs[0].Runs, a.Subs[2] = []Run{{120, 290, 12}, {4000, 4000, 0}}, Sub{From: 4500, Runs: []Run{{6001, 1<<40 - 1, 70000}}}
+	a.Buckets[0].Runs, a.Buckets[2] = []Run{{120, 290, 12}, {4000, 4000, 0}}, Bucket{From: 4500, Runs: []Run{{6001, 1<<40 - 1, 70000}}}
 	b.Committed, b.AbortedEnd, b.AbortsBelow = true, 77, 90
 	return &Image{Sequence: 300, Summaries: []*Summary{a, b}}
 }
@@ -122,7 +122,7 @@ func sample() *Image {
 func TestImage(t *testing.T) {
 	im := sample()
 	next, _ := im.With([]*Summary{im.Summaries[0].Clone(), New(key, 6)}, all)
-	require.Same(t, im, next, "no news, and a deposed leader's")
+	require.Same(t, im, next, "no updates, and a deposed leader's")
 	im.Summaries[1].Partition++
 	next, _ = im.With([]*Summary{New(key, 8)}, func(log fetch.Log, _ fetch.Rule) bool { return log == key.Log })
 	require.True(t, next.Follows(im))
@@ -136,7 +136,7 @@ func TestImageIsBounded(t *testing.T) {
 	wide.Rule.Factor = 10_000
 	for ; dropped == 0; wide.Partition++ {
 		im, dropped = im.With([]*Summary{New(wide, 0)}, all)
-		require.NotNil(t, im.Of(wide), "summaries without news go first")
+		require.NotNil(t, im.Of(wide), "summaries without updates go first")
 	}
 	require.LessOrEqual(t, len(Append(nil, im)), MaxBytes)
 }

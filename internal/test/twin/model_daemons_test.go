@@ -150,7 +150,7 @@ func (d *modelDaemons) advancer(n *modelDaemon) *advance.Advancer {
 	return advance.New(advance.Config{
 		Views: d.image, Offsets: d.stored, Source: n.source, Cached: n.Cached, Search: n.Search,
 		Refresh: func(context.Context, []string) error { n.source.refresh(); return nil },
-		Ask: func(ctx context.Context, places []advance.Place) (answers [][]cache.Seen) {
+		Peers: func(ctx context.Context, places []advance.Place) (answers [][]cache.Seen) {
 			views := d.image()
 			for i := 1; i < daemonCount; i++ {
 				var seen []cache.Seen

@@ -1,7 +1,7 @@
-// Package advance brings the lag of groups that read views to rest at 0. A consumer commits the offset behind the last record that it got, and a
-// virtual partition shares its log with others: their records come behind that offset, and its lag grows although nothing is left to read.
-// Autoscalers and alarms go by that. So the node that leads moves such offsets on, up to the next record of the virtual partition or to the
-// end of the log.
+// Package advance lets the lag of groups that read views reach 0. A consumer commits the offset behind its last record, and a virtual
+// partition shares its log with others: their records follow that offset, so its lag grows although nothing is left to read. Autoscalers
+// and alerts act on that lag. The Raft leader therefore advances such offsets, up to the next record of the virtual partition or to the log
+// end offset.
 package advance
 
 import (
@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// every is the pause between two rounds. Offsets that have changed since the one before are left to their consumers.
-	every = 5 * time.Second
-	// mostPlaces bounds what one round looks at. What it has moved does not come again in the next.
-	mostPlaces = 5000
-	// mostReads bounds for how much of the logs one round asks Kafka, where no daemon has read them for a consumer.
-	mostReads = 16
+	// interval is the pause between two rounds. Offsets that have changed since the one before are left to their consumers.
+	interval = 5 * time.Second
+	// maxPlaces bounds the places that one round examines. An offset that it has advanced leaves space for another in the next round.
+	maxPlaces = 5000
+	// maxReads bounds the Fetch requests of one round, for parts of logs that no daemon has read for a consumer.
+	maxReads = 16
 	// stepTimeout is how long a partition without a leader may hold up each step of a round.
 	stepTimeout = 2 * time.Second
 )
@@ -45,7 +45,7 @@ type Committed struct {
 type Stored struct {
 	Committed
 	Epoch  int32 // the leader epoch that is stored with it
-	Origin int64 // what a client has committed; it differs from Offset where that was advanced since
+	Origin int64 // the offset that a client committed; it differs from Offset if that was advanced since
 }
 
 // Move replaces a committed offset.
@@ -55,45 +55,43 @@ type Move struct {
 	Epoch int32 // of the batch before To; -1: not known
 }
 
-// Config says what a [Advancer] works with. The context that functions get ends with that of Run.
+// Config has the dependencies of an [Advancer]. The context that functions get ends with that of Run.
 type Config struct {
 	Views func() *view.Image
-	// Offsets returns what groups have committed for views; nil on a node that does not lead.
+	// Offsets returns the committed offsets in views; nil on a node that does not lead.
 	Offsets func(views []view.View) []Stored
 	Source  cache.Source
-	// Refresh asks Kafka for the leaders of topics, for Source.
+	// Refresh updates the metadata of topics, from which Source takes their leaders.
 	Refresh func(ctx context.Context, topics []string) error
-	// Cached returns what this daemon knows of a place, and Search reads the log for it; see [cache.Cache].
+	// Cached looks a place up in this daemon's cache, and Search reads the log for it; see [cache.Cache].
 	Cached func(b fetch.Bucket, offset int64) cache.Seen
 	Search func(ctx context.Context, b fetch.Bucket, offset int64, reads int) (cache.Seen, int)
-	// Ask returns what the other daemons know: for each of them the answers in the order of the places.
-	Ask func(ctx context.Context, places []Place) [][]cache.Seen
-	// Move moves committed offsets on, unless somebody has committed meanwhile.
+	// Peers looks places up in the caches of the other daemons: one result for each daemon, in the order of the places.
+	Peers func(ctx context.Context, places []Place) [][]cache.Seen
+	// Move replaces committed offsets, unless a client has committed meanwhile.
 	Move func([]Move)
 }
 
-// Advancer moves offsets on.
+// Advancer advances committed offsets.
 type Advancer struct {
 	cfg Config
 	// before has the offsets of the round before, with the leader epoch under which each was moved; -1: it was not.
 	before map[Committed]int32
-	known  map[Place]cache.Seen // how far the round before got from each place where it could not move on
+	known  map[Place]cache.Seen // how far the round before got from each place where it could not advance
 	epochs map[epochOf]cache.EpochEnd
 	turn   int
 }
 
-// New returns a Advancer.
+// New returns an Advancer.
 func New(cfg Config) *Advancer { return &Advancer{cfg: cfg} }
 
 // Run works until ctx ends.
 func (r *Advancer) Run(ctx context.Context) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(interval):
 			r.Round(ctx)
 		}
 	}
@@ -151,12 +149,12 @@ func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.L
 				continue // nothing moves until the record is read
 			}
 		}
-		if len(places) < mostPlaces {
+		if len(places) < maxPlaces {
 			places, from, epochs = append(places, o.Place), append(from, start), append(epochs, b.Epoch)
 		}
 	}
 	r.known = known
-	all := r.see(ctx, im, from, epochs)
+	all := r.lookUp(ctx, im, from, epochs)
 	found := make(map[Place]cache.Seen)
 	for i, p := range places {
 		switch seen := all[i]; {
@@ -190,9 +188,9 @@ func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.L
 	return moves
 }
 
-// see finds out how far there is no record behind each place, in the log of the given leader epoch: from what the daemons have read for
-// consumers, else from Kafka.
-func (r *Advancer) see(ctx context.Context, im *view.Image, places []Place, epochs []int32) []cache.Seen {
+// lookUp finds out how far there is no record behind each place, in the log of the given leader epoch: from the caches of the
+// daemons, else from Kafka.
+func (r *Advancer) lookUp(ctx context.Context, im *view.Image, places []Place, epochs []int32) []cache.Seen {
 	all := make([]cache.Seen, len(places))
 	take := func(i int, seen cache.Seen) {
 		if seen.Epoch == epochs[i] && seen.Better(all[i]) {
@@ -201,24 +199,24 @@ func (r *Advancer) see(ctx context.Context, im *view.Image, places []Place, epoc
 	}
 	unknown := func(i int) bool { return !all[i].More && all[i].To <= places[i].Offset }
 	var open []int
-	var asked []Place
+	var missing []Place
 	for i, p := range places {
 		all[i] = cache.Unseen(p.Offset)
 		if take(i, r.cfg.Cached(im.Named(p.View).Bucket(p.Partition), p.Offset)); unknown(i) {
-			open, asked = append(open, i), append(asked, p)
+			open, missing = append(open, i), append(missing, p)
 		}
 	}
 	if len(open) == 0 {
 		return all
 	}
-	for _, answers := range r.cfg.Ask(ctx, asked) {
-		for j := range min(len(open), len(answers)) {
-			take(open[j], answers[j])
+	for _, peer := range r.cfg.Peers(ctx, missing) {
+		for j := range min(len(open), len(peer)) {
+			take(open[j], peer[j])
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	reads := mostReads
+	reads := maxReads
 	r.turn++ // a place that takes all the reads or all the time must not come first in every round
 	for j := range open {
 		if i := open[(j+r.turn)%len(open)]; unknown(i) && reads > 0 && ctx.Err() == nil {

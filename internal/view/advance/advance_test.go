@@ -69,7 +69,7 @@ func newWorld(t *testing.T, committed map[string]int64, records ...int64) *world
 		Source:  w,
 		Refresh: func(context.Context, []string) error { return nil },
 		Cached:  func(_ fetch.Bucket, offset int64) cache.Seen { return cache.Unseen(offset) },
-		Ask: func(_ context.Context, places []Place) [][]cache.Seen {
+		Peers: func(_ context.Context, places []Place) [][]cache.Seen {
 			out := make([]cache.Seen, len(places))
 			for i, p := range places {
 				if out[i] = cache.Unseen(p.Offset); p.Offset >= 50 {

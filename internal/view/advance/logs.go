@@ -20,7 +20,7 @@ func logOf(im *view.Image, p Place) fetch.Log {
 	return v.Bucket(p.Partition).Log
 }
 
-// bounds asks the present leaders for the bounds of the logs behind places. Logs without an answer are missing.
+// bounds requests the bounds of the logs behind places from their current leaders. Logs whose request fails are missing.
 func (r *Advancer) bounds(ctx context.Context, im *view.Image, places []Place) map[fetch.Log]cache.FetchResponse {
 	logs, topics := make(map[fetch.Log]struct{}), make(map[string]struct{})
 	for _, p := range places {
@@ -41,9 +41,9 @@ func (r *Advancer) bounds(ctx context.Context, im *view.Image, places []Place) m
 	defer cancel()
 	all := make(map[fetch.Log]cache.FetchResponse, len(logs))
 	var mu sync.Mutex
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for log := range logs { // all at once, so that the source can batch them
-		asked.Go(func() {
+		requests.Go(func() {
 			if a := r.cfg.Source.Bounds(ctx, cache.BoundsRequest{Log: log, LogStart: true}); a.Code == 0 {
 				mu.Lock()
 				defer mu.Unlock()
@@ -51,7 +51,7 @@ func (r *Advancer) bounds(ctx context.Context, im *view.Image, places []Place) m
 			}
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	return all
 }
 
