@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 func (r *rig) writeBomb() {
 	r.write("bomb")
 	last := &r.batches[len(r.batches)-1]
-	b := append(last.bytes[:headerBytes], 0x28, 0xB5, 0x2F, 0xFD, 0x00, 0x48)
+	b := slices.Concat(last.bytes[:headerBytes], []byte{0x28, 0xB5, 0x2F, 0xFD, 0x00, 0x48})
 	for range 8 << 10 {
 		b = append(b, 2, 0, 0x10, 'x') // a block that repeats a byte 128 KiB times
 	}
