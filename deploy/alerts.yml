@@ -21,7 +21,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has no vote: it lost its data directory or was not promoted yet. See coordinatord cluster members."
+          summary: "{{ $labels.instance }} has no vote: it lost its data directory or was not added yet. See coordinatord cluster members."
+
+      - alert: CoordinatordNotPromoted
+        expr: coordinatord_raft_unpromoted == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is still a learner. Run coordinatord cluster promote, or start it with --role data."
 
       - alert: CoordinatordFollowerBehind
         expr: max by (job, shard) (coordinatord_raft_last_index) - on (job, shard) group_right () coordinatord_raft_applied_index > 50000

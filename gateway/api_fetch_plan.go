@@ -63,6 +63,7 @@ func (f *cachedFetch) plan() error {
 	f.parts, f.cached, f.direct, f.unfiltered = f.parts[:0], f.cached[:0], nil, 0
 	now := time.Now()
 	mayOmit := session.Incremental(f.req) && f.req.MinBytes > 0 && f.req.MaxWaitMillis >= minOptionalWait
+	rack := f.remoteRack()
 	var lastDirect unique.Handle[session.Topic]
 	for _, p := range f.session.Partitions {
 		t, r := f.topics[p.Topic], &p.Request
@@ -70,8 +71,10 @@ func (f *cachedFetch) plan() error {
 			Partition: r.Partition, Offset: r.FetchOffset, LeaderEpoch: r.CurrentLeaderEpoch, MaxBytes: r.PartitionMaxBytes,
 			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
 		}
+		replica := int32(-1)
 		if t.view != nil {
 			f.viewPart(&part, t, denied[t.name])
+			replica = f.preferReplica(&part, rack, now)
 		} else if !f.filteredPart(&part, t, denied[t.name], now) {
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
@@ -81,7 +84,7 @@ func (f *cachedFetch) plan() error {
 			last.Partitions = append(last.Partitions, *r)
 			continue
 		}
-		f.parts, f.cached = append(f.parts, part), append(f.cached, cachedPartition{Partition: p, preferredReplica: -1})
+		f.parts, f.cached = append(f.parts, part), append(f.cached, cachedPartition{Partition: p, preferredReplica: replica})
 	}
 	return nil
 }

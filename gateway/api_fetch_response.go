@@ -18,7 +18,9 @@ func (f *cachedFetch) report() {
 	now, full, filtered := time.Now(), !session.Incremental(f.req), 0
 	for i := range f.parts {
 		p, c := &f.parts[i], &f.cached[i]
-		if p.Omit && c.preferredReplica < 0 {
+		if c.preferredReplica >= 0 {
+			f.reportRedirect(p, now)
+		} else if p.Omit {
 			continue
 		}
 		changed := c.Report(session.Result{

@@ -66,6 +66,8 @@ type fetchConn struct {
 	session *session.Session // a client has one session for each broker; may be nil
 	filter  *rackFilter      // nil: the client has sent none
 
+	redirects replicaRedirects
+
 	mutedUntil time.Time       // see awaitUnmuted; zero: not muted
 	stop       context.Context // ends when the server stops accepting
 }

@@ -140,6 +140,8 @@ func (a *app) printMembers(output format, m *admin.Members) error {
 		switch {
 		case n.ID == m.Leader:
 			role = "leader"
+		case !n.Voter && n.Data:
+			role = "data"
 		case !n.Voter:
 			role = "learner"
 		case n.Voteless:
@@ -225,7 +227,7 @@ func promote(ctx context.Context, c *admin.Client, id uint64, wait bool) error {
 		// Waiting helps only a learner.
 		learner := false
 		for _, m := range members.Nodes {
-			learner = learner || m.ID == id && !m.Voter
+			learner = learner || m.ID == id && !m.Voter && !m.Data
 		}
 		if !learner {
 			return err

@@ -51,6 +51,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.StringVar(&c.RaftListen, "raft-listen", c.RaftListen, "peer port for the other daemons, host:port; bound only with --cluster or --join")
 	fs.Var(&peersValue{&c.Cluster}, "cluster", "initial voters: id@host:port,... (peer ports), the same on every node; empty runs a single node")
 	fs.StringVar(&c.Join, "join", c.Join, "peer port of any node of an existing cluster; a daemon with an empty data directory joins as a learner")
+	fs.StringVar(&c.Role, "role", c.Role, "voter, or data: with --join, a daemon that serves clients and never gets a vote")
+	fs.StringVar(&c.Rack, "rack", "", "this daemon's rack, as in broker.rack: it is advertised for that rack's brokers, and reads views from replicas there")
 	fs.StringVar(&c.PeerTLS.Cert, "peer-tls-cert", "", "PEM file with this node's certificate for TLS between daemons; reloaded when it changes")
 	fs.StringVar(&c.PeerTLS.Key, "peer-tls-key", "", "PEM file with the certificate's key")
 	fs.StringVar(&c.PeerTLS.CA, "peer-tls-ca", "", "PEM file with the CA of all nodes' certificates, which the peer port then requires; reloaded when it changes")

@@ -120,15 +120,25 @@ func (a *app) printStatus(output format, r *statusReport) error {
 		return err
 	}
 	nodes := table{heading: []string{"NODE", "ROLE", "BOOTSTRAP", "RAFT", "VOTER"}}
+	racks := slices.ContainsFunc(r.Nodes, func(n httpapi.Node) bool { return n.Rack != "" })
+	if racks {
+		nodes.heading = append(nodes.heading, "RACK")
+	}
 	for _, n := range r.Nodes {
 		role := "follower"
-		switch r.LeaderID {
-		case 0:
+		switch {
+		case n.Data && !n.Voter:
+			role = "data"
+		case r.LeaderID == 0:
 			role = "-"
-		case n.ID:
+		case r.LeaderID == n.ID:
 			role = "leader"
 		}
-		nodes.add(n.ID, role, n.Bootstrap, n.Raft, n.Voter)
+		row := []any{n.ID, role, n.Bootstrap, n.Raft, n.Voter}
+		if racks {
+			row = append(row, n.Rack)
+		}
+		nodes.add(row...)
 	}
 	if err := a.printTable(&nodes); err != nil {
 		return err

@@ -62,7 +62,7 @@ func (r *Registry) plan(im *nodes.Image) *nodes.Image {
 			r.cfg.Logger.Info("another daemon does not answer", zap.Uint64("node", m.ID), silent)
 		}
 	}
-	return r.expireTrails(im.Plan(members, r.cfg.Brokers()), time.Now())
+	return r.expireTrails(im.Plan(members, r.cfg.Brokers(), r.cfg.Racks(im)), time.Now())
 }
 
 // startTime is how long after its own start a node ignores closed ports: the other daemons may still be starting.
@@ -170,7 +170,8 @@ func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 			delete(r.since, n.ID) // the node has restarted, however briefly it was down
 			r.mu.Unlock()
 		}
-		return im.With(n).Plan(r.presence(members, time.Now()), r.cfg.Brokers()), nil
+		next := im.With(n)
+		return next.Plan(r.presence(members, time.Now()), r.cfg.Brokers(), r.cfg.Racks(next)), nil
 	})
 }
 

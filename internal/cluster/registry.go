@@ -30,6 +30,8 @@ type Config struct {
 	Publish func(im *nodes.Image)
 	// Brokers returns the ids that Kafka lists, ascending.
 	Brokers func() []int32
+	// Racks returns the racks of the brokers, for the next placement of an image. May be nil.
+	Racks func(im *nodes.Image) nodes.Racks
 	// Announcement fetches a daemon's current announcement.
 	Announcement func(ctx context.Context, m raftstore.Member) (nodes.Node, error)
 	// Fatal ends the process; see raftstore.Config.
@@ -68,6 +70,9 @@ type Registry struct {
 
 // New returns a registry without nodes.
 func New(cfg Config) *Registry {
+	if cfg.Racks == nil {
+		cfg.Racks = func(*nodes.Image) nodes.Racks { return nil }
+	}
 	r := &Registry{cfg: cfg, created: time.Now(), since: map[uint64]time.Time{}, kick: make(chan struct{}, 1)}
 	r.image = replicated.New(kind, r.publish, cfg.Fatal)
 	r.ctx, r.stop = context.WithCancel(context.Background())

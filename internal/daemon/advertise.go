@@ -106,9 +106,10 @@ func (a *advertiser) publish() {
 		return
 	}
 	im, silent := a.image, a.silent
+	racks := brokerRacks(im, a.directory.Table())
 	var next kafka.Advertised
 	if featureFailover.announcedByAll(im) {
-		im = im.Anticipate(a.ended, a.directory.Table().IDs())
+		im = im.Anticipate(a.ended, a.directory.Table().IDs(), racks)
 		next.Stale, next.Serving, next.Check = im.Stale, im.Serving, a.check
 		if len(silent) > 0 {
 			next.Serving = nil // an alias might lead to a silent daemon
@@ -121,7 +122,7 @@ func (a *advertiser) publish() {
 	if a.isolation != nil {
 		next.Isolation, next.Serving = a.isolation, nil
 		next.Others = func(id int32) iter.Seq2[string, int32] { return im.Others(a.self, id) }
-		lost, without = a.lost, im.Anticipate([]uint64{a.self}, a.directory.Table().IDs())
+		lost, without = a.lost, im.Anticipate([]uint64{a.self}, a.directory.Table().IDs(), racks)
 	}
 	next.Reachable = im.Reachable
 	next.Address = func(id int32) (host string, port int32, ok bool) {
@@ -136,6 +137,9 @@ func (a *advertiser) publish() {
 		}
 		at, ok := n.Port(id)
 		return n.Host, int32(at), ok
+	}
+	if anyRack(im) && len(silent) == 0 && a.isolation == nil { // otherwise the placement is not what clients get
+		next.Rack = func(id int32) string { n, _ := im.Advertiser(id); return n.Rack() }
 	}
 	a.directory.Advertise(next)
 }

@@ -56,6 +56,7 @@ func (p *process) openPeers(ctx context.Context) error {
 		return portError("raft-listen", err)
 	}
 	p.admin = &admin.Server{NodeID: p.cfg.NodeID, Dial: port, Logger: p.log.Named("cluster"), Self: p.report, Register: p.nodes.Announce, Views: p.views.Decide, InspectCache: p.cachedPlaces, Summaries: p.mergeSummaries}
+	p.admin.Data = func(id uint64) bool { im, _ := p.nodes.Image(); n, _ := im.Node(id); return n.Data() }
 	p.admin.Addresses = p.addressesForPeers
 	port.Handle(peer.Admin, p.admin.Serve)
 	port.Handle(peer.Ping, peer.Echo)
@@ -167,10 +168,17 @@ func (p *process) tryJoin(client *admin.Client) (done bool, err error) {
 		if m.Voter && p.store.Load().Status().Voteless {
 			return false, fmt.Errorf("node %d: %w", m.ID, errLostData)
 		}
+		if m.Voter && p.cfg.Role == RoleData {
+			p.log.Warn("this node has --role data but is a voter; to take its vote, remove it from the cluster and start it with an empty data directory")
+		}
 		return true, nil
 	}
 	if err := client.Add(ctx, p.cfg.NodeID, p.cfg.raftAddress()); err != nil {
 		return false, err
+	}
+	if p.cfg.Role == RoleData {
+		p.log.Info("this node was added to the cluster as a data daemon", zap.Uint64("node", p.cfg.NodeID))
+		return true, nil
 	}
 	p.log.Info("this node was added to the cluster as a learner; coordinatord cluster promote gives it a vote", zap.Uint64("node", p.cfg.NodeID))
 	return true, nil

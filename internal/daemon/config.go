@@ -27,6 +27,8 @@ type Config struct {
 	RaftListen   string // --raft-listen
 	Cluster      []Peer // --cluster, the voters of the first start; empty without Join is a single node
 	Join         string // --join, host:port of a node of a cluster that exists: an empty directory becomes a learner of it
+	Role         string // --role: RoleVoter or RoleData
+	Rack         string // --rack, as the brokers' broker.rack; empty: none
 	PeerTLS      PeerTLS
 	RelayTimeout time.Duration // --relay-timeout: how long a group request waits for a leader at most, at least 1 ms; of a cluster
 	RaftLogStore string        // --raft-log-store; empty: the data directory's
@@ -113,6 +115,7 @@ func DefaultConfig() Config {
 	return Config{
 		NodeID:                1,
 		Listen:                ":9192",
+		Role:                  RoleVoter,
 		AdvertiseHost:         "localhost",
 		BrokerPorts:           PortRange{9193, 9224},
 		FirstBrokerID:         AnyBrokerID,

@@ -228,7 +228,7 @@ func (p *process) startDirectory() error {
 	p.gatewayDirectory = gatewayDirectory
 	directory := gatewayDirectory.Known()
 	p.directory = directory
-	p.source = source.New(directory, source.Config{Log: p.log.Named("kafka")})
+	p.source = source.New(directory, source.Config{Rack: p.cfg.Rack, Log: p.log.Named("kafka")})
 	p.txns = txn.NewBrokers(directory, p.source)
 	if p.cfg.clustered() {
 		p.advertiser.directory, p.advertiser.check = directory, p.checkPeers

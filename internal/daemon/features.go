@@ -37,6 +37,8 @@ const (
 	featureConsumer feature = "feature.consumer-protocol"
 	// featureGate: the daemon holds back EndTxn and InitProducerId, and as the leader responds to the gates of other daemons (ADR 23).
 	featureGate feature = "feature.transaction-gate"
+	// featureRacks: the daemon places a broker at a daemon of the broker's rack, as the leader and when it anticipates a placement.
+	featureRacks feature = "feature.racks"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -49,7 +51,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate,
+		featureConsumer, featureGate, featureRacks,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -38,6 +38,7 @@ func (p *process) newNodes() *cluster.Registry {
 		Alone:            !p.cfg.clustered(),
 		Publish:          func(im *nodes.Image) { p.advertiser.follow(im); p.followMigration(im) },
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
+		Racks:            func(im *nodes.Image) nodes.Racks { return brokerRacks(im, p.directory.Table()) },
 		Announcement:     p.fetchAnnouncement,
 		Fatal:            p.die,
 		HeartbeatTimeout: p.cfg.Raft.HeartbeatTimeout,
@@ -56,6 +57,7 @@ func (p *process) self() nodes.Node {
 	}
 	settings = append(settings, p.cfg.Migration.settings()...)
 	settings = append(settings, p.reach.settings()...)
+	settings = append(settings, p.cfg.roleSettings()...)
 	sortSettings(settings)
 	return nodes.Node{
 		ID: p.cfg.NodeID, Run: p.run, Release: p.cfg.Release, Host: p.cfg.AdvertiseHost, Bootstrap: uint16(bootstrap),

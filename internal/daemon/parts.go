@@ -73,6 +73,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	}
 	p.store.Store(store)
 	registerStatus(registry, name, store.Status)
+	p.registerRole(registry, store)
 	loop.Attach(store)
 	p.nodes.Start(store)
 	p.views.Start(store)

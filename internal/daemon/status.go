@@ -18,7 +18,7 @@ func (p *process) Cluster() httpapi.Cluster {
 	}
 	if store == nil || !p.cfg.clustered() {
 		// A single node binds no Raft listener; the address is the one it would have.
-		c.Nodes = []httpapi.Node{{ID: p.cfg.NodeID, Raft: p.cfg.RaftListen, Bootstrap: p.bootstrap(), Voter: true}}
+		c.Nodes = []httpapi.Node{{ID: p.cfg.NodeID, Raft: p.cfg.RaftListen, Bootstrap: p.bootstrap(), Voter: true, Rack: p.cfg.Rack}}
 		return c
 	}
 	im, _ := p.nodes.Image()
@@ -27,6 +27,7 @@ func (p *process) Cluster() httpapi.Cluster {
 		if report, ok := im.Node(m.ID); ok {
 			n.Bootstrap = net.JoinHostPort(report.Host, strconv.Itoa(int(report.Bootstrap)))
 			n.Brokers, n.Draining = im.Brokers(m.ID), report.Draining
+			n.Data, n.Rack = report.Data(), report.Rack()
 		}
 		if m.ID == p.cfg.NodeID {
 			n.Bootstrap = p.bootstrap()

@@ -70,6 +70,9 @@ func (c *Config) validateNode() error {
 const maxVoters = 9
 
 func (c *Config) validateCluster() error {
+	if err := c.validateRole(); err != nil {
+		return err
+	}
 	if err := c.PeerTLS.validate(); err != nil {
 		return err
 	}

@@ -29,6 +29,9 @@ type Node struct {
 	// In a cluster: the brokers for which this daemon is advertised, and whether it is about to stop.
 	Brokers  []int32 `json:"brokers,omitempty"`
 	Draining bool    `json:"draining,omitempty"`
+	// Data and Rack are its --role data and its --rack.
+	Data bool   `json:"data,omitempty"`
+	Rack string `json:"rack,omitempty"`
 }
 
 // Views is the response to GET /v1/views, by name.

@@ -84,6 +84,8 @@ type Advertised struct {
 	Isolation *Isolation
 	// Others yields the host and port that each other daemon has for a broker id. Required with Isolation.
 	Others func(id int32) iter.Seq2[string, int32]
+	// Rack returns the rack of the daemon that is advertised for a broker id. Nil if no daemon has a rack.
+	Rack func(id int32) string
 }
 
 // advertising returns a copy of the table that advertises the addresses of a.

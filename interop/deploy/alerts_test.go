@@ -23,6 +23,7 @@ var sick = map[string]string{
 	"CoordinatordNoLeader":          `coordinatord_leading{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordDown":              `up{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordVoteless":          `coordinatord_raft_voteless{job="coordinatord",instance="a",shard="0"} 1x400`,
+	"CoordinatordNotPromoted":       `coordinatord_raft_unpromoted{job="coordinatord",instance="a",shard="0"} 1x400`,
 	"CoordinatordKafkaAway":         `coordinatord_kafka_reachable{job="coordinatord",instance="a"} 0x400`,
 	"CoordinatordThrottled":         `coordinatord_kafka_throttled_seconds_total{job="coordinatord",instance="a"} 0+2x400`,
 	"CoordinatordCutOffFromBroker":  `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,

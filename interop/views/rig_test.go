@@ -1,6 +1,7 @@
 package views
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -86,18 +87,20 @@ type setup struct {
 	cluster            bool // three daemons
 	daemonArgs         []string
 	viewArgs           []string
+	kafka              *realkafka.Cluster // instead of the shared one; the topic has a replica on each broker
+	racks              []string           // one daemon in each
 }
 
 func startRig(t *testing.T, s setup) *rig {
 	t.Helper()
-	partitions := max(s.partitions, 1)
+	partitions, kafka := max(s.partitions, 1), cmp.Or(s.kafka, kafka)
 	r := &rig{t: t, topic: fmt.Sprint("t", topics.Add(1)), size: partitions * s.factor}
 	r.view = fmt.Sprintf("%s.x%d", r.topic, s.factor)
 	r.direct = newClient(t, kafka.Bootstrap(), kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(700_000), kgo.DisableIdempotentWrite())
 	admin := kadm.NewClient(r.direct)
 	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
-	_, err := admin.CreateTopic(t.Context(), int32(partitions), 1, nil, r.topic)
+	_, err := admin.CreateTopic(t.Context(), int32(partitions), int16(len(kafka.Brokers())), nil, r.topic)
 	require.NoError(t, err)
 	r.await("the topic has leaders", func(c *assert.CollectT) {
 		ends, err := admin.ListEndOffsets(t.Context(), r.topic)
@@ -108,7 +111,16 @@ func startRig(t *testing.T, s setup) *rig {
 	if s.cluster {
 		o.Mode = lab.Replicated
 	}
+	if s.racks != nil {
+		o.Mode, o.Nodes, o.Stopped = lab.Replicated, len(s.racks), true
+	}
 	r.daemons = lab.StartForTest(t, o)
+	if s.racks != nil {
+		for i, n := range r.daemons.Nodes {
+			n.SetArgs(append(n.Args, "--rack", s.racks[i]))
+		}
+		require.NoError(t, r.daemons.Start(t.Context()))
+	}
 	if s.cluster {
 		_, err = r.daemons.Advertised(t.Context(), 1)
 		require.NoError(t, err)

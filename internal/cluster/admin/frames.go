@@ -93,6 +93,8 @@ type Member struct {
 	LastIndex uint64 `json:"last_index,omitempty"` // the last entry in its log then
 	// Voteless is set for a node that withholds its vote after the loss of its data directory.
 	Voteless bool `json:"voteless,omitempty"`
+	// Data is set for a node that has announced --role data.
+	Data bool `json:"data,omitempty"`
 }
 
 var errFrame = errors.New("admin: protocol violation")

@@ -34,6 +34,8 @@ type Server struct {
 
 	// Self returns the node's report about itself.
 	Self func() nodes.Report
+	// Data reports whether a node has announced --role data. May be nil.
+	Data func(id uint64) bool
 	// Register commits an announcement, on the leader. An error that wraps [cluster.ErrRefused] is final.
 	Register func(ctx context.Context, n nodes.Node) error
 	// Views changes the views, on the leader.
@@ -239,8 +241,13 @@ func (s *Server) checkNewcomer(ctx context.Context, store *raftstore.Store, req 
 	return nil
 }
 
-// checkPromotion refuses a node that withholds its vote. The store refuses the other cases.
+func (s *Server) isData(id uint64) bool { return s.Data != nil && s.Data(id) }
+
+// checkPromotion refuses a data daemon, and a node that withholds its vote. The store refuses the other cases.
 func (s *Server) checkPromotion(ctx context.Context, store *raftstore.Store, id uint64) error {
+	if s.isData(id) {
+		return fmt.Errorf("node %d is a data daemon: restart it without --role data to give it a vote", id)
+	}
 	for _, m := range store.Members() {
 		if m.ID != id || m.Voter && !m.Alive {
 			continue
@@ -269,7 +276,7 @@ func (s *Server) members(ctx context.Context, store *raftstore.Store) *Members {
 		if n.Silent >= 0 {
 			silent = n.Silent.Milliseconds()
 		}
-		m.Nodes = append(m.Nodes, Member{ID: n.ID, Raft: n.Addr, Voter: n.Voter, Alive: n.Alive, SilentMs: silent, LastIndex: n.LastIndex})
+		m.Nodes = append(m.Nodes, Member{ID: n.ID, Raft: n.Addr, Voter: n.Voter, Alive: n.Alive, SilentMs: silent, LastIndex: n.LastIndex, Data: s.isData(n.ID)})
 	}
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()

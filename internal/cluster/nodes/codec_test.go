@@ -101,7 +101,7 @@ func FuzzDecodeNodes(f *testing.F) {
 		for _, broker := range []int32{math.MinInt32, -1, 0, 1, math.MaxInt32} {
 			im.Advertiser(broker)
 		}
-		im.Plan([]nodes.Member{{ID: 1, Presence: nodes.Stable}}, []int32{0, 1})
+		im.Plan([]nodes.Member{{ID: 1, Presence: nodes.Stable}}, []int32{0, 1}, nil)
 	})
 }
 

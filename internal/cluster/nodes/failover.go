@@ -7,7 +7,7 @@ import (
 
 // Anticipate returns the image that a leader plans once it notices that the given nodes have ended. Daemons that know of the
 // same ended nodes get the same result, so they can advertise it before an election is over.
-func (im *Image) Anticipate(ended []uint64, brokers []int32) *Image {
+func (im *Image) Anticipate(ended []uint64, brokers []int32, racks Racks) *Image {
 	if len(ended) == 0 {
 		return im
 	}
@@ -18,7 +18,7 @@ func (im *Image) Anticipate(ended []uint64, brokers []int32) *Image {
 			members[i].Presence = Gone
 		}
 	}
-	return im.Plan(members, brokers)
+	return im.Plan(members, brokers, racks)
 }
 
 // Stale reports whether clients may have cached an address of a broker id that leads to a node that is gone, removed or cut off from the

@@ -23,10 +23,12 @@ type Member struct {
 }
 
 // Plan returns the next image. It drops former members, marks silent nodes as gone, and spreads the broker ids evenly over the nodes
-// that serve and reach them. Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
+// that serve and reach them, within a broker's rack where that has such nodes.
+//
+// Brokers are the ids that Kafka lists, ascending. An unlisted id keeps its place until another id has to move, so a
 // broker's restart moves nothing. The first placement waits until each member has announced itself, or is stable or gone;
 // [Image.Advertiser] works without a placement.
-func (im *Image) Plan(members []Member, brokers []int32) *Image {
+func (im *Image) Plan(members []Member, brokers []int32, racks Racks) *Image {
 	next := &Image{Sequence: im.Sequence}
 	presence := func(id uint64) (Presence, bool) {
 		for _, m := range members {
@@ -57,7 +59,7 @@ func (im *Image) Plan(members []Member, brokers []int32) *Image {
 	}) {
 		return next
 	}
-	next.rebalance(im, brokers)
+	next.rebalance(im, brokers, racks)
 	return next
 }
 
@@ -80,7 +82,7 @@ func (im *Image) Forget(broker int32, nodes ...uint64) *Image {
 }
 
 // rebalance fills in the placement.
-func (im *Image) rebalance(before *Image, brokers []int32) {
+func (im *Image) rebalance(before *Image, brokers []int32, racks Racks) {
 	var eligible []uint64
 	for i := range im.Nodes {
 		if im.Nodes[i].eligible() {
@@ -97,9 +99,9 @@ func (im *Image) rebalance(before *Image, brokers []int32) {
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	im.Placement = im.spreadReachable(all, eligible, before.placeOrDefault)
+	im.Placement = im.spreadReachable(all, racks, eligible, before.placeOrDefault)
 	if len(brokers) > 0 && !slices.EqualFunc(im.Placement, before.Placement, Place.same) {
-		im.Placement = im.spreadReachable(brokers, eligible, before.placeOrDefault)
+		im.Placement = im.spreadReachable(brokers, racks, eligible, before.placeOrDefault)
 	}
 }
 

@@ -41,25 +41,25 @@ func brokers(n int32) (out []int32) {
 // three is a cluster of three nodes in which each has one of three brokers.
 func three(t *testing.T) *Image {
 	t.Helper()
-	im := (&Image{}).With(node(1)).With(node(2)).With(node(3)).Plan(members(Stable, 1, 2, 3), brokers(3))
+	im := (&Image{}).With(node(1)).With(node(2)).With(node(3)).Plan(members(Stable, 1, 2, 3), brokers(3), nil)
 	require.Equal(t, []uint64{1, 2, 3}, places(im))
 	return im
 }
 
 func TestIDsLeaveWhoHasGoneAndComeBackToWhoStays(t *testing.T) {
 	im := three(t)
-	gone := im.Plan([]Member{{1, Stable}, {2, Gone}, {3, Stable}}, brokers(3))
+	gone := im.Plan([]Member{{1, Stable}, {2, Gone}, {3, Stable}}, brokers(3), nil)
 	require.NotContains(t, places(gone), uint64(2))
 	require.Equal(t, uint64(1), places(gone)[0])
 	require.Equal(t, uint64(3), places(gone)[2], "only what must move moves")
 
 	back := gone.With(node(2))
 	for _, p := range []Presence{Unsure, Back} {
-		require.True(t, back.Plan([]Member{{1, Stable}, {2, p}, {3, Stable}}, brokers(3)).Same(back))
+		require.True(t, back.Plan([]Member{{1, Stable}, {2, p}, {3, Stable}}, brokers(3), nil).Same(back))
 	}
-	settled := back.Plan(members(Stable, 1, 2, 3), brokers(3))
+	settled := back.Plan(members(Stable, 1, 2, 3), brokers(3), nil)
 	require.Equal(t, []uint64{1, 2, 3}, places(settled), "each has what it had before")
-	require.True(t, settled.Plan(members(Unsure, 1, 2, 3), brokers(3)).Same(settled), "a leader that has heard nobody yet moves nothing")
+	require.True(t, settled.Plan(members(Unsure, 1, 2, 3), brokers(3), nil).Same(settled), "a leader that has heard nobody yet moves nothing")
 }
 
 func TestIDsLeaveADrainingNodeAtOnce(t *testing.T) {
@@ -68,15 +68,15 @@ func TestIDsLeaveADrainingNodeAtOnce(t *testing.T) {
 		for id := uint64(1); id <= 3; id++ {
 			stop := node(id)
 			stop.Draining = true
-			im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3))
+			im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3), nil)
 			require.NotContains(t, places(im), id, "round %d", round)
 			require.Len(t, slices.Compact(sorted(places(im))), 2, "the one that is just back takes its part")
 			// Back before any of those that stopped earlier has been there for long.
-			im = im.With(node(id)).Plan(members(Back, 1, 2, 3), brokers(3))
+			im = im.With(node(id)).Plan(members(Back, 1, 2, 3), brokers(3), nil)
 			require.Len(t, im.Placement, 3)
 		}
 	}
-	require.Equal(t, []uint64{1, 2, 3}, sorted(places(im.Plan(members(Stable, 1, 2, 3), brokers(3)))))
+	require.Equal(t, []uint64{1, 2, 3}, sorted(places(im.Plan(members(Stable, 1, 2, 3), brokers(3), nil))))
 }
 
 // When a cluster starts for the first time, nothing moves from one to the next as they come.
@@ -85,14 +85,14 @@ func TestTheFirstPlacementWaitsForAll(t *testing.T) {
 	seen := members(Back, 1, 2, 3)
 	for id := uint64(1); id <= 3; id++ {
 		require.Empty(t, im.Placement)
-		im = im.With(node(id)).Plan(seen, brokers(3))
+		im = im.With(node(id)).Plan(seen, brokers(3), nil)
 	}
 	require.Equal(t, []uint64{1, 2, 3}, places(im))
 	for _, p := range im.Placement {
 		require.Empty(t, p.Trail)
 	}
 	seen[2].Presence = Stable
-	im = (&Image{}).With(node(1)).With(node(2)).Plan(seen, brokers(3))
+	im = (&Image{}).With(node(1)).With(node(2)).Plan(seen, brokers(3), nil)
 	require.Len(t, im.Placement, 3, "one has said nothing for long")
 }
 
@@ -111,17 +111,17 @@ func TestReachableIDs(t *testing.T) {
 	require.False(t, im.Reachable(7))
 	stop := node(1)
 	stop.Draining = true
-	im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3))
+	im = im.With(stop).Plan(members(Stable, 1, 2, 3), brokers(3), nil)
 	require.Equal(t, []int32{1, 2}, reachable(im), "some clients look for 0 at node 1 still")
 	im = im.With(node(1))
 	require.Equal(t, brokers(3), reachable(im), "where they find somebody again")
-	im = im.Plan(members(Stable, 1, 2, 3), brokers(3))
+	im = im.Plan(members(Stable, 1, 2, 3), brokers(3), nil)
 	require.Equal(t, []uint64{1, 2, 3}, places(im))
 	between := im.Placement[0].Trail
 	require.Len(t, between, 1)
 	seen := members(Stable, 1, 2, 3)
 	seen[between[0]-1].Presence = Gone
-	gone := im.Plan(seen, brokers(3))
+	gone := im.Plan(seen, brokers(3), nil)
 	require.NotContains(t, reachable(gone), int32(0), "where it was meanwhile nobody serves")
 	require.Contains(t, reachable(gone.Forget(0, between...)), int32(0), "nobody looks for it there any more")
 }
@@ -129,29 +129,29 @@ func TestReachableIDs(t *testing.T) {
 func sorted(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
 
 func TestTheLastOneKeepsItsIDs(t *testing.T) {
-	im := (&Image{}).With(node(1)).Plan(members(Stable, 1), brokers(2))
+	im := (&Image{}).With(node(1)).Plan(members(Stable, 1), brokers(2), nil)
 	stop := node(1)
 	stop.Draining = true
-	im = im.With(stop).Plan(members(Stable, 1), brokers(2))
+	im = im.With(stop).Plan(members(Stable, 1), brokers(2), nil)
 	require.Equal(t, []uint64{1, 1}, places(im))
 }
 
 func TestARemovedNodeIsForgotten(t *testing.T) {
-	im := three(t).Plan(members(Stable, 1, 3), brokers(3))
+	im := three(t).Plan(members(Stable, 1, 3), brokers(3), nil)
 	_, ok := im.Node(2)
 	require.False(t, ok)
 	require.NotContains(t, places(im), uint64(2))
 }
 
 func TestABrokerThatRestartsMovesNothing(t *testing.T) {
-	im := (&Image{}).With(node(1)).With(node(2)).Plan(members(Stable, 1, 2), brokers(5))
+	im := (&Image{}).With(node(1)).With(node(2)).Plan(members(Stable, 1, 2), brokers(5), nil)
 	for _, away := range brokers(5) {
 		without := slices.DeleteFunc(brokers(5), func(id int32) bool { return id == away })
-		require.True(t, im.Plan(members(Stable, 1, 2), without).Same(im), "without broker %d", away)
+		require.True(t, im.Plan(members(Stable, 1, 2), without, nil).Same(im), "without broker %d", away)
 	}
-	require.True(t, im.Plan(members(Stable, 1, 2), nil).Same(im), "Kafka is away")
+	require.True(t, im.Plan(members(Stable, 1, 2), nil, nil).Same(im), "Kafka is away")
 	// When something has to move anyway, those that Kafka does not list are forgotten.
-	moved := im.Plan([]Member{{1, Stable}, {2, Gone}}, brokers(4))
+	moved := im.Plan([]Member{{1, Stable}, {2, Gone}}, brokers(4), nil)
 	require.Equal(t, []uint64{1, 1, 1, 1}, places(moved))
 }
 
@@ -181,9 +181,9 @@ func TestPlanIsBalancedAndMovesLeast(t *testing.T) {
 				eligible = append(eligible, id)
 			}
 		}
-		next := im.Plan(seen, ids)
-		if !next.Plan(seen, ids).Same(next) {
-			t.Fatalf("a second look changes\n%+v to\n%+v", next, next.Plan(seen, ids))
+		next := im.Plan(seen, ids, nil)
+		if !next.Plan(seen, ids, nil).Same(next) {
+			t.Fatalf("a second look changes\n%+v to\n%+v", next, next.Plan(seen, ids, nil))
 		}
 		if len(eligible) == 0 {
 			return

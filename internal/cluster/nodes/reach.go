@@ -59,8 +59,9 @@ type Period struct {
 // Overlap returns the length of the time that lies in both periods.
 func (p Period) Overlap(o Period) time.Duration { return max(0, min(p.From, o.From)-max(p.To, o.To)) }
 
-// spreadReachable is spread, except that a broker id goes only to nodes that reach the broker. If none does, the id stays where it is.
-func (im *Image) spreadReachable(brokers []int32, eligible []uint64, held func(broker int32) Place) []Place {
+// spreadReachable is spread, except that a broker id goes only to nodes that reach the broker, and of those to the ones in its rack.
+// If none reaches it, the id stays where it is.
+func (im *Image) spreadReachable(brokers []int32, racks Racks, eligible []uint64, held func(broker int32) Place) []Place {
 	type class struct {
 		nodes   []uint64
 		brokers []int32
@@ -68,7 +69,7 @@ func (im *Image) spreadReachable(brokers []int32, eligible []uint64, held func(b
 	var classes []class
 	for _, b := range brokers {
 		among := slices.DeleteFunc(slices.Clone(eligible), func(id uint64) bool { n, _ := im.Node(id); return !n.Reaches(b) })
-		if len(among) == 0 {
+		if among = im.preferRack(among, racks[b]); len(among) == 0 {
 			among = eligible
 			if holder := held(b).Node; slices.Contains(eligible, holder) {
 				among = []uint64{holder}

@@ -36,6 +36,8 @@ type Options struct {
 	// Properties are added to every broker's server.properties, over the
 	// defaults of this package.
 	Properties map[string]string
+	// Racks has one broker.rack for each broker, if they are to have any.
+	Racks []string
 	// Heap is the JVM's -Xmx; "1g" by default.
 	Heap string
 	// Measured gives the JVM the flags of Kafka's own start script, as a fair benchmark needs. Otherwise it runs without the
@@ -245,6 +247,9 @@ func (c *Cluster) properties(o Options, b *Broker, voters []string, controller s
 		p["listeners"] += "," + l.Name + "://" + l.Addr
 		p["advertised.listeners"] += "," + l.Name + "://" + l.Advertised
 		p["listener.security.protocol.map"] += "," + l.Name + ":PLAINTEXT"
+	}
+	if o.Racks != nil {
+		p["broker.rack"] = o.Racks[b.ID-o.FirstID]
 	}
 	maps.Copy(p, o.Properties)
 	return p

@@ -28,7 +28,7 @@ export function clusterScreen() {
     ]),
     card("Nodes", h("p.muted", {}, "To see which nodes answer, run ", h("code", {}, "coordinatord cluster members")),
       table(cluster.nodes, (node) => String(node.id), [
-        ["Node", (node) => `Node ${node.id}`, "wide"],
+        ["Node", (node) => `Node ${node.id}${node.rack ? ` (${node.rack})` : ""}`, "wide"],
         ["Role", (node) => [role(cluster, node), " ", node.draining && badge("warn", "draining")]],
         ["Client address", (node) => h("code", {}, node.bootstrap || "–")],
         ["Raft address", (node) => h("code", {}, node.raft || "–")],
@@ -44,5 +44,5 @@ export function clusterScreen() {
 
 /** @param {Cluster} cluster @param {ClusterNode} node */
 function role(cluster, node) {
-  return node.id === cluster.leader_id ? badge("info", "leader") : badge("plain", node.voter ? "voter" : "non-voter");
+  return node.id === cluster.leader_id ? badge("info", "leader") : badge("plain", node.voter ? "voter" : node.data ? "data" : "non-voter");
 }

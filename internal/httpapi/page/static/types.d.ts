@@ -5,7 +5,7 @@ export type Int64 = number | bigint;
 
 export interface Readiness { ready: boolean; reasons: string[] }
 export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes: ClusterNode[] }
-export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean }
+export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean; data?: boolean; rack?: string }
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
 export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; serves: boolean; problem?: string; warnings?: string[] }
 export interface GroupSummary { group: string; state: string; type: string; shared?: boolean }

@@ -1,0 +1,92 @@
+package gateway
+
+import (
+	"maps"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+)
+
+// A consumer with client.rack is sent to the broker id whose daemon is in that rack and reads from a replica there (KIP-392). As in Kafka,
+// only the leader's id names a preferred read replica, so that no two daemons can send a client back and forth.
+//
+// A client returns to the leader after any error at the replica, and acts on OFFSET_OUT_OF_RANGE only there. One that keeps returning at the
+// same offset is therefore served. The first returns are not, because a rebalance or a seek causes them too.
+const (
+	maxRedirects   = 3
+	redirectWindow = time.Minute
+)
+
+// replicaRedirects counts the recent redirects of a connection's partitions.
+type replicaRedirects struct {
+	byBucket map[fetch.Bucket]replicaRedirect
+	swept    time.Time
+}
+
+type replicaRedirect struct {
+	offset int64
+	count  int
+	first  time.Time
+}
+
+// remoteRack returns the client's rack if that is not the rack of the daemon that is advertised for this port, and otherwise "".
+func (f *cachedFetch) remoteRack() string {
+	rack := f.req.Rack
+	if f.filter != nil {
+		rack = f.filter.Rack
+	}
+	if rack == "" || f.upstream.broker < 0 {
+		return ""
+	}
+	table := f.upstream.srv.dir.known.Table()
+	if own, ok := table.DaemonRack(table.AtPortOf(f.upstream.broker)); !ok || own == rack {
+		return ""
+	}
+	return rack
+}
+
+// preferReplica returns the preferred read replica of a virtual partition for a client in a remote rack, or -1. With a replica it marks
+// the part as refused, so that the cache reads nothing for it and the fetch does not wait.
+func (f *cachedFetch) preferReplica(part *cache.Part, rack string, now time.Time) int32 {
+	if rack == "" || part.Refused != 0 {
+		return -1
+	}
+	known := f.upstream.srv.dir.known
+	table := known.Table()
+	replicas, _ := known.Replicas(part.Bucket.Log)
+	replica, ok := replicas.InRack(table, rack)
+	if !ok || replica == replicas.Leader || table.AtPortOf(f.upstream.broker) != replicas.Leader {
+		return -1
+	}
+	daemonRack, _ := table.DaemonRack(replica)
+	if _, _, advertised := table.Advertised(replica); !advertised || daemonRack != rack || f.upstream.fetch.redirects.of(part, now).count >= maxRedirects {
+		return -1
+	}
+	part.Refused = codeNotLeader
+	return replica
+}
+
+// reportRedirect turns the refusal of preferReplica into a result without an error, and counts it.
+func (f *cachedFetch) reportRedirect(part *cache.Part, now time.Time) {
+	part.Code = codeNone
+	r := &f.upstream.fetch.redirects
+	if r.byBucket == nil {
+		r.byBucket = map[fetch.Bucket]replicaRedirect{}
+	}
+	if now.Sub(r.swept) >= redirectWindow {
+		maps.DeleteFunc(r.byBucket, func(_ fetch.Bucket, old replicaRedirect) bool { return now.Sub(old.first) >= redirectWindow })
+		r.swept = now
+	}
+	recent := r.of(part, now)
+	recent.count++
+	r.byBucket[part.Bucket] = recent
+}
+
+// of returns the redirects of a part at its present offset.
+func (r *replicaRedirects) of(part *cache.Part, now time.Time) replicaRedirect {
+	if recent, ok := r.byBucket[part.Bucket]; ok && recent.offset == part.Offset && now.Sub(recent.first) < redirectWindow {
+		return recent
+	}
+	return replicaRedirect{offset: part.Offset, first: now}
+}

@@ -1,0 +1,47 @@
+package nodes
+
+import (
+	"slices"
+	"strings"
+)
+
+// A node announces its rack and its role among its settings, which older releases ignore. The rack is part of the key, because nodes must
+// agree on the value of a key that they share.
+const (
+	rackPrefix = "rack."
+	dataRole   = "role.data"
+)
+
+// Racks has the racks of brokers, by id. Without it the placement ignores racks.
+type Racks map[int32]string
+
+// RackSetting returns the setting by which a node announces its rack.
+func RackSetting(rack string) Setting { return Setting{Key: rackPrefix + rack, Value: "1"} }
+
+// DataSetting returns the setting by which a node announces that it is a data daemon.
+func DataSetting() Setting { return Setting{Key: dataRole, Value: "1"} }
+
+// Rack returns the node's rack; empty if it has announced none.
+func (n *Node) Rack() string {
+	if i, _ := n.findSetting(rackPrefix); i < len(n.Settings) {
+		if rack, ok := strings.CutPrefix(n.Settings[i].Key, rackPrefix); ok {
+			return rack
+		}
+	}
+	return ""
+}
+
+// Data reports whether the node is a data daemon: a learner that serves clients and is never promoted.
+func (n *Node) Data() bool {
+	_, ok := n.findSetting(dataRole)
+	return ok
+}
+
+// preferRack returns those of the nodes that are in a rack, or all of them if none is.
+func (im *Image) preferRack(among []uint64, rack string) []uint64 {
+	local := slices.DeleteFunc(slices.Clone(among), func(id uint64) bool { n, _ := im.Node(id); return n.Rack() != rack })
+	if rack == "" || len(local) == 0 {
+		return among
+	}
+	return local
+}
