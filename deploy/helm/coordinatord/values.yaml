@@ -5,8 +5,20 @@ imagePullSecrets: []
 # Required: host:port of Kafka's brokers.
 kafkaBrokers: []
 
-# Number of daemons: 1, 3, 5 or 7. A later change also needs `coordinatord cluster add` or `remove`.
+# Number of voters: 1, 3, 5 or 7. A later change also needs `coordinatord cluster add` or `remove`.
 replicas: 3
+
+# Groups of daemons without a vote, which add capacity for clients' traffic. Each is a StatefulSet. For example:
+#   a:                  # at most 12 characters
+#     replicas: 2       # before you lower it, run `coordinatord cluster remove`
+#     firstNodeID: 100  # node ids count up from here; at least 10, and apart from those of other groups
+#     rack: zone-a      # optional, as are the next two
+#     nodeSelector: {topology.kubernetes.io/zone: zone-a}
+#     resources: {requests: {cpu: "4", memory: 1Gi}}
+dataDaemons: {}
+
+# A label of the pods whose value is a daemon's rack, such as topology.kubernetes.io/zone where Kubernetes copies that from the node.
+rackLabel: ""
 
 # Number of broker ports, from 9193. A broker gets the port 9193 + (its id modulo this number).
 brokerPorts: 32

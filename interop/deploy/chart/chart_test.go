@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,6 +41,11 @@ func TestValues(t *testing.T) {
 		"peer.tlsSecret=peers":  "either peer.tlsSecret or peer.insecure",
 		"settings.listen=:9092": "settings.listen",
 		"settings.node-id=1":    "settings.node-id",
+		"settings.role=data":    "settings.role",
+
+		"dataDaemons.a.replicas=1,dataDaemons.a.firstNodeID=3": "firstNodeID",
+
+		"dataDaemons.a.replicas=2,dataDaemons.a.firstNodeID=10,dataDaemons.b.replicas=1,dataDaemons.b.firstNodeID=11": "share a node id",
 	} {
 		_, err := sh.Try(slices.Concat([]string{"helm", "template"}, valid, []string{"--set", value})...)
 		require.ErrorContains(t, err, message, value)
@@ -61,12 +67,16 @@ func TestInstall(t *testing.T) {
 		require.NoError(t, k.call(resources+"secrets", object{"metadata": object{"name": name}, "stringData": data}, nil))
 	}
 
-	t.Run("optional values and the longest name", func(t *testing.T) { k.install(t, strings.Repeat("x", 53), "testdata/optional.yaml", 5) })
+	t.Run("optional values and the longest name", func(t *testing.T) { k.install(t, strings.Repeat("x", 53), "testdata/optional.yaml", 5+1) })
 
-	pods := k.install(t, "coordinatord", "testdata/secure.yaml", 3)
+	pods := k.install(t, "coordinatord", "testdata/secure.yaml", 3+1)
 	for _, p := range pods {
-		k.checkService(t, "coordinatord", p, len(pods), 9191, 9192)
-		k.checkService(t, p.Spec.Subdomain, p, len(pods), 9190, 9191)
+		if p.Metadata.Name == "coordinatord-data-a-100" {
+			k.checkService(t, p.Spec.Subdomain, p, 1, 9190, 9191)
+		} else {
+			k.checkService(t, "coordinatord", p, 3, 9191, 9192)
+			k.checkService(t, p.Spec.Subdomain, p, 3, 9190, 9191)
+		}
 		k.checkService(t, p.Metadata.Name, p, 1, 9192, 9193, 9194, 9195)
 	}
 	bootstraps, targets := k.run(t, pods)
@@ -154,6 +164,13 @@ func (k controlPlane) run(t *testing.T, pods []pod) (bootstraps, targets []strin
 			return err
 		})
 	}
+	daemons[0].Await(t, func() error {
+		status, err := shells[0].Try(binary, "status")
+		if err == nil && !regexp.MustCompile(`(?m)^100 +data .* zone-a$`).MatchString(status) {
+			return fmt.Errorf("no data daemon in:\n%s", status)
+		}
+		return err
+	})
 	return bootstraps, targets
 }
 

@@ -46,3 +46,43 @@ http-tls-cert: /etc/coordinatord/secrets/{{ . }}/tls.crt
 http-tls-key: /etc/coordinatord/secrets/{{ . }}/tls.key
 {{- end }}
 {{- end }}
+
+{{/* Leaves room for the name of a group. */}}
+{{- define "coordinatord.dataName" -}}
+{{ include "coordinatord.name" . | trunc 34 | trimSuffix "-" }}-data
+{{- end }}
+
+{{/* Another name than the voters have, so that the selectors of those do not match. */}}
+{{- define "coordinatord.dataLabels" -}}
+app.kubernetes.io/name: coordinatord-data
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Selects voters and data daemons. */}}
+{{- define "coordinatord.allDaemons" -}}
+matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [coordinatord, coordinatord-data]}]
+{{- end }}
+
+{{/* The Service of one daemon. Its argument has the chart's context as "root", and pod and labels. */}}
+{{- define "coordinatord.podService" -}}
+---
+# The address that one daemon advertises, with a port per broker. It stays the same when the pod is replaced.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .pod }}
+  labels: {{- .labels | nindent 4 }}
+  annotations: {{ toJson .root.Values.service.annotations }}
+spec:
+  type: {{ .root.Values.service.type }}
+  # A daemon that is stopping, or has no leader, still serves its clients.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ .pod }}
+  ports:
+    - {name: bootstrap, port: 9192}
+    {{- range until (int .root.Values.brokerPorts) }}
+    - {name: broker-{{ . }}, port: {{ add 9193 . }}}
+    {{- end }}
+{{- end }}

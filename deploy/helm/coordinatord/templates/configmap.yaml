@@ -1,6 +1,6 @@
 {{- $own := include "coordinatord.settings" . | fromYaml }}
 {{- range keys .Values.settings }}
-  {{- if or (hasKey $own .) (has . (list "node-id" "data-dir" "advertise-host" "http-tls-cert")) }}
+  {{- if or (hasKey $own .) (has . (list "node-id" "data-dir" "advertise-host" "http-tls-cert" "role" "join")) }}
     {{- fail (printf "settings.%s: the chart sets this from its other values" .) }}
   {{- end }}
 {{- end }}

@@ -15,14 +15,12 @@ metadata:
   name: {{ include "coordinatord.name" . }}
   labels: {{- include "coordinatord.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "coordinatord.labels" . | nindent 6 }}
+  podSelector: {{- include "coordinatord.allDaemons" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 9190}]
       from:
-        - podSelector:
-            matchLabels: {{- include "coordinatord.labels" . | nindent 14 }}
+        - podSelector: {{- include "coordinatord.allDaemons" . | nindent 12 }}
     - ports: [{port: 9191, endPort: {{ include "coordinatord.lastPort" . }}}]
       {{- with .Values.networkPolicy.from }}
       from: {{ toJson . }}

@@ -25,23 +25,5 @@ spec:
     - {name: peer, port: 9190}
     - {name: http, port: 9191}
 {{- range until (int .Values.replicas) }}
----
-# The address that one daemon advertises, with a port per broker. It stays the same when the pod is replaced.
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ $name }}-{{ add1 . }}
-  labels: {{- include "coordinatord.labels" $ | nindent 4 }}
-  annotations: {{ toJson $.Values.service.annotations }}
-spec:
-  type: {{ $.Values.service.type }}
-  # A daemon that is stopping, or has no leader, still serves its clients.
-  publishNotReadyAddresses: true
-  selector:
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ add1 . }}
-  ports:
-    - {name: bootstrap, port: 9192}
-    {{- range until (int $.Values.brokerPorts) }}
-    - {name: broker-{{ . }}, port: {{ add 9193 . }}}
-    {{- end }}
+{{ include "coordinatord.podService" (dict "root" $ "pod" (printf "%s-%d" $name (add1 .)) "labels" (include "coordinatord.labels" $)) }}
 {{- end }}

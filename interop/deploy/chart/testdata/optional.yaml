@@ -14,3 +14,7 @@ affinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       - topologyKey: topology.kubernetes.io/zone
         labelSelector: {matchLabels: {app.kubernetes.io/name: coordinatord}}
+rackLabel: topology.kubernetes.io/zone
+dataDaemons:
+  twelve-chars: {replicas: 1, firstNodeID: 99999, nodeSelector: {pool: data}, resources: {requests: {cpu: "4"}}}
+  none: {replicas: 0, firstNodeID: 10}

@@ -5,3 +5,5 @@ settings:
   # Helm reads numbers as floats, and must not write this one with an exponent.
   view-cache-bytes: 134217728
   group.initial.rebalance.delay.ms: 0
+dataDaemons:
+  a: {replicas: 1, firstNodeID: 100, rack: zone-a}
