@@ -30,8 +30,8 @@ help: ## everyday: show this list
 # Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
 SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./internal/codec ./internal/codec/consumerproto ./internal/test/groupsim ./internal/auth/acl ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
-# These tests check a daemon that is built without the race detector, which would only slow down their raw clients.
-BLACK_BOX = ./internal/test/abuse
+# These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
+BLACK_BOX = ./internal/test/abuse ./internal/test/arch ./internal/test/crash ./internal/test/linear
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
 # Programs with the race detector would wait a second before they exit, and there are hundreds.
 export GORACE ?= atexit_sleep_ms=0
@@ -66,7 +66,13 @@ cluster: build-notice ## demos: three daemons beside a real Apache Kafka of thre
 
 .PHONY: test
 test: ## everyday: every test that needs nothing but Go, a C compiler and the module proxy
-	$(TEST) $(SERIAL) $(BLACK_BOX)
+	@$(MAKE) --no-print-directory -j2 -k test-plain test-race
+
+# Side by side, since the tests of processes mostly wait.
+.PHONY: test-plain test-race
+test-plain:
+	$(TEST) $(BLACK_BOX) $(SERIAL)
+test-race:
 	$(TEST) -race $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SERIAL) $(BLACK_BOX))")
 
 .PHONY: test-stalls

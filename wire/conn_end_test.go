@@ -81,7 +81,7 @@ func TestEndRightBehindRequests(t *testing.T) {
 	r.expect(1)
 	r.eof()
 	require.NoError(t, r.ended())
-	require.Equal(t, last, r.up.flushed())
+	r.up.expectFlushed(t, last)
 }
 
 func TestDrainAnswersWhatWasAsked(t *testing.T) {

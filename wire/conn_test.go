@@ -29,7 +29,7 @@ func TestAnswersLeaveInRequestOrder(t *testing.T) {
 		r.expect(5)
 		require.Equal(t, "test", h2.ClientID)
 		require.Equal(t, int32(3), h2.Broker)
-		require.Equal(t, bytes.Join([][]byte{metadata(1), metadata(3), metadata(5)}, nil), r.up.flushed())
+		r.up.expectFlushed(t, bytes.Join([][]byte{metadata(1), metadata(3), metadata(5)}, nil))
 	})
 }
 
@@ -80,7 +80,7 @@ func TestPassedRequestsGoOnBehindAParkedJoin(t *testing.T) {
 		r := newRig(t, Config{})
 		r.write(join(1), metadata(2))
 		j := r.take()
-		require.Eventually(t, func() bool { return bytes.Equal(r.up.flushed(), metadata(2)) }, patience, time.Millisecond)
+		r.up.expectFlushed(t, metadata(2))
 		r.up.release <- struct{}{}
 		r.silence()
 		answer(j)
@@ -93,7 +93,7 @@ func TestMutedConnectionHasSentWhatCameBefore(t *testing.T) {
 	r := newRig(t, Config{})
 	r.write(join(1), metadata(2), join(3), metadata(4))
 	j := r.take()
-	require.Eventually(t, func() bool { return bytes.Equal(r.up.flushed(), metadata(2)) }, patience, time.Millisecond)
+	r.up.expectFlushed(t, metadata(2))
 	answer(j)
 	r.up.release <- struct{}{}
 	answer(r.take())
@@ -109,7 +109,7 @@ func TestProduceWithoutAcksHasNoSlot(t *testing.T) {
 		r.up.release <- struct{}{}
 		r.up.release <- struct{}{}
 		r.expect(2, 4, 5)
-		require.Equal(t, bytes.Join([][]byte{produce(1, 0), metadata(2), produce(3, 0), produce(4, 1)}, nil), r.up.flushed())
+		r.up.expectFlushed(t, bytes.Join([][]byte{produce(1, 0), metadata(2), produce(3, 0), produce(4, 1)}, nil))
 		r.silence()
 	})
 }

@@ -33,12 +33,13 @@ type fakeUp struct {
 	mu     sync.Mutex
 	sent   bytes.Buffer // flushed
 	unsent []byte
+	flush  chan struct{} // signals a Flush
 	closed chan struct{}
 	once   sync.Once
 }
 
 func newFakeUp() *fakeUp {
-	return &fakeUp{release: make(chan struct{}, 1000), closed: make(chan struct{})}
+	return &fakeUp{release: make(chan struct{}, 1000), flush: make(chan struct{}, 1), closed: make(chan struct{})}
 }
 
 func (u *fakeUp) Route(h Header) (Route, error) {
@@ -94,13 +95,30 @@ func (u *fakeUp) Flush() error {
 	defer u.mu.Unlock()
 	u.sent.Write(u.unsent)
 	u.unsent = nil
+	select {
+	case u.flush <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
-func (u *fakeUp) flushed() []byte {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return bytes.Clone(u.sent.Bytes())
+// expectFlushed waits for all bytes that the broker is to get. It responds when the test says so, which may be before a request is flushed.
+func (u *fakeUp) expectFlushed(t testing.TB, want []byte) {
+	t.Helper()
+	for timeout := time.After(patience); ; {
+		u.mu.Lock()
+		got := bytes.Clone(u.sent.Bytes())
+		u.mu.Unlock()
+		if len(got) >= len(want) {
+			require.Equal(t, want, got)
+			return
+		}
+		select {
+		case <-u.flush:
+		case <-timeout:
+			t.Fatalf("the broker has %d of %d bytes", len(got), len(want))
+		}
+	}
 }
 
 func (u *fakeUp) Receive(s Slot, w *Writer) error {

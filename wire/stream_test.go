@@ -89,7 +89,7 @@ func TestLookedAtAndPassed(t *testing.T) {
 	require.Equal(t, int32(1), corr)
 	require.Equal(t, "from the broker", string(body))
 	r.expect(2)
-	require.Equal(t, frame, up.flushed())
+	up.expectFlushed(t, frame)
 
 	up = newFakeUp()
 	up.look = func(Header, []byte) (Verdict, error) { return Verdict{Pass: true}, nil }

@@ -39,6 +39,7 @@ type Cache struct {
 	summaries summaries
 	refusals  refusals
 	encoders  sync.Pool
+	maxBatch  int // see split.Input; tests lower it
 
 	clock           atomic.Uint64 // counts uses of segments
 	lagging         atomic.Int64  // logs with a reader behind the end

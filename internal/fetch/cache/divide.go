@@ -47,6 +47,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 	}()
 	in := split.Input{
 		Records: resp.Records, Aborted: resp.Aborted, LogStart: max(resp.LogStart, r.logStart), Rule: l.key.Rule, Borrow: large.borrow,
+		MaxBatch: c.maxBatch,
 		TooLarge: func(base int64, crc uint32) bool { return c.refusals.tooLarge(&l.key, base, crc) },
 	}
 	if l.key.indexed() {

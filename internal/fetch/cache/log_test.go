@@ -63,7 +63,7 @@ func TestSlowReadersInStepHaveTheLogReadOnce(t *testing.T) {
 		partitions int32
 		batches    int
 		limit      int64
-	}{{100, 80, 4 << 20}, {1000, 3, 2 << 20}} {
+	}{{100, 20, 1 << 20}, {1000, 2, 1 << 20}} {
 		run(t, tt.limit, func(r *rig) {
 			size := backlog(r, tt.partitions, tt.batches)
 			at := make([]int64, r.view.Size())
