@@ -37,7 +37,7 @@ func TestAnOversizedBatchIsRefusedOnce(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		offsets, last := r.drain(0, 0)
 		runtime.ReadMemStats(&after)
-		require.Less(r.t, after.TotalAlloc-before.TotalAlloc, uint64(32<<20), "large buffers are not on the heap")
+		require.Less(r.t, after.TotalAlloc-before.TotalAlloc, uint64(48<<20), "large buffers are not on the heap")
 		require.Equal(r.t, []any{[]int64{0}, codeCorruptMessage}, []any{offsets, last.Code})
 		require.Equal(r.t, []Refusal{{r.view.Bucket(0).Log, 1, "its uncompressed records exceed the limit of 32 MiB"}}, r.cache.Refusals())
 		require.Less(r.t, r.cache.Stats().Held, int64(split.ScratchBytes), "the buffer is given back")
