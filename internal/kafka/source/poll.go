@@ -81,7 +81,7 @@ func (t *tail) next(l *poller) (req *kmsg.FetchRequest, cursors bool) {
 		}
 		cursors = cursors || len(p.cursors) > 0
 		unconfirmed = unconfirmed || slices.ContainsFunc(p.cursors, func(c *cursor) bool { return c.latest == nil })
-		c := p.choose(l.kind, lingering)
+		c := p.choose(lingering)
 		if p.entries[l.kind].cursor = c; c != nil {
 			l.inFlight, awaited = append(l.inFlight, p), awaited || len(c.waiters) > 0
 		}
@@ -104,7 +104,7 @@ func (t *tail) next(l *poller) (req *kmsg.FetchRequest, cursors bool) {
 
 // choose returns the cursor that a poller takes of a partition, which a request can name only once; nil: none. Cursors with callers
 // come first, and take turns.
-func (p *partition) choose(kind int, lingering bool) (best *cursor) {
+func (p *partition) choose(lingering bool) (best *cursor) {
 	for _, c := range p.cursors {
 		// The long poll takes a cursor over that the short one has in flight only if records are unlikely, since both would read them.
 		if c.unclaimed || c.inFlight[longPoll] || c.inFlight[shortPoll] && !c.quiet || len(c.waiters) == 0 && !lingering {
@@ -221,8 +221,8 @@ func (t *tail) noRecords(p *partition, c *cursor, bounds *polled) bool {
 	if c.quiet = true; c.latest == nil || c.latest.request < bounds.request {
 		c.latest = bounds
 	}
-	for i := len(c.waiters) - 1; i >= 0; i-- {
-		if w := c.waiters[i]; w.overdue {
+	for _, w := range slices.Backward(c.waiters) { // release deletes from the slice
+		if w.overdue {
 			c.release(w, c.latest)
 		}
 	}

@@ -50,9 +50,8 @@ type rig struct {
 }
 
 type seenFetch struct {
-	broker                int32
-	sessionID, epoch      int32
-	partitions, forgotten int
+	broker     int32
+	partitions int
 }
 
 func newRig(t *testing.T, brokers int, partitions int32, cfg Config, setup ...func(*rig)) *rig {
@@ -91,10 +90,10 @@ func (r *rig) newProducer(opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-func (r *rig) observe(msg kmsg.Request) (kmsg.Response, error, bool) { //nolint:staticcheck // The signature is kfake's.
+func (r *rig) observe(msg kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // The signature is kfake's.
 	r.kafka.KeepControl()
 	req := msg.(*kmsg.FetchRequest)
-	seen := seenFetch{broker: r.kafka.CurrentNode(), sessionID: req.SessionID, epoch: req.SessionEpoch, forgotten: len(req.ForgottenTopics)}
+	seen := seenFetch{broker: r.kafka.CurrentNode()}
 	for _, t := range req.Topics {
 		seen.partitions += len(t.Partitions)
 	}

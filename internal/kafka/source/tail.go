@@ -263,8 +263,8 @@ func (t *tail) remove(p *partition, c *cursor) {
 
 // expire removes the cursors of a partition that have lingered for long enough.
 func (t *tail) expire(p *partition, now time.Time) {
-	for i := len(p.cursors) - 1; i >= 0; i-- {
-		if c := p.cursors[i]; len(c.waiters) == 0 && !now.Before(c.expires) && (c.unclaimed || !c.polling()) {
+	for _, c := range slices.Backward(p.cursors) { // remove deletes from the slice
+		if len(c.waiters) == 0 && !now.Before(c.expires) && (c.unclaimed || !c.polling()) {
 			t.remove(p, c)
 		}
 	}
