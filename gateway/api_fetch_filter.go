@@ -12,6 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -104,9 +105,9 @@ func (f *cachedFetch) refreshMetadata() {
 		}
 		requested := p.Topic.Value()
 		if t := f.filteredTopic(requested); t.name != "" {
-			leader, epoch, ok := known.Leader(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
-			clientEpoch := p.Request.CurrentLeaderEpoch
-			if (!ok || clientEpoch > epoch || clientEpoch < 0 && !u.atPortOf(leader)) && !slices.Contains(names, t.name) {
+			replicas, _ := known.Replicas(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
+			epoch := p.Request.CurrentLeaderEpoch
+			if (epoch > replicas.Epoch || !u.atReplica(replicas)) && !slices.Contains(names, t.name) {
 				names = append(names, t.name)
 			}
 		} else if _, _, ok := known.LookupID(requested.ID); !ok && requested.Name == "" && !slices.Contains(ids, requested.ID) {
@@ -122,8 +123,11 @@ func (f *cachedFetch) refreshMetadata() {
 	_ = known.RefreshTopics(ctx, names, ids) // after a failure the broker serves these partitions
 }
 
-// atPortOf reports whether the client has connected to a broker's port. The bootstrap port stands for every broker.
-func (u *upstream) atPortOf(broker int32) bool { return u.broker < 0 || u.broker == broker }
+// atReplica reports whether the port's broker leads a partition, or is an in-sync follower, which serves consumers too (KIP-392). The
+// bootstrap port stands for every broker.
+func (u *upstream) atReplica(r kafka.Replicas) bool {
+	return r.Leader >= 0 && (u.broker < 0 || u.broker == r.Leader || slices.Contains(r.InSync, u.broker))
+}
 
 // filteredPart completes the part of a real partition, and returns false if the broker has to serve it. denied is the error code of the
 // client's ACLs.
@@ -135,9 +139,9 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 		return false
 	}
 	log := fetch.Log{Topic: t.name, TopicID: t.id, Partition: part.Partition}
-	leader, epoch, ok := f.upstream.srv.dir.known.Leader(log)
-	atLeader := ok && f.upstream.atPortOf(leader) && (part.LeaderEpoch < 0 || part.LeaderEpoch == epoch)
-	if !atLeader || denied != 0 || f.failed[log] || now.Before(f.filter.bypassUntil[log]) {
+	replicas, _ := f.upstream.srv.dir.known.Replicas(log)
+	current := f.upstream.atReplica(replicas) && (part.LeaderEpoch < 0 || part.LeaderEpoch == replicas.Epoch)
+	if !current || denied != 0 || f.failed[log] || now.Before(f.filter.bypassUntil[log]) {
 		f.unfiltered++
 		return false
 	}
@@ -156,7 +160,7 @@ func (f *cachedFetch) divertFailed() (diverted bool) {
 		p := &f.parts[i]
 		log := p.Bucket.Log
 		switch since, unconfirmed := f.filter.unconfirmed[log]; {
-		case p.Ranges == nil:
+		case p.Ranges == nil || f.cached[i].preferredReplica >= 0:
 			continue
 		case p.Code == kerr.TopicAuthorizationFailed.Code:
 			f.upstream.srv.logDaemonDenied(log.Topic)

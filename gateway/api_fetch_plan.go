@@ -71,10 +71,8 @@ func (f *cachedFetch) plan() error {
 			Partition: r.Partition, Offset: r.FetchOffset, LeaderEpoch: r.CurrentLeaderEpoch, MaxBytes: r.PartitionMaxBytes,
 			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
 		}
-		replica := int32(-1)
 		if t.view != nil {
 			f.viewPart(&part, t, denied[t.name])
-			replica = f.preferReplica(&part, rack, now)
 		} else if !f.filteredPart(&part, t, denied[t.name], now) {
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
@@ -84,6 +82,7 @@ func (f *cachedFetch) plan() error {
 			last.Partitions = append(last.Partitions, *r)
 			continue
 		}
+		replica := f.preferReplica(&part, rack, now)
 		f.parts, f.cached = append(f.parts, part), append(f.cached, cachedPartition{Partition: p, preferredReplica: replica})
 	}
 	return nil

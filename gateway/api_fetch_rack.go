@@ -46,7 +46,7 @@ func (f *cachedFetch) remoteRack() string {
 	return rack
 }
 
-// preferReplica returns the preferred read replica of a virtual partition for a client in a remote rack, or -1. With a replica it marks
+// preferReplica returns the preferred read replica of a part for a client in a remote rack, or -1. With a replica it marks
 // the part as refused, so that the cache reads nothing for it and the fetch does not wait.
 func (f *cachedFetch) preferReplica(part *cache.Part, rack string, now time.Time) int32 {
 	if rack == "" || part.Refused != 0 {

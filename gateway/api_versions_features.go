@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 const (
@@ -52,7 +54,8 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	if d.cfg.KeyRangeVersion > 0 {
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
 		f.Name, f.MinVersion, f.MaxVersion = featureKeyRange, 1, d.cfg.KeyRangeVersion
-		resp.SupportedFeatures = append(resp.SupportedFeatures, f)
+		filter := kmsg.ApiVersionsResponseSupportedFeature{Name: krframe.FeatureFilter, MinVersion: 1, MaxVersion: 1}
+		resp.SupportedFeatures = append(resp.SupportedFeatures, f, filter)
 	}
 }
 
@@ -61,7 +64,7 @@ func (d *Directory) commonFeatures(responses []*kmsg.ApiVersionsResponse, transa
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:
 	for _, f := range responses[0].SupportedFeatures {
-		if d.hidesFeature(f.Name) || f.Name == featureKeyRange {
+		if d.hidesFeature(f.Name) || f.Name == featureKeyRange || f.Name == krframe.FeatureFilter {
 			continue
 		}
 		for _, other := range responses[1:] {

@@ -195,7 +195,7 @@ func TestAPIVersionsFeatures(t *testing.T) {
 	resp := edit(t, d, kafka44(4), 1)
 	require.Equal(t, int64(42), resp.FinalizedFeaturesEpoch)
 	require.Equal(t, map[string][2]int16{
-		"kraft.version": {0, 1}, "metadata.version": {7, 33}, "transaction.version": {0, 1}, "keyrange.version": {1, 1},
+		"kraft.version": {0, 1}, "metadata.version": {7, 33}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1},
 	}, supported(resp))
 	finalized := map[string][2]int16{}
 	for _, f := range resp.FinalizedFeatures {
@@ -204,7 +204,7 @@ func TestAPIVersionsFeatures(t *testing.T) {
 	require.Equal(t, map[string][2]int16{"kraft.version": {1, 1}, "metadata.version": {33, 33}, "transaction.version": {1, 1}}, finalized)
 
 	// Version 3 leaves out what has a lowest level of 0, and does not make the cache forget it.
-	require.Equal(t, map[string][2]int16{"metadata.version": {7, 33}, "keyrange.version": {1, 1}}, supported(edit(t, d, kafka44(3), 1)))
+	require.Equal(t, map[string][2]int16{"metadata.version": {7, 33}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1}}, supported(edit(t, d, kafka44(3), 1)))
 	edit(t, d, kafka44(0), 1)
 	require.Contains(t, supported(edit(t, d, kafka44(4), 1)), "transaction.version")
 
@@ -220,7 +220,7 @@ func TestAPIVersionsFeatures(t *testing.T) {
 	setBrokers(t, d, 1, 2)
 	a := edit(t, d, older, 2)
 	b := edit(t, d, kafka44(4), 1)
-	want := map[string][2]int16{"metadata.version": {7, 30}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}}
+	want := map[string][2]int16{"metadata.version": {7, 30}, "transaction.version": {0, 1}, "keyrange.version": {1, 1}, "keyrange.filter": {1, 1}}
 	for _, resp := range []*kmsg.ApiVersionsResponse{a, b} {
 		require.Equal(t, want, supported(resp))
 		require.Equal(t, int64(42), resp.FinalizedFeaturesEpoch)

@@ -24,7 +24,7 @@ type Partition struct {
 	Topic   unique.Handle[Topic]
 	Request kmsg.FetchRequestTopicPartition // as the client last sent it
 
-	bounds     Bounds    // as the client last received them
+	bounds     Bounds    // of the last result that had any
 	confirmed  time.Time // when a result last had bounds; zero: the client has none
 	hadRecords bool
 }
@@ -40,8 +40,8 @@ type Result struct {
 	Exception bool
 }
 
-// Report notes a result, and returns whether an incremental response lists it: if it has records, an exception, or other bounds than
-// the client has. The first result with bounds after an exception is listed too.
+// Report notes a result, and returns whether an incremental response lists it: as at a broker, if it has records, an exception, or
+// a new high watermark or log start offset. The first result with bounds after an exception is listed too.
 func (p *Partition) Report(r Result, now time.Time) (listed bool) {
 	p.hadRecords = r.Records
 	switch {
@@ -51,7 +51,7 @@ func (p *Partition) Report(r Result, now time.Time) (listed bool) {
 	case r.High < 0:
 		return r.Records
 	}
-	listed = r.Records || p.confirmed.IsZero() || r.Bounds != p.bounds
+	listed = r.Records || p.confirmed.IsZero() || r.High != p.bounds.High || r.LogStart != p.bounds.LogStart
 	p.bounds, p.confirmed = r.Bounds, now
 	return listed
 }

@@ -139,7 +139,7 @@ func TestReportListsChanges(t *testing.T) {
 		{Result{}, true}, // the first bounds, even of an empty log
 		{Result{}, false},
 		{Result{Bounds: Bounds{5, 0, 0}}, true},
-		{Result{Bounds: Bounds{5, 5, 0}}, true},
+		{Result{Bounds: Bounds{5, 5, 0}}, false},
 		{Result{Bounds: Bounds{5, 5, 2}}, true},
 		{Result{Bounds: Bounds{5, 5, 2}, Records: true}, true},
 		{Result{Bounds: unknown}, false},
