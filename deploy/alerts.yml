@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: A view is stopped, and its consumers wait. See coordinatord views list.
 
+      - alert: CoordinatordViewBatchRefused
+        expr: max by (job) (coordinatord_view_refused_batches) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Consumers of a view stop at a batch that cannot be split. See coordinatord views list.
+
       - alert: CoordinatordViewWarning
         expr: max by (job) (coordinatord_views_warned) > 0
         for: 15m

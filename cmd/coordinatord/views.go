@@ -194,7 +194,7 @@ func (a *app) viewsDescribeCommand() *cobra.Command {
 func describeView(v *httpapi.View) string {
 	lines := []string{fmt.Sprintf("view %s (%s): the topic %s with %s instead of %d, %s", printable(v.View), v.ID, printable(v.Topic),
 		plural(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 omits TopicPartitions
-		cmp.Or(prefixed("stopped: ", v.Problem), "serves"))}
+		viewState(v))}
 	if v.Grown {
 		lines = append(lines, fmt.Sprintf("grown with its topic (layout %s): %s", printable(v.Layout), view.GrowthCost))
 	}
@@ -205,6 +205,16 @@ func describeView(v *httpapi.View) string {
 		lines = append(lines, prefixed("warning: ", warning))
 	}
 	return strings.Join(lines, "\n  ") + "\n"
+}
+
+func viewState(v *httpapi.View) string {
+	switch {
+	case v.Problem != "":
+		return prefixed("stopped: ", v.Problem)
+	case v.RefusedBatches != nil:
+		return "serves only up to a batch that cannot be split"
+	}
+	return "serves"
 }
 
 // prefixed puts a prefix before a text, if there is one.

@@ -72,7 +72,7 @@ func (p *process) viewWarnings(d *kafka.Directory, v *view.View) (warnings []str
 func (p *process) registerViewStates(reg prometheus.Registerer) {
 	gauge := func(name, help string, counts func(httpapi.View) bool) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() (n float64) {
-			all, _ := p.Views()
+			all, _ := p.viewStates()
 			for _, v := range all {
 				if counts(v) {
 					n++
@@ -85,5 +85,8 @@ func (p *process) registerViewStates(reg prometheus.Registerer) {
 		gauge("coordinatord_views_stopped", "Views whose consumers wait for an operator.", func(v httpapi.View) bool { return !v.Serves }),
 		gauge("coordinatord_views_warned", "Views that serve, but have a stray topic or do not show all partitions of their topic yet.",
 			func(v httpapi.View) bool { return v.Warnings != nil }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "coordinatord_view_refused_batches", Help: "Record batches that this daemon cannot split, and at which consumers of a view stop.",
+		}, func() float64 { return float64(len(p.ownRefusals())) }),
 	)
 }

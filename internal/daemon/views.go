@@ -37,8 +37,8 @@ func (p *process) newViews() *views.Registry {
 	return views.New(cfg)
 }
 
-// Views implements httpapi.Source.
-func (p *process) Views() ([]httpapi.View, bool) {
+// viewStates returns the views as this daemon knows them; false while it is starting.
+func (p *process) viewStates() ([]httpapi.View, bool) {
 	directory := p.sharedDirectory.Load()
 	if directory == nil || p.store.Load() == nil {
 		return nil, false

@@ -54,6 +54,15 @@ type View struct {
 	Grown           bool     `json:"grown"`
 	FailOnDataLoss  bool     `json:"fail_on_data_loss"`
 	Warnings        []string `json:"warnings,omitempty"` // of a view that serves
+
+	RefusedBatches []RefusedBatch `json:"refused_batches,omitempty"`
+}
+
+// RefusedBatch is a record batch that cannot be split. The consumers of all virtual partitions of its partition stop there.
+type RefusedBatch struct {
+	Partition int32  `json:"partition"` // of the topic
+	Offset    int64  `json:"offset"`    // the batch's base offset
+	Reason    string `json:"reason"`
 }
 
 // Groups is the response to GET /v1/groups, by name.

@@ -31,6 +31,7 @@ var sick = map[string]string{
 	"CoordinatordKeyStuck":          `coordinatord_shared_low_watermark_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordRangeNotGivenBack": `coordinatord_shared_drain_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordViewStopped":       `coordinatord_views_stopped{job="coordinatord",instance="a"} 1x400`,
+	"CoordinatordViewBatchRefused":  `coordinatord_view_refused_batches{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordViewWarning":       `coordinatord_views_warned{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLogLinesDropped":   `coordinatord_dropped_log_lines_total{job="coordinatord",instance="a"} 0+1x400`,
 	"CoordinatordCertificateEnds":   `coordinatord_tls_certificate_expiry_timestamp_seconds{job="coordinatord",instance="a",file="server.pem"} 300000x400`,

@@ -114,6 +114,15 @@ func (c *Client) Addresses(ctx context.Context) ([]byte, error) {
 	return r.Addresses, nil
 }
 
+// Refusals returns the batches that the node's fetch cache has refused.
+func (c *Client) Refusals(ctx context.Context) ([]cache.Refusal, error) {
+	r, err := c.call(ctx, &request{Op: opRefusals})
+	if err != nil {
+		return nil, err
+	}
+	return r.Refusals, nil
+}
+
 // InspectCache returns what the node's fetch cache knows of the records after each of the places.
 func (c *Client) InspectCache(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
 	r, err := c.call(ctx, &request{Op: opInspectCache, Places: places})

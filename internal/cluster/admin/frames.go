@@ -32,6 +32,7 @@ const (
 	opSummaries    = "summaries" // new summaries of the logs behind views, for the leader
 	opViews        = "views"     // a change of the views; releases without views refuse it as unknown
 
+	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
 )
 
@@ -71,6 +72,7 @@ type response struct {
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Seen     []cache.Seen        `json:"seen,omitempty"`
+	Refusals []cache.Refusal     `json:"refusals,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`
 }

@@ -44,6 +44,8 @@ type Server struct {
 	InspectCache func(places []advance.Place) []cache.Seen
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
 	Summaries cache.Replicate
+	// Refusals returns the batches that the node's fetch cache has refused. May be nil.
+	Refusals func() []cache.Refusal
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
 	Addresses func() []byte
 
@@ -102,6 +104,9 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	}
 	if req.Op == opAddresses && s.Addresses != nil {
 		return &response{Addresses: s.Addresses()}
+	}
+	if req.Op == opRefusals && s.Refusals != nil {
+		return &response{Refusals: s.Refusals()}
 	}
 	if req.Op == opInspectCache {
 		return &response{Seen: s.InspectCache(req.Places)}
