@@ -7,8 +7,9 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDeleteRecords refuses to delete records of a view: those of the other virtual partitions would go with them.
-func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
+// rejectDeleteRecordsOnViews forwards only the real topics of a request. Deleting records of a virtual partition would also delete
+// the records of the other virtual partitions of its real partition.
+func (u *upstream) rejectDeleteRecordsOnViews(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -35,7 +36,8 @@ func (u *upstream) viewDeleteRecords(h wire.Header, body []byte) (wire.Verdict, 
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
-	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Topics != nil)
+	hasRealTopics := forwarded.Topics != nil
+	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, hasRealTopics)
 	if err != nil {
 		return wire.Verdict{}, err
 	}

@@ -11,9 +11,9 @@ import (
 // Views are read only. Producers fail at once on an authorization error, but would retry for minutes if the topic were unknown.
 var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 
-// viewProduce replaces Kafka's unknown-topic error for a view in a Produce response. That way the requests, which carry the records,
-// need not be decoded.
-func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
+// rewriteProduceViewErrors replaces Kafka's unknown-topic error for a view by TOPIC_AUTHORIZATION_FAILED. Editing the response
+// avoids decoding the request, which carries the records.
+func (u *upstream) rewriteProduceViewErrors(s wire.Slot, body []byte) ([]byte, error) {
 	views := u.srv.dir.known.Views()
 	if len(views.Views) == 0 {
 		return body, nil
@@ -40,7 +40,7 @@ func (u *upstream) viewProduce(s wire.Slot, body []byte) ([]byte, error) {
 	return resp.AppendTo(nil), nil
 }
 
-// rewriteProduce replaces the endpoints of a Produce response of version 10 or above. Almost no response has any, so the topics are
+// rewriteProduce replaces the NodeEndpoints (KIP-951) of a Produce response of version 10 or above. Almost no response has any, so the topics are
 // skipped without being decoded.
 func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 	if version < 10 {
@@ -78,10 +78,12 @@ func (d *Directory) rewriteProduce(version int16, body []byte) ([]byte, error) {
 	return d.rewriteTrailingEndpoints(keyProduce, version, body, r)
 }
 
+// refuseProduce responds with NOT_LEADER_OR_FOLLOWER while the broker cannot be reached. A request with acks=0 has no response, so its
+// connection is closed.
 func refuseProduce(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {
 	req := msg.(*kmsg.ProduceRequest)
 	if req.Acks == 0 {
-		return wire.Verdict{}, errLostProduce
+		return wire.Verdict{}, errAcksZeroRejected
 	}
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	for i := range req.Topics {

@@ -18,8 +18,9 @@ import (
 // that Metadata and Fetch do not exist and give up, so it is better to send no response.
 var ErrNoVersions = errors.New("the brokers' API versions are not known yet")
 
-// EditAPIVersions turns the body of a broker's ApiVersions response into the one for the client. broker is the id of the port, -1 for
-// the bootstrap port. Features and the daemon's own APIs are the same on every port; forwarded APIs have that broker's versions. If the
+// EditAPIVersions turns the body of a broker's ApiVersions response into the one for the client. broker is the id of the broker that
+// the port proxies, -1 for the bootstrap port.
+// Features and the daemon's own APIs are the same on every port; forwarded APIs have that broker's versions. If the
 // broker did not support the request's version, its response is encoded as version 0 (KIP-511), and so is the result.
 func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker int32) ([]byte, error) {
 	if len(body) < 2 {
@@ -39,14 +40,14 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 	}
 	switch {
 	case code == codeUnsupportedVersion:
-		return d.unsupported(resp), nil
+		return d.unsupportedVersionResponse(resp), nil
 	case code != 0:
 		return body, nil // An error has no list to edit.
 	}
 	if broker >= 0 {
 		d.known.NoteVersions(broker, resp)
 	}
-	return d.edited(requestVersion, resp).AppendTo(nil), nil
+	return d.clientVersions(requestVersion, resp).AppendTo(nil), nil
 }
 
 // APIVersions builds the body of an ApiVersions response from the cached versions of the port's broker, or else from those that all
@@ -59,11 +60,11 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 	if resp == nil {
 		return nil, ErrNoVersions
 	}
-	return d.edited(requestVersion, resp).AppendTo(nil), nil
+	return d.clientVersions(requestVersion, resp).AppendTo(nil), nil
 }
 
-// newest returns the newest version of a forwarded API that clients of a broker's port may use.
-func (d *Directory) newest(key int16, broker int32) (int16, error) {
+// maxForwardedVersion returns the newest version of a forwarded API that clients of a broker's port may use.
+func (d *Directory) maxForwardedVersion(key int16, broker int32) (int16, error) {
 	resp := d.known.Versions(broker)
 	if resp == nil {
 		return 0, ErrNoVersions
@@ -72,11 +73,11 @@ func (d *Directory) newest(key int16, broker int32) (int16, error) {
 		if k.ApiKey != key {
 			continue
 		}
-		if _, version, ok := d.passed(key, k.MinVersion, k.MaxVersion); ok {
+		if _, version, ok := d.forwardedVersions(key, k.MinVersion, k.MaxVersion); ok {
 			return version, nil
 		}
 	}
-	return 0, fmt.Errorf("the broker does not support %s requests", kmsg.NameForKey(key))
+	return 0, fmt.Errorf("broker %d supports no version of %s that the daemon forwards", broker, kmsg.NameForKey(key))
 }
 
 // UnsupportedAPIVersions returns the response to an ApiVersions request of a version that is too new: encoded as version 0, with
@@ -86,10 +87,10 @@ func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
 	if resp == nil {
 		resp = &kmsg.ApiVersionsResponse{}
 	}
-	return d.unsupported(resp)
+	return d.unsupportedVersionResponse(resp)
 }
 
-func (d *Directory) unsupported(fromBroker *kmsg.ApiVersionsResponse) []byte {
+func (d *Directory) unsupportedVersionResponse(fromBroker *kmsg.ApiVersionsResponse) []byte {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
 	key := kmsg.NewApiVersionsResponseApiKey()
@@ -103,8 +104,8 @@ func (d *Directory) unsupported(fromBroker *kmsg.ApiVersionsResponse) []byte {
 	return resp.AppendTo(nil)
 }
 
-// edited returns the response for clients. It does not modify fromBroker.
-func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
+// clientVersions returns the response for clients. It does not modify fromBroker.
+func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
 	resp.ThrottleMillis = fromBroker.ThrottleMillis
@@ -112,17 +113,17 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	resp.UnknownTags = fromBroker.UnknownTags
 	for _, key := range fromBroker.ApiKeys { // A copy of each, with its tags.
 		var ok bool
-		if key.MinVersion, key.MaxVersion, ok = d.passed(key.ApiKey, key.MinVersion, key.MaxVersion); ok {
+		if key.MinVersion, key.MaxVersion, ok = d.forwardedVersions(key.ApiKey, key.MinVersion, key.MaxVersion); ok {
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
-	level, consumers := d.transactionLevel(), d.offersConsumerProtocol()
+	transactionVersion, consumerProtocol := d.transactionLevel(), d.offersConsumerProtocol()
 	for _, own := range wire.OwnKeys() {
-		if isConsumerKey(own.Key) && !consumers {
+		if isConsumerKey(own.Key) && !consumerProtocol {
 			continue
 		}
 		if own.Key == keyTxnOffsetCommit {
-			if own.Max = newestTxnCommit(level); own.Max < 0 {
+			if own.Max = newestTxnCommit(transactionVersion); own.Max < 0 {
 				continue
 			}
 		}
@@ -132,15 +133,15 @@ func (d *Directory) edited(version int16, fromBroker *kmsg.ApiVersionsResponse) 
 	}
 	slices.SortFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })
 	if version >= 3 {
-		d.setFeatures(resp, fromBroker, max(level, 1)) // transactions without offsets need nothing of the daemon
-		if consumers {
+		d.setFeatures(resp, fromBroker, max(transactionVersion, 1)) // only TxnOffsetCommit involves the daemon, so transactions are always offered
+		if consumerProtocol {
 			addGroupVersion(resp)
 		}
 	}
 	return resp
 }
 
-// apiVersions responds from the cache. Only while that is empty is the request forwarded.
+// apiVersions responds from the cache. The request is forwarded only while the cache is empty.
 func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error) {
 	if h.Version < 0 || h.Version > wire.APIVersionsMax {
 		return wire.Verdict{Body: u.srv.dir.UnsupportedAPIVersions(u.broker)}, nil
@@ -155,7 +156,7 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 		resp.ErrorCode = codeInvalidRequest
 		return wire.Verdict{Resp: resp}, nil
 	}
-	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil {
+	if req.ClientSoftwareName == addressesSoftware && u.srv.dir.cfg.Addresses != nil { // a command that looks for the daemons
 		return wire.Verdict{Resp: u.srv.dir.addressesResponse(req)}, nil
 	}
 	u.traits.Store(traitsOf(req))
@@ -172,12 +173,12 @@ func (u *upstream) apiVersions(h wire.Header, body []byte) (wire.Verdict, error)
 // validSoftwareName reports whether s is a valid software name or version: letters and digits, with '-' and '.' only between them
 // (KIP-511).
 func validSoftwareName(s string) bool {
-	plain := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
-	if s == "" || !plain(s[0]) || !plain(s[len(s)-1]) {
+	isAlphanumeric := func(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
+	if s == "" || !isAlphanumeric(s[0]) || !isAlphanumeric(s[len(s)-1]) {
 		return false
 	}
 	for i := range len(s) {
-		if !plain(s[i]) && s[i] != '-' && s[i] != '.' {
+		if !isAlphanumeric(s[i]) && s[i] != '-' && s[i] != '.' {
 			return false
 		}
 	}
@@ -191,11 +192,11 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	table := u.srv.dir.known.Table()
-	known := table.ClusterID()
+	clusterID := table.ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:
 		resp.ErrorCode = codeInvalidRequest
-	case known != "" && *req.ClusterID != known, u.broker >= 0 && req.NodeID != u.broker && !table.IsAlias(req.NodeID, u.broker):
+	case clusterID != "" && *req.ClusterID != clusterID, u.broker >= 0 && req.NodeID != u.broker && !table.IsAlias(req.NodeID, u.broker):
 		resp.ErrorCode = codeRebootstrapRequired
 	default:
 		return nil

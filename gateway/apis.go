@@ -58,7 +58,7 @@ var apis []*api
 func init() {
 	apis = []*api{
 		kmsg.Produce: {
-			newest: 13, editIf: withViews, edit: (*upstream).viewProduce,
+			newest: 13, editIf: withViews, edit: (*upstream).rewriteProduceViewErrors,
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
@@ -89,7 +89,7 @@ func init() {
 		kmsg.CreateTopics:            {newest: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
 		kmsg.DeleteTopics:            {newest: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
 		kmsg.CreatePartitions:        {newest: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
-		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*upstream).viewDeleteRecords},
+		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*upstream).rejectDeleteRecordsOnViews},
 		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
 		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
 		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
@@ -146,7 +146,7 @@ func (u *upstream) meets(c condition) bool {
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.
-func (d *Directory) passed(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
+func (d *Directory) forwardedVersions(key, brokerMin, brokerMax int16) (minVersion, maxVersion int16, ok bool) {
 	if wire.ClassOf(key) != wire.Passed || apiOf(key).share && !d.passesShareGroups() {
 		return 0, 0, false
 	}

@@ -28,7 +28,7 @@ func TestNoVersionIsOfferedThatIsNotRead(t *testing.T) {
 		if apiOf(key).inspect == nil || wire.ClassOf(key) == wire.Own {
 			continue
 		}
-		_, newest, ok := d.passed(key, 0, 1000)
+		_, newest, ok := d.forwardedVersions(key, 0, 1000)
 		require.True(t, ok, kmsg.NameForKey(key))
 		require.LessOrEqual(t, newest, kmsg.RequestForKey(key).MaxVersion(), kmsg.NameForKey(key))
 	}

@@ -45,7 +45,7 @@ func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
 
 // hasShareGroups reports whether the port offers share groups.
 func (u *upstream) hasShareGroups() bool {
-	_, err := u.srv.dir.newest(int16(kmsg.ShareGroupHeartbeat), u.broker)
+	_, err := u.srv.dir.maxForwardedVersion(int16(kmsg.ShareGroupHeartbeat), u.broker)
 	return err == nil
 }
 

@@ -26,7 +26,7 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 	}
 	h, unacked := wire.Header{Key: req.Key(), Version: req.GetVersion(), ClientID: clientID}, u.unacked
 	switch err := u.Connect(h, true); {
-	case errors.Is(err, errLostProduce):
+	case errors.Is(err, errAcksZeroRejected):
 		return nil, err
 	case errors.Is(err, errLostLogin):
 		u.markLoginLost()
@@ -47,7 +47,7 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 		}
 		return resp, nil
 	case unacked:
-		return nil, errLostProduce
+		return nil, errAcksZeroRejected
 	case u.login != nil:
 		_ = nc.Close() // it may be in the middle of a response
 		u.markLoginLost()

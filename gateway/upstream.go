@@ -24,8 +24,8 @@ var errLostLogin = errors.New("the broker closed the connection on which the cli
 // errFallbackBroker refuses a broker-local request while the connection leads to a fallback broker.
 var errFallbackBroker = errors.New("the port's broker cannot be reached, and the request concerns it alone")
 
-// errLostProduce ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
-var errLostProduce = errors.New("the broker closed the connection after a Produce with acks=0")
+// errAcksZeroRejected ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
+var errAcksZeroRejected = errors.New("the broker closed the connection after a Produce with acks=0")
 
 // upstream is the broker side of one client connection, and implements wire.Upstream. The broker is dialled when the first request needs
 // it, and again when a later one finds the connection closed.

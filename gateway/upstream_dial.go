@@ -54,7 +54,7 @@ func (u *upstream) check() error {
 			return errLostLogin
 		}
 		if u.unacked {
-			return errLostProduce
+			return errAcksZeroRejected
 		}
 		u.drop()
 		return nil

@@ -111,7 +111,7 @@ func (u *upstream) checkTopicAccess(clientID, name string, operation int32) (*km
 
 // roundTripNewest is roundTrip with the newest version of the request that the broker supports.
 func (u *upstream) roundTripNewest(clientID string, req kmsg.Request) (kmsg.Response, error) {
-	version, err := u.srv.dir.newest(req.Key(), u.broker)
+	version, err := u.srv.dir.maxForwardedVersion(req.Key(), u.broker)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func (a *app) viewsCommand() *cobra.Command {
 // oneView refuses a command line that does not name one view.
 func oneView(_ *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return usagef("name one VIEW")
+		return usagef("expected exactly one VIEW")
 	}
 	return nil
 }
@@ -44,13 +44,13 @@ func oneView(_ *cobra.Command, args []string) error {
 // atLeastOneView refuses a command line that names no view.
 func atLeastOneView(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return usagef("name at least one VIEW")
+		return usagef("expected at least one VIEW")
 	}
 	return nil
 }
 
-// changedView is the JSON output of views create.
-type changedView struct {
+// viewResult is the JSON output of views create.
+type viewResult struct {
 	View       string `json:"view"`
 	Topic      string `json:"topic"`
 	Factor     int32  `json:"factor"`
@@ -59,7 +59,7 @@ type changedView struct {
 
 func (a *app) viewsCreateCommand() *cobra.Command {
 	var c clientFlags
-	var of string
+	var topic string
 	var factor int32
 	var failOnDataLoss bool
 	cmd := &cobra.Command{
@@ -68,17 +68,17 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 		Args:  oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			switch {
-			case of == "":
+			case topic == "":
 				return usagef("--of is needed: the topic that the view shows")
 			case !cmd.Flags().Changed("factor"):
 				return usagef("--factor is needed: the number of virtual partitions per real partition")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			return a.createView(ctx, &c, args[0], of, factor, failOnDataLoss)
+			return a.createView(ctx, &c, args[0], topic, factor, failOnDataLoss)
 		}),
 	}
-	cmd.Flags().StringVar(&of, "of", "", "the topic that the view shows")
+	cmd.Flags().StringVar(&topic, "of", "", "the topic that the view shows")
 	cmd.Flags().Int32Var(&factor, "factor", 0, "virtual partitions per real partition, at least 2")
 	for _, name := range []string{"of", "factor"} {
 		_ = cmd.Flags().SetAnnotation(name, commandLineOnly, []string{"yes"})
@@ -88,7 +88,7 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, factor int32, failOnDataLoss bool) error {
+func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string, factor int32, failOnDataLoss bool) error {
 	client, err := c.client()
 	if err != nil {
 		return err
@@ -96,21 +96,21 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, of string, f
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
-	settings := map[string]*string{view.ConfigOf: &of, view.ConfigFactor: new(strconv.Itoa(int(factor)))}
+	settings := map[string]*string{view.ConfigOf: &topic, view.ConfigFactor: new(strconv.Itoa(int(factor)))}
 	if failOnDataLoss {
 		settings[view.ConfigFailOnDataLoss] = new("true")
 	}
-	made, err := admin.CreateTopic(ctx, -1, -1, settings, name)
+	created, err := admin.CreateTopic(ctx, -1, -1, settings, name)
 	if err != nil {
-		return fmt.Errorf("cannot create the view %s: %w", printable(name), c.topicError(made.ErrMessage, err))
+		return fmt.Errorf("cannot create the view %s: %w", printable(name), c.topicError(created.ErrMessage, err))
 	}
 	if kafka.AutoCreatesTopics(ctx, client) {
 		_, _ = fmt.Fprintln(a.stderr, "Warning:", kafka.AutoCreateWarning)
 	}
 	if c.output == formatJSON {
-		return a.printJSON(changedView{name, of, factor, made.NumPartitions})
+		return a.printJSON(viewResult{name, topic, factor, created.NumPartitions})
 	}
-	_, err = fmt.Fprintf(a.stdout, "%s shows %s with %d partitions.\n", printable(name), printable(of), made.NumPartitions)
+	_, err = fmt.Fprintf(a.stdout, "%s shows %s with %d partitions.\n", printable(name), printable(topic), created.NumPartitions)
 	return err
 }
 
@@ -196,10 +196,10 @@ func describeView(v *httpapi.View) string {
 		plural(int(v.Partitions), "partition"), cmp.Or(v.TopicPartitions, v.Partitions/v.Factor), // v0.2.0 omits TopicPartitions
 		viewState(v))}
 	if v.Grown {
-		lines = append(lines, fmt.Sprintf("grown with its topic (layout %s): %s", printable(v.Layout), view.GrowthCost))
+		lines = append(lines, fmt.Sprintf("partitions were added to its topic (partitions x factor at each step: %s): %s", printable(v.Layout), view.GrowthCost))
 	}
 	if v.FailOnDataLoss {
-		lines = append(lines, "fails on data loss: a reader below the log start gets OFFSET_OUT_OF_RANGE unless it is known to have missed nothing")
+		lines = append(lines, "fails on data loss: a consumer below the log start offset gets OFFSET_OUT_OF_RANGE unless it is known that none of its records were deleted")
 	}
 	for _, warning := range v.Warnings {
 		lines = append(lines, prefixed("warning: ", warning))
@@ -238,8 +238,8 @@ func (a *app) viewsDeleteCommand() *cobra.Command {
 		Use:   "delete VIEW...",
 		Short: "Delete views; their topics stay",
 		Long: `Deletes views, even while they are read. Do not reuse the name for another view:
-with another factor, or after the topic has grown, its partition numbers refer
-to other records.
+with another factor, or after the topic has grown, the new view's partitions
+have other records.
 ` + ownOffsetsRisk + `.`,
 		Args: atLeastOneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
@@ -278,7 +278,7 @@ func (a *app) deleteViews(ctx context.Context, c *clientFlags, names []string) e
 		err = a.printTable(&t)
 	}
 	if slices.ContainsFunc(results, func(d viewDeletion) bool { return d.Deleted }) {
-		_, _ = fmt.Fprintf(a.stderr, "Warning: a new view under a deleted one's name may number its partitions differently. %s.\n", ownOffsetsRisk)
+		_, _ = fmt.Fprintf(a.stderr, "Warning: a new view that reuses the name of a deleted view may number its partitions differently. %s.\n", ownOffsetsRisk)
 	}
 	if err == nil && failed {
 		err = errReported
@@ -303,9 +303,11 @@ func (c *clientFlags) deleteView(ctx context.Context, client *kgo.Client, name s
 	}
 	configs, err := described.On(name, nil)
 	switch {
-	case err == nil && configs.Err != nil:
+	case err != nil:
+		return fmt.Errorf("cannot read the config of %s: %w", printable(name), err)
+	case configs.Err != nil:
 		return c.topicError(configs.ErrMessage, configs.Err)
-	case err != nil || !slices.ContainsFunc(configs.Configs, func(c kadm.Config) bool { return c.Key == view.ConfigOf }):
+	case !slices.ContainsFunc(configs.Configs, func(c kadm.Config) bool { return c.Key == view.ConfigOf }):
 		return errors.New("it is a topic, not a view")
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()

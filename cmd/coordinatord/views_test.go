@@ -64,7 +64,7 @@ func TestViewsCommands(t *testing.T) {
 	}{
 		{exitUsage, []string{"create", "v", "--factor", "2"}, "--of is needed"},
 		{exitUsage, []string{"create", "v", "--of", "orders"}, "--factor is needed"},
-		{exitUsage, []string{"create", "--of", "orders", "--factor", "2"}, "name one VIEW"},
+		{exitUsage, []string{"create", "--of", "orders", "--factor", "2"}, "expected exactly one VIEW"},
 		{exitFailed, []string{"create", "v", "--of", "orders", "--factor", "1"}, "the factor 1 is below 2"},
 		{exitFailed, []string{"describe", "v"}, "there is no view v"},
 	} {

@@ -39,7 +39,7 @@ func (g *Group) Join(j *event.Join) bool {
 func (g *Group) supports(j *event.Join) bool {
 	return (g.Config.Consumer.Migration != kind.MigrateNever || g.ByID[j.MemberID] != nil) &&
 		j.ProtocolType == consumerproto.Type && j.Subscription != nil &&
-		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.offered[p.Name] >= g.classics })
+		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.offered[p.Name] >= g.classicMembers })
 }
 
 func (g *Group) admit(j *event.Join) {
@@ -117,7 +117,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return code
 	}
 	g.Renew(&mb.Member)
-	if g.classics == len(g.Members) { // no ConsumerGroupHeartbeat will trigger this
+	if g.classicMembers == len(g.Members) { // no ConsumerGroupHeartbeat will trigger this
 		g.bumpEpoch("")
 		g.retarget()
 		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never joined

@@ -121,7 +121,7 @@ func (c claims) cover(topics []string) bool {
 // downgradeTo returns the protocol under which the members can continue as a classic group; "" if they cannot, or may not.
 func (g *Group) downgradeTo() string {
 	policy := g.Config.Consumer.Migration
-	if g.classics == 0 || g.classics < len(g.Members) || g.classics > g.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
+	if g.classicMembers == 0 || g.classicMembers < len(g.Members) || g.classicMembers > g.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
 		return ""
 	}
 	return g.offered.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })

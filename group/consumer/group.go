@@ -11,7 +11,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
-// Group is a consumer group on the leader.
+// Group is a KIP-848 consumer group on the Raft leader: the committed state (its image), and on top of it the changes that are not
+// committed yet (the working copy).
 type Group struct {
 	*kind.Group
 	kind.Roster[member]
@@ -19,24 +20,24 @@ type Group struct {
 	active   bool   // between Begin and Retire
 	sequence uint64 // of the image on which the working copy is based
 
-	// Indexes of the members, maintained by count.
-	owners      map[ownedPartition]*member
-	subscribers map[string]int // by topic
-	votes       map[string]int // by assignor
-	offered     kind.Offers    // by classic members
-	classics    int
-	reconciling int // members that have not reached the target
+	// Indexes of the members, which [Group.count] maintains.
+	owners         map[ownedPartition]*member
+	subscribers    map[string]int // by topic
+	votes          map[string]int // by assignor
+	offered        kind.Offers    // the protocols that classic members support
+	classicMembers int
+	reconciling    int // members that have not reached the target
 
 	assignor     string             // the assignor of the current group epoch
-	topicChanges uint64             // the image's counter plus one, when TopicsHash was last checked; 0: the subscribed topics have changed
+	topicChanges uint64             // one more than the image's count of topic changes when TopicsHash was last checked; 0: the subscribed topics have changed
 	config       *event.GroupConfig // from the last heartbeat
-	targetAt     time.Duration      // when the targets were last computed; negative: the next time is not delayed
+	targetAt     time.Duration      // when the targets were last computed; negative: the next are computed at once
 
-	next   batch
-	flight *batch // nil: no ConsumerUpdate of this value is in flight
+	next   batch  // changes that are not proposed yet
+	flight *batch // nil: this Group has no proposal in flight
 
 	failedSequence uint64        // of the last record that was reported as failed
-	retry          kind.Deadline // resolves the outcome of that record if no request does
+	retry          kind.Deadline // finds out whether that record was committed after all, unless a request does first
 }
 
 // partition is a partition as classic members name it.
@@ -45,7 +46,7 @@ type partition struct {
 	number int32
 }
 
-// ownedPartition has the topic id too: a recreated topic does not wait for the owners of the deleted one.
+// ownedPartition has the topic id too: a recreated topic need not wait for the revocation of the deleted one's partitions.
 type ownedPartition struct {
 	partition
 	id image.TopicID // zero: the image did not have the topic when a classic member was converted
@@ -55,7 +56,7 @@ func keyOf(p image.Grant) ownedPartition {
 	return ownedPartition{partition{p.Topic, p.Partition}, p.ID}
 }
 
-// New returns a consumer group that has no members before [Group.Begin].
+// New returns a consumer group that is empty until [Group.Begin].
 func New(base *kind.Group) *Group {
 	return &Group{
 		Group: base, Roster: kind.NewRoster[member](), targetAt: -1,
@@ -63,7 +64,7 @@ func New(base *kind.Group) *Group {
 	}
 }
 
-// Begin loads the members of the image, each with a full session.
+// Begin loads the members of the image, each with a fresh session timeout.
 func (g *Group) Begin(from *kind.Legacy) {
 	g.active = true
 	g.retry = g.NewDeadline(func() {
@@ -100,8 +101,8 @@ func (g *Group) load(resend bool) {
 	g.publish()
 }
 
-// refresh catches up with a record that was reported as failed but was committed. If changes are pending, their record detects that
-// instead, by being stale.
+// refresh catches up with a record that was reported as failed but was committed. If changes are pending, their proposal is rejected
+// for its old sequence number, and that causes the reload.
 func (g *Group) refresh() {
 	if g.sequence != g.Image.Sequence && g.flight == nil && g.next.changes == 0 {
 		g.load(true)
@@ -133,7 +134,7 @@ func (g *Group) notice(what event.NoticeKind, memberID, reason string) {
 	g.Notice(n)
 }
 
-// Retire drops the decisions that were not proposed, and leaves their requests to the next kind.
+// Retire drops the changes that were not proposed, and leaves their requests to the group type that replaces this one.
 func (g *Group) Retire() kind.Legacy {
 	g.active = false
 	g.Timers.Disarm(&g.retry)
@@ -149,7 +150,7 @@ func (g *Group) Retire() kind.Legacy {
 	return legacy
 }
 
-// Resign answers all parked requests with NotCoordinator.
+// Resign answers all delayed requests with NotCoordinator.
 func (g *Group) Resign() { g.refuse(g.takeNext().responses, image.NotCoordinator) }
 
 // Idle reports whether the group is empty and has no pending change.
@@ -157,21 +158,21 @@ func (g *Group) Idle() bool {
 	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.retry.Armed()
 }
 
-// TicketGone changes nothing: no member waits for another to join.
+// TicketGone does nothing: no member waits for another to join.
 func (*Group) TicketGone(bool) {}
 
-// TopicLost changes nothing: the next heartbeat checks the topics.
+// TopicLost does nothing: the next heartbeat checks the topics.
 func (*Group) TopicLost(string) {}
 
-// OffsetsListed changes nothing: a consumer group looks up no offsets.
+// OffsetsListed does nothing: a consumer group looks up no offsets.
 func (*Group) OffsetsListed([]event.ListedOffset) {}
 
-// Check returns which of the invariants I6, I11 and I18 of package group is broken, if any.
+// Check verifies the invariants I6 (the index of members), I11 (session timers) and I18 (one owner for each partition) of package group.
 func (g *Group) Check() error {
 	held, reconciling := 0, 0
 	for _, mb := range g.Members {
 		if !mb.Expiry.Armed() {
-			return fmt.Errorf("I11: no deadline for %s", mb.ID)
+			return fmt.Errorf("I11: member %s has no session timer", mb.ID)
 		}
 		for _, p := range slices.Concat(mb.state.Assigned, mb.state.Revoking) {
 			if held++; g.owners[keyOf(p)] != mb {
@@ -183,7 +184,7 @@ func (g *Group) Check() error {
 		}
 	}
 	if held != len(g.owners) || reconciling != g.reconciling {
-		return fmt.Errorf("I18: %d partitions held, counted %d; %d members reconcile, counted %d", held, len(g.owners), reconciling, g.reconciling)
+		return fmt.Errorf("I18: members own %d partitions and the index has %d; %d members are reconciling and the counter is %d", held, len(g.owners), reconciling, g.reconciling)
 	}
 	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })
 }

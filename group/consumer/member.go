@@ -71,7 +71,7 @@ func (g *Group) count(mb *member, by int) {
 	}
 	g.votes[m.Assignor] += by
 	if m.Classic() {
-		g.classics += by
+		g.classicMembers += by
 		g.offered.Count(m.Member.Protocols, by)
 	}
 	if !m.Reconciled(g.TargetEpoch) {

@@ -5,33 +5,34 @@ import "errors"
 // Format is the format byte that this release writes.
 const Format = 1
 
-// The kind bytes. They are part of the format.
+// The type bytes of the records in the Raft log and in snapshots. They are part of the format (docs/format.md). A record that an older
+// release must not misread gets a type of its own.
 const (
 	KindOffsetCommit = 1
 	KindOffsetDelete = 2
-	KindGroupMeta    = 3
+	KindGroupMeta    = 3 // generation, members and assignments of a classic group
 	KindGroupDelete  = 4
-	KindTopicUpsert  = 5
-	KindTopicDrop    = 6
-	KindGroupImage   = 7
-	KindRangeUpdate  = 8
-	KindRangeCommit  = 9
-	KindRangeImage   = 10 // a GroupImage with key ranges, which older releases must not ignore
-	KindNodes        = 11 // the daemons of the cluster
-	KindViews        = 12
-	KindOffsetRest   = 13
-	KindViewsUpdated = 14 // the views after an update of one, which concerns the offsets of groups too
-	KindLink         = 15
-	KindOffsetAdopt  = 16
-	KindTxnStage     = 17
-	KindTxnEnd       = 18
-	KindStagedImage  = 19 // a GroupImage with staged offsets, which older releases must not ignore
+	KindTopicUpsert  = 5  // name, id and partition count of a topic
+	KindTopicDrop    = 6  // deletes a topic's offsets in all groups
+	KindGroupImage   = 7  // the whole state of a group, in snapshots
+	KindRangeUpdate  = 8  // changes the members of a range group, and their key ranges
+	KindRangeCommit  = 9  // commits offsets of key ranges
+	KindRangeImage   = 10 // a GroupImage with key ranges
+	KindNodes        = 11 // all daemons of the cluster
+	KindViews        = 12 // all views
+	KindOffsetRest   = 13 // advances committed offsets of a view past the records of other virtual partitions
+	KindViewsUpdated = 14 // all views, after one was renumbered or bound to a recreated topic; also changes committed offsets
+	KindLink         = 15 // whether a group's offsets are mirrored to Kafka's own group of that name
+	KindOffsetAdopt  = 16 // creates a group with the offsets of Kafka's own group of that name
+	KindTxnStage     = 17 // pending offsets of a TxnOffsetCommit
+	KindTxnEnd       = 18 // commits or aborts pending offsets
+	KindStagedImage  = 19 // a GroupImage with pending offsets
 
-	KindConsumerUpdate = 20
-	KindConsumerImage  = 21 // a GroupImage of a consumer group
-	KindViewsExtended  = 22 // the views, of which one has grown or has a setting; it may concern the offsets of groups too
-	KindSummaries      = 23 // of the logs behind views
-	KindOffsetSet      = 24 // an OffsetRest that also creates or lowers offsets, which older releases would not do
+	KindConsumerUpdate = 20 // changes a KIP-848 consumer group
+	KindConsumerImage  = 21 // a GroupImage of such a group
+	KindViewsExtended  = 22 // all views, if any has added partitions or a config; may change committed offsets
+	KindSummaries      = 23 // the offsets at which virtual partitions have records
+	KindOffsetSet      = 24 // as KindOffsetRest, but may also create or lower offsets
 )
 
 // ErrFormat means that a record was written by a newer release.

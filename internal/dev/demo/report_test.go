@@ -66,7 +66,7 @@ func TestReportNamesFaults(t *testing.T) {
 	s.mishap(causeKill, "w0")
 	r.verdict.Unexplained = s.do("w2", 2, 3, 4).judge().Unexplained
 	text := r.String()
-	require.Contains(t, text, "order: no gap: offset 7, key k, worker w1: why\n")
+	require.Contains(t, text, "order: out of order: offset 7, key k, worker w1: why\n")
 	require.Contains(t, text, "lost: offset 9\n")
 	require.Contains(t, text, "duplicate: offset 3, key d, first by w1, again by w2: unexplained\n")
 	require.NotContains(t, text, "offset 4,")

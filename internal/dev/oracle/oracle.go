@@ -100,7 +100,7 @@ func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][
 	}
 }
 
-// checkOrder applies the rule of no gap.
+// checkOrder finds records that are handled out of order.
 func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32][]int64) {
 	type gate struct {
 		at int64 // when the last of the earlier records of the key was processed

@@ -8,27 +8,27 @@ import (
 	"strings"
 )
 
-// Verdict is the result of [Evidence.Judge]. Each entry of the three lists is a broken promise.
+// Verdict is the result of [Evidence.Judge]. Each entry of the three lists is a violated guarantee.
 type Verdict struct {
 	Records    int           // in the topic
-	Processed  int           // different records that were processed
-	Handled    int           // finished handlings
-	Duplicates map[Cause]int // handlings of records that were already processed
+	Processed  int           // distinct records that were processed
+	Handled    int           // finished handler calls
+	Duplicates map[Cause]int // handler calls for records that were already processed
 
 	Violations  []Violation
 	Lost        []Record
 	Unexplained []Duplicate
 }
 
-// Rule is a promise about a single handling.
+// Rule names a way in which one handler call can violate a guarantee.
 type Rule string
 
 // The rules.
 const (
-	Gap     Rule = "no gap"      // each earlier record of the key is processed
-	Overlap Rule = "one at once" // no other handler of the key runs
-	Stale   Rule = "lease"       // the key does not go back to an older lease
-	Foreign Rule = "foreign"     // the record is in the topic
+	Gap     Rule = "out of order"        // an earlier record of the key is not processed yet
+	Overlap Rule = "concurrent handlers" // another handler of the key is running
+	Stale   Rule = "stale lease"         // a worker with a later grant of the key's range has handled the key before
+	Foreign Rule = "unknown record"      // the record is not in the topic
 )
 
 // Record is a record of the topic.
@@ -54,7 +54,7 @@ func keyText(k *string) string {
 	return *k
 }
 
-// Violation is a handling that breaks a rule.
+// Violation is a handler call that breaks a rule.
 type Violation struct {
 	Rule     Rule
 	Handling Handling
@@ -65,7 +65,7 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.Handling.record(), v.Handling.handler(), v.Detail)
 }
 
-// Duplicate is a second handling of a record without a cause.
+// Duplicate is a second handler call for a record that no crash or rebalance explains.
 type Duplicate struct{ Before, Again Handling }
 
 func (d Duplicate) String() string {
@@ -86,7 +86,7 @@ func (v *Verdict) Count(rule Rule) (n int) {
 	return n
 }
 
-// Examples describes the first four broken promises of each kind.
+// Examples describes the first four violations of each kind.
 func (v *Verdict) Examples() (out []string) {
 	const each = 4
 	seen := map[Rule]int{}
@@ -104,13 +104,13 @@ func (v *Verdict) Examples() (out []string) {
 	return out
 }
 
-// Err returns an error if a promise was broken.
+// Err returns an error if a guarantee was violated.
 func (v *Verdict) Err() error {
 	examples := v.Examples()
 	if len(examples) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d out of order, %d overlapping, %d under an old lease, %d not of the topic, %d lost, %d repeated without a cause: %s",
+	return fmt.Errorf("%d out of order, %d overlapping, %d under a stale lease, %d not in the topic, %d lost, %d repeated without a crash or rebalance: %s",
 		v.Count(Gap), v.Count(Overlap), v.Count(Stale), v.Count(Foreign), len(v.Lost), len(v.Unexplained), strings.Join(examples, "; "))
 }
 

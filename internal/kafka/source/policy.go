@@ -27,8 +27,8 @@ const (
 // policies caches which topics are not compacted.
 type policies struct {
 	mu         sync.Mutex
-	topics     map[topicKey]policy
-	wanted     []topicKey
+	topics     map[topicKey]policyEntry
+	queued     []topicKey
 	describing bool
 }
 
@@ -37,54 +37,54 @@ type topicKey struct {
 	id   [16]byte
 }
 
-type policy struct {
-	refresh     time.Time // when the next request is due
-	uncompacted time.Time // until when the topic counts as not compacted
+type policyEntry struct {
+	refreshAt        time.Time // when the next request is due
+	uncompactedUntil time.Time // until when the topic counts as not compacted
 }
 
-// MayCompact implements [cache.Source]. It needs DESCRIBE_CONFIGS on the topic to ever return false.
+// MayCompact reports whether a topic may be compacted, for [cache.Source]. It is always true without the ACL DESCRIBE_CONFIGS on the topic.
 func (s *Source) MayCompact(log fetch.Log) bool {
 	p, key, now := &s.policies, topicKey{log.Topic, log.TopicID}, time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	known := p.topics[key]
-	if !now.Before(known.refresh) {
+	entry := p.topics[key]
+	if !now.Before(entry.refreshAt) {
 		if p.topics == nil {
-			p.topics = map[topicKey]policy{}
+			p.topics = map[topicKey]policyEntry{}
 		}
-		known.refresh = now.Add(policyRefresh)
-		p.topics[key], p.wanted = known, append(p.wanted, key)
+		entry.refreshAt = now.Add(policyRefresh)
+		p.topics[key], p.queued = entry, append(p.queued, key)
 		if !p.describing {
 			p.describing = true
 			s.start(s.describePolicies)
 		}
 	}
-	return !now.Before(known.uncompacted)
+	return !now.Before(entry.uncompactedUntil)
 }
 
-// describePolicies sends requests until no topic is wanted.
+// describePolicies sends requests until no topic is queued.
 func (s *Source) describePolicies() {
 	p := &s.policies
 	for {
 		p.mu.Lock()
-		wanted, sent := p.wanted, time.Now()
-		p.wanted, p.describing = nil, len(wanted) > 0
-		maps.DeleteFunc(p.topics, func(_ topicKey, known policy) bool { return sent.Sub(known.refresh) > policyMaxAge })
+		queued, sent := p.queued, time.Now()
+		p.queued, p.describing = nil, len(queued) > 0
+		maps.DeleteFunc(p.topics, func(_ topicKey, entry policyEntry) bool { return sent.Sub(entry.refreshAt) > policyMaxAge })
 		p.mu.Unlock()
-		if len(wanted) == 0 {
+		if len(queued) == 0 {
 			return
 		}
-		described := s.describeConfigs(wanted)
+		described := s.describeConfigs(queued)
 		p.mu.Lock()
-		for _, key := range wanted {
+		for _, key := range queued {
 			switch r := described[key.name]; {
 			case r == nil: // the previous result holds until it is too old
 			case r.ErrorCode == kerr.TopicAuthorizationFailed.Code:
-				p.topics[key] = policy{refresh: sent.Add(deniedRefresh)}
+				p.topics[key] = policyEntry{refreshAt: sent.Add(deniedRefresh)}
 			case r.ErrorCode == 0 && lacksCompaction(r.Configs):
-				p.topics[key] = policy{refresh: sent.Add(policyRefresh), uncompacted: sent.Add(policyMaxAge)}
+				p.topics[key] = policyEntry{refreshAt: sent.Add(policyRefresh), uncompactedUntil: sent.Add(policyMaxAge)}
 			default:
-				p.topics[key] = policy{refresh: sent.Add(policyRefresh)}
+				p.topics[key] = policyEntry{refreshAt: sent.Add(policyRefresh)}
 			}
 		}
 		p.mu.Unlock()

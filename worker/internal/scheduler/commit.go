@@ -36,7 +36,7 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 		o.LoadsEvery = time.Second
 	}
 	if o.Loads {
-		sc.foldRunning(now)
+		sc.addRunningTime(now)
 	}
 	var out []Commit
 	for _, p := range sc.parts {

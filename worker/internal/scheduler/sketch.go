@@ -11,22 +11,22 @@ import (
 const (
 	// sketchSize is how many slots a worker counts at a time.
 	sketchSize = krframe.MaxSlotLoads
-	// smallLoad is the lowest load that is reported, in thousandths of the worker's time.
-	smallLoad = 50
+	// minReportedLoad is the lowest load that is reported, in thousandths of the worker's time.
+	minReportedLoad = 50
 	// hotLoad is the lowest load that is reported even if there is no progress to commit.
 	hotLoad = 300
 )
 
-// sketch finds the slots that take most of a worker's time, in constant space (the Space-Saving algorithm, weighted by time). The time
-// of a slot that replaced another is overestimated by at most over.
+// sketch finds the slots (32-bit hashes of keys) that take most of a worker's time, in constant space (the Space-Saving algorithm, weighted by time).
 type sketch struct {
 	since time.Duration // when counting began
 	slots []slotTime
 }
 
 type slotTime struct {
-	key        slotKey
-	time, over time.Duration
+	key      slotKey
+	time     time.Duration
+	maxError time.Duration // by which time is overestimated, if the slot has replaced another
 }
 
 func (s *sketch) add(k slotKey, d time.Duration) {
@@ -48,11 +48,11 @@ func (s *sketch) add(k slotKey, d time.Duration) {
 		return
 	}
 	t := &s.slots[least]
-	*t = slotTime{key: k, time: t.time + d, over: t.time}
+	*t = slotTime{key: k, time: t.time + d, maxError: t.time}
 }
 
-// foldRunning adds the time of running handlers up to now, so that a handler that never returns is counted.
-func (sc *Scheduler) foldRunning(now time.Duration) {
+// addRunningTime adds the time of running handlers up to now, so that a handler that never returns is counted.
+func (sc *Scheduler) addRunningTime(now time.Duration) {
 	for _, p := range sc.parts {
 		for _, q := range p.queues {
 			if q.task != nil {
@@ -64,27 +64,27 @@ func (sc *Scheduler) foldRunning(now time.Duration) {
 	}
 }
 
-// addLoads adds to a commit which slots of the partition take much of their workers' time.
-func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, every time.Duration) {
-	if now-p.loads < every {
+// addLoads attaches the loads of a partition's busiest slots to a commit, once in each interval.
+func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, interval time.Duration) {
+	if now-p.loads < interval {
 		return
 	}
 	hot := false
 	for _, w := range sc.workers {
-		span := now - w.sketch.since
-		if span < every {
+		window := now - w.sketch.since
+		if window < interval {
 			continue
 		}
 		for _, t := range w.sketch.slots {
 			if t.key.part != p.Part {
 				continue
 			}
-			m := int64(t.time-t.over) * 1000 / (int64(span) * int64(w.concurrency))
-			if m < smallLoad || p.spanAt(t.key.slot) == nil {
+			perMille := int64(t.time-t.maxError) * 1000 / (int64(window) * int64(w.concurrency))
+			if perMille < minReportedLoad || p.spanAt(t.key.slot) == nil {
 				continue
 			}
-			c.Loads = append(c.Loads, keyrange.SlotLoad{Slot: t.key.slot, PerMille: uint16(min(m, 1000))})
-			hot = hot || m >= hotLoad
+			c.Loads = append(c.Loads, keyrange.SlotLoad{Slot: t.key.slot, PerMille: uint16(min(perMille, 1000))})
+			hot = hot || perMille >= hotLoad
 		}
 	}
 	slices.SortFunc(c.Loads, func(a, b keyrange.SlotLoad) int { return int(b.PerMille) - int(a.PerMille) })
@@ -95,8 +95,8 @@ func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, every time.Duration)
 		l := c.Loads[0]
 		if sp := p.spanAt(l.Slot); sp != nil && !sp.releasing {
 			r := keyrange.Range{Lo: l.Slot, Hi: l.Slot}
-			at, _ := p.acked.Low(r)
-			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: sp.lease, Position: at})
+			position, _ := p.acked.Low(r)
+			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: sp.lease, Position: position})
 		}
 	}
 	if len(c.Ranges) > 0 {
@@ -105,9 +105,9 @@ func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, every time.Duration)
 }
 
 // resetLoads starts a new measuring window.
-func (sc *Scheduler) resetLoads(now, every time.Duration) {
+func (sc *Scheduler) resetLoads(now, interval time.Duration) {
 	for _, w := range sc.workers {
-		if now-w.sketch.since >= every {
+		if now-w.sketch.since >= interval {
 			w.sketch.since, w.sketch.slots = now, w.sketch.slots[:0]
 		}
 	}
