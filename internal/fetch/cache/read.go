@@ -161,7 +161,13 @@ func (l *logCache) run(ctx context.Context, r *read) {
 		}
 	case resp.Code != 0:
 	case len(resp.Records) > 0:
-		l.divide(r, &resp)
+		if l.divide(r, &resp); r.chunks != nil {
+			// A broker notes the bounds before it reads, so the records may reach beyond them. No segment may lie beyond the known end.
+			next := r.chunks[len(r.chunks)-1].next
+			if resp.High = max(resp.High, next); q.Committed {
+				resp.LastStable = max(resp.LastStable, next)
+			}
+		}
 	case q.Offset < resp.LastStable || q.Wait == 0:
 		pause(ctx, failedFor) // offsets without a batch: the broker has not waited, and the fetch would read again at once
 	}
