@@ -13,6 +13,7 @@ import (
 // Attributes of a record batch.
 const (
 	attrCodec         = 0x07
+	attrLogAppendTime = 0x08
 	attrTransactional = 0x10
 	attrControl       = 0x20
 )
@@ -24,11 +25,16 @@ type record struct {
 	timestamp  int64
 	key, value []byte
 	id         uint64 // in a header, so that tombstones have one too
+	appendTime bool   // the timestamp is the broker's
+
+	// Of the batch that it was decoded from:
+	codec int16
+	epoch int32
 }
 
 // digest stands for all of a record but its offset.
 func (r *record) digest() uint32 {
-	head := fmt.Appendf(nil, "%d %d %t %t %q", r.id, r.timestamp, r.key == nil, r.value == nil, r.key)
+	head := fmt.Appendf(nil, "%d %d %t %t %t %q", r.id, r.timestamp, r.appendTime, r.key == nil, r.value == nil, r.key)
 	return crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, r.value)
 }
 
@@ -52,10 +58,12 @@ func (b *batch) encode() []byte {
 		ProducerID: b.producer, ProducerEpoch: int16(min(b.producer, 0)), FirstSequence: b.sequence, NumRecords: int32(len(b.records)),
 	}
 	for i, r := range b.records {
+		if out.MaxTimestamp = max(out.MaxTimestamp, r.timestamp); r.appendTime {
+			r.timestamp = int64(r.id) // the producer's stays in the record
+		}
 		if i == 0 {
 			out.FirstTimestamp = r.timestamp
 		}
-		out.MaxTimestamp = max(out.MaxTimestamp, r.timestamp)
 		wire := kmsg.Record{
 			TimestampDelta64: r.timestamp - out.FirstTimestamp, OffsetDelta: int32(r.offset - b.base), Key: r.key, Value: r.value,
 			Headers: []kmsg.Header{{Key: "id", Value: binary.BigEndian.AppendUint64(nil, r.id)}},
@@ -80,6 +88,10 @@ func decodeBatches(raw []byte) (batches []batch, err error) {
 		b, err := decodeBatch(raw[:size])
 		if err != nil {
 			return nil, fmt.Errorf("the batch at offset %d: %w", binary.BigEndian.Uint64(raw), err)
+		}
+		// librdkafka drops only the records below its fetch offset, and would deliver these twice.
+		if n := len(batches); n > 0 && b.base <= batches[n-1].last {
+			return nil, fmt.Errorf("a batch begins at offset %d, and the one before it ends at %d", b.base, batches[n-1].last)
 		}
 		batches, raw = append(batches, b), raw[size:]
 	}
@@ -118,6 +130,13 @@ func decodeBatch(raw []byte) (batch, error) {
 		if len(wire.Headers) == 1 && len(wire.Headers[0].Value) == 8 {
 			r.id = binary.BigEndian.Uint64(wire.Headers[0].Value)
 		}
+		r.codec, r.epoch = in.Attributes&attrCodec, b.epoch
+		if r.appendTime = in.Attributes&attrLogAppendTime != 0; r.appendTime {
+			r.timestamp = in.MaxTimestamp
+		}
+		if n := len(b.records); r.offset < b.base || r.offset > b.last || n > 0 && r.offset <= b.records[n-1].offset {
+			return b, fmt.Errorf("the record at offset %d is out of order", r.offset)
+		}
 		b.records, rest = append(b.records, r), rest[n+int(length):]
 	}
 	if len(rest) > 0 {
@@ -133,6 +152,8 @@ type delivery struct {
 	epoch   int32 // of the last batch; -1: there was none
 	batches int
 	marked  bool // the last batch has no records
+	// progress says that the last batch is the progress marker of a filtered fetch.
+	progress bool
 }
 
 // consume applies the rules of Kafka's Java consumer to a response: it skips records below the position, control batches and aborted
@@ -159,6 +180,7 @@ func consume(r *response, position int64) (delivery, error) {
 		}
 		// Not a maximum: the consumer goes back if a batch ends below its position.
 		d.next, d.epoch, d.marked = b.last+1, b.epoch, len(b.records) == 0
+		d.progress = b.control() && b.producer == -1 && len(b.records) == 1 && string(b.records[0].key) == "\x00\x00KR"
 	}
 	return d, err
 }

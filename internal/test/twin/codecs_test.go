@@ -18,6 +18,8 @@ type codec struct {
 	decompress func([]byte) ([]byte, error)
 }
 
+const codecGzip = 1
+
 // codecs is indexed by the number in a batch's attributes.
 var codecs = []codec{
 	{func(b []byte) []byte { return b }, func(b []byte) ([]byte, error) { return b, nil }},

@@ -51,6 +51,7 @@ type entry struct {
 	digest             uint32
 	key                *string // nil is the null key
 	producer           int64
+	codec              int16
 	aborted            bool
 	reopened           bool      // it was aborted, and a truncation took the marker
 	erased             time.Time // by compaction; zero: it was not
@@ -66,6 +67,7 @@ type ledger struct {
 	entries    map[int32][]entry // by virtual partition, deleted ones included
 	open       map[int64]int64   // the first offset of each open transaction, by producer
 	sequences  map[sequenceKey]int32
+	epochs     []position // the first offset that was written under each leader epoch
 }
 
 type sequenceKey struct {
@@ -76,10 +78,29 @@ type sequenceKey struct {
 func (l *ledger) clone() *ledger {
 	c := *l
 	c.entries, c.open, c.sequences = maps.Clone(l.entries), maps.Clone(l.open), maps.Clone(l.sequences)
+	c.epochs = slices.Clone(l.epochs)
 	for p, entries := range c.entries {
 		c.entries[p] = slices.Clone(entries)
 	}
 	return &c
+}
+
+// extend notes that offsets were written.
+func (l *ledger) extend(count int) {
+	if l.epochAt(l.end) != l.epoch {
+		l.epochs = append(l.epochs, position{l.end, l.epoch})
+	}
+	l.end += int64(count)
+}
+
+// epochAt returns the leader epoch under which an offset was written.
+func (l *ledger) epochAt(offset int64) int32 {
+	for _, e := range slices.Backward(l.epochs) {
+		if e.offset <= offset {
+			return e.epoch
+		}
+	}
+	return -1
 }
 
 // limit returns the end of the log for an isolation level: the last stable offset or the high watermark.

@@ -2,6 +2,7 @@ package twin
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -13,13 +14,15 @@ func checkLimits(x *exchange, verdicts []verdict) error {
 		if own > int(p.maxBytes) && (!first || v.batches > 1) {
 			return fmt.Errorf("partition %d has %d bytes, of at most %d", p.partition, own, p.maxBytes)
 		}
-		size, batches, first = size+own, batches+v.batches, first && (v.batches == 0 || v.batches == 1 && v.marked)
+		size, batches, first = size+own, batches+v.batches, first && (v.batches == 0 || v.batches == 1 && (v.marked || v.progress))
 	}
 	if size > int(x.maxBytes) && batches > 1 {
 		return fmt.Errorf("the response has %d bytes in %d batches, of at most %d", size, batches, x.maxBytes)
 	}
 	return nil
 }
+
+func (v verdict) delivers() bool { return v.batches > 0 }
 
 // checkWait checks that a fetch waits as long as at the twin.
 func (r *run) checkWait(x *exchange, verdicts []verdict) error {
@@ -30,6 +33,9 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 		p := x.partitions[i]
 		if x.responses[i].code != 0 {
 			return nil
+		}
+		if x.responses[i].omitted && v.more && x.took >= 500*time.Millisecond && x.changed.IsZero() && !slices.ContainsFunc(verdicts, verdict.delivers) {
+			return fmt.Errorf("partition %d is omitted after %v, and the twin has records", p.partition, x.took)
 		}
 		size, limited = size+len(x.responses[i].records), limited || p.maxBytes < unlimited
 		records, behind = records || v.more, behind || v.next < r.logOf(p.partition).limit(x.committed)

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/internal/view/advance"
@@ -25,15 +28,24 @@ import (
 // modelDaemons wires the daemon's packages cache, summary, advance and view as internal/daemon and the gateway do. Shared memory stands for
 // the Raft log, and daemon 0 for its leader.
 type modelDaemons struct {
-	t     *testing.T
-	kafka *modelCluster
-	cfg   cache.Config
-	nodes [daemonCount]atomic.Pointer[modelDaemon]
+	t       *testing.T
+	kafka   *modelCluster
+	cfg     modelConfig
+	stopped []*modelDaemon
+	nodes   [daemonCount]atomic.Pointer[modelDaemon]
 
 	mu        sync.Mutex
 	views     *view.Image
 	summaries *summary.Image
 	offsets   map[groupPartition]advance.Stored
+}
+
+type modelConfig struct {
+	cache.Config
+	spillBytes  int64 // 0: there is no spill file
+	damageSpill bool  // it loses its content now and then
+	compacted   bool  // the topic's cleanup.policy
+	followers   bool  // the daemons read from followers
 }
 
 type groupPartition struct {
@@ -45,18 +57,20 @@ type groupPartition struct {
 type modelDaemon struct {
 	*cache.Cache
 	source  *modelSource
+	spill   *cache.Spill
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
-func startModelDaemons(t *testing.T, kafka *modelCluster, cfg cache.Config) *modelDaemons {
+func startModelDaemons(t *testing.T, kafka *modelCluster, cfg modelConfig, total *tally) *modelDaemons {
 	v := view.View{Name: lenientView, ID: [16]byte{1}, Topic: topicName, Partitions: int32(len(kafka.layout.reals)), Factor: kafka.layout.factor}
 	strict := v
 	strict.Name, strict.ID, strict.FailOnDataLoss = strictView, [16]byte{2}, true
 	d := &modelDaemons{
 		t: t, kafka: kafka, cfg: cfg, views: new(view.Image).With(v).With(strict), summaries: new(summary.Image), offsets: map[groupPartition]advance.Stored{},
 	}
+	t.Cleanup(func() { d.checkStopped(total) })
 	for i := range d.nodes {
 		d.start(i)
 		t.Cleanup(func() { d.stop(i, false) })
@@ -64,8 +78,29 @@ func startModelDaemons(t *testing.T, kafka *modelCluster, cfg cache.Config) *mod
 	return d
 }
 
+// checkStopped checks that the caches have freed all memory and all of their spill files.
+func (d *modelDaemons) checkStopped(total *tally) {
+	time.Sleep(time.Minute) // after a failure, fetches may still be in flight
+	for _, n := range d.stopped {
+		stats := n.Stats()
+		if stats.Held != 0 || stats.SpillHeld != 0 || stats.SpillErrors > 0 && !d.cfg.damageSpill {
+			d.t.Errorf("a cache that is closed has %+v", stats)
+		}
+		if stats.SpillWritten > 0 {
+			total.seen[eventSpilled]++
+		}
+	}
+}
+
 func (d *modelDaemons) start(daemon int) {
-	n, cfg := &modelDaemon{source: &modelSource{kafka: d.kafka, epochs: map[int32]int32{}}}, d.cfg
+	n, cfg := &modelDaemon{source: newModelSource(d.kafka, d.cfg)}, d.cfg.Config
+	var spillFile string
+	if d.cfg.spillBytes > 0 {
+		dir := d.t.TempDir()
+		spill, err := cache.OpenSpill(dir, d.cfg.spillBytes)
+		require.NoError(d.t, err)
+		n.spill, cfg.Spill, spillFile = spill, spill, filepath.Join(dir, cache.SpillFile)
+	}
 	cfg.Source, cfg.Log = n.source, zap.NewNop()
 	cfg.Replicated = func() *summary.Image {
 		d.mu.Lock()
@@ -77,6 +112,9 @@ func (d *modelDaemons) start(daemon int) {
 	d.nodes[daemon].Store(n)
 	n.running.Go(func() {
 		for round := 1; sleep(n.ctx, 2*time.Second); round++ {
+			if n.spill != nil && d.cfg.damageSpill {
+				assert.NoError(d.t, os.Truncate(spillFile, 100))
+			}
 			if daemon == 0 && round%3 == 0 {
 				n.Refresh(n.ctx, d.image().Divides())
 			}
@@ -99,6 +137,9 @@ func (d *modelDaemons) stop(daemon int, inOrder bool) {
 	n.cancel()
 	n.running.Wait()
 	n.Close()
+	if d.stopped = append(d.stopped, n); n.spill != nil {
+		assert.NoError(d.t, n.spill.Close())
+	}
 	if inOrder {
 		require.NoError(d.t, n.Publish(context.Background(), d.image().Divides(), d.replicate))
 	}
@@ -222,11 +263,14 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	n, v := d.nodes[r.daemon].Load(), d.image().Named(r.view)
 	parts := make([]cache.Part, len(r.partitions))
 	for i, p := range r.partitions {
-		parts[i] = cache.Part{
-			Bucket: v.Bucket(p.partition), FailOnDataLoss: v.FailOnDataLoss, Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes,
+		parts[i] = cache.Part{Offset: p.offset, LeaderEpoch: p.epoch, MaxBytes: p.maxBytes, Optional: r.optional, Ranges: r.ranges}
+		if r.ranges != nil {
+			parts[i].Bucket.Log, parts[i].FailOnDataLoss = fetch.Log{Topic: topicName, Partition: p.partition}, true
+		} else {
+			parts[i].Bucket, parts[i].FailOnDataLoss = v.Bucket(p.partition), v.FailOnDataLoss
 		}
 		// The gateway compares the client's epoch with its Metadata first.
-		switch known := n.source.LeaderEpoch(fetch.Log{Partition: v.Real(p.partition)}); {
+		switch known := n.source.LeaderEpoch(parts[i].Bucket.Log); {
 		case p.epoch < 0 || known < 0 || p.epoch == known:
 		case p.epoch < known:
 			parts[i].Refused = codeFencedEpoch
@@ -239,13 +283,21 @@ func (d *modelDaemons) fetch(_ int32, r *request) []response {
 	if r.minBytes > 0 {
 		deadline = deadline.Add(r.wait)
 	}
-	f := n.Begin(cache.Request{Parts: parts, MinBytes: int(r.minBytes), MaxBytes: int(r.maxBytes), Committed: r.committed, Marker: markers[r.software]})
+	req := cache.Request{
+		Parts: parts, MinBytes: int(r.minBytes), MaxBytes: int(r.maxBytes), Committed: r.committed, Marker: markers[r.software], Reader: r.id,
+	}
+	if r.software == "" {
+		req.Uncompressed = split.Snappy | split.LZ4 | split.Zstd
+	}
+	f := n.Begin(req)
 	f.Await(n.ctx, deadline)
 	defer f.Release()
-	time.Sleep(100 * time.Microsecond) // the response is being written, while other reads may evict its chunks
+	time.Sleep(100*time.Microsecond + r.writing) // other reads may evict the response's segments meanwhile
 	responses := make([]response, len(parts))
 	for i, p := range parts {
-		responses[i] = response{code: p.Code, high: p.High, stable: p.LastStable, start: p.LogStart, records: bytes.Join(p.Records, nil)}
+		responses[i] = response{code: p.Code, high: p.High, stable: p.LastStable, start: p.LogStart, records: bytes.Join(p.Records, nil), omitted: p.Omit}
+		assert.Len(d.t, responses[i].records, p.Size)
+		assert.False(d.t, p.Omit && (!r.optional || p.Size > 0 || p.Code != 0), "partition %d is omitted", r.partitions[i].partition)
 		if n.ctx.Err() != nil {
 			responses[i] = response{code: codeNetwork}
 		}

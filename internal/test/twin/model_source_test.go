@@ -15,9 +15,15 @@ import (
 // it asks for Metadata or a request is refused.
 type modelSource struct {
 	kafka *modelCluster
+	cfg   modelConfig
 
 	mu     sync.Mutex
 	epochs map[int32]int32
+	polls  map[pollKey]*poll
+}
+
+func newModelSource(kafka *modelCluster, cfg modelConfig) *modelSource {
+	return &modelSource{kafka: kafka, cfg: cfg, epochs: map[int32]int32{}, polls: map[pollKey]*poll{}}
 }
 
 // travel lets a message take its time; false if ctx has ended. The time is a function of the clock and the message, and so does not
@@ -99,19 +105,84 @@ func (s *modelSource) await(ctx context.Context, l *modelLog, epoch int32, wait 
 	}
 }
 
+// Fetch polls on behind a response that reaches the end of the log, as package source does. The next call gets that poll's records.
 func (s *modelSource) Fetch(ctx context.Context, q cache.FetchRequest) (a cache.FetchResponse) {
+	at, next := pollKey{q.Partition, q.Offset, s.LeaderEpoch(q.Log), q.Committed}, int64(0)
+	s.mu.Lock()
+	p := s.polls[at]
+	delete(s.polls, at)
+	s.mu.Unlock()
+	if p != nil && (q.Wait > 0 || len(p.done) > 0) {
+		<-p.done
+		a, next = p.response, p.next
+	}
+	if a.Records == nil || time.Since(a.Received) >= linger {
+		a, next = s.read(ctx, q)
+	}
+	if a.Records != nil && (next >= a.High || q.Committed && next >= a.LastStable) {
+		q.Offset, q.Wait = next, linger
+		s.poll(ctx, q, a.Epoch)
+	}
+	return a
+}
+
+const linger = time.Second
+
+type pollKey struct {
+	partition int32
+	offset    int64
+	epoch     int32
+	committed bool
+}
+
+// poll is a request that is sent before its call.
+type poll struct {
+	done     chan struct{} // capacity 1
+	response cache.FetchResponse
+	next     int64
+}
+
+func (s *modelSource) poll(ctx context.Context, q cache.FetchRequest, epoch int32) {
+	p := &poll{done: make(chan struct{}, 1)}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.polls[pollKey{q.Partition, q.Offset, epoch, q.Committed}] = p
+	go func() {
+		sent := time.Now()
+		p.response, p.next = s.read(ctx, q)
+		p.response.Sent, p.response.Received = sent, time.Now()
+		p.done <- struct{}{}
+	}()
+}
+
+// read sends one Fetch request, and returns its response and the offset after the last whole batch.
+func (s *modelSource) read(ctx context.Context, q cache.FetchRequest) (a cache.FetchResponse, next int64) {
+	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(q.Offset)))
+	var before *response // of the same log, when the request began to wait
+	var leader *modelLog
 	code := s.atLeader(ctx, q.Partition, q.Offset<<1|int64(isolation(q.Committed)), q.Wait, func(l *modelLog) bool {
 		r := l.fetch(q.Offset, q.Committed, q.MaxBytes)
 		a = cache.FetchResponse{Code: r.code, Epoch: l.epoch, High: r.high, LastStable: r.stable, LogStart: r.start, Records: r.records}
 		for _, t := range r.aborted {
 			a.Aborted = append(a.Aborted, split.Aborted{ProducerID: t.producer, FirstOffset: t.first})
 		}
+		for size, batches := 0, l.from(q.Offset); len(batches) > 0 && size+len(batches[0].raw) <= len(r.records); batches = batches[1:] {
+			size, next = size+len(batches[0].raw), batches[0].last+1
+		}
+		switch {
+		case r.code != 0:
+		case r.records != nil && s.cfg.followers && rng.IntN(4) > 0: // it has these records and no more, and has missed all deletions
+			a.Follower, a.High, a.LastStable, a.LogStart = true, next, min(r.stable, next), 0
+		case r.records != nil && l == leader && rng.IntN(4) == 0: // a broker notes the bounds before it reads the records
+			a.High, a.LastStable = max(before.high, r.start), max(before.stable, r.start)
+		}
+		before, leader = &r, l
 		return r.code != 0 || r.records != nil
 	})
 	if code != 0 {
-		return cache.FetchResponse{Code: code}
+		return cache.FetchResponse{Code: code}, 0
 	}
-	return a
+	return a, next
 }
 
 func (s *modelSource) Bounds(ctx context.Context, q cache.BoundsRequest) (a cache.FetchResponse) {
@@ -137,4 +208,4 @@ func (s *modelSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch in
 	return e
 }
 
-func (s *modelSource) MayCompact(fetch.Log) bool { return true }
+func (s *modelSource) MayCompact(fetch.Log) bool { return s.cfg.compacted }

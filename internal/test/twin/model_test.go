@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,13 +39,36 @@ func TestModel(t *testing.T) {
 
 func playModel(t *testing.T, seed uint64, total *tally) {
 	rng, l := rand.New(rand.NewPCG(seed, 3)), newLayout(seed)
-	cfg := cache.Config{CacheBytes: pick[int64](rng, 128<<10, 512<<10), ReadBytes: pick[int32](rng, 1<<10, 16<<10, 2<<20)}
+	cfg := modelConfig{
+		Config: cache.Config{
+			CacheBytes: pick[int64](rng, 128<<10, 128<<10, 512<<10), ReadBytes: pick[int32](rng, 1<<10, 16<<10, 2<<20), SaveCPU: seed%7 == 0,
+		},
+		compacted: seed%3 != 2, followers: rng.IntN(3) == 0, damageSpill: rng.IntN(4) == 0,
+	}
+	if seed%2 == 0 {
+		cfg.spillBytes = pick[int64](rng, 64<<10, 16<<20)
+	}
 	kafka := newModelCluster(l)
-	r := &run{t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg), layout: l, tally: total, form: form{
+	r := &run{t: t, kafka: kafka, daemons: startModelDaemons(t, kafka, cfg, total), layout: l, tally: total, form: form{
 		exact: true, strict: true, largeBatch: 24 << 10, cache: int(cfg.CacheBytes),
 		waits:  []time.Duration{0, 0, 10 * time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second},
 		pauses: []time.Duration{time.Millisecond, 100 * time.Millisecond, 600 * time.Millisecond, 1100 * time.Millisecond, 6 * time.Second, 61 * time.Second},
 		idle:   11 * time.Second, replication: 3 * time.Second, recovery: time.Millisecond,
 	}}
-	r.play(generate(seed, len(disruptions), 60))
+	ops := generate(seed, len(disruptions), 60, slices.Concat(slices.Repeat([]kind{opFilter}, 12), []kind{opProduceRun, opProduceRun, opCrowd, opCrowd})...)
+	if !cfg.compacted {
+		replace(ops, opCompact, opProduceRun)
+	}
+	if seed%8 == 0 { // it takes most of its episode's time
+		ops = slices.Insert(ops, rng.IntN(len(ops)), op{kind: opProduceHuge, seed: seed})
+	}
+	r.play(ops)
+}
+
+func replace(ops []op, old, with kind) {
+	for i := range ops {
+		if replace(ops[i].during, old, with); ops[i].kind == old {
+			ops[i].kind = with
+		}
+	}
 }

@@ -31,6 +31,12 @@ const (
 	opKill       kind = "kill a daemon"
 	opKillAll    kind = "kill all daemons"
 	opReplace    kind = "replace a daemon"
+
+	// Only the model has these.
+	opProduceRun  kind = "produce batches to merge"
+	opProduceHuge kind = "produce a huge batch"
+	opFilter      kind = "fetch key ranges"
+	opCrowd       kind = "fetch all at once"
 )
 
 // op is one operation. Its details (keys, limits, offsets) are drawn from seed when it is applied, so the sequence of operations does
@@ -56,13 +62,14 @@ var ordinary = slices.Concat(
 )
 
 type generator struct {
-	rng *rand.Rand
-	ops []op
+	rng   *rand.Rand
+	kinds []kind // ordinary ones
+	ops   []op
 }
 
-// generate returns so many disruptions, with about between other operations for each.
-func generate(seed uint64, count, between int) []op {
-	g := &generator{rng: rand.New(rand.NewPCG(seed, 0))}
+// generate returns so many disruptions, with about between other operations for each. Those are the ordinary ones and the extra ones.
+func generate(seed uint64, count, between int, extra ...kind) []op {
+	g := &generator{rng: rand.New(rand.NewPCG(seed, 0)), kinds: slices.Concat(ordinary, extra)}
 	var round []kind
 	for range count {
 		if len(round) == 0 {
@@ -107,12 +114,17 @@ func (g *generator) maybeWaiting(kinds ...kind) {
 	for _, k := range kinds {
 		fetch.during = append(fetch.during, g.op(k, reader))
 	}
+	if slices.Contains(g.kinds, opFilter) && g.rng.IntN(4) == 0 {
+		fetch.kind = opFilter
+		g.ops = append(g.ops, fetch, g.op(opFilter, reader))
+		return
+	}
 	g.ops = append(g.ops, g.op(opDrain, reader), fetch, g.op(pick(g.rng, opSeek, opFetch), reader))
 }
 
 func (g *generator) mix(count int) {
 	for range count {
-		switch k := ordinary[g.rng.IntN(len(ordinary))]; {
+		switch k := pick(g.rng, g.kinds...); {
 		case k == opDelete, k == opEndTxn, k == opProduce && g.rng.IntN(4) == 0:
 			g.maybeWaiting(k)
 		default:

@@ -23,6 +23,7 @@ type exchange struct {
 	changed    time.Time
 	took       time.Duration
 	responses  []response
+	done       chan struct{} // closed when there is a response
 }
 
 // failed tells whether a partition has an error, for which a response goes out at once.
@@ -48,7 +49,6 @@ func (r *run) begin(rd *reader, req *request, changing bool) *exchange {
 	if deleted {
 		x.unverified = r.daemons.unverified(req.daemon)
 	}
-	x.sent = time.Now()
 	return x
 }
 
@@ -207,8 +207,18 @@ func (r *run) compare(x *exchange, i int, d delivery, l *ledger, leastEnd int64)
 	case d.marked && x.software == "":
 		return nil, errors.New("a client without a name gets a batch without records")
 	}
+	late, err := r.compareRecords(x, d, l, l.between(p.partition, max(p.offset, l.start), d.next))
+	return append(allowed, late...), err
+}
+
+// compareRecords returns how the records of a response differ from the entries that it covers.
+func (r *run) compareRecords(x *exchange, d delivery, l *ledger, entries []entry) (allowed []allowance, err error) {
+	// A real Kafka may elect a leader unnoticed, so the ledger's epochs are certain only in the model.
+	if r.exact && d.epoch >= 0 && d.epoch != l.epochAt(d.next-1) {
+		return nil, fmt.Errorf("the last batch has the leader epoch %d, and offset %d was written under %d", d.epoch, d.next-1, l.epochAt(d.next-1))
+	}
 	got := d.records
-	for _, e := range l.between(p.partition, max(p.offset, l.start), d.next) {
+	for _, e := range entries {
 		switch delivered := len(got) > 0 && got[0].offset == e.offset; {
 		case !delivered && e.visible(x.committed):
 			if len(got) > 0 && got[0].offset < e.offset {
@@ -219,12 +229,19 @@ func (r *run) compare(x *exchange, i int, d delivery, l *ledger, leastEnd int64)
 			continue
 		case got[0].digest() != e.digest:
 			return nil, fmt.Errorf("record %d, at offset %d, is not the twin's", got[0].id, e.offset)
+		case r.exact && got[0].epoch != l.epochAt(e.offset):
+			return nil, fmt.Errorf("the record at offset %d has the leader epoch %d, not %d", e.offset, got[0].epoch, l.epochAt(e.offset))
+		case got[0].codec != 0 && (got[0].codec != e.codec || x.software == "" && e.codec != codecGzip):
+			return nil, fmt.Errorf("the record at offset %d has the codec %d, and had %d", e.offset, got[0].codec, e.codec)
 		case e.aborted && x.committed:
 			return nil, fmt.Errorf("the record at offset %d was aborted", e.offset)
 		case !e.erased.IsZero() && x.sent.Sub(e.erased) > chunkAge:
 			return nil, fmt.Errorf("the record at offset %d was erased by compaction %v ago", e.offset, x.sent.Sub(e.erased))
 		case !e.erased.IsZero() && !slices.Contains(allowed, allowLateCompaction):
 			allowed = append(allowed, allowLateCompaction)
+		}
+		if got[0].codec != 0 {
+			r.tally.seen[eventCompressed]++
 		}
 		got = got[1:]
 	}
@@ -291,6 +308,9 @@ func (r *run) accept(x *exchange, i int, v *verdict) {
 	if resp.code != 0 {
 		r.tally.seen[eventOutOfRange]++
 		return
+	}
+	if resp.omitted {
+		r.tally.seen[eventOmitted]++
 	}
 	r.tally.seen[eventRecord] += len(v.records)
 	limit := h.limit(x.committed)

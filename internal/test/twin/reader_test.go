@@ -44,7 +44,7 @@ type cursor struct {
 func newReaders(strict bool) []*reader {
 	readers := make([]*reader, readerCount)
 	for i := range readers {
-		rd := &reader{client: client{daemon: i % daemonCount, view: lenientView, committed: i&1 != 0}, epochs: i&2 != 0, toLatest: i%3 == 0}
+		rd := &reader{client: client{id: uint64(i), daemon: i % daemonCount, view: lenientView, committed: i&1 != 0}, epochs: i&2 != 0, toLatest: i%3 == 0}
 		if i&4 != 0 {
 			rd.software = []string{"apache-kafka-java", "librdkafka"}[i/2%2]
 		}
@@ -194,6 +194,7 @@ func (r *run) drawRequest(rng *rand.Rand, rd *reader, long bool) *request {
 	}
 	large := int32(r.largeBatch)
 	req.minBytes = pick(rng, 0, 1, 1, 1, 1, 500, large)
+	req.optional = r.exact && req.minBytes > 0 && req.wait >= 100*time.Millisecond && rng.IntN(3) == 0
 	if rng.IntN(2) == 0 {
 		req.maxBytes = pick(rng, 0, 1, 100, 1000, large, unlimited)
 		for i := range req.partitions {
@@ -240,21 +241,37 @@ func (r *run) fetch(rd *reader, req *request, during []op) (progress bool) {
 		return false
 	}
 	x := r.begin(rd, req, len(during) > 0)
-	done, broker := make(chan struct{}), r.logOf(req.partitions[0].partition).broker
+	r.send(x, r.logOf(req.partitions[0].partition).broker)
+	r.applyDuring(x, during)
+	return r.receive(x)
+}
+
+// send sends the request of an exchange in the background.
+func (r *run) send(x *exchange, broker int32) {
+	x.sent, x.done = time.Now(), make(chan struct{})
 	go func() {
-		defer close(done)
-		x.responses = r.daemons.fetch(broker, req)
-		x.took = time.Since(x.sent)
+		defer close(x.done)
+		x.responses = r.daemons.fetch(broker, x.request)
+		x.took = time.Since(x.sent) - x.writing
 	}()
-	if len(during) > 0 {
-		r.note("%s: a fetch begins to wait", rd.name)
-		time.Sleep(req.wait / 10)
-		for _, o := range during {
-			r.apply(o)
-		}
-		x.changed = time.Now()
+}
+
+func (r *run) applyDuring(x *exchange, during []op) {
+	if len(during) == 0 {
+		return
 	}
-	<-done
+	r.note("a fetch begins to wait")
+	time.Sleep(x.wait / 10)
+	for _, o := range during {
+		r.apply(o)
+	}
+	x.changed = time.Now()
+}
+
+// receive is the part of fetch from the response on.
+func (r *run) receive(x *exchange) (progress bool) {
+	<-x.done
+	rd, req := x.reader, x.request
 	for i, v := range r.judge(x) {
 		c, code := rd.cursors[req.partitions[i].partition], x.responses[i].code
 		switch {

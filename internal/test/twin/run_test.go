@@ -23,6 +23,7 @@ type run struct {
 	layout    *layout
 	logs      []*history // by real partition
 	readers   []*reader
+	workers   []*worker
 	reads     map[int32][]read // by virtual partition
 	gaps      map[gap]bool
 	lastID    uint64
@@ -47,7 +48,7 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 // play applies the operations to empty topics, and fails the test at the first difference.
 func (r *run) play(ops []op) {
 	r.reads, r.gaps = map[int32][]read{}, map[gap]bool{}
-	r.readers = newReaders(r.strict)
+	r.readers, r.workers = newReaders(r.strict), newWorkers()
 	r.noteLeaders()
 	for _, o := range ops {
 		r.apply(o)
@@ -69,6 +70,14 @@ func (r *run) apply(o op) {
 		for p := range r.logs {
 			r.write(int32(p), batch{producer: -1}, r.records(rng, 1+rng.IntN(20), 8, func() []byte { return []byte("hot") }))
 		}
+	case opProduceRun:
+		r.produceRun(rng, partition)
+	case opProduceHuge:
+		r.produceHuge(rng, partition)
+	case opFilter:
+		r.filter(rng, r.workers[o.reader%len(r.workers)], o.during)
+	case opCrowd:
+		r.crowd(rng, partition)
 	case opFlood:
 		for range r.cache/r.largeBatch + 4 {
 			r.write(partition, batch{producer: -1}, r.records(rng, 16, r.largeBatch/16, func() []byte { return someKey(rng, 100) }))
@@ -181,14 +190,14 @@ func (r *run) write(partition int32, b batch, records []record) {
 	for _, virtual := range slices.Sorted(maps.Keys(shares)) {
 		twinBase := send(twinName, virtual, virtual, shares[virtual])
 		for i, rec := range shares[virtual] {
-			e := entry{offset: rec.offset, twinOffset: twinBase + int64(i), digest: rec.digest(), producer: b.producer}
+			e := entry{offset: rec.offset, twinOffset: twinBase + int64(i), digest: rec.digest(), producer: b.producer, codec: b.attributes & attrCodec}
 			if rec.key != nil {
 				e.key = new(string(rec.key))
 			}
 			h.entries[virtual] = append(h.entries[virtual], e)
 		}
 	}
-	h.end += int64(len(records))
+	h.extend(len(records))
 	r.note("real partition %d: write [%d, %d) with producer %d to %v", partition, base, h.end, b.producer, slices.Sorted(maps.Keys(shares)))
 }
 
@@ -208,7 +217,7 @@ func (r *run) endTxn(partition int32, producer int64, commit bool) {
 	}
 	r.note("real partition %d: marker of producer %d at %d, commit=%t", partition, producer, h.end, commit)
 	delete(h.open, producer)
-	h.end++
+	h.extend(1)
 }
 
 func (r *run) deleteRecords(partition int32, offset int64) {

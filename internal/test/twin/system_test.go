@@ -1,6 +1,10 @@
 package twin
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // The topics and views of a run.
 const (
@@ -35,6 +39,7 @@ func retriable(code int16) bool {
 
 // client says who asks which daemon about which view.
 type client struct {
+	id        uint64
 	daemon    int
 	view      string
 	software  string // the name in ApiVersions; "": none, so the client gets no end markers
@@ -47,6 +52,11 @@ type request struct {
 	wait               time.Duration
 	minBytes, maxBytes int32
 	partitions         []requestPartition
+
+	// Only in the model:
+	optional bool             // partitions without records may be omitted, as in a fetch session
+	ranges   []keyrange.Range // the filter of a request for real partitions; nil: the request is for the view
+	writing  time.Duration    // how long the response takes to be written
 }
 
 type requestPartition struct {
@@ -62,6 +72,7 @@ type response struct {
 	high, stable, start int64
 	records             []byte
 	aborted             []abortedTxn
+	omitted             bool
 }
 
 type abortedTxn struct{ producer, first int64 }

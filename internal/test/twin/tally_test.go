@@ -61,9 +61,17 @@ const (
 	eventRecord     event = "records compared"
 	eventEnd        event = "ends told"
 	eventAdvanced   event = "advanced offsets checked"
+	eventCompressed event = "records that came compressed"
+	eventOmitted    event = "partitions omitted from a response"
+	eventFiltered   event = "records of key ranges compared"
+	eventProgress   event = "progress markers"
+	eventSpilled    event = "daemons that have used a spill file"
 )
 
-var events = []event{eventRecord, eventEnd, eventOutOfRange, eventLoss, eventNoLoss, eventFenced, eventTruncation, eventAdvanced}
+var events = []event{
+	eventRecord, eventEnd, eventOutOfRange, eventLoss, eventNoLoss, eventFenced, eventTruncation, eventAdvanced,
+	eventCompressed, eventOmitted, eventFiltered, eventProgress, eventSpilled,
+}
 
 // tally counts the operations, comparisons and allowances of one or more runs.
 type tally struct {
