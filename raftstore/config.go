@@ -53,7 +53,7 @@ type Config struct {
 	SnapshotThreshold uint64        // entries, default 20000
 	SnapshotBytes     uint64        // log bytes since the last snapshot that force one, default 256 MiB
 	TrailingLogs      uint64        // entries kept behind a snapshot, default 50000 (1024 for a single voter), fewer if they exceed SnapshotBytes
-	WriteBehind       time.Duration // how often the materialised copy is brought up to date, default 1 s
+	WriteBehind       time.Duration // shortest time between updates of the materialised copy, default 1 s; they also wait for the log to grow
 	QueueBytes        int           // bytes of commands waiting to be proposed before Propose refuses, default 8 MiB
 	ProposeTimeout    time.Duration // how long a command may wait for its commit before Handler.Failed reports an unknown outcome, default 5 s
 	StallTimeout      time.Duration // how long one write to the log may take before the disk counts as stalled, default 5 s

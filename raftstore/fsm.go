@@ -31,6 +31,9 @@ type fsm struct {
 
 	collectMu sync.Mutex // makes a collection and its job one step, so that jobs are in the order of collections
 	collected uint64     // index of the newest collection; guarded by collectMu
+
+	uncollectedBytes atomic.Uint64 // of the entries that the handler got since the newest collection began
+	uncollectedTicks atomic.Uint64 // intervals of Config.WriteBehind that have ended with such entries
 }
 
 // Apply implements raft.FSM.
@@ -64,6 +67,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		b.Refs = f.proposer.applied(e.Sequence)
 	}
 	f.handler.Apply(b)
+	f.uncollectedBytes.Add(uint64(len(l.Data))) // after Apply: a collection that resets the count has these commands
 	return nil
 }
 
@@ -80,6 +84,8 @@ func (f *fsm) collect() { f.collectInto(nil) }
 func (f *fsm) collectInto(v chan checkpoint) {
 	f.collectMu.Lock()
 	defer f.collectMu.Unlock()
+	f.uncollectedBytes.Store(0)
+	f.uncollectedTicks.Store(0)
 	index, changes := f.handler.Collect()
 	// A handler that has applied nothing since it was loaded may return 0.
 	index = max(index, f.collected)

@@ -8,23 +8,6 @@ import (
 	"go.uber.org/zap"
 )
 
-// writeBehind updates the materialised copy periodically. It blocks on the handler, so it has a goroutine of its own.
-func (s *Store) writeBehind() {
-	ticker := time.NewTicker(s.cfg.WriteBehind)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-s.stop:
-			return
-		case <-ticker.C:
-			// While a write is running, the changes wait for the next tick.
-			if !s.materials.busy() {
-				s.fsm.collect()
-			}
-		}
-	}
-}
-
 // runPeriodicChecks enforces timeouts, and bounds the size of the log.
 func (s *Store) runPeriodicChecks() {
 	watch := min(250*time.Millisecond, max(10*time.Millisecond, min(s.cfg.ProposeTimeout, s.cfg.StallTimeout)/10))

@@ -64,6 +64,20 @@ func (s *stateDB) inPlace() error {
 	return nil
 }
 
+// size returns the bytes of the file's pages, free ones included. It fails if the file is not in place.
+func (s *stateDB) size() (uint64, error) {
+	if err := s.inPlace(); err != nil {
+		return 0, err
+	}
+	return guardFaults(func() (n uint64, err error) {
+		err = s.db.View(func(tx *bbolt.Tx) error {
+			n = uint64(tx.Size())
+			return nil
+		})
+		return n, err
+	})
+}
+
 // position returns the position of the copy; the zero position if it was never written.
 func (s *stateDB) position() (position, error) {
 	return guardFaults(func() (p position, err error) {

@@ -71,7 +71,7 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.DurationVar(&c.Raft.SnapshotInterval, "raft-snapshot-interval", c.Raft.SnapshotInterval, "how often to check whether a snapshot is due, at least 5ms")
 	fs.Uint64Var(&c.Raft.SnapshotThreshold, "raft-snapshot-threshold", c.Raft.SnapshotThreshold, "log entries after which a snapshot is due")
 	fs.Uint64Var(&c.Raft.TrailingLogs, "raft-trailing-logs", c.Raft.TrailingLogs, "log entries kept after a snapshot; 0 selects the default (default 1024; in a cluster 50000, and at least 100)")
-	fs.DurationVar(&c.Raft.WriteBehind, "raft-write-behind", c.Raft.WriteBehind, "how often the on-disk copy of the state is updated, at least 1ms")
+	fs.DurationVar(&c.Raft.WriteBehind, "raft-write-behind", c.Raft.WriteBehind, "shortest time between updates of the on-disk copy of the state, at least 1ms")
 	fs.BoolVar(&c.LeaderHints, "leader-hints", c.LeaderHints, "allow Fetch above version 15 and rewrite the leader hints in its responses; reduces throughput")
 	fs.Var(setting.Word(&c.GroupAuthorization, gateway.RightsKafka, gateway.RightsLog, gateway.RightsOff), "group-authorization", "kafka enforces Kafka's ACLs on groups, log allows everything and logs what Kafka would deny, off checks nothing")
 	fs.DurationVar(&c.AuthorizationCache, "authorization-cache", c.AuthorizationCache, "how long a granted permission on a group is cached, at most 1h; 0 checks every request with Kafka")
