@@ -19,13 +19,18 @@ func (m *Machine) list(l *event.List) {
 	for _, t := range l.Types {
 		types[strings.ToLower(t)] = true
 	}
+	visit := l.Visit
+	if visit == nil {
+		visit = func(g event.ListedGroup) { r.Groups = append(r.Groups, g) }
+	}
 	for _, im := range m.image.Groups() {
-		if !wanted[m.stateOf(im)] {
+		state := m.stateOf(im)
+		if !wanted[state] {
 			continue
 		}
-		listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: m.stateOf(im).String()}
+		listed := event.ListedGroup{Group: im.Name, ProtocolType: m.protocolTypeOf(im), State: state.String()}
 		if markKind(&listed, im); len(types) == 0 || types[listed.Type] {
-			r.Groups = append(r.Groups, listed)
+			visit(listed)
 		}
 	}
 	slices.SortFunc(r.Groups, func(a, b event.ListedGroup) int { return strings.Compare(a.Group, b.Group) })

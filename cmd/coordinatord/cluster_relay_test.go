@@ -33,7 +33,7 @@ func everyDaemonServesEveryGroup(t *testing.T, c *testCluster) {
 		produce(t, d.Bootstrap, "orders", 10*i, 10*i+10)
 		require.Len(t, consumeGroup(t, d.Bootstrap, "g", "orders", 10), 10)
 	}
-	for _, path := range []string{"/v1/groups", "/v1/groups/g", "/v1/groups/g/key?topic=orders&key=k", "/v1/groups/none", "/v1/groups/g/key"} {
+	for _, path := range []string{"/v1/groups", "/v1/groups?limit=1", "/v1/groups/g", "/v1/groups/g/key?topic=orders&key=k", "/v1/groups/none", "/v1/groups/g/key"} {
 		lab.Await(t, func(a *lab.Attempt) { // requests get 503 during an election
 			status, body := c.node(1).get(path)
 			require.NotEqual(a, 503, status, body)

@@ -137,6 +137,8 @@ type List struct {
 	Req    ReqID
 	States []string
 	Types  []string
+	// Visit, unless nil, is called with each matching group, in no particular order, and the result has no groups.
+	Visit func(ListedGroup)
 }
 
 // DeleteGroups is a DeleteGroups request (key 42).

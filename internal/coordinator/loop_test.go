@@ -227,7 +227,7 @@ func TestCloseAnswersWhatWaits(t *testing.T) {
 		require.EqualValues(t, 16, get[*kmsg.JoinGroupResponse](t, join).ErrorCode)
 		require.EqualValues(t, 15, commitCode(t, w.commit("g", id, gen, 3)))
 		require.EqualValues(t, 15, get[*kmsg.HeartbeatResponse](t, w.send(&kmsg.HeartbeatRequest{Group: "g"}, 0)).ErrorCode)
-		_, err := w.loop.Groups(t.Context())
+		_, err := listGroups(t, w.loop)
 		require.ErrorIs(t, err, ErrClosed)
 		w.loop.Close() // twice is once
 	})
@@ -282,7 +282,7 @@ func TestViews(t *testing.T) {
 		w := newWorld(t).lead()
 		id, gen := w.member("g")
 		require.Zero(t, commitCode(t, w.commit("g", id, gen, 42)))
-		list, err := w.loop.Groups(t.Context())
+		list, err := listGroups(t, w.loop)
 		require.NoError(t, err)
 		require.Equal(t, []event.ListedGroup{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, list)
 		d, ok, err := w.loop.Group(t.Context(), "g")
@@ -302,9 +302,14 @@ func TestViews(t *testing.T) {
 		require.NoError(t, err)
 		require.False(t, ok)
 		w.loop.Resign(0)
-		_, err = w.loop.Groups(t.Context())
+		_, err = listGroups(t, w.loop)
 		require.ErrorIs(t, err, ErrNotLeading)
 		_, _, err = w.loop.Group(t.Context(), "g")
 		require.ErrorIs(t, err, ErrNotLeading)
 	})
+}
+
+func listGroups(t *testing.T, l *Loop) (list []event.ListedGroup, err error) {
+	err = l.EachGroup(t.Context(), func(g event.ListedGroup) { list = append(list, g) })
+	return list, err
 }

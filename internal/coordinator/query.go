@@ -21,21 +21,15 @@ type Description struct {
 	Offsets []event.FetchedTopic // by topic, then by partition; without topics that were deleted
 }
 
-// Groups lists all groups by name.
-func (l *Loop) Groups(ctx context.Context) ([]event.ListedGroup, error) {
-	out := new([]event.ListedGroup) // not a result of this function: the loop may write it after ctx has ended
-	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.List{Req: id} }, func(res event.Result) image.Code {
-		r := res.(event.ListResult)
-		*out = r.Groups
-		return r.Code
+// EachGroup calls visit with every group, in no particular order. visit runs on the loop, and may still run after an error was returned.
+func (l *Loop) EachGroup(ctx context.Context, visit func(event.ListedGroup)) error {
+	code, err := l.query(ctx, func(id event.ReqID) event.Event { return event.List{Req: id, Visit: visit} }, func(res event.Result) image.Code {
+		return res.(event.ListResult).Code
 	})
 	if err == nil && code != image.None {
 		err = ErrNotLeading
 	}
-	if err != nil {
-		return nil, err
-	}
-	return *out, nil
+	return err
 }
 
 // Group describes one group; ok is false when there is none.

@@ -153,7 +153,7 @@ func TestAFailedLoadKeepsTheOldState(t *testing.T) {
 		} {
 			require.Error(t, w.loop.Load(99, next), name)
 		}
-		list, err := w.loop.Groups(t.Context())
+		list, err := listGroups(t, w.loop)
 		require.NoError(t, err)
 		require.Len(t, list, 6)
 		require.NotEqualValues(t, 99, copyOf{}.collect(w.loop))

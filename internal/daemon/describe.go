@@ -19,21 +19,19 @@ import (
 // logEndTimeout bounds how long a group's description waits for log end offsets. Without them it shows no lag.
 const logEndTimeout = 3 * time.Second
 
-// Groups implements httpapi.Source.
-func (p *process) Groups(ctx context.Context) ([]httpapi.GroupSummary, error) {
+// EachGroup implements httpapi.Source.
+func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary)) error {
 	loop := p.loop.Load()
 	if loop == nil {
-		return nil, fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
+		return fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
-	groups, err := loop.Groups(ctx)
+	err := loop.EachGroup(ctx, func(g event.ListedGroup) {
+		visit(httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange})
+	})
 	if err != nil {
-		return nil, unavailable(err)
+		return unavailable(err)
 	}
-	out := make([]httpapi.GroupSummary, len(groups))
-	for i, g := range groups {
-		out[i] = httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
-	}
-	return out, nil
+	return nil
 }
 
 // Group implements httpapi.Source.

@@ -61,20 +61,6 @@ func (h *handlers) views(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, Views{list})
 }
 
-func (h *handlers) groups(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
-	defer cancel()
-	list, err := h.src.Groups(ctx)
-	if err != nil {
-		h.fail(w, r, err)
-		return
-	}
-	if list == nil {
-		list = []GroupSummary{}
-	}
-	write(w, http.StatusOK, Groups{list})
-}
-
 func (h *handlers) group(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
@@ -168,14 +154,25 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 }
 
 func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
-	if errors.Is(err, ErrUnavailable) && h.forward != nil {
-		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
-		defer cancel()
-		if status, body, err := h.forward(ctx, r.URL.RequestURI()); err == nil {
-			writeJSON(w, status, body)
-			return
-		}
+	if status, body, ok := h.forwardToLeader(r, err); ok {
+		writeJSON(w, status, body)
+		return
 	}
+	h.refuse(w, r, err)
+}
+
+// forwardToLeader forwards a request that has failed with err, if another daemon can serve it.
+func (h *handlers) forwardToLeader(r *http.Request, err error) (status int, body []byte, ok bool) {
+	if !errors.Is(err, ErrUnavailable) || h.forward == nil {
+		return 0, nil, false
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	status, body, err = h.forward(ctx, r.URL.RequestURI())
+	return status, body, err == nil
+}
+
+func (h *handlers) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		w.Header().Set("Retry-After", "1")
 		write(w, http.StatusServiceUnavailable, Problem{err.Error()})

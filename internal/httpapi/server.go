@@ -43,7 +43,8 @@ type Source interface {
 	Views() (views []View, ok bool)
 	// Reasons returns why the daemon is not ready; none if it is ready.
 	Reasons() []string
-	Groups(ctx context.Context) ([]GroupSummary, error)
+	// EachGroup calls visit with every group, in any order. visit must be quick, and may still run after an error was returned.
+	EachGroup(ctx context.Context, visit func(GroupSummary)) error
 	// Group returns ok false where there is no such group.
 	Group(ctx context.Context, name string) (g Group, ok bool, err error)
 	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.

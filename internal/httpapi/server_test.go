@@ -35,8 +35,9 @@ func (s *fakeSource) Views() ([]View, bool) {
 	return []View{{View: "orders.x8", ID: "i", Topic: "orders", Factor: 8, Partitions: 24, Serves: true, TopicPartitions: 3, Layout: "3x8"}}, s.err == nil
 }
 
-func (s *fakeSource) Groups(context.Context) ([]GroupSummary, error) {
-	return []GroupSummary{{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"}}, s.err
+func (s *fakeSource) EachGroup(_ context.Context, visit func(GroupSummary)) error {
+	visit(GroupSummary{Group: "g", State: "Stable", Type: "classic", ProtocolType: "consumer"})
+	return s.err
 }
 
 func (s *fakeSource) Group(_ context.Context, name string) (Group, bool, error) {

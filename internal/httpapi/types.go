@@ -68,6 +68,17 @@ type RefusedBatch struct {
 // Groups is the response to GET /v1/groups, by name.
 type Groups struct {
 	Groups []GroupSummary `json:"groups"`
+	Page   *GroupsPage    `json:"page,omitempty"` // absent: the request had no parameters
+}
+
+// GroupsPage is the place of a page among all groups.
+type GroupsPage struct {
+	Offset   int            `json:"offset"`             // matching groups before the page
+	Matching int            `json:"matching"`           // groups that pass the filters
+	Total    int            `json:"total"`              // all groups
+	States   map[string]int `json:"states"`             // all groups, by state
+	Next     string         `json:"next,omitempty"`     // cursor; absent on the last page
+	Previous string         `json:"previous,omitempty"` // cursor; absent on the first page
 }
 
 // GroupSummary is one group of the list.

@@ -198,22 +198,38 @@ describe("the page", () => {
     await sees("h1", "Not found");
   });
 
-  test("pages through thousands of groups, and describes only those on the screen", async () => {
-    await runClient("commit", "orders", "0", ...Array.from({ length: 3000 }, (_, i) => `tenant-${1000 + i}`));
+  test("pages through 100,000 groups, and loads only those on the screen", async () => {
+    await runClient("groups", "orders", "tenant-", "100000");
     const described = new Set();
+    /** @type {Promise<number>[]} */
+    const listed = [];
     page.on("request", (request) => request.url().includes("/tenant-") && described.add(request.url()));
+    page.on("response", (response) => /v1\/groups(\?|$)/.test(response.url()) && listed.push(response.json().then((body) => body.groups?.length ?? 0, () => 0)));
     await link("Groups").click();
-    await page.getByLabel("Filter groups").fill("TENANT");
-    await sees(".pager", "1–20 of 3,000");
+    await sees(".tiles", /Groups100,0\d\d/);
+    await sees(".choice", /Empty 100,0\d\d/);
+    const filter = page.getByLabel("Filter groups");
+    await filter.fill("TENANT");
+    await sees(".pager", "1–20 of 100,000");
     await link("Next").click();
-    await sees("tr", /tenant-1039.*orders/);
+    await sees("tr", /tenant-00039.*orders/);
     await page.reload();
-    await sees(".pager", "21–40 of 3,000");
+    await sees(".pager", "21–40 of 100,000");
     assert.equal(await page.locator("tbody tr").count(), 20);
     assert(described.size <= 40, `${described.size} groups were described`);
     if (!quick) await inspectPaused("thousands");
-    await page.getByLabel("Filter groups").fill("tenant-3999");
-    await sees("tr", /tenant-3999.*orders/);
+    await link("Previous").click();
+    await sees("tr", /tenant-00000.*orders/);
+    await filter.fill("tenant-9999");
+    await sees("tr", /tenant-99990.*orders/);
+    await page.keyboard.type("9"); // the field has kept its focus
+    await seesNo("tr", "tenant-99990");
+    await sees("tr", /tenant-99999.*orders/);
+    await page.keyboard.type("9");
+    await sees(".empty", "No groups match the filter");
+    assert.equal(Math.max(...await Promise.all(listed)), 20);
+    await page.goto(`${target.url}#groups?groups.page=bad!`);
+    await sees(".notice", "cursor is not one");
   });
 
   test("says when the daemon hangs or is dead, and recovers by itself", async () => {

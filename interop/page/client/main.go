@@ -2,6 +2,7 @@
 //
 //	client BOOTSTRAP topic NAME PARTITIONS             creates a topic, or grows it
 //	client BOOTSTRAP commit TOPIC OFFSET GROUP...      commits for each group, with the group's name as metadata
+//	client BOOTSTRAP groups TOPIC PREFIX COUNT         commits offset 0 for the groups PREFIX00000, PREFIX00001, ...
 //	client BOOTSTRAP produce TOPIC                     produces 100 records a second
 //	client BOOTSTRAP consume TOPIC GROUP NAME          is a plain consumer
 //	client BOOTSTRAP match REGEX GROUP                 subscribes by regex, with the consumer protocol
@@ -19,10 +20,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/worker"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func main() {
@@ -58,6 +61,8 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 		return createOrGrow(ctx, kadm.NewClient(client), topic, args[0])
 	case role == "commit" && len(args) > 1:
 		return commit(ctx, kadm.NewClient(client), topic, args[0], args[1:])
+	case role == "groups" && len(args) == 2:
+		return createGroups(brokers, topic, args[0], args[1])
 	case role == "produce":
 		produce(ctx, client, topic)
 		return nil
@@ -94,6 +99,40 @@ func commit(ctx context.Context, admin *kadm.Client, topic, offset string, group
 		err = errors.Join(err, <-results)
 	}
 	return err
+}
+
+// createGroups pipelines its commits, which a Kafka client does not, so that 100,000 groups take seconds. Any daemon accepts them.
+func createGroups(brokers []string, topic, prefix, count string) error {
+	n, err := strconv.Atoi(count)
+	if err != nil {
+		return err
+	}
+	conn, err := load.Dial(brokers[0])
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	const inFlight = 100
+	for from := 0; from < n; from += inFlight {
+		var sent []kmsg.Request
+		for i := from; i < min(from+inFlight, n); i++ {
+			req := load.CommitRequest(fmt.Sprintf("%s%05d", prefix, i), topic, 1, 0)
+			if err := conn.Send(req); err != nil {
+				return err
+			}
+			sent = append(sent, req)
+		}
+		for _, req := range sent {
+			resp, err := conn.Receive(req)
+			if err == nil {
+				err = load.CheckCommit(resp)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // commitRetrying outlasts the time until every broker knows a new topic.

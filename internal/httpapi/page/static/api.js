@@ -1,8 +1,8 @@
 // The JSON API. Paths are relative, so that the page also works below a path of a reverse proxy.
 
 /** @import { Pace, Resource } from "./poll.js" */
-/** @import { Cluster, Group, GroupSummary, Kafka, Key, Readiness, View } from "./types.js" */
-import { paces, watch } from "./poll.js";
+/** @import { Cluster, Group, GroupsPage, GroupSummary, Kafka, Key, Readiness, View } from "./types.js" */
+import { paces, watch, watchList } from "./poll.js";
 
 /** @returns {Resource<Readiness>} */
 export const readiness = () => watch("readyz", paces.health);
@@ -16,8 +16,8 @@ export const kafka = () => watch("v1/kafka", paces.health);
 /** @returns {Resource<{ views: View[] }>} */
 export const views = () => watch("v1/views", paces.list);
 
-/** @returns {Resource<{ groups: GroupSummary[] }>} */
-export const groups = () => watch("v1/groups", paces.list);
+/** @param {Record<string, string>} query @returns {Resource<{ groups: GroupSummary[], page: GroupsPage }>} */
+export const groups = (query) => watchList(`v1/groups?${new URLSearchParams(query)}`, paces.list);
 
 /** @param {string} name @param {Pace} pace @returns {Resource<Group>} */
 export const group = (name, pace) => watch(groupPath(name, "", {}), pace);

@@ -9,32 +9,47 @@ import { stuckTimes } from "./frontier.js";
 import { topicsOf } from "./group.js";
 import { paces } from "./poll.js";
 import { groupLink, param } from "./route.js";
-import { badge, card, choice, empty, filterField, heading, loaded, name, paged, stateBadge, table, tiles } from "./widgets.js";
+import { badge, card, choice, empty, filterField, heading, loaded, name, pager, stateBadge, table, tiles } from "./widgets.js";
 
-const phases = ["Stable", "Rebalancing", "Empty"];
+/** The states that each choice of the list stands for. */
+const phases = new Map([
+  ["Stable", ["Stable"]],
+  ["Rebalancing", ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]],
+  ["Empty", ["Empty"]],
+]);
+const pageSize = 20;
 const maxTopics = 3;
 
-/** @param {GroupSummary} group */
-const phaseOf = ({ state }) => (phases.includes(state) ? state : "Rebalancing");
+/** The daemon filters, counts and pages: it may have 100,000 groups. */
+function currentPage() {
+  const cursor = param("groups.page");
+  return api.groups({
+    limit: String(pageSize),
+    order: "active", // groups with members come first: a large cluster has many abandoned ones
+    contains: param("groups"),
+    state: phases.get(param("state"))?.join(",") ?? "",
+    cursor: /^\d+$/.test(cursor) ? "" : cursor, // a bookmark may have a page number
+  });
+}
 
 export function groupsScreen() {
   const views = api.views().data?.views;
-  return [heading("Groups"), ...loaded(api.groups(), ({ groups }) => {
-    /** @param {string} phase */
-    const inPhase = (phase) => groups.filter((group) => phaseOf(group) === phase);
-    // Groups with members come first: a large cluster has many abandoned ones.
-    const listed = param("state") ? inPhase(param("state")) : [...groups.filter((group) => group.state !== "Empty"), ...inPhase("Empty")];
-    const states = choice("groups", "state", [["", "All"], ...phases.map((phase) => [phase, `${phase} ${number(inPhase(phase).length)}`])]);
+  return [heading("Groups"), ...loaded(currentPage(), ({ groups, page }) => {
+    /** @param {string[]} states */
+    const count = (states) => states.reduce((sum, state) => sum + (page.states[state] ?? 0), 0);
+    const choices = choice("groups", "state", [["", "All"], ...[...phases].map(([phase, states]) => [phase, `${phase} ${number(count(states))}`])]);
     return [
       tiles([
-        ["Groups", number(groups.length), `${number(groups.length - inPhase("Empty").length)} with members`],
+        ["Groups", number(page.total), `${number(page.total - count(["Empty"]))} with members`],
         ["Views", number(views?.length), views && `${number(views.filter((view) => view.serves).length)} serving`],
         leaderTile(),
         kafkaTile(),
       ]),
-      groups.length === 0
+      page.total === 0
         ? card("All groups", false, firstSteps())
-        : card("All groups", [states, filterField("groups")], paged("groups", listed, (group) => group.group, groupTable)),
+        : card("All groups", [choices, filterField("groups")],
+          groups.length > 0 ? groupTable(groups) : empty(page.matching > 0 ? "No more groups." : param("groups") ? "No groups match the filter." : "No groups."),
+          pager("groups", { from: page.offset, to: page.offset + groups.length, count: page.matching, previous: page.previous, next: page.next })),
     ];
   })];
 }

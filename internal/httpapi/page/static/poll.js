@@ -75,6 +75,17 @@ export function watch(path, pace) {
   return entry;
 }
 
+/**
+ * Like watch, but after a change of the query it returns the old data until the response arrives. A filter field so keeps its focus.
+ * @param {string} path with a query @param {Pace} pace @returns {Resource<any>}
+ */
+export function watchList(path, pace) {
+  const prefix = path.slice(0, path.indexOf("?") + 1);
+  const [, old] = [...entries].find(([other]) => other.startsWith(prefix)) ?? [];
+  if (!entries.has(path)) entries.set(path, { pace, due: 0, wanted: true, data: old?.data, time: old?.time });
+  return watch(path, pace);
+}
+
 /** Ends a rendering: forgets the paths that were not watched since the last call. */
 export function sweep() {
   for (const [path, entry] of entries) {

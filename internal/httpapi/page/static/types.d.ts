@@ -9,6 +9,7 @@ export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
 export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; serves: boolean; problem?: string; warnings?: string[] }
 export interface GroupSummary { group: string; state: string; type: string; shared?: boolean }
+export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
 export interface Group {
   group: string;

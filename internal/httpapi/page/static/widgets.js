@@ -86,15 +86,22 @@ export function paged(list, items, text, render, size = 20) {
   const pages = Math.ceil(matches.length / size);
   const page = Math.min(pages, Math.max(1, parseInt(param(`${list}.page`)) || 1));
   const [from, to] = [(page - 1) * size, Math.min(page * size, matches.length)];
-  /** @param {string} label @param {number} target */
+  const [previous, next] = [page - 1, page + 1].map((target) => (target < 1 || target > pages ? undefined : String(target)));
+  return [render(matches.slice(from, to)), pager(list, { from, to, count: matches.length, previous, next })].flat();
+}
+
+/**
+ * The position in a list and the links to the neighboring pages, if there are any. previous and next are values of the list's page parameter.
+ * @param {string} list
+ * @param {{ from: number, to: number, count: number, previous?: string, next?: string }} page
+ */
+export function pager(list, { from, to, count, previous, next }) {
+  /** @param {string} label @param {string} [target] */
   const step = (label, target) => h("a.button", {
-    role: "link", ...(target < 1 || target > pages ? { "aria-disabled": "true" } : { href: linkWith({ [`${list}.page`]: String(target) }) }),
+    role: "link", ...(target ? { href: linkWith({ [`${list}.page`]: target }) } : { "aria-disabled": "true" }),
   }, label);
-  const position = h("span.muted", {}, `${number(from + 1)}–${number(to)} of ${number(matches.length)}`);
-  return [
-    render(matches.slice(from, to)),
-    pages > 1 && h("nav.pager", { "aria-label": `Pages of ${list}` }, position, step("Previous", page - 1), step("Next", page + 1)),
-  ].flat();
+  const position = h("span.muted", {}, `${to > from ? `${number(from + 1)}–${number(to)}` : "0"} of ${number(count)}`);
+  return Boolean(previous || next) && h("nav.pager", { "aria-label": `Pages of ${list}` }, position, step("Previous", previous), step("Next", next));
 }
 
 /** Links that set a parameter and return a list to its first page. @param {string} list @param {string} parameter @param {string[][]} options value and label */
