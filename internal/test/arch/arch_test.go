@@ -89,7 +89,7 @@ var allowed = map[string][]string{
 	"internal/test/twin":                {},
 	"internal/test/linear":              {},
 	"internal/test/crash":               {},
-	"internal/test/bench":               {"group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
+	"internal/test/bench":               {"internal/view", "group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
 	"internal/dev/oracle":               {},
 	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka"},
 	"internal/test/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "keyrange"},

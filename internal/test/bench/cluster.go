@@ -164,7 +164,7 @@ func (t *trio) commits(ctx context.Context) error {
 		sides = append(sides, s)
 	}
 	c := commitLoad{t.env, func() []load.Source { return load.CommitsOf(t.theirs, "commits", commitPartitions) }}
-	if err := c.warm(ctx, sides, 60); err != nil {
+	if err := c.warm(ctx, sides, t.kafka); err != nil {
 		return err
 	}
 	one, err := c.compare(ctx, sides[1:], load.Shape{InFlight: 1})

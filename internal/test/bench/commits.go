@@ -43,17 +43,6 @@ func (c commitLoad) run(ctx context.Context, s side, shape load.Shape, d time.Du
 	return res, err
 }
 
-// warm loads each side once. The first is Kafka, whose compiler needs so many seconds.
-func (c commitLoad) warm(ctx context.Context, sides []side, seconds int) error {
-	for _, s := range sides {
-		if _, err := c.run(ctx, s, load.Shape{InFlight: 16}, c.seconds(seconds)); err != nil {
-			return err
-		}
-		seconds = 2
-	}
-	return nil
-}
-
 // compare measures the sides in turns, and returns their figures by name.
 func (c commitLoad) compare(ctx context.Context, sides []side, shape load.Shape) (map[string]figures, error) {
 	of := map[string]figures{}
@@ -148,7 +137,7 @@ func commits(ctx context.Context, e *env) error {
 	c := commitLoad{e, func() []load.Source {
 		return load.Commits("bench", "commits", commitConns, commitGroups, commitPartitions)
 	}}
-	if err := c.warm(ctx, sides, 30); err != nil {
+	if err := c.warm(ctx, sides, e.cluster); err != nil {
 		return err
 	}
 	for _, target := range []struct {

@@ -21,23 +21,25 @@ import (
 
 // env is what the measurements share: one real broker, the daemon's binary, and the table.
 type env struct {
-	dir        string
-	bin        string
-	cluster    *realkafka.Cluster
-	kafka      string // the broker's address
-	pumped     string // the broker's second listener, whose advertised address is pumpAt
-	pumpAt     string
-	ports      *realkafka.Ports
-	authority  *testca.Authority
-	table      table
-	quick      bool
-	topics     int     // how many were made for speed
-	compressed float64 // bytes of the topic behind the view, as Kafka has it
-	closers    []func()
+	dir       string
+	bin       string
+	cluster   *realkafka.Cluster
+	kafka     string // the broker's address
+	pumped    string // the broker's second listener, whose advertised address is pumpAt
+	pumpAt    string
+	ports     *realkafka.Ports
+	authority *testca.Authority
+	table     table
+	quick     bool
+	topics    int // how many were made for speed
+	shrink    int // divides the topics, caches and durations of the rows of views
+
+	filledTopics map[topicShape]*filledTopic
+	closers      []func()
 }
 
-func newEnv(ctx context.Context, quick bool) (*env, error) {
-	e := &env{quick: quick}
+func newEnv(ctx context.Context, quick bool, shrink int) (*env, error) {
+	e := &env{quick: quick, shrink: shrink, filledTopics: map[topicShape]*filledTopic{}}
 	if err := e.open(ctx); err != nil {
 		e.close()
 		return nil, err
@@ -167,6 +169,8 @@ func (e *env) seconds(n int) time.Duration {
 	}
 	return time.Duration(n) * time.Second
 }
+
+func (e *env) shrunk(d time.Duration) time.Duration { return d / time.Duration(e.shrink) }
 
 func (e *env) rounds(n int) int {
 	if e.quick {

@@ -25,9 +25,14 @@ func main() {
 	only := flag.String("only", ".", "run the measurements whose name matches this regular expression")
 	quick := flag.Bool("quick", false, "short runs, to try the benchmark itself: the figures mean nothing")
 	out := flag.String("out", "", "also write the table to this file")
+	shrink := flag.Int("shrink", 1, "divide the topics, caches and durations of the rows of views by this, from 1 to 10")
 	flag.Parse()
+	if *shrink < 1 || *shrink > 10 {
+		fmt.Fprintln(os.Stderr, "bench: -shrink is a number from 1 to 10")
+		os.Exit(2)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	held, err := run(ctx, *only, *quick, *out)
+	held, err := run(ctx, *only, *quick, *shrink, *out)
 	stop()
 	switch {
 	case err != nil:
@@ -63,21 +68,32 @@ var measurements = []measurement{
 	{"members", manyMembers},
 	{"small-requests", smallRequests},
 	{"gateway", gateway},
-	{"views", views},
+	{"view-rate", viewRate},
+	{"view-cpu", viewCPU},
+	{"view-sent", viewSent},
+	{"view-speeds", viewSpeeds},
+	{"view-memory", viewMemory},
 	{"view-soak", viewSoak},
 	{"security", security},
 	{"restart", restart},
 	{"soak", soak},
-	{"consumer", consumerProtocol}, // last, as it leaves Kafka with over a thousand partitions
+	// These come last, as they leave Kafka with many partitions.
+	{"consumer", consumerProtocol},
+	{"large-groups", largeGroups},
+	{"view-tail", viewTail},
+	{"view-read", viewRead},
+	{"view-connections", viewConnections},
 }
 
 // alsoSelects has the measurements that a name selects beside its own.
 var alsoSelects = map[string][]string{
-	"commits":      {"disk", "cluster-commits", "range-commits", "range-join", "small-requests"},
-	"cluster":      {"cluster-commits", "cluster-kills"},
-	"gateway":      {"small-requests"},
-	"range-speed":  {"range-many"},
-	"range-decide": {"range-join"},
+	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
+	"view-conditions": {"view-memory", "view-read", "view-connections"},
+	"commits":         {"disk", "cluster-commits", "range-commits", "range-join", "small-requests"},
+	"cluster":         {"cluster-commits", "cluster-kills"},
+	"gateway":         {"small-requests"},
+	"range-speed":     {"range-many"},
+	"range-decide":    {"range-join"},
 }
 
 func selected(match *regexp.Regexp, name string) bool {
@@ -89,12 +105,12 @@ func selected(match *regexp.Regexp, name string) bool {
 	return match.MatchString(name)
 }
 
-func run(ctx context.Context, only string, quick bool, out string) (held bool, err error) {
+func run(ctx context.Context, only string, quick bool, shrink int, out string) (held bool, err error) {
 	match, err := regexp.Compile(only)
 	if err != nil {
 		return false, err
 	}
-	e, err := newEnv(ctx, quick)
+	e, err := newEnv(ctx, quick, shrink)
 	if err != nil {
 		return false, err
 	}

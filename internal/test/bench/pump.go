@@ -16,6 +16,11 @@ type pump struct {
 const pumpBuffer = 64 << 10
 
 func newPump(listen, to string) (*pump, error) {
+	return newWrappingPump(listen, to, func(c net.Conn) net.Conn { return c })
+}
+
+// newWrappingPump passes each accepted connection through wrap.
+func newWrappingPump(listen, to string, wrap func(net.Conn) net.Conn) (*pump, error) {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
 		return nil, err
@@ -27,7 +32,7 @@ func newPump(listen, to string) (*pump, error) {
 			if err != nil {
 				return
 			}
-			p.wg.Go(func() { relay(c, to) })
+			p.wg.Go(func() { relay(wrap(c), to) })
 		}
 	})
 	return p, nil

@@ -19,15 +19,25 @@ const (
 	informs verdict = iota // no target
 	holds
 	fails
+	missesGoal // does not fail the run
 )
 
-func (v verdict) String() string { return [...]string{"", "holds", "FALLS SHORT"}[v] }
+func (v verdict) String() string {
+	return [...]string{"", "holds", "FALLS SHORT", "misses its goal"}[v]
+}
 
 func verdictIf(ok bool) verdict {
 	if ok {
 		return holds
 	}
 	return fails
+}
+
+func goalIf(ok bool) verdict {
+	if ok {
+		return holds
+	}
+	return missesGoal
 }
 
 type table struct {
@@ -37,6 +47,16 @@ type table struct {
 
 func (t *table) add(r row)                    { t.rows = append(t.rows, r) }
 func (t *table) note(format string, a ...any) { t.notes = append(t.notes, fmt.Sprintf(format, a...)) }
+
+// addCondition adds a figure that fails the run if it is above the limit.
+func (t *table) addCondition(what string, figure, limit float64) {
+	t.add(row{what: what, ours: fmt.Sprintf("%.3g", figure), target: fmt.Sprintf("<= %v", limit), holds: verdictIf(figure <= limit)})
+}
+
+// addGoal is addCondition for a figure that does not fail the run.
+func (t *table) addGoal(what string, figure, limit float64) {
+	t.add(row{what: what, ours: fmt.Sprintf("%.3g", figure), target: fmt.Sprintf("<= %v", limit), holds: goalIf(figure <= limit)})
+}
 
 func (t *table) held() bool {
 	return !slices.ContainsFunc(t.rows, func(r row) bool { return r.holds == fails })

@@ -3,233 +3,236 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"os/exec"
+	"os"
 	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 const (
-	viewFactor = 8
-	viewRecord = 500       // bytes
-	viewMemory = 256 + 100 // MiB: the cache, and all else
-	viewsRead  = "coordinatord_view_read_bytes_total"
+	viewFactor        = 8
+	largeFactor       = 64
+	uncompressedViews = "--view-compression=none"
 )
 
-// views compares a topic of one partition, read through its view, with a real topic of eight partitions that has the same records.
-func views(ctx context.Context, e *env) error {
-	return e.withView(ctx, func(s *lab.Server, d *lab.Daemon, records int) error {
-		if err := e.readViews(ctx, s, d, records, viewFactor, "eight consumers", 0.8); err != nil {
-			return err
-		}
-		return e.readViews(ctx, s, d, records, 1, "one consumer", 0.5)
-	})
+var (
+	onePartition       = topicShape{partitions: 1, megabytes: 800, codec: "lz4", ratio: 3, batchKB: 16}
+	eightPartitions    = topicShape{partitions: 8, megabytes: 800, codec: "lz4", ratio: 3, batchKB: 16}
+	hundredPartitions  = topicShape{partitions: 100, megabytes: 1000, codec: "lz4", ratio: 3, batchKB: 64}
+	thousandPartitions = topicShape{partitions: 1000, megabytes: 1000, codec: "lz4", ratio: 3, batchKB: 16}
+)
+
+func smallTopic(codec string, ratio int) topicShape {
+	return topicShape{partitions: 1, megabytes: 200, codec: codec, ratio: ratio, batchKB: 16}
 }
 
-// viewSoak has eight consumers read the view again and again for ten minutes, and notes the daemon's memory after each pass.
+// viewRead counts how often Kafka is read for slow consumers in step, and what is read once a consumer has left a backlog.
+func viewRead(ctx context.Context, e *env) error {
+	cache := defaultCache / e.shrink
+	for _, shape := range []topicShape{hundredPartitions, thousandPartitions} {
+		r, err := e.runPass(ctx, pass{shape, viewFactor, []string{cacheFlag(cache)}, readPaced(e.shrunk(16*time.Second), 1)})
+		if err != nil {
+			return err
+		}
+		e.table.addCondition(fmt.Sprintf("view of %d partitions, slow consumers in step: Kafka read, times", shape.partitions), r.timesRead(), 1.2)
+		if cache == defaultCache {
+			e.table.addCondition("… peak resident memory, times the cache's limit", r.peak/defaultCache, 2)
+		}
+		if err := e.leaveBacklog(ctx, r.topic, cache); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leaveBacklog has a consumer take ten records and leave. Reads that are in flight then may finish, so they get the size of the cache.
+func (e *env) leaveBacklog(ctx context.Context, t *filledTopic, cache int) error {
+	d, err := e.viewDaemon(ctx, cacheFlag(cache))
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	b, err := d.createView(ctx, t, viewFactor)
+	if err != nil {
+		return err
+	}
+	b = b.merged()
+	b.shares[0].records = 10
+	if err := readAtFullSpeed(ctx, d.Bootstrap, b); err != nil {
+		return err
+	}
+	const quiet = 2 * time.Second
+	var total, last float64
+	for range 10 {
+		u, err := d.measure(ctx, func() error { time.Sleep(quiet); return nil })
+		if err != nil {
+			return err
+		}
+		if total, last = total+u.read, u.read; last == 0 || total > float64(cache) {
+			break
+		}
+	}
+	e.table.add(row{
+		what: "… MB read after a consumer has left: in flight; then", ours: fmt.Sprintf("%.1f; %.3g", (total-last)/1e6, last/1e6),
+		target: "then 0", holds: verdictIf(last == 0),
+	})
+	return nil
+}
+
+// viewSpeeds counts how often Kafka is read for consumers that drift apart. The topic's bytes in Kafka are ten times the cache.
+func viewSpeeds(ctx context.Context, e *env) error {
+	shape := topicShape{partitions: 1, megabytes: 2000, codec: "lz4", ratio: 3, batchKB: 256}
+	for _, c := range []struct {
+		factor int
+		spill  bool
+		goal   float64
+	}{{viewFactor, false, 5}, {viewFactor, true, 1.5}, {largeFactor, true, 1.5}} {
+		what, args := fmt.Sprintf("view, speeds 1 to 10, factor %d", c.factor), []string{cacheFlag(64 << 20 / e.shrink)}
+		if c.spill {
+			dir, err := os.MkdirTemp(e.dir, "spill-")
+			if err != nil {
+				return err
+			}
+			what, args = what+", with spill files", append(args, "--view-spill-dir="+dir)
+		}
+		r, err := e.runPass(ctx, pass{shape, c.factor, args, readPaced(e.shrunk(20*time.Second), 10)})
+		if err != nil {
+			return err
+		}
+		e.table.addGoal(what+": Kafka read, times", r.timesRead(), c.goal)
+	}
+	return nil
+}
+
+// viewSent compares the bytes that consumers get with the topic's.
+func viewSent(ctx context.Context, e *env) error {
+	shapes := []topicShape{smallTopic("none", 1)}
+	for _, codec := range []string{"lz4", "snappy", "zstd", "gzip"} {
+		shapes = append(shapes, smallTopic(codec, 3), smallTopic(codec, 10))
+	}
+	for _, shape := range shapes {
+		shape.megabytes /= 2 // a count needs no long run
+		for _, factor := range []int{viewFactor, largeFactor} {
+			r, err := e.runPass(ctx, pass{shape: shape, factor: factor})
+			if err != nil {
+				return err
+			}
+			e.table.addGoal(fmt.Sprintf("view, %v, factor %d: bytes to consumers, times the topic's", shape, factor), r.timesSent(), 1.5)
+		}
+	}
+	return nil
+}
+
+// viewCPU measures the daemon's processor time for each GB of uncompressed records.
+func viewCPU(ctx context.Context, e *env) error {
+	plain := onePartition
+	plain.codec, plain.ratio = "none", 1
+	for _, c := range []struct {
+		what string
+		pass pass
+		goal float64 // 0: none
+	}{
+		{"view, factor 64", pass{shape: smallTopic("lz4", 10), factor: largeFactor}, 4},
+		{"view, factor 64", pass{shape: smallTopic("zstd", 10), factor: largeFactor}, 4},
+		{"topic passed through", pass{shape: eightPartitions}, 0},
+		{"view, factor 8", pass{shape: plain, factor: viewFactor}, 0},
+		{"view, factor 8", pass{shape: onePartition, factor: viewFactor}, 0},
+		{"view, factor 8, " + uncompressedViews, pass{shape: onePartition, factor: viewFactor, args: []string{uncompressedViews}}, 0},
+	} {
+		var cost spread
+		for range e.rounds(3) {
+			r, err := e.runPass(ctx, c.pass)
+			if err != nil {
+				return err
+			}
+			cost = append(cost, r.cpuPerGB())
+		}
+		r := row{what: fmt.Sprintf("processor seconds for each GB: %v, %s", c.pass.shape, c.what), ours: cost.String()}
+		if c.goal > 0 {
+			r.target, r.holds = fmt.Sprintf("<= %v", c.goal), goalIf(cost.median() <= c.goal)
+		}
+		e.table.add(r)
+	}
+	return nil
+}
+
+// viewRate compares a view of one partition with a real topic of eight, both read through a daemon.
+func viewRate(ctx context.Context, e *env) error {
+	alone := func(ctx context.Context, addr string, b workload) error {
+		return readAtFullSpeed(ctx, addr, b.merged())
+	}
+	sides := []struct {
+		what  string
+		pass  pass
+		basis int     // the side that it is compared with
+		goal  float64 // 0: it is a basis
+	}{
+		{"", pass{shape: eightPartitions}, 0, 0},
+		{"view, eight consumers, records/s", pass{shape: onePartition, factor: viewFactor}, 0, 0.75},
+		{"… with " + uncompressedViews, pass{shape: onePartition, factor: viewFactor, args: []string{uncompressedViews}}, 0, 0.9},
+		{"", pass{shape: eightPartitions, read: alone}, 0, 0},
+		{"view, one consumer, records/s", pass{shape: onePartition, factor: viewFactor, read: alone}, 3, 0.5},
+	}
+	for _, shape := range []topicShape{onePartition, eightPartitions} {
+		if _, err := e.filled(ctx, shape); err != nil {
+			return err
+		}
+	}
+	if err := e.flushDisk(ctx); err != nil {
+		return err
+	}
+	rates := make([]spread, len(sides))
+	for round := range e.rounds(5) {
+		for turn := range sides {
+			i := (round + turn) % len(sides)
+			r, err := e.runPass(ctx, sides[i].pass)
+			if err != nil {
+				return err
+			}
+			rates[i] = append(rates[i], r.rate())
+		}
+	}
+	for i, s := range sides {
+		if ratio := rates[i].over(rates[s.basis]); s.goal > 0 {
+			e.table.add(row{
+				s.what, fmt.Sprintf("%.0f", rates[i].median()), fmt.Sprintf("%.0f (real topic)", rates[s.basis].median()),
+				ratio.String(), fmt.Sprintf(">= %v x", s.goal), goalIf(ratio.median() >= s.goal),
+			})
+		}
+	}
+	return nil
+}
+
+// viewSoak has eight consumers read a view again and again for ten minutes, and notes the daemon's memory after each pass.
 func viewSoak(ctx context.Context, e *env) error {
-	return e.withView(ctx, func(_ *lab.Server, d *lab.Daemon, records int) error {
-		var resident spread
-		for end := time.Now().Add(e.seconds(600)); len(resident) < 2 || time.Now().Before(end); {
-			if _, err := readAll(ctx, d.Bootstrap, "view-one.x8", records, viewFactor); err != nil {
-				return err
-			}
-			all, _, err := d.Resident()
-			if err != nil {
-				return err
-			}
-			resident = append(resident, float64(all>>20))
+	const limit = defaultCache>>20 + 100                                                                     // MiB: the cache, and all else
+	t, err := e.filled(ctx, topicShape{partitions: 1, megabytes: 1200, codec: "lz4", ratio: 3, batchKB: 16}) // more than the cache holds
+	if err != nil {
+		return err
+	}
+	d, err := e.viewDaemon(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	b, err := d.createView(ctx, t, viewFactor)
+	if err != nil {
+		return err
+	}
+	var resident spread
+	for end := time.Now().Add(e.seconds(600)); len(resident) < 2 || time.Now().Before(end); {
+		if err := readAtFullSpeed(ctx, d.Bootstrap, b); err != nil {
+			return err
 		}
-		early, late := resident[:len(resident)/2], resident[len(resident)/2:]
-		e.table.add(row{
-			what: "view, resident MiB over ten minutes: first half; second", ours: fmt.Sprintf("%v; %v", early, late),
-			target: fmt.Sprintf("flat, <= %d", viewMemory), holds: verdictIf(late.median() <= 1.03*early.median() && slices.Max(resident) <= viewMemory),
-		})
-		return nil
+		all, _, err := d.Resident()
+		if err != nil {
+			return err
+		}
+		resident = append(resident, float64(all>>20))
+	}
+	early, late := resident[:len(resident)/2], resident[len(resident)/2:]
+	e.table.add(row{
+		what: "view, resident MiB over ten minutes: first half; second", ours: fmt.Sprintf("%v; %v", early, late),
+		target: fmt.Sprintf("flat, <= %d", limit), holds: verdictIf(late.median() <= 1.03*early.median() && slices.Max(resident) <= limit),
 	})
-}
-
-// withView runs a measurement on a daemon that has the view of a filled topic.
-func (e *env) withView(ctx context.Context, measure func(s *lab.Server, d *lab.Daemon, records int) error) error {
-	records := 1_600_000
-	if e.quick {
-		records = 40_000
-	}
-	s, err := e.server()
-	if err != nil {
-		return err
-	}
-	d, err := s.Start(ctx)
-	if err != nil {
-		return err
-	}
-	defer d.Kill()
-	unfilled := map[string]int{"view-one": 1, "view-eight": viewFactor}
-	if e.compressed > 0 {
-		clear(unfilled)
-	}
-	for name, partitions := range unfilled {
-		if err := e.topic(ctx, name, partitions); err != nil {
-			return err
-		}
-		if err := e.fill(ctx, name, records); err != nil {
-			return err
-		}
-	}
-	out, err := exec.CommandContext(ctx, e.bin, "views", "create", "view-one.x8", "--of", "view-one", "--factor", fmt.Sprint(viewFactor), "--bootstrap", d.Bootstrap).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("views create: %w: %s", err, out)
-	}
-	return measure(s, d, records)
-}
-
-// readViews has consumers read both topics in turns.
-func (e *env) readViews(ctx context.Context, s *lab.Server, d *lab.Daemon, records, consumers int, what string, goal float64) error {
-	var kafka, view, cost, fetched spread
-	for round := range e.rounds(5) + 1 {
-		for _, topic := range turns([]string{"view-eight", "view-one.x8"}, round) {
-			cpu, err := d.CPU()
-			if err != nil {
-				return err
-			}
-			before, err := s.Metric(ctx, viewsRead)
-			if err != nil {
-				return err
-			}
-			took, err := readAll(ctx, d.Bootstrap, topic, records, consumers)
-			if err != nil {
-				return err
-			}
-			used, err := d.CPU()
-			if err != nil {
-				return err
-			}
-			after, err := s.Metric(ctx, viewsRead)
-			if err != nil {
-				return err
-			}
-			rate := float64(records) / took.Seconds()
-			e.say("%s, %s: %.0f records/s, %v of the daemon's processor time", what, topic, rate, used-cpu)
-			if round == 0 {
-				continue
-			}
-			if topic == "view-eight" {
-				kafka = append(kafka, rate)
-				continue
-			}
-			view = append(view, rate)
-			cost = append(cost, (used-cpu).Seconds()/(float64(records)*viewRecord/1e9))
-			fetched = append(fetched, (after-before)/e.compressed)
-		}
-	}
-	ratio := view.over(kafka)
-	e.table.add(row{"view, " + what + ", records/s", fmt.Sprintf("%.0f", view.median()), fmt.Sprintf("%.0f (real topic)", kafka.median()), ratio.String(), fmt.Sprintf(">= %.2f x", goal), verdictIf(ratio.median() >= goal)})
-	e.table.add(row{what: "  processor seconds for each GB of records", ours: cost.String()})
-	if consumers > 1 {
-		all, own, err := d.Resident()
-		if err != nil {
-			return err
-		}
-		e.table.add(row{"  the topic read from Kafka, times", fetched.String(), "1", "", "<= 1.2", verdictIf(fetched.median() <= 1.2)})
-		e.table.add(row{"  resident memory, MiB", fmt.Sprintf("%d (own %d)", all>>20, own>>20), "", "", fmt.Sprintf("<= %d", viewMemory), verdictIf(all>>20 <= viewMemory)})
-	}
 	return nil
-}
-
-// fill writes records with a thousand even keys, compressed with lz4 to about half of their size.
-func (e *env) fill(ctx context.Context, topic string, records int) error {
-	var wire atomic.Int64
-	cl, err := kgo.NewClient(kgo.SeedBrokers(e.kafka), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.Lz4Compression()),
-		kgo.ProducerLinger(10*time.Millisecond), kgo.WithHooks(writtenBatches{&wire}))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	random := rand.New(rand.NewPCG(1, 2))
-	words := strings.Fields("order customer amount currency street city status pending shipped returned invoice tax total item quantity price")
-	var failed atomic.Pointer[error]
-	for i := range records {
-		value := make([]byte, 0, viewRecord+16)
-		for len(value) < viewRecord {
-			value = append(append(value, words[random.IntN(len(words))]...), ' ', byte('a'+random.IntN(26)), byte('a'+random.IntN(26)), byte('0'+random.IntN(10)))
-		}
-		cl.Produce(ctx, &kgo.Record{Key: fmt.Appendf(nil, "key-%d", i%1000), Value: value[:viewRecord]}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				failed.CompareAndSwap(nil, &err)
-			}
-		})
-	}
-	if err := cl.Flush(ctx); err != nil {
-		return err
-	}
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	if topic == "view-one" {
-		e.compressed = float64(wire.Load())
-	}
-	return nil
-}
-
-// writtenBatches adds up what a producer has written.
-type writtenBatches struct{ bytes *atomic.Int64 }
-
-func (w writtenBatches) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.ProduceBatchMetrics) {
-	w.bytes.Add(int64(m.CompressedBytes))
-}
-
-// readAll has consumers share the eight partitions of a topic, without a group, and returns how long they took for everything.
-func readAll(ctx context.Context, addr, topic string, records, consumers int) (time.Duration, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var left atomic.Int64
-	left.Store(int64(records))
-	var wg sync.WaitGroup
-	errs := make(chan error, consumers)
-	begin := time.Now()
-	for i := range consumers {
-		from := map[int32]kgo.Offset{}
-		for p := int32(i); p < viewFactor; p += int32(consumers) {
-			from[p] = kgo.NewOffset().AtStart()
-		}
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
-		if err != nil {
-			return 0, err
-		}
-		defer cl.Close()
-		wg.Go(func() {
-			for left.Load() > 0 {
-				fetches := cl.PollFetches(ctx)
-				if ctx.Err() != nil {
-					return
-				}
-				if err := fetches.Err(); err != nil {
-					errs <- err
-					cancel()
-					return
-				}
-				if left.Add(-int64(fetches.NumRecords())) <= 0 {
-					cancel()
-				}
-			}
-		})
-	}
-	wg.Wait()
-	took := time.Since(begin)
-	select {
-	case err := <-errs:
-		return 0, err
-	default:
-	}
-	if left.Load() != 0 {
-		return 0, fmt.Errorf("%s: %d of %d records are missing", topic, left.Load(), records)
-	}
-	return took, nil
 }

@@ -82,6 +82,9 @@ func (b *Broker) Pause() error { return b.signal(syscall.SIGSTOP) }
 // Resume undoes Pause.
 func (b *Broker) Resume() error { return b.signal(syscall.SIGCONT) }
 
+// Pid is the process id of a broker that runs.
+func (b *Broker) Pid() int { return b.proc.Pid() }
+
 // Running says whether the process is there (paused counts).
 func (b *Broker) Running() bool {
 	if b.proc == nil {

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"sort"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/test/load"
+)
+
+const (
+	recordBytes = 500 // of a value
+	topicKeys   = 100_003
+)
+
+var codecs = map[string]kgo.CompressionCodec{
+	"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
+// topicShape describes the records of a topic. Measurements that name the same shape share the topic.
+type topicShape struct {
+	partitions int
+	megabytes  int    // of values, before env.shrink
+	codec      string // a key of codecs, or "none"
+	ratio      int    // of compression
+	batchKB    int    // uncompressed
+}
+
+func (s topicShape) String() string {
+	if s.codec == "none" {
+		return "uncompressed"
+	}
+	return fmt.Sprintf("%s %d:1", s.codec, s.ratio)
+}
+
+// filledTopic is a topic in Kafka. Every partition has the same keys at the same offsets.
+type filledTopic struct {
+	topicShape
+	name         string
+	perPartition int     // records
+	stored       float64 // bytes of its batches
+}
+
+func (t *filledTopic) records() int       { return t.partitions * t.perPartition }
+func (t *filledTopic) gigabytes() float64 { return float64(t.records()) * recordBytes / 1e9 }
+
+func appendKey(dst []byte, offset int) []byte { return fmt.Appendf(dst, "key-%d", offset%topicKeys) }
+
+// filled returns the topic of a shape, and writes it at the first call.
+func (e *env) filled(ctx context.Context, s topicShape) (*filledTopic, error) {
+	if t := e.filledTopics[s]; t != nil {
+		return t, nil
+	}
+	perBatch := s.batchKB * 1000 / recordBytes
+	batches := max(1, s.megabytes*1000/e.shrink/s.batchKB/s.partitions)
+	t := &filledTopic{topicShape: s, name: fmt.Sprintf("filled-%d", len(e.filledTopics)), perPartition: batches * perBatch}
+	m, err := newBatchMaker(s, perBatch)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.topic(ctx, t.name, s.partitions); err != nil {
+		return nil, err
+	}
+	conn, err := load.Dial(e.kafka)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	for i := range batches {
+		for p := range s.partitions {
+			batch := m.batch(i*perBatch, perBatch)
+			if err := produceBatch(ctx, conn, t.name, p, batch); err != nil {
+				return nil, err
+			}
+			t.stored += float64(len(batch))
+		}
+	}
+	e.say("%s: %d partitions, %v, %.0f MB of records, %.0f MB in Kafka", t.name, s.partitions, s, t.gigabytes()*1000, t.stored/1e6)
+	e.filledTopics[s] = t
+	return t, nil
+}
+
+// batchMaker encodes batches itself, so that their size does not depend on a producer's timing.
+type batchMaker struct {
+	compressor    kgo.Compressor // nil: none
+	random        *rand.ChaCha8
+	noise         int // random bytes at the start of each value
+	value         []byte
+	key, one, all []byte
+	compressed    bytes.Buffer
+}
+
+const valueText = "order customer amount currency street city status pending shipped returned invoice tax total item quantity price "
+
+// newBatchMaker finds the number of random bytes with which a batch has the shape's ratio.
+func newBatchMaker(s topicShape, perBatch int) (m *batchMaker, err error) {
+	m = &batchMaker{random: rand.NewChaCha8([32]byte{})}
+	if codec, ok := codecs[s.codec]; ok {
+		if m.compressor, err = kgo.DefaultCompressor(codec); err != nil {
+			return nil, err
+		}
+	}
+	setNoise := func(n int) { m.noise, m.value = n, []byte(strings.Repeat(valueText, 5)[:recordBytes]) }
+	setNoise(sort.Search(recordBytes, func(n int) bool {
+		setNoise(n)
+		return len(m.batch(0, perBatch))*s.ratio >= len(m.all)
+	}))
+	return m, nil
+}
+
+func (m *batchMaker) batch(offset, records int) []byte {
+	m.all = m.all[:0]
+	for i := range records {
+		_, _ = m.random.Read(m.value[:m.noise])
+		m.key = appendKey(m.key[:0], offset+i)
+		m.one = appendRecordBody(m.one[:0], i, m.key, m.value)
+		m.all = append(binary.AppendVarint(m.all, int64(len(m.one))), m.one...)
+	}
+	if m.compressor == nil {
+		return encodeBatch(m.all, records, kgo.CodecNone)
+	}
+	m.compressed.Reset()
+	payload, codec := m.compressor.Compress(&m.compressed, m.all)
+	return encodeBatch(payload, records, codec)
+}
+
+// appendRecordBody appends a record without its length.
+func appendRecordBody(dst []byte, offsetDelta int, key, value []byte) []byte {
+	dst = binary.AppendVarint(append(dst, 0, 0), int64(offsetDelta)) // after attributes and timestamp delta
+	dst = append(binary.AppendVarint(dst, int64(len(key))), key...)
+	dst = append(binary.AppendVarint(dst, int64(len(value))), value...)
+	return append(dst, 0) // no headers
+}
+
+func encodeBatch(payload []byte, records int, codec kgo.CompressionCodecType) []byte {
+	const lengthEnd, crcAt, crcEnd = 12, 17, 21
+	now := time.Now().UnixMilli()
+	b := (&kmsg.RecordBatch{
+		PartitionLeaderEpoch: -1, Magic: 2, Attributes: int16(codec), LastOffsetDelta: int32(records - 1), FirstTimestamp: now, MaxTimestamp: now,
+		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(records), Records: payload,
+	}).AppendTo(nil)
+	binary.BigEndian.PutUint32(b[lengthEnd-4:], uint32(len(b)-lengthEnd))
+	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
+}
+
+// produceBatch retries while the broker has yet to create the partition's log.
+func produceBatch(ctx context.Context, conn *load.Conn, topic string, partition int, batch []byte) error {
+	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(partition), Records: batch}},
+	}}}
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	for {
+		resp, err := conn.Request(req)
+		if err != nil {
+			return err
+		}
+		switch code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; {
+		case code == 0:
+			return nil
+		case code != kerr.NotLeaderForPartition.Code && code != kerr.UnknownTopicOrPartition.Code, pause(ctx) != nil:
+			return fmt.Errorf("cannot produce to %s-%d: %w", topic, partition, kerr.ErrorForCode(code))
+		}
+	}
+}
