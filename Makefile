@@ -101,11 +101,17 @@ ifneq ($(INTEROP),quick)
 endif
 
 .PHONY: interop-worker
-interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); Python's types
+interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
 	.venv/bin/mypy --cache-dir /dev/null --config-file examples/python/mypy.ini
 	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/drivers/python/transform.py
 	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestExactlyOnceOnKafka$(if $(filter quick,$(INTEROP)),/(joins|Python))' ./worker
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -parallel 6 -run 'TestFilteredFetchOnKafka' ./worker
+	$(if $(filter quick,$(INTEROP)),,$(MAKE) worker-releases)
+
+.PHONY: worker-releases
+worker-releases: ## kafka: workers of the last release against this daemon, and these workers against its daemon (part of a full make interop-worker)
+	COORDINATORD_KAFKA=1 $(GO) test -vet=off -count=1 -v -run TestOldAndNewReleases ./worker
 
 .PHONY: exactly-once
 exactly-once: KILLS = 200

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -119,6 +120,9 @@ func TestEverythingAtOnce(t *testing.T) {
 		counts[what]++
 		i := dice.IntN(len(alive))
 		p := alive[i]
+		if slices.ContainsFunc(p.Status().Ranges, func(r RangeStatus) bool { return r.Filtered }) {
+			counts["with a filter"]++
+		}
 		switch what {
 		case "begin":
 			begin()
