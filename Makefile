@@ -166,6 +166,10 @@ interop-flights: ## kafka: 336,776 real flights: three groups of three clients, 
 bench: ## kafka: the daemon beside a real Kafka, in one table (ROWS=commits: one part of it; it exits by its own rows)
 	$(GO) run ./internal/test/bench -out bench.txt $(if $(ROWS),-only '^$(ROWS)$$')
 
+.PHONY: bench-conditions
+bench-conditions: ## kafka: views at scale, judged by counts: bytes read from Kafka, connections to the broker, peak memory (a short form of make bench ROWS=views)
+	$(GO) run ./internal/test/bench -shrink 4 -only '^view-conditions$$'
+
 .PHONY: bench-go
 bench-go: ## everyday: Go benchmarks; compare two runs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count 6 ./keyrange ./assignment ./group/... ./protocol ./wire ./wire/krframe ./gateway ./raftstore ./internal/coordinator ./internal/kafka ./internal/fetch/split ./internal/cluster/relay | tee bench-go.txt
@@ -291,4 +295,5 @@ ci: ## everyday: what CI runs
 	$(MAKE) sim-selftest
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
+	$(MAKE) bench-conditions
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0

@@ -51,7 +51,7 @@ type measurement struct {
 
 var measurements = []measurement{
 	{"disk", disk},
-	{"commits", commits},
+	{"single-commits", commits},
 	{"transactions", transactions},
 	{"cluster-commits", withTrio((*trio).commits)},
 	{"cluster-kills", withTrio((*trio).kills)},
@@ -89,7 +89,7 @@ var measurements = []measurement{
 var alsoSelects = map[string][]string{
 	"views":           {"view-rate", "view-cpu", "view-sent", "view-speeds", "view-memory", "large-groups", "view-tail", "view-read", "view-connections"},
 	"view-conditions": {"view-memory", "view-read", "view-connections"},
-	"commits":         {"disk", "cluster-commits", "range-commits", "range-join", "small-requests"},
+	"commits":         {"disk", "single-commits", "cluster-commits", "range-commits", "range-join", "small-requests"},
 	"cluster":         {"cluster-commits", "cluster-kills"},
 	"gateway":         {"small-requests"},
 	"range-speed":     {"range-many"},
