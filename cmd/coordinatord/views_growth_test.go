@@ -236,7 +236,7 @@ func TestATopicGrowsUnderItsView(t *testing.T) {
 
 		require.Equal(t, fmt.Sprintf("%s has %d partitions.\n", name, size[1]*factor), s.must("update", name).stdout, "there is nothing to do")
 		require.Equal(t, id, s.awaitView(name, sized(int32(size[1]*factor))).ID)
-		require.Contains(t, s.must("describe", name).stdout, fmt.Sprintf("(layout %dx8,%dx8): %s", size[0], size[1], view.GrowthCost))
+		require.Contains(t, s.must("describe", name).stdout, fmt.Sprintf("at each step: %dx8,%dx8): %s", size[0], size[1], view.GrowthCost))
 		s.logged(`a view has grown with its topic: its partitions have uneven shares.*` + name)
 	}
 }
