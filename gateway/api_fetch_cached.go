@@ -37,6 +37,9 @@ type cachedFetch struct {
 	fromCache  *cache.Fetch
 	direct     []kmsg.FetchRequestTopic // for the broker
 	fromBroker *kmsg.FetchResponse      // nil if direct is empty
+
+	pieces [][]byte // of the encoded response
+	buffer []byte   // for the pieces that are not records; its length stays 0
 }
 
 // cachedPartition is the gateway's side of a cache.Part.
@@ -231,6 +234,7 @@ func (f *cachedFetch) release() {
 	clear(f.cached)
 	clear(f.topics)
 	clear(f.failed)
-	*f = cachedFetch{parts: f.parts[:0], cached: f.cached[:0], topics: f.topics, failed: f.failed}
+	clear(f.pieces)
+	*f = cachedFetch{parts: f.parts[:0], cached: f.cached[:0], topics: f.topics, failed: f.failed, pieces: f.pieces[:0], buffer: f.buffer}
 	cachedFetches.Put(f)
 }

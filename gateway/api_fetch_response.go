@@ -106,14 +106,15 @@ func (f *cachedFetch) merged() kmsg.Response {
 	return resp
 }
 
-// encode returns the response if the cache serves all partitions. It does not copy the records.
+// encode returns the response if the cache serves all partitions. It does not copy the records, and is valid until release.
 func (f *cachedFetch) encode() [][]byte {
 	const topicBytes, partitionBytes = 32, 48 // estimates
 	topics, partitions := 0, 0
 	for run := range f.topicRuns {
 		topics, partitions = topics+1, partitions+run.listed
 	}
-	e := fetchEncoder{version: f.req.Version, flexible: f.req.Version >= 12, b: make([]byte, 0, 16+topicBytes*topics+partitionBytes*partitions)}
+	f.buffer = slices.Grow(f.buffer, 16+topicBytes*topics+partitionBytes*partitions)
+	e := fetchEncoder{version: f.req.Version, flexible: f.req.Version >= 12, pieces: f.pieces, b: f.buffer}
 	if e.version >= 1 {
 		e.int32(0) // the throttle time
 	}
@@ -133,7 +134,9 @@ func (f *cachedFetch) encode() [][]byte {
 		e.tags()
 	}
 	e.tags()
-	return append(e.pieces, e.b)
+	e.pieces = append(e.pieces, e.b)
+	f.pieces = e.pieces
+	return f.pieces
 }
 
 // fetchEncoder writes a Fetch response of version 0 to 18 in pieces.

@@ -112,7 +112,8 @@ func TestSessionFollowsAModel(t *testing.T) {
 		require.Len(t, s.Partitions, len(model))
 		var front, back []entry
 		for i, p := range s.Partitions {
-			require.Equal(t, model[i], entry{name(p.Topic.Value().Name, p.Request.Partition), p.Request.FetchOffset})
+			got := entry{name(p.Topic.Value().Name, p.Request.Partition), p.Request.FetchOffset}
+			require.Equal(t, model[i], got)
 			records := rng.IntN(3) == 0
 			if p.Report(Result{Records: records}, time.Unix(1, 0)); records {
 				back = append(back, model[i])
