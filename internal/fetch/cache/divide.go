@@ -135,7 +135,7 @@ func (l *logCache) needed(ch *chunk, t *task) (segments []bucketSegment) {
 			first = s.next
 		}
 		due := l.dueIn(int(run.Bucket), first, ch.next, now)
-		if first < ch.next && (t.wanted[run.Bucket] || joining || due != never && due <= horizon) {
+		if first < ch.next && (joining || due != never && due <= horizon || t.wants(run.Bucket)) {
 			segments = append(segments, bucketSegment{run.Bucket, &segment{first: first, next: ch.next, epoch: ch.epoch, read: now}})
 		}
 	}

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"context"
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -245,12 +246,19 @@ func (l *logCache) noteRead(r *read, now time.Time) {
 
 // keepWaiting passes the parts that a read at the end of the log has brought no record on to the next read, without waking their fetches.
 func (l *logCache) keepWaiting(r *read, next int64, now time.Time) {
-	for part, w := range r.task.idle {
-		if w.fetch.released.Load() || w.hasRecords(r.chunks) {
-			continue
+	idle := r.task.idle
+	maps.DeleteFunc(idle, func(_ *Part, w idlePart) bool {
+		if !w.fetch.released.Load() && !w.hasRecords(r.chunks) {
+			return false
 		}
-		if t := l.load(w.bucket, next, now, now); t.awaitRecords(part, w) == 0 {
-			delete(r.task.idle, part)
-		}
+		notify(w.fetch.signal)
+		return true
+	})
+	if len(idle) == 0 {
+		return
+	}
+	if t := l.read(next, anyOffsets, now, now); t.code == 0 {
+		maps.Copy(idle, t.idle)
+		r.task.idle, t.idle = nil, idle // a new map for each record would be most of its cost
 	}
 }

@@ -144,7 +144,7 @@ func (p *Part) unpinLocked() {
 func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	bucket, offset := p.Bucket.Index, p.reached.offset
 	if offset >= l.bounds.end && !p.full {
-		t := l.load(bucket, offset, f.arrived, now)
+		t := l.read(offset, anyOffsets, f.arrived, now)
 		if offset > l.bounds.high {
 			return p.verify(t, f.signal) // only the leader knows whether that is out of range
 		}

@@ -21,7 +21,7 @@ type task struct {
 	repeatAfter time.Duration
 
 	// Of a read:
-	wanted map[int32]bool     // the buckets for which it was begun or joined
+	wanted map[int32]bool     // the buckets for which it was begun or joined, but for those of idle
 	idle   map[*Part]idlePart // parts at the end of the log; the key is only compared
 }
 
@@ -51,6 +51,16 @@ func (t *task) want(bucket int32) {
 		t.wanted = make(map[int32]bool)
 	}
 	t.wanted[bucket] = true
+}
+
+// wants reports whether a fetch or a search may be waiting for the records of a bucket.
+func (t *task) wants(bucket int32) bool {
+	for _, w := range t.idle {
+		if w.bucket == bucket {
+			return true
+		}
+	}
+	return t.wanted[bucket]
 }
 
 // await has a channel with a capacity of one signalled at the end of the task, or returns the task's error.
