@@ -4,7 +4,7 @@ package assignment
 type heap struct {
 	hold  []holder
 	full  bool    // the fullest on top
-	order []int32 // of holders
+	order []int32 // the holders, in heap order
 	pos   []int32 // where a holder is in order
 }
 

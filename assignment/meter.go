@@ -7,7 +7,7 @@ import (
 
 const (
 	slots    = 1 << 32
-	bins     = 64 // of Partition.Loads
+	bins     = 64 // the length of Partition.Loads
 	binSlots = slots / bins
 
 	// allLoad is the sum to which an input's loads are scaled. It leaves headroom for additions and still resolves single slots of ten

@@ -40,18 +40,18 @@ func (f *problem) plain() []bool {
 // plainProblem is the state for assigning partitions to plain members.
 type plainProblem struct {
 	*problem
-	taken []bool // by partition
+	taken []bool // by partition: it is assigned to a plain member
 	spare []int  // by topic: partitions that plain members may still take from range members
 	fair  []int  // by worker: whole partitions of its fair share, of all classes
-	got   []int  // by worker: partitions
+	got   []int  // by worker: the number of partitions assigned to it
 }
 
 // mixedClass is a class with both plain members and range workers.
 type mixedClass struct {
 	*class
-	plain []int32 // ascending
-	may   []int   // by plain: how many partitions it may have
-	got   []int   // by plain
+	plain []int32 // the plain members, ascending
+	may   []int   // by index of plain: how many partitions the member may have
+	got   []int   // by index of plain: how many partitions the member has
 }
 
 func (f *problem) plainOf(c *class) []int32 {
@@ -166,7 +166,7 @@ func (p *plainProblem) pick(m *mixedClass) {
 // candidates are the partitions of a mixed class that may be given to plain members.
 type candidates struct {
 	free   []int32
-	owners []int    // of each: how many workers hold something of it
+	owners []int    // for each candidate: how many workers hold a range of it
 	holds  []uint64 // by worker: the slots that it holds of the class
 }
 

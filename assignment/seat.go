@@ -8,7 +8,7 @@ import (
 // seat is a holding in a partition at its limit of owners. Its holder has other partitions too.
 type seat struct {
 	partition, holder int32
-	level             uint64 // of the holder
+	level             uint64 // the holder's level
 	load              uint64
 }
 

@@ -7,7 +7,7 @@ import (
 
 // sharing is a class without the partitions of plain members.
 type sharing struct {
-	numbers []int32 // of the partitions, indexes of Input.Partitions
+	numbers []int32 // the partitions, as indexes of Input.Partitions
 	parts   []linePartition
 	workers []int32 // the workers that may hold ranges of them, ascending
 	holds   []bool  // by worker: it holds a range now

@@ -222,7 +222,7 @@ func (s *Server) RestoreRights(data []byte) error {
 	return nil
 }
 
-// expiredState is the grant.state of a verdict from an earlier run, dated so that it counts as expired.
+// expiredState is the grant.state of a verdict from an earlier run, with a date that makes it expired.
 const expiredState = -int64(1<<61) << 1
 
 var errUnknownPermission = errors.New("unknown operation or resource type")

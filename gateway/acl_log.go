@@ -17,7 +17,7 @@ type denialLog struct {
 	mu     sync.Mutex
 	logged map[denial]struct{}
 	left   int       // how many more lines may be written in this period
-	end    time.Time // of the period
+	end    time.Time // when the period ends
 }
 
 type denial struct {

@@ -47,4 +47,4 @@ func AskAddresses(ctx context.Context, addr string, security Security) (encoded 
 }
 
 // ErrNoAddresses means that a port speaks Kafka's protocol, but its response to [AskAddresses] has no addresses.
-var ErrNoAddresses = errors.New("it is a Kafka broker, or a daemon of an older release")
+var ErrNoAddresses = errors.New("the server is a Kafka broker, or a daemon of an older release")

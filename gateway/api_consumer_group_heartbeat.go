@@ -47,7 +47,7 @@ type memberKey struct{ group, member string }
 // subscriber is a connection's state of one member's regex subscription.
 type subscriber struct {
 	regex   string           // "": none
-	list    *kafka.TopicList // in which matches were found
+	list    *kafka.TopicList // the topic list in which the matches were found
 	matches []*grant         // DESCRIBE on each matching topic
 	noted   topicregex.Note  // the last note that the coordinator has accepted
 	notedAt int64            // by the server's clock; 0: never

@@ -15,7 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewCreateTopics handles a CreateTopics request that declares a view, or uses the name of one. Its other topics go to Kafka first, so
+// viewCreateTopics handles a CreateTopics request that declares a view, or uses a view's name. Its other topics go to Kafka first, so
 // that a view can be declared together with its topic.
 func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, error) {
 	if u.srv.cfg.Views == nil {

@@ -32,7 +32,7 @@ type login struct {
 	expires   time.Time // when the session ends (KIP-368); zero: never
 
 	accepted   bool // the broker has accepted the client, and has agreed to no other exchange since
-	handshakes int  // in flight
+	handshakes int  // number of handshakes in flight
 }
 
 type loginState uint8

@@ -59,7 +59,7 @@ func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, tran
 	}
 }
 
-// commonFeatures returns the levels of features that every broker supports, in the first one's order.
+// commonFeatures returns the levels of features that every broker supports, in the first broker's order.
 func (d *Directory) commonFeatures(responses []*kmsg.ApiVersionsResponse, transactionCap int16) []kmsg.ApiVersionsResponseSupportedFeature {
 	var out []kmsg.ApiVersionsResponseSupportedFeature
 next:

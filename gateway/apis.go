@@ -45,7 +45,7 @@ type api struct {
 
 	share       bool // offered only while share groups are passed through
 	discovery   bool // clients send this after a lost connection, so the response must not name a dead daemon
-	brokerLocal bool // the request concerns the broker that it is sent to, so it must not go to a fallback broker
+	brokerLocal bool // the request is about the broker that receives it, so it must not go to a fallback broker
 	beforeLogin bool // a client may send the request before it has logged in
 }
 

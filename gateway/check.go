@@ -26,7 +26,7 @@ const checkTimeout = 5 * time.Second
 
 // Finding is one sentence of Check.
 type Finding struct {
-	OK   bool
+	OK   bool // false: the sentence reports a problem
 	Text string
 }
 
@@ -265,7 +265,7 @@ func roundTripVersions(conn net.Conn, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVe
 	_, err := io.ReadFull(conn, head[:])
 	switch {
 	case head[0] == recordAlert && head[1] == 3:
-		return nil, errors.New("it speaks TLS: the security protocol is SSL or SASL_SSL")
+		return nil, errors.New("the listener uses TLS: the security protocol is SSL or SASL_SSL")
 	case err != nil:
 		return nil, explainReadError(err)
 	}

@@ -23,7 +23,7 @@ func TestCheckSaysHowAnAddressFails(t *testing.T) {
 	}{
 		"closes":       {func(conn net.Conn) { conn.Read(make([]byte, 100)); conn.Close() }, "accepted and closed without a response"},
 		"is silent":    {func(net.Conn) {}, "there was no response within "},
-		"speaks TLS":   {func(conn net.Conn) { conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 70}); conn.(*bubble.Conn).CloseWrite() }, "it speaks TLS"},
+		"speaks TLS":   {func(conn net.Conn) { conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 70}); conn.(*bubble.Conn).CloseWrite() }, "the listener uses TLS"},
 		"is no Kafka":  {func(conn net.Conn) { conn.Write([]byte("SSH-2.0-OpenSSH_9.2p1\r\n")) }, "does not speak Kafka's protocol in plain text"},
 		"stops midway": {answerHalf, "accepted and closed without a response"},
 	} {

@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
-// clientTraits are the properties of a client library that the gateway adapts to. ADR 22 explains those that concern failover.
+// clientTraits are the properties of a client library that the gateway adapts to. ADR 22 explains the traits that affect failover.
 type clientTraits struct {
 	// marker is the kind of batch with which the client advances over offsets that hold no record for it.
 	marker cache.Marker

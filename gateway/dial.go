@@ -16,7 +16,7 @@ const (
 	maxBackoff = time.Second
 )
 
-var errCutOff = errors.New("this daemon is cut off from it")
+var errCutOff = errors.New("this daemon cannot reach the broker")
 
 // dials opens connections to brokers, with a backoff for each address that has failed: with thousands of clients behind a port, a broker
 // that is down must not cost each of them a timeout for each request.

@@ -102,7 +102,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	return &Directory{known: known, cfg: cfg}, nil
 }
 
-// Known returns the cached cluster metadata, for the other parts of the daemon.
+// Known returns the metadata cache, for the other parts of the daemon.
 func (d *Directory) Known() *kafka.Directory { return d.known }
 
 // Start begins to refresh the metadata, until ctx ends or Close is called. Call it once.

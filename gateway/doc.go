@@ -11,7 +11,7 @@
 //
 //   - ApiVersions: the broker's last known versions.
 //   - While another broker is up: that broker's response. It is the connection's fallback until the port's own broker can be dialled
-//     again, has the same Metadata, and rejects requests for a leader with Kafka's own errors. Requests that concern one broker
+//     again, has the same Metadata, and rejects requests for a leader with Kafka's own errors. Requests about one broker
 //     alone (its log directories, its configuration) close the connection.
 //   - While no broker is up: Metadata from the cache, if the request names topics and all of them are cached; for Produce, Fetch,
 //     ListOffsets and OffsetForLeaderEpoch, NOT_LEADER_OR_FOLLOWER on each partition; for transactions,

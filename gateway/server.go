@@ -110,7 +110,7 @@ type Server struct {
 	reached    map[string]time.Time // by broker address: the last successful dial after a lost login
 	redialling map[string]bool      // broker addresses with such a dial under way
 	stopping   bool
-	departing  time.Time      // since when; zero: it is not
+	departing  time.Time      // when the departure began; zero: the server is not departing
 	changed    chan struct{}  // closed and replaced when connections come and go while departing
 	done       sync.WaitGroup // accept loops and connections
 }

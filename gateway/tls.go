@@ -87,7 +87,7 @@ func (s *Server) rejectConn(stop context.Context, nc net.Conn, err error) {
 func encrypt(ctx context.Context, nc net.Conn, addr string, config *tls.Config) (net.Conn, error) {
 	c, err := kafka.HandshakeTLS(ctx, nc, addr, config)
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		err = errors.New("it does not speak TLS on this port: --kafka-security-protocol is that of another listener")
+		err = errors.New("the broker does not use TLS on this port: --kafka-security-protocol does not match the listener")
 	}
 	return c, err
 }

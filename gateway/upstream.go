@@ -22,7 +22,7 @@ const (
 var errLostLogin = errors.New("the broker closed the connection on which the client had logged in")
 
 // errFallbackBroker refuses a broker-local request while the connection leads to a fallback broker.
-var errFallbackBroker = errors.New("the port's broker cannot be reached, and the request concerns it alone")
+var errFallbackBroker = errors.New("the port's broker cannot be reached, and no other broker can serve the request")
 
 // errAcksZeroRejected ends the connection of an acks=0 producer, which has no other way to learn that records may be lost.
 var errAcksZeroRejected = errors.New("the broker closed the connection after a Produce with acks=0")
@@ -36,7 +36,7 @@ type upstream struct {
 	cert   certLogin
 
 	nc                 net.Conn // to the broker; nil: none. Replaced only while nothing is pending.
-	poll               pollFunc // of nc; may be nil
+	poll               pollFunc // polls nc; may be nil
 	rd                 *wire.Reader
 	wr                 *wire.Writer
 	fallback           bool      // nc leads to another broker than the port's; changes only while nothing is pending
@@ -51,7 +51,7 @@ type upstream struct {
 	corr        int32        // correlation id of the gateway's own last request
 
 	grants      map[permission]*grant // the client's cached permissions
-	topicNames  map[[16]byte]string   // of topics that the client has named by their ids
+	topicNames  map[[16]byte]string   // the names of topics that the client has named by their ids
 	openProbes  []pendingProbe        // probes in flight; guarded by mu
 	probeCount  atomic.Int32          // len(openProbes)
 	sent        uint64                // forwarded requests so far, except acks=0 Produce
@@ -72,7 +72,7 @@ type upstream struct {
 	idle         sync.Cond   // signalled when pending reaches 0, and by Close
 
 	mu     sync.Mutex
-	cancel context.CancelFunc // of the current dial or wait
+	cancel context.CancelFunc // cancels the current dial or wait
 	closed bool
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// Views changes the views of all daemons. Its errors wrap those of package view; after any other error the outcome is unknown.
+// Views changes the views of all daemons. Its errors wrap the errors of package view; after any other error the outcome is unknown.
 type Views interface {
 	// Create creates a view and assigns its id.
 	Create(ctx context.Context, v view.View) error

@@ -130,7 +130,7 @@ func (g *loadedGroup) revokeTickets() {
 	}
 }
 
-// proposeOffsetDelete parks an OffsetDelete until its record is committed. The codes are those of all its partitions; nil if none is
+// proposeOffsetDelete parks an OffsetDelete until its record is committed. codes has an entry for each partition; nil if none is
 // refused.
 func (m *Machine) proposeOffsetDelete(req event.ReqID, r *image.OffsetDelete, codes []image.Code) {
 	m.reign.Parked++

@@ -6,20 +6,20 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// The invariants of the volatile state; package image has those of the replicated state. Under the build tag invariants they are checked
+// The invariants of the volatile state; package image lists those of the replicated state. Under the build tag invariants they are checked
 // after every step, or every so many when the image is large. The tests of these packages check them always.
 //
-//	I5  A group is loaded only on the leader, and only if it has state beyond its image.
-//	I6  The members, by id and by instance, are one set; a classic group's leader is one of them, and its protocols are counted right.
-//	I7  A group is Empty without members; with members it may be Empty only until it prepares the first rebalance.
-//	I8  A classic group parks a JoinGroup only in PreparingRebalance or while a static member is being replaced, a SyncGroup only in
+//	I5  Loaded groups: a group is loaded only on the leader, and only if it has state beyond its image.
+//	I6  Member index: the members, by id and by instance, are one set; a classic group's leader is one of them, and its protocols are counted right.
+//	I7  Empty group: a group is Empty without members; with members it may be Empty only until it prepares the first rebalance.
+//	I8  Parked requests: a classic group parks a JoinGroup only in PreparingRebalance or while a static member is being replaced, a SyncGroup only in
 //	    CompletingRebalance; their counts are right.
-//	I9  In CompletingRebalance and Stable the generation is one that was committed: its number is not beyond the image's.
-//	I10 Requests and deadlines wait only while their group is busy, and a busy group has exactly one pending proposal.
-//	I11 Every member has a deadline, unless it is parked; a group that prepares a rebalance and is not busy has a deadline at which
+//	I9  Committed generation: in CompletingRebalance and Stable the generation is one that was committed: its number is not beyond the image's.
+//	I10 One proposal: requests and deadlines wait only while their group is busy, and a busy group has exactly one pending proposal.
+//	I11 Timers: every member has a deadline, unless it is parked; a group that prepares a rebalance and is not busy has a deadline at which
 //	    that ends.
-//	I12 Deadlines form a heap, and no deadline is ordered later than it is due.
-//	I18 In a consumer group no partition is assigned to, or being revoked by, two members.
+//	I12 Deadline heap: deadlines form a heap, and no deadline is ordered later than it is due.
+//	I18 Single owner: in a consumer group no partition is assigned to, or being revoked by, two members.
 
 // mustHold panics when an invariant is broken. A check reads the whole image, so a large one is not checked each time.
 func (m *Machine) mustHold() {
@@ -41,14 +41,14 @@ func (m *Machine) Check() error {
 	flights := make(map[*kind.Group]int)
 	m.reign.Flights.Each(func(f *kind.Flight) { flights[f.Group]++ })
 	if g := m.entered; g != nil && m.loaded[g.Name] != g {
-		return fmt.Errorf("I5: group %s was entered last, but is not loaded", g.Name)
+		return fmt.Errorf("invariant I5 (loaded groups): group %s was entered last, but is not loaded", g.Name)
 	}
 	if len(m.order) != len(m.loaded) {
-		return fmt.Errorf("I5: %d groups loaded in order, %d by name", len(m.order), len(m.loaded))
+		return fmt.Errorf("invariant I5 (loaded groups): the list has %d loaded groups and the map has %d", len(m.order), len(m.loaded))
 	}
 	for i, g := range m.order {
 		if m.loaded[g.Name] != g || g.place != i || g.Image != m.image.Group(g.Name) {
-			return fmt.Errorf("I5: group %q at %d", g.Name, i)
+			return fmt.Errorf("invariant I5 (loaded groups): group %q at index %d is indexed wrongly", g.Name, i)
 		}
 		if err := m.checkLoaded(g, flights[&g.Group]); err != nil {
 			return fmt.Errorf("group %q: %w", g.Name, err)
@@ -60,13 +60,13 @@ func (m *Machine) Check() error {
 func (m *Machine) checkLoaded(g *loadedGroup, flights int) error {
 	switch {
 	case !m.leading || g.idle():
-		return fmt.Errorf("I5: leading=%t, state %s", m.leading, g.State)
+		return fmt.Errorf("invariant I5 (loaded groups): the group must not be loaded: leading=%t, state %s", m.leading, g.State)
 	case !g.outdated() && (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
-		return fmt.Errorf("I9: generation %d in %s", g.Generation, g.State)
+		return fmt.Errorf("invariant I9 (committed generation): generation %d in state %s is not committed", g.Generation, g.State)
 	case flights > 1 || g.Busy != (flights == 1):
-		return fmt.Errorf("I10: busy=%t with %d pending proposals", g.Busy, flights)
+		return fmt.Errorf("invariant I10 (one proposal): busy=%t with %d pending proposals", g.Busy, flights)
 	case !g.Busy && len(g.Queue)+len(g.Overdue) > 0:
-		return fmt.Errorf("I10: %d requests and %d deadlines wait for nothing", len(g.Queue), len(g.Overdue))
+		return fmt.Errorf("invariant I10 (one proposal): %d requests and %d deadlines wait although the group is not busy", len(g.Queue), len(g.Overdue))
 	}
 	return g.Kind.Check()
 }

@@ -16,7 +16,7 @@ import (
 // loadedGroup is the leader's volatile state of a group.
 type loadedGroup struct {
 	kind.Group
-	id        kindID    // of the loaded kind
+	id        kindID    // identifies the loaded kind
 	successor kind.Kind // prepares a conversion to a range group; nil if there is none
 	place     int       // index in Machine.order
 }

@@ -68,7 +68,7 @@ func costOf(below, above mark, hi uint32) product {
 	return multiply(uint64(above.offset-below.offset), uint64(hi)-uint64(above.lo)+1)
 }
 
-// capMany does what Cap does, with a heap of the pairs.
+// capMany is Cap with a heap of the pairs.
 func (f *Frontier) capMany(limit int) {
 	c := capper{steps: f.steps, left: len(f.steps), prev: make([]int, len(f.steps)), next: make([]int, len(f.steps))}
 	c.pairs = make([]pair, 0, len(f.steps))
@@ -97,8 +97,8 @@ func (f *Frontier) capMany(limit int) {
 // capper merges steps in a doubly linked list.
 type capper struct {
 	steps      []mark
-	prev, next []int // by step index; next is gone for a step that was merged into its predecessor
-	left       int
+	prev, next []int  // by step index; next is gone for a step that was merged into its predecessor
+	left       int    // the number of remaining steps
 	pairs      []pair // a heap, which may contain stale pairs
 }
 

@@ -11,7 +11,7 @@ import (
 var ErrEncoding = errors.New("keyrange: bad encoding")
 
 // DecodeFrontier reads a frontier of at most limit steps from the beginning of b, and returns it and the bytes after it. It
-// accepts only what Append writes, and allocates no more than 8 times the bytes that it is given.
+// accepts only the encoding that Append writes, and allocates no more than 8 times the bytes that it is given.
 func DecodeFrontier(b []byte, limit int) (Frontier, []byte, error) {
 	r := reader{rest: b}
 	r.version()
@@ -41,7 +41,7 @@ func DecodeFrontier(b []byte, limit int) (Frontier, []byte, error) {
 }
 
 // DecodeOwnership reads an ownership of at most limit steps, free ones included, from the beginning of b, and returns it and
-// the bytes after it. It accepts only what Append writes, and allocates no more than 8 times the bytes that it is given.
+// the bytes after it. It accepts only the encoding that Append writes, and allocates no more than 8 times the bytes that it is given.
 func DecodeOwnership(b []byte, limit int) (Ownership, []byte, error) {
 	r := reader{rest: b}
 	r.version()

@@ -5,7 +5,7 @@ import "encoding/binary"
 // formatVersion is the first byte of both encodings.
 const formatVersion = 1
 
-// Both encodings begin with the version byte. What follows are varints of the least length, as in protocol buffers;
+// Both encodings begin with the version byte. The rest consists of varints of the least length, as in protocol buffers;
 // "signed" ones are zigzag. Each step but the first begins with the distance from the start of the step before, at least 1.
 //
 //	frontier:  version, number of steps, steps of {distance, signed offset, signed leader epoch}

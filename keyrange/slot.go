@@ -11,7 +11,7 @@ import (
 const HashID = 1
 
 // Hash returns the hash of a record: XXH64 with seed 0 over the raw bytes of its key. A nil key is Kafka's null key, which
-// promises no order: its record is spread by its offset, hashed as 8 bytes big-endian. An empty key that is not nil is a key
+// guarantees no order: its record is spread by its offset, hashed as 8 bytes big-endian. An empty key that is not nil is a key
 // as any other. The high half is the slot; the low half is free for a choice inside the worker.
 func Hash(key []byte, offset int64) uint64 {
 	if key != nil {

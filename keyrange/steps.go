@@ -29,7 +29,7 @@ func reach[S step[S]](steps []S, i int) Range {
 	return r
 }
 
-// edit replaces the value of each slot in r by what change says, and tells whether any slot has changed. The change must
+// edit replaces the value of each slot in r with the result of change, and reports whether any slot has changed. The change must
 // keep a step's start. It allocates only if there are more steps than there ever were.
 func edit[S step[S]](steps []S, r Range, change func(S) S) ([]S, bool) {
 	if r.Empty() {

@@ -20,7 +20,7 @@ type CommitRange struct {
 // SlotLoad reports a slot that takes much of its worker's time.
 type SlotLoad struct {
 	Slot     uint32
-	PerMille uint16 // of the worker's time since its last report, 0 to 1000
+	PerMille uint16 // thousandths of the worker's time since its last report, 0 to 1000
 }
 
 // Reset is the offset reset policy: where to start a partition for which the group has no committed offset.

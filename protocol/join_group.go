@@ -54,7 +54,7 @@ func newJoinGroup(msg *kmsg.JoinGroupRequest, client image.Client, freshID strin
 	return &joinGroup{version: msg.Version, ev: ev}
 }
 
-// assignedTopics returns the topics that the coordinator itself will assign: those of a range member, and of each member of a range group or
+// assignedTopics returns the topics that the coordinator itself will assign: the subscription of a range member, and of each member of a range group or
 // consumer group. In a classic group the leader assigns, and the coordinator ignores subscriptions.
 func (j *joinGroup) assignedTopics() []string {
 	if j.ev.Subscription == nil || j.ev.Range == nil && !j.inRangeGroup {

@@ -10,7 +10,7 @@ import (
 // request. Kafka has no such limits.
 const (
 	maxGroups     = 100_000   // in DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch
-	maxPartitions = 1_000_000 // in ConsumerGroupHeartbeat and in OffsetFetch, over all groups; a topic counts as one more
+	maxPartitions = 1_000_000 // in ConsumerGroupHeartbeat and in OffsetFetch, over all groups; each topic adds one to the count
 )
 
 // checkLimits rejects a request that exceeds these limits.

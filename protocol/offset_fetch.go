@@ -146,7 +146,7 @@ func (f *offsetFetch) resolveNames(known Lookup) {
 	for i := range f.ev.Groups {
 		g := &f.ev.Groups[i]
 		for j := range g.Topics {
-			topic, _ := known.ByName(g.Topics[j].Topic) // the zero id for one that is not known
+			topic, _ := known.ByName(g.Topics[j].Topic) // the zero id for an unknown topic
 			g.IDs = append(g.IDs, topic.ID)
 		}
 	}

@@ -15,7 +15,7 @@ type Lookup interface {
 	ByID(id image.TopicID) (Topic, bool)
 }
 
-// DeletedLookup is a [Lookup] that also knows of deletions. With a plain Lookup no topic counts as deleted.
+// DeletedLookup is a [Lookup] that also knows of deletions. With a plain Lookup no topic is treated as deleted.
 type DeletedLookup interface {
 	Lookup
 	// Deleted reports whether Kafka has deleted the topic with this id. Groups may still keep offsets for it.

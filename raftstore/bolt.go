@@ -47,7 +47,7 @@ func openBolt(path string, opts *bbolt.Options, buckets ...[]byte) (*bbolt.DB, e
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("raftstore: %s cannot be created: %w", path, err)
+		return nil, fmt.Errorf("raftstore: cannot create %s: %w", path, err)
 	}
 	db, err := guardFaults(func() (*bbolt.DB, error) { return bbolt.Open(path, 0o640, opts) })
 	if err != nil {
@@ -64,9 +64,9 @@ func openError(path string, err error) error {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("%w: another program holds %s", ErrInUse, path)
 	case errors.As(err, &pathErr), errors.As(err, &errno):
-		return fmt.Errorf("raftstore: %s cannot be opened: %w", path, err)
+		return fmt.Errorf("raftstore: cannot open %s: %w", path, err)
 	}
-	return fmt.Errorf("%w: %s cannot be opened: %w", ErrDamaged, path, err)
+	return fmt.Errorf("%w: cannot open %s: %w", ErrDamaged, path, err)
 }
 
 func createBolt(path string, opts *bbolt.Options, buckets [][]byte) error {

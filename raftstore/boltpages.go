@@ -18,14 +18,14 @@ const (
 	branchPage  = 1
 	leafPage    = 2
 
-	bucketFlag = 1  // of an element of a leaf: its value is a bucket
+	bucketFlag = 1  // set on a leaf element whose value is a bucket
 	bucketHead = 16 // its root, or 0 and then a leaf of its own; and its sequence
 )
 
 // boltPages visits the pages of a database that are in use, and finds the damage that bbolt would panic on.
 type boltPages struct {
 	file  *os.File
-	size  int    // of a page in bytes
+	size  int    // the page size in bytes
 	seen  []bool // by page id
 	pages [][]byte
 }

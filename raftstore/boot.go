@@ -26,7 +26,7 @@ type files struct {
 func openFiles(cfg *Config, p *poison) (f *files, damage, err error) {
 	f = &files{dir: shardDir(cfg.Dir, cfg.Shard)}
 	if err := mkdirSynced(f.dir); err != nil {
-		return nil, nil, fmt.Errorf("raftstore: %s cannot be created: %w", f.dir, err)
+		return nil, nil, fmt.Errorf("raftstore: cannot create %s: %w", f.dir, err)
 	}
 	crashpoint("shard-created")
 	defer func() {
@@ -161,7 +161,7 @@ func (f *files) newestSnapshot() (*raft.SnapshotMeta, position, error) {
 	for {
 		list, err := f.snapshots.List()
 		if err != nil {
-			return nil, position{}, fmt.Errorf("raftstore: the snapshots in %s cannot be listed: %w", f.dir, err)
+			return nil, position{}, fmt.Errorf("raftstore: cannot list the snapshots in %s: %w", f.dir, err)
 		}
 		if len(list) == 0 {
 			return nil, position{}, nil
@@ -198,7 +198,7 @@ func (f *files) checkLog(cfg *Config, newest *raft.SnapshotMeta, base, first, la
 	if pos != nil && pos.index >= first && pos.index <= last && first > 0 {
 		var l raft.Log
 		if err := f.log.GetLog(pos.index, &l); err != nil {
-			return fmt.Errorf("%w: entry %d of the log in %s cannot be read: %w", ErrDamaged, pos.index, f.dir, err)
+			return fmt.Errorf("%w: cannot read entry %d of the log in %s: %w", ErrDamaged, pos.index, f.dir, err)
 		}
 		if l.Term != pos.term {
 			return fmt.Errorf("%w: the log and the copy of the state in %s have diverged (entry %d has term %d and term %d)",
@@ -214,7 +214,7 @@ func (f *files) loadCopy(h Handler, pos position) error {
 		return struct{}{}, f.state.db.View(func(tx *bbolt.Tx) error { return h.Load(pos.index, values(tx)) })
 	})
 	if err != nil {
-		return fmt.Errorf("raftstore: the materialised copy in %s cannot be loaded: %w", f.dir, err)
+		return fmt.Errorf("raftstore: cannot load the materialised copy in %s: %w", f.dir, err)
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (f *files) replaceState(cfg *Config, damage error) error {
 		f.state = nil
 	}
 	if err := os.Rename(path, path+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("raftstore: the damaged %s cannot be renamed: %w", path, err)
+		return fmt.Errorf("raftstore: cannot rename the damaged %s: %w", path, err)
 	}
 	crashpoint("state-set-aside")
 	var err error

@@ -231,7 +231,7 @@ func TestBootRefuses(t *testing.T) {
 			harm: func(t *testing.T, f *filled) {
 				change(t, f.path("log.db"), func(b []byte) []byte { return bytes.Repeat([]byte{7}, len(b)) })
 			},
-			says: []string{"log.db", "cannot be opened"},
+			says: []string{"log.db", "cannot open"},
 		},
 		"a log whose pages are gone": {
 			harm: func(t *testing.T, f *filled) { change(t, f.path("log.db"), zeroPages) },
@@ -330,7 +330,7 @@ func TestUnknownEnvelopeStopsTheNode(t *testing.T) {
 	f.Apply(&raft.Log{Index: 8, Term: 1, Data: encodeEnvelope(1, 1, 1, []byte("a=1"))})
 	f.Apply(&raft.Log{Index: 9, Term: 1, Data: []byte{2, 0, 0}})
 	require.Len(t, fatal, 1)
-	require.EqualError(t, fatal[0], "raftstore: entry 9 of the log cannot be applied, and this node must not go on without it: "+
+	require.EqualError(t, fatal[0], "raftstore: cannot apply entry 9 of the log, and this node must not go on without it: "+
 		"raftstore: an entry of the log has a format that this version does not know: format 2, and this version knows 1")
 
 	f.Apply(&raft.Log{Index: 10, Term: 1, Data: encodeEnvelope(1, 1, 2, []byte("b=1"))})

@@ -56,7 +56,7 @@ type Config struct {
 	WriteBehind       time.Duration // shortest time between updates of the materialised copy, default 1 s; they also wait for the log to grow
 	QueueBytes        int           // bytes of commands waiting to be proposed before Propose refuses, default 8 MiB
 	ProposeTimeout    time.Duration // how long a command may wait for its commit before Handler.Failed reports an unknown outcome, default 5 s
-	StallTimeout      time.Duration // how long one write to the log may take before the disk counts as stalled, default 5 s
+	StallTimeout      time.Duration // how long one write to the log may take before the disk is considered stalled, default 5 s
 
 	// Fatal is called when a write or sync has failed, which leaves the file's contents unknown, and when a committed entry cannot be
 	// read, since it must not be skipped. It must not return in production; the default logs and exits with status 1. If it does return,

@@ -24,7 +24,7 @@ type confirmer struct {
 	waiting []func(error)
 	closed  bool
 	sent    map[uint64]time.Time // by node: when its newest acknowledged request was sent
-	term    uint64               // of the requests in sent
+	term    uint64               // the term of the requests in sent
 	changed chan struct{}        // capacity 1: sent has changed
 }
 

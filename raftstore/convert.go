@@ -11,13 +11,13 @@ import (
 
 // Converted is the result of ConvertLog.
 type Converted struct {
-	From    string `json:"from"`
-	To      string `json:"to"`
-	Entries uint64 `json:"entries"` // that were copied
+	From    string `json:"from"`    // the log store before the conversion
+	To      string `json:"to"`      // the log store after it
+	Entries uint64 `json:"entries"` // the number of copied entries
 }
 
 // ConvertLog moves the log of a stopped node's directory to another log store, and needs disk space for both meanwhile. The directory
-// switches atomically, so it is usable after any interruption; a second call removes the leftover files. Errors are those of Open, and
+// switches atomically, so it is usable after any interruption; a second call removes the leftover files. It returns the errors of Open, and
 // ErrNoDataDirectory.
 func ConvertLog(dir, to string) (*Converted, error) {
 	if err := CheckLogStore(to); err != nil {
@@ -99,7 +99,7 @@ func copyEntries(source, target raft.LogStore) (uint64, error) {
 		for size := 0; size < maxBatchBytes && i <= last; i++ {
 			entry := new(raft.Log)
 			if err := source.GetLog(i, entry); err != nil {
-				return 0, fmt.Errorf("entry %d cannot be read: %w", i, err)
+				return 0, fmt.Errorf("cannot read entry %d: %w", i, err)
 			}
 			batch, size = append(batch, entry), size+entryOverhead+len(entry.Data)
 		}

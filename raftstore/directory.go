@@ -62,7 +62,7 @@ func ClosedPorts(dir string) bool {
 	return err != nil || id.ClosedPorts
 }
 
-// Used reports whether a node has begun to keep its state in dir. A directory that cannot be read counts as used.
+// Used reports whether a node has begun to keep its state in dir. A directory that cannot be read is reported as used.
 func Used(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, metaFile))
 	return !errors.Is(err, fs.ErrNotExist)
@@ -79,7 +79,7 @@ type directory struct {
 // cfg.LogStore.
 func openDirectory(cfg *Config) (*directory, error) {
 	if err := mkdirSynced(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("raftstore: the data directory %s cannot be created: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("raftstore: cannot create the data directory %s: %w", cfg.Dir, err)
 	}
 	crashpoint("directory-created")
 	d := &directory{path: cfg.Dir}
@@ -176,7 +176,7 @@ func (d *directory) checkMark(shard uint32) error {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %s has been in use, but %s is missing; put it back, or begin with another directory", ErrDamaged, d.path, path)
 		} else if err != nil {
-			return fmt.Errorf("raftstore: %s cannot be accessed: %w", path, err)
+			return fmt.Errorf("raftstore: cannot access %s: %w", path, err)
 		}
 	}
 	return nil
@@ -190,11 +190,11 @@ func (d *directory) write() error {
 	}
 	path := filepath.Join(d.path, metaFile)
 	if err := writeSynced(path+".new", append(b, '\n')); err != nil {
-		return fmt.Errorf("raftstore: %s cannot be written: %w", path, err)
+		return fmt.Errorf("raftstore: cannot write %s: %w", path, err)
 	}
 	crashpoint("meta-written")
 	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("raftstore: %s cannot be replaced: %w", path, err)
+		return fmt.Errorf("raftstore: cannot replace %s: %w", path, err)
 	}
 	crashpoint("meta-renamed")
 	return syncDir(d.path)
@@ -235,12 +235,12 @@ func readIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, metaFile)
 	f, err := os.Open(path)
 	if err != nil {
-		return Identity{}, fmt.Errorf("raftstore: %s cannot be read: %w", path, err)
+		return Identity{}, fmt.Errorf("raftstore: cannot read %s: %w", path, err)
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxIdentity+1))
 	if err != nil {
-		return Identity{}, fmt.Errorf("raftstore: %s cannot be read: %w", path, err)
+		return Identity{}, fmt.Errorf("raftstore: cannot read %s: %w", path, err)
 	}
 	var id Identity
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -265,14 +265,14 @@ func lockDirectory(dir string, how int) (*os.File, error) {
 	}
 	f, err := os.OpenFile(path, flags, 0o640)
 	if err != nil {
-		return nil, fmt.Errorf("raftstore: %s cannot be opened: %w", path, err)
+		return nil, fmt.Errorf("raftstore: cannot open %s: %w", path, err)
 	}
 	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("%w: another process holds %s", ErrInUse, path)
 		}
-		return nil, fmt.Errorf("raftstore: %s cannot be locked: %w", path, err)
+		return nil, fmt.Errorf("raftstore: cannot lock %s: %w", path, err)
 	}
 	return f, nil
 }
@@ -294,7 +294,7 @@ func mkdirSynced(path string) error {
 	st, err := os.Stat(path)
 	if err == nil {
 		if !st.IsDir() {
-			return errors.New("it is not a directory")
+			return errors.New("the path is not a directory")
 		}
 		return nil
 	}

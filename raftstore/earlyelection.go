@@ -23,7 +23,7 @@ const (
 // watchedLayer reports the ids of nodes whose inbound connections close.
 type watchedLayer struct {
 	raft.StreamLayer
-	gone chan uint64
+	gone chan uint64 // receives the node ids
 }
 
 func newWatchedLayer(l raft.StreamLayer) *watchedLayer {

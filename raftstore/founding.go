@@ -15,13 +15,13 @@ var ErrOtherCensus = errors.New("raftstore: the nodes of the cluster were told d
 // running voter lists this directory among the founders, the directories that took part in the bootstrap.
 type Founding struct {
 	NodeID      uint64
-	Incarnation string // of this directory
+	Incarnation string // this directory's unique id
 	Peers       []Peer // the initial voters, ascending by id
 }
 
 // Standing is a node's bootstrap status, which it reports to nodes with an empty directory.
 type Standing struct {
-	Incarnation string            `json:"incarnation"`
+	Incarnation string            `json:"incarnation"`        // its directory's unique id
 	Empty       bool              `json:"empty"`              // it has no Raft configuration yet
 	Voteless    bool              `json:"voteless,omitempty"` // it has no vote
 	Founders    map[uint64]string `json:"founders,omitempty"` // the incarnations of the initial voters when it became one of them

@@ -32,7 +32,7 @@ func checkFreeSpace(dir string) (err error) {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		return fmt.Errorf("%w: a start needs %d MiB, and %s", ErrNoRoom, minFreeBytes>>20, freeSpace(dir))
 	}
-	return fmt.Errorf("raftstore: %s cannot be written: %w", path, err)
+	return fmt.Errorf("raftstore: cannot write %s: %w", path, err)
 }
 
 // writeZeros is for file systems without fallocate.

@@ -51,7 +51,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	e, err := decodeEnvelope(l.Data)
 	if err != nil {
 		// Going on would let this node's state differ from the others' for ever.
-		f.stuck = f.poison.fail(fmt.Errorf("raftstore: entry %d of the log cannot be applied, and this node must not go on without it: %w", l.Index, err))
+		f.stuck = f.poison.fail(fmt.Errorf("raftstore: cannot apply entry %d of the log, and this node must not go on without it: %w", l.Index, err))
 		return f.stuck
 	}
 	f.positions.applied(l.Index, l.Term)
@@ -183,7 +183,7 @@ var errOvertaken = errors.New("raftstore: a newer snapshot was installed while t
 // fsmSnapshot is raft.FSMSnapshot: it streams a read transaction of the materialised copy.
 type fsmSnapshot struct {
 	checkpoint chan checkpoint
-	kept       *atomic.Uint64
+	kept       *atomic.Uint64 // points to the fsm's index of the newest snapshot
 	once       sync.Once
 	v          checkpoint
 }

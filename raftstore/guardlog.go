@@ -59,7 +59,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 	err := g.closableLog.StoreLogs(logs)
 	g.began.Store(nil)
 	if err != nil {
-		return g.poison.fail(fmt.Errorf("raftstore: the log cannot be written (%s): %w", freeSpace(g.dir), err))
+		return g.poison.fail(fmt.Errorf("raftstore: cannot write the log (%s): %w", freeSpace(g.dir), err))
 	}
 	size := 0
 	for _, l := range logs {
@@ -78,7 +78,7 @@ func (g *guardedLog) DeleteRange(lo, hi uint64) error {
 		return errPoisoned
 	}
 	if err := g.closableLog.DeleteRange(lo, hi); err != nil {
-		return g.poison.fail(fmt.Errorf("raftstore: the log cannot be truncated: %w", err))
+		return g.poison.fail(fmt.Errorf("raftstore: cannot truncate the log: %w", err))
 	}
 	crashpoint("log-truncated")
 	return nil

@@ -7,7 +7,7 @@ type Ref = uint64
 type Batch struct {
 	Index    uint64
 	Commands [][]byte // in the order proposed; they may be kept, and must not be changed
-	Refs     []Ref    // of this process's own commands, parallel to Commands; nil when another process or an earlier run proposed the batch
+	Refs     []Ref    // references to this process's own commands, parallel to Commands; nil when another process or an earlier run proposed the batch
 }
 
 // Change is one value of the materialised copy: Value nil deletes the key. The store owns both once handed over.

@@ -13,7 +13,7 @@ import (
 // entries at one index and term, and neither ever notices. Here only the main loop changes Raft's state.
 type heartbeats struct {
 	raft     *atomic.Pointer[raft.Raft]
-	header   raft.RPCHeader // of the responses
+	header   raft.RPCHeader // the header of the responses
 	consumer chan<- raft.RPC
 	contact  chan raft.RPC // capacity 1: an acknowledged heartbeat that the main loop has yet to see
 	stop     <-chan struct{}

@@ -30,7 +30,7 @@ type materialiser struct {
 	state    *stateDB
 	poison   *poison
 	observer Observer
-	index    atomic.Uint64 // of the newest commit
+	index    atomic.Uint64 // the log index of the copy's newest commit
 
 	mu      sync.Mutex
 	pending []job
@@ -125,7 +125,7 @@ func (m *materialiser) write(j *job) error {
 	}
 	start, n := time.Now(), len(j.changes)
 	if err := m.state.write(j.pos, j.changes, j.replace); err != nil {
-		return m.poison.fail(fmt.Errorf("raftstore: the materialised copy cannot be written: %w", err))
+		return m.poison.fail(fmt.Errorf("raftstore: cannot write the materialised copy: %w", err))
 	}
 	crashpoint("state-committed")
 	m.index.Store(j.pos.index)

@@ -19,7 +19,7 @@ import (
 type overlappedLog struct {
 	raft.LogStore
 	leads  func() bool
-	writes chan []*raft.Log // to the goroutine of run
+	writes chan []*raft.Log // carries entries to the goroutine of run
 
 	// unsynced is the first index of the write under way, or of the one that failed; 0: none. It is changed under mu.
 	unsynced atomic.Uint64

@@ -59,7 +59,7 @@ func (p *position) configuration() (c raft.Configuration, err error) {
 	defer func() {
 		// The library panics on bytes that are not a configuration.
 		if r := recover(); r != nil {
-			err = fmt.Errorf("%w: its configuration cannot be read: %v", errPosition, r)
+			err = fmt.Errorf("%w: cannot read its configuration: %v", errPosition, r)
 		}
 	}()
 	return raft.DecodeConfiguration(p.conf), nil

@@ -59,7 +59,7 @@ type proposer struct {
 	queued   int      // bytes of commands in queue
 	inFlight []*batch
 	sequence uint64
-	delay    commitDelay // of a single voter only
+	delay    commitDelay // used only by a single voter
 	scratch  struct {    // the next batch is built here, and is sent as a copy of the right size
 		buf  []byte
 		refs []Ref

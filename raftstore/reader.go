@@ -38,7 +38,7 @@ type SnapshotInfo struct {
 type LogEntry struct {
 	Index, Term uint64
 	Type        string    // "command", "configuration", or another of Raft's entry types
-	Envelope    *Envelope // of a command
+	Envelope    *Envelope // set for an entry of type command
 }
 
 // ReaderOption changes how OpenReader works.
@@ -105,7 +105,7 @@ func (r *Reader) openCopy() error {
 	path := filepath.Join(r.dir, "state.db")
 	db, err := readBolt(path)
 	if err != nil {
-		return fmt.Errorf("raftstore: %s cannot be opened: %w", path, err)
+		return fmt.Errorf("raftstore: cannot open %s: %w", path, err)
 	}
 	pos, err := (&stateDB{db: db}).position()
 	if err != nil {
@@ -147,7 +147,7 @@ func (r *Reader) snapshotPath(id string) string {
 func (r *Reader) listSnapshots() ([]SnapshotInfo, error) {
 	found, err := listSnapshotMetas(filepath.Join(r.dir, "snapshots"))
 	if err != nil {
-		return nil, fmt.Errorf("raftstore: the snapshots in %s cannot be listed: %w", r.dir, err)
+		return nil, fmt.Errorf("raftstore: cannot list the snapshots in %s: %w", r.dir, err)
 	}
 	list := make([]SnapshotInfo, 0, len(found))
 	for _, m := range found {
@@ -210,7 +210,7 @@ func each(next func() (key, value []byte, ok bool, err error), f func(key, value
 // committed. A directory in use has ErrInUse here.
 func (r *Reader) Entries(f func(LogEntry) error) (err error) {
 	if r.inUse {
-		return fmt.Errorf("%w: its log cannot be read", ErrInUse)
+		return fmt.Errorf("%w: cannot read its log", ErrInUse)
 	}
 	log, done, err := r.openLog()
 	if err != nil {
@@ -268,7 +268,7 @@ func logEntry(l *raft.Log) (LogEntry, error) {
 	return e, nil
 }
 
-// openLog opens the log for reading. raft-wal repairs what it opens, so it is given a copy.
+// openLog opens the log for reading. raft-wal repairs the files that it opens, so it is given a copy.
 func (r *Reader) openLog() (raft.LogStore, func() error, error) {
 	path := logPath(r.dir, r.id.LogStore)
 	if r.id.LogStore == LogStoreSegments {
@@ -295,7 +295,7 @@ func (r *Reader) openLog() (raft.LogStore, func() error, error) {
 	}
 	db, err := readBolt(path)
 	if err != nil {
-		return nil, nil, fmt.Errorf("raftstore: %s cannot be opened: %w", path, err)
+		return nil, nil, fmt.Errorf("raftstore: cannot open %s: %w", path, err)
 	}
 	l := &boltLog{db: db}
 	if _, err := guardFaults(func() (struct{}, error) { return struct{}{}, l.readBounds() }); err != nil {

@@ -91,7 +91,7 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	for i := b.pos.index + 1; i <= last; i++ {
 		var l raft.Log
 		if err := f.log.GetLog(i, &l); err != nil {
-			return nil, fmt.Errorf("%w: entry %d of the log in %s cannot be read: %w", ErrDamaged, i, f.dir, err)
+			return nil, fmt.Errorf("%w: cannot read entry %d of the log in %s: %w", ErrDamaged, i, f.dir, err)
 		}
 		entryTerm = l.Term
 		if l.Type == raft.LogConfiguration {

@@ -28,7 +28,7 @@ func openSegmentLog(dir string, readOnly bool, log *zap.Logger) (*segmentLog, er
 	case errors.Is(err, seglog.ErrDamaged):
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	case err != nil:
-		return nil, fmt.Errorf("raftstore: the log in %s cannot be opened: %w", dir, err)
+		return nil, fmt.Errorf("raftstore: cannot open the log in %s: %w", dir, err)
 	case l.Torn() > 0:
 		log.Warn("an unfinished write at the end of the log was dropped, as is usual after a power loss", zap.String("directory", dir), zap.Int("bytes", l.Torn()))
 	}

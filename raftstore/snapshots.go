@@ -34,11 +34,11 @@ type snapshots struct {
 
 func openSnapshots(dir string, log hclog.Logger) (*snapshots, error) {
 	if err := removeUnfinished(filepath.Join(dir, "snapshots")); err != nil {
-		return nil, fmt.Errorf("raftstore: unfinished snapshots in %s cannot be removed: %w", dir, err)
+		return nil, fmt.Errorf("raftstore: cannot remove unfinished snapshots in %s: %w", dir, err)
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retainedSnapshots, log)
 	if err != nil {
-		return nil, fmt.Errorf("raftstore: the snapshots in %s cannot be opened: %w", dir, err)
+		return nil, fmt.Errorf("raftstore: cannot open the snapshots in %s: %w", dir, err)
 	}
 	return &snapshots{FileSnapshotStore: files, hidden: map[string]bool{}}, nil
 }

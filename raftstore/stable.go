@@ -49,7 +49,7 @@ func (s *boltStable) Set(key, val []byte) error {
 	}
 	err := s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, val) })
 	if err != nil {
-		return s.poison.fail(fmt.Errorf("raftstore: Raft's term or vote cannot be written: %w", err))
+		return s.poison.fail(fmt.Errorf("raftstore: cannot write Raft's term or vote: %w", err))
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func openState(path string) (*stateDB, error) {
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("raftstore: %s cannot be accessed: %w", path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("raftstore: cannot access %s: %w", path, err), db.Close())
 	}
 	return &stateDB{db: db, file: info}, nil
 }

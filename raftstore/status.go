@@ -13,7 +13,7 @@ type Status struct {
 	Snapshot             uint64 // index of the newest snapshot
 	Materialised         uint64 // index of the materialised copy
 	State                string // Raft's state: Leader, Follower, Candidate, Shutdown
-	QueuedBytes          int
+	QueuedBytes          int    // bytes of commands that wait to be proposed
 	Batches, Commands    uint64 // proposed since the start
 	LogBytes, StateBytes int64  // on disk
 

@@ -101,7 +101,7 @@ func (s *Store) configuration() raft.Configuration {
 
 // progress is the leader's record of one follower.
 type progress struct {
-	contact   time.Time // of the newest response
+	contact   time.Time // when the newest response arrived
 	lastIndex uint64    // the last entry in its log then
 	matched   uint64    // its match index
 	failed    time.Time // when a request to it last failed
@@ -126,7 +126,7 @@ type clusterTransport struct {
 	confirmed func(id uint64, sent time.Time, term uint64) // called when a node has acknowledged a request of this leader
 
 	mu     sync.Mutex
-	term   uint64              // of this node's newest leadership
+	term   uint64              // the newest term in which this node has led
 	others map[uint64]progress // the followers' progress in that term
 }
 
@@ -224,7 +224,7 @@ func (t *clusterTransport) note(id raft.ServerID, term uint64, change func(p *pr
 	}
 }
 
-// match advances the match index. A heartbeat has neither entries nor a previous index, so it changes nothing.
+// match advances the match index. A heartbeat has neither entries nor a previous index, so it leaves the index unchanged.
 func (p *progress) match(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	if resp.Success && resp.Term == args.Term {
 		p.matched = max(p.matched, args.PrevLogEntry+uint64(len(args.Entries)))

@@ -21,7 +21,7 @@ type walLog struct{ *wal.WAL }
 
 func openWALLog(dir string, log hclog.Logger) (*walLog, error) {
 	if err := mkdirSynced(dir); err != nil {
-		return nil, fmt.Errorf("raftstore: %s cannot be created: %w", dir, err)
+		return nil, fmt.Errorf("raftstore: cannot create %s: %w", dir, err)
 	}
 	// A WAL that cannot be opened leaves the meta store open, which is locked then.
 	meta, segments := &metadb.BoltMetaDB{}, segment.NewFiler(dir, fs.New())
@@ -43,9 +43,9 @@ func openWALLog(dir string, log hclog.Logger) (*walLog, error) {
 	}
 	// An error of the system says nothing about the files, unless one is missing.
 	if errno, ok := errors.AsType[unix.Errno](err); ok && errno != unix.ENOENT {
-		return nil, fmt.Errorf("raftstore: the log in %s cannot be opened: %w", dir, err)
+		return nil, fmt.Errorf("raftstore: cannot open the log in %s: %w", dir, err)
 	}
-	return nil, fmt.Errorf("%w: the log in %s cannot be opened: %w", ErrDamaged, dir, err)
+	return nil, fmt.Errorf("%w: cannot open the log in %s: %w", ErrDamaged, dir, err)
 }
 
 // StoreLogs appends entries. raft-wal logs why it could not create the next segment, and refuses the next append with another reason.

@@ -38,8 +38,8 @@ type Config struct {
 	// Log gets one line for each connection that is closed for a reason worth knowing.
 	Log *zap.Logger
 
-	large      *semaphore.Weighted // of MaxLargeBytes
-	unfinished *semaphore.Weighted // of MaxUnfinishedBytes
+	large      *semaphore.Weighted // enforces MaxLargeBytes
+	unfinished *semaphore.Weighted // enforces MaxUnfinishedBytes
 }
 
 // Metrics counts requests and bytes. Its methods are called on hot paths: they must not allocate or block.

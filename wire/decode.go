@@ -10,7 +10,7 @@ import (
 
 var (
 	errNoResponse = errors.New("the request has no response")
-	errTruncated  = errors.New("it is truncated, or a length in it is wrong")
+	errTruncated  = errors.New("the body is truncated or has a wrong length field")
 )
 
 // unsafeReader is the form of decoding in which strings alias the bytes they were read from.

@@ -28,7 +28,7 @@ func (c *FineCommit) Fine() (*kmsg.OffsetCommitRequest, []krframe.FinePartitions
 func (c *FineCommit) General() kmsg.Request {
 	msg, err := decodeCommit(c.Version, c.body, false)
 	if err != nil {
-		panic("wire: a fine commit cannot be decoded: " + err.Error()) // skimCommit takes nothing that decodeCommit refuses
+		panic("wire: cannot decode a fine commit: " + err.Error()) // skimCommit takes nothing that decodeCommit refuses
 	}
 	return msg
 }

@@ -14,7 +14,7 @@ var errShort = errors.New("the request ends inside its header")
 type Header struct {
 	Key, Version int16
 	Corr         int32 // correlation id, repeated in the response
-	Size         int32 // of the frame, without the length prefix itself
+	Size         int32 // the size of the frame, without the length prefix itself
 	// ClientID is the client.id. It is set only for Upstream.Look.
 	ClientID string
 }

@@ -92,7 +92,7 @@ func checkNulls(msg kmsg.Request, body []byte) error {
 	}
 	w := walker{cursor: cursor{b: body}, version: msg.GetVersion(), flexible: msg.IsFlexible()}
 	w.structure(layout)
-	if w.null || w.short { // short cannot be: the layouts are those of kmsg
+	if w.null || w.short { // short is impossible, as the layouts match kmsg's
 		return errNull
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 )
 
 // OffsetCommit is an OffsetCommit request with frames of key ranges in its partitions (docs/protocol.md). kmsg would keep them
-// in a map for each partition, which costs more than all else that is done for such a commit.
+// in a map for each partition, which costs more than the rest of the commit's processing.
 type OffsetCommit struct {
 	kmsg.OffsetCommitRequest
 	body   []byte

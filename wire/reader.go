@@ -28,7 +28,7 @@ type Reader struct {
 	onBlock func() error
 	called  bool
 	attempt func(fd uintptr) bool // bound once, so that a read allocates nothing
-	err     error                 // of the last attempt
+	err     error                 // the error of the last read
 
 	brief       bool // limit the first read of a frame to brief bytes
 	inside      bool // the reader is in the middle of a frame

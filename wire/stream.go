@@ -79,7 +79,7 @@ func (w *Writer) splice(r *Reader, n int) error {
 	return nil
 }
 
-// expire gives the reads of one piece a deadline of their own. Reads that follow know of it and set theirs again.
+// expire gives the reads of one piece a deadline of their own. Later reads notice the change and set their own deadline again.
 func (r *Reader) expire(now time.Time) error {
 	r.due = time.Time{}
 	if r.timeout == 0 {

@@ -27,11 +27,12 @@ type Peeker interface {
 	Inspects(h Header, body []byte) bool
 }
 
-// Slot identifies a request in its connection's response queue; Upstream.Receive gets it back.
+// Slot is a pending request: its entry in the connection's response queue. Upstream.Receive gets it back. It is unrelated to the slots
+// of key ranges.
 type Slot struct {
 	Key, Version int16
-	Corr         int32
-	Note         any // Verdict.Note of an inspected request
+	Corr         int32 // the correlation id
+	Note         any   // Verdict.Note of an inspected request
 }
 
 // Verdict is the decision on an inspected request: at most one of Resp, Body, Parts and Pass is set. If none is, the request gets no

@@ -18,7 +18,7 @@ const (
 // Range is an inclusive range of versions of one key.
 type Range struct{ Key, Min, Max int16 }
 
-// own is the table of the versions that we serve, those of Apache Kafka 4.4. FindCoordinator is own for groups only.
+// own is the table of the versions that the daemon serves, the same as Apache Kafka 4.4. FindCoordinator is own for groups only.
 var own = [...]Range{
 	{Key: 8, Min: 2, Max: 10}, // OffsetCommit
 	{Key: 9, Min: 1, Max: 10}, // OffsetFetch
@@ -71,7 +71,7 @@ type keyInfo struct {
 	class    Class
 	known    bool
 	flexible int16 // first flexible version; maxInt16: none
-	min, max int16 // of own keys
+	min, max int16 // the versions served, for the daemon's own keys
 }
 
 // keys is filled once and read by every connection, so that a frame costs one index and no allocation.

@@ -54,7 +54,7 @@ func (h *httpClient) tls() (*tls.Config, error) {
 			InsecureSkipVerify: true,
 			VerifyConnection: func(s tls.ConnectionState) error {
 				if !own.Equal(s.PeerCertificates[0]) {
-					return fmt.Errorf("its certificate is not the one in %s", h.cert)
+					return fmt.Errorf("the server's certificate is not the one in %s", h.cert)
 				}
 				return nil
 			},

@@ -34,7 +34,7 @@ func (a *app) groupsCommand() *cobra.Command {
 // atLeastOneGroup refuses a command line that names no group.
 func atLeastOneGroup(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return usagef("name at least one GROUP")
+		return usagef("expected at least one GROUP")
 	}
 	return nil
 }

@@ -29,12 +29,12 @@ const (
 // parallelCopies is how many groups are copied at a time.
 const parallelCopies = 8
 
-// copyFlags are those of groups import and groups export.
+// copyFlags are the flags of the commands groups import and groups export.
 type copyFlags struct {
 	clientFlags
 	flag                 string // importFlag or exportFlag
 	brokers              []string
-	protocol, ca         string // of Kafka, where they differ from the daemon's
+	protocol, ca         string // Kafka's security protocol and CA file, where they differ from the daemon's
 	groups               []string
 	all, dryRun, execute bool
 }

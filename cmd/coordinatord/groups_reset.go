@@ -40,7 +40,7 @@ is clamped to its start or end. A group that has members is refused: their next
 commit would undo the reset.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usagef("name one GROUP")
+				return usagef("expected exactly one GROUP")
 			}
 			return nil
 		},

@@ -43,7 +43,7 @@ func TestHTTPPort(t *testing.T) {
 		"without TLS":          {[]string{"status", "--short", "--http", at}, exitFailed, "requires TLS: set --http-tls-ca"},
 		"without a token":      {[]string{"groups", "list", "--http", at, "--http-tls-ca", ca.File}, exitFailed, "responded with status 401: this port requires the token of --http-token-file"},
 		"with a wrong token":   {[]string{"groups", "list", "--http", at, "--http-tls-ca", ca.File, "--http-token-file", wrong}, exitFailed, "responded with status 401"},
-		"another certificate":  {[]string{"status", "--http", at, "--http-tls-cert", other.Cert}, exitFailed, "its certificate is not the one in"},
+		"another certificate":  {[]string{"status", "--http", at, "--http-tls-cert", other.Cert}, exitFailed, "the server's certificate is not the one in"},
 		"another host":         {[]string{"status", "--http", fmt.Sprintf("localhost:%d", p.http), "--http-tls-ca", ca.File}, exitFailed, "is not trusted"},
 		"a token that is away": {[]string{"status", "--http", at, "--http-tls-ca", ca.File, "--http-token-file", token + "x"}, exitUsage, "--http-token-file"},
 	} {

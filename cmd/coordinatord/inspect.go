@@ -71,7 +71,7 @@ type inspection struct {
 	Applied   uint64            `json:"applied"` // the index after replaying the log
 	Faults    []string          `json:"faults,omitempty"`
 	Snapshots []inspectSnapshot `json:"snapshots"`
-	Nodes     []inspectNode     `json:"nodes,omitempty"` // of a cluster
+	Nodes     []inspectNode     `json:"nodes,omitempty"` // the cluster's nodes
 	Views     []inspectView     `json:"views,omitempty"`
 	Groups    []inspectGroup    `json:"groups,omitempty"`
 	Topics    []inspectTopic    `json:"topics,omitempty"`

@@ -72,7 +72,7 @@ type inspectView struct {
 	ID         string `json:"id"` // hexadecimal
 	Topic      string `json:"topic"`
 	TopicID    string `json:"topic_id"`
-	Partitions int32  `json:"partitions"` // of the topic
+	Partitions int32  `json:"partitions"` // the real topic's partition count
 	Factor     int32  `json:"factor"`
 
 	Layout         string `json:"layout"`

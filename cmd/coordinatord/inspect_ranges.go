@@ -46,7 +46,7 @@ type inspectStep struct {
 type inspectRange struct {
 	Lo     uint32           `json:"lo"`
 	Hi     uint32           `json:"hi"`
-	Number uint32           `json:"number,omitempty"` // of the worker; absent: the range is free
+	Number uint32           `json:"number,omitempty"` // the owning worker's number; absent: the range is free
 	Worker string           `json:"worker,omitempty"`
 	Lease  uint64           `json:"lease,omitempty"`
 	State  event.RangeState `json:"state"`

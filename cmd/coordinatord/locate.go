@@ -82,7 +82,7 @@ func (l *locator) identify(ctx context.Context, kind, addr string) (string, http
 		}
 		failures = append(failures, fmt.Sprintf("as --%s: %s", kind, printable(err.Error())))
 	}
-	return "", httpapi.Addresses{}, fmt.Errorf("it is not a port of a daemon:\n  %s", strings.Join(failures, "\n  "))
+	return "", httpapi.Addresses{}, fmt.Errorf("the address is not a daemon's port:\n  %s", strings.Join(failures, "\n  "))
 }
 
 func (l *locator) requestAddresses(ctx context.Context, kind, addr string) (addrs httpapi.Addresses, err error) {
@@ -130,7 +130,7 @@ func candidates(ctx context.Context, reached, target string) []string {
 }
 
 func isThisMachine(ctx context.Context, host string) bool {
-	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // if the lookup fails, the host counts as remote
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // if the lookup fails, the host is treated as remote
 	own, _ := net.InterfaceAddrs()
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
 		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {

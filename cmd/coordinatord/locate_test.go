@@ -73,7 +73,7 @@ func TestFindingTheDaemon(t *testing.T) {
 		"list":                   {nil, []string{"status", "--daemon", dead + "," + d.Bootstrap}, "ready: yes"},
 		"nobody":                 {nil, []string{"status", "--daemon", dead}, "cannot connect"},
 		"no port":                {nil, []string{"status", "--daemon", "127.0.0.1"}, "host:port"},
-		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(d)}, "it is a Kafka broker"},
+		"a broker":               {nil, []string{"groups", "delete", "g", "--daemon", upstreamOf(d)}, "the server is a Kafka broker"},
 		"no cluster":             {nil, []string{"cluster", "members", "--daemon", d.Bootstrap}, "not in a cluster"},
 		"port mapping":           {nil, []string{"groups", "delete", "g", "--daemon", mapped.URL}, "another daemon listens at " + d.Bootstrap},
 		"https":                  {nil, []string{"cluster", "members", "--daemon", "https://" + d.HTTP}, "https needs --http-tls-ca"},

@@ -20,7 +20,7 @@ func main() {
 		<-signals
 		os.Exit(exitInterrupted)
 	}()
-	// A hangup never counts as the second signal: a closed terminal sends two. Under nohup it stays ignored.
+	// SIGHUP is never taken as the second signal: a closed terminal sends two. Under nohup it stays ignored.
 	if !signal.Ignored(syscall.SIGHUP) {
 		ctx, _ = signal.NotifyContext(ctx, syscall.SIGHUP)
 	}

@@ -41,7 +41,7 @@ const (
 	sourceCommandLine
 )
 
-// kubernetesLink matches what Kubernetes puts into every container's environment for a service whose name begins with
+// kubernetesLink matches the variables that Kubernetes puts into every container's environment for a service whose name begins with
 // "coordinatord"; no setting has such a name.
 var kubernetesLink = regexp.MustCompile(`^COORDINATORD_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
 
@@ -242,7 +242,7 @@ func pasteHint(text string) string {
 	return ""
 }
 
-// hasMore reports whether a document follows that is not empty.
+// hasMore reports whether another non-empty document follows.
 func hasMore(documents *yaml.Decoder) bool {
 	for {
 		var doc yaml.Node

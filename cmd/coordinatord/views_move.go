@@ -100,7 +100,7 @@ type relocation struct {
 type input struct {
 	From       string       `json:"from"`
 	To         string       `json:"to"`
-	Partitions []relocation `json:"partitions"` // of To
+	Partitions []relocation `json:"partitions"` // one for each partition of To
 
 	from, to *view.View // a real topic is a view of factor 1
 }

@@ -17,9 +17,9 @@ type Group struct {
 
 	protocol string // "" before the first generation and in Empty
 	leader   string
-	offered  kind.Offers
-	joins    int // parked JoinGroups
-	unsynced int // members that have not sent SyncGroup in this generation
+	offered  kind.Offers // the protocols that the members support
+	joins    int         // parked JoinGroups
+	unsynced int         // members that have not sent SyncGroup in this generation
 
 	initial  bool          // Preparing was entered from Empty: the initial delay applies
 	extended bool          // a member was added since the initial delay was last set
@@ -31,7 +31,7 @@ type Group struct {
 
 	joinEnd      kind.Deadline
 	syncEnd      kind.Deadline
-	flight       flightKind    // the GroupMeta in flight
+	flight       flightKind    // the purpose of the GroupMeta proposal in flight
 	parkedLeaves []parkedLeave // LeaveGroups that are answered once the group is Empty
 }
 

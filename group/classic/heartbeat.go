@@ -7,7 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Heartbeat answers key 12. A member that is told to join again renews its session all the same.
+// Heartbeat handles a Heartbeat request (key 12). It renews the session even of a member that must rejoin.
 func (g *Group) Heartbeat(memberID string, instance *string, generation int32) image.Code {
 	mb, code := g.Find(memberID, instance)
 	if code != image.None {

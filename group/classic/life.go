@@ -112,8 +112,8 @@ func (g *Group) Idle() bool {
 // Proceed does nothing: the requests of a classic group wait in the queue.
 func (*Group) Proceed() {}
 
-// TopicLost changes nothing: the member that assigns watches the topics.
+// TopicLost does nothing: the group leader, a client, watches the topic metadata.
 func (*Group) TopicLost(string) {}
 
-// OffsetsListed changes nothing: a classic group asks Kafka for no offsets.
+// OffsetsListed does nothing: a classic group sends no ListOffsets requests.
 func (*Group) OffsetsListed([]event.ListedOffset) {}

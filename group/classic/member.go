@@ -15,7 +15,7 @@ type member struct {
 	fresh         bool  // added, and its first join not yet completed
 	unsynced      bool  // has not sent SyncGroup in this generation
 	durable       bool  // the image has it
-	oldGeneration int32 // from before the group was converted; 0: the member has joined since
+	oldGeneration int32 // its generation before the group was converted; 0: the member has joined since
 }
 
 func (mb *member) parked() bool { return mb.join != 0 || mb.Sync != 0 }

@@ -163,7 +163,7 @@ func (g *Group) generationFailed(code image.Code) {
 	g.Timers.Arm(&g.joinEnd, g.Now+max(g.rebalanceTimeout(), kind.RetryDelay))
 }
 
-// emptied makes the group Empty once that is committed.
+// emptied makes the group Empty once its generation without members is committed.
 func (g *Group) emptied() {
 	g.adopt(g.Image)
 	g.setState(kind.StateEmpty)

@@ -46,7 +46,7 @@ func (g *Group) TxnCommit(c *event.TxnCommit) {
 	g.StageOffsets(c, guard)
 }
 
-// keepHeldIDs sets the topic ids of a commit to those of the member's assignment. A member that still holds a deleted topic commits by
+// keepHeldIDs sets the topic ids of a commit to the ids in the member's assignment. A member that still holds a deleted topic commits by
 // name, and the next owner would otherwise skip that many records of the recreated topic.
 func (g *Group) keepHeldIDs(memberID string, topics []image.OffsetTopic) {
 	m := g.Image.Consumer(memberID)

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// ConsumerHeartbeat handles a ConsumerGroupHeartbeat (key 68). One that changes nothing is answered at once, without a record.
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat (key 68). A heartbeat that changes no state is answered at once, without a record.
 func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 	if g.mustQueue() {
 		g.EnqueueHeartbeat(h)

@@ -61,7 +61,7 @@ func (g *Group) respond(about *member, req event.ReqID, request event.Event, res
 	g.Proceed()
 }
 
-// inDoubt reports whether a record that was reported as failed may still take effect, and so contradict a response sent now.
+// inDoubt reports whether a proposal that was reported as failed may still take effect, and so contradict a response sent now.
 func (g *Group) inDoubt() bool { return g.sequence < g.failedSequence }
 
 // endDoubt forces a record, even an empty one, with the sequence number of the failed one: only one of the two can take effect.

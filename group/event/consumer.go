@@ -44,11 +44,11 @@ type ConsumerHeartbeat struct {
 	RebalanceTimeout int32 // milliseconds; -1: unchanged
 	Topics           []string
 	Regex            *string
-	RegexBad         string      // Kafka's message if Regex does not compile
-	Match            *RegexMatch // may come with any heartbeat; ignored unless it is for the member's regex
-	Assignor         *string
-	Owned            []TopicPartitions
-	Config           *GroupConfig // nil: the group has none
+	RegexBad         string            // Kafka's message if Regex does not compile
+	Match            *RegexMatch       // may come with any heartbeat; ignored unless it is for the member's regex
+	Assignor         *string           // the server-side assignor
+	Owned            []TopicPartitions // the partitions that the member owns
+	Config           *GroupConfig      // nil: the group has none
 }
 
 // Full reports whether the request has all fields, by which a client requests its assignment.
@@ -62,7 +62,7 @@ type ConsumerHeartbeatResult struct {
 	Message    string // "": null
 	MemberID   string
 	Epoch      int32
-	Interval   time.Duration
+	Interval   time.Duration     // the heartbeat interval
 	Assignment []TopicPartitions // nil: unchanged
 	Regex      string            // the member's regex, for the gateway that resolves it; not part of Kafka's response
 }
@@ -77,7 +77,7 @@ type DescribeConsumers struct {
 // ConsumerDescription has the fields that a consumer group adds to a [DescribedGroup], whose Generation is the group epoch and whose
 // Protocol is the assignor.
 type ConsumerDescription struct {
-	AssignmentEpoch int32
+	AssignmentEpoch int32               // the group epoch for which the target assignment was computed
 	Members         []DescribedConsumer // parallel to DescribedGroup.Members
 }
 
@@ -89,7 +89,7 @@ type DescribedConsumer struct {
 	Topics     []string
 	Regex      string
 	Assignment []TopicPartitions // includes partitions that it has yet to revoke
-	Target     []TopicPartitions
+	Target     []TopicPartitions // its target assignment
 }
 
 func (*ConsumerHeartbeat) event()        {}

@@ -27,8 +27,8 @@ type Join struct {
 	Reason           string // KIP-800, may be empty
 	FreshID          string // a new UUID, from which a member id is made if one is needed
 
-	Subscription *Subscription      // of a consumer, if it can be read; nil otherwise
-	Range        *RangeSubscription // of a range member; nil: a plain member
+	Subscription *Subscription      // a consumer's subscription, if it can be decoded; nil otherwise
+	Range        *RangeSubscription // a range member's subscription; nil: a plain member
 	RangeBad     string             // why the frame of a member that offers the protocol keyrange cannot be read; "" if it can
 }
 
@@ -114,7 +114,7 @@ type FetchGroup struct {
 // Fetch is an OffsetFetch request (key 9).
 type Fetch struct {
 	Req           ReqID
-	RequireStable bool
+	RequireStable bool // refuse offsets that an open transaction may still change (KIP-447)
 	Groups        []FetchGroup
 }
 
@@ -135,8 +135,8 @@ type Describe struct {
 // List is a ListGroups request (key 16). Empty filters match everything.
 type List struct {
 	Req    ReqID
-	States []string
-	Types  []string
+	States []string // filter by group state
+	Types  []string // filter by group type
 	// Visit, unless nil, is called with each matching group, in no particular order, and the result has no groups.
 	Visit func(ListedGroup)
 }

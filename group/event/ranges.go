@@ -31,8 +31,8 @@ type HeldRange struct {
 // RangeSubscription is the frame in the JoinGroup of a range member (docs/protocol.md, Subscription).
 type RangeSubscription struct {
 	Applied  keyrange.Lease // the epoch of the last assignment that it has applied; 0: none
-	Reset    keyrange.Reset
-	ResetAge time.Duration // for ResetDuration
+	Reset    keyrange.Reset // the start of a partition without a committed offset, as auto.offset.reset
+	ResetAge time.Duration  // the age that ResetDuration goes back
 	Workers  []keyrange.DeclaredWorker
 	Held     []HeldRange // in the order of topics, partitions and slots
 }
@@ -45,7 +45,7 @@ type PartitionRanges struct {
 	Worker   string                 // coarse
 	Applied  keyrange.Lease         // coarse
 	Position keyrange.Position      // coarse
-	Loads    []keyrange.SlotLoad
+	Loads    []keyrange.SlotLoad    // the loads of the worker's busiest slots
 }
 
 // Expand turns Compact or Fine into Topics, Ranges and Ends, for code that knows the general form only.
@@ -70,7 +70,7 @@ func (c *Commit) expand(fine []image.RangePartition) {
 	}
 }
 
-// Ask is a ListOffsets lookup of one partition. The result comes as [OffsetsListed].
+// Ask is a ListOffsets request for one partition. The response comes as [OffsetsListed].
 type Ask struct {
 	Group     string
 	Topic     string
@@ -93,7 +93,7 @@ type ListedOffset struct {
 	Code        image.Code // None, or the error of the lookup, which is then retried
 }
 
-// OffsetsListed has results for Asks of one group, in any order and number.
+// OffsetsListed has the responses to a group's ListOffsets requests ([Ask]), in any order and number.
 type OffsetsListed struct {
 	Group   string
 	Answers []ListedOffset
@@ -117,7 +117,7 @@ type DescribedRange struct {
 	Range    keyrange.Range
 	Worker   string // "" and MemberID "": free
 	MemberID string
-	Plain    bool
+	Plain    bool // the owner is a plain member, a consumer without key ranges
 	Lease    keyrange.Lease
 	State    RangeState
 	Since    int64  // Unix milliseconds when the state began; 0: not known
@@ -130,8 +130,8 @@ type DescribedRange struct {
 type DescribedWorker struct {
 	Worker   string
 	MemberID string
-	Weight   uint32
-	Plain    bool
+	Weight   uint32 // its capacity relative to other workers
+	Plain    bool   // it stands for a plain member, a consumer without key ranges
 }
 
 // DescribedPartition is a partition of a range group.
@@ -141,7 +141,7 @@ type DescribedPartition struct {
 	Partition int32
 	Low, High keyrange.Position // lowest and highest position of the frontier
 	LowSince  int64             // Unix milliseconds when Low last changed
-	Steps     []keyrange.Step
+	Steps     []keyrange.Step   // the frontier: the committed position of each slot
 	Ranges    []DescribedRange
 	LogStart  int64 // as last looked up; -1: unknown
 	LogEnd    int64 // likewise

@@ -124,9 +124,9 @@ type DescribedGroup struct {
 	Generation   int32  // not on the wire; for operators
 	Leader       string // likewise
 	Members      []DescribedMember
-	Shared       *RangeDescription    // of a range group; for operators
+	Shared       *RangeDescription    // set for a range group; for operators
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
-	Consumer     *ConsumerDescription // of a consumer group, which DescribeGroups must not show to clients
+	Consumer     *ConsumerDescription // set for a consumer group, which DescribeGroups must not show to clients
 }
 
 // DescribeResult answers [Describe], in the request's order.

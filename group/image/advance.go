@@ -21,7 +21,7 @@ type RestedTopic struct {
 type RestedPartition struct {
 	Partition   int32
 	From, To    int64
-	LeaderEpoch int32 // of the batch before To; -1: unknown
+	LeaderEpoch int32 // the leader epoch of the batch before To; -1: unknown
 }
 
 func (*OffsetRest) record() {}

@@ -91,7 +91,7 @@ func readProfile(r *reader) Profile {
 	return Profile{Names: r.strings(), Regex: r.Name(), Matched: r.strings(), Assignor: r.Name(), Rack: r.Name(), Away: r.flag()}
 }
 
-// appendGrants writes the name and id of a topic only where they differ from those of the grant before.
+// appendGrants writes the name and id of a topic only where they differ from the previous grant's.
 func appendGrants(dst []byte, list Grants) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	var last Grant

@@ -12,7 +12,7 @@ const (
 	formMask     = 3
 	flagEndKnown = 4 // the log end offset follows, as a delta to the last offset
 	flagMetadata = 8
-	flagApplied  = 16 // of the plain form: the member's applied lease follows
+	flagApplied  = 16 // in the plain form: the member's applied lease follows
 )
 
 // The flag bits of a range of the fine form.

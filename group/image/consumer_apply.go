@@ -12,7 +12,7 @@ import (
 // IsConsumer reports whether the group, which may be nil, is a consumer group (KIP-848).
 func (im *Group) IsConsumer() bool { return im != nil && im.Consumers != nil && im.Consumers.Active }
 
-// TopicsHash hashes the ids and sizes of those of the named topics that exist; 0 if none does.
+// TopicsHash hashes the ids and sizes of the named topics, skipping missing ones; 0 if all are missing.
 func (st *State) TopicsHash(names []string) uint64 {
 	sum, h := uint64(0), hasher{fnv.New64a()}
 	for _, name := range names {
@@ -180,7 +180,7 @@ func (im *Group) checkConsumers() error {
 	if im.IsRange() || !slices.EqualFunc(im.Members, im.Consumers.Members, func(a MemberImage, b ConsumerMember) bool {
 		return a.MemberID == b.Member.MemberID
 	}) {
-		return fmt.Errorf("I17: %d members, %d consumers, range group: %t", len(im.Members), len(im.Consumers.Members), im.IsRange())
+		return fmt.Errorf("invariant I17 (consumer members): %d members, %d consumers, range group: %t", len(im.Members), len(im.Consumers.Members), im.IsRange())
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Grant is a whole partition in an assignment or a target of a consumer group.
+// Grant is an assigned partition: an entry of a member's current or target assignment in a consumer group.
 type Grant struct {
 	Topic     string
 	ID        TopicID // zero: a classic leader assigned the partition before the daemon knew the topic
@@ -45,9 +45,9 @@ func (list Grants) Sets() []PartitionSet {
 
 // Profile holds the subscription and settings from a member's heartbeats. Lists are sorted; empty strings stand for none.
 type Profile struct {
-	Names    []string
+	Names    []string // the subscribed topic names
 	Regex    string
-	Matched  []string // by Regex
+	Matched  []string // the topics that Regex matches
 	Assignor string
 	Rack     string
 	Away     bool // a static member that has left with epoch -2
@@ -91,9 +91,9 @@ type ConsumerMember struct {
 	Member MemberImage // without an assignment; only classic members have protocols
 	Profile
 	Epoch    int32
-	Previous int32 // the previous epoch, which a client still uses if a response was lost
-	Target   Grants
-	Assigned Grants
+	Previous int32  // the previous epoch, which a client still uses if a response was lost
+	Target   Grants // the target assignment
+	Assigned Grants // the current assignment
 	Revoking Grants // no longer assigned, and not yet revoked
 }
 
@@ -127,14 +127,14 @@ func (m *ConsumerMember) Equal(o *ConsumerMember) bool {
 type ConsumerEpochs struct {
 	Epoch       int32  // the group epoch
 	TargetEpoch int32  // the group epoch for which the targets were computed
-	TopicsHash  uint64 // of the subscribed topics at Epoch
+	TopicsHash  uint64 // the hash of the subscribed topics at Epoch
 }
 
 // Consumers is the replicated state that a consumer group adds to a classic one. After a conversion to classic it stays, inactive and
 // without members, until the group has rebalanced.
 type Consumers struct {
 	ConsumerEpochs
-	Active  bool
+	Active  bool             // false: the group is a classic group again
 	Members []ConsumerMember // parallel to Group.Members
 }
 
@@ -142,7 +142,7 @@ type Consumers struct {
 type ConsumerUpdate struct {
 	Group    string
 	Sequence uint64 // one more than the image's; otherwise the record is stale
-	Time     int64
+	Time     int64  // Unix milliseconds
 	ConsumerEpochs
 	Begin     bool   // the group, which need not exist, becomes a consumer group of Members
 	End       bool   // afterwards the group becomes a classic one, Stable in the generation Epoch

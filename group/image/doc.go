@@ -4,6 +4,10 @@
 // the state. A record was decided on an older state, so it is checked again: its guard or sequence may have become stale, and the
 // group may have changed its kind.
 //
+// Terms: an image is committed state, as in Kafka's MetadataImage. A slot is the 32-bit hash of a record's key. A frontier is the committed
+// offset of each slot of a partition. A lease is the fencing token under which a worker owns a range of slots. Staged offsets are
+// Kafka's pending transactional offsets.
+//
 // The exported fields of the state are for reading. Only records change them.
 //
 // To read the package: record.go and range_record.go (the records), state.go and group.go (the state), apply.go. The files range_*.go hold

@@ -5,7 +5,7 @@ import "slices"
 // Group is the replicated state of a group. Only records change it.
 type Group struct {
 	Name         string
-	Sequence     uint64 // of the last GroupMeta, RangeUpdate or ConsumerUpdate
+	Sequence     uint64 // the sequence number of the last GroupMeta, RangeUpdate or ConsumerUpdate
 	Phase        Phase
 	Generation   int32
 	ProtocolType string
@@ -18,7 +18,7 @@ type Group struct {
 	Consumers    *Consumers // nil: the group is not a consumer group
 	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
 
-	index map[string]int // of Members by id; nil for a small group
+	index map[string]int // member id → index in Members; nil for a small group
 	place int            // index in State.order
 	dirty bool           // listed in State.dirty
 

@@ -10,7 +10,7 @@ import (
 // adopt Kafka's offsets again. As a record it replaces the link whose sequence is one less, or a missing one.
 type Link struct {
 	Group    string
-	Sequence uint64
+	Sequence uint64 // one more than the sequence of the link that it replaces
 	// Mirrored says that Kafka's group is a copy of this one. Otherwise Kafka's group may be in use.
 	Mirrored bool
 	// Deleted says that a client has deleted the group, or offsets of it, and that the deletion is not mirrored yet. Expiry does not set
@@ -39,7 +39,7 @@ type LinkedPartition struct {
 // OffsetAdopt creates a group with the offsets that Kafka has for it, and its [Link]. It is stale if either exists.
 type OffsetAdopt struct {
 	Group      string
-	CommitTime int64
+	CommitTime int64         // Unix milliseconds
 	Topics     []OffsetTopic // by name and partition
 }
 

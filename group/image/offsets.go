@@ -22,7 +22,7 @@ type Offsets struct {
 // Offset is one committed offset. The zero value means none.
 type Offset struct {
 	Offset     int64
-	CommitTime int64
+	CommitTime int64 // Unix milliseconds
 	Epoch      int32
 	slot       int32 // absent, plain, or the index of an extra plus firstExtra
 }
@@ -30,7 +30,7 @@ type Offset struct {
 const (
 	absent     int32 = iota
 	plain            // no metadata, and no expiry of its own
-	firstExtra       // from here on: an extra
+	firstExtra       // this and higher values index an extra
 )
 
 type sparseOffset struct {
@@ -110,7 +110,7 @@ func (o *Offsets) findSparse(partition int32) (int, bool) {
 	return slices.BinarySearchFunc(o.sparse, partition, func(s sparseOffset, p int32) int { return cmp.Compare(s.partition, p) })
 }
 
-// grow extends the dense slice to a length, unless that is too long for the offsets that it has and those that are coming.
+// grow extends the dense slice to a length, unless it would be too sparse for its present and coming offsets.
 func (o *Offsets) grow(to, coming int) {
 	if to <= len(o.dense) || to > 2*(o.count+coming)+slack {
 		return

@@ -155,9 +155,9 @@ type AssignedRange struct {
 	Range    keyrange.Range
 	Worker   int // index of RangeAssignment.Workers
 	Lease    keyrange.Lease
-	Draining bool
-	Until    int64 // with Draining: the offset up to which to continue; -1: stop at once
-	Steps    []keyrange.Step
+	Draining bool            // the range is being revoked
+	Until    int64           // with Draining: the offset up to which to continue; -1: stop at once
+	Steps    []keyrange.Step // the committed positions of its slots
 }
 
 // AssignedPartition has a member's ranges in one partition. A plain member has one range, the whole partition.
@@ -176,8 +176,8 @@ type AssignedTopic struct {
 type RangeAssignment struct {
 	Range         bool // the member is a range member: a frame goes with the assignment
 	Epoch         keyrange.Lease
-	ReadCommitted bool
-	MaxSteps      int
+	ReadCommitted bool // the group's isolation level is read_committed
+	MaxSteps      int  // the limit on the steps of a partition's frontier
 	Workers       []string
 	Topics        []AssignedTopic
 }

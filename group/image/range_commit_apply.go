@@ -43,7 +43,7 @@ type rangeCommitter struct {
 
 	topic   string
 	id      TopicID
-	offsets *Offsets // of the topic, once a partition is accepted
+	offsets *Offsets // the topic's offsets, once a partition is accepted
 }
 
 // commitPartitions applies the general form, which followers decode from the log. It must have the same effect as commitCompact.

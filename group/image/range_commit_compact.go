@@ -15,7 +15,7 @@ type CompactRange struct {
 	// The other fields count only in a partition's first range.
 	End       int64 // as in [RangePartition]
 	Partition int32
-	Count     int32 // of the partition's ranges, at least 1
+	Count     int32 // the number of the partition's ranges, at least 1
 }
 
 // Expanded returns the topic's partitions in the general form.

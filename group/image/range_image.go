@@ -13,12 +13,12 @@ import (
 type Ranges struct {
 	im         *Group
 	active     bool
-	Generation int32           // the highest generation given to a member so far
-	clock      keyrange.Lease  // the newest lease that was given
-	NextWorker keyrange.Worker // the lowest number that no worker ever had; 0 is as good as 1
-	Members    []RangeMember   // parallel to Group.Members, which holds the fields of RangeMember.Member
-	Holders    map[keyrange.Worker]Holder
-	Partitions []*PartitionImage // by topic, id and partition
+	Generation int32                      // the highest generation given to a member so far
+	clock      keyrange.Lease             // the newest lease that was given
+	NextWorker keyrange.Worker            // the lowest number that no worker ever had; 0 is as good as 1
+	Members    []RangeMember              // parallel to Group.Members, which holds the fields of RangeMember.Member
+	Holders    map[keyrange.Worker]Holder // worker number → its member, and its index there
+	Partitions []*PartitionImage          // by topic, id and partition
 }
 
 // Holder locates a worker: indexes of Ranges.Members and of the member's Workers.

@@ -6,19 +6,19 @@ import "github.com/coordinatord/coordinatord/keyrange"
 type WorkerImage struct {
 	Number keyrange.Worker
 	ID     string // "" for the one worker of a plain member
-	Weight uint32
+	Weight uint32 // its capacity relative to other workers
 }
 
 // RangeMember is a member of a range group.
 type RangeMember struct {
 	Member      MemberImage // Assignment is empty: the partitions store the ownership
-	Plain       bool
-	Cooperative bool // a plain member that keeps its partitions while it joins
+	Plain       bool        // a consumer without key ranges
+	Cooperative bool        // a plain member that keeps its partitions while it joins
 	Topics      []string
 	Generation  int32          // its generation
 	Applied     keyrange.Lease // the group's epoch at its last SyncGroup response, including that response's grants
-	Reset       keyrange.Reset
-	ResetAge    int64 // milliseconds
+	Reset       keyrange.Reset // the start of a partition without a committed offset, as auto.offset.reset
+	ResetAge    int64          // milliseconds
 	Workers     []WorkerImage
 	Replaces    string // the id of the static member that it replaces; its workers of the same id keep their numbers and ranges
 }
@@ -49,7 +49,7 @@ type RangeChange struct {
 	Range     keyrange.Range
 	Worker    keyrange.Worker
 	Lease     keyrange.Lease // the lease to match; 0: any lease of Worker
-	Until     int64          // of ChangeDrain: the offset up to which Worker continues; -1: it stops at once
+	Until     int64          // with ChangeDrain: the offset up to which Worker continues; -1: it stops at once
 	Position  keyrange.Position
 }
 
@@ -58,12 +58,12 @@ type RangeChange struct {
 type RangeUpdate struct {
 	Group        string
 	Sequence     uint64 // one more than the image's; otherwise the record is stale
-	Time         int64
+	Time         int64  // Unix milliseconds
 	Generation   int32  // the highest generation given to a member so far
-	ProtocolType string // of a group that is created with it
+	ProtocolType string // used if this record creates the group
 	// Begin turns a classic group, or one that does not exist, into a range group: Members then holds all members.
 	Begin bool
-	// End turns a range group into a classic one. With members left, that is Stable in Generation, with Protocol, Leader and Assignments;
+	// End turns a range group into a classic one. If members remain it is Stable in Generation, with Protocol, Leader and Assignments;
 	// otherwise it is Empty. Frontiers with several steps are kept.
 	End         bool
 	Protocol    string
@@ -101,8 +101,8 @@ type RangeTopic struct {
 type RangeCommit struct {
 	Group      string
 	Guard      Guard
-	CommitTime int64
-	MaxSteps   int // steps of a frontier beyond which neighbours are merged, at least 1
+	CommitTime int64 // Unix milliseconds
+	MaxSteps   int   // steps of a frontier beyond which neighbours are merged, at least 1
 	Topics     []RangeTopic
 }
 
@@ -121,11 +121,11 @@ type PartitionImage struct {
 	Topic     string
 	ID        TopicID
 	Partition int32
-	Frontier  keyrange.Frontier
-	Owners    keyrange.Ownership
-	Drains    []DrainImage // ascending, not overlapping
-	LowSince  int64        // Unix milliseconds when the low watermark last moved
-	PlainAt   int64        // the last commit of the plain member that holds it; -1: none yet
+	Frontier  keyrange.Frontier  // the committed position of each slot
+	Owners    keyrange.Ownership // the worker and lease of each slot
+	Drains    []DrainImage       // ascending, not overlapping
+	LowSince  int64              // Unix milliseconds when the low watermark last moved
+	PlainAt   int64              // the last commit of the plain member that holds it; -1: none yet
 }
 
 // RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,
@@ -133,8 +133,8 @@ type PartitionImage struct {
 type RangeImage struct {
 	Active     bool
 	Generation int32
-	Clock      keyrange.Lease // the newest lease that was given
-	NextWorker keyrange.Worker
+	Clock      keyrange.Lease    // the newest lease that was given
+	NextWorker keyrange.Worker   // the lowest number that no worker ever had
 	Members    []RangeMember     // in the order of joining; parallel to GroupMeta.Members, without the fields stored there
 	Partitions []*PartitionImage // by topic, id and partition
 }
@@ -160,6 +160,6 @@ const EndUnknown = int64(-1)
 
 // RefusedRange is a range of a commit that was refused.
 type RefusedRange struct {
-	Index int // of PartitionRanges.Entries; 0 in the coarse form
+	Index int // index in PartitionRanges.Entries; 0 in the coarse form
 	Code  Code
 }

@@ -5,7 +5,7 @@ import "slices"
 // refusals collects the refused partitions and ranges of a commit. It allocates only when there are any.
 type refusals struct {
 	topics []RangeTopic
-	total  int // of partitions; 0: to be counted
+	total  int // the number of partitions; 0: not counted yet
 	at     int // the partition that is being committed, topics one after another
 	codes  []Code
 	ranges [][]RefusedRange

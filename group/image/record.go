@@ -21,12 +21,12 @@ type Guard struct {
 type OffsetCommit struct {
 	Group      string
 	Guard      Guard
-	CommitTime int64
+	CommitTime int64 // Unix milliseconds
 	ExpireTime int64 // -1: by the retention of the group (v2-4 requests may give a time)
 	Topics     []OffsetTopic
 }
 
-// OffsetDelete removes offsets of one group. Expired ones are removed by it too; then DropEmpty removes the group as
+// OffsetDelete removes offsets of one group. It also removes expired offsets; DropEmpty then removes the group as
 // well if it has no member and no offset left.
 type OffsetDelete struct {
 	Group     string
@@ -90,7 +90,7 @@ type TopicDrop struct {
 // StoredOffset is one partition of a [GroupImage].
 type StoredOffset struct {
 	OffsetPartition
-	CommitTime int64
+	CommitTime int64 // Unix milliseconds
 	ExpireTime int64
 }
 
@@ -107,7 +107,7 @@ type GroupImage struct {
 	Meta   GroupMeta // Sequence is the image's own
 	Topics []StoredTopic
 	Shared *RangeImage // nil: the group has no state of a range group
-	Staged []Staged
+	Staged []Staged    // pending transactional offsets
 
 	Consumers *Consumers // nil: the group is not a consumer group
 }
@@ -118,7 +118,7 @@ type Outcome struct {
 	Stale      bool // refused by its guard or sequence: the image was not changed
 	Partitions []Code
 	Removed    int              // offsets that the record removed
-	Refused    [][]RefusedRange // of a RangeCommit: the refused ranges of each partition; nil: none
+	Refused    [][]RefusedRange // for a RangeCommit: the refused ranges of each partition; nil: none
 }
 
 func (*OffsetCommit) record() {}

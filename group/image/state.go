@@ -13,7 +13,7 @@ type State struct {
 	topics map[string]*Topic
 	names  []*Topic // all topics, likewise
 
-	index        uint64 // of the last applied log entry; leases are derived from it
+	index        uint64 // the index of the last applied log entry; leases are derived from it
 	members      int
 	offsets      int
 	withoutID    int // topics of groups that are held under the zero id
@@ -28,7 +28,7 @@ type State struct {
 
 	links      map[string]*Link
 	dirtyLinks []string
-	changes    uint64 // of groups, on this node
+	changes    uint64 // counts the changes of groups on this node
 
 	watch     func(name string, im *Group)
 	unchecked int // records since the invariants were last checked, under their build tag

@@ -18,7 +18,7 @@ func (st *State) applyTxnStage(r *TxnStage) Outcome {
 		return Outcome{Code: code, Stale: true}
 	}
 	if im != nil && slices.ContainsFunc(im.Staged, func(s Staged) bool { return s.Txn.succeeds(r.Txn) }) {
-		// The transaction has ended since Kafka confirmed it. Staged now, its older offsets would win over those of its successor.
+		// The transaction has ended since Kafka confirmed it. Staged now, its older offsets would overwrite the next transaction's offsets.
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	staged := Staged{Txn: r.Txn, Time: c.CommitTime}

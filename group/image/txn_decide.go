@@ -6,13 +6,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Marker is a control record of __consumer_offsets.
+// Marker is a transaction marker, a control record of __consumer_offsets.
 type Marker struct {
 	Partition     int32
 	Offset        int64
 	ProducerID    int64
 	ProducerEpoch int16
-	Commit        bool
+	Commit        bool // false: abort
 }
 
 // Decide returns the verdicts that markers give on staged transactions; they belong in one [TxnEnd].

@@ -12,7 +12,7 @@ type Txn struct {
 	ProducerID      int64
 	ProducerEpoch   int16
 	EpochGrows      bool  // transaction.version 2: the marker has a higher epoch
-	Partition       int32 // of __consumer_offsets
+	Partition       int32 // the group's partition of __consumer_offsets
 	Floor           int64 // the end offset of that partition while the transaction was open; earlier markers belong to earlier transactions. Or NoFloor.
 	Start           int64 // Kafka's start time in Unix milliseconds, which distinguishes transactions of one epoch; 0 with EpochGrows and a floor
 }
@@ -55,7 +55,7 @@ type Decision struct {
 // TxnEnd decides staged offsets in all groups. Neither the order of decisions nor their repetition changes the result.
 type TxnEnd struct{ Decisions []Decision }
 
-// Staged holds the offsets of one TxnStage in a group.
+// Staged holds pending transactional offsets: the offsets of one TxnStage in a group.
 type Staged struct {
 	Txn        Txn
 	Time       int64 // Unix milliseconds; the commit time of the offsets

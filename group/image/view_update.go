@@ -3,15 +3,15 @@ package image
 import "github.com/coordinatord/coordinatord/internal/view"
 
 // ViewUpdate says that a view was renumbered after its topic grew, or was bound to a recreated topic. Renumbering moves records to other
-// partitions, and the offsets of groups with them.
+// partitions, and the groups' offsets move with the records.
 type ViewUpdate struct {
 	Name       string
-	From, ID   TopicID // of the view, before and now
+	From, ID   TopicID // the view's id before and after the update
 	Size       int32   // how many partitions the view has now
 	Partitions int32   // how many the topic had when the view got the id From
 	Starts     []int64 // log start offsets of the topic's current partitions; nil: the topic was recreated
 
-	growths []view.Growth // of the view before
+	growths []view.Growth // the view's growths before the update
 }
 
 // ViewGrowth says that a view has got more partitions, because its topic has.

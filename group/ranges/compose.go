@@ -12,11 +12,11 @@ type update struct {
 	joins  []*joining
 	had    map[string][]partKey // by member: the partitions that an eager member gave up
 	leaves []*leaving
-	gone   []*member
+	gone   []*member // members whose session or rebalance timeout has expired
 	syncs  []syncing
 	lost   []string // members that have lost a worker to another one
 	begin  bool
-	roster bool // the record changes members
+	roster bool // the record adds, changes or removes members
 	counts changeCounts
 }
 
@@ -42,7 +42,7 @@ type composer struct {
 	touched   map[string]bool
 	instances map[string]bool
 	removed   map[string]bool
-	claims    map[string]string // by worker-id the member that has it
+	claims    map[string]string // worker-id → the member that has it
 	rejoins   []rejoining
 	omittedBy map[string]int
 	had       map[string][]partKey

@@ -175,7 +175,7 @@ func nameOf(im *image.Group, n keyrange.Worker) (worker, member string, isPlain 
 	return sm.Workers[h.Worker].ID, im.Members[h.Member].MemberID, sm.Plain
 }
 
-// reasonOf explains what a range that is not draining is waiting for, if anything.
+// reasonOf returns the reason why a range is waiting, if it is; it is not called for draining ranges.
 func (g *Group) reasonOf(pi *image.PartitionImage, d *event.DescribedRange, to keyrange.Worker) string {
 	if g.target == nil {
 		return ""

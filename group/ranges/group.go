@@ -39,12 +39,12 @@ type Group struct {
 	target  *plan
 	adopted *plan         // the target under which ranges may be revoked from live workers
 	planned uint64        // the structure of target
-	topics  uint64        // the image's TopicChanges when known was last looked up
+	topics  uint64        // the image's TopicChanges when targetTopics were last looked up
 	known   []knownTopic  // the topics on which the target depends
 	roundAt time.Duration // the earliest time at which adopted may become target again
 
 	starts    map[partKey]*start
-	sizes     map[partKey]int32    // of topics, under partition 0, as first planned
+	sizes     map[partKey]int32    // the partition count of each topic when it was first planned; the key has partition 0
 	logs      map[partKey]*logEnds // log start and end offsets
 	logCheck  time.Duration        // when the log start and end offsets are next requested
 	handovers map[partKey]*handover
@@ -97,8 +97,8 @@ const coordinatorID = "(coordinator)"
 
 // Timeouts and intervals of a range group that are not configurable.
 const (
-	syncTimeout      = 3 * time.Second  // of a SyncGroup that would be empty only because start offsets are not known yet
-	lookupTimeout    = 30 * time.Second // of an Ask (an offset lookup in Kafka); then it is repeated
+	syncTimeout      = 3 * time.Second  // how long to delay a SyncGroup whose assignment would be empty only because start offsets are not known yet
+	lookupTimeout    = 30 * time.Second // a ListOffsets request without a response is repeated after this time
 	minLookupBackoff = time.Second
 	maxLookupBackoff = 30 * time.Second
 	maxLogStartAge   = 5 * time.Second // maximum age of the cached log start offset when a partition is granted whole

@@ -45,7 +45,7 @@ func (mb *member) inGeneration(generation int32) bool {
 		(mb.joined && generation == mb.oldGeneration || mb.profile != nil && generation < mb.generation)
 }
 
-// mustRejoin reports whether a member must be told to rejoin. One that is already rejoining is not.
+// mustRejoin reports whether a member must be told to rejoin. It is false for a member that is already rejoining.
 func (g *Group) mustRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:

@@ -28,13 +28,13 @@ type hotSlot struct {
 	perMille uint16        // at the last report
 	since    time.Duration // time of the first report
 	at       time.Duration // time of the last report
-	known    bool          // it counts as hot
+	known    bool          // the slot is treated as hot
 }
 
 const (
 	// hotAfter is for how long a slot must be hot, as a short stall of a process is no reason to move anything.
 	hotAfter = 150 * time.Millisecond
-	// hotLasts is how long a slot still counts as hot without a further report.
+	// hotLasts is how long a slot is still treated as hot without a further report.
 	hotLasts = 3 * time.Second
 )
 

@@ -81,14 +81,14 @@ func (g *Group) Resign() {
 // Idle reports whether the group was prepared for a conversion that no join waits for any more. A range group always has members.
 func (g *Group) Idle() bool { return !g.active && !g.converting && len(g.waiting) == 0 }
 
-// TicketGone changes nothing: no member of a range group waits for another.
+// TicketGone does nothing: no member of a range group waits for another.
 func (*Group) TicketGone(bool) {}
 
-// Check returns which of the invariants I6 and I11 of package group is broken, if any.
+// Check verifies the invariants I6 (member index) and I11 (timers) of package group.
 func (g *Group) Check() error {
 	for _, mb := range g.Members {
 		if !mb.Expiry.Armed() && !mb.parked() && !mb.expelled {
-			return fmt.Errorf("I11: no deadline for %s", mb.ID)
+			return fmt.Errorf("invariant I11 (timers): member %s has no session timer", mb.ID)
 		}
 	}
 	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })

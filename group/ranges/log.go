@@ -16,7 +16,7 @@ type logEnds struct {
 	epoch      int32 // leader epoch returned with end; -1: none
 	startAt    time.Duration
 	askedAt    time.Duration
-	asked      bool
+	asked      bool // a ListOffsets request is in flight
 }
 
 // logOf returns the cached offsets of a log, and creates the entry if needed.

@@ -40,7 +40,7 @@ type member struct {
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
 	had         []partKey // partitions that an eager member gave up with its join and may get back with its sync
 
-	profile  *image.Profile // of a member of the consumer protocol; nil for the others
+	profile  *image.Profile // set only for a member of the consumer protocol
 	resend   bool           // such a member may not know its assignment
 	reported kind.Reported
 
@@ -50,7 +50,7 @@ type member struct {
 
 	syncAt   time.Duration // when its last sync came
 	syncedAt time.Duration // when its last sync was answered
-	limit    kind.Deadline // by when it has to join, or to sync
+	limit    kind.Deadline // the deadline for its JoinGroup or SyncGroup
 }
 
 func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }

@@ -17,9 +17,9 @@ type start struct {
 	policy     resetPolicy
 	ask        int64 // Ask.At
 	position   keyrange.Position
-	known      bool
-	none       bool // the reset policy is none: wait until an offset is committed
-	asked      bool
+	known      bool          // position is valid
+	none       bool          // the reset policy is none: wait until an offset is committed
+	asked      bool          // a ListOffsets request is in flight
 	due        time.Duration // when the lookup is repeated
 	delay      time.Duration // the current retry backoff
 	reconciled uint64        // the version of the last reconciliation that wanted it
@@ -43,7 +43,7 @@ func (g *Group) timestampFor(p resetPolicy) int64 {
 	return event.AskEarliest
 }
 
-// startOf returns where a partition without a frontier begins, if that is known.
+// startOf returns where a partition without a frontier begins, if the start offset is known.
 func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 	if p, ok := g.Image.Committed(key.topic, key.id, key.partition); ok {
 		return p, true

@@ -116,7 +116,7 @@ func (c *composer) composeSyncs() {
 	}
 	for _, pi := range c.im.Ranges.Partitions {
 		if _, planned := c.g.target.index[keyOf(pi)]; !planned {
-			c.renewLeases(by, keyOf(pi), pi) // of a topic that is not known now
+			c.renewLeases(by, keyOf(pi), pi) // the partition's topic is not known now
 		}
 	}
 	for i, key := range c.g.target.parts {
@@ -255,7 +255,7 @@ func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyran
 // this very SyncGroup response, which is why leases are renewed nowhere else.
 func (c *composer) renewLeases(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
 	merge := pi.Owners.Len() > max(1, min(c.g.Config.MaxRanges, image.MaxPieces)/2)
-	var run keyrange.Range // neighbours of one worker under several leases
+	var run keyrange.Range // adjacent ranges of one worker, under several leases
 	var holder keyrange.Worker
 	leases := 0
 	end := func() {

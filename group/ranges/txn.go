@@ -35,7 +35,7 @@ func (g *Group) awaitsVerdict(key partKey, r keyrange.Range) bool {
 // maxDecidedParts bounds the pieces into which staged ranges may cut one grant.
 const maxDecidedParts = 16
 
-// decidedParts returns what a worker may have of a free range that awaits a verdict. A plain member takes no parts.
+// decidedParts returns the parts of a free range that a worker may get while the range awaits a transaction's outcome. A plain member takes no parts.
 func (g *Group) decidedParts(key partKey, r keyrange.Range, target keyrange.Worker) []keyrange.Range {
 	if mb := g.workers[target]; mb == nil || mb.plain {
 		return nil

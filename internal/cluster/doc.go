@@ -3,7 +3,7 @@
 // watches which daemons respond, and decides which daemon is advertised for each broker id.
 //
 // The registry shares log, materialised copy and snapshots with the groups: [Registry.Handler] wraps the groups' handler. Each
-// record is a whole, numbered image, so a repeated or stale record changes nothing.
+// record is a whole, numbered image, so a repeated or stale record is ignored.
 //
 // Package nodes is the pure part: the image, its codec and the placement. Package admin carries the requests of daemons and operators.
 package cluster

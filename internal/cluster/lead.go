@@ -188,7 +188,7 @@ func (r *Registry) fetchAnnouncement(ctx context.Context, m raftstore.Member) (n
 	return r.cfg.Announcement(ctx, m)
 }
 
-// checkSettings refuses a node whose group settings differ from those of a running node.
+// checkSettings refuses a node whose group settings differ from a running node's.
 func (r *Registry) checkSettings(ctx context.Context, im *nodes.Image, members []raftstore.Member, n *nodes.Node) error {
 	for _, m := range members {
 		known, ok := im.Node(m.ID)

@@ -18,10 +18,10 @@ const (
 
 // Probes are the results of all nodes' probes of the brokers, as one node has them at one moment.
 type Probes struct {
-	Brokers  []int32                // that Kafka lists, ascending
-	Silent   map[int32]nodes.Period // in which several probes of a broker in a row have failed, up to the last one
+	Brokers  []int32                // the brokers that Kafka lists, ascending
+	Silent   map[int32]nodes.Period // by broker: the period in which several probes in a row have failed, up to the last probe
 	Failed   map[int32]time.Time    // when a probe of a broker last failed
-	Others   []nodes.Report         // of the other nodes that have just responded
+	Others   []nodes.Report         // the reports of the other nodes that have just responded
 	Isolated bool                   // the node has had no leader for too long
 }
 

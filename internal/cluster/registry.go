@@ -37,7 +37,7 @@ type Config struct {
 	// Fatal ends the process; see raftstore.Config.
 	Fatal func(err error)
 
-	// HeartbeatTimeout is Raft's; a node that is silent for several times as long counts as gone.
+	// HeartbeatTimeout is Raft's; a node that is silent for several times as long is marked as gone.
 	HeartbeatTimeout time.Duration
 	// ReturnDelay is how long a node must have been back before it is advertised again.
 	ReturnDelay time.Duration
@@ -48,7 +48,7 @@ type Config struct {
 var ErrRefused = errors.New("refused")
 
 // errNoMember is the error of a daemon that is not in the Raft configuration, perhaps not yet.
-var errNoMember = errors.New("it is no member of the cluster")
+var errNoMember = errors.New("the node is not a member of the cluster")
 
 // Registry is one node's replica of the registry.
 type Registry struct {

@@ -119,7 +119,7 @@ func (s *assignedGroups) signalChange() {
 	}
 }
 
-// load replaces all groups by those of a state machine's image.
+// load replaces all groups with the groups in a state machine's image.
 func (s *assignedGroups) load(m *group.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,12 +26,12 @@ type Core struct {
 
 	leading   bool
 	term      uint64  // the newest one in which this node has led
-	index     uint64  // of the last batch applied, or loaded
-	declining outcome // of requests that the current step fails with NOT_COORDINATOR
+	index     uint64  // the log index of the last batch that was applied or loaded
+	declining outcome // the outcome recorded for requests that the current step fails with NOT_COORDINATOR
 
 	waiting         slab[*Request] // requests that wait for the state machine's result
 	pending         slab[pending]  // proposals whose outcome is open
-	deadline        deadlines      // of the proposals
+	deadline        deadlines      // the timeouts of the proposals
 	held            []heldRead     // reads that wait for the next verification of leadership
 	verifying       []heldRead     // reads that the verification in flight covers
 	verifyingLeader bool           // a verification of leadership is in flight
@@ -47,8 +47,8 @@ type Core struct {
 type Request struct {
 	protocol.Request
 	Key  int16
-	Term uint64 // see [Call]
-	To   Replier
+	Term uint64  // see [Call]
+	To   Replier // receives the response
 	Read bool    // the response is held until leadership is verified
 	Seen []Topic // topics of the request that are missing or outdated in the image
 }

@@ -21,7 +21,7 @@ type Output struct {
 
 // Proposal is one encoded record on its way to the log.
 type Proposal struct {
-	Ref      uint64
+	Ref      uint64 // identifies the proposal when its outcome is reported
 	from, to int
 }
 

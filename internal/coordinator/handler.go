@@ -37,7 +37,7 @@ func (l *Loop) Lead(term uint64) {
 	})
 }
 
-// Resign reports that this node is no longer the leader. leader is the new one's id, 0 if it is not known.
+// Resign reports that this node is no longer the leader. leader is the new leader's id, 0 if it is not known.
 func (l *Loop) Resign(leader uint64) {
 	l.do(func(now time.Time) {
 		if !l.core.leading {
@@ -127,7 +127,7 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 		return fmt.Errorf("coordinator: the key %q holds a record of type %T", key.Name, rec)
 	}
 	if out := m.Apply(rec); out.Code != image.None || out.Stale {
-		return fmt.Errorf("coordinator: the value of %q cannot be restored (code %d, stale %t)", key.Name, out.Code, out.Stale)
+		return fmt.Errorf("coordinator: cannot restore the value of %q (code %d, stale %t)", key.Name, out.Code, out.Stale)
 	}
 	return nil
 }

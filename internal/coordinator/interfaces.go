@@ -8,7 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// Log is the part of the replicated log that the loop uses. Its errors are those of [raftstore.Store].
+// Log is the part of the replicated log that the loop uses. It returns the errors of [raftstore.Store].
 type Log interface {
 	// Propose queues one command and copies it. On an error neither Loop.Apply nor Loop.Failed will be called for ref.
 	Propose(ref uint64, cmd []byte) error

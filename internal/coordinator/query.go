@@ -109,7 +109,7 @@ func (q *internalRequest) Fail(code image.Code) kmsg.Response {
 // Reply implements [Replier].
 func (q *internalRequest) Reply(kmsg.Response) { close(q.done) }
 
-// WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of one that does. Later decisions
+// WhileUnread calls propose if no group with members reads a topic, and otherwise returns the name of such a group. Later decisions
 // of groups follow the proposal in the log. A group with staged offsets of the topic is returned too, with the error [ErrStaged].
 func (l *Loop) WhileUnread(topic string, id image.TopicID, propose func() error) (reader string, err error) {
 	closed := l.call(func(time.Time) {

@@ -138,7 +138,7 @@ func (a *advertiser) publish() {
 		at, ok := n.Port(id)
 		return n.Host, int32(at), ok
 	}
-	if anyRack(im) && len(silent) == 0 && a.isolation == nil { // otherwise the placement is not what clients get
+	if anyRack(im) && len(silent) == 0 && a.isolation == nil { // otherwise clients are not given the placement
 		next.Rack = func(id int32) string { n, _ := im.Advertiser(id); return n.Rack() }
 	}
 	a.directory.Advertise(next)
@@ -147,7 +147,7 @@ func (a *advertiser) publish() {
 // Probes of the other daemons while there is no leader.
 const (
 	probePause   = time.Second // between two rounds of probes
-	probeTimeout = time.Second // of one node's response
+	probeTimeout = time.Second // for one node's response
 )
 
 // watchSilent advertises this daemon in place of unreachable daemons while there is no leader. Without a majority clients can still

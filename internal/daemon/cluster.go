@@ -126,7 +126,7 @@ func (p *process) leaderChanged(leader uint64) {
 // Timing of the attempts to join a cluster.
 const (
 	joinPause    = 500 * time.Millisecond
-	joinTimeout  = 10 * time.Second // of one attempt
+	joinTimeout  = 10 * time.Second // for one attempt
 	joinLogEvery = 10 * time.Second // between two log lines about failed attempts
 )
 
@@ -152,7 +152,7 @@ func (p *process) join() {
 }
 
 // errLostData describes a voter that has lost its data directory, and the remedy.
-var errLostData = errors.New("it is a voter of the cluster, but its data directory is empty: remove it (coordinatord cluster remove), and it joins again by itself")
+var errLostData = errors.New("the node is a voter of the cluster, but its data directory is empty: remove it (coordinatord cluster remove), and it joins again by itself")
 
 func (p *process) tryJoin(client *admin.Client) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(p.ctx, joinTimeout)

@@ -57,7 +57,7 @@ type Config struct {
 	TransactionVersion    int32         // --transaction-version: 1 or 2; 0 hides TxnOffsetCommit
 	StopTimeout           time.Duration // --stop-timeout: how long a stop waits for requests that are in flight
 
-	Release    string        // of this program, for the other daemons
+	Release    string        // this program's version, announced to the other daemons
 	LogDropped func() uint64 // lines of the log that were dropped so far, for the metrics; nil: none ever is
 }
 

@@ -101,7 +101,7 @@ type process struct {
 	savedLast       bool              // they have been written for the last time
 	workers         sync.WaitGroup
 	draining        chan struct{}   // closed when the stop begins
-	ctx             context.Context // of the workers
+	ctx             context.Context // the context of the workers
 	cancel          context.CancelFunc
 
 	mu    sync.Mutex

@@ -105,7 +105,7 @@ func checkMigration(ctx context.Context, cfg *Config) []gateway.Finding {
 	}
 	switch missing, err := missingACLs(ctx, cfg); {
 	case err != nil:
-		return []gateway.Finding{{Text: fmt.Sprintf("The ACLs for %s cannot be checked: %v.", flag, err)}}
+		return []gateway.Finding{{Text: fmt.Sprintf("Cannot check the ACLs for %s: %v.", flag, err)}}
 	case len(missing) > 0:
 		return []gateway.Finding{{Text: fmt.Sprintf("For %s the daemon's user lacks %s.", flag, strings.Join(missing, "; "))}}
 	}

@@ -17,7 +17,7 @@ type PeerTLS struct {
 	Cert     string   // --peer-tls-cert, PEM
 	Key      string   // --peer-tls-key, PEM
 	CA       string   // --peer-tls-ca, PEM: peers must present a certificate of this CA
-	Names    []string // --peer-tls-names: certificate names that are accepted besides those of the members
+	Names    []string // --peer-tls-names: certificate names that are accepted besides the members' names
 	Insecure bool     // --peer-insecure: off loopback without TLS
 }
 

@@ -93,7 +93,7 @@ func (p *process) closeRelay() {
 }
 
 // errAlone is the error of forwardHTTP on a single node.
-var errAlone = errors.New("there is no other node")
+var errAlone = errors.New("the cluster has no other node")
 
 // forwardHTTP has the leader serve an HTTP request.
 func (p *process) forwardHTTP(ctx context.Context, target string) (status int, body []byte, err error) {
@@ -111,7 +111,7 @@ func (p *process) serveForwardedHTTP() func(ctx context.Context, target string) 
 		a := &responseBuffer{header: make(http.Header), status: http.StatusOK}
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
 		if err != nil {
-			return http.StatusBadRequest, []byte("{\"error\":\"the path cannot be read\"}\n")
+			return http.StatusBadRequest, []byte("{\"error\":\"cannot parse the path\"}\n")
 		}
 		handler.ServeHTTP(a, r)
 		return a.status, a.body.Bytes()

@@ -21,7 +21,7 @@ const (
 	// refreshEvery is how often the leader brings the summaries up to the present leader epochs and log starts.
 	refreshEvery   = 5 * time.Second
 	publishTimeout = 5 * time.Second
-	flushTimeout   = 2 * time.Second // of the last publication, within --stop-timeout
+	flushTimeout   = 2 * time.Second // for the last publication, within --stop-timeout
 )
 
 // summaries is this node's part in replicating the summaries of the logs behind views.

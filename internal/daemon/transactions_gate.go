@@ -38,7 +38,7 @@ func (p *process) newGate() gateway.TransactionGate {
 	})}
 }
 
-// off reports whether a member has announced itself without a gate. One that is joining does not count: it cannot lead, and the
+// off reports whether a member has announced itself without a gate. A joining member does not count: it cannot lead, and the
 // offsets that are staged without a floor depend on the gates.
 func (g gate) off() bool { return g.p.support(featureGate) == unsupported }
 

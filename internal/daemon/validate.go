@@ -14,10 +14,10 @@ import (
 
 // Bounds of settings, inclusive.
 const (
-	maxPorts              = 1024 // of --broker-ports: each is a listener for the daemon's whole life
+	maxPorts              = 1024 // the limit of --broker-ports: each is a listener for the daemon's whole life
 	minViewCache          = 16 << 20
 	minRequest            = 1 << 10   // socket.request.max.bytes below this would refuse ordinary joins
-	maxAuthorizationCache = time.Hour // of --authorization-cache: a revoked permission stays in effect that long
+	maxAuthorizationCache = time.Hour // the limit of --authorization-cache: a revoked permission stays in effect that long
 	minRefresh            = 100 * time.Millisecond
 	minPeriod             = time.Millisecond     // between two writes of the materialised copy
 	minSnapshots          = 5 * time.Millisecond // between two checks whether a snapshot is due; Raft's own minimum
@@ -27,7 +27,7 @@ const (
 	maxBrokerID  = math.MaxInt32 - maxPorts
 )
 
-// Validate returns the first thing that is wrong, as a [*ConfigError].
+// Validate returns the first invalid setting, as a [*ConfigError].
 func (c *Config) Validate() error {
 	for _, check := range []func() error{c.validateNode, c.validateListeners, c.validateKafka, c.validateGroup, c.validateLimits} {
 		if err := check(); err != nil {
@@ -212,7 +212,7 @@ func (c *Config) validateKafka() error {
 	return c.Security.Validate()
 }
 
-// Validate returns the first thing that is wrong, as a [*ConfigError].
+// Validate returns the first invalid setting, as a [*ConfigError].
 func (s *Security) Validate() error {
 	if err := s.validateTLS(); err != nil {
 		return err

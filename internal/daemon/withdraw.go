@@ -12,7 +12,7 @@ import (
 
 // Timeouts of the steps of a graceful shutdown in a cluster, all within --stop-timeout.
 const (
-	withdrawTimeout    = 2 * time.Second       // of announcing the shutdown; the cluster detects a crash in about that time
+	withdrawTimeout    = 2 * time.Second       // for announcing the shutdown; the cluster detects a crash in about that time
 	propagationTimeout = time.Second           // for the other daemons to advertise the new addresses
 	propagationPause   = 10 * time.Millisecond // between two checks of that
 )

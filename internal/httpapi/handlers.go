@@ -110,7 +110,7 @@ func (h *handlers) key(w http.ResponseWriter, r *http.Request) {
 func keyQuery(r *http.Request) (KeyQuery, error) {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return KeyQuery{}, fmt.Errorf("the query cannot be read: %w", err)
+		return KeyQuery{}, fmt.Errorf("cannot parse the query: %w", err)
 	}
 	for name, values := range given {
 		switch name {

@@ -85,7 +85,7 @@ type Key struct {
 	Range    Range  `json:"range"`
 	Frontier int64  `json:"frontier"` // each record of the slot below it is processed; -1: nothing is committed
 	LogEnd   *int64 `json:"log_end,omitempty"`
-	Lag      *int64 `json:"lag,omitempty"` // of the slot, in offsets of the partition
+	Lag      *int64 `json:"lag,omitempty"` // the slot's lag, in offsets of the partition
 	Shared   bool   `json:"shared"`
 
 	// The outcome of the search for the key's partition.

@@ -25,7 +25,7 @@ const (
 	maxHeaderBytes = MaxTargetBytes + 16<<10
 	maxBodyBytes   = 64 << 10
 	maxConnections = 256
-	requestTimeout = 10 * time.Second // of one JSON endpoint
+	requestTimeout = 10 * time.Second // for one request to a JSON endpoint
 	profileTimeout = 5 * time.Minute  // a CPU profile or trace takes as long as its request says
 )
 

@@ -108,7 +108,7 @@ func TestAnswers(t *testing.T) {
 		"bad partition":        {target: "/v1/groups/g/key?topic=t&key=0&partition=-1", status: 400, want: `{"error":"partition is a number from 0 on, not \"-1\""}`},
 		"key twice":            {target: "/v1/groups/g/key?topic=t&key=0&key=1", status: 400, want: `{"error":"key is given twice"}`},
 		"bad parameter":        {target: "/v1/groups/g/key?topic=t&key=0&slot=1", status: 400, want: "there is no parameter slot"},
-		"bad query":            {target: "/v1/groups/g/key?topic=t&key=%zz", status: 400, want: "the query cannot be read"},
+		"bad query":            {target: "/v1/groups/g/key?topic=t&key=%zz", status: 400, want: "cannot parse the query"},
 		"key of no group":      {target: "/v1/groups/none/key?topic=t&key=k", status: 404, want: `{"error":"there is no group none"}`},
 		"key refused":          {src: fakeSource{err: fmt.Errorf("%w: no leader", ErrUnavailable)}, target: "/v1/groups/g/key?topic=t&key=k", status: 503, want: `{"error":"not available now: no leader"}`},
 		"no group":             {target: "/v1/groups/none", status: 404, want: `{"error":"there is no group none"}`},

@@ -6,7 +6,7 @@ import "time"
 type StagedOffset struct {
 	Topic           string    `json:"topic"`
 	Partition       int32     `json:"partition"`
-	Offset          int64     `json:"offset"`           // of key ranges: the lowest
+	Offset          int64     `json:"offset"`           // with key ranges: the lowest offset
 	Ranges          int       `json:"ranges,omitempty"` // how many key ranges; absent: the whole partition
 	TransactionalID string    `json:"transactional_id"`
 	ProducerID      int64     `json:"producer_id"`

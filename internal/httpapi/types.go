@@ -45,7 +45,7 @@ type View struct {
 	ID         string `json:"id"` // as Kafka writes the ids of topics
 	Topic      string `json:"topic"`
 	Factor     int32  `json:"factor"`
-	Partitions int32  `json:"partitions"` // of the view
+	Partitions int32  `json:"partitions"` // the view's partition count
 	Serves     bool   `json:"serves"`
 	Problem    string `json:"problem,omitempty"` // why it does not serve, and how to fix that
 
@@ -53,14 +53,14 @@ type View struct {
 	Layout          string   `json:"layout"`           // such as "3x8,5x8": the topic's partitions and the factor at first, and at each growth
 	Grown           bool     `json:"grown"`
 	FailOnDataLoss  bool     `json:"fail_on_data_loss"`
-	Warnings        []string `json:"warnings,omitempty"` // of a view that serves
+	Warnings        []string `json:"warnings,omitempty"` // set only for a view that is serving
 
 	RefusedBatches []RefusedBatch `json:"refused_batches,omitempty"`
 }
 
 // RefusedBatch is a record batch that cannot be split. The consumers of all virtual partitions of its partition stop there.
 type RefusedBatch struct {
-	Partition int32  `json:"partition"` // of the topic
+	Partition int32  `json:"partition"` // the real topic's partition
 	Offset    int64  `json:"offset"`    // the batch's base offset
 	Reason    string `json:"reason"`
 }

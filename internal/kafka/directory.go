@@ -103,7 +103,7 @@ type Directory struct {
 	mu          sync.Mutex
 	refreshed   chan struct{}        // closed and replaced whenever a refresh has ended
 	seen        bool                 // Kafka has responded since the start
-	lastErr     error                // of the latest refresh
+	lastErr     error                // the error of the latest refresh
 	unreachable error                // why no broker is reachable although the bootstrap address is; nil: one has been
 	failed      map[string]time.Time // addresses that could not be dialled, and when
 	next        int                  // rotates Bootstrap

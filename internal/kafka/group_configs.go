@@ -19,7 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 )
 
-// groupConfigMaxAge is the age up to which a cached group config counts as fresh.
+// groupConfigMaxAge is the age up to which a cached group config is fresh.
 const groupConfigMaxAge = 50 * time.Millisecond
 
 // The group configs that apply to consumer groups.

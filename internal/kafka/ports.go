@@ -18,7 +18,7 @@ type Ports struct {
 	Shared bool
 }
 
-// Validate reports the first thing that is wrong with p.
+// Validate returns an error for the first invalid field of p.
 func (p Ports) Validate() error {
 	switch {
 	case p.Host == "":

@@ -16,14 +16,14 @@ import (
 const (
 	probePause   = 500 * time.Millisecond
 	probeTimeout = 2 * time.Second
-	// probePrompt is the longest time that counts as a prompt response. It is well below probeTimeout, so that a broker that is slow
+	// probePrompt is the longest latency of a prompt response. It is well below probeTimeout, so that a broker that is slow
 	// for all daemons does not look healthy to one and dead to another.
 	probePrompt = time.Second
 )
 
 // Contact is the latest run of probes of one broker that had the same result.
 type Contact struct {
-	Err      error     // of the last probe; nil: each probe of the run got a prompt response
+	Err      error     // the error of the last probe; nil: each probe of the run got a prompt response
 	From, To time.Time // the start of the run's first probe, and the end of its last
 	Probes   int       // 0: there was no probe yet, or the last response was late
 	Failed   time.Time // when a probe last failed; zero: never

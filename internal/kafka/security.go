@@ -21,7 +21,7 @@ import (
 type Security struct {
 	// Protocol is Kafka's security.protocol: PLAINTEXT (also when empty), SSL, SASL_PLAINTEXT or SASL_SSL.
 	Protocol string
-	// TLS returns the TLS configuration for each connection to Kafka, including those of clients. nil: the system's CAs. PLAINTEXT and
+	// TLS returns the TLS configuration for each connection to Kafka, including the connections made for clients. nil: the system's CAs. PLAINTEXT and
 	// SASL_PLAINTEXT do not use it.
 	TLS *func() *tls.Config
 	// Mechanism is Kafka's sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.

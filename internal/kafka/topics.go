@@ -24,7 +24,7 @@ type topic struct {
 	id         [16]byte
 	partitions int32
 	leaders    []int32   // by partition; -1: none at present
-	epochs     []int32   // of the leaders; -1: unknown
+	epochs     []int32   // the leader epochs; -1: unknown
 	inSync     [][]int32 // the in-sync replicas
 	confirmed  time.Time // when Kafka last confirmed it; zero: in an earlier run
 	raw        []byte    // a Metadata response of version snapshotMetadata with this topic only

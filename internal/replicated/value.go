@@ -12,10 +12,10 @@ import (
 
 // Kind describes how the records of a value are recognised and encoded.
 type Kind[T any] struct {
-	Name string // in errors
+	Name string // names the value in errors
 	// Key is the value's key in the materialised copy. Its first byte also marks the value's proposals.
 	Key []byte
-	Is  func(record []byte) bool
+	Is  func(record []byte) bool // reports whether a record belongs to this value
 	// PassOn reports whether the wrapped handler also gets a record that has changed the value; nil: never.
 	PassOn  func(record []byte) bool
 	Append  func(dst []byte, v *T) []byte // the same bytes are a record and the value in the copy
@@ -129,7 +129,7 @@ var errStale = errors.New("replicated: the value has changed meanwhile")
 // mark is the top byte of the refs of the value's proposals. The groups' refs count up from 1.
 func (v *Value[T]) mark() raftstore.Ref { return raftstore.Ref(v.kind.Key[0]) << 56 }
 
-// own reports whether a reference is of one of the value's proposals.
+// own reports whether a reference belongs to one of the value's proposals.
 func (v *Value[T]) own(ref raftstore.Ref) bool { return ref>>56 == v.mark()>>56 }
 
 func (v *Value[T]) propose(ctx context.Context, next *T, within func(propose func() error) error) error {

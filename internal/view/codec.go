@@ -122,7 +122,7 @@ func Decode(b []byte) (*Image, error) {
 	case kind == codec.KindViewsUpdated:
 		cause = causeUpdate
 	case r.Err == nil && kind != codec.KindViews:
-		return nil, fmt.Errorf("a record of kind %d is not a record of views", kind)
+		return nil, fmt.Errorf("cannot decode the views: unexpected record kind %d", kind)
 	}
 	if cause > causeGrowth {
 		r.Fail(fmt.Errorf("%w: cause %d", codec.ErrFormat, cause))

@@ -14,8 +14,8 @@ import (
 // Growth adds virtual partitions for the partitions that a topic has gained, after the view's existing ones. They are numbered like those
 // of a new view: first bucket 0 of each real partition, then bucket 1, and so on.
 type Growth struct {
-	Partitions int32 // of the topic after it
-	Factor     int32 // of the real partitions that it adds: the view's, or less near MaxPartitions; at least 1
+	Partitions int32 // the topic's partition count after the growth
+	Factor     int32 // the factor of the added real partitions: the view's, or less near MaxPartitions; at least 1
 	First      int32 // the first virtual partition that it adds
 }
 
@@ -23,7 +23,7 @@ type Growth struct {
 const GrowthCost = "its partitions have uneven shares, and it is not co-partitioned with real topics any more, so that joins need new views; " +
 	"a Kafka Streams application with state stops until views move --streams takes it to a new view"
 
-// span is a run of real partitions with one rule: those that the topic had when the view was made, or those of one growth.
+// span is a run of real partitions with one rule: the topic's partitions when the view was made, or the partitions added by one growth.
 type span struct {
 	fetch.Rule
 	firstReal, firstVirtual int32

@@ -12,14 +12,14 @@ import (
 // the view keeps its id.
 type View struct {
 	Name string
-	ID   [16]byte // of the view itself, as topics have one; never zero
+	ID   [16]byte // the view's own topic id; never zero
 	// Topic is the real topic. The view is bound to its id: another topic of the name would change the records of a virtual partition.
 	Topic   string
 	TopicID [16]byte
 	// Partitions is the topic's partition count when the view got its id. [View.RealPartitions] returns the current count.
 	Partitions int32
-	Factor     int32
-	// Growths are those of the topic since, the oldest first; see [View.Grow].
+	Factor     int32 // virtual partitions for each real partition
+	// Growths are the topic's partition increases since then, the oldest first; see [View.Grow].
 	Growths []Growth `json:",omitempty"`
 	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
 	// record of the virtual partition. Otherwise only a known loss is an error.
@@ -50,7 +50,7 @@ const (
 // The read-only configs of a view.
 const (
 	ConfigLayout  = "view.layout"   // see [View.Layout]
-	ConfigTopicID = "view.topic.id" // of the topic that the view is bound to, as [IDText] gives it
+	ConfigTopicID = "view.topic.id" // the id of the topic that the view is bound to, as [IDText] gives it
 )
 
 // IDText returns the id of a topic or view as Kafka's tools print it.
@@ -168,5 +168,5 @@ func (im *Image) Without(name string) *Image {
 	return next
 }
 
-// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
+// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and is ignored.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }

@@ -140,7 +140,7 @@ func TestAnOptimizedTableMovesWithItsStream(t *testing.T) {
 	orders := Rounds(customers, 2)
 	half := len(orders) / 2
 	m.runBefore(orders[:half], half)
-	requireRefusal(t, "it also reads "+names, m.args...)
+	requireRefusal(t, "the application also reads "+names, m.args...)
 	move(t, append(m.args, "--to", shownNames)...)
 	m.after.start(1)
 	m.produce(orders, half, len(orders))

@@ -31,7 +31,7 @@ const ProtocolName = "keyrange"
 // Feature is the supported feature in ApiVersions by which a coordinator says that it knows these frames.
 const Feature = "keyrange.version"
 
-// Bounds of what a frame may hold. A frame that exceeds one is not well-formed.
+// Limits on the contents of a frame. A frame that exceeds one is not well-formed.
 const (
 	MaxWorkers   = 1024 // workers of one member
 	MaxWorkerID  = 255  // bytes of a worker-id, at least 1

@@ -67,8 +67,8 @@ func parseFine(f *Commit, b []byte) bool {
 // FinePartitions is the partitions of one topic of an OffsetCommit request (v8 and later), still encoded. None has metadata, and
 // the only tagged field of each is a [Fine] with at least one range.
 type FinePartitions struct {
-	Count, Ranges int // of partitions, and of the ranges of them all
-	// Lowest and Highest are partition numbers. A negative number counts as higher than all others.
+	Count, Ranges int // the number of partitions, and the total number of their ranges
+	// Lowest and Highest are partition numbers. A negative number sorts higher than all others.
 	Lowest, Highest int32
 
 	b []byte

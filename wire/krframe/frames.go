@@ -81,8 +81,8 @@ type Assignment struct {
 //	tagged field 1: loads u8 × (slot u32, per_mille u16)
 type Commit struct {
 	Ranges []keyrange.CommitRange // the fine form if Coarse is nil: ascending, not overlapping
-	Coarse *CoarseCommit
-	Loads  []keyrange.SlotLoad // at most MaxSlotLoads
+	Coarse *CoarseCommit          // the coarse form; nil: the fine form
+	Loads  []keyrange.SlotLoad    // at most MaxSlotLoads
 }
 
 // CoarseCommit says that a worker has processed all its ranges up to an offset, under the leases that it has applied.
@@ -94,7 +94,7 @@ type CoarseCommit struct {
 
 // RefusedRange is a range of a commit that the coordinator rejected.
 type RefusedRange struct {
-	Index uint16 // of Commit.Ranges; 0 in the coarse form
+	Index uint16 // index in Commit.Ranges; 0 in the coarse form
 	Code  int16  // a Kafka error code
 }
 

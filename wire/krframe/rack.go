@@ -12,9 +12,9 @@ import (
 
 // Bounds of the rack field of Fetch (version 11 and later), in bytes.
 const (
-	MaxRack       = 512    // of the result of FitRack: franz-go sends no longer rack
-	MaxParsedRack = 32_767 // of a filter that ParseRack accepts: the longest string of Fetch v11
-	MaxFilterRack = 100    // of the client's own rack inside a filter; it leaves room for the longest topic name
+	MaxRack       = 512    // the longest result of FitRack: franz-go sends no longer rack
+	MaxParsedRack = 32_767 // the longest filter that ParseRack accepts: the longest string of Fetch v11
+	MaxFilterRack = 100    // the longest rack of the client itself inside a filter; it leaves room for the longest topic name
 )
 
 // ParseRack parses the rack field of a Fetch request. It returns false, and no error, if s does not begin with [MetadataPrefix]: then s

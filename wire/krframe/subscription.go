@@ -10,7 +10,7 @@ import (
 // Bounds that the width of a length or a number sets.
 const (
 	maxTopics     = 1<<16 - 1
-	maxPartitions = 1<<16 - 1 // of one topic
+	maxPartitions = 1<<16 - 1 // for each topic
 	maxTopic      = 1<<16 - 1 // bytes of a topic's name; Kafka takes 249
 )
 

@@ -42,7 +42,7 @@ func (r *Reign) CommitOffsets(group string, c *event.Commit, guard image.Guard) 
 	r.AwaitCommit(r.Propose(record, nil), group, c, codes)
 }
 
-// AwaitCommit parks a commit until its proposal is committed or fails. The codes are those of all its partitions; nil if all were proposed.
+// AwaitCommit parks a commit until its proposal is committed or fails. codes has an entry for each partition; nil if all were proposed.
 func (r *Reign) AwaitCommit(f *Flight, group string, c *event.Commit, codes []image.Code) {
 	f.commit, f.req, f.version, f.name, f.codes = true, c.Req, c.Version, group, codes
 	r.Parked++

@@ -44,11 +44,11 @@ type Config struct {
 	DrainPolicy     DrainPolicy     // group.keyrange.drain.policy, default wait
 	PlainJoin       PlainJoin       // group.keyrange.plain.join, default align
 	AlignTimeout    time.Duration   // group.keyrange.align.timeout.ms, default 60000: how long a hand-over to a plain member may be prepared
-	MaxSteps        int             // group.keyrange.max.steps, default 256: of the frontier of a partition
-	MaxRanges       int             // group.keyrange.max.ranges, default 256: of a partition
+	MaxSteps        int             // group.keyrange.max.steps, default 256: the most steps in a partition's frontier
+	MaxRanges       int             // group.keyrange.max.ranges, default 256: the most ranges in a partition
 	MaxOwners       int             // group.keyrange.max.owners.per.partition, default 32
 	ReadCommitted   bool            // group.keyrange.isolation=read_committed; default read_uncommitted
-	HotSlotPerMille int             // group.keyrange.hot.slot.permille, default 300: of its worker's time, beyond which a slot gets a range of its own; 0: never
+	HotSlotPerMille int             // group.keyrange.hot.slot.permille, default 300: the share of its worker's time beyond which a slot gets a range of its own; 0: never
 	RebalancePause  time.Duration   // group.keyrange.rebalance.pause.ms, default 3000: least time between two decisions that take ranges from live workers
 	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often log start and end offsets are looked up
 

@@ -180,7 +180,7 @@ func ByTopicID(list image.Grants) []event.TopicPartitions {
 	return topics
 }
 
-// SortedNames copies names out of a request, sorted and each once. It returns the old list if that is the same.
+// SortedNames copies names out of a request, sorted and each once. It returns the old list if the names are the same.
 func SortedNames(old, names []string) []string {
 	if slices.Equal(old, names) {
 		return old

@@ -14,7 +14,7 @@ type Deadline struct {
 	pos int           // index in the heap plus one; 0: not armed; overdue: expired, but not yet fired
 
 	Group  *Group // the deadline waits while this group is busy; nil: none
-	Action func()
+	Action func() // runs when the deadline expires
 }
 
 // Due returns the instant for which the deadline was last armed.
@@ -164,7 +164,7 @@ func (h *Deadlines) Reset() {
 func (h *Deadlines) Check() error {
 	for i, d := range h.heap {
 		if d.pos != i+1 || d.due < d.at || i > 0 && h.less(i, (i-1)/2) {
-			return fmt.Errorf("I12: deadline %d is out of place", i)
+			return fmt.Errorf("invariant I12 (deadline heap): the deadline at index %d violates the heap order", i)
 		}
 	}
 	return nil

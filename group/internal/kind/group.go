@@ -30,9 +30,9 @@ type Group struct {
 
 // Queued is a request that waits until its group is no longer busy. One of its functions is called, once.
 type Queued struct {
-	Retry  func()
-	Refuse func(image.Code)
-	Join   bool
+	Retry  func()           // dispatches the request again
+	Refuse func(image.Code) // answers it with an error
+	Join   bool             // it is a JoinGroup
 }
 
 // Ticket is a pending member: an id that was issued with MEMBER_ID_REQUIRED and not yet used (KIP-394).
@@ -85,14 +85,14 @@ func (g *Group) enqueue(ev event.Event) {
 	})
 }
 
-// IssueTicket answers a JoinGroup with the member id under which the client has to join again.
+// IssueTicket adds a pending member: it answers a JoinGroup with the member id under which the client has to join again.
 func (g *Group) IssueTicket(j *event.Join, id string) {
 	g.AddTicket(id, j.SessionTimeout)
 	g.Notice(event.Notice{Kind: event.MemberIDIssued, Group: g.Name, Generation: g.Generation, Member: id})
 	g.Reply(j.Req, RefusedJoin(image.MemberIDRequired, id))
 }
 
-// AddTicket makes a member id valid for one join within the given time.
+// AddTicket adds a pending member: its id is valid for one join within the given time.
 func (g *Group) AddTicket(id string, within time.Duration) {
 	t := &Ticket{ID: id}
 	t.expiry = g.NewDeadline(func() {

@@ -7,23 +7,26 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Kind handles the requests of one kind of group on the leader. A value serves one group from Begin until Retire or Resign. Before Begin it
+// Kind handles the requests of one group type on the Raft leader. A value serves one group from Begin until Retire or Resign. Before Begin it
 // answers Describe and Fetched from the image alone.
 type Kind interface {
-	// Begin builds the volatile state from the image. from is nil unless the group was loaded as another kind.
+	// Begin activates the kind: it builds the volatile state from the image. from is nil unless the group was loaded as another kind.
 	Begin(from *Legacy)
-	// Retire ends this kind, for a conversion or to unload the group. It disarms all deadlines, and answers or hands over parked requests.
+	// Retire deactivates the kind, for a conversion or to unload the group. It disarms all deadlines, and answers or hands over parked
+	// (delayed) requests.
 	Retire() Legacy
-	// Resign answers all parked requests with NotCoordinator.
+	// Resign handles the loss of Raft leadership: it answers all parked requests with NotCoordinator.
 	Resign()
 
 	// Join answers or parks a JoinGroup. False: the member needs another kind of group, and the request is still open.
 	Join(j *event.Join) bool
+	// Sync answers or parks a SyncGroup.
 	Sync(s *event.Sync)
 	// Heartbeat takes the fields of the event, which would escape to the heap through an interface.
 	Heartbeat(memberID string, instance *string, generation int32) image.Code
-	// ConsumerHeartbeat answers or parks key 68. False: the member needs another kind of group, and the request is still open.
+	// ConsumerHeartbeat answers or parks a ConsumerGroupHeartbeat. False: the member needs another kind of group, and the request is still open.
 	ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool
+	// Leave, Commit and TxnCommit handle LeaveGroup, OffsetCommit and TxnOffsetCommit.
 	Leave(l *event.Leave)
 	Commit(c *event.Commit)
 	TxnCommit(c *event.TxnCommit)
@@ -32,22 +35,22 @@ type Kind interface {
 	// Vouch renews the session of a member whose join waits for a conversion, or returns the error code for an unknown or fenced member.
 	Vouch(memberID string, instance *string) image.Code
 
-	// Describe and Fetched complete a response that was built from the image. They change no state.
+	// Describe and Fetched complete a DescribeGroups or OffsetFetch response that was built from the image. They change no state.
 	Describe(d *event.DescribedGroup)
 	Fetched(topics []event.FetchedTopic, progress bool)
 
-	// TicketGone reports that an issued member id has expired, or was used for a conversion.
+	// TicketGone reports that a pending member was removed: its id has expired, or was used for a conversion.
 	TicketGone(expired bool)
-	// TopicLost reports that the offsets of a deleted topic were dropped.
+	// TopicLost reports that a topic was deleted, and that the group's offsets in it were dropped.
 	TopicLost(topic string)
 	// OffsetsListed handles the results of the kind's ListOffsets lookups.
 	OffsetsListed(answers []event.ListedOffset)
-	// Proceed resumes the work that waited for the group's proposal.
+	// Proceed resumes the work that was blocked by the group's proposal in flight, and may propose the next record.
 	Proceed()
 
 	// Idle reports whether the kind has no state beyond the image.
 	Idle() bool
-	// Check returns which invariant is broken, if any.
+	// Check returns an error if an invariant is broken.
 	Check() error
 }
 

@@ -11,12 +11,12 @@ import (
 type Reign struct {
 	Now     time.Duration // since this node became leader; it never decreases
 	Wall    int64         // Unix milliseconds of the last step
-	Effects event.Effects // of the current step
-	Timers  Deadlines
-	Flights Flights
-	Parked  int // requests that wait for their response
+	Effects event.Effects // the outputs of the current step
+	Timers  Deadlines     // session and rebalance timers
+	Flights Flights       // proposals in flight
+	Parked  int           // the number of delayed requests, which wait for their response
 
-	Durable  *image.State
+	Durable  *image.State      // the committed state
 	Dispatch func(event.Event) // handles a deferred request like a new one
 	Config   Config
 }

@@ -11,13 +11,13 @@ import (
 
 // Member is the volatile state of a member that all kinds of group share.
 type Member struct {
-	Expiry    Deadline // the end of its session
-	Session   time.Duration
-	Rebalance time.Duration
-	Sync      event.ReqID // the parked SyncGroup; 0: none
+	Expiry    Deadline      // the end of its session
+	Session   time.Duration // the session timeout
+	Rebalance time.Duration // the rebalance timeout
+	Sync      event.ReqID   // the parked SyncGroup; 0: none
 	ID        string
 	Instance  *string      // nil: a dynamic member
-	Client    image.Client // of the join that added the member
+	Client    image.Client // the client that sent the member's first join
 	Protocols []image.Protocol
 }
 

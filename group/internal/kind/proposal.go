@@ -11,8 +11,8 @@ type Flight struct {
 	Group  *Group  // is busy while the proposal is pending; nil: none
 
 	// A commit is answered from these fields: a Waiter would cost each commit an allocation.
-	name    string       // of the group
-	codes   []image.Code // of the partitions, when some were refused before proposing
+	name    string       // the group's name
+	codes   []image.Code // the partitions' error codes, when some were refused before proposing
 	req     event.ReqID
 	version int16
 	commit  bool

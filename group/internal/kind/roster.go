@@ -6,22 +6,22 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// Roster indexes the members of a group. Each kind has its own member type M.
+// Roster is the member set of a group, indexed by member id and by instance id. Each kind has its own member type M.
 type Roster[M any] struct {
-	Members    []*M // in the order of joining
-	ByID       map[string]*M
-	ByInstance map[string]*M
+	Members    []*M          // in the order of joining
+	ByID       map[string]*M // by member id
+	ByInstance map[string]*M // static members, by group.instance.id
 }
 
-// NewRoster returns a roster without members.
+// NewRoster returns an empty member set.
 func NewRoster[M any]() Roster[M] {
 	return Roster[M]{ByID: make(map[string]*M), ByInstance: make(map[string]*M)}
 }
 
-// Enrol adds a member; as is its embedded [Member].
-func (r *Roster[M]) Enrol(mb *M, as *Member) {
+// Enrol adds a member; common is its embedded [Member].
+func (r *Roster[M]) Enrol(mb *M, common *Member) {
 	r.Members = append(r.Members, mb)
-	r.Index(mb, as)
+	r.Index(mb, common)
 }
 
 // Has reports whether there is a member of this id.
@@ -36,18 +36,18 @@ func (r *Roster[M]) Static(instance *string) *M {
 }
 
 // Index adds the ids of a member of Members to the maps.
-func (r *Roster[M]) Index(mb *M, as *Member) {
-	r.ByID[as.ID] = mb
-	if as.Instance != nil {
-		r.ByInstance[*as.Instance] = mb
+func (r *Roster[M]) Index(mb *M, common *Member) {
+	r.ByID[common.ID] = mb
+	if common.Instance != nil {
+		r.ByInstance[*common.Instance] = mb
 	}
 }
 
 // Unindex removes the ids of a member from the maps. The caller removes it from Members.
-func (r *Roster[M]) Unindex(mb *M, as *Member) {
-	delete(r.ByID, as.ID)
-	if as.Instance != nil && r.ByInstance[*as.Instance] == mb {
-		delete(r.ByInstance, *as.Instance)
+func (r *Roster[M]) Unindex(mb *M, common *Member) {
+	delete(r.ByID, common.ID)
+	if common.Instance != nil && r.ByInstance[*common.Instance] == mb {
+		delete(r.ByInstance, *common.Instance)
 	}
 }
 
@@ -68,19 +68,19 @@ func (r *Roster[M]) Find(id string, instance *string) (*M, image.Code) {
 }
 
 // CheckIndex verifies that the list and both maps hold the same members.
-func (r *Roster[M]) CheckIndex(common func(*M) *Member) error {
+func (r *Roster[M]) CheckIndex(commonOf func(*M) *Member) error {
 	instances := 0
 	for _, mb := range r.Members {
-		as := common(mb)
-		if found, _ := r.Find(as.ID, as.Instance); found != mb {
-			return fmt.Errorf("I6: member %q", as.ID)
+		common := commonOf(mb)
+		if found, _ := r.Find(common.ID, common.Instance); found != mb {
+			return fmt.Errorf("invariant I6 (member index): member %q is not found under its ids", common.ID)
 		}
-		if as.Instance != nil {
+		if common.Instance != nil {
 			instances++
 		}
 	}
 	if len(r.ByID) != len(r.Members) || len(r.ByInstance) != instances {
-		return fmt.Errorf("I6: %d members, %d ids, %d instances", len(r.Members), len(r.ByID), len(r.ByInstance))
+		return fmt.Errorf("invariant I6 (member index): the group has %d members, and its indexes have %d member ids and %d instance ids", len(r.Members), len(r.ByID), len(r.ByInstance))
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import "github.com/coordinatord/coordinatord/group/image"
 //	  └───────────────────┘  │  └───────────────────────────────┘    ▼
 //	   no one joined         └────────────────────────────────── Stable
 //
-// Kafka's Dead is not a state here: a group that is gone is not found.
+// Kafka's Dead is not a state here: a deleted group is not found.
 type State uint8
 
 // The states.
@@ -19,8 +19,8 @@ const (
 	StatePreparing
 	StateCompleting
 	StateStable
-	StateAssigning   // of a consumer group: the targets are older than the group epoch
-	StateReconciling // of a consumer group: a member has not reached its target
+	StateAssigning   // consumer groups only: the target assignment is older than the group epoch
+	StateReconciling // consumer groups only: a member has not reached its target assignment
 )
 
 // StateCount is the number of states.
@@ -58,7 +58,7 @@ func (s State) MayFollow(before State) bool {
 		return before == StateEmpty || before == StateCompleting || before == StateStable
 	case StateStable:
 		return before == StateCompleting
-	case StateAssigning, StateReconciling: // of consumer groups
+	case StateAssigning, StateReconciling: // consumer groups only
 	}
 	return false
 }

@@ -20,7 +20,8 @@ func (r *Reign) StageWithoutMembers(im *image.Group, c *event.TxnCommit) {
 	}
 }
 
-// StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit.
+// StageOffsets proposes the plain offsets of a TxnOffsetCommit whose sender may commit. They stay pending (staged) until the
+// transaction ends.
 func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 	c.Expand()
 	topics, codes := c.Topics, []image.Code(nil)
@@ -44,7 +45,7 @@ func (r *Reign) StageOffsets(c *event.TxnCommit, guard image.Guard) {
 	r.Stage(c, &commit, codes)
 }
 
-// Stage proposes a commit as part of a transaction, and parks the request. The codes are those of [Reign.AwaitCommit].
+// Stage proposes a commit as part of a transaction, and parks the request. For codes see [Reign.AwaitCommit].
 func (r *Reign) Stage(c *event.TxnCommit, commit *image.RangeCommit, codes []image.Code) {
 	r.AwaitCommit(r.Propose(&image.TxnStage{Txn: c.Txn, Commit: *commit}, nil), commit.Group, &c.Commit, codes)
 }

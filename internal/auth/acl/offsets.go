@@ -233,7 +233,7 @@ func singleGroupTopic(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchRes
 
 // fetchDecision is the decision on one group of an OffsetFetch.
 type fetchDecision struct {
-	code    int16                                // of the whole group
+	code    int16                                // the error code for the whole group
 	refused []kmsg.OffsetFetchResponseGroupTopic // requested topics that are denied
 	left    []int                                // indexes of the other requested topics
 	all     bool                                 // all topics are requested, so they are checked in the response

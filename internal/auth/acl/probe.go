@@ -11,7 +11,7 @@ import (
 // group, including groups that Kafka does not have.
 type Probe struct {
 	Req   kmsg.Request
-	Names []string // of the resources that it checks
+	Names []string // the names of the resources that it checks
 
 	op Operation
 }

@@ -21,7 +21,7 @@ type bundle struct {
 	certBlocks []block // parallel to certs
 	keys       []block
 	unused     []error
-	parseErr   error // of the first block that cannot be read
+	parseErr   error // the error of the first block that cannot be parsed
 }
 
 func (b *bundle) ignore(unused *block, why string) {
@@ -50,7 +50,7 @@ func readBundle(path string) (*bundle, error) {
 		case b.kind == "CERTIFICATE", b.kind == "X509 CERTIFICATE":
 			cert, err := x509.ParseCertificate(b.der)
 			if err != nil {
-				out.skip(b.errorf("the certificate cannot be parsed (%w): replace or remove it", err))
+				out.skip(b.errorf("cannot parse the certificate (%w): replace or remove it", err))
 				continue
 			}
 			out.certs, out.certBlocks = append(out.certs, cert), append(out.certBlocks, b)

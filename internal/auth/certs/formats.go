@@ -15,7 +15,7 @@ var (
 	derKey   = regexp.MustCompile(sequence.String() + `(02010[01]|30..06092a864886f70d01050d)`) // version 0 or 1; PBES2
 )
 
-// otherFormat says what a file without PEM blocks is and how to convert it, as the rest of a sentence; "" if that is not known.
+// otherFormat names the format of a file without PEM blocks and how to convert it, as the rest of a sentence; "" for an unknown format.
 func otherFormat(path, raw string) string {
 	const keyStore = "is a Java key store (%s), not PEM: convert it with " +
 		"`keytool -importkeystore -srckeystore %s -destkeystore store.p12 -deststoretype PKCS12`, and then %s"

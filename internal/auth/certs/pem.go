@@ -32,7 +32,7 @@ var (
 	beginLine = regexp.MustCompile(`-----BEGIN ([A-Z0-9 #.]{1,64})-----`)
 	// strayLine finds the remains of a BEGIN or END line between blocks.
 	strayLine = regexp.MustCompile(`-----(BEGIN|END)|\b(BEGIN|END) ([A-Z0-9]+ )?(CERTIFICATE|PRIVATE KEY)`)
-	// plainText undoes what editors, shells and JSON do to line ends. Each file of a concatenation may bring a byte order mark.
+	// plainText undoes the changes that editors, shells and JSON make to line ends. Each file of a concatenation may bring a byte order mark.
 	plainText = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n", `\r\n`, "\v", `\n`, "\v")
 )
 

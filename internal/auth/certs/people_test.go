@@ -123,7 +123,7 @@ func TestNoBlockOfABundleIsSkipped(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"no END line":      {strings.Join(lines[:3], ""), "no END line"},
 		"no BEGIN line":    {strings.Join(lines[1:], ""), "damaged"},
-		"a line is lost":   {lines[0] + strings.Join(lines[2:], ""), "cannot be parsed"},
+		"a line is lost":   {lines[0] + strings.Join(lines[2:], ""), "cannot parse"},
 		"not base64":       {lines[0] + "!" + strings.Join(lines[1:], ""), "base64"},
 		"typographic dash": {strings.ReplaceAll(other.ca, "-----", "\u2014\u2013"), "damaged"},
 		"quoted in a mail": {"> " + other.ca, "text before"},

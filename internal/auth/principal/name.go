@@ -34,7 +34,7 @@ var errText = errors.New("the certificate's name has line breaks, control charac
 func nameOf(subject []byte) (string, error) {
 	var sets []attributeSET
 	if rest, err := asn1.Unmarshal(subject, &sets); err != nil || len(rest) > 0 {
-		return "", errors.New("the certificate's name cannot be read")
+		return "", errors.New("cannot decode the certificate's name")
 	}
 	var out strings.Builder
 	for _, set := range slices.Backward(sets) {

@@ -12,7 +12,7 @@ const Default = "DEFAULT"
 // Rules are the ssl.principal.mapping.rules of a broker. The first one that matches a name counts.
 type Rules struct{ rules []rule }
 
-// spaces are those of Java's regular expressions.
+// spaces are the whitespace characters of Java's regular expressions.
 const spaces = " \t\n\v\f\r"
 
 // Parse reads comma-separated rules in Kafka's syntax: DEFAULT, or RULE:pattern/replacement/ with an optional L or U for lower or upper
@@ -29,13 +29,13 @@ func Parse(text string) (Rules, error) {
 			return Rules{}, err
 		}
 		if rest = strings.TrimLeft(rest, spaces); rest != "" && rest[0] != ',' {
-			return Rules{}, fmt.Errorf("there is no comma before %q", clip(rest))
+			return Rules{}, fmt.Errorf("expected a comma before %q", clip(rest))
 		}
 		out.rules = append(out.rules, r)
 		text = rest
 	}
 	if len(out.rules) == 0 {
-		return Rules{}, errors.New("there is no rule")
+		return Rules{}, errors.New("expected at least one rule")
 	}
 	return out, nil
 }

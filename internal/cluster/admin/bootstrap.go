@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	bootstrapTimeout     = 2 * time.Second        // of one round of requests
+	bootstrapTimeout     = 2 * time.Second        // for one round of requests
 	bootstrapPause       = 200 * time.Millisecond // between rounds
 	bootstrapLogInterval = 10 * time.Second       // how often the nodes that have not responded are logged
 	bootstrapLinger      = 2 * time.Second        // how long a node whose --cluster differs keeps responding before it exits

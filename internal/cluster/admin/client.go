@@ -19,7 +19,7 @@ var (
 	ErrRefused  = errors.New("refused")
 	ErrNoLeader = errors.New("no leader is known")
 	ErrStarting = errors.New("the node is starting")
-	ErrFailed   = errors.New("it failed")
+	ErrFailed   = errors.New("the request failed")
 )
 
 // responseError is the error in a response.
@@ -123,7 +123,7 @@ func (c *Client) Refusals(ctx context.Context) ([]cache.Refusal, error) {
 	return r.Refusals, nil
 }
 
-// InspectCache returns what the node's fetch cache knows of the records after each of the places.
+// InspectCache looks up, in the node's fetch cache, the records after each of the places.
 func (c *Client) InspectCache(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
 	r, err := c.call(ctx, &request{Op: opInspectCache, Places: places})
 	if err != nil {

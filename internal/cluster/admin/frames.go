@@ -20,7 +20,7 @@ const maxFrame = 1 << 20
 // Operations.
 const (
 	opStanding     = "standing" // the receiver's bootstrap status
-	opMembers      = "members"  // of the cluster, from the leader
+	opMembers      = "members"  // lists the cluster's members; sent to the leader
 	opAdd          = "add"      // a learner
 	opPromote      = "promote"
 	opRemove       = "remove"

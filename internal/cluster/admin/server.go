@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	idleTimeout    = time.Minute            // of a connection between requests
-	requestTimeout = 10 * time.Second       // of handling one request
+	idleTimeout    = time.Minute            // the longest pause between two requests of a connection
+	requestTimeout = 10 * time.Second       // for handling one request
 	retryPause     = 100 * time.Millisecond // between tries to find the leader
 )
 
@@ -40,7 +40,7 @@ type Server struct {
 	Register func(ctx context.Context, n nodes.Node) error
 	// Views changes the views, on the leader.
 	Views func(ctx context.Context, c registry.Change) error
-	// InspectCache returns what the node's fetch cache knows of the records after each of the places, in their order.
+	// InspectCache looks up, in the node's fetch cache, the records after each of the places, in their order.
 	InspectCache func(places []advance.Place) []cache.Seen
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
 	Summaries cache.Replicate
@@ -222,7 +222,7 @@ func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req 
 	if req.ID == s.NodeID {
 		// The next leader removes this one.
 		if err := store.Transfer(ctx, 0); err != nil {
-			return outcome(fmt.Errorf("node %d leads, and leadership cannot be transferred: %w", s.NodeID, err))
+			return outcome(fmt.Errorf("node %d leads, and cannot transfer leadership: %w", s.NodeID, err))
 		}
 		return &response{Code: codeNoLeader, Error: fmt.Sprintf("node %d has handed leadership over", s.NodeID)}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
-// viewsCodes are the error codes of a change of the views, in addition to those of all requests.
+// viewsCodes are the error codes of a change of the views, in addition to the common codes.
 var viewsCodes = map[string]error{
 	"exists":  view.ErrExists,
 	"unknown": view.ErrUnknown,
@@ -37,7 +37,7 @@ func viewsOutcome(err error) *response {
 	return &response{Code: code, Error: raftstore.Sentence(err).Error()}
 }
 
-// ChangeViews has the leader change the views; the errors are those of [registry.Registry.Decide]. It retries across elections.
+// ChangeViews has the leader change the views; it returns the errors of [registry.Registry.Decide]. It retries across elections.
 func (s *Server) ChangeViews(ctx context.Context, c registry.Change) error {
 	store := s.store.Load()
 	if store == nil {

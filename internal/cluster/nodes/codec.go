@@ -76,7 +76,7 @@ func Decode(b []byte) (*Image, error) {
 		return nil, fmt.Errorf("%w: format %d, known is %d", codec.ErrFormat, f, codec.Format)
 	}
 	if kind := r.Byte(); r.Err == nil && kind != codec.KindNodes {
-		return nil, fmt.Errorf("a record of kind %d is not an image of the nodes", kind)
+		return nil, fmt.Errorf("cannot decode the node registry: unexpected record kind %d", kind)
 	}
 	im := &Image{Sequence: r.Uvarint()}
 	if n := r.Count(17); n > 0 {
@@ -112,7 +112,7 @@ func Decode(b []byte) (*Image, error) {
 		r.Err = codec.ErrTrailing
 	}
 	if r.Err != nil {
-		return nil, fmt.Errorf("a record of the nodes of %d bytes: %w", len(b), r.Err)
+		return nil, fmt.Errorf("cannot decode the node registry (%d bytes): %w", len(b), r.Err)
 	}
 	return im, nil
 }

@@ -15,10 +15,10 @@ type Node struct {
 	Release     string    `json:"release"`
 	Host        string    `json:"host"`         // the advertised host, without a port
 	Bootstrap   uint16    `json:"bootstrap"`    // port of the bootstrap listener
-	FirstPort   uint16    `json:"first_port"`   // of the brokers' ports
+	FirstPort   uint16    `json:"first_port"`   // the first of the ports for brokers
 	LastPort    uint16    `json:"last_port"`    // inclusive
 	FirstBroker int32     `json:"first_broker"` // broker id of the first port
-	Settings    []Setting `json:"settings"`     // of groups, by key
+	Settings    []Setting `json:"settings"`     // the group settings, sorted by key
 	Draining    bool      `json:"draining"`     // it is about to stop, so another daemon is advertised
 
 	// Set by the leader. Gone: the node does not respond. Returning: it has not been back for long enough to get broker ids.
@@ -29,8 +29,8 @@ type Node struct {
 // Report is a daemon's current announcement, with its progress and its probes of the brokers.
 type Report struct {
 	Node
-	Sequence uint64 `json:"sequence"` // of the newest image that it has, by which it advertises addresses
-	Views    uint64 `json:"views"`    // likewise of the newest image of the views
+	Sequence uint64 `json:"sequence"` // the sequence of its newest image of the nodes, by which it advertises addresses
+	Views    uint64 `json:"views"`    // the sequence of its newest image of the views
 	// Answered has, by broker id, the latest period in which the broker has responded to each probe promptly. Older releases have none.
 	Answered map[int32]Period `json:"answered,omitempty"`
 }
@@ -79,12 +79,12 @@ func (n *Node) Validate() error {
 	for i, s := range n.Settings {
 		long = long || len(s.Key) > maxText || len(s.Value) > maxText
 		if i > 0 && s.Key <= n.Settings[i-1].Key {
-			return errors.New("its settings are not in the order of their keys")
+			return errors.New("the node's settings are not sorted by key")
 		}
 	}
 	switch {
 	case long:
-		return errors.New("it has too many settings, or a text that is too long")
+		return errors.New("the node has too many settings, or a string that is too long")
 	case n.ID == 0 || n.Host == "" || n.Bootstrap == 0 || n.FirstPort == 0 || n.LastPort < n.FirstPort || n.FirstBroker < 0:
 		return errors.New("an id, a host or a port is missing")
 	}
@@ -171,7 +171,7 @@ func (im *Image) hasPort(n *Node, broker int32) bool {
 	return true
 }
 
-// Advertiser returns the node that is advertised for a broker id. That is the node of the placement; for an id without a place, or whose
+// Advertiser returns the node that is advertised for a broker id. The placement names it; for an id without a place, or whose
 // node has no port for it, the choice depends on the image alone. It returns false if no node has a port for the id.
 func (im *Image) Advertiser(broker int32) (Node, bool) {
 	if p, ok := im.place(broker); ok {
@@ -242,7 +242,7 @@ func (im *Image) With(n Node) *Image {
 	return &next
 }
 
-// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and changes nothing.
+// Follows reports whether im is the direct successor of before. Any other record is stale or repeated, and is ignored.
 func (im *Image) Follows(before *Image) bool { return im.Sequence == before.Sequence+1 }
 
 // Same reports whether two images are equal, apart from their sequence numbers.

@@ -52,8 +52,8 @@ func (n *Node) Reaches(broker int32) bool {
 
 // Period is a time in the past, given by the ages of its ends, so that nodes can compare periods without a common clock.
 type Period struct {
-	From time.Duration `json:"from_ns"`
-	To   time.Duration `json:"to_ns"`
+	From time.Duration `json:"from_ns"` // the age of its start
+	To   time.Duration `json:"to_ns"`   // the age of its end
 }
 
 // Overlap returns the length of the time that lies in both periods.

@@ -100,9 +100,9 @@ func (d *Dialer) handshake(ctx context.Context, raw net.Conn, kind Kind, addr st
 func explainDisconnect(err error) error {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("it was silent for %v", handshakeTimeout)
+		return fmt.Errorf("the peer did not respond within %v", handshakeTimeout)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		return errors.New("it closed the connection in the middle of the handshake")
+		return errors.New("the peer closed the connection in the middle of the handshake")
 	}
 	return err
 }

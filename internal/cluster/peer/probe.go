@@ -42,7 +42,7 @@ func (p *Port) Probe(node uint64, addrs func() []string) *Probe {
 
 // Refused returns since when all addresses of the node refuse connections, or the zero time. It waits for a ping that begins after the
 // call, because a killed process closes its sockets one by one, and a client may notice before this node does.
-// If ctx ends first, the node counts as silent, and later calls do not wait until it responds or refuses.
+// If ctx ends first, the node is treated as unresponsive, and later calls do not wait until it responds or refuses.
 func (p *Probe) Refused(ctx context.Context) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package relay lets every daemon serve every group: clients' requests are forwarded to the Raft leader, and no client notices which node
-// that is.
+// Package relay lets every daemon serve every group: clients' requests are forwarded to the Raft leader, and clients cannot tell which node
+// leads.
 //
 // Each node has a [Router], which routes the requests of its clients, and a [Server], which receives the requests of the other nodes'
 // routers while this node leads.
@@ -12,7 +12,7 @@
 //	greeting  (leader)   version 1, term 8
 //	welcome   (follower) version 1, status 1: 0 accepted, 1 version not known, 2 a newer term is known
 //
-// Then frames go both ways, each a length of what follows it 4, a kind 1, and
+// Then frames go both ways, each the length of its remainder 4, a kind 1, and
 //
 //	request  1 (follower) stream 8, sequence 8, api key 2, version 2, broker id of the port 4, length of the client id 2,
 //	                      of the host 1, of the principal 2, these three, body

@@ -57,7 +57,7 @@ const (
 type leaderEnd struct {
 	*pipe
 	follower *follower
-	budget   *semaphore.Weighted // of maxHeld
+	budget   *semaphore.Weighted // enforces maxHeld
 }
 
 // serve runs a link to its end and returns the reason.

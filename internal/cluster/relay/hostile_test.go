@@ -63,7 +63,7 @@ func TestHostileLeader(t *testing.T) {
 
 		c := dial(9, 0, 0, 0, 0, 0, 0, 0, 1)
 		ends(t, c)
-		n.said(t, "it speaks version 9 of the relay protocol, and this node speaks 1")
+		n.said(t, "the peer uses version 9 of the relay protocol, and this node uses 1")
 		c = dial(version, 0, 0)
 		require.NoError(t, c.Close())
 		n.said(t, "cannot read the greeting")
@@ -137,7 +137,7 @@ func TestHostileFollower(t *testing.T) {
 		c := <-taken
 		_, err = c.Write([]byte{9, welcomeVersion})
 		require.NoError(t, err)
-		leader.said(t, "it speaks version 9 of the relay protocol")
+		leader.said(t, "the peer uses version 9 of the relay protocol")
 		require.NoError(t, c.Close())
 		accepted := func() *peer.Conn {
 			c := <-taken

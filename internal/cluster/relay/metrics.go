@@ -35,7 +35,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	})
 	m.gaveUp = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "coordinatord_relay_refused_requests_total",
-		Help: "Group requests refused with a retriable code, because no leader was found in time or nobody knows what became of them.",
+		Help: "Group requests refused with a retriable code, because no leader was found in time or their outcome is unknown.",
 	})
 	m.wait = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "coordinatord_relay_wait_seconds", Help: "Time that group requests have waited for a leader, of those that had to.",

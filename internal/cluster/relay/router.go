@@ -21,7 +21,7 @@ type Coordinator interface {
 
 // RouterConfig configures a [Router]. All fields are required.
 type RouterConfig struct {
-	Coordinator Coordinator   // of this node, for the time in which it leads
+	Coordinator Coordinator   // this node's coordinator, used while the node leads
 	Timeout     time.Duration // how long a request waits for a leader at most: --relay-timeout
 	Logger      *zap.Logger
 	Metrics     *Metrics
@@ -40,11 +40,11 @@ type Router struct {
 
 	mu      sync.Mutex
 	term    uint64               // the newest term with a known leader
-	leader  *route               // to the current leader; nil: none is known
+	leader  *route               // the route to the current leader; nil: none is known
 	newest  *route               // the last leader; it may have resigned
 	streams map[*stream]struct{} // the open ones
 	waiting map[*stream]struct{} // streams that wait for a leader
-	count   uint64               // of streams so far
+	count   uint64               // the number of streams so far
 	found   chan struct{}        // closed when current is set
 }
 
@@ -102,7 +102,7 @@ func (r *Router) forget(s *stream) {
 	delete(r.waiting, s)
 }
 
-// route returns the current route. If that is nil, the stream is resumed as soon as there is one.
+// route returns the current route. If there is none, the stream is resumed as soon as there is one.
 func (r *Router) route(s *stream) *route {
 	if to := r.current.Load(); to != nil {
 		return to
@@ -288,7 +288,7 @@ func readGreeting(c *peer.Conn) (term uint64, err error) {
 	}
 	if b[0] != version {
 		_, _ = c.Write([]byte{version, welcomeVersion}) // the leader logs the refusal
-		return 0, fmt.Errorf("it speaks version %d of the relay protocol, and this node speaks %d", b[0], version)
+		return 0, fmt.Errorf("the peer uses version %d of the relay protocol, and this node uses %d", b[0], version)
 	}
 	return parseTerm(b[1:]), c.SetDeadline(time.Time{})
 }

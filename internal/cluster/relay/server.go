@@ -32,7 +32,7 @@ type ServerConfig struct {
 }
 
 const (
-	dialTimeout = 2 * time.Second        // of one address
+	dialTimeout = 2 * time.Second        // for each address
 	dialPause   = 100 * time.Millisecond // between tries to reach a member
 )
 

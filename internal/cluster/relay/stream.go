@@ -19,7 +19,7 @@ type stream struct {
 	next        *request  // the first request to send; nil: all are in flight
 	sent        int       // requests in flight
 	over        *route    // the route of the requests in flight
-	newest      uint64    // number of the last one that was sent
+	newest      uint64    // the number of the last request that was sent
 	count       uint64    // requests so far
 	sending     bool      // a goroutine is in send
 	stalled     time.Time // since when a request has waited; zero: none does

@@ -25,7 +25,7 @@ type Copier struct {
 	Execute  bool // false: a dry run
 }
 
-// Copied reports the copy of one group. Lags are those at the destination, over the partitions that are copied.
+// Copied reports the copy of one group. Lags are measured at the destination, over the partitions that are copied.
 type Copied struct {
 	Group      string            `json:"group"`
 	Copied     bool              `json:"copied"`
@@ -40,7 +40,7 @@ type CopiedPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Current   *int64 `json:"current"` // at the destination; null: nothing committed
-	New       int64  `json:"new"`
+	New       int64  `json:"new"`     // the offset that the copy commits
 	LogEnd    int64  `json:"log_end"`
 	LagBefore int64  `json:"lag_before"`
 	LagAfter  int64  `json:"lag_after"`
@@ -123,7 +123,7 @@ func (c *Copier) resolve(ctx context.Context, offsets Offsets) error {
 	return nil
 }
 
-// foldView folds the offsets of a name that is missing or another topic at the destination. It drops them if they are those of a deleted or
+// foldView folds the offsets of a name that is missing or another topic at the destination. It drops them if they belong to a deleted or
 // stray topic.
 func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unknown bool) error {
 	v, starts, err := c.From.View(ctx, name)
@@ -135,7 +135,7 @@ func (c *Copier) foldView(ctx context.Context, offsets Offsets, name string, unk
 	case v.Topic != name:
 		offsets.Fold(v, starts)
 	case unknown:
-		return fmt.Errorf("it is a topic that %s does not know yet", c.To.Name)
+		return fmt.Errorf("the topic is not known to %s yet", c.To.Name)
 	default:
 		offsets.dropTopic(name)
 	}

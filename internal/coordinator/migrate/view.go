@@ -85,7 +85,7 @@ func sameTopic(ctx context.Context, admin *kadm.Client, topic, id string) error 
 		return err
 	}
 	if view.IDText(topics[topic].ID) != id {
-		return fmt.Errorf("its topic %s was deleted and recreated", topic)
+		return fmt.Errorf("the view's topic %s was deleted and recreated", topic)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func ungrownView(ctx context.Context, admin *kadm.Client, name string, settings 
 	}
 	factor, err := strconv.Atoi(settings[view.ConfigFactor])
 	if err != nil || factor < view.MinFactor || factor > len(starts) {
-		return nil, errors.New("its factor does not fit its partitions")
+		return nil, errors.New("the view's factor does not match its partition count")
 	}
 	return &view.View{Partitions: int32(len(starts) / factor), Factor: int32(factor)}, nil
 }

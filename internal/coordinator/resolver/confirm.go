@@ -41,7 +41,7 @@ type kafkaHealth struct {
 	failed        kafka.LastTime
 	silent        kafka.LastTime       // the first failure since the last response
 	everResponded atomic.Bool          // Kafka has responded at least once
-	latency       atomic.Int64         // of the latest request, in nanoseconds
+	latency       atomic.Int64         // the latency of the latest request, in nanoseconds
 	retry         chan metadataRequest // capacity 1: the request to retry until Kafka responds
 }
 

@@ -74,7 +74,7 @@ func (t *ImageTopics) put(topic Topic) {
 	}
 }
 
-// Load replaces all topics by those of a state machine's image.
+// Load replaces all topics with the topics in a state machine's image.
 func (t *ImageTopics) Load(m *group.Machine) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -81,7 +81,7 @@ func (b *Brokers) Partitions(ctx context.Context) (int32, error) {
 	if _, n, _ := b.dir.LookupName(OffsetsTopic); n > 0 {
 		return n, nil
 	}
-	// Kafka creates the topic at the first FindCoordinator for a group, but the daemon answers those of clients itself.
+	// Kafka creates the topic at the first FindCoordinator for a group, but the daemon answers clients' requests itself.
 	if _, err := b.find(ctx, ofGroup, kafka.SoftwareName); errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return 0, MissingACL("DESCRIBE on the group " + kafka.SoftwareName + ", to have Kafka create the topic " + OffsetsTopic)
 	}

@@ -17,7 +17,7 @@ import (
 type History struct {
 	Staged bool  // offsets await a verdict
 	Known  bool  // the id has recently committed offsets, or has tried to
-	Start  int64 // of the last transaction that has staged offsets; 0: not known
+	Start  int64 // the start time of the last transaction that has staged offsets; 0: not known
 }
 
 // GateConfig configures a [Gate]. Fields are required unless they say otherwise.
@@ -42,7 +42,7 @@ type GateConfig struct {
 const (
 	// uncertainTimeout is how long a producer that may have staged offsets waits for the leader. It covers an election.
 	uncertainTimeout = 2 * time.Second
-	turnTimeout      = time.Second // for another request of the same transactional id
+	turnTimeout      = time.Second // how long to wait for another request of the same transactional id
 	describeTimeout  = time.Second // for DescribeTransactions
 	settlePause      = 20 * time.Millisecond
 	deniedFor        = time.Minute // Kafka logs every denial
@@ -87,7 +87,7 @@ func (g *Gate) InitProducerID(ctx context.Context, id string, broker int32, forw
 	return true
 }
 
-// awaitTurn keeps a new producer's InitProducerId from reaching Kafka between the old one's commit and the verdict. The wait is
+// awaitTurn keeps a new producer's InitProducerId from reaching Kafka between the old producer's commit and the verdict. The wait is
 // bounded, since the other request may hang at a deposed broker.
 func (g *Gate) awaitTurn(ctx context.Context, id string) (done func()) {
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)

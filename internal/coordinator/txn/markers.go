@@ -67,7 +67,7 @@ func controlType(raw []byte) (uint16, error) {
 		return 0, err
 	}
 	if len(record.Key) < 4 {
-		return 0, errors.New("its key is too short")
+		return 0, errors.New("the control record's key is too short")
 	}
 	return binary.BigEndian.Uint16(record.Key[2:]), nil
 }

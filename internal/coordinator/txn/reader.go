@@ -23,7 +23,7 @@ const (
 type reader struct {
 	from, next int64                    // markers has every marker in [from, next)
 	markers    map[int64][]image.Marker // by producer id, ascending
-	err        error                    // of the last read
+	err        error                    // the error of the last read
 	tried      chan struct{}            // closed after the first read
 	stop       context.CancelFunc
 

@@ -15,7 +15,7 @@ type Status struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	Start         int64   // Unix milliseconds; -1 in the state Empty
-	Partitions    []int32 // of OffsetsTopic; complete only in the state Ongoing
+	Partitions    []int32 // the transaction's partitions of OffsetsTopic; complete only in the state Ongoing
 
 	Broker   int32 // that responded
 	Complete bool  // all brokers responded, so the real coordinator is among them

@@ -32,7 +32,7 @@ type Config struct {
 
 const (
 	tickEvery = time.Second      // also the pause before a decision is repeated
-	warnEvery = 30 * time.Second // for each message
+	warnEvery = 30 * time.Second // the least time between two equal warnings
 	// gateGrace is how long floors are still taken after the last daemon has announced its gate: the followers learn of that later.
 	gateGrace = 5 * time.Second
 )

@@ -15,7 +15,7 @@ const (
 	watchAfter = time.Second
 	watchEvery = 5 * time.Second
 	maxPolling = 1024
-	// staleTimeout is how long all brokers may report a stale status before the outcome counts as lost. An expired transactional id and a
+	// staleTimeout is how long all brokers may report a stale status before the outcome is considered lost. An expired transactional id and a
 	// broker's clock that has stepped back look like a deposed coordinator.
 	staleTimeout = 30 * time.Second
 )

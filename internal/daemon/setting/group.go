@@ -1,5 +1,5 @@
 // Package setting holds the one table of group settings. The flags, the validation and the comparison between the daemons of a
-// cluster come from it, and a test holds the docs against it. The defaults are those of [group.DefaultConfig].
+// cluster come from it, and a test holds the docs against it. The defaults come from [group.DefaultConfig].
 package setting
 
 import (

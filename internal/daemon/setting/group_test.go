@@ -82,6 +82,6 @@ func TestDefaultsAreReadBackAndValid(t *testing.T) {
 	require.NoError(t, err)
 	g.DrainPolicy = "never"
 	keys, err := CheckGroup(&g)
-	require.EqualError(t, err, "it is wait or steal")
+	require.EqualError(t, err, "must be wait or steal")
 	require.Equal(t, []string{"group.keyrange.drain.policy"}, keys)
 }

@@ -25,7 +25,7 @@ type number[T ~int | ~int64] struct {
 	v           *T
 	unit        T
 	least, most int64 // in units, inclusive
-	base        int   // of strconv.ParseInt
+	base        int   // the base for strconv.ParseInt
 	unitName    string
 }
 
@@ -53,11 +53,11 @@ func (n *number[T]) Set(text string) error {
 	v := T(units) * n.unit
 	switch {
 	case errors.Is(err, strconv.ErrRange) || int64(v/n.unit) != units:
-		return errors.New("it is out of range")
+		return errors.New("the value is out of range")
 	case err != nil && n.unitName != "":
-		return errors.New("it is a whole number, the unit is part of the name")
+		return errors.New("must be a whole number; the unit is part of the setting's name")
 	case err != nil:
-		return errors.New("it is a whole number")
+		return errors.New("must be a whole number")
 	}
 	*n.v = v
 	return nil
@@ -68,7 +68,7 @@ func (n *number[T]) Check() error {
 	case units >= n.least && units <= n.most:
 		return nil
 	case n.most == unbounded:
-		return fmt.Errorf("it is at least %d", n.least)
+		return fmt.Errorf("must be at least %d", n.least)
 	default:
 		return fmt.Errorf("%d is not between %d and %d%s", units, n.least, n.most, n.unitName)
 	}
@@ -121,5 +121,5 @@ func (c *choice[T]) Check() error {
 
 func (c *choice[T]) refusal() error {
 	last := len(c.words) - 1
-	return fmt.Errorf("it is %s or %s", strings.Join(c.words[:last], ", "), c.words[last])
+	return fmt.Errorf("must be %s or %s", strings.Join(c.words[:last], ", "), c.words[last])
 }

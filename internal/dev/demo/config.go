@@ -18,7 +18,7 @@ const (
 type Config struct {
 	Workers  int           // that share the partition, MinWorkers to MaxWorkers
 	Handler  time.Duration // processing time of a record, MinHandler to MaxHandler
-	Seed     uint64        // of the order of the keys
+	Seed     uint64        // seeds the order of the keys
 	Out      io.Writer     // where the table and the summary go
 	Terminal bool          // Out is a terminal: the table stays in its place
 	Sizes    Sizes         // the zero value stands for UsualSizes
@@ -33,7 +33,7 @@ type Sizes struct {
 	// observed after each further change.
 	Calm, Hang, Moved time.Duration
 	Session           time.Duration // session timeout, at least ten heartbeats: a crash goes unnoticed for that long
-	Limit             time.Duration // of the whole demo, except for a few seconds of cleanup
+	Limit             time.Duration // the timeout of the whole demo, except for a few seconds of cleanup
 }
 
 // UsualSizes returns sizes for which the demo takes up to about 70 seconds, for any processing time.

@@ -17,7 +17,7 @@ type feed struct {
 	keys   *keys
 	client *kgo.Client
 
-	mu   sync.Mutex // of dice and err
+	mu   sync.Mutex // guards dice and err
 	dice *rand.Rand
 	err  error // the first record that was refused
 }
@@ -46,7 +46,7 @@ func (f *feed) send(key string) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if f.err == nil {
-				f.err = fmt.Errorf("a record of the topic %s was rejected: %w", f.topic, err)
+				f.err = fmt.Errorf("cannot produce to the topic %s: %w", f.topic, err)
 			}
 			return
 		}

@@ -81,9 +81,9 @@ func tryHost(ctx context.Context, dir string, session time.Duration, log *zap.Lo
 	case <-h.ended:
 		cancel()
 		if h.err == nil {
-			h.err = errors.New("it ended")
+			h.err = errors.New("it exited without an error")
 		}
-		return nil, fmt.Errorf("the daemon does not start: %w", h.err)
+		return nil, fmt.Errorf("cannot start the daemon: %w", h.err)
 	case <-ctx.Done():
 		h.stop()
 		return nil, context.Cause(ctx)

@@ -7,9 +7,9 @@ import (
 
 // speed is how fast a backlog was processed.
 type speed struct {
-	records  int           // of the backlog
+	records  int           // the size of the backlog
 	from, to time.Duration // the window in which all workers were busy
-	counted  int           // records that were processed in it
+	counted  int           // records that were processed in the window
 	overall  time.Duration // from the first record to the last
 	heaviest float64       // the part of the backlog that the busiest worker processed
 }
@@ -72,7 +72,7 @@ func speedOf(runs []run, workers []string) speed {
 	return s
 }
 
-// within returns the speed in the part of the window that is in another one too.
+// within returns the speed in the overlap of the windows of s and o.
 func (s speed) within(runs []run, o speed) speed {
 	s.from, s.to = max(s.from, o.from), min(s.to, o.to)
 	s.counted = ended(runs, s.from, s.to)

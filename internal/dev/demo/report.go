@@ -46,7 +46,7 @@ func (r *Report) speedUp() float64 {
 	return r.ranged.perSecond() / r.beside.perSecond()
 }
 
-// check is one promise of the demo.
+// check is one guarantee that the demo checks.
 type check struct {
 	what, got, need string
 	ok              bool

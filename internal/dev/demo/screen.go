@@ -139,7 +139,7 @@ func (f *frame) line() string {
 // holding summarises the ranges of a worker.
 type holding struct {
 	ranges int
-	share  float64 // of the slots
+	share  float64 // its fraction of the slots
 	offset int64   // all its ranges are processed below this offset; -1: it has none
 	states []string
 }

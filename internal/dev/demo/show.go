@@ -29,7 +29,7 @@ type show struct {
 	// Of the topic of the plain consumer.
 	plainTrace *trace
 	plainFeed  *feed
-	plainRuns  []run // of its last backlog
+	plainRuns  []run // the handler calls for its last backlog
 	// Of the range group's topic.
 	rangeTrace *trace
 	handling   *handling
@@ -38,8 +38,8 @@ type show struct {
 	mu      sync.Mutex // guards the fields that the screen shows
 	phase   string
 	shown   *trace
-	since   tally    // of shown, when it was first shown
-	names   []string // of the workers of the range group
+	since   tally    // the tally of shown when it was first shown
+	names   []string // the names of the range group's workers
 	gone    map[string]string
 	members map[string]*member
 
@@ -62,7 +62,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	limit := time.AfterFunc(cfg.Sizes.Limit, func() {
-		fail(fmt.Errorf("it has not come to its end within %v; the machine may be too busy for it", cfg.Sizes.Limit))
+		fail(fmt.Errorf("the demo did not finish within %v; the machine may be too busy", cfg.Sizes.Limit))
 	})
 	defer limit.Stop()
 	began := time.Now()
@@ -76,14 +76,14 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	switch {
 	case err == nil || cause == nil:
 	case errors.Is(cause, context.Canceled):
-		err = errors.New("it was stopped before its end")
+		err = errors.New("the demo was interrupted")
 	default:
 		err = cause
 	}
 	if err != nil || !s.report.OK() {
 		s.report.Log = filepath.Join(dir, "log")
 	} else if e := os.RemoveAll(dir); e != nil {
-		err = fmt.Errorf("the directory of the demo cannot be removed: %w", e)
+		err = fmt.Errorf("cannot remove the demo's directory: %w", e)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w (the log is in %s)", err, s.report.Log)
@@ -118,7 +118,7 @@ func (s *show) all(ctx context.Context, dir string) error {
 func (s *show) open(ctx context.Context, dir string) error {
 	file, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
-		return fmt.Errorf("the log cannot be written: %w", err)
+		return fmt.Errorf("cannot write the log: %w", err)
 	}
 	s.cleanup(func() { _ = file.Close() })
 	s.log = slog.New(slog.NewJSONHandler(file, nil))
@@ -203,14 +203,14 @@ const stepTimeout = 40 * time.Second
 
 // await waits for a condition on the trace, which is evaluated with the trace's lock held.
 func (s *show) await(ctx context.Context, t *trace, what string, condition func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("it took more than %v until %s", stepTimeout, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("timed out after %v waiting until %s", stepTimeout, what))
 	defer cancel()
 	return t.await(ctx, condition)
 }
 
 // poll evaluates a condition periodically until it holds.
 func (s *show) poll(ctx context.Context, what string, condition func(context.Context) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("it took more than %v until %s", stepTimeout, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("timed out after %v waiting until %s", stepTimeout, what))
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()

@@ -75,7 +75,7 @@ func TestDemoIsStopped(t *testing.T) {
 	defer cancel()
 	out := &watched{on: map[string]func(){"a steady feed": cancel}}
 	_, err := Run(ctx, short(t, out))
-	require.ErrorContains(t, err, "it was stopped before its end")
+	require.ErrorContains(t, err, "the demo was interrupted")
 }
 
 func TestDemoHasALimit(t *testing.T) {
@@ -83,7 +83,7 @@ func TestDemoHasALimit(t *testing.T) {
 	cfg := short(t, io.Discard)
 	cfg.Sizes.Limit = time.Second
 	_, err := Run(t.Context(), cfg)
-	require.ErrorContains(t, err, "it has not come to its end within 1s")
+	require.ErrorContains(t, err, "the demo did not finish within 1s")
 }
 
 func TestDemoRefusesWhatItCannotShow(t *testing.T) {

@@ -28,7 +28,7 @@ type run struct {
 	worker     string
 	lease      uint64 // 0: a plain consumer's
 	begin, end event
-	done       bool // the record counts as processed
+	done       bool // the record was processed
 }
 
 // mishap is an event that explains why a record is handled twice.

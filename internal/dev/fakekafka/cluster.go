@@ -29,7 +29,7 @@ const topicTimeout = 10 * time.Second
 type Config struct {
 	Dir               string      // records and topics are kept here
 	Brokers           int         // at least 1; ids start at 0
-	DefaultPartitions int         // of topics that are created on first use
+	DefaultPartitions int         // the partition count of topics that are created on first use
 	Topics            []TopicSpec // created where they are missing, grown where they have fewer partitions
 }
 
@@ -241,11 +241,11 @@ func (c *Cluster) ensure(ctx context.Context, t TopicSpec) error {
 		return nil
 	}
 	if !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("--topics: topic %q cannot be created: %w", t.Name, err)
+		return fmt.Errorf("--topics: cannot create topic %q: %w", t.Name, err)
 	}
 	details, err := c.admin.ListTopics(ctx, t.Name)
 	if err != nil {
-		return fmt.Errorf("--topics: topic %q cannot be looked up: %w", t.Name, err)
+		return fmt.Errorf("--topics: cannot look up topic %q: %w", t.Name, err)
 	}
 	have := int32(len(details[t.Name].Partitions))
 	switch {
@@ -278,7 +278,7 @@ func lockDir(dir string) (*os.File, error) {
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("the directory %s is in use by another coordinatord", dir)
 		}
-		return nil, fmt.Errorf("the directory %s cannot be locked: %w", dir, err)
+		return nil, fmt.Errorf("cannot lock the directory %s: %w", dir, err)
 	}
 	return f, nil
 }

@@ -138,7 +138,7 @@ func TestTopics(t *testing.T) {
 	s.Close()
 
 	s, err = Start(t.Context(), Config{Dir: dir, Brokers: 1, DefaultPartitions: 1, Topics: []TopicSpec{{"a.b", 1}, {"a_b", 1}}}, zap.NewNop())
-	require.ErrorContains(t, err, `--topics: topic "a_b" cannot be created`)
+	require.ErrorContains(t, err, `--topics: cannot create topic "a_b"`)
 	require.Nil(t, s)
 }
 

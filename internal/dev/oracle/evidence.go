@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Evidence is all that is known of a run. Its instants are nanoseconds of one clock; with Explain they may be any ordered numbers.
+// Evidence is the history of a test run. Its instants are nanoseconds of one clock; with Explain they may be any ordered numbers.
 type Evidence struct {
-	Keys      map[int32][]*string // of the topic's records, by partition and offset; nil: no key
+	Keys      map[int32][]*string // the keys of the topic's records, by partition and offset; nil: no key
 	Handlings []Handling
-	Unit      time.Duration // of the instants, for messages; 0: they only give an order
+	Unit      time.Duration // the unit of the instants, for messages; 0: they only give an order
 	// Closed are members that may each have committed and dropped one record when they were closed, as kcat does.
 	Closed []string
 
@@ -19,7 +19,7 @@ type Evidence struct {
 	Explain func(before, again *Handling) Cause
 }
 
-// Handling is one run of a handler over one record, or the moment at which a plain consumer was given a record.
+// Handling is one call of a handler with one record, or the moment at which a plain consumer was given a record.
 type Handling struct {
 	Member    string // the process
 	Worker    string
@@ -29,7 +29,7 @@ type Handling struct {
 	Key       *string // nil: none
 	Begun     int64   // the latest instant at which it may have begun
 	Ended     int64   // the earliest instant at which it may have ended, or was killed
-	Done      bool    // the record counts as processed
+	Done      bool    // the record was processed
 }
 
 func (h *Handling) handler() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
@@ -50,5 +50,5 @@ const (
 	ByKill      Cause = "kill"        // the previous handler was killed before it could commit
 	ByPlain     Cause = "plain"       // the previous handler was a plain consumer that had not committed
 	ByOutage    Cause = "outage"      // the coordinator was unavailable
-	Unexplained Cause = "unexplained" // a broken promise
+	Unexplained Cause = "unexplained" // a violated guarantee
 )

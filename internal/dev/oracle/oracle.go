@@ -1,4 +1,4 @@
-// Package oracle checks what the members of a range group did against the group's promises:
+// Package oracle checks the handler calls of a range group's members against the group's guarantees:
 //
 //   - No gap: when a record begins, each earlier record of its key has been processed at least once. A crash may rewind a
 //     key, but never skips or reorders it. Records without a key have no order.
@@ -38,7 +38,7 @@ func (e *Evidence) Judge() *Verdict {
 	return v
 }
 
-// foreign describes a handling of a record that is not in the topic; "" for any other.
+// foreign describes a handler call for a record that is not in the topic; "" for any other.
 func (e *Evidence) foreign(h *Handling) string {
 	keys := e.Keys[h.Partition]
 	switch {
@@ -65,7 +65,7 @@ func (e *Evidence) firstEnds(handlings []Handling) map[int32][]int64 {
 	return first
 }
 
-// checkLoss counts the processed and the lost records. A record that a closed member may have dropped counts as processed.
+// checkLoss counts the processed and the lost records. A record that a closed member may have dropped is treated as processed.
 func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][]int64) {
 	for _, m := range e.Closed {
 		last := map[int32]int64{}
@@ -137,8 +137,8 @@ func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32]
 	}
 }
 
-// checkKeys checks the handlings of each key, in the order of their starts: they do not overlap, and leases do not go back. A record
-// without a key counts as a key of its own.
+// checkKeys checks the handler calls of each key, in the order of their starts: they do not overlap, and leases do not go back. A record
+// without a key is treated as having a unique key.
 func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
 	type keyOf struct {
 		partition int32
@@ -182,7 +182,7 @@ func (e *Evidence) checkRepetition(v *Verdict, handlings []Handling) {
 		partition int32
 		offset    int64
 	}
-	last := map[recordID]*Handling{} // the last finished handling, or else the last unfinished one
+	last := map[recordID]*Handling{} // the last finished call, or else the last unfinished one
 	for i := range handlings {
 		h := &handlings[i]
 		id := recordID{h.Partition, h.Offset}

@@ -22,7 +22,7 @@ type read struct {
 	epoch     int32
 	committed bool
 	maxBytes  int32
-	deadline  time.Time // for a first record; zero: the records exist
+	deadline  time.Time // how long to wait for a first record; zero: the records exist
 }
 
 // broker reads from one broker.
@@ -106,7 +106,7 @@ func newFetchRequest(committed bool) *kmsg.FetchRequest {
 	return req
 }
 
-// addPartition adds a partition to a request. The first one that is added stays the first of the request.
+// addPartition adds a partition to a request. The partition that is added first stays first in the request.
 func addPartition(req *kmsg.FetchRequest, log fetch.Log, offset int64, epoch, maxBytes int32) {
 	i := len(req.Topics) - 1
 	for i >= 0 && (req.Topics[i].Topic != log.Topic || req.Topics[i].TopicID != log.TopicID) {

@@ -25,7 +25,7 @@ const (
 // conn is one connection to a broker: a franz-go client that has the broker as its seed and sends to no other. It is not safe for
 // concurrent use.
 type conn struct {
-	timeout time.Duration // of a response, beyond the wait that the request itself names
+	timeout time.Duration // for a response, beyond the wait that the request itself names
 
 	client *kgo.Client // nil: closed
 	seed   *kgo.Broker

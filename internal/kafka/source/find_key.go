@@ -126,7 +126,7 @@ func (s *keySearch) run(ctx context.Context, d *kafka.Directory, committed map[i
 				err = s.scan(ctx, p, max(at, start), min(at+window, from))
 			}
 			if err != nil && !errors.Is(err, errSearchLimit) {
-				err = fmt.Errorf("partition %d of %s cannot be read: %w", p, s.view.Topic, err)
+				err = fmt.Errorf("cannot read partition %d of %s: %w", p, s.view.Topic, err)
 			}
 			ends[p].Offset, s.err = from, cmp.Or(s.err, err)
 			if err == nil && from > start {

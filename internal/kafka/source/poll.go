@@ -30,7 +30,7 @@ type poller struct {
 	kind     int
 	wake     chan struct{} // capacity 1
 	session  session
-	inFlight []*partition // of the request; empty: there is none
+	inFlight []*partition // the partitions of the request in flight; empty: there is none
 
 	request uint64 // the number of the last request
 	sent    time.Time

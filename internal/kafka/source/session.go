@@ -13,7 +13,7 @@ import (
 // response only those with records, an error or new bounds. If the broker grants no session, every request is a full one.
 type session struct {
 	id     int32 // 0: none
-	epoch  int32 // of the next request; 0: a full request, which replaces the session
+	epoch  int32 // the session epoch of the next request; 0: a full request, which replaces the session
 	broken bool  // the next request must be a full one
 }
 
@@ -23,7 +23,7 @@ type sessionEntry struct {
 	offset       int64
 	epoch, limit int32
 	latest       *polled // the last response of the session that named the partition, without records; nil: none, or an error
-	cursor       *cursor // of the request in flight, until the response has been applied to it
+	cursor       *cursor // the cursor of the request in flight, until the response has been applied to it
 }
 
 // begin puts the session into a request, and reports whether that must be a full one.

@@ -47,7 +47,7 @@ const (
 )
 
 // batchSizes lets reads of a single batch share a request. A broker exceeds a partition's limit only for the first batch of a response,
-// so the other partitions must name a limit that their batch fits; what exceeds the batch is cut off and read again. A cut-off batch
+// so the other partitions must name a limit that their batch fits; bytes beyond the batch are cut off and read again. A cut-off batch
 // shows its size, however. A limit of that size plus batchPrefix returns the batch and the size of the next one, and so on.
 type batchSizes struct {
 	mu      sync.Mutex

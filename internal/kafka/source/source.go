@@ -134,7 +134,7 @@ func (s *Source) retry(ctx context.Context, topic string, request func() int16) 
 	}
 }
 
-// forClients returns the code that consumers get for a broker's code. Those about epochs concern the daemon's epoch, not a client's,
+// forClients returns the code that consumers get for a broker's code. Errors about leader epochs refer to the daemon's epoch, not a client's,
 // and OFFSET_NOT_AVAILABLE is no code of Fetch.
 func forClients(code int16) int16 {
 	switch code {

@@ -46,8 +46,8 @@ type partition struct {
 type cursor struct {
 	offset   int64
 	epoch    int32
-	maxBytes int32 // of the latest caller
-	limit    int32 // for requests
+	maxBytes int32 // the byte limit of the latest caller
+	limit    int32 // the byte limit in Fetch requests
 
 	waiters []*waiter
 	expires time.Time // while there is no waiter
@@ -231,7 +231,7 @@ func (t *tail) deliver(p *partition, c *cursor, r *polled) {
 	c.latest, c.unclaimed = r, true
 }
 
-// advance replaces a cursor whose records a caller has got by one at the next offset, if that is the end of the log.
+// advance replaces a cursor whose records were delivered with a cursor at the next offset, if that offset is the end of the log.
 func (t *tail) advance(p *partition, c *cursor, r *polled) {
 	t.remove(p, c)
 	found, sizes := scanBatches(r.Records), &t.broker.source.sizes

@@ -52,7 +52,7 @@ func failSync(ctx context.Context, in *incident) error {
 	if err := n.setHook("fail"); err != nil {
 		return err
 	}
-	if err := errors.Join(in.exits(ctx, n, "the log cannot be written"), os.Remove(n.hookFile())); err != nil {
+	if err := errors.Join(in.exits(ctx, n, "cannot write the log"), os.Remove(n.hookFile())); err != nil {
 		return err
 	}
 	return in.rejoin(ctx, n)

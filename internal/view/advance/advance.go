@@ -51,8 +51,8 @@ type Stored struct {
 // Move replaces a committed offset.
 type Move struct {
 	Committed
-	To    int64
-	Epoch int32 // of the batch before To; -1: not known
+	To    int64 // the new offset
+	Epoch int32 // the leader epoch of the batch before To; -1: not known
 }
 
 // Config has the dependencies of an [Advancer]. The context that functions get ends with that of Run.

@@ -31,7 +31,7 @@ func (r *Advancer) bounds(ctx context.Context, im *view.Image, places []Place) m
 	if len(logs) == 0 {
 		return nil
 	}
-	// An error may concern one topic of many, so Bounds decides.
+	// An error may affect only one topic of many, so Bounds decides.
 	refresh, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if r.cfg.Refresh(refresh, slices.Collect(maps.Keys(topics))) != nil && refresh.Err() != nil {

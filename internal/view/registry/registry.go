@@ -126,9 +126,9 @@ type Change struct {
 	Create *view.View `json:"create,omitempty"`
 	Amend  *Amendment `json:"amend,omitempty"`
 	Update *view.View `json:"update,omitempty"` // with its new id
-	Starts []int64    `json:"starts,omitempty"` // of an update
+	Starts []int64    `json:"starts,omitempty"` // with Update: the log start offsets of the topic's partitions
 	Delete string     `json:"delete,omitempty"` // a name
-	ID     [16]byte   `json:"id"`               // of the view to change or delete; zero: delete any view of that name
+	ID     [16]byte   `json:"id"`               // the id of the view to change or delete; zero: delete any view of that name
 }
 
 // Decide makes a change on the leader. It is idempotent, so a change with an unknown outcome can be repeated.

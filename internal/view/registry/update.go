@@ -78,7 +78,7 @@ func update(im *view.Image, c *Change) (*view.Image, error) {
 	case before == nil:
 		return nil, fmt.Errorf("%w: %s", view.ErrUnknown, v.Name)
 	case before.ID == v.ID, before.TopicID == v.TopicID && before.Partitions == v.Partitions:
-		return im, nil // the update was already made, or changes nothing
+		return im, nil // the update was already made, or has no effect
 	case before.ID != c.ID:
 		return nil, changedError(v.Name)
 	}

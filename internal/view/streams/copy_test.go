@@ -237,7 +237,7 @@ func TestRefusals(t *testing.T) {
 		"an input of the same size stays behind": {func(w *world, _ *Move) {
 			w.topic("names", 1, "compact")
 			w.commit("app", "names", 0, 8, "")
-		}, "it also reads names, which has as many partitions as an input that moves, and so needs a view of 8 partitions too"},
+		}, "the application also reads names, which has as many partitions as an input that moves, and so needs a view of 8 partitions too"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -252,7 +252,7 @@ func TestRefusals(t *testing.T) {
 func TestApplicationsThatHaveNothingToCopy(t *testing.T) {
 	w := newWorld(t)
 	m := w.orders(2, 4, nil)
-	w.requireRefusal(m, "it has no changelogs (app-…-changelog)")
+	w.requireRefusal(m, "the application has no changelogs (app-…-changelog)")
 	w.topic("app-counts"+changelog, 3, "compact")
 	w.requireRefusal(m, "none of its changelogs has as many partitions as its input (app-counts-changelog has 3)")
 }
@@ -266,7 +266,7 @@ func TestTablesAreCalledAfterTheirTopic(t *testing.T) {
 	for _, topic := range []string{"orders", "names"} {
 		w.topic("app-"+topic+"-STATE-STORE-0000000001"+changelog, 1, "compact")
 	}
-	w.requireRefusal(m, "it also reads names", "name that with another --to")
+	w.requireRefusal(m, "the application also reads names", "name that with another --to")
 	m.Inputs = append(m.Inputs, Input{From: view.Whole("names", 1), To: w.view("names", 1, 8)})
 	topics := w.requireMove(m)
 	require.Equal(t, "new-names.1x8-STATE-STORE-0000000001"+changelog, topics[0].Copy)

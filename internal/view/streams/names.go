@@ -64,7 +64,7 @@ func exists(topic string) error {
 	return fmt.Errorf("the topic %s exists already: choose another id, or delete the topics of the application that had this one", topic)
 }
 
-// applications returns the Kafka Streams applications whose ids have the prefix: their topics look like those of the shorter id. Other
+// applications returns the Kafka Streams applications whose ids have the prefix: their topics look like the topics of the shorter id. Other
 // groups are ignored, since they own no topics and may well have the name of a store.
 func applications(ctx context.Context, admin *kadm.Client, prefix string) (ids []string, err error) {
 	groups, err := admin.ListGroups(ctx)

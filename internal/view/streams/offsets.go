@@ -134,7 +134,7 @@ type aligner struct {
 func (a *aligner) align(ctx context.Context, client *kgo.Client) error {
 	from, to := a.in.From, a.in.To
 	if !a.grown && from.Partitions == to.Partitions && to.Factor%from.Factor == 0 {
-		return nil // each new partition is a part of one old one
+		return nil // each new partition is a part of one old partition
 	}
 	logs, err := extents(ctx, client, to.Topic, to.Partitions)
 	if err != nil {

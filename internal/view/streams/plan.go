@@ -18,7 +18,7 @@ import (
 
 // Move describes the move of an application.
 type Move struct {
-	From, To  string // ids of the application, which are those of its group, too
+	From, To  string // application ids, which are also the group ids
 	Inputs    []Input
 	Committed kadm.OffsetResponses // under the old id
 
@@ -42,7 +42,7 @@ type Input struct {
 type Topic struct {
 	Name, Copy string
 	Kind       Kind
-	Partitions int32 // of the copy
+	Partitions int32 // the partition count of the copy
 	Records    int64 // copied
 	// Retention is retention.ms of the original, and CopyRetention that of the copy, which is longer if the records are old. -1: no
 	// record is deleted for its age.
@@ -62,7 +62,7 @@ func (t *Topic) before() int32 { return int32(len(t.extents)) }
 // Plan is a move that has passed all checks.
 type Plan struct {
 	Topics  []Topic
-	Offsets kadm.Offsets // of the new id
+	Offsets kadm.Offsets // the offsets to commit for the new application id
 	// Misplaced counts the records that [Move.AcceptMisplaced] has accepted.
 	Misplaced int64
 	// Skipped are topics whose names fit both this application and another one with a longer id. They are not copied unless declared.
@@ -71,7 +71,7 @@ type Plan struct {
 	from, to string
 }
 
-// Prepare reads the application's internal topics and part of its input, and changes nothing. It fails unless each entry is known, or
+// Prepare reads the application's internal topics and part of its input, and writes nothing. It fails unless each entry is known, or
 // declared, to go to the task that will get the records of its key. One error names all topics that need a declaration.
 func Prepare(ctx context.Context, client *kgo.Client, m Move) (*Plan, error) {
 	admin := kadm.NewClient(client)
@@ -115,7 +115,7 @@ func sizesOf(v *view.View) (sizes []int32) {
 	return append(sizes, v.Size())
 }
 
-// sizes maps the partition counts of the old inputs to those of the new ones. Internal topics keep the count that they were created
+// sizes maps the partition counts of the old inputs to the counts of the new inputs. Internal topics keep the count that they were created
 // with, so the earlier counts of a view that has grown are included.
 func (m *Move) sizes() (map[int32]int32, error) {
 	sizes := map[int32]int32{}
@@ -125,7 +125,7 @@ func (m *Move) sizes() (map[int32]int32, error) {
 		}
 		for _, before := range sizesOf(in.From) {
 			if other, ok := sizes[before]; ok && other != in.To.Size() {
-				return nil, fmt.Errorf("its changelogs of %d partitions cannot get both %d and %d: use views of one size", before, other, in.To.Size())
+				return nil, fmt.Errorf("the application's changelogs of %d partitions cannot get both %d and %d: use views of one size", before, other, in.To.Size())
 			}
 			sizes[before] = in.To.Size()
 		}
@@ -170,7 +170,7 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 		topics = append(topics, t)
 	}
 	if len(topics) == 0 {
-		return nil, nil, fmt.Errorf("it has no changelogs (%s-…%s): an application without state keeps its id, and moves as other groups do", m.From, changelog)
+		return nil, nil, fmt.Errorf("the application has no changelogs (%s-…%s): an application without state keeps its id, and moves as other groups do", m.From, changelog)
 	}
 	for suffix, declared := range map[string]map[string]Kind{changelog: m.Stores, repartition: m.Repartitions} {
 		for _, stem := range slices.Sorted(maps.Keys(declared)) {
@@ -196,7 +196,7 @@ func (m *Move) staying(topics []Topic) []string {
 	})
 }
 
-// refuseStaying refuses to leave an input behind that has the size of one that moves. If the two are joined, the application does not
+// refuseStaying refuses to leave an input behind that has as many partitions as a moving input. If the two are joined, the application does not
 // start until it reads a view of this one too, where it has no offsets and reads everything again. If they are not, the changelogs of
 // the two cannot be told apart.
 func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[int32]int32, topics []Topic) error {
@@ -216,7 +216,7 @@ func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[
 		case d.Err != nil:
 			return fmt.Errorf("cannot describe its input %s: %w", d.Topic, d.Err)
 		case sizes[before] != 0 && sizes[before] != before:
-			return fmt.Errorf("it also reads %s, which has as many partitions as an input that moves, and so needs a view of %d partitions too: "+
+			return fmt.Errorf("the application also reads %s, which has as many partitions as an input that moves, and so needs a view of %d partitions too: "+
 				"name that with another --to. If it no longer reads %[1]s, delete its offsets there", d.Topic, sizes[before])
 		}
 	}

@@ -28,7 +28,7 @@ func (t *Topic) place(r *kgo.Record) (int32, bool) {
 	return fetch.Rule{Partitions: 1, Factor: t.Partitions}.Bucket(key, r.Offset), ok
 }
 
-// copy copies the records of a topic, those of each key in order, and reads them back.
+// copy copies the records of a topic, keeping the order of each key, and reads them back.
 func (t *Topic) copy(ctx context.Context, client *kgo.Client) error {
 	batchBytes := max(minBatchBytes, min(t.settings.maxBatchBytes, defaultBatchBytes))
 	producer, err := newProducer(client, kgo.ProducerBatchMaxBytes(int32(batchBytes)), kgo.MaxBufferedBytes(bufferBytes))

@@ -14,7 +14,7 @@ type survey struct {
 	records    int64
 	partitions []times
 	fits       map[Kind]*fit
-	// values counts the records that are not tombstones, and suppressed those of them that have the header of suppress().
+	// values counts the records that are not tombstones, and suppressed counts those with the header of suppress().
 	values, suppressed int64
 }
 

@@ -30,7 +30,7 @@ type Log struct {
 
 	writeMu  sync.Mutex
 	segments []*segment    // the last one is active
-	offset   int           // of the next frame in the active segment
+	offset   int           // the offset of the next frame in the active segment
 	spare    chan *segment // yields the next segment, or nil if it could not be made; a nil channel: none is being prepared
 	unerased int           // bytes of a torn frame at offset; they stay until the first change, as evidence if the caller refuses the log
 	buf      []byte
@@ -200,7 +200,7 @@ func (l *Log) rotate(size int) (err error) {
 	}
 	if next == nil {
 		if next, err = l.options.createSegment(l.dir, l.active().number+1, max(size, l.nextSize())); err != nil {
-			return fmt.Errorf("the next segment cannot be created: %w", err)
+			return fmt.Errorf("cannot create the next segment: %w", err)
 		}
 	}
 	if err := l.write(&frame{kind: kindSeal}); err != nil {

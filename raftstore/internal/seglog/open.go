@@ -12,7 +12,7 @@ import (
 // Options say how a log is opened.
 type Options struct {
 	ReadOnly bool                 // neither create nor repair
-	Sync     func(*os.File) error // of files and directories; nil: [Sync]
+	Sync     func(*os.File) error // syncs a file or directory; nil: [Sync]
 
 	minSegment, maxSegment int  // bytes
 	inline                 bool // tests: no segment is prepared in the background
@@ -67,7 +67,7 @@ type replay struct {
 	*Log
 	first     uint64   // of the last change
 	lastFrame location // without a segment: there is none
-	data      []byte   // of the segment at hand
+	data      []byte   // the bytes of the current segment
 }
 
 func (r *replay) run() error {

@@ -47,7 +47,7 @@ type Config struct {
 type Engine struct {
 	cfg    Config
 	begun  time.Time
-	ctx    context.Context // of all handlers
+	ctx    context.Context // the parent context of all handlers
 	cancel context.CancelFunc
 
 	// Settled is signalled when a range may be releasable or a batch is full.

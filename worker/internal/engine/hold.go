@@ -151,7 +151,7 @@ func (e *Engine) Unknown(c *scheduler.Commit) {
 	e.sched.Unknown(c)
 }
 
-// CommitDue reports whether a batch is full or a range can be released now, and otherwise after what time one might.
+// CommitDue reports whether a batch is full or a range can be released now, and otherwise how long until one might be.
 func (e *Engine) CommitDue() (bool, time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

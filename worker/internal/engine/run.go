@@ -226,7 +226,7 @@ func (c *call) finishAndNext(err error) *call {
 	return nil
 }
 
-// deadLetter writes the record to the dead-letter topic, if there is one, and tells whether the record counts as processed.
+// deadLetter writes the record to the dead-letter topic, if there is one, and reports whether the record may be committed.
 func (c *call) deadLetter(cause error) bool {
 	e := c.e
 	at := c.attrs(cause)

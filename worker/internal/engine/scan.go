@@ -68,11 +68,11 @@ func (e *Engine) HeldSlots() map[scheduler.Part][]keyrange.Range {
 // Scan is the fetch position of a partition.
 type Scan struct {
 	Part    scheduler.Part
-	Pos     int64
-	Epoch   int32 // the leader epoch by which a truncation below Pos is detected; -1: unknown
-	Gen     uint64
-	Blocked bool
-	Lag     int64 // how many offsets the catch-up scan is behind the main scan; 0: there is none
+	Pos     int64  // the next offset to read
+	Epoch   int32  // the leader epoch by which a truncation below Pos is detected; -1: unknown
+	Gen     uint64 // changes when the scan starts or is repositioned
+	Blocked bool   // there is no queue space for the record at Pos
+	Lag     int64  // how many offsets the catch-up scan is behind the main scan; 0: there is none
 }
 
 // Scans positions all scans, and returns the main or the catch-up ones that a fetch with the filter can serve. A nil filter serves all.

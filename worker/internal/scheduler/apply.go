@@ -8,14 +8,14 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// Grant is a range that an assignment gives to this member.
+// Grant is an assigned range: a range of slots that the coordinator has given to a worker of this member.
 type Grant struct {
 	Range    keyrange.Range
 	Worker   *Worker
 	Lease    keyrange.Lease
-	Draining bool
-	Until    int64 // with Draining; -1: none
-	Steps    []keyrange.Step
+	Draining bool            // the range is being revoked
+	Until    int64           // with Draining: the offset up to which to continue; -1: none
+	Steps    []keyrange.Step // the start positions of its slots
 }
 
 // Holding is a range with its worker and lease.
@@ -29,7 +29,7 @@ type Holding struct {
 // Changes lists the effects of an event on the held ranges.
 type Changes struct {
 	Assigned []Holding
-	Draining []Holding // for the first time
+	Draining []Holding // ranges that have just begun to drain
 	Lost     []Holding // revoked before they were released
 	Tasks    []*Task   // running handlers of lost ranges
 }

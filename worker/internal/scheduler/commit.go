@@ -10,11 +10,11 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// Commit is the part of an offset commit that concerns one partition.
+// Commit is the part of an offset commit for one partition.
 type Commit struct {
 	Part   Part
 	Ranges []keyrange.CommitRange // ascending, not overlapping
-	Loads  []keyrange.SlotLoad
+	Loads  []keyrange.SlotLoad    // the loads of the busiest slots
 }
 
 // CommitOptions select the content of a commit.

@@ -171,7 +171,7 @@ const (
 	maxHoles = 16
 )
 
-// CanRelease reports whether [Scheduler.Commits] would release a range now, and otherwise after what time it might.
+// CanRelease reports whether [Scheduler.Commits] would release a range now, and otherwise how long until it might.
 func (sc *Scheduler) CanRelease(now time.Duration) (can bool, after time.Duration) {
 	for _, p := range sc.parts {
 		for _, sp := range p.spans {

@@ -94,7 +94,7 @@ type Partition struct {
 	acked   keyrange.Frontier // slot → the position that the coordinator has acknowledged
 	reset   bool              // the log was truncated: the next commit may lower positions
 	queues  map[uint32]*slotQueue
-	outputs []output      // of processed records that no commit has passed yet
+	outputs []output      // the output of processed records that no commit has passed yet
 	loads   time.Duration // when loads were last reported
 }
 

@@ -25,9 +25,9 @@ type slotQueue struct {
 	slot    uint32
 	entries []entry // the head is the one that runs or runs next
 	state   queueState
-	index   int // in its worker's heap
-	attempt int // of the head: how often it was started
-	since   time.Duration
+	index   int           // in its worker's heap
+	attempt int           // how often the head record was started
+	since   time.Duration // when the first attempt of the head record began
 	task    *Task
 	parked  bool // later records were skipped, and are not refetched until the queue has shrunk
 }

@@ -14,12 +14,12 @@ type Held struct {
 	Range    keyrange.Range
 	Lease    keyrange.Lease
 	Worker   string
-	Draining bool
-	Suspect  bool
+	Draining bool          // the range is being revoked
+	Suspect  bool          // a commit was rejected: no record starts until the next assignment
 	Low      int64         // all its records below this offset are processed
 	Queued   int           // records that are queued or running
 	Oldest   time.Duration // start of the first attempt of the oldest unfinished record; -1: none
-	Slot     uint32        // of that record
+	Slot     uint32        // the slot of that record
 	Behind   bool          // part of it is refetched, as the main scan has passed it
 }
 

@@ -14,7 +14,7 @@ import (
 
 // Scan is a sequential read of a partition's log.
 type Scan struct {
-	On      bool
+	On      bool          // the scan is active
 	Pos     int64         // the next offset to look at
 	Epoch   int32         // the leader epoch of the record before Pos or, after a gap, of the one at Pos; -1: unknown
 	Gen     uint64        // changes when the scan starts or is repositioned
