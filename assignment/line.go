@@ -139,7 +139,7 @@ func (l *line) put(p int32, next []span) {
 	before := len(own)
 	for _, w := range own {
 		l.hold[w].load -= l.seen[w] - 1
-		l.seen[w] = 1 // has had something
+		l.seen[w] = 1 // has held a part of the partition
 	}
 	part.spans = part.spans[:0]
 	for _, s := range next {

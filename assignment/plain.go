@@ -50,7 +50,7 @@ type plainProblem struct {
 type mixedClass struct {
 	*class
 	plain []int32 // the plain members, ascending
-	may   []int   // by index of plain: how many partitions the member may have
+	quota []int   // by index of plain: how many partitions the member may have
 	got   []int   // by index of plain: how many partitions the member has
 }
 
@@ -84,7 +84,7 @@ func (p *plainProblem) open(c *class) batch {
 
 // mix prepares a class of plain and other members.
 func (p *plainProblem) mix(c *class, plain []int32) mixedClass {
-	m := mixedClass{class: c, plain: plain, may: make([]int, len(plain)), got: make([]int, len(plain))}
+	m := mixedClass{class: c, plain: plain, quota: make([]int, len(plain)), got: make([]int, len(plain))}
 	for _, i := range c.partitions {
 		p.spare[p.in.Partitions[i].Topic]++
 	}
@@ -102,8 +102,8 @@ func (p *plainProblem) mix(c *class, plain []int32) mixedClass {
 		weights += p.weight(w)
 	}
 	for i, w := range plain {
-		m.may[i] = int(mulDiv(uint64(len(c.partitions)), p.weight(w), weights))
-		p.fair[w] += m.may[i]
+		m.quota[i] = int(mulDiv(uint64(len(c.partitions)), p.weight(w), weights))
+		p.fair[w] += m.quota[i]
 	}
 	return m
 }
@@ -111,7 +111,7 @@ func (p *plainProblem) mix(c *class, plain []int32) mixedClass {
 // more tells whether a plain member may have one more partition of a mixed class.
 func (p *plainProblem) more(m *mixedClass, i int) bool {
 	w := m.plain[i]
-	return m.got[i] < m.may[i] || p.fair[w] == 0 && p.got[w] == 0
+	return m.got[i] < m.quota[i] || p.fair[w] == 0 && p.got[w] == 0
 }
 
 func (p *plainProblem) take(m *mixedClass, i int, partition int32) {

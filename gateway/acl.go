@@ -204,14 +204,14 @@ func (u *upstream) verdicts(kind acl.Kind, op acl.Operation, names []string) ([]
 // TopicName implements acl.Authorizer.
 func (a clientAuthorizer) TopicName(id [16]byte) (string, acl.Verdict) {
 	u := a.u
-	name, _, ok := u.srv.dir.known.LookupID(id)
+	name, _, ok := u.srv.dir.metadata.LookupID(id)
 	if !ok {
 		ctx, done := u.dialContext()
 		defer done()
-		if err := u.srv.dir.known.RefreshTopics(ctx, nil, [][16]byte{id}); err != nil {
+		if err := u.srv.dir.metadata.RefreshTopics(ctx, nil, [][16]byte{id}); err != nil {
 			return "", acl.Unknown
 		}
-		if name, _, ok = u.srv.dir.known.LookupID(id); !ok {
+		if name, _, ok = u.srv.dir.metadata.LookupID(id); !ok {
 			return "", acl.Denied
 		}
 	}

@@ -28,8 +28,8 @@ type anonymous struct {
 	probing chan struct{} // a lock, held during a probe; not a mutex, so that testing/synctest sees its waiters as blocked
 	retryAt atomic.Int64  // no probe is sent before this time of the server's clock, because the last one failed
 
-	mu    sync.Mutex
-	known map[permission]*grant
+	mu       sync.Mutex
+	verdicts map[permission]*grant
 }
 
 // maxAnonymous bounds the cached permissions of all anonymous clients together.
@@ -41,13 +41,13 @@ const probeBackoff = time.Second
 func (a *anonymous) grant(r permission) *grant {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	g := a.known[r]
+	g := a.verdicts[r]
 	if g == nil {
-		if a.known == nil || len(a.known) >= maxAnonymous {
-			a.known = make(map[permission]*grant)
+		if a.verdicts == nil || len(a.verdicts) >= maxAnonymous {
+			a.verdicts = make(map[permission]*grant)
 		}
 		g = &grant{permission: r}
-		a.known[r] = g
+		a.verdicts[r] = g
 	}
 	return g
 }
@@ -139,9 +139,9 @@ func (a *anonymous) probeAuthorizer(ctx context.Context) (acl.Verdict, error) {
 // a closed connection is detected only by using it.
 func (a *anonymous) request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	err = kafka.ErrUnknownBroker
-	for _, id := range a.srv.dir.known.Table().IDs() {
+	for _, id := range a.srv.dir.metadata.Table().IDs() {
 		for range 2 {
-			if resp, err = a.srv.dir.known.Client().Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
+			if resp, err = a.srv.dir.metadata.Client().Broker(int(id)).Request(ctx, req); err == nil || ctx.Err() != nil {
 				return resp, err
 			}
 		}
@@ -174,7 +174,7 @@ func (s *Server) KnownRights() []byte {
 	}
 	stored := storedPermissions{Format: permissionsFormat, NoAuthorizer: a.authorizerOff.state.Load()&1 == 1, Allowed: []storedPermission{}}
 	a.mu.Lock()
-	for r, g := range a.known {
+	for r, g := range a.verdicts {
 		if g.state.Load()&1 == 1 && r.kind != acl.Transaction { // no transaction runs while Kafka is down
 			stored.Allowed = append(stored.Allowed, storedPermission{r.kind.String(), r.op.String(), r.name})
 		}
@@ -205,7 +205,7 @@ func (s *Server) RestoreRights(data []byte) error {
 	if stored.Format != permissionsFormat {
 		return fmt.Errorf("cannot read the stored permissions: they have format %d, and this release supports format %d", stored.Format, permissionsFormat)
 	}
-	known := make(map[permission]*grant, len(stored.Allowed))
+	restored := make(map[permission]*grant, len(stored.Allowed))
 	for _, k := range stored.Allowed {
 		r, err := k.permission()
 		if err != nil {
@@ -213,9 +213,9 @@ func (s *Server) RestoreRights(data []byte) error {
 		}
 		g := &grant{permission: r}
 		g.state.Store(expiredState | 1)
-		known[r] = g
+		restored[r] = g
 	}
-	a.known = known
+	a.verdicts = restored
 	if a.authorizerOff.state.Store(expiredState); stored.NoAuthorizer {
 		a.authorizerOff.state.Store(expiredState | 1)
 	}

@@ -107,7 +107,7 @@ func (u *upstream) grant(r permission) *grant {
 // resourceName returns the name under which Kafka knows the resource: a view has the ACLs of its topic.
 func (s *Server) resourceName(r permission) string {
 	if r.kind == acl.Topic {
-		if v := s.dir.known.Views().Named(r.name); v != nil {
+		if v := s.dir.metadata.Views().Named(r.name); v != nil {
 			return v.Topic
 		}
 	}
@@ -139,7 +139,7 @@ func (s *Server) probes(grants []*grant, broker int32) []pendingProbe {
 		}
 	}
 	add(visible, func(names []string) []acl.Probe {
-		return acl.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.known.MaxVersion(key, broker) })
+		return acl.Probes(grants[0].kind, grants[0].op, names, func(key int16) int16 { return s.dir.metadata.MaxVersion(key, broker) })
 	})
 	add(hidden, acl.HiddenProbes)
 	return out

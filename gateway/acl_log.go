@@ -14,10 +14,10 @@ import (
 type denialLog struct {
 	log *zap.Logger
 
-	mu     sync.Mutex
-	logged map[denial]struct{}
-	left   int       // how many more lines may be written in this period
-	end    time.Time // when the period ends
+	mu           sync.Mutex
+	logged       map[denial]struct{}
+	linesLeft    int       // how many more lines may be written in this period
+	periodEndsAt time.Time // when the period ends
 }
 
 type denial struct {
@@ -42,17 +42,17 @@ func (c *denialLog) logMissing(clientName string, r permission) {
 func (c *denialLog) due(of denial, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !now.Before(c.end) {
-		c.left, c.end = denialsPerPeriod, now.Add(denialLogPeriod)
+	if !now.Before(c.periodEndsAt) {
+		c.linesLeft, c.periodEndsAt = denialsPerPeriod, now.Add(denialLogPeriod)
 	}
-	if _, logged := c.logged[of]; logged || c.left == 0 {
+	if _, logged := c.logged[of]; logged || c.linesLeft == 0 {
 		return false
 	}
 	if c.logged == nil || len(c.logged) >= maxLoggedDenials {
 		c.logged = make(map[denial]struct{})
 	}
 	c.logged[of] = struct{}{}
-	c.left--
+	c.linesLeft--
 	return true
 }
 

@@ -218,12 +218,12 @@ func (u *upstream) forgetProbes() {
 // reachableSince reports whether Kafka has been reachable since a broker connection ended. It dials in the background, and a later call
 // sees the result.
 func (s *Server) reachableSince(addr string, since time.Time) bool {
-	if s.dir.known.Err() == nil && !s.dir.known.Table().HasAddress(addr) {
+	if s.dir.metadata.Err() == nil && !s.dir.metadata.Table().HasAddress(addr) {
 		return true // the broker has left the cluster
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reached[addr].After(since) {
+	if s.reachedAt[addr].After(since) {
 		return true
 	}
 	if s.redialling[addr] || !s.dials.mayDial(addr) {
@@ -236,7 +236,7 @@ func (s *Server) reachableSince(addr string, since time.Time) bool {
 		defer s.mu.Unlock()
 		delete(s.redialling, addr)
 		if err == nil {
-			s.reached[addr] = time.Now()
+			s.reachedAt[addr] = time.Now()
 			_ = nc.Close() // the dial only tested the broker
 		}
 	})

@@ -26,7 +26,7 @@ func addStandbyAliases(table *kafka.Table, resp *kmsg.MetadataResponse) {
 // addAliases puts the aliases that the client needs into a Metadata or FindCoordinator response. An alias is a second broker id for a
 // broker's port at another daemon (ADR 22).
 func (u *upstream) addAliases(resp kmsg.Response) {
-	table := u.srv.dir.known.Table()
+	table := u.srv.dir.metadata.Table()
 	if u.traits.Load().aliases {
 		nameAliases(table, resp)
 	}
@@ -70,7 +70,7 @@ func nameAliases(table *kafka.Table, resp kmsg.Response) {
 
 // editAliases is addAliases for a broker's encoded response.
 func (u *upstream) editAliases(s wire.Slot, body []byte) ([]byte, error) {
-	table := u.srv.dir.known.Table()
+	table := u.srv.dir.metadata.Table()
 	if changes := u.traits.Load().aliases && table.AnyAlias() || u.traits.Load().standbyAliases && table.StandbyAliases() != nil || table.Isolated(); !changes {
 		return body, nil
 	}

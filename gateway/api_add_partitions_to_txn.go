@@ -16,7 +16,7 @@ func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, 
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.AddPartitionsToTxnRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	named := false
 	for i := range req.Topics {
 		named = named || views.Named(req.Topics[i].Topic) != nil

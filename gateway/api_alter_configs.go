@@ -16,7 +16,7 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 	if err != nil {
 		return wire.Verdict{}, err
 	}
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	var refused []kmsg.AlterConfigsResponseResource
 	forward := false
 	refuse := func(kind kmsg.ConfigResourceType, name string) bool {
@@ -69,7 +69,7 @@ func (u *upstream) noteAltered(s wire.Slot, body []byte) ([]byte, error) {
 		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ErrorCode == 0
 	}
 	if decode(&resp, version, body) == nil && slices.ContainsFunc(resp.Resources, ofGroup) {
-		u.srv.dir.known.GroupConfigsAltered()
+		u.srv.dir.metadata.GroupConfigsAltered()
 	}
 	return body, nil
 }

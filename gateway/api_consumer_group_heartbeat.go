@@ -113,7 +113,7 @@ func (u *upstream) match(s *subscriber, wait bool) (topicregex.Note, error) {
 	if s.regex == "" {
 		return topicregex.Note{}, nil
 	}
-	list := u.srv.dir.known.TopicList(wait)
+	list := u.srv.dir.metadata.TopicList(wait)
 	if list == nil {
 		return topicregex.Note{}, nil
 	}

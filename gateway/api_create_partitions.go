@@ -14,7 +14,7 @@ func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdic
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.CreatePartitionsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	forwarded := *req
 	forwarded.Topics = nil
 	var refused []kmsg.CreatePartitionsResponseTopic

@@ -30,7 +30,7 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 	forwarded := *req
 	forwarded.Topics = nil
 	for _, t := range req.Topics {
-		if declaresView(&t) || u.srv.dir.known.Views().Named(t.Topic) != nil {
+		if declaresView(&t) || u.srv.dir.metadata.Views().Named(t.Topic) != nil {
 			own = append(own, t)
 		} else {
 			forwarded.Topics = append(forwarded.Topics, t)
@@ -103,15 +103,15 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 		return out, err
 	}
 	if refused == nil && !req.ValidateOnly {
-		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return change.apply(ctx, u.srv.cfg.Views, u.srv.dir.known) })
+		refused = u.change(req.TimeoutMillis, func(ctx context.Context) error { return change.apply(ctx, u.srv.cfg.Views, u.srv.dir.metadata) })
 	}
 	if refused != nil {
 		out.ErrorCode, out.ErrorMessage = refused.code, &refused.text
 		return out, nil
 	}
 	v := &change.View
-	if made := u.srv.dir.known.Views().Named(v.Name); made != nil {
-		out.TopicID = made.ID
+	if createdView := u.srv.dir.metadata.Views().Named(v.Name); createdView != nil {
+		out.TopicID = createdView.ID
 	}
 	out.NumPartitions, out.ReplicationFactor = v.Size(), change.replicas
 	for _, c := range viewConfigs(v) {
@@ -125,13 +125,13 @@ func (u *upstream) createView(clientID string, req *kmsg.CreateTopicsRequest, t 
 // planView returns the change that a topic of a CreateTopics request declares, after checking with Kafka that the client may create a
 // topic of this name and read the source topic.
 func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, timeoutMillis int32) (*viewChange, *refusal, error) {
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	c, refused := declaredView(t, views.Named(t.Topic))
 	if refused != nil {
 		return nil, refused, nil
 	}
 	// Kafka checks ACLs before it checks that the name is free, so a real topic with the view's name does not prevent an update.
-	if refused, err := u.validateName(clientID, t); err != nil || refused != nil && (c.known == nil || refused.code != kerr.TopicAlreadyExists.Code) {
+	if refused, err := u.validateName(clientID, t); err != nil || refused != nil && (c.existing == nil || refused.code != kerr.TopicAlreadyExists.Code) {
 		return nil, refused, err
 	}
 	if views.Named(c.Topic) != nil {
@@ -147,7 +147,7 @@ func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, t
 		return nil, refusef(kerr.InvalidConfig, "%s: %s is an internal topic of Kafka", view.ConfigOf, c.Topic), nil
 	}
 	c.replicas = int16(len(topic.Partitions[0].Replicas))
-	if c.known == nil {
+	if c.existing == nil {
 		c.TopicID, c.Partitions = topic.TopicID, int32(len(topic.Partitions))
 	} else if refused := c.follow(topic.TopicID, int32(len(topic.Partitions))); refused != nil {
 		return nil, refused, nil
@@ -166,13 +166,13 @@ func (u *upstream) planView(clientID string, t *kmsg.CreateTopicsRequestTopic, t
 	return c, nil, nil
 }
 
-// declaredView reads the settings of a declaration; known is the view that has the name.
-func declaredView(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewChange, *refusal) {
+// declaredView reads the settings of a declaration; existing is the view that has the name.
+func declaredView(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewChange, *refusal) {
 	if updatesView(t) {
-		return declaredUpdate(t, known)
+		return declaredUpdate(t, existing)
 	}
-	if known != nil {
-		return nil, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", known.Topic)
+	if existing != nil {
+		return nil, refusef(kerr.TopicAlreadyExists, "a view of this name exists already: it shows %s", existing.Topic)
 	}
 	v := &viewChange{View: view.View{Name: t.Topic}}
 	for _, c := range t.Configs {

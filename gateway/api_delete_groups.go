@@ -44,7 +44,7 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 
 // redirectDeletions sets NOT_COORDINATOR for the groups that another broker coordinates, so that the client retries there.
 func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
-	if !u.traits.Load().retriesDeleteGroups || u.broker < 0 || len(u.srv.dir.known.Table().IDs()) < 2 {
+	if !u.traits.Load().retriesDeleteGroups || u.broker < 0 || len(u.srv.dir.metadata.Table().IDs()) < 2 {
 		return nil
 	}
 	found, err := u.kafkaCoordinators(clientID, slices.Sorted(maps.Keys(groups)))
@@ -61,7 +61,7 @@ func (u *upstream) deleteOnKafka(clientID string, version int16, groups deletion
 	for _, g := range groups {
 		g.ErrorCode = codeCoordinatorNotAvailable // unless the broker responds
 	}
-	version = min(version, u.srv.dir.known.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
+	version = min(version, u.srv.dir.metadata.MaxVersion(int16(kmsg.DeleteGroups), u.broker))
 	msg, err := u.tryRoundTrip(clientID, &kmsg.DeleteGroupsRequest{Version: version, Groups: slices.Sorted(maps.Keys(groups))}, brokerWriteTimeout)
 	if msg == nil {
 		return err

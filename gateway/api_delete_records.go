@@ -15,7 +15,7 @@ func (u *upstream) rejectDeleteRecordsOnViews(h wire.Header, body []byte) (wire.
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteRecordsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	forwarded := *req
 	forwarded.Topics = nil
 	var refused []kmsg.DeleteRecordsResponseTopic

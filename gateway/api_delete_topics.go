@@ -17,7 +17,7 @@ func (u *upstream) viewDeleteTopics(h wire.Header, body []byte) (wire.Verdict, e
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DeleteTopicsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	var own []*view.View
 	forwarded := *req
 	forwarded.Topics, forwarded.TopicNames = nil, nil

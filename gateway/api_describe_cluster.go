@@ -13,7 +13,7 @@ func (d *Directory) rewriteDescribeCluster(version int16, body []byte) ([]byte, 
 		resp.Brokers = nil
 		return resp.AppendTo(nil), nil
 	}
-	table := d.known.Table()
+	table := d.metadata.Table()
 	resp.Brokers = advertised(d, table, resp.Brokers, func(b *kmsg.DescribeClusterResponseBroker) (int32, *string, *int32) {
 		return b.NodeID, &b.Host, &b.Port
 	})

@@ -17,7 +17,7 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeConfigsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	topics, forwarded := *req, *req // the views' source topics get a request of their own, without duplicates
 	topics.Resources, forwarded.Resources = nil, nil
 	for _, r := range req.Resources {

@@ -18,7 +18,7 @@ func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verd
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeTopicPartitionsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	if !slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return views.Named(t.Topic) != nil }) {
 		return wire.Verdict{Pass: true}, nil
 	}
@@ -60,7 +60,7 @@ func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verd
 
 // describePartitions returns all partitions of a topic or a view.
 func (u *upstream) describePartitions(clientID string, version int16, name string) (kmsg.DescribeTopicPartitionsResponseTopic, error) {
-	v := u.srv.dir.known.Views().Named(name)
+	v := u.srv.dir.metadata.Views().Named(name)
 	topic := name
 	if v != nil {
 		topic = v.Topic
@@ -96,7 +96,7 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 	if out.ErrorCode != 0 {
 		return out, nil
 	}
-	stopped := u.srv.dir.known.ViewState(v) != nil
+	stopped := u.srv.dir.metadata.ViewState(v) != nil
 	out.TopicID = v.ID
 	shown := make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, v.Size())
 	for i := range shown {

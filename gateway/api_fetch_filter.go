@@ -77,11 +77,11 @@ func (r *rackFilter) names(topic string) bool {
 
 // filteredTopic resolves a real topic. The result is empty unless the filter names it.
 func (f *cachedFetch) filteredTopic(t session.Topic) fetchTopic {
-	known := f.upstream.srv.dir.known
+	metadata := f.upstream.srv.dir.metadata
 	if t.Name == "" {
-		t.Name, _, _ = known.LookupID(t.ID)
+		t.Name, _, _ = metadata.LookupID(t.ID)
 	} else {
-		t.ID, _, _ = known.LookupName(t.Name)
+		t.ID, _, _ = metadata.LookupName(t.Name)
 	}
 	if !f.filter.names(t.Name) {
 		return fetchTopic{}
@@ -96,7 +96,7 @@ func (f *cachedFetch) refreshMetadata() {
 		return
 	}
 	u := f.upstream
-	known := u.srv.dir.known
+	metadata := u.srv.dir.metadata
 	var names []string
 	var ids [][16]byte
 	for _, p := range f.session.Partitions {
@@ -105,12 +105,12 @@ func (f *cachedFetch) refreshMetadata() {
 		}
 		requested := p.Topic.Value()
 		if t := f.filteredTopic(requested); t.name != "" {
-			replicas, _ := known.Replicas(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
+			replicas, _ := metadata.Replicas(fetch.Log{Topic: t.name, TopicID: t.id, Partition: p.Request.Partition})
 			epoch := p.Request.CurrentLeaderEpoch
 			if (epoch > replicas.Epoch || !u.atReplica(replicas)) && !slices.Contains(names, t.name) {
 				names = append(names, t.name)
 			}
-		} else if _, _, ok := known.LookupID(requested.ID); !ok && requested.Name == "" && !slices.Contains(ids, requested.ID) {
+		} else if _, _, ok := metadata.LookupID(requested.ID); !ok && requested.Name == "" && !slices.Contains(ids, requested.ID) {
 			ids = append(ids, requested.ID)
 		}
 	}
@@ -120,7 +120,7 @@ func (f *cachedFetch) refreshMetadata() {
 	f.filter.refreshed = time.Now()
 	ctx, cancel := context.WithTimeout(u.srv.ctx, metadataWait)
 	defer cancel()
-	_ = known.RefreshTopics(ctx, names, ids) // after a failure the broker serves these partitions
+	_ = metadata.RefreshTopics(ctx, names, ids) // after a failure the broker serves these partitions
 }
 
 // atReplica reports whether the port's broker leads a partition, or is an in-sync follower, which serves consumers too (KIP-392). The
@@ -139,7 +139,7 @@ func (f *cachedFetch) filteredPart(part *cache.Part, t fetchTopic, denied int16,
 		return false
 	}
 	log := fetch.Log{Topic: t.name, TopicID: t.id, Partition: part.Partition}
-	replicas, _ := f.upstream.srv.dir.known.Replicas(log)
+	replicas, _ := f.upstream.srv.dir.metadata.Replicas(log)
 	current := f.upstream.atReplica(replicas) && (part.LeaderEpoch < 0 || part.LeaderEpoch == replicas.Epoch)
 	if !current || denied != 0 || f.failed[log] || now.Before(f.filter.bypassUntil[log]) {
 		f.unfiltered++

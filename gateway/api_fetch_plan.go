@@ -34,8 +34,8 @@ func viewOf(views *view.Image, t session.Topic) *view.View {
 
 // resolveTopics fills f.topics, and returns the real topics that the cache would read.
 func (f *cachedFetch) resolveTopics() (names []string) {
-	known := f.upstream.srv.dir.known
-	views := known.Views()
+	metadata := f.upstream.srv.dir.metadata
+	views := metadata.Views()
 	clear(f.topics)
 	for _, p := range f.session.Partitions {
 		if _, ok := f.topics[p.Topic]; ok {
@@ -43,7 +43,7 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		}
 		var t fetchTopic
 		if v := viewOf(views, p.Topic.Value()); v != nil {
-			t = fetchTopic{view: v, stopped: known.ViewState(v) != nil, name: v.Topic, id: v.TopicID}
+			t = fetchTopic{view: v, stopped: metadata.ViewState(v) != nil, name: v.Topic, id: v.TopicID}
 		} else if f.filter != nil {
 			t = f.filteredTopic(p.Topic.Value())
 		}
@@ -102,6 +102,6 @@ func (f *cachedFetch) viewPart(part *cache.Part, t fetchTopic, denied int16) {
 	case t.stopped:
 		part.Refused = codeNotLeader // clients refresh their metadata, which has no leader
 	default:
-		part.Bucket, part.Refused = v.Bucket(part.Partition), f.upstream.srv.dir.known.EpochError(v, part.Partition, part.LeaderEpoch)
+		part.Bucket, part.Refused = v.Bucket(part.Partition), f.upstream.srv.dir.metadata.EpochError(v, part.Partition, part.LeaderEpoch)
 	}
 }

@@ -39,7 +39,7 @@ func (f *cachedFetch) remoteRack() string {
 	if rack == "" || f.upstream.broker < 0 {
 		return ""
 	}
-	table := f.upstream.srv.dir.known.Table()
+	table := f.upstream.srv.dir.metadata.Table()
 	if own, ok := table.DaemonRack(table.AtPortOf(f.upstream.broker)); !ok || own == rack {
 		return ""
 	}
@@ -52,9 +52,9 @@ func (f *cachedFetch) preferReplica(part *cache.Part, rack string, now time.Time
 	if rack == "" || part.Refused != 0 {
 		return -1
 	}
-	known := f.upstream.srv.dir.known
-	table := known.Table()
-	replicas, _ := known.Replicas(part.Bucket.Log)
+	metadata := f.upstream.srv.dir.metadata
+	table := metadata.Table()
+	replicas, _ := metadata.Replicas(part.Bucket.Log)
 	replica, ok := replicas.InRack(table, rack)
 	if !ok || replica == replicas.Leader || table.AtPortOf(f.upstream.broker) != replicas.Leader {
 		return -1

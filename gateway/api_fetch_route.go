@@ -37,7 +37,7 @@ type fetchShared struct {
 }
 
 func (s *Server) initFetch() {
-	s.fetch.sessions, s.fetch.quotas = session.NewPool(sessionBytes), quota.New(s.dir.known.Client(), s.log)
+	s.fetch.sessions, s.fetch.quotas = session.NewPool(sessionBytes), quota.New(s.dir.metadata.Client(), s.log)
 }
 
 // FetchStats describes the fetches that the server answers from its cache. Counters are totals since the start.
@@ -148,7 +148,7 @@ func (u *upstream) closeFetchSession() {
 }
 
 func (u *upstream) namesView(req *kmsg.FetchRequest) bool {
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	for i := range req.Topics {
 		if t := &req.Topics[i]; len(t.Partitions) > 0 && viewOf(views, session.Topic{Name: t.Topic, ID: t.TopicID}) != nil {
 			return true
@@ -158,7 +158,7 @@ func (u *upstream) namesView(req *kmsg.FetchRequest) bool {
 }
 
 func (u *upstream) hasView(s *session.Session) bool {
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	for i, p := range s.Partitions {
 		if (i == 0 || p.Topic != s.Partitions[i-1].Topic) && viewOf(views, p.Topic.Value()) != nil {
 			return true

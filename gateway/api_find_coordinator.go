@@ -31,12 +31,12 @@ func (d *Directory) FindCoordinator(req *kmsg.FindCoordinatorRequest) (resp *kms
 	// known is false where Kafka fails the request as a whole; then the entries of the batched form carry a message.
 	const shareCoordinator = int8(2)
 	known := kind == coordinatorGroup || kind == shareCoordinator
-	table := d.known.Table()
+	table := d.metadata.Table()
 	lookup := func(key string) coordinator {
 		if kind != coordinatorGroup {
 			return noCoordinator(codeInvalidRequest)
 		}
-		if table.Isolated() && !d.known.Redirects().Has(key, time.Now()) {
+		if table.Isolated() && !d.metadata.Redirects().Has(key, time.Now()) {
 			return detour(table, key)
 		}
 		return coordinatorOf(table, key)
@@ -77,10 +77,10 @@ const (
 // is down. librdkafka may keep the old address of an id despite new metadata, and resolves it again only after this error. Its lookups
 // have versions below 4.
 func (u *upstream) forceRediscovery(resp *kmsg.FindCoordinatorResponse, now time.Time) {
-	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.known.Table().Reachable(resp.NodeID) {
+	if resp.Version >= 4 || resp.ErrorCode != codeNone || u.srv.dir.metadata.Table().Reachable(resp.NodeID) {
 		return
 	}
-	if _, ok := u.srv.dir.known.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
+	if _, ok := u.srv.dir.metadata.Table().Alias(resp.NodeID); ok && u.traits.Load().aliases {
 		return // the alias has the same effect, without the delay
 	}
 	switch since := now.Sub(u.coordinatorNamedAt); {
@@ -121,7 +121,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
-	table := d.known.Table()
+	table := d.metadata.Table()
 	address := func(code *int16, id *int32, host *string, port *int32) {
 		if *id < 0 {
 			*host, *port = "", -1
@@ -129,7 +129,7 @@ func (d *Directory) rewriteFindCoordinator(version int16, body []byte) ([]byte, 
 		}
 		h, p, ok := table.Advertised(*id)
 		if !ok {
-			d.known.WarnNoPort(*id)
+			d.metadata.WarnNoPort(*id)
 			*code, *id, h, p = codeCoordinatorNotAvailable, -1, "", -1
 		}
 		*host, *port = h, p
@@ -177,7 +177,7 @@ func (u *upstream) findCoordinator(h wire.Header, body []byte) (wire.Verdict, er
 	if err := u.followRedirects(h.ClientID, req, resp); err != nil {
 		return wire.Verdict{}, err
 	}
-	if u.srv.dir.known.Table().Isolated() {
+	if u.srv.dir.metadata.Table().Isolated() {
 		u.noteNoCoordinator(resp)
 	} else {
 		u.forceRediscovery(resp, time.Now())

@@ -21,7 +21,7 @@ func (u *upstream) Review(resp kmsg.Response) {
 // keepOwnGroups keeps only the groups whose coordinator is this port's broker, so that a client that merges the responses of all brokers
 // sees each group once. On the bootstrap port, and while no broker is known, all groups are kept.
 func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
-	table := u.srv.dir.known.Table()
+	table := u.srv.dir.metadata.Table()
 	if u.broker < 0 || len(table.IDs()) == 0 {
 		return
 	}

@@ -17,7 +17,7 @@ func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, er
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	named := false
 	for i := range req.Topics {
 		named = named || views.Named(req.Topics[i].Topic) != nil

@@ -14,7 +14,7 @@ import (
 // rewriteMetadata replaces the brokers. They come first in the body, so that the topics, which may be thousands, are
 // copied as bytes; only when a broker must be left out are they decoded, since its partitions lose their leader.
 func (d *Directory) rewriteMetadata(version int16, body []byte) ([]byte, error) {
-	table := d.known.Table()
+	table := d.metadata.Table()
 	newBody, ok, err := d.spliceMetadata(table, version, body)
 	if err != nil || ok {
 		return newBody, err
@@ -50,7 +50,7 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 			return nil, false, errTruncated
 		}
 		newHost, newPort, ok := table.Advertised(id)
-		d.known.Observe(table, id, host, port)
+		d.metadata.Observe(table, id, host, port)
 		if !ok {
 			return nil, false, nil
 		}
@@ -107,7 +107,7 @@ func maskLeaders(table *kafka.Table, resp *kmsg.MetadataResponse) {
 // not cached. Consumers would take a missing or failed topic for deleted and rebalance, so the caller should close the connection, as a
 // broker that is down does.
 func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, ok bool) {
-	table := d.known.Table()
+	table := d.metadata.Table()
 	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 	if len(table.IDs()) == 0 || all {
 		return nil, false
@@ -129,11 +129,11 @@ func (d *Directory) LocalMetadata(req *kmsg.MetadataRequest) (resp *kmsg.Metadat
 	}
 	resp.ControllerID = reachableController(table, table.Controller(), table.IDs()[0])
 	for i := range req.Topics {
-		known, ok := d.known.CachedMetadata(&req.Topics[i])
+		cachedTopic, ok := d.metadata.CachedMetadata(&req.Topics[i])
 		if !ok {
 			return nil, false
 		}
-		resp.Topics = append(resp.Topics, known)
+		resp.Topics = append(resp.Topics, cachedTopic)
 	}
 	maskLeaders(table, resp)
 	return resp, true

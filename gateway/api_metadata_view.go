@@ -20,7 +20,7 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.MetadataRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
 		return u.listTopics(h.ClientID, req, views)
 	}
@@ -59,7 +59,7 @@ const toolClient = "adminclient-"
 // select topics by pattern skip them.
 func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
 	tool := strings.HasPrefix(clientID, toolClient)
-	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return u.srv.dir.known.HasStray(&v) }) {
+	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return u.srv.dir.metadata.HasStray(&v) }) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	resp, err := u.metadata(clientID, req)
@@ -180,7 +180,7 @@ func (d *Directory) viewTopic(v *view.View, resp *kmsg.MetadataResponse) kmsg.Me
 			byNumber[p.Partition] = p
 		}
 	}
-	stopped := d.known.ViewStopped(v, topic, resp.Version)
+	stopped := d.metadata.ViewStopped(v, topic, resp.Version)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, v.Size())
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()

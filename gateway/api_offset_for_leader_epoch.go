@@ -15,7 +15,7 @@ func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Ve
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	forwarded := *req
 	forwarded.Topics = nil
 	named := false

@@ -14,7 +14,7 @@ var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 // rewriteProduceViewErrors replaces Kafka's unknown-topic error for a view by TOPIC_AUTHORIZATION_FAILED. Editing the response
 // avoids decoding the request, which carries the records.
 func (u *upstream) rewriteProduceViewErrors(s wire.Slot, body []byte) ([]byte, error) {
-	views := u.srv.dir.known.Views()
+	views := u.srv.dir.metadata.Views()
 	if len(views.Views) == 0 {
 		return body, nil
 	}

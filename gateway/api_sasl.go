@@ -29,7 +29,7 @@ type login struct {
 	user      string // the claimed user name, for the log; empty if the mechanism does not reveal it
 	mechanism string // agreed in the last handshake that has had a response
 	state     loginState
-	expires   time.Time // when the session ends (KIP-368); zero: never
+	expiresAt time.Time // when the session ends (KIP-368); zero: never
 
 	accepted   bool // the broker has accepted the client, and has agreed to no other exchange since
 	handshakes int  // number of handshakes in flight
@@ -57,7 +57,7 @@ func (l *login) permits(h wire.Header) error {
 	if l.state != loginDone {
 		return fmt.Errorf("api key %d: %w", h.Key, errNotLoggedIn)
 	}
-	if !l.expires.IsZero() && !time.Now().Before(l.expires) {
+	if !l.expiresAt.IsZero() && !time.Now().Before(l.expiresAt) {
 		return fmt.Errorf("api key %d: the session's lifetime has passed and the client has not logged in again", h.Key)
 	}
 	return nil
@@ -122,9 +122,9 @@ func (l *login) learn(s wire.Slot, body []byte) ([]byte, error) {
 	case resp.ErrorCode != 0:
 		l.state, l.accepted = loginRefused, false
 	case l.state == loginInProgress && l.complete(resp.SASLAuthBytes):
-		l.state, l.expires, l.accepted = loginDone, time.Time{}, true
+		l.state, l.expiresAt, l.accepted = loginDone, time.Time{}, true
 		if resp.SessionLifetimeMillis > 0 {
-			l.expires = time.Now().Add(time.Duration(resp.SessionLifetimeMillis) * time.Millisecond)
+			l.expiresAt = time.Now().Add(time.Duration(resp.SessionLifetimeMillis) * time.Millisecond)
 		}
 	}
 	return body, nil

@@ -14,7 +14,7 @@ func (u *upstream) viewShareFetch(h wire.Header, body []byte) (wire.Verdict, err
 	}
 	req := msg.(*kmsg.ShareFetchRequest)
 	for i := range req.Topics {
-		if v := u.srv.dir.known.Views().WithID(req.Topics[i].TopicID); v != nil {
+		if v := u.srv.dir.metadata.Views().WithID(req.Topics[i].TopicID); v != nil {
 			resp := req.ResponseKind().(*kmsg.ShareFetchResponse)
 			resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, notForShareGroups(v)
 			return wire.Verdict{Resp: resp}, nil

@@ -28,7 +28,7 @@ func (u *upstream) inspectShareGroup(h wire.Header, body []byte) (wire.Verdict, 
 		group = req.GroupID
 		leaves := req.MemberEpoch < 0
 		for _, topic := range req.SubscribedTopicNames {
-			if v := u.srv.dir.known.Views().Named(topic); v != nil && !leaves {
+			if v := u.srv.dir.metadata.Views().Named(topic); v != nil && !leaves {
 				resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 				resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, notForShareGroups(v)
 				return wire.Verdict{Resp: resp}, nil

@@ -45,7 +45,7 @@ func (d *Directory) EditAPIVersions(requestVersion int16, body []byte, broker in
 		return body, nil // An error has no list to edit.
 	}
 	if broker >= 0 {
-		d.known.NoteVersions(broker, resp)
+		d.metadata.NoteVersions(broker, resp)
 	}
 	return d.clientVersions(requestVersion, resp).AppendTo(nil), nil
 }
@@ -56,7 +56,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 	if requestVersion < 0 || requestVersion > wire.APIVersionsMax {
 		return nil, fmt.Errorf("unsupported ApiVersions version %d", requestVersion)
 	}
-	resp := d.known.Versions(broker)
+	resp := d.metadata.Versions(broker)
 	if resp == nil {
 		return nil, ErrNoVersions
 	}
@@ -65,7 +65,7 @@ func (d *Directory) APIVersions(requestVersion int16, broker int32) ([]byte, err
 
 // maxForwardedVersion returns the newest version of a forwarded API that clients of a broker's port may use.
 func (d *Directory) maxForwardedVersion(key int16, broker int32) (int16, error) {
-	resp := d.known.Versions(broker)
+	resp := d.metadata.Versions(broker)
 	if resp == nil {
 		return 0, ErrNoVersions
 	}
@@ -83,7 +83,7 @@ func (d *Directory) maxForwardedVersion(key int16, broker int32) (int16, error) 
 // UnsupportedAPIVersions returns the response to an ApiVersions request of a version that is too new: encoded as version 0, with
 // UNSUPPORTED_VERSION and the versions of ApiVersions itself, so that the client can retry (KIP-511).
 func (d *Directory) UnsupportedAPIVersions(broker int32) []byte {
-	resp := d.known.Versions(broker)
+	resp := d.metadata.Versions(broker)
 	if resp == nil {
 		resp = &kmsg.ApiVersionsResponse{}
 	}
@@ -191,7 +191,7 @@ func (u *upstream) misdirected(req *kmsg.ApiVersionsRequest) kmsg.Response {
 		return nil
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	table := u.srv.dir.known.Table()
+	table := u.srv.dir.metadata.Table()
 	clusterID := table.ClusterID()
 	switch {
 	case req.ClusterID == nil || req.NodeID == -1:

@@ -24,7 +24,7 @@ func (d *Directory) hidesFeature(name string) bool {
 // epoch. They are the same on every port, since clients merge the responses of all brokers. The epoch stays Kafka's own: clients ignore
 // features unless the epoch has grown. transactionCap is the highest transaction.version.
 func (d *Directory) setFeatures(resp, fromBroker *kmsg.ApiVersionsResponse, transactionCap int16) {
-	responses := d.known.AllVersions()
+	responses := d.metadata.AllVersions()
 	if len(responses) == 0 {
 		responses = []*kmsg.ApiVersionsResponse{fromBroker}
 	}

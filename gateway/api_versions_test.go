@@ -339,7 +339,7 @@ func TestAPIVersionsAreAskedFor(t *testing.T) {
 	InBubble(t, func(t *testing.T) {
 		c := NewCluster(t, kfake.NumBrokers(3))
 		d := newDirectory(t, c.ListenAddrs(), nil)
-		eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
+		eventually(t, d, func() bool { return len(d.metadata.AllVersions()) == 3 })
 		body, err := d.APIVersions(4, -1)
 		require.NoError(t, err)
 		resp, err := kafka.DecodeAPIVersions(4, body)

@@ -19,9 +19,9 @@ const (
 
 // api describes the gateway's handling of one API key. The functions are in the key's file, api_<name>.go.
 type api struct {
-	// newest is the newest version that the functions were written for. A broker's newer versions are not offered: they could carry an
+	// maxVersion is the newest version that the functions were written for. A broker's newer versions are not offered: they could carry an
 	// address or a view's name in a field that the gateway does not know.
-	newest int16
+	maxVersion int16
 
 	// inspect reads a whole request, and responds to it or forwards it. Other requests are streamed to the broker.
 	inspect   func(u *upstream, h wire.Header, body []byte) (wire.Verdict, error)
@@ -58,65 +58,65 @@ var apis []*api
 func init() {
 	apis = []*api{
 		kmsg.Produce: {
-			newest: 13, editIf: withViews, edit: (*upstream).rewriteProduceViewErrors,
+			maxVersion: 13, editIf: withViews, edit: (*upstream).rewriteProduceViewErrors,
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
-			newest: 18, inspectIf: withViews, inspect: (*upstream).inspectFetch,
+			maxVersion: 18, inspectIf: withViews, inspect: (*upstream).inspectFetch,
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
-			newest: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
+			maxVersion: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
 			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editAliases, refuse: refuseMetadata, discovery: true,
 		},
 		kmsg.FindCoordinator: {
-			newest: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
+			maxVersion: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
 			rewrite: (*Directory).rewriteFindCoordinator, editIf: always, edit: (*upstream).editAliases, refuse: refuseFindCoordinator, discovery: true,
 		},
-		kmsg.DescribeCluster: {newest: 2, rewrite: (*Directory).rewriteDescribeCluster},
-		kmsg.DescribeQuorum:  {newest: 2, rewrite: (*Directory).rewriteDescribeQuorum, addressesFrom: 2},
+		kmsg.DescribeCluster: {maxVersion: 2, rewrite: (*Directory).rewriteDescribeCluster},
+		kmsg.DescribeQuorum:  {maxVersion: 2, rewrite: (*Directory).rewriteDescribeQuorum, addressesFrom: 2},
 
 		kmsg.ApiVersions: {
-			newest: wire.APIVersionsMax, beforeLogin: true,
+			maxVersion: wire.APIVersionsMax, beforeLogin: true,
 			inspectIf: always, inspect: (*upstream).apiVersions, editIf: always, edit: (*upstream).editAPIVersions,
 		},
-		kmsg.SASLHandshake:    {newest: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
-		kmsg.SASLAuthenticate: {newest: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
+		kmsg.SASLHandshake:    {maxVersion: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
+		kmsg.SASLAuthenticate: {maxVersion: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 
-		kmsg.ListOffsets:             {newest: 11, inspectIf: withViews, inspect: (*upstream).viewListOffsets, refuse: refuseListOffsets},
-		kmsg.OffsetForLeaderEpoch:    {newest: 4, inspectIf: withViews, inspect: (*upstream).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
-		kmsg.AddPartitionsToTxn:      {newest: 5, inspectIf: withViews, inspect: (*upstream).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
-		kmsg.CreateTopics:            {newest: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
-		kmsg.DeleteTopics:            {newest: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
-		kmsg.CreatePartitions:        {newest: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
-		kmsg.DeleteRecords:           {newest: 2, inspectIf: withViews, inspect: (*upstream).rejectDeleteRecordsOnViews},
-		kmsg.DescribeTopicPartitions: {newest: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
-		kmsg.DescribeConfigs:         {newest: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
-		kmsg.AlterConfigs:            {newest: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
-		kmsg.IncrementalAlterConfigs: {newest: 1, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViews, inspect: (*upstream).viewListOffsets, refuse: refuseListOffsets},
+		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViews, inspect: (*upstream).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViews, inspect: (*upstream).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
+		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
+		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
+		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
+		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).rejectDeleteRecordsOnViews},
+		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
+		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
+		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 
-		kmsg.ListGroups:   {newest: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
-		kmsg.DeleteGroups: {newest: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
+		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
+		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
 
-		kmsg.ShareGroupHeartbeat:       {newest: 1, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.AlterShareGroupOffsets:    {newest: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.DeleteShareGroupOffsets:   {newest: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.ShareGroupDescribe:        {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
-		kmsg.DescribeShareGroupOffsets: {newest: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.ShareGroupDescribe:        {maxVersion: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
+		kmsg.DescribeShareGroupOffsets: {maxVersion: 1, share: true, editIf: always, edit: (*upstream).noteMisdirected},
 		// A member has one share session per broker. At a fallback broker, these two would disturb the session that it has there.
-		kmsg.ShareFetch:       {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
-		kmsg.ShareAcknowledge: {newest: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
+		kmsg.ShareFetch:       {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareFetch, inspectIf: withViews, inspect: (*upstream).viewShareFetch},
+		kmsg.ShareAcknowledge: {maxVersion: 2, share: true, brokerLocal: true, rewrite: (*Directory).rewriteShareAcknowledge},
 
-		kmsg.InitProducerID:      {newest: 5, inspectIf: withGate, inspect: (*upstream).gateInitProducerID, refuse: refuseInitProducerID},
-		kmsg.AddOffsetsToTxn:     {newest: anyVersion, refuse: refuseAddOffsetsToTxn},
-		kmsg.EndTxn:              {newest: 5, inspectIf: withGate, inspect: (*upstream).gateEndTxn, refuse: refuseEndTxn},
-		kmsg.AlterReplicaLogDirs: {newest: anyVersion, brokerLocal: true},
-		kmsg.DescribeLogDirs:     {newest: anyVersion, brokerLocal: true},
+		kmsg.InitProducerID:      {maxVersion: 5, inspectIf: withGate, inspect: (*upstream).gateInitProducerID, refuse: refuseInitProducerID},
+		kmsg.AddOffsetsToTxn:     {maxVersion: anyVersion, refuse: refuseAddOffsetsToTxn},
+		kmsg.EndTxn:              {maxVersion: 5, inspectIf: withGate, inspect: (*upstream).gateEndTxn, refuse: refuseEndTxn},
+		kmsg.AlterReplicaLogDirs: {maxVersion: anyVersion, brokerLocal: true},
+		kmsg.DescribeLogDirs:     {maxVersion: anyVersion, brokerLocal: true},
 	}
 }
 
 // opaque stands for every key that apis lacks.
-var opaque = api{newest: anyVersion}
+var opaque = api{maxVersion: anyVersion}
 
 // apiOf returns the row of any key; never nil.
 func apiOf(key int16) *api {
@@ -142,7 +142,7 @@ const (
 
 func (u *upstream) meets(c condition) bool {
 	return c == always || c == withLogin && u.login != nil || c == withGate && u.srv.cfg.Transactions != nil ||
-		c == withViews && len(u.srv.dir.known.Views().Views) > 0
+		c == withViews && len(u.srv.dir.metadata.Views().Views) > 0
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.
@@ -151,6 +151,6 @@ func (d *Directory) forwardedVersions(key, brokerMin, brokerMax int16) (minVersi
 		return 0, 0, false
 	}
 	limits := wire.PassedVersions(key, d.cfg.LeaderHints)
-	minVersion, maxVersion = max(brokerMin, limits.Min), min(brokerMax, limits.Max, apiOf(key).newest)
+	minVersion, maxVersion = max(brokerMin, limits.Min), min(brokerMax, limits.Max, apiOf(key).maxVersion)
 	return minVersion, maxVersion, minVersion <= maxVersion
 }

@@ -11,10 +11,10 @@ import (
 
 // decodedAPIs returns the newest version of each API whose responses are decoded.
 func decodedAPIs() map[int16]int16 {
-	newest := map[int16]int16{keyAPIVersions: apiOf(keyAPIVersions).newest}
+	newest := map[int16]int16{keyAPIVersions: apiOf(keyAPIVersions).maxVersion}
 	for key := range int16(len(apis)) {
 		if a := apiOf(key); a.rewrite != nil {
-			newest[key] = a.newest
+			newest[key] = a.maxVersion
 		}
 	}
 	return newest

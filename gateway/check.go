@@ -40,7 +40,7 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 		c.bad("The configuration is wrong: %v.", err)
 		return c.findings
 	}
-	defer d.known.Close()
+	defer d.metadata.Close()
 	for _, seed := range cfg.Seeds {
 		if _, err := requestVersions(ctx, cfg.Security, seed, kafka.Security(cfg.Security).TLSConfig(), "", -1); err != nil {
 			c.bad("The seed %s does not respond as a Kafka broker: %v.", seed, err)
@@ -48,11 +48,11 @@ func Check(ctx context.Context, cfg DirectoryConfig, bootstrap string, log *zap.
 			c.good("The seed %s responds.", seed)
 		}
 	}
-	if _, err := d.known.RefreshBrokers(ctx); err != nil {
+	if _, err := d.metadata.RefreshBrokers(ctx); err != nil {
 		c.bad("The daemon's own client fails: %v.", err)
 		return c.findings
 	}
-	table := d.known.Table()
+	table := d.metadata.Table()
 	ids := table.AllIDs()
 	c.good("The Kafka cluster is %q; its live brokers are %v.", table.ClusterID(), ids)
 	if table.Lacking() != "" {
@@ -103,7 +103,7 @@ func (c *checker) tokens(ctx context.Context, d *Directory, id int32) {
 	req.Owners = []kmsg.DescribeDelegationTokenRequestOwner{{PrincipalType: "User", PrincipalName: kafka.SoftwareName + "-asks"}}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, d.known.Client().Broker(int(id)))
+	resp, err := req.RequestWith(ctx, d.metadata.Client().Broker(int(id)))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

@@ -24,9 +24,9 @@ type coordinatorLookup struct {
 // beginLookup runs before a Metadata or FindCoordinator request. It checks that the advertised daemons are alive, and shortens polls if
 // one is not.
 func (u *upstream) beginLookup() {
-	known := u.srv.dir.known
-	known.CheckAdvertised()
-	if u.traits.Load().aliases && known.Table().AnyAlias() {
+	metadata := u.srv.dir.metadata
+	metadata.CheckAdvertised()
+	if u.traits.Load().aliases && metadata.Table().AnyAlias() {
 		u.lookup.since = time.Now()
 	}
 }
@@ -37,7 +37,7 @@ func (u *upstream) expectLookup() {
 	if !u.traits.Load().lookupsBehindFetches {
 		return
 	}
-	alias := u.srv.dir.known.Table().AnyAlias()
+	alias := u.srv.dir.metadata.Table().AnyAlias()
 	if alias && !u.lookup.sawAlias {
 		u.lookup.since = time.Now()
 	}

@@ -32,8 +32,8 @@ const (
 // number of connections left.
 func (s *Server) Depart(ctx context.Context) (left int) {
 	s.mu.Lock()
-	s.departing, s.changed = time.Now(), make(chan struct{})
-	ids := s.dir.known.Table().IDs()
+	s.departingSince, s.changed = time.Now(), make(chan struct{})
+	ids := s.dir.metadata.Table().IDs()
 	for c := range s.conns {
 		after := time.Duration(0)
 		if c.Broker() >= 0 {
@@ -77,14 +77,14 @@ func closeAfter(c *wire.Conn, after time.Duration) {
 // limitNewConn schedules the close of a new connection if the server is departing. The delay grows, so a client that keeps reconnecting
 // is disturbed less and less often. The caller holds mu.
 func (s *Server) limitNewConn(c *wire.Conn) {
-	if !s.departing.IsZero() {
-		closeAfter(c, max(newConnGrace, time.Since(s.departing)))
+	if !s.departingSince.IsZero() {
+		closeAfter(c, max(newConnGrace, time.Since(s.departingSince)))
 	}
 }
 
 // signalChange wakes Depart when a connection has begun or ended. The caller holds mu.
 func (s *Server) signalChange() {
-	if !s.departing.IsZero() {
+	if !s.departingSince.IsZero() {
 		close(s.changed)
 		s.changed = make(chan struct{})
 	}

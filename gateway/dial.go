@@ -29,13 +29,13 @@ type dials struct {
 }
 
 type failure struct {
-	err   error
-	until time.Time
-	wait  time.Duration
+	err     error
+	until   time.Time
+	backoff time.Duration
 }
 
 func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if d.dir.known.Unreachable(addr) {
+	if d.dir.metadata.Unreachable(addr) {
 		return nil, fmt.Errorf("broker at %s: %w", addr, errCutOff)
 	}
 	d.mu.Lock()
@@ -58,13 +58,13 @@ func (d *dials) dial(ctx context.Context, addr string) (net.Conn, error) {
 	err = fmt.Errorf("broker at %s: %w", addr, err)
 	// The backoff lasts at least as long as the failed dial. So a broker that drops SYNs blocks a connection, and its group requests, at
 	// most half of the time.
-	wait := min(max(2*f.wait, minBackoff), maxBackoff)
+	wait := min(max(2*f.backoff, minBackoff), maxBackoff)
 	wait = max(wait, time.Since(start))
 	if d.failed == nil {
 		d.failed = map[string]failure{}
 	}
-	d.failed[addr] = failure{err: err, wait: wait, until: time.Now().Add(wait)}
-	d.dir.known.Failed(addr)
+	d.failed[addr] = failure{err: err, backoff: wait, until: time.Now().Add(wait)}
+	d.dir.metadata.Failed(addr)
 	return nil, err
 }
 

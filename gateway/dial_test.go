@@ -46,7 +46,7 @@ func TestBackoffGrowsToItsBound(t *testing.T) {
 		for range 8 {
 			_, err := d.dial(t.Context(), addr)
 			require.Error(t, err)
-			require.Equal(t, want, d.failed[addr].wait)
+			require.Equal(t, want, d.failed[addr].backoff)
 			bubble.Advance(want)
 			want = min(2*want, maxBackoff)
 		}

@@ -86,31 +86,31 @@ type DirectoryConfig struct {
 // Directory builds responses for clients from the cached cluster metadata: advertised addresses, offered API versions, and group
 // coordinators. All methods are safe for concurrent use.
 type Directory struct {
-	known *kafka.Directory
-	cfg   DirectoryConfig
+	metadata *kafka.Directory
+	cfg      DirectoryConfig
 }
 
 // NewDirectory returns a directory with an empty cache. It dials nothing before Start.
 func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
-	known, err := kafka.NewDirectory(kafka.DirectoryConfig{
+	metadata, err := kafka.NewDirectory(kafka.DirectoryConfig{
 		Seeds: cfg.Seeds, Ports: kafka.Ports(cfg.Ports), Security: kafka.Security(cfg.Security),
 		Refresh: cfg.Refresh, Hold: cfg.Hold, OnChange: cfg.OnChange,
 	}, log)
 	if err != nil {
 		return nil, err
 	}
-	return &Directory{known: known, cfg: cfg}, nil
+	return &Directory{metadata: metadata, cfg: cfg}, nil
 }
 
 // Known returns the metadata cache, for the other parts of the daemon.
-func (d *Directory) Known() *kafka.Directory { return d.known }
+func (d *Directory) Known() *kafka.Directory { return d.metadata }
 
 // Start begins to refresh the metadata, until ctx ends or Close is called. Call it once.
 func (d *Directory) Start(ctx context.Context) {
-	d.known.Start(ctx)
+	d.metadata.Start(ctx)
 }
 
 // Close stops the directory and fails the calls that wait for Kafka.
 func (d *Directory) Close() {
-	d.known.Close()
+	d.metadata.Close()
 }

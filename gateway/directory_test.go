@@ -58,7 +58,7 @@ func eventually(t *testing.T, d *Directory, ok func() bool) {
 		if ok() {
 			return true
 		}
-		d.known.RefreshSoon()
+		d.metadata.RefreshSoon()
 		return false
 	})
 }
@@ -187,7 +187,7 @@ func TestSnapshotRestoresEverything(t *testing.T) {
 	InBubble(t, func(t *testing.T) {
 		c := NewCluster(t, kfake.NumBrokers(3), kfake.ClusterID("abc"), kfake.SeedTopics(6, "orders", "payments"))
 		d := newDirectory(t, c.ListenAddrs(), nil)
-		eventually(t, d, func() bool { return len(d.known.AllVersions()) == 3 })
+		eventually(t, d, func() bool { return len(d.metadata.AllVersions()) == 3 })
 		require.NoError(t, d.AskTopics(testContext(t), []string{"orders", "payments"}, nil))
 		kept := d.Snapshot()
 		require.NotEmpty(t, kept)

@@ -13,7 +13,7 @@ import (
 // CloseBroker closes the client connections that depend on a broker, and returns their number. It is for a broker that this daemon
 // cannot reach: requests on those connections would wait until the clients' own timeouts.
 func (s *Server) CloseBroker(id int32) (closed int) {
-	addr, _ := s.dir.known.Table().Upstream(id)
+	addr, _ := s.dir.metadata.Table().Upstream(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, u := range s.conns {
@@ -78,7 +78,7 @@ func (u *upstream) noteNoCoordinator(resp *kmsg.FindCoordinatorResponse) {
 // noteTxnRefused records a transactional id whose request was refused for lack of a Raft leader. If the daemon is isolated, the id's
 // next lookup names another daemon. Other producers stay: they need no leader, and the other daemons may be dead.
 func (u *upstream) noteTxnRefused(id string) {
-	if table := u.srv.dir.known.Table(); table.Isolated() {
+	if table := u.srv.dir.metadata.Table(); table.Isolated() {
 		table.DetourProducer(id)
 		u.needsOtherDaemon.Store(true)
 	}
@@ -87,7 +87,7 @@ func (u *upstream) noteTxnRefused(id string) {
 // detouredKey returns the transactional id of a lookup that must name another daemon, or nil.
 func (u *upstream) detouredKey(req *kmsg.FindCoordinatorRequest) any {
 	for _, key := range append([]string{req.CoordinatorKey}, req.CoordinatorKeys...) {
-		if u.srv.dir.known.Table().ProducerDetoured(key) {
+		if u.srv.dir.metadata.Table().ProducerDetoured(key) {
 			return key
 		}
 	}

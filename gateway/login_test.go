@@ -63,14 +63,14 @@ func TestLoginIsCompleteOnlyAfterTheLastMessage(t *testing.T) {
 }
 
 func TestLoginAgainSuspendsOwnKeys(t *testing.T) {
-	l := &login{mechanism: "PLAIN", state: loginDone, expires: time.Now().Add(time.Hour)}
+	l := &login{mechanism: "PLAIN", state: loginDone, expiresAt: time.Now().Add(time.Hour)}
 	require.NoError(t, l.permits(wire.Header{Key: 12}))
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, "PLAIN"
 	_, err := l.inspect(wire.Header{Key: 17, Version: 1}, req.AppendTo(nil))
 	require.NoError(t, err)
 	require.Error(t, l.permits(wire.Header{Key: 12}))
-	l.state, l.expires = loginDone, time.Now().Add(-time.Second)
+	l.state, l.expiresAt = loginDone, time.Now().Add(-time.Second)
 	require.ErrorContains(t, l.permits(wire.Header{Key: 12}), "lifetime")
 	require.NoError(t, l.permits(wire.Header{Key: 17}), "to log in again is still possible")
 }

@@ -108,28 +108,28 @@ func (t *Table) Coordinator(group string) (int32, bool) {
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Client() *kgo.Client {
-	return d.known.Client()
+	return d.metadata.Client()
 }
 
 // Table is [kafka.Directory.Table].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Table() *Table {
-	return (*Table)(d.known.Table())
+	return (*Table)(d.metadata.Table())
 }
 
 // Advertise is [kafka.Directory.Advertise].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Advertise(a Advertised) {
-	d.known.Advertise(kafka.Advertised(a))
+	d.metadata.Advertise(kafka.Advertised(a))
 }
 
 // Cluster is [kafka.Directory.Cluster].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
-	clusterID, err = d.known.Cluster(ctx)
+	clusterID, err = d.metadata.Cluster(ctx)
 	return clusterID, publicError(err)
 }
 
@@ -137,35 +137,35 @@ func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Err() error {
-	return publicError(d.known.Err())
+	return publicError(d.metadata.Err())
 }
 
 // Unusable is [kafka.Directory.Unusable].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Unusable() error {
-	return d.known.Unusable()
+	return d.metadata.Unusable()
 }
 
 // Wait is [kafka.Directory.Wait].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error) {
-	return d.known.Wait(ctx, id)
+	return d.metadata.Wait(ctx, id)
 }
 
 // Bootstrap is [kafka.Directory.Bootstrap].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Bootstrap(ctx context.Context) (addr string, err error) {
-	return d.known.Bootstrap(ctx)
+	return d.metadata.Bootstrap(ctx)
 }
 
 // Failed is [kafka.Directory.Failed].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Failed(addr string) {
-	d.known.Failed(addr)
+	d.metadata.Failed(addr)
 }
 
 // ListOffsets is [kafka.Directory.ListOffsets].
@@ -177,7 +177,7 @@ func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetA
 		in[i] = kafka.OffsetRequest(ask)
 	}
 	out := make([]OffsetAnswer, len(asks))
-	for i, answer := range d.known.ListOffsets(ctx, in) {
+	for i, answer := range d.metadata.ListOffsets(ctx, in) {
 		out[i] = OffsetAnswer(answer)
 	}
 	return out
@@ -187,68 +187,68 @@ func (d *Directory) ListOffsets(ctx context.Context, asks []OffsetAsk) []OffsetA
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Snapshot() []byte {
-	return d.known.Snapshot()
+	return d.metadata.Snapshot()
 }
 
 // Restore is [kafka.Directory.Restore].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Restore(data []byte) error {
-	return d.known.Restore(data)
+	return d.metadata.Restore(data)
 }
 
 // LookupName is [kafka.Directory.LookupName].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) LookupName(name string) (id [16]byte, partitions int32, ok bool) {
-	return d.known.LookupName(name)
+	return d.metadata.LookupName(name)
 }
 
 // FreshName is [kafka.Directory.FreshName].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) FreshName(name string, within time.Duration) bool {
-	return d.known.FreshName(name, within)
+	return d.metadata.FreshName(name, within)
 }
 
 // LookupID is [kafka.Directory.LookupID].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) LookupID(id [16]byte) (name string, partitions int32, ok bool) {
-	return d.known.LookupID(id)
+	return d.metadata.LookupID(id)
 }
 
 // AskTopics is [kafka.Directory.RefreshTopics].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) AskTopics(ctx context.Context, names []string, ids [][16]byte) error {
-	return d.known.RefreshTopics(ctx, names, ids)
+	return d.metadata.RefreshTopics(ctx, names, ids)
 }
 
 // TopicGone is [kafka.Directory.TopicGone].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
-	return d.known.TopicGone(ctx, id)
+	return d.metadata.TopicGone(ctx, id)
 }
 
 // SetViews is [kafka.Directory.SetViews].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) SetViews(im *view.Image) {
-	d.known.SetViews(im)
+	d.metadata.SetViews(im)
 }
 
 // Views is [kafka.Directory.Views].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) Views() *view.Image {
-	return d.known.Views()
+	return d.metadata.Views()
 }
 
 // ViewState is [kafka.Directory.ViewState].
 //
 // Deprecated: call it on [Directory.Known].
 func (d *Directory) ViewState(v *view.View) error {
-	return d.known.ViewState(v)
+	return d.metadata.ViewState(v)
 }

@@ -11,7 +11,7 @@ import (
 
 const findBatched = 4 // the first version of FindCoordinator with several keys
 
-func (u *upstream) redirect(group string) { u.srv.dir.known.Redirects().Add(group, time.Now()) }
+func (u *upstream) redirect(group string) { u.srv.dir.metadata.Redirects().Add(group, time.Now()) }
 
 // followRedirects names Kafka's coordinator for the redirected groups of a lookup. Where Kafka names none, resp stays as it is,
 // because the daemon may have a group of the same name.
@@ -23,7 +23,7 @@ func (u *upstream) followRedirects(clientID string, req *kmsg.FindCoordinatorReq
 	var groups []string
 	now := time.Now()
 	for _, key := range keys {
-		if req.CoordinatorType == coordinatorGroup && u.srv.dir.known.Redirects().Has(key, now) {
+		if req.CoordinatorType == coordinatorGroup && u.srv.dir.metadata.Redirects().Has(key, now) {
 			groups = append(groups, key)
 		}
 	}
@@ -50,7 +50,7 @@ func (u *upstream) kafkaCoordinators(clientID string, groups []string) (map[stri
 	if brokerResp == nil {
 		return nil, err
 	}
-	table, found := u.srv.dir.known.Table(), map[string]coordinator{}
+	table, found := u.srv.dir.metadata.Table(), map[string]coordinator{}
 	for _, c := range brokerResp.(*kmsg.FindCoordinatorResponse).Coordinators {
 		if host, port, ok := table.Advertised(c.NodeID); ok && c.ErrorCode == codeNone {
 			found[c.Key] = coordinator{id: c.NodeID, host: host, port: port}

@@ -21,7 +21,7 @@ func NeedsRewrite(key, version int16) bool { return apiOf(key).hasAddresses(vers
 // response is malformed, and must not reach the client.
 func (d *Directory) Rewrite(key, version int16, body []byte) (newBody []byte, err error) {
 	a := apiOf(key)
-	if a.rewrite == nil || version < 0 || version > a.newest {
+	if a.rewrite == nil || version < 0 || version > a.maxVersion {
 		return nil, fmt.Errorf("%s version %d: %w", kmsg.NameForKey(key), version, errAddress)
 	}
 	newBody, err = a.rewrite(d, version, body)
@@ -56,7 +56,7 @@ func advertised[B any](d *Directory, table *kafka.Table, brokers []B, fields fun
 		id, host, port := fields(&brokers[i])
 		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
-			d.known.WarnNoPort(id)
+			d.metadata.WarnNoPort(id)
 			continue
 		}
 		*host, *port = newHost, newPort

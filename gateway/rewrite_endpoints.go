@@ -30,7 +30,7 @@ func (d *Directory) rewriteLeaderHints(key, version int16, body []byte) ([]byte,
 	if err := decode(resp, version, body); err != nil {
 		return nil, err
 	}
-	table := d.known.Table()
+	table := d.metadata.Table()
 	hint := func(id, epoch *int32) {
 		if _, _, ok := table.Advertised(*id); *id >= 0 && !ok {
 			*id, *epoch = -1, -1
@@ -93,7 +93,7 @@ func advertiseEndpoints[E ~endpoint](d *Directory, table *kafka.Table, endpoints
 		if e.Host, e.Port, ok = table.Advertised(e.NodeID); ok {
 			*endpoints = append(*endpoints, E(e))
 		} else {
-			d.known.WarnNoPort(e.NodeID)
+			d.metadata.WarnNoPort(e.NodeID)
 		}
 	}
 	return len(all) > 0
@@ -119,7 +119,7 @@ func (d *Directory) spliceEndpoints(body []byte, r kbin.Reader) ([]byte, bool, e
 	case !found:
 		return body, true, nil
 	}
-	table := d.known.Table()
+	table := d.metadata.Table()
 	out := append(make([]byte, 0, len(body)+256), head...)
 	count := tags.Uvarint()
 	out = kbin.AppendUvarint(out, count)
@@ -150,7 +150,7 @@ func (d *Directory) endpoints(table *kafka.Table, value []byte) ([]byte, bool, e
 		if !l.r.Ok() {
 			return nil, false, errTruncated
 		}
-		d.known.Observe(table, id, host, port)
+		d.metadata.Observe(table, id, host, port)
 		newHost, newPort, ok := table.Advertised(id)
 		if !ok {
 			return nil, false, nil

@@ -206,7 +206,7 @@ func TestRewriteNoAddressGetsThrough(t *testing.T) {
 			pr := kmsg.NewPtrProduceResponse()
 			pr.Brokers = []kmsg.ProduceResponseBroker{{NodeID: 1, Host: realHost}, {NodeID: 2, Host: realHost}}
 			for _, resp := range []kmsg.Response{m, f, c, q, pr} {
-				if version > apiOf(resp.Key()).newest || !NeedsRewrite(resp.Key(), version) {
+				if version > apiOf(resp.Key()).maxVersion || !NeedsRewrite(resp.Key(), version) {
 					continue
 				}
 				resp.SetVersion(version)
@@ -260,7 +260,7 @@ func FuzzRewrite(f *testing.F) {
 	require.NoError(f, err)
 	f.Cleanup(d.Close)
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		if version < 0 || !NeedsRewrite(key, version) || version > apiOf(key).newest {
+		if version < 0 || !NeedsRewrite(key, version) || version > apiOf(key).maxVersion {
 			return
 		}
 		got, err := d.Rewrite(key, version, body)
@@ -319,7 +319,7 @@ func BenchmarkMetadataDecode(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := d.decodeMetadata(d.known.Table(), 12, body); err != nil {
+		if _, err := d.decodeMetadata(d.metadata.Table(), 12, body); err != nil {
 			b.Fatal(err)
 		}
 	}

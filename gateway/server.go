@@ -104,15 +104,15 @@ type Server struct {
 	ctx    context.Context // ends when Shutdown closes the remaining connections
 	cancel context.CancelFunc
 
-	mu         sync.Mutex
-	listeners  []*listener
-	conns      map[*wire.Conn]*upstream
-	reached    map[string]time.Time // by broker address: the last successful dial after a lost login
-	redialling map[string]bool      // broker addresses with such a dial under way
-	stopping   bool
-	departing  time.Time      // when the departure began; zero: the server is not departing
-	changed    chan struct{}  // closed and replaced when connections come and go while departing
-	done       sync.WaitGroup // accept loops and connections
+	mu             sync.Mutex
+	listeners      []*listener
+	conns          map[*wire.Conn]*upstream
+	reachedAt      map[string]time.Time // by broker address: the last successful dial after a lost login
+	redialling     map[string]bool      // broker addresses with such a dial under way
+	stopping       bool
+	departingSince time.Time      // when the departure began; zero: the server is not departing
+	changed        chan struct{}  // closed and replaced when connections come and go while departing
+	done           sync.WaitGroup // accept loops and connections
 }
 
 // NewServer returns a server that binds its ports at Start.
@@ -149,7 +149,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	s := &Server{
 		cfg: cfg, wire: cfg.Wire.Defaults(), dir: dir, open: open, log: log, since: time.Now(),
-		conns: map[*wire.Conn]*upstream{}, reached: map[string]time.Time{}, redialling: map[string]bool{},
+		conns: map[*wire.Conn]*upstream{}, reachedAt: map[string]time.Time{}, redialling: map[string]bool{},
 	}
 	s.anonymous.srv, s.denialLog.log, s.tokens.srv = s, log, s
 	s.anonymous.probing = make(chan struct{}, 1)
@@ -157,7 +157,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}
 	s.cache, s.closeCache = cfg.Cache, func() {}
 	if s.cache == nil {
-		brokers := source.New(dir.known, source.Config{Log: log})
+		brokers := source.New(dir.metadata, source.Config{Log: log})
 		s.cache = cache.New(cache.Config{Source: brokers, CacheBytes: cfg.ViewCacheBytes, Log: log})
 		s.closeCache = func() {
 			s.cache.Close()
@@ -292,7 +292,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 		return
 	}
 	if broker >= 0 {
-		broker = s.dir.known.Table().AtPortOf(broker)
+		broker = s.dir.metadata.Table().AtPortOf(broker)
 	}
 	local, ended := s.open()
 	defer ended()

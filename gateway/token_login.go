@@ -56,7 +56,7 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 		if !errors.Is(err, errUnknownToken) {
 			return nil, 0, fmt.Errorf("cannot log in User:%s at %s: %w", user, addr, err)
 		}
-		if time.Since(token.created) > tokenTimeout {
+		if time.Since(token.createdAt) > tokenTimeout {
 			t.forget(user, token) // it was expired early
 		}
 		select {

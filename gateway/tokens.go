@@ -41,12 +41,12 @@ type userToken struct {
 // token is immutable.
 type token struct {
 	id, secret string
-	created    time.Time
+	createdAt  time.Time
 	lifetime   time.Duration
 }
 
-func (t *token) valid(now time.Time) bool        { return t != nil && now.Sub(t.created) < t.lifetime }
-func (t *token) needsRenewal(now time.Time) bool { return now.Sub(t.created) >= t.lifetime/2 }
+func (t *token) valid(now time.Time) bool        { return t != nil && now.Sub(t.createdAt) < t.lifetime }
+func (t *token) needsRenewal(now time.Time) bool { return now.Sub(t.createdAt) >= t.lifetime/2 }
 
 // get returns a valid token for a user, and creates one if needed.
 func (t *tokens) get(user string) (*token, error) {
@@ -118,7 +118,7 @@ func (t *tokens) create(user string) (*token, error) {
 	req := kmsg.NewPtrCreateDelegationTokenRequest()
 	req.OwnerPrincipalType, req.OwnerPrincipalName, req.MaxLifetimeMillis = &kind, &user, -1
 	created := time.Now()
-	resp, err := req.RequestWith(ctx, t.srv.dir.known.Client())
+	resp, err := req.RequestWith(ctx, t.srv.dir.metadata.Client())
 	if err == nil {
 		err = tokenError(user, resp)
 	}
@@ -126,7 +126,7 @@ func (t *tokens) create(user string) (*token, error) {
 		return nil, fmt.Errorf("cannot create a delegation token for User:%s: %w", user, err)
 	}
 	lifetime := time.Duration(resp.ExpiryTimestamp-resp.IssueTimestamp) * time.Millisecond
-	return &token{id: resp.TokenID, secret: base64.StdEncoding.EncodeToString(resp.HMAC), created: created, lifetime: lifetime}, nil
+	return &token{id: resp.TokenID, secret: base64.StdEncoding.EncodeToString(resp.HMAC), createdAt: created, lifetime: lifetime}, nil
 }
 
 // tokenError explains a response without a token, or with a token of another owner.

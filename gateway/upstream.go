@@ -40,7 +40,7 @@ type upstream struct {
 	rd                 *wire.Reader
 	wr                 *wire.Writer
 	fallback           bool      // nc leads to another broker than the port's; changes only while nothing is pending
-	checked            time.Time // when nc was last known to be open
+	checkedAt          time.Time // when nc was last known to be open
 	unacked            bool      // an acks=0 Produce has been sent since the last request with a response
 	coordinatorNamedAt time.Time // see forceRediscovery
 	cutOff             bool      // the last dial failed with errCutOff

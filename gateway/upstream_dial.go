@@ -44,10 +44,10 @@ func (u *upstream) Connect(h wire.Header, hasResponse bool) error {
 // may be in flight.
 func (u *upstream) check() error {
 	now := time.Now()
-	if now.Sub(u.checked) < checkInterval {
+	if now.Sub(u.checkedAt) < checkInterval {
 		return nil
 	}
-	u.checked = now
+	u.checkedAt = now
 	u.collectProbes() // or their responses would count as unexpected bytes
 	if !u.isOpen() {
 		if u.login != nil && u.login.begun() {
@@ -70,7 +70,7 @@ func (u *upstream) check() error {
 }
 
 func (u *upstream) ownAddr() string {
-	addr, _ := u.srv.dir.known.Table().Upstream(u.broker)
+	addr, _ := u.srv.dir.metadata.Table().Upstream(u.broker)
 	return addr
 }
 
@@ -105,20 +105,20 @@ func (u *upstream) dial(h wire.Header) error {
 	ctx, done := u.dialContext()
 	defer done()
 	if u.broker < 0 {
-		addr, err := u.srv.dir.known.Bootstrap(ctx)
+		addr, err := u.srv.dir.metadata.Bootstrap(ctx)
 		if err != nil {
 			return err
 		}
 		return u.open(ctx, addr, false)
 	}
-	addr, err := u.srv.dir.known.Wait(ctx, u.broker)
+	addr, err := u.srv.dir.metadata.Wait(ctx, u.broker)
 	if err != nil {
 		return err
 	}
 	if err = u.open(ctx, addr, false); err == nil || u.login != nil || apiOf(h.Key).brokerLocal {
 		return err
 	}
-	other, berr := u.srv.dir.known.Bootstrap(ctx)
+	other, berr := u.srv.dir.metadata.Bootstrap(ctx)
 	if berr != nil || other == "" || other == addr || u.open(ctx, other, true) != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (u *upstream) adopt(nc net.Conn, addr string, fallback bool) error {
 		_ = nc.Close() // never used
 		return net.ErrClosed
 	}
-	u.nc, u.checked, u.fallback, u.peer, u.loginLostAt = nc, time.Now(), fallback, addr, time.Time{}
+	u.nc, u.checkedAt, u.fallback, u.peer, u.loginLostAt = nc, time.Now(), fallback, addr, time.Time{}
 	u.poll = pollerOf(nc)
 	u.rd = wire.NewReader(nc, u.flushClient)
 	u.wr = wire.NewWriter(nc, u.srv.cfg.UpstreamWriteTimeout)

@@ -20,17 +20,17 @@ func updatesView(t *kmsg.CreateTopicsRequestTopic) bool {
 // viewChange is the creation or update that a topic of a CreateTopics request declares.
 type viewChange struct {
 	view.View            // the target state; without an id if it gets a new one
-	known     *view.View // the view that is updated; nil: one is created
+	existing  *view.View // the view that is updated; nil: one is created
 	renumber  bool
 	replicas  int16
 }
 
-// declaredUpdate reads the settings of an update; known is the view that has the name.
-func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewChange, *refusal) {
-	if known == nil {
+// declaredUpdate reads the settings of an update; existing is the view that has the name.
+func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewChange, *refusal) {
+	if existing == nil {
 		return nil, refusef(kerr.UnknownTopicOrPartition, "there is no view %s", t.Topic)
 	}
-	c := &viewChange{View: *known, known: known}
+	c := &viewChange{View: *existing, existing: existing}
 	for _, setting := range t.Configs {
 		var refused *refusal
 		switch setting.Name {
@@ -53,11 +53,11 @@ func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, known *view.View) (*viewCh
 // follow adapts an updated view to the current state of its topic. The view keeps its id and its partition numbers, unless the topic was
 // recreated or renumbering is requested.
 func (c *viewChange) follow(topicID [16]byte, partitions int32) *refusal {
-	same := !kafka.Recreated(c.known, topicID, partitions)
+	same := !kafka.Recreated(c.existing, topicID, partitions)
 	if same {
-		partitions = max(partitions, c.known.RealPartitions()) // the broker may lag
+		partitions = max(partitions, c.existing.RealPartitions()) // the broker may lag
 	}
-	if same && (!c.renumber || partitions == c.known.Partitions) {
+	if same && (!c.renumber || partitions == c.existing.Partitions) {
 		grown, err := c.Grow(partitions)
 		c.View = grown
 		return changeRefusal(err)
@@ -69,14 +69,14 @@ func (c *viewChange) follow(topicID [16]byte, partitions int32) *refusal {
 
 // apply makes the change.
 func (c *viewChange) apply(ctx context.Context, views Views, d *kafka.Directory) error {
-	if c.known == nil {
+	if c.existing == nil {
 		return views.Create(ctx, c.View)
 	}
 	if err := d.RefreshTopics(ctx, []string{c.Topic}, nil); err != nil {
 		return err
 	}
-	if c.ID == c.known.ID {
-		return views.Update(ctx, c.View, d.NewLogStarts(ctx, c.known, c.RealPartitions()))
+	if c.ID == c.existing.ID {
+		return views.Update(ctx, c.View, d.NewLogStarts(ctx, c.existing, c.RealPartitions()))
 	}
 	if !c.renumber {
 		return views.Update(ctx, c.View, nil)

@@ -38,8 +38,8 @@ func (m *Machine) Check() error {
 	if err := m.image.Check(); err != nil {
 		return err
 	}
-	flights := make(map[*kind.Group]int)
-	m.reign.Flights.Each(func(f *kind.Flight) { flights[f.Group]++ })
+	proposals := make(map[*kind.Group]int)
+	m.reign.Flights.Each(func(f *kind.Flight) { proposals[f.Group]++ })
 	if g := m.entered; g != nil && m.loaded[g.Name] != g {
 		return fmt.Errorf("invariant I5 (loaded groups): group %s was entered last, but is not loaded", g.Name)
 	}
@@ -50,21 +50,21 @@ func (m *Machine) Check() error {
 		if m.loaded[g.Name] != g || g.place != i || g.Image != m.image.Group(g.Name) {
 			return fmt.Errorf("invariant I5 (loaded groups): group %q at index %d is indexed wrongly", g.Name, i)
 		}
-		if err := m.checkLoaded(g, flights[&g.Group]); err != nil {
+		if err := m.checkLoaded(g, proposals[&g.Group]); err != nil {
 			return fmt.Errorf("group %q: %w", g.Name, err)
 		}
 	}
 	return m.reign.Timers.Check()
 }
 
-func (m *Machine) checkLoaded(g *loadedGroup, flights int) error {
+func (m *Machine) checkLoaded(g *loadedGroup, proposals int) error {
 	switch {
 	case !m.leading || g.idle():
 		return fmt.Errorf("invariant I5 (loaded groups): the group must not be loaded: leading=%t, state %s", m.leading, g.State)
 	case !g.outdated() && (g.State == kind.StateCompleting || g.State == kind.StateStable) && (g.Image == nil || g.Generation > g.Image.Generation):
 		return fmt.Errorf("invariant I9 (committed generation): generation %d in state %s is not committed", g.Generation, g.State)
-	case flights > 1 || g.Busy != (flights == 1):
-		return fmt.Errorf("invariant I10 (one proposal): busy=%t with %d pending proposals", g.Busy, flights)
+	case proposals > 1 || g.Busy != (proposals == 1):
+		return fmt.Errorf("invariant I10 (one proposal): busy=%t with %d pending proposals", g.Busy, proposals)
 	case !g.Busy && len(g.Queue)+len(g.Overdue) > 0:
 		return fmt.Errorf("invariant I10 (one proposal): %d requests and %d deadlines wait although the group is not busy", len(g.Queue), len(g.Overdue))
 	}

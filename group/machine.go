@@ -12,13 +12,13 @@ import (
 
 // Machine is the coordinator of all groups of a shard. It is not safe for concurrent use: one goroutine owns it.
 type Machine struct {
-	leading bool
-	epoch   time.Time // when this node became leader
-	loaded  map[string]*loadedGroup
-	order   []*loadedGroup // for iteration in a deterministic order
-	entered *loadedGroup   // the loaded group of the last event, or nil: consecutive events often have the same group
-	image   *image.State
-	reign   kind.Reign
+	leading      bool
+	leadingSince time.Time // when this node became leader
+	loaded       map[string]*loadedGroup
+	order        []*loadedGroup // for iteration in a deterministic order
+	entered      *loadedGroup   // the loaded group of the last event, or nil: consecutive events often have the same group
+	image        *image.State
+	reign        kind.Reign
 
 	upserting map[string][]*event.ConsumerHeartbeat // topics with a pending TopicUpsert, and the heartbeats that wait for it
 	awaited   map[sender]string                     // the topic for which the heartbeats of a member wait
@@ -48,7 +48,7 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	if m.leading {
 		m.resign()
 	}
-	m.leading, m.epoch, m.reign.Now, m.reign.Wall = true, now, 0, now.UnixMilli()
+	m.leading, m.leadingSince, m.reign.Now, m.reign.Wall = true, now, 0, now.UnixMilli()
 	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
@@ -75,7 +75,7 @@ func (m *Machine) Resign() event.Effects {
 func (m *Machine) Step(now time.Time, ev event.Event) event.Effects {
 	m.begin()
 	if m.leading {
-		m.reign.Now = max(m.reign.Now, now.Sub(m.epoch))
+		m.reign.Now = max(m.reign.Now, now.Sub(m.leadingSince))
 		m.reign.Wall = now.UnixMilli()
 		m.dispatch(ev)
 	} else {
@@ -146,7 +146,7 @@ func (m *Machine) NextDeadline() (time.Time, bool) {
 	if d == nil {
 		return time.Time{}, false
 	}
-	return m.epoch.Add(d.Due()), true
+	return m.leadingSince.Add(d.Due()), true
 }
 
 func (m *Machine) end() event.Effects {

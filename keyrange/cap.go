@@ -70,7 +70,7 @@ func costOf(below, above mark, hi uint32) product {
 
 // capMany is Cap with a heap of the pairs.
 func (f *Frontier) capMany(limit int) {
-	c := capper{steps: f.steps, left: len(f.steps), prev: make([]int, len(f.steps)), next: make([]int, len(f.steps))}
+	c := capper{steps: f.steps, remaining: len(f.steps), prev: make([]int, len(f.steps)), next: make([]int, len(f.steps))}
 	c.pairs = make([]pair, 0, len(f.steps))
 	for i := range c.steps {
 		c.prev[i], c.next[i] = i-1, i+1
@@ -81,7 +81,7 @@ func (f *Frontier) capMany(limit int) {
 	for i := len(c.pairs)/2 - 1; i >= 0; i-- {
 		c.sink(i)
 	}
-	for c.left > limit {
+	for c.remaining > limit {
 		p := c.pop()
 		if c.next[p.at] != gone && c.pair(p.at) == p { // else it has changed since
 			c.merge(p.at)
@@ -98,7 +98,7 @@ func (f *Frontier) capMany(limit int) {
 type capper struct {
 	steps      []mark
 	prev, next []int  // by step index; next is gone for a step that was merged into its predecessor
-	left       int    // the number of remaining steps
+	remaining  int    // the number of remaining steps
 	pairs      []pair // a heap, which may contain stale pairs
 }
 
@@ -147,7 +147,7 @@ func (c *capper) drop(at int) {
 		c.prev[n] = p
 	}
 	c.next[at] = gone
-	c.left--
+	c.remaining--
 }
 
 func (p pair) less(q pair) bool { return p.cost.less(q.cost) || p.cost == q.cost && p.at < q.at }

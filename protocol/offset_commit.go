@@ -83,11 +83,11 @@ func durationOf(ms int64) time.Duration {
 	return time.Duration(min(ms, most)) * time.Millisecond
 }
 
-func (c *offsetCommit) lookup(known Lookup, t *kmsg.OffsetCommitRequestTopic) (Topic, bool) {
+func (c *offsetCommit) lookup(metadata Lookup, t *kmsg.OffsetCommitRequestTopic) (Topic, bool) {
 	if c.msg.Version >= offsetCommitTopicIDs {
-		return byID(known, t.TopicID)
+		return byID(metadata, t.TopicID)
 	}
-	return known.ByName(t.Topic)
+	return metadata.ByName(t.Topic)
 }
 
 // Question implements [Questioner].

@@ -12,7 +12,7 @@ import (
 
 // resolveSome lays out the response as Kafka does when a topic or partition does not exist: first the rejected partitions, each topic
 // where it was first rejected, then the partitions that go to the group, appended to their topic.
-func (c *offsetCommit) resolveSome(known Lookup, absent image.Code) {
+func (c *offsetCommit) resolveSome(metadata Lookup, absent image.Code) {
 	c.ev.Topics, c.resp.Topics, c.sources, c.framed = nil, nil, [][3]int{}, c.frames != nil
 	before := 0 // partitions of the topics before
 	type place struct{ topic, partition int }
@@ -40,7 +40,7 @@ func (c *offsetCommit) resolveSome(known Lookup, absent image.Code) {
 	}
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
-		topic, ok := c.lookup(known, t)
+		topic, ok := c.lookup(metadata, t)
 		for j := range t.Partitions {
 			switch {
 			case !ok && c.msg.Version >= offsetCommitTopicIDs && t.TopicID == noTopicID:
@@ -56,7 +56,7 @@ func (c *offsetCommit) resolveSome(known Lookup, absent image.Code) {
 		t := &c.msg.Topics[i]
 		first := before
 		before += len(t.Partitions)
-		topic, ok := c.lookup(known, t)
+		topic, ok := c.lookup(metadata, t)
 		if !ok {
 			continue
 		}

@@ -32,13 +32,13 @@ const (
 )
 
 type offsetFetch struct {
-	version int16
-	ev      event.Fetch
-	msg     *kmsg.OffsetFetchRequest
-	failed  image.Code      // v10: a required lookup of a topic id in Kafka failed
-	unknown [][]fetchedByID // v10, by group: topics whose id does not exist
-	known   Lookup          // topic metadata from Kafka; nil: none
-	refused map[int]string  // by group index: why its progress request frame is invalid
+	version  int16
+	ev       event.Fetch
+	msg      *kmsg.OffsetFetchRequest
+	failed   image.Code      // v10: a required lookup of a topic id in Kafka failed
+	unknown  [][]fetchedByID // v10, by group: topics whose id does not exist
+	metadata Lookup          // topic metadata from Kafka; nil: none
+	refused  map[int]string  // by group index: why its progress request frame is invalid
 }
 
 type fetchedByID struct {
@@ -119,7 +119,7 @@ func (f *offsetFetch) Question(q *Question, _ func(group string) bool) {
 
 // Accept implements [Questioner].
 func (f *offsetFetch) Accept(a Answer) {
-	f.known = a.Topics
+	f.metadata = a.Topics
 	if f.version < offsetFetchTopicIDs {
 		f.resolveNames(a.Topics)
 		return
@@ -142,11 +142,11 @@ func (f *offsetFetch) Accept(a Answer) {
 }
 
 // resolveNames adds Kafka's topic ids for the names, so that a recreated topic inherits no offsets.
-func (f *offsetFetch) resolveNames(known Lookup) {
+func (f *offsetFetch) resolveNames(metadata Lookup) {
 	for i := range f.ev.Groups {
 		g := &f.ev.Groups[i]
 		for j := range g.Topics {
-			topic, _ := known.ByName(g.Topics[j].Topic) // the zero id for an unknown topic
+			topic, _ := metadata.ByName(g.Topics[j].Topic) // the zero id for an unknown topic
 			g.IDs = append(g.IDs, topic.ID)
 		}
 	}
@@ -172,11 +172,11 @@ func (f *offsetFetch) Answer(res event.Result) kmsg.Response {
 			r.Groups[i] = event.FetchedGroup{Group: r.Groups[i].Group, Code: image.InvalidRequest}
 		}
 		switch {
-		case f.known == nil:
+		case f.metadata == nil:
 		case f.ev.Groups[i].All:
-			r.Groups[i].Topics = Present(r.Groups[i].Topics, f.known)
+			r.Groups[i].Topics = Present(r.Groups[i].Topics, f.metadata)
 		default:
-			hideDeleted(r.Groups[i].Topics, f.known)
+			hideDeleted(r.Groups[i].Topics, f.metadata)
 		}
 	}
 	if f.version < offsetFetchBatched {
@@ -193,20 +193,20 @@ func (f *offsetFetch) Answer(res event.Result) kmsg.Response {
 
 // Present removes, in place, the topics that known has as deleted or under a new id. A recreated topic inherits no offsets, even
 // before the image has its new id.
-func Present(topics []event.FetchedTopic, known Lookup) []event.FetchedTopic {
+func Present(topics []event.FetchedTopic, metadata Lookup) []event.FetchedTopic {
 	return slices.DeleteFunc(topics, func(t event.FetchedTopic) bool {
-		now, ok := known.ByName(t.Topic)
+		now, ok := metadata.ByName(t.Topic)
 		if !ok {
-			return isDeleted(known, t.ID)
+			return isDeleted(metadata, t.ID)
 		}
 		return t.ID != noTopicID && now.ID != noTopicID && now.ID != t.ID
 	})
 }
 
 // hideDeleted reports no committed offset for requested topics that are deleted.
-func hideDeleted(topics []event.FetchedTopic, known Lookup) {
+func hideDeleted(topics []event.FetchedTopic, metadata Lookup) {
 	for i := range topics {
-		if _, ok := known.ByName(topics[i].Topic); ok || !isDeleted(known, topics[i].ID) {
+		if _, ok := metadata.ByName(topics[i].Topic); ok || !isDeleted(metadata, topics[i].ID) {
 			continue
 		}
 		for j := range topics[i].Partitions {

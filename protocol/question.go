@@ -74,11 +74,11 @@ func (r *TopicRef) include(partition int32) {
 }
 
 // Find looks the topic up, by id or by name.
-func (r *TopicRef) Find(known Lookup) (Topic, bool) {
+func (r *TopicRef) Find(metadata Lookup) (Topic, bool) {
 	if r.ID != noTopicID {
-		return known.ByID(r.ID)
+		return metadata.ByID(r.ID)
 	}
-	return known.ByName(r.Name)
+	return metadata.ByName(r.Name)
 }
 
 // Uses reports whether the request subscribes to t or names a partition that t has.
@@ -95,10 +95,10 @@ func (q *Question) Reset() {
 
 // Missing returns the topics that known lacks, or knows with too few partitions: a topic may have grown. Both results are nil
 // in the ordinary case.
-func (q *Question) Missing(known Lookup) (names []string, ids []image.TopicID) {
+func (q *Question) Missing(metadata Lookup) (names []string, ids []image.TopicID) {
 	for i := range q.Topics {
 		r := &q.Topics[i]
-		switch t, ok := r.Find(known); {
+		switch t, ok := r.Find(metadata); {
 		case ok && r.Fits(t):
 		case r.ID != noTopicID:
 			ids = append(ids, r.ID)
@@ -110,14 +110,14 @@ func (q *Question) Missing(known Lookup) (names []string, ids []image.TopicID) {
 }
 
 // Stale returns the topics that are not fresh, named as in the request. Ids that known lacks are left to Missing.
-func (q *Question) Stale(known Lookup, fresh func(name string) bool) (names []string, ids []image.TopicID) {
+func (q *Question) Stale(metadata Lookup, fresh func(name string) bool) (names []string, ids []image.TopicID) {
 	for i := range q.Topics {
 		r := &q.Topics[i]
 		if r.ID == noTopicID {
 			if !fresh(r.Name) {
 				names = append(names, r.Name)
 			}
-		} else if t, ok := known.ByID(r.ID); ok && !fresh(t.Name) {
+		} else if t, ok := metadata.ByID(r.ID); ok && !fresh(t.Name) {
 			ids = append(ids, r.ID)
 		}
 	}

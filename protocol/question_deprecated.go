@@ -11,10 +11,10 @@ type TopicRequest interface {
 	Request
 	// Missing returns the names and ids that known lacks, and the names with a partition beyond the known count, as a topic may have
 	// grown. Both are nil in the ordinary case.
-	Missing(known Lookup) (names []string, ids []image.TopicID)
+	Missing(metadata Lookup) (names []string, ids []image.TopicID)
 	// Resolve sorts the request's partitions into those that exist, which make up the event, and those that do not. It is called once,
 	// before Event. absent is the error code for a partition that known lacks, as in Answer.Absent.
-	Resolve(known Lookup, absent image.Code)
+	Resolve(metadata Lookup, absent image.Code)
 }
 
 // SharedRequest is a [TopicRequest] that is read differently where its group is a range group.
@@ -75,12 +75,12 @@ func (q *Question) staleNames(fresh func(name string) bool) (names []string) {
 	return names
 }
 
-func (c *offsetCommit) Missing(known Lookup) ([]string, []image.TopicID) {
-	return questionOf(c, c.inRangeGroup).Missing(known)
+func (c *offsetCommit) Missing(metadata Lookup) ([]string, []image.TopicID) {
+	return questionOf(c, c.inRangeGroup).Missing(metadata)
 }
 
-func (c *offsetCommit) Resolve(known Lookup, absent image.Code) {
-	c.Accept(Answer{Topics: known, Absent: absent})
+func (c *offsetCommit) Resolve(metadata Lookup, absent image.Code) {
+	c.Accept(Answer{Topics: metadata, Absent: absent})
 }
 
 func (c *offsetCommit) Aged(fresh func(name string) bool) []string {
@@ -108,20 +108,20 @@ func (c *offsetCommit) Reaches(f func(topic string, id image.TopicID, partition 
 	}
 }
 
-func (c *compactCommit) Missing(known Lookup) ([]string, []image.TopicID) {
-	return questionOf(c, c.inRangeGroup).Missing(known)
+func (c *compactCommit) Missing(metadata Lookup) ([]string, []image.TopicID) {
+	return questionOf(c, c.inRangeGroup).Missing(metadata)
 }
 
-func (c *compactCommit) Resolve(known Lookup, absent image.Code) {
-	c.Accept(Answer{Topics: known, Absent: absent})
+func (c *compactCommit) Resolve(metadata Lookup, absent image.Code) {
+	c.Accept(Answer{Topics: metadata, Absent: absent})
 }
 
-func (f *offsetFetch) Missing(known Lookup) ([]string, []image.TopicID) {
-	return questionOf(f, false).Missing(known)
+func (f *offsetFetch) Missing(metadata Lookup) ([]string, []image.TopicID) {
+	return questionOf(f, false).Missing(metadata)
 }
 
-func (f *offsetFetch) Resolve(known Lookup, absent image.Code) {
-	f.Accept(Answer{Topics: known, Absent: absent})
+func (f *offsetFetch) Resolve(metadata Lookup, absent image.Code) {
+	f.Accept(Answer{Topics: metadata, Absent: absent})
 }
 
 func (f *offsetFetch) Aged(fresh func(name string) bool) []string {
@@ -130,12 +130,12 @@ func (f *offsetFetch) Aged(fresh func(name string) bool) []string {
 
 func (f *offsetFetch) Whole() []string { return questionOf(f, false).WholeGroups }
 
-func (j *joinGroup) Missing(known Lookup) ([]string, []image.TopicID) {
-	return questionOf(j, j.inRangeGroup).Missing(known)
+func (j *joinGroup) Missing(metadata Lookup) ([]string, []image.TopicID) {
+	return questionOf(j, j.inRangeGroup).Missing(metadata)
 }
 
-func (j *joinGroup) Resolve(known Lookup, absent image.Code) {
-	j.Accept(Answer{Topics: known, Absent: absent})
+func (j *joinGroup) Resolve(metadata Lookup, absent image.Code) {
+	j.Accept(Answer{Topics: metadata, Absent: absent})
 }
 
 func (j *joinGroup) Aged(fresh func(name string) bool) []string {
@@ -146,10 +146,10 @@ func (j *joinGroup) Group() string { return j.ev.Group }
 
 func (j *joinGroup) Shared() { j.inRangeGroup = true }
 
-func (d *offsetDelete) Missing(known Lookup) ([]string, []image.TopicID) {
-	return questionOf(d, false).Missing(known)
+func (d *offsetDelete) Missing(metadata Lookup) ([]string, []image.TopicID) {
+	return questionOf(d, false).Missing(metadata)
 }
 
-func (d *offsetDelete) Resolve(known Lookup, absent image.Code) {
-	d.Accept(Answer{Topics: known, Absent: absent})
+func (d *offsetDelete) Resolve(metadata Lookup, absent image.Code) {
+	d.Accept(Answer{Topics: metadata, Absent: absent})
 }

@@ -72,12 +72,12 @@ func (c *compactCommit) Accept(a Answer) {
 
 // readCompact fills ev.Compact, with each partition's highest offset as its end, and lays the response out. It says false unless all
 // partitions exist, all ranges are well-formed, and none is released.
-func (c *compactCommit) readCompact(known Lookup) bool {
+func (c *compactCommit) readCompact(metadata Lookup) bool {
 	c.ev.Compact, c.resp.Topics = c.compact[:0], c.respTopic[:0]
 	total := 0
 	for i, partitions := range c.partitions {
 		t := &c.msg.Topics[i]
-		topic, ok := c.lookup(known, t)
+		topic, ok := c.lookup(metadata, t)
 		if total += partitions.Ranges; !ok || !within(partitions.Highest, topic.Partitions) || total > krframe.MaxCommitRanges {
 			return false
 		}

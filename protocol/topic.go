@@ -25,14 +25,14 @@ type DeletedLookup interface {
 // noTopicID is the id of no topic.
 var noTopicID image.TopicID
 
-func byID(known Lookup, id image.TopicID) (Topic, bool) {
+func byID(metadata Lookup, id image.TopicID) (Topic, bool) {
 	if id == noTopicID {
 		return Topic{}, false // topics of brokers without ids all have it
 	}
-	return known.ByID(id)
+	return metadata.ByID(id)
 }
 
-func isDeleted(known Lookup, id image.TopicID) bool {
-	d, ok := known.(DeletedLookup)
+func isDeleted(metadata Lookup, id image.TopicID) bool {
+	d, ok := metadata.(DeletedLookup)
 	return ok && d.Deleted(id)
 }

@@ -72,12 +72,12 @@ func (f *files) close() {
 
 // booted is the result of boot.
 type booted struct {
-	pos     position           // where the state was loaded
-	copied  *raft.SnapshotMeta // the materialised copy as a snapshot for Raft to start from; nil if a snapshot is as new
-	rewrite []Change           // the whole state, if the copy must be rewritten
-	renew   bool               // the copy must be replaced by rewrite
-	newest  uint64             // index of the newest snapshot, 0 if there is none
-	lag     uint64             // entries between the newest snapshot and pos
+	pos           position           // where the state was loaded
+	copied        *raft.SnapshotMeta // the materialised copy as a snapshot for Raft to start from; nil if a snapshot is as new
+	rewrite       []Change           // the whole state, if the copy must be rewritten
+	renew         bool               // the copy must be replaced by rewrite
+	snapshotIndex uint64             // index of the newest snapshot, 0 if there is none
+	lag           uint64             // entries between the newest snapshot and pos
 }
 
 // boot loads the newest intact copy of the state into the handler. It fails if the log does not continue from that copy without a gap,
@@ -103,7 +103,7 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 		}
 		b := &booted{}
 		if meta != nil {
-			b.newest = meta.Index
+			b.snapshotIndex = meta.Index
 		}
 		switch {
 		case damage == nil && pos.index > 0 && (meta == nil || pos.index >= head.index):
@@ -112,7 +112,7 @@ func (f *files) boot(cfg *Config, h Handler, damage error) (*booted, error) {
 				continue
 			}
 			b.pos = pos
-			base := b.newest
+			base := b.snapshotIndex
 			if meta != nil {
 				b.pos.newestConfiguration(meta.ConfigurationIndex, meta.Configuration)
 			}

@@ -35,7 +35,7 @@ func fill(t *testing.T) *filled {
 	require.NoError(t, s.raft.Snapshot().Error())
 	put(2)
 	require.NoError(t, s.raft.Snapshot().Error())
-	f.snapshot = s.fsm.kept.Load()
+	f.snapshot = s.fsm.snapshotIndex.Load()
 	put(3)
 	s.fsm.collect()
 	s.materials.close()

@@ -23,14 +23,14 @@ type confirmer struct {
 	mu      sync.Mutex
 	waiting []func(error)
 	closed  bool
-	sent    map[uint64]time.Time // by node: when its newest acknowledged request was sent
-	term    uint64               // the term of the requests in sent
-	changed chan struct{}        // capacity 1: sent has changed
+	sentAt  map[uint64]time.Time // by node: when its newest acknowledged request was sent
+	term    uint64               // the term of the requests in sentAt
+	changed chan struct{}        // capacity 1: sentAt has changed
 }
 
 func newConfirmer(timeout time.Duration) *confirmer {
 	return &confirmer{
-		timeout: timeout, wake: make(chan struct{}, 1), stop: make(chan struct{}), sent: map[uint64]time.Time{}, changed: make(chan struct{}, 1),
+		timeout: timeout, wake: make(chan struct{}, 1), stop: make(chan struct{}), sentAt: map[uint64]time.Time{}, changed: make(chan struct{}, 1),
 	}
 }
 
@@ -39,10 +39,10 @@ func (c *confirmer) confirmed(id uint64, sent time.Time, term uint64) {
 	c.mu.Lock()
 	if term > c.term {
 		c.term = term
-		clear(c.sent)
+		clear(c.sentAt)
 	}
-	if term == c.term && sent.After(c.sent[id]) {
-		c.sent[id] = sent
+	if term == c.term && sent.After(c.sentAt[id]) {
+		c.sentAt[id] = sent
 	}
 	c.mu.Unlock()
 	select {
@@ -131,7 +131,7 @@ func (c *confirmer) majority(since time.Time, term uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range others {
-		if c.term == term && !c.sent[id].Before(since) {
+		if c.term == term && !c.sentAt[id].Before(since) {
 			votes++
 		}
 	}

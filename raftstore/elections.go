@@ -17,10 +17,10 @@ type elections struct {
 	leader   atomic.Uint64 // the newest leader that was seen, this node included; never 0 again once there was one
 
 	// Owned by watchElections:
-	reported uint64    // the last leader reported to LeaderChanged
-	previous uint64    // the previous leader, while this node checks whether it was alive; 0: no check is running
-	elected  time.Time // when this node requested the votes that elected it
-	deadline time.Time // until when a response of the previous leader shows that it was alive
+	reported  uint64    // the last leader reported to LeaderChanged
+	previous  uint64    // the previous leader, while this node checks whether it was alive; 0: no check is running
+	electedAt time.Time // when this node requested the votes that elected it
+	deadline  time.Time // until when a response of the previous leader shows that it was alive
 }
 
 // watch begins to observe Raft. A dropped observation is made up for by the ticker of watchElections.
@@ -64,7 +64,7 @@ func (s *Store) checkLeader(now time.Time) {
 		transferred := s.clusterTransport != nil && s.clusterTransport.transferTerm.Load() == s.raft.CurrentTerm()
 		if leader == s.cfg.NodeID && previous != 0 && !transferred && s.clusterTransport != nil {
 			if stood := s.clusterTransport.stood.Load(); stood != nil {
-				e.previous, e.elected, e.deadline = previous, *stood, stood.Add(s.cfg.HeartbeatTimeout)
+				e.previous, e.electedAt, e.deadline = previous, *stood, stood.Add(s.cfg.HeartbeatTimeout)
 			}
 		}
 	}
@@ -85,9 +85,9 @@ func (s *Store) checkSpurious(now time.Time) {
 	e := &s.elections
 	p, ok := s.clusterTransport.progressOf(e.previous)
 	switch {
-	case p.failed.After(e.elected) || now.After(e.deadline):
+	case p.failedAt.After(e.electedAt) || now.After(e.deadline):
 		e.previous = 0
-	case ok && p.contact.After(e.elected):
+	case ok && p.contactAt.After(e.electedAt):
 		previous := e.previous
 		e.previous = 0
 		e.spurious.Add(1)

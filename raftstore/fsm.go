@@ -25,9 +25,9 @@ type fsm struct {
 	installed  func(index uint64) // a snapshot of another node was loaded
 	stuck      error              // an entry could not be read or written: none is applied after it; owned by Raft's FSM goroutine
 
-	loaded atomic.Uint64 // the state was loaded at this index: entries up to it are not applied again
-	seen   atomic.Uint64 // index of the newest entry that Raft handed over, commands or not
-	kept   atomic.Uint64 // index of the newest snapshot
+	loaded        atomic.Uint64 // the state was loaded at this index: entries up to it are not applied again
+	lastIndex     atomic.Uint64 // index of the newest entry that Raft handed over, commands or not
+	snapshotIndex atomic.Uint64 // index of the newest snapshot
 
 	collectMu sync.Mutex // makes a collection and its job one step, so that jobs are in the order of collections
 	collected uint64     // index of the newest collection; guarded by collectMu
@@ -44,7 +44,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.stuck != nil {
 		return f.stuck
 	}
-	f.seen.Store(l.Index)
+	f.lastIndex.Store(l.Index)
 	if l.Index <= f.loaded.Load() {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 
 // StoreConfiguration implements raft.ConfigurationStore.
 func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
-	f.seen.Store(index)
+	f.lastIndex.Store(index)
 	f.positions.configured(index, c)
 	f.configured(c)
 }
@@ -102,11 +102,11 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.stuck != nil {
 		return nil, f.stuck // Raft would assume that the snapshot includes the failed entry
 	}
-	if f.seen.Load() < f.loaded.Load() {
+	if f.lastIndex.Load() < f.loaded.Load() {
 		// Raft is still replaying entries that the state already holds.
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	s := &fsmSnapshot{checkpoint: make(chan checkpoint, 1), kept: &f.kept}
+	s := &fsmSnapshot{checkpoint: make(chan checkpoint, 1), snapshotIndex: &f.snapshotIndex}
 	f.collectInto(s.checkpoint)
 	return s, nil
 }
@@ -126,7 +126,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		return fmt.Errorf("raftstore: cannot load the installed snapshot: %w", err)
 	}
 	f.restored(r.pos)
-	f.kept.Store(r.pos.index)
+	f.snapshotIndex.Store(r.pos.index)
 	if c, err := r.pos.configuration(); err == nil {
 		f.configured(c)
 	}
@@ -141,7 +141,7 @@ func (f *fsm) restored(p position) {
 	f.positions.reset(p)
 	f.collected = p.index
 	f.loaded.Store(p.index)
-	f.seen.Store(p.index)
+	f.lastIndex.Store(p.index)
 }
 
 // loadSnapshot loads a snapshot into the handler and returns its values. If the snapshot is damaged anywhere, the handler's iterator
@@ -182,10 +182,10 @@ var errOvertaken = errors.New("raftstore: a newer snapshot was installed while t
 
 // fsmSnapshot is raft.FSMSnapshot: it streams a read transaction of the materialised copy.
 type fsmSnapshot struct {
-	checkpoint chan checkpoint
-	kept       *atomic.Uint64 // points to the fsm's index of the newest snapshot
-	once       sync.Once
-	v          checkpoint
+	checkpoint    chan checkpoint
+	snapshotIndex *atomic.Uint64 // points to the fsm's index of the newest snapshot
+	once          sync.Once
+	v             checkpoint
 }
 
 func (s *fsmSnapshot) wait() checkpoint {
@@ -202,10 +202,10 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := persist(sink, v.tx, v.pos); err != nil {
 		return err
 	}
-	if s.kept.Load() > v.pos.index {
+	if s.snapshotIndex.Load() > v.pos.index {
 		return errOvertaken
 	}
-	s.kept.Store(v.pos.index)
+	s.snapshotIndex.Store(v.pos.index)
 	crashpoint("snapshot-persisted")
 	return nil
 }

@@ -24,7 +24,7 @@ func (s *Store) runPeriodicChecks() {
 			s.watchBytes()
 			s.watchInstalled()
 			s.correctAddress()
-			if s.behind && s.fsm.seen.Load() > s.fsm.loaded.Load() {
+			if s.behind && s.fsm.lastIndex.Load() > s.fsm.loaded.Load() {
 				s.behind = false
 				s.requestSnapshot()
 			}

@@ -147,7 +147,7 @@ func TestOwnSnapshotIsOvertaken(t *testing.T) {
 	own, err := s.fsm.Snapshot()
 	require.NoError(t, err)
 	defer own.Release()
-	s.fsm.kept.Store(index + 10) // as Restore does
+	s.fsm.snapshotIndex.Store(index + 10) // as Restore does
 	require.Error(t, own.Persist(new(raft.DiscardSnapshotSink)))
 	require.Equal(t, index+10, s.Status().Snapshot)
 }

@@ -75,9 +75,9 @@ func (p *position) newestConfiguration(index uint64, c raft.Configuration) {
 // positions remembers the terms of applied entries, because the handler may collect its state at an older index. It also keeps the newest
 // configuration, which is committed and therefore valid for lower indexes too.
 type positions struct {
-	mu     sync.Mutex
-	terms  []position // index and term only: the first index of each term, ascending
-	newest position   // confIndex and conf only
+	mu         sync.Mutex
+	terms      []position // index and term only: the first index of each term, ascending
+	newestConf position   // confIndex and conf only
 }
 
 // reset forgets everything before p, which is where the state was loaded.
@@ -85,7 +85,7 @@ func (ps *positions) reset(p position) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.terms = append(ps.terms[:0], position{index: p.index, term: p.term})
-	ps.newest = position{confIndex: p.confIndex, conf: p.conf}
+	ps.newestConf = position{confIndex: p.confIndex, conf: p.conf}
 }
 
 // applied notes the term of an entry that is being applied.
@@ -101,7 +101,7 @@ func (ps *positions) applied(index, term uint64) {
 func (ps *positions) configured(index uint64, c raft.Configuration) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.newest.newestConfiguration(index, c)
+	ps.newestConf.newestConfiguration(index, c)
 }
 
 // at returns the position of an index, and drops the terms of lower indexes: callers never go back.
@@ -111,7 +111,7 @@ func (ps *positions) at(index uint64) position {
 	for len(ps.terms) > 1 && ps.terms[1].index <= index {
 		ps.terms = ps.terms[1:]
 	}
-	p := ps.newest
+	p := ps.newestConf
 	p.index = index
 	if len(ps.terms) > 0 {
 		p.term = ps.terms[0].term

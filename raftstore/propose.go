@@ -29,8 +29,8 @@ type batch struct {
 	buf       []byte // an envelope; the head is filled in when the batch leaves
 	refs      []Ref
 	payload   int       // bytes of the commands alone
-	begun     time.Time // when its first command was queued
-	sent      time.Time
+	begunAt   time.Time // when its first command was queued
+	sentAt    time.Time
 	abandoned bool // Failed was called for its refs
 	future    raft.ApplyFuture
 }
@@ -106,7 +106,7 @@ func (p *proposer) propose(ref Ref, cmd []byte) error {
 		b = p.queue[n-1]
 	}
 	if b == nil || len(b.buf)+size > maxBatchBytes {
-		b = &batch{buf: append(p.scratch.buf, make([]byte, envelopeHead)...), refs: p.scratch.refs, begun: time.Now()}
+		b = &batch{buf: append(p.scratch.buf, make([]byte, envelopeHead)...), refs: p.scratch.refs, begunAt: time.Now()}
 		p.scratch.buf, p.scratch.refs = nil, nil
 		p.queue = append(p.queue, b)
 	}
@@ -153,7 +153,7 @@ func (p *proposer) next(delayTimer *time.Timer) *batch {
 	}
 	p.queued -= b.payload
 	p.sequence++
-	b.sequence, b.term, b.sent = p.sequence, p.term, now
+	b.sequence, b.term, b.sentAt = p.sequence, p.term, now
 	if cap(b.buf) <= maxKeptBuffer {
 		p.scratch.buf, p.scratch.refs = b.buf[:0], b.refs[:0]
 		b.buf, b.refs = slices.Clone(b.buf), slices.Clone(b.refs)
@@ -180,7 +180,7 @@ func (p *proposer) send() {
 		// batch larger, and costs nothing if none is runnable.
 		runtime.Gosched()
 		for b := p.next(delayTimer); b != nil; b = p.next(delayTimer) {
-			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sent.UnixMilli())
+			putEnvelopeHead(b.buf, p.origin, b.sequence, b.sentAt.UnixMilli())
 			if p.observer != nil {
 				p.observer.Proposed(len(b.refs), len(b.buf))
 			}
@@ -239,14 +239,14 @@ func (p *proposer) applied(sequence uint64) []Ref {
 		if len(p.queue) > 0 {
 			queued = len(p.queue[0].refs)
 		}
-		p.delay.committed(now, now.Sub(b.sent), len(b.refs), queued)
+		p.delay.committed(now, now.Sub(b.sentAt), len(b.refs), queued)
 	}
 	p.mu.Unlock()
 	if b == nil {
 		return nil
 	}
 	if p.observer != nil {
-		p.observer.Committed(time.Since(b.sent))
+		p.observer.Committed(time.Since(b.sentAt))
 	}
 	if abandoned {
 		return nil
@@ -301,12 +301,12 @@ func (p *proposer) expire(now time.Time) {
 	var unknown []Ref
 	p.mu.Lock()
 	n := 0
-	for n < len(p.queue) && now.Sub(p.queue[n].begun) > p.timeout {
+	for n < len(p.queue) && now.Sub(p.queue[n].begunAt) > p.timeout {
 		n++
 	}
 	unsent := p.dropQueue(n)
 	for _, b := range p.inFlight {
-		if !b.abandoned && now.Sub(b.sent) > p.timeout {
+		if !b.abandoned && now.Sub(b.sentAt) > p.timeout {
 			b.abandoned = true
 			unknown = append(unknown, b.refs...)
 		}
@@ -327,7 +327,7 @@ func (p *proposer) oldest() (sent time.Time, ok bool) {
 	if len(p.inFlight) == 0 {
 		return time.Time{}, false
 	}
-	return p.inFlight[0].sent, true
+	return p.inFlight[0].sentAt, true
 }
 
 // close stops accepting commands for good.

@@ -76,7 +76,7 @@ func (f *files) recover(cfg *Config, dir *directory, r *Recovery, damage error) 
 	if err != nil {
 		return nil, err
 	}
-	rec := &Recovered{NodeID: dir.id.NodeID, Index: max(last, b.pos.index, b.newest), Voteless: dir.id.Voteless}
+	rec := &Recovered{NodeID: dir.id.NodeID, Index: max(last, b.pos.index, b.snapshotIndex), Voteless: dir.id.Voteless}
 	if rec.Index == 0 {
 		return nil, fmt.Errorf("%w: %s is empty, so there is no state to recover", ErrRefused, r.Dir)
 	}

@@ -45,7 +45,7 @@ func (f *files) ensureSendable(b *booted, log *zap.Logger) error {
 		return fmt.Errorf("raftstore: cannot write the materialised copy as a snapshot (%s): %w", freeSpace(f.dir), err)
 	}
 	log.Info("the materialised copy was written as a snapshot", zap.Uint64("index", meta.Index), zap.String("reason", reason))
-	b.newest, b.lag = meta.Index, 0
+	b.snapshotIndex, b.lag = meta.Index, 0
 	return nil
 }
 

@@ -29,7 +29,7 @@ func (s *Store) Status() Status {
 	_, leader := s.raft.LeaderWithID()
 	st := Status{
 		LeaderID: nodeOf(leader), Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
-		Applied: s.fsm.seen.Load(), Snapshot: s.fsm.kept.Load(), Materialised: s.materials.index.Load(),
+		Applied: s.fsm.lastIndex.Load(), Snapshot: s.fsm.snapshotIndex.Load(), Materialised: s.materials.index.Load(),
 		State: s.raft.State().String(), LogBytes: logBytes(logPath(s.files.dir, s.cfg.LogStore)), StateBytes: fileSize(s.files.statePath()),
 	}
 	if t := s.clusterTransport; t != nil {

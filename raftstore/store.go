@@ -135,7 +135,7 @@ func (s *Store) start() error {
 	s.materials = newMaterialiser(files.state, at, s.poison, s.cfg.Observer)
 	s.fsm = &fsm{handler: s.handler, proposer: s.proposer, materials: s.materials, poison: s.poison, led: s.led, configured: s.configured, installed: s.installed}
 	s.fsm.restored(b.pos)
-	s.fsm.kept.Store(b.newest)
+	s.fsm.snapshotIndex.Store(b.snapshotIndex)
 	if b.renew && b.pos.index > 0 {
 		s.materials.enqueue(job{pos: b.pos, changes: b.rewrite, replace: true})
 	}

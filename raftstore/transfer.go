@@ -18,10 +18,10 @@ var errStuck = errors.New("raftstore: this leader refuses every command, because
 
 // refusals tracks a run of commands that Raft refused because of a leadership transfer.
 type refusals struct {
-	mu    sync.Mutex
-	begun time.Time
-	term  uint64
-	last  uint64 // the last log index then; it grows as soon as Raft accepts a command
+	mu      sync.Mutex
+	begunAt time.Time
+	term    uint64
+	last    uint64 // the last log index then; it grows as soon as Raft accepts a command
 }
 
 // refused is called with the error of a command. It ends a leader whose commands are all refused for longer than any transfer takes. Raft
@@ -35,8 +35,8 @@ func (s *Store) refused(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.term != term || r.last != last {
-		r.begun, r.term, r.last = now, term, last
-	} else if now.Sub(r.begun) > 3*s.cfg.ProposeTimeout+transferAttempts*s.cfg.HeartbeatTimeout {
+		r.begunAt, r.term, r.last = now, term, last
+	} else if now.Sub(r.begunAt) > 3*s.cfg.ProposeTimeout+transferAttempts*s.cfg.HeartbeatTimeout {
 		s.cfg.Fatal(errStuck)
 	}
 }

@@ -101,10 +101,10 @@ func (s *Store) configuration() raft.Configuration {
 
 // progress is the leader's record of one follower.
 type progress struct {
-	contact   time.Time // when the newest response arrived
+	contactAt time.Time // when the newest response arrived
 	lastIndex uint64    // the last entry in its log then
 	matched   uint64    // its match index
-	failed    time.Time // when a request to it last failed
+	failedAt  time.Time // when a request to it last failed
 }
 
 // clusterTransport records the followers' progress, and keeps a node without a vote out of elections.
@@ -200,11 +200,11 @@ func (t *clusterTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 	t.log.limitCommit(args)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err != nil {
-		t.note(id, args.Term, func(p *progress) { p.failed = time.Now() })
+		t.note(id, args.Term, func(p *progress) { p.failedAt = time.Now() })
 		return err
 	}
 	t.note(id, args.Term, func(p *progress) {
-		p.contact, p.lastIndex = time.Now(), resp.LastLog
+		p.contactAt, p.lastIndex = time.Now(), resp.LastLog
 		p.match(args, resp)
 	})
 	if resp.Success && resp.Term == args.Term {
@@ -278,5 +278,5 @@ func (t *clusterTransport) progressOf(id uint64) (p progress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p, ok = t.others[id]
-	return p, ok && !p.contact.IsZero()
+	return p, ok && !p.contactAt.IsZero()
 }

@@ -42,9 +42,9 @@ type Conn struct {
 	cause     error  // why it was closed
 	stop      func() // ends acquireLarge's wait
 
-	current  entry     // owned by the writer: the entry whose response is being written
-	produced time.Time // owned by the writer: when it last forwarded a Produce response
-	counted  [2]uint64 // bytes in and out already reported to the metrics
+	current       entry     // owned by the writer: the entry whose response is being written
+	producedAt    time.Time // owned by the writer: when it last forwarded a Produce response
+	reportedBytes [2]uint64 // bytes in and out already reported to the metrics
 }
 
 // errClosing ends a wait because the connection was closed; Conn.cause has the reason.
@@ -204,8 +204,8 @@ func (c *Conn) awake() error {
 // count hands the bytes since the last call to the metrics; it is called by the reader.
 func (c *Conn) count() {
 	in := c.rd.Total()
-	c.cfg.Metrics.Bytes(int(in-c.counted[0]), 0)
-	c.counted[0] = in
+	c.cfg.Metrics.Bytes(int(in-c.reportedBytes[0]), 0)
+	c.reportedBytes[0] = in
 }
 
 // LogEnd logs a connection that ended with an error. An ordinary disconnect is logged at debug level only.

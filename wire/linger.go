@@ -16,7 +16,7 @@ func (c *Conn) linger() {
 	c.mu.Lock()
 	stopped := c.ended && (c.leaving || c.rd.interrupted.Load())
 	c.mu.Unlock()
-	if !stopped || time.Since(c.produced) > lingerQuiet {
+	if !stopped || time.Since(c.producedAt) > lingerQuiet {
 		return
 	}
 	if half, ok := c.nc.(interface{ CloseWrite() error }); ok {

@@ -137,7 +137,7 @@ func commitCount(b *kbin.Reader, size int64) (int, error) {
 	return int(n), nil
 }
 
-// readTags reads tagged fields and returns the one that holds a frame, if any. Of two the last one counts.
+// readTags reads tagged fields and returns the one that holds a frame, if any. If there are two, the last is used.
 func (c *OffsetCommit) readTags(b *kbin.Reader) (frame span) {
 	justRead := func(size int) span {
 		end := len(c.body) - len(b.Src)

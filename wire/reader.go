@@ -35,12 +35,12 @@ type Reader struct {
 	interrupted atomic.Bool
 	woken       atomic.Bool
 
-	timeout  time.Duration // the longest wait of the reads that follow; 0: none
-	progress bool          // timeout is for each 64 KiB, not for each wait
-	due      time.Time     // when timeout has passed; zero: nothing waited yet
-	since    uint64        // total when due was set
-	armed    time.Time     // the deadline that the socket has; zero: none
-	total    uint64        // bytes read
+	timeout        time.Duration // the longest wait of the reads that follow; 0: none
+	progress       bool          // timeout is for each 64 KiB, not for each wait
+	dueAt          time.Time     // when timeout has passed; zero: nothing waited yet
+	since          uint64        // total when due was set
+	socketDeadline time.Time     // the deadline that the socket has; zero: none
+	total          uint64        // bytes read
 }
 
 // NewReader returns a reader of conn. onBlock may be nil.
@@ -57,11 +57,11 @@ func NewReader(conn net.Conn, onBlock func() error) *Reader {
 
 // SetTimeout bounds each wait for bytes from now on; 0 removes the bound. A wait that takes longer ends in
 // [os.ErrDeadlineExceeded].
-func (r *Reader) SetTimeout(d time.Duration) { r.timeout, r.progress, r.due = d, false, time.Time{} }
+func (r *Reader) SetTimeout(d time.Duration) { r.timeout, r.progress, r.dueAt = d, false, time.Time{} }
 
 // SetProgress bounds the time in which 64 KiB must arrive, from the first wait on, so a peer that trickles bytes times out. Time in
 // which the reader is not waiting does not count.
-func (r *Reader) SetProgress(d time.Duration) { r.timeout, r.progress, r.due = d, true, time.Time{} }
+func (r *Reader) SetProgress(d time.Duration) { r.timeout, r.progress, r.dueAt = d, true, time.Time{} }
 
 // errInterrupted ends a read that Interrupt has stopped.
 var errInterrupted = errors.New("the reader was stopped")
@@ -87,7 +87,7 @@ func (r *Reader) Calm() error {
 	if !r.woken.Swap(false) {
 		return nil
 	}
-	r.armed = time.Time{}
+	r.socketDeadline = time.Time{}
 	if err := r.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -181,8 +181,8 @@ func (r *Reader) fill(n int) error {
 		}
 	}
 	r.called, r.err = false, nil
-	if !r.due.IsZero() && (!r.progress || r.total-r.since >= bufSize || time.Now().After(r.due)) {
-		r.due = time.Time{}
+	if !r.dueAt.IsZero() && (!r.progress || r.total-r.since >= bufSize || time.Now().After(r.dueAt)) {
+		r.dueAt = time.Time{}
 	}
 	if r.raw == nil {
 		return r.fillPlain()
@@ -193,7 +193,7 @@ func (r *Reader) fill(n int) error {
 			err = r.err
 		}
 		// The socket's deadline may be older and earlier than this wait's own.
-		if errors.Is(err, os.ErrDeadlineExceeded) && (r.timeout == 0 || r.due.IsZero() || time.Now().Before(r.due)) {
+		if errors.Is(err, os.ErrDeadlineExceeded) && (r.timeout == 0 || r.dueAt.IsZero() || time.Now().Before(r.dueAt)) {
 			if err = r.arm(); err == nil {
 				continue
 			}
@@ -219,21 +219,21 @@ func (r *Reader) arm() error {
 
 func (r *Reader) setDeadline() error {
 	if r.timeout == 0 {
-		if r.armed.IsZero() {
+		if r.socketDeadline.IsZero() {
 			return nil
 		}
-		r.armed = time.Time{}
+		r.socketDeadline = time.Time{}
 		return r.conn.SetReadDeadline(time.Time{})
 	}
 	now := time.Now()
-	if r.due.IsZero() {
-		r.due, r.since = now.Add(r.timeout), r.total
+	if r.dueAt.IsZero() {
+		r.dueAt, r.since = now.Add(r.timeout), r.total
 	}
-	if r.armed.After(now) && !r.armed.After(r.due) {
+	if r.socketDeadline.After(now) && !r.socketDeadline.After(r.dueAt) {
 		return nil
 	}
-	r.armed = r.due
-	return r.conn.SetReadDeadline(r.due)
+	r.socketDeadline = r.dueAt
+	return r.conn.SetReadDeadline(r.dueAt)
 }
 
 func (r *Reader) block() error {
@@ -307,7 +307,7 @@ func (r *Reader) fillPlain() error {
 		if n > 0 {
 			return nil
 		}
-		early := errors.Is(err, os.ErrDeadlineExceeded) && (r.timeout == 0 || time.Now().Before(r.due))
+		early := errors.Is(err, os.ErrDeadlineExceeded) && (r.timeout == 0 || time.Now().Before(r.dueAt))
 		if err != nil && !early {
 			r.park()
 			return err

@@ -28,7 +28,7 @@ func (c *Conn) writeResponses() error {
 		default:
 			err = c.up.Receive(e.Slot, c.wr)
 			if e.Key == keyProduce && err == nil {
-				c.produced = time.Now()
+				c.producedAt = time.Now()
 			}
 		}
 		if err != nil {
@@ -102,9 +102,9 @@ func (c *Conn) writeParts(e *entry) error {
 }
 
 func (c *Conn) flush() error {
-	if n := c.wr.Total() - c.counted[1]; n > 0 {
+	if n := c.wr.Total() - c.reportedBytes[1]; n > 0 {
 		c.cfg.Metrics.Bytes(0, int(n))
-		c.counted[1] += n
+		c.reportedBytes[1] += n
 	}
 	return c.wr.Flush()
 }

@@ -81,12 +81,12 @@ func (w *Writer) splice(r *Reader, n int) error {
 
 // expire gives the reads of one piece a deadline of their own. Later reads notice the change and set their own deadline again.
 func (r *Reader) expire(now time.Time) error {
-	r.due = time.Time{}
+	r.dueAt = time.Time{}
 	if r.timeout == 0 {
 		return r.arm()
 	}
-	r.armed = now.Add(r.timeout)
-	if err := r.conn.SetReadDeadline(r.armed); err != nil {
+	r.socketDeadline = now.Add(r.timeout)
+	if err := r.conn.SetReadDeadline(r.socketDeadline); err != nil {
 		return err
 	}
 	if r.interrupted.Load() {
@@ -97,11 +97,11 @@ func (r *Reader) expire(now time.Time) error {
 
 // expire gives the writes of one piece a deadline of their own.
 func (w *Writer) expire(now time.Time) error {
-	if w.limit == 0 {
+	if w.timeout == 0 {
 		return nil
 	}
-	w.armed = now.Add(w.limit)
-	return w.conn.SetWriteDeadline(w.armed)
+	w.socketDeadline = now.Add(w.timeout)
+	return w.conn.SetWriteDeadline(w.socketDeadline)
 }
 
 // tcpOf returns the connection whose bytes the kernel can move by itself.

@@ -124,7 +124,7 @@ func OwnVersions(key int16) (r Range, ok bool) {
 // OwnKeys lists the keys of the table of own versions in ascending order.
 func OwnKeys() []Range { return append([]Range(nil), own[:]...) }
 
-// passedMax is the newest version of a passed key that may go through; of most keys it is whatever the broker has.
+// passedMax is the newest version of a forwarded API key that clients may use; for most keys it is the broker's newest.
 func passedMax(key int16, leaderHints bool) int16 {
 	switch key {
 	case keyFetch:

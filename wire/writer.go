@@ -15,21 +15,21 @@ const (
 // Writer buffers small writes in a pooled buffer, which it holds only while there are bytes in it, and writes large ones at once. It
 // is for one goroutine. After an error every call returns that error.
 type Writer struct {
-	conn  net.Conn
-	tcp   *net.TCPConn  // conn, if it is one
-	buf   []byte        // buffered bytes; nil while empty
-	limit time.Duration // the longest time that a piece of at most 256 KiB may take; 0: none
-	armed time.Time     // the deadline that the socket has
-	total uint64
-	err   error
-	pair  [2][]byte   // backs vec
-	all   [][]byte    // backs vec where there are more
-	vec   net.Buffers // for one writev of buffered and unbuffered bytes
+	conn           net.Conn
+	tcp            *net.TCPConn  // conn, if it is one
+	buf            []byte        // buffered bytes; nil while empty
+	timeout        time.Duration // the longest time that a piece of at most 256 KiB may take; 0: none
+	socketDeadline time.Time     // the deadline that the socket has
+	total          uint64
+	err            error
+	pair           [2][]byte   // backs vec
+	all            [][]byte    // backs vec where there are more
+	vec            net.Buffers // for one writev of buffered and unbuffered bytes
 }
 
 // NewWriter returns a writer to conn whose peer must take a piece of at most 256 KiB within limit.
 func NewWriter(conn net.Conn, limit time.Duration) *Writer {
-	return &Writer{conn: conn, tcp: tcpOf(conn), limit: limit}
+	return &Writer{conn: conn, tcp: tcpOf(conn), timeout: limit}
 }
 
 // Buffered is the number of bytes that wait for Flush.
@@ -163,13 +163,13 @@ func (w *Writer) send(p []byte) error {
 
 // arm gives a write at least half and at most all of the limit, so that a deadline is set at most every half of it.
 func (w *Writer) arm() error {
-	if w.limit == 0 {
+	if w.timeout == 0 {
 		return nil
 	}
 	now := time.Now()
-	if w.armed.Sub(now) > w.limit/2 {
+	if w.socketDeadline.Sub(now) > w.timeout/2 {
 		return nil
 	}
-	w.armed = now.Add(w.limit)
-	return w.conn.SetWriteDeadline(w.armed)
+	w.socketDeadline = now.Add(w.timeout)
+	return w.conn.SetWriteDeadline(w.socketDeadline)
 }

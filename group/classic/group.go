@@ -15,11 +15,11 @@ type Group struct {
 	*kind.Group
 	kind.Roster[member]
 
-	protocol string // "" before the first generation and in Empty
-	leader   string
-	offered  kind.Offers // the protocols that the members support
-	joins    int         // parked JoinGroups
-	unsynced int         // members that have not sent SyncGroup in this generation
+	protocol       string // "" before the first generation and in Empty
+	leader         string
+	protocolCounts kind.Offers // the protocols that the members support
+	joins          int         // parked JoinGroups
+	unsynced       int         // members that have not sent SyncGroup in this generation
 
 	initial  bool          // Preparing was entered from Empty: the initial delay applies
 	extended bool          // a member was added since the initial delay was last set
@@ -31,13 +31,13 @@ type Group struct {
 
 	joinEnd      kind.Deadline
 	syncEnd      kind.Deadline
-	flight       flightKind    // the purpose of the GroupMeta proposal in flight
+	proposed     proposalKind  // the purpose of the GroupMeta proposal in flight
 	parkedLeaves []parkedLeave // LeaveGroups that are answered once the group is Empty
 }
 
 // vote selects the protocol of the next generation.
 func (g *Group) vote() string {
-	return g.offered.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
+	return g.protocolCounts.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
 }
 
 // adopt copies the group-level fields of a committed GroupMeta.
@@ -67,8 +67,8 @@ func (g *Group) setState(s kind.State) {
 	g.State = s
 }
 
-// addToRoster adds a member. The first one sets the group's protocol type and becomes its leader.
-func (g *Group) addToRoster(mb *member, protocolType string) {
+// insertMember adds a member. The first one sets the group's protocol type and becomes its leader.
+func (g *Group) insertMember(mb *member, protocolType string) {
 	if len(g.Members) == 0 {
 		g.ProtocolType = protocolType
 	}
@@ -77,11 +77,11 @@ func (g *Group) addToRoster(mb *member, protocolType string) {
 	}
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
 	g.Enrol(mb, &mb.Member)
-	g.offered.Count(mb.Protocols, 1)
+	g.protocolCounts.Count(mb.Protocols, 1)
 }
 
-// removeFromRoster removes a member whose parked requests have been answered. If it was the leader, the oldest member takes over.
-func (g *Group) removeFromRoster(mb *member) {
+// deleteMember removes a member whose parked requests have been answered. If it was the leader, the oldest member takes over.
+func (g *Group) deleteMember(mb *member) {
 	g.Members = slices.Delete(g.Members, slices.Index(g.Members, mb), slices.Index(g.Members, mb)+1)
 	g.unindexMember(mb)
 }
@@ -106,7 +106,7 @@ func (g *Group) removeAll(gone func(*member) bool) {
 
 func (g *Group) unindexMember(mb *member) {
 	g.Unindex(mb, &mb.Member)
-	g.offered.Count(mb.Protocols, -1)
+	g.protocolCounts.Count(mb.Protocols, -1)
 	g.setUnsynced(mb, false)
 	if g.leader == mb.ID {
 		g.leader = ""
@@ -118,9 +118,9 @@ func (g *Group) unindexMember(mb *member) {
 
 // replaceProtocols gives a member another list.
 func (g *Group) replaceProtocols(mb *member, list []image.Protocol) {
-	g.offered.Count(mb.Protocols, -1)
+	g.protocolCounts.Count(mb.Protocols, -1)
 	mb.Protocols = list
-	g.offered.Count(mb.Protocols, 1)
+	g.protocolCounts.Count(mb.Protocols, 1)
 }
 
 // supports reports whether a member with this protocol type and list could be in the group.
@@ -129,7 +129,7 @@ func (g *Group) supports(protocolType string, list []image.Protocol) bool {
 		return protocolType != "" && len(list) > 0
 	}
 	return protocolType == g.ProtocolType &&
-		slices.ContainsFunc(list, func(p image.Protocol) bool { return g.offered[p.Name] == len(g.Members) })
+		slices.ContainsFunc(list, func(p image.Protocol) bool { return g.protocolCounts[p.Name] == len(g.Members) })
 }
 
 // rebalanceTimeout is the longest that any member asks for; none without members.

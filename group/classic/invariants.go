@@ -27,7 +27,7 @@ func (g *Group) Check() error {
 		}
 	}
 	switch {
-	case !maps.Equal(offered, g.offered):
+	case !maps.Equal(offered, g.protocolCounts):
 		return errors.New("invariant I6 (member index): the protocol counts do not match the members")
 	case len(g.Members) > 0 && g.ByID[g.leader] == nil:
 		return fmt.Errorf("invariant I6 (member index): the group leader %q is not a member", g.leader)
@@ -35,7 +35,7 @@ func (g *Group) Check() error {
 		return fmt.Errorf("invariant I7 (empty group): the group is Empty with %d members", len(g.Members))
 	case joins != g.joins || unsynced != g.unsynced:
 		return fmt.Errorf("invariant I8 (parked requests): %d joins are parked and the counter is %d; %d members have not synced and the counter is %d", joins, g.joins, unsynced, g.unsynced)
-	case joins > 0 && g.State != kind.StatePreparing && g.flight != flightReplace:
+	case joins > 0 && g.State != kind.StatePreparing && g.proposed != proposalReplace:
 		return fmt.Errorf("invariant I8 (parked requests): %d joins are parked in state %s", joins, g.State)
 	case g.State == kind.StatePreparing && !g.Busy && !g.joinEnd.Armed():
 		return errors.New("invariant I11 (timers): the join phase has no timer")

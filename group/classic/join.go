@@ -97,12 +97,12 @@ func (g *Group) addMember(j *event.Join, id string) {
 		Rebalance: j.RebalanceTimeout,
 		Protocols: image.CloneProtocols(j.Protocols),
 	}}
-	g.addToRoster(mb, strings.Clone(j.ProtocolType))
+	g.insertMember(mb, strings.Clone(j.ProtocolType))
 	g.parkJoin(mb, j)
 	if g.State == kind.StatePreparing && g.initial {
 		g.extended = true
 	}
-	// Until its first join is answered the member may be slow: it gets a fixed time, whatever session it asked for.
+	// Until its first join is answered the member may be slow: it gets a fixed time, regardless of its session timeout.
 	g.Timers.Arm(&mb.Expiry, g.Now+kind.NewMemberJoinTimeout)
 	if t := g.Tickets[id]; t != nil {
 		g.UseTicket(t)
@@ -145,7 +145,7 @@ func (g *Group) updateMember(mb *member, j *event.Join) {
 	g.parkJoin(mb, j)
 }
 
-// parkJoin keeps a join until the phase ends. One that the member sent before is superseded.
+// parkJoin keeps a join until the phase ends. It supersedes the member's earlier join.
 func (g *Group) parkJoin(mb *member, j *event.Join) {
 	if mb.join != 0 {
 		g.answerJoin(mb, kind.RefusedJoin(image.NotCoordinator, mb.ID))

@@ -29,7 +29,7 @@ func (g *Group) Leave(l *event.Leave) {
 	} else {
 		g.maybeComplete()
 	}
-	if g.flight == flightEmptied {
+	if g.proposed == proposalEmptied {
 		// A client that learns that the last member has left may rely on an Empty group: a tool resets its offsets next.
 		g.parkedLeaves = append(g.parkedLeaves, parkedLeave{l.Req, r})
 		g.Parked++

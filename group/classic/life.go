@@ -10,7 +10,7 @@ import (
 
 // New returns a classic group as its image has it. No deadline runs before [Group.Begin].
 func New(base *kind.Group) *Group {
-	g := &Group{Group: base, Roster: kind.NewRoster[member](), offered: make(kind.Offers)}
+	g := &Group{Group: base, Roster: kind.NewRoster[member](), protocolCounts: make(kind.Offers)}
 	g.joinEnd, g.syncEnd = g.NewDeadline(g.joinTimeout), g.NewDeadline(g.syncTimeout)
 	g.load()
 	return g
@@ -24,7 +24,7 @@ func (g *Group) load() {
 		for i := range im.Members {
 			mb := &member{assignment: im.Members[i].Assignment, durable: true}
 			mb.Load(&im.Members[i])
-			g.addToRoster(mb, im.ProtocolType)
+			g.insertMember(mb, im.ProtocolType)
 		}
 	}
 	g.adopt(g.Image)
@@ -32,7 +32,7 @@ func (g *Group) load() {
 
 // Create stores a group that has no image yet. Kafka too stores a new group, Empty, before it decides on the first join.
 func (g *Group) Create() {
-	g.propose(flightCreate, &image.GroupMeta{Group: g.Name, Sequence: 1, Phase: image.PhaseEmpty, StateTime: g.Wall}, nil)
+	g.propose(proposalCreate, &image.GroupMeta{Group: g.Name, Sequence: 1, Phase: image.PhaseEmpty, StateTime: g.Wall}, nil)
 }
 
 // Begin starts the sessions of the members. After a conversion they rebalance, so that one of them assigns.

@@ -8,25 +8,25 @@ import (
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 )
 
-// flightKind is the purpose of the GroupMeta in flight.
-type flightKind uint8
+// proposalKind is the purpose of the GroupMeta in flight.
+type proposalKind uint8
 
 const (
-	flightNone       flightKind = iota
-	flightCreate                // the group is stored for the first time
-	flightGeneration            // a generation begins
-	flightEmptied               // a generation begins without members
-	flightAssignment            // the leader's assignment
-	flightReplace               // a static member is replaced in Stable
+	proposalNone       proposalKind = iota
+	proposalCreate                  // the group is stored for the first time
+	proposalGeneration              // a generation begins
+	proposalEmptied                 // a generation begins without members
+	proposalAssignment              // the leader's assignment
+	proposalReplace                 // a static member is replaced in Stable
 )
 
-// propose proposes a GroupMeta to Raft; was belongs to flightReplace. If the group changes its kind meanwhile, Retire has answered all
+// propose proposes a GroupMeta to Raft; was belongs to proposalReplace. If the group changes its kind meanwhile, Retire has answered all
 // requests that waited for the record.
-func (g *Group) propose(purpose flightKind, r *image.GroupMeta, was *replacement) {
-	g.flight = purpose
+func (g *Group) propose(purpose proposalKind, r *image.GroupMeta, was *replacement) {
+	g.proposed = purpose
 	g.ProposeAlone(r, &kind.Waiter{
 		Landed: func(o image.Outcome) {
-			switch g.flight = flightNone; {
+			switch g.proposed = proposalNone; {
 			case g.Kind != g:
 			case o.Stale:
 				g.stale(purpose, was)
@@ -35,7 +35,7 @@ func (g *Group) propose(purpose flightKind, r *image.GroupMeta, was *replacement
 			}
 		},
 		Failed: func(code image.Code) {
-			if g.flight = flightNone; g.Kind == g {
+			if g.proposed = proposalNone; g.Kind == g {
 				g.failed(purpose, was, code)
 			}
 		},
@@ -43,58 +43,58 @@ func (g *Group) propose(purpose flightKind, r *image.GroupMeta, was *replacement
 }
 
 // committed continues after a record is committed and applied.
-func (g *Group) committed(purpose flightKind, was *replacement) {
+func (g *Group) committed(purpose proposalKind, was *replacement) {
 	switch purpose {
-	case flightCreate:
+	case proposalCreate:
 		g.Notice(event.Notice{Kind: event.GroupCreated, Group: g.Name})
 		g.created()
-	case flightGeneration:
+	case proposalGeneration:
 		g.generationBegun()
-	case flightEmptied:
+	case proposalEmptied:
 		g.emptied()
-	case flightAssignment:
+	case proposalAssignment:
 		g.assignmentStored()
-	case flightReplace:
+	case proposalReplace:
 		g.replaced(was)
-	case flightNone:
+	case proposalNone:
 	}
 }
 
 // stale continues after a record that found the image changed: an earlier record, reported as failed, was committed after all.
-func (g *Group) stale(purpose flightKind, was *replacement) {
+func (g *Group) stale(purpose proposalKind, was *replacement) {
 	switch purpose {
-	case flightCreate:
+	case proposalCreate:
 		g.created()
-	case flightGeneration, flightEmptied:
+	case proposalGeneration, proposalEmptied:
 		g.complete()
-	case flightAssignment:
+	case proposalAssignment:
 		g.assignmentFailed(image.RebalanceInProgress)
-	case flightReplace:
+	case proposalReplace:
 		g.replaceFailed(was, image.CoordinatorNotAvailable)
-	case flightNone:
+	case proposalNone:
 	}
 }
 
 // failed continues after a record was not committed in time, as Kafka does when it cannot append to its log.
-func (g *Group) failed(purpose flightKind, was *replacement, code image.Code) {
+func (g *Group) failed(purpose proposalKind, was *replacement, code image.Code) {
 	switch purpose {
-	case flightCreate:
+	case proposalCreate:
 		if g.Image == nil {
 			g.creationFailed(code)
 		} else {
 			g.created()
 		}
-	case flightGeneration:
+	case proposalGeneration:
 		g.generationFailed(code)
-	case flightEmptied:
+	case proposalEmptied:
 		g.initial = false
 		g.answerParkedLeaves(code)
 		g.Timers.Arm(&g.joinEnd, g.Now+kind.RetryDelay)
-	case flightAssignment:
+	case proposalAssignment:
 		g.assignmentFailed(code)
-	case flightReplace:
+	case proposalReplace:
 		g.replaceFailed(was, code)
-	case flightNone:
+	case proposalNone:
 	}
 }
 

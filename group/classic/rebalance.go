@@ -91,7 +91,7 @@ func (g *Group) complete() {
 		StateTime:    g.Wall,
 	}
 	if len(g.Members) == 0 {
-		g.propose(flightEmptied, next, nil)
+		g.propose(proposalEmptied, next, nil)
 		return
 	}
 	if !g.electJoined() {
@@ -102,7 +102,7 @@ func (g *Group) complete() {
 	next.Protocol = g.vote()
 	next.Leader = g.leader
 	next.Members = g.memberImages()
-	g.propose(flightGeneration, next, nil)
+	g.propose(proposalGeneration, next, nil)
 }
 
 // electJoined ensures that the group leader is a member that has joined, and reports whether there is one.
@@ -172,12 +172,12 @@ func (g *Group) emptied() {
 	g.answerParkedLeaves(image.None)
 }
 
-// remove takes a member out of the group. A client that still waits is told that it is unknown, so that it rejoins.
+// remove takes a member out of the group. A client that still waits gets UNKNOWN_MEMBER_ID, so that it rejoins.
 func (g *Group) remove(mb *member) {
 	g.answerJoin(mb, kind.RefusedJoin(image.UnknownMemberID, ""))
 	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.UnknownMemberID})
 	g.Timers.Disarm(&mb.Expiry)
-	g.removeFromRoster(mb)
+	g.deleteMember(mb)
 }
 
 // expireMember removes a member whose session has expired, unless its request is parked.

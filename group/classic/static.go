@@ -11,19 +11,19 @@ import (
 
 // replacement is the state of a static member before a restarted process replaced it (KIP-345).
 type replacement struct {
-	member    *member
-	oldID     string
-	oldLeader string
-	protocols []image.Protocol
-	session   time.Duration
-	rebalance time.Duration
+	member           *member
+	oldID            string
+	oldLeader        string
+	protocols        []image.Protocol
+	sessionTimeout   time.Duration
+	rebalanceTimeout time.Duration
 }
 
 // replaceStatic gives the place of a static member, with its assignment, to a new member id.
 func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 	was := &replacement{
 		member: mb, oldID: mb.ID, oldLeader: g.leader,
-		protocols: mb.Protocols, session: mb.Session, rebalance: mb.Rebalance,
+		protocols: mb.Protocols, sessionTimeout: mb.Session, rebalanceTimeout: mb.Rebalance,
 	}
 	g.answerJoin(mb, kind.RefusedJoin(image.FencedInstanceID, mb.ID))
 	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.FencedInstanceID})
@@ -37,7 +37,7 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 			g.prepare("static member " + mb.ID + " changed the protocol of the group")
 			return
 		}
-		g.propose(flightReplace, &image.GroupMeta{
+		g.propose(proposalReplace, &image.GroupMeta{
 			Group:        g.Name,
 			Sequence:     g.Image.NextSequence(),
 			Phase:        image.PhaseStable,
@@ -88,7 +88,7 @@ func (g *Group) replaceFailed(was *replacement, code image.Code) {
 	mb := was.member
 	g.rename(mb, was.oldID)
 	g.replaceProtocols(mb, was.protocols)
-	mb.Session, mb.Rebalance, mb.durable = was.session, was.rebalance, true
+	mb.Session, mb.Rebalance, mb.durable = was.sessionTimeout, was.rebalanceTimeout, true
 	g.Renew(&mb.Member)
 	r := g.joined(mb, false, false)
 	r.Code, r.MemberID, r.Leader = code, "", was.oldLeader

@@ -24,7 +24,7 @@ func (g *Group) Sync(s *event.Sync) {
 		g.Reply(s.Req, g.assigned(mb))
 		return
 	}
-	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
+	g.AnswerSync(&mb.Member, event.SyncResult{Code: image.NotCoordinator}) // supersedes the member's earlier SyncGroup
 	mb.Sync = s.Req
 	g.Parked++
 	if mb.ID == g.leader && !g.Busy {
@@ -65,7 +65,7 @@ func (g *Group) assign(given []image.Assignment) {
 			images[i].Assignment = slices.Clone(a.Bytes)
 		}
 	}
-	g.propose(flightAssignment, &image.GroupMeta{
+	g.propose(proposalAssignment, &image.GroupMeta{
 		Group:        g.Name,
 		Sequence:     g.Image.NextSequence(),
 		Phase:        image.PhaseStable,

@@ -39,7 +39,7 @@ func (g *Group) Join(j *event.Join) bool {
 func (g *Group) supports(j *event.Join) bool {
 	return (g.Config.Consumer.Migration != kind.MigrateNever || g.ByID[j.MemberID] != nil) &&
 		j.ProtocolType == consumerproto.Type && j.Subscription != nil &&
-		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.offered[p.Name] >= g.classicMembers })
+		slices.ContainsFunc(j.Protocols, func(p image.Protocol) bool { return g.protocolCounts[p.Name] >= g.classicMembers })
 }
 
 func (g *Group) admit(j *event.Join) {
@@ -121,7 +121,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		g.bumpEpoch("")
 		g.retarget()
 		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never joined
-			g.next.left = true
+			g.next.memberLeft = true
 			g.next.changes++
 		}
 		g.Proceed()

@@ -124,7 +124,7 @@ func (g *Group) downgradeTo() string {
 	if g.classicMembers == 0 || g.classicMembers < len(g.Members) || g.classicMembers > g.Config.MaxSize || policy != kind.MigrateBoth && policy != kind.MigrateDowngrade {
 		return ""
 	}
-	return g.offered.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
+	return g.protocolCounts.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
 }
 
 // makeClassicFor handles a JoinGroup to an empty group, which becomes a classic group and keeps its offsets.

@@ -24,7 +24,7 @@ type Group struct {
 	owners         map[ownedPartition]*member
 	subscribers    map[string]int // by topic
 	votes          map[string]int // by assignor
-	offered        kind.Offers    // the protocols that classic members support
+	protocolCounts kind.Offers    // the protocols that classic members support
 	classicMembers int
 	reconciling    int // members that have not reached the target
 
@@ -33,8 +33,8 @@ type Group struct {
 	config       *event.GroupConfig // from the last heartbeat
 	targetAt     time.Duration      // when the targets were last computed; negative: the next are computed at once
 
-	next   batch  // changes that are not proposed yet
-	flight *batch // nil: this Group has no proposal in flight
+	next     batch  // changes that are not proposed yet
+	proposed *batch // nil: this Group has no proposal in flight
 
 	failedSequence uint64        // of the last record that was reported as failed
 	retry          kind.Deadline // finds out whether that record was committed after all, unless a request does first
@@ -60,7 +60,7 @@ func keyOf(p image.Grant) ownedPartition {
 func New(base *kind.Group) *Group {
 	return &Group{
 		Group: base, Roster: kind.NewRoster[member](), targetAt: -1,
-		owners: make(map[ownedPartition]*member), subscribers: make(map[string]int), votes: make(map[string]int), offered: make(kind.Offers),
+		owners: make(map[ownedPartition]*member), subscribers: make(map[string]int), votes: make(map[string]int), protocolCounts: make(kind.Offers),
 	}
 }
 
@@ -69,7 +69,7 @@ func (g *Group) Begin(from *kind.Legacy) {
 	g.active = true
 	g.retry = g.NewDeadline(func() {
 		g.refresh()
-		g.endDoubt()
+		g.resolveOutcome()
 		g.Proceed()
 	})
 	g.load(from != nil)
@@ -95,7 +95,7 @@ func (g *Group) load(resend bool) {
 		if mb == nil {
 			mb = g.newMember()
 		}
-		mb.unwritten, mb.inFlight, mb.resend = false, false, resend
+		mb.dirty, mb.inFlight, mb.resend = false, false, resend
 		g.add(mb, &im.Consumers.Members[i])
 	}
 	g.publish()
@@ -104,7 +104,7 @@ func (g *Group) load(resend bool) {
 // refresh catches up with a record that was reported as failed but was committed. If changes are pending, their proposal is rejected
 // for its old sequence number, and that causes the reload.
 func (g *Group) refresh() {
-	if g.sequence != g.Image.Sequence && g.flight == nil && g.next.changes == 0 {
+	if g.sequence != g.Image.Sequence && g.proposed == nil && g.next.changes == 0 {
 		g.load(true)
 	}
 }
@@ -155,7 +155,7 @@ func (g *Group) Resign() { g.refuse(g.takeNext().responses, image.NotCoordinator
 
 // Idle reports whether the group is empty and has no pending change.
 func (g *Group) Idle() bool {
-	return len(g.Members) == 0 && g.next.changes == 0 && g.flight == nil && !g.retry.Armed()
+	return len(g.Members) == 0 && g.next.changes == 0 && g.proposed == nil && !g.retry.Armed()
 }
 
 // TicketGone does nothing: no member waits for another to join.

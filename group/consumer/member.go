@@ -13,7 +13,7 @@ type member struct {
 	kind.Member
 	state          image.ConsumerMember
 	committedEpoch int32 // the epoch of the last committed record
-	unwritten      bool  // the next record has the member
+	dirty          bool  // the next record has the member
 	inFlight       bool  // the record in flight has the member
 	resend         bool  // the client may not know its assignment
 	reported       kind.Reported
@@ -72,7 +72,7 @@ func (g *Group) count(mb *member, by int) {
 	g.votes[m.Assignor] += by
 	if m.Classic() {
 		g.classicMembers += by
-		g.offered.Count(m.Member.Protocols, by)
+		g.protocolCounts.Count(m.Member.Protocols, by)
 	}
 	if !m.Reconciled(g.TargetEpoch) {
 		g.reconciling += by
@@ -143,7 +143,7 @@ func (g *Group) remove(mb *member) {
 func (g *Group) leave(mb *member, what event.NoticeKind, reason string) {
 	g.notice(what, mb.ID, reason)
 	g.remove(mb)
-	g.next.left = true
+	g.next.memberLeft = true
 }
 
 // afterLeaves raises the group epoch for the members that have left, unless the group is about to become a classic one.

@@ -18,7 +18,7 @@ func (g *Group) bumpEpoch(reason string) {
 			reason = why
 		}
 	}
-	because(g.next.left, "a member has left")
+	because(g.next.memberLeft, "a member has left")
 	assignor := kind.AssignorUniform
 	if g.votes[kind.AssignorRange] > g.votes[kind.AssignorUniform] {
 		assignor = kind.AssignorRange
@@ -35,7 +35,7 @@ func (g *Group) bumpEpoch(reason string) {
 	if g.TargetEpoch == g.Epoch && len(g.Members) > 0 {
 		g.notice(event.RebalanceStarted, "", reason)
 	}
-	g.assignor, g.next.left = assignor, false
+	g.assignor, g.next.memberLeft = assignor, false
 	g.Epoch++
 	g.next.changes++
 }

@@ -10,11 +10,11 @@ import (
 
 // batch holds the decisions that share one ConsumerUpdate, and the responses that wait for it.
 type batch struct {
-	changes   int // 0: there is nothing to write
-	members   []*member
-	removed   []string
-	left      bool // a member has left, and the group epoch has not been raised for that yet
-	responses []response
+	changes    int // 0: there is nothing to write
+	members    []*member
+	removed    []string
+	memberLeft bool // a member has left, and the group epoch has not been raised for that yet
+	responses  []response
 }
 
 type response struct {
@@ -26,8 +26,8 @@ type response struct {
 // markDirty includes a member in the next record.
 func (g *Group) markDirty(mb *member) {
 	g.next.changes++
-	if !mb.unwritten {
-		mb.unwritten = true
+	if !mb.dirty {
+		mb.dirty = true
 		g.next.members = append(g.next.members, mb)
 	}
 }
@@ -40,20 +40,20 @@ func (g *Group) takeNext() batch {
 
 // mustQueue reports whether a request must be queued: for a conversion or deletion, or behind queued requests. Requests keep their order,
 // or else the repeated join of a static member would be fenced by its first one.
-func (g *Group) mustQueue() bool { return g.Busy && (g.flight == nil || len(g.Queue) > 0) }
+func (g *Group) mustQueue() bool { return g.Busy && (g.proposed == nil || len(g.Queue) > 0) }
 
 // respond sends a response once the state that it shows is committed: that of the member about, or of the whole group if about is nil.
 func (g *Group) respond(about *member, req event.ReqID, request event.Event, result event.Result) {
-	if g.inDoubt() {
-		g.endDoubt()
+	if g.outcomeUnknown() {
+		g.resolveOutcome()
 		about = nil
 	}
 	switch a := (response{req, request, result}); {
-	case g.next.changes > 0 && (about == nil || about.unwritten):
+	case g.next.changes > 0 && (about == nil || about.dirty):
 		g.next.responses = append(g.next.responses, a)
 		g.Parked++
-	case g.flight != nil && (about == nil || about.inFlight):
-		g.flight.responses = append(g.flight.responses, a)
+	case g.proposed != nil && (about == nil || about.inFlight):
+		g.proposed.responses = append(g.proposed.responses, a)
 		g.Parked++
 	default:
 		g.Reply(req, result)
@@ -61,12 +61,12 @@ func (g *Group) respond(about *member, req event.ReqID, request event.Event, res
 	g.Proceed()
 }
 
-// inDoubt reports whether a proposal that was reported as failed may still take effect, and so contradict a response sent now.
-func (g *Group) inDoubt() bool { return g.sequence < g.failedSequence }
+// outcomeUnknown reports whether a proposal that was reported as failed may still take effect, and so contradict a response sent now.
+func (g *Group) outcomeUnknown() bool { return g.sequence < g.failedSequence }
 
-// endDoubt forces a record, even an empty one, with the sequence number of the failed one: only one of the two can take effect.
-func (g *Group) endDoubt() {
-	if g.inDoubt() && g.flight == nil {
+// resolveOutcome forces a record, even an empty one, with the sequence number of the failed one: only one of the two can take effect.
+func (g *Group) resolveOutcome() {
+	if g.outcomeUnknown() && g.proposed == nil {
 		g.next.changes++
 	}
 }
@@ -78,10 +78,10 @@ func (g *Group) Proceed() {
 		return
 	}
 	protocol := ""
-	if len(g.next.removed) > 0 || g.next.left {
+	if len(g.next.removed) > 0 || g.next.memberLeft {
 		protocol = g.downgradeTo()
 	}
-	if protocol == "" && g.next.left {
+	if protocol == "" && g.next.memberLeft {
 		g.bumpEpoch("") // a join has cancelled the downgrade
 	}
 	g.publish()
@@ -90,15 +90,15 @@ func (g *Group) Proceed() {
 		Group: g.Name, Sequence: g.sequence + 1, Time: g.Wall, ConsumerEpochs: g.ConsumerEpochs, Protocol: g.assignor, Removed: b.removed,
 	}
 	if protocol != "" {
-		r.End, r.Protocol, r.Rebalance = true, protocol, b.left || g.State != kind.StateStable ||
+		r.End, r.Protocol, r.Rebalance = true, protocol, b.memberLeft || g.State != kind.StateStable ||
 			slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.Protocols[0].Name != protocol }) // the protocol of its JoinGroup response
 	}
 	b.members = slices.DeleteFunc(b.members, func(mb *member) bool { return g.ByID[mb.ID] != mb })
 	for _, mb := range b.members {
-		mb.unwritten, mb.inFlight = false, true
+		mb.dirty, mb.inFlight = false, true
 		r.Members = append(r.Members, mb.state)
 	}
-	g.flight = &b
+	g.proposed = &b
 	g.ProposeAlone(r, &kind.Waiter{
 		Landed:    func(o image.Outcome) { g.committed(r, o) },
 		Failed:    func(code image.Code) { g.failed(r, code) },
@@ -118,8 +118,8 @@ func (g *Group) committed(r *image.ConsumerUpdate, o image.Outcome) {
 		}
 		return
 	}
-	b := g.flight
-	g.flight, g.sequence = nil, r.Sequence
+	b := g.proposed
+	g.proposed, g.sequence = nil, r.Sequence
 	for i, mb := range b.members {
 		mb.inFlight, mb.committedEpoch = false, r.Members[i].Epoch
 	}
@@ -139,8 +139,8 @@ func (g *Group) failed(r *image.ConsumerUpdate, code image.Code) {
 
 // rollBack discards the pending record and all decisions based on it, and returns the responses that waited.
 func (g *Group) rollBack() []response {
-	responses := slices.Concat(g.flight.responses, g.takeNext().responses)
-	g.flight = nil
+	responses := slices.Concat(g.proposed.responses, g.takeNext().responses)
+	g.proposed = nil
 	if g.active {
 		g.load(true)
 	}

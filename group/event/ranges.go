@@ -144,7 +144,7 @@ type DescribedPartition struct {
 	Steps     []keyrange.Step   // the frontier: the committed position of each slot
 	Ranges    []DescribedRange
 	LogStart  int64 // as last looked up; -1: unknown
-	LogEnd    int64 // likewise
+	LogEnd    int64 // as last looked up; -1: unknown
 }
 
 // Lowest returns the lowest offset of the steps that overlap r; -1 if there is none.

@@ -116,8 +116,8 @@ func (o *Offsets) grow(to, coming int) {
 		return
 	}
 	size := max(to, len(o.dense)+len(o.dense)/4)
-	if known := int(o.Topic.Partitions); o.Topic.Known && known >= to {
-		size = min(size, known)
+	if partitions := int(o.Topic.Partitions); o.Topic.Known && partitions >= to {
+		size = min(size, partitions)
 	}
 	dense := make([]Offset, size)
 	copy(dense, o.dense)

@@ -35,14 +35,14 @@ func (st *State) applyRangeUpdate(index uint64, r *RangeUpdate) Outcome {
 	s.Generation = max(s.Generation, r.Generation)
 	im.Generation = s.Generation
 
-	lease, given := max(keyrange.Lease(index), s.clock+1), false
+	lease, leaseUsed := max(keyrange.Lease(index), s.clock+1), false
 	if plant.ResurrectedLease {
 		lease = max(s.clock, 1)
 	}
 	for i := range r.Changes {
-		given = st.applyChange(im, &r.Changes[i], lease, r.Time) || given
+		leaseUsed = st.applyChange(im, &r.Changes[i], lease, r.Time) || leaseUsed
 	}
-	if given {
+	if leaseUsed {
 		s.clock = lease
 	}
 	for _, id := range r.Applied {

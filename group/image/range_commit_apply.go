@@ -240,7 +240,7 @@ func (p *PartitionImage) checkOffset(at keyrange.Position, end int64) Code {
 	case at.Offset < 0 || end >= 0 && at.Offset > end:
 		return OffsetOutOfRange
 	case end < 0:
-		if known, _ := p.Frontier.High(keyrange.Whole()); at.Offset > known.Offset {
+		if highest, _ := p.Frontier.High(keyrange.Whole()); at.Offset > highest.Offset {
 			return CoordinatorLoadInProgress
 		}
 	}

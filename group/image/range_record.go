@@ -26,7 +26,7 @@ type RangeMember struct {
 // ChangeKind is the type of a [RangeChange].
 type ChangeKind uint8
 
-// The kinds of RangeChange. One that names a worker and a lease affects only the slots held by that worker under that lease.
+// The kinds of RangeChange. A change that names a worker and a lease affects only the slots held by that worker under that lease.
 const (
 	ChangeOpen   ChangeKind = iota + 1 // the partition gets a frontier at Position, if it has none
 	ChangeGrant                        // the free parts of the range go to Worker under a new lease

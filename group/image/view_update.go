@@ -83,7 +83,7 @@ func (im *Group) lastRead(name string, id TopicID) (commitTime int64, reads bool
 }
 
 // applyViewUpdate moves each group to offsets in the view's new partitions that skip no record, or drops its offsets if the topic was
-// recreated. No such group had members when the record was proposed. One that has formed since has not fetched an offset yet, because its
+// recreated. No such group had members when the record was proposed. A group that has formed since has not fetched an offset yet, because its
 // generation comes later in the log.
 func (st *State) applyViewUpdate(r *ViewUpdate) Outcome {
 	st.unstageTopic(r.Name, r.From)

@@ -21,7 +21,7 @@ func (g *Group) awaitConversion(j *event.Join) {
 	switch {
 	case done:
 		return
-	case in.ticket:
+	case in.wasPending:
 		g.Kind.TicketGone(false) // the join phase does not wait for it any more
 	case !fresh:
 		if code := g.Kind.Vouch(j.MemberID, j.InstanceID); code != image.None {
@@ -216,9 +216,9 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 func (g *Group) requestConversionStart(key partKey, r *event.RangeSubscription, unseen bool) {
 	s := g.starts[key]
 	if s == nil {
-		s = &start{ask: event.AskEarliest}
+		s = &start{timestamp: event.AskEarliest}
 		if !unseen {
-			s.ask = g.timestampFor(resetPolicy{r.Reset, r.ResetAge.Milliseconds()})
+			s.timestamp = g.timestampFor(resetPolicy{r.Reset, r.ResetAge.Milliseconds()})
 		}
 		g.starts[key] = s
 	}

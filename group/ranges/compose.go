@@ -9,15 +9,15 @@ import (
 
 // update holds the requests and effects of the RangeUpdate in flight.
 type update struct {
-	joins  []*joining
-	had    map[string][]partKey // by member: the partitions that an eager member gave up
-	leaves []*leaving
-	gone   []*member // members whose session or rebalance timeout has expired
-	syncs  []syncing
-	lost   []string // members that have lost a worker to another one
-	begin  bool
-	roster bool // the record adds, changes or removes members
-	counts changeCounts
+	joins          []*joining
+	gaveUp         map[string][]partKey // by member: the partitions that an eager member gave up
+	leaves         []*leaving
+	timedOut       []*member // members whose session or rebalance timeout has expired
+	syncs          []syncing
+	lost           []string // members that have lost a worker to another one
+	begin          bool
+	changesMembers bool // the record adds, changes or removes members
+	counts         changeCounts
 }
 
 // syncing is a SyncGroup that the record in flight serves.
@@ -45,7 +45,7 @@ type composer struct {
 	claims    map[string]string // worker-id → the member that has it
 	rejoins   []rejoining
 	omittedBy map[string]int
-	had       map[string][]partKey
+	gaveUp    map[string][]partKey
 	lost      []string
 	opened    map[partKey]bool
 }
@@ -59,7 +59,7 @@ func (g *Group) newComposer() *composer {
 		},
 		fl: &update{}, next: 1, count: len(im.Members),
 		touched: make(map[string]bool), instances: make(map[string]bool), removed: make(map[string]bool),
-		omittedBy: make(map[string]int), had: make(map[string][]partKey), opened: make(map[partKey]bool),
+		omittedBy: make(map[string]int), gaveUp: make(map[string][]partKey), opened: make(map[partKey]bool),
 	}
 	if s := im.Ranges; s != nil {
 		c.next = max(1, s.NextWorker)
@@ -74,7 +74,7 @@ func (g *Group) compose() {
 	if unasked && g.Now < g.retryAt {
 		unasked = false // the last record has just failed, and no client waits for these changes
 	}
-	if len(g.joins)+len(g.leaves)+len(g.gone) == 0 && !unasked && !g.syncsWait() {
+	if len(g.joins)+len(g.leaves)+len(g.timedOut) == 0 && !unasked && !g.syncsWait() {
 		return
 	}
 	c := g.newComposer()

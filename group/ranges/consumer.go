@@ -148,7 +148,7 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 
 func (g *Group) heartbeatResult(h *event.ConsumerHeartbeat, mb *member, withAssignment bool) *event.ConsumerHeartbeatResult {
 	result := &event.ConsumerHeartbeatResult{
-		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.profile.Regex, Interval: g.HeartbeatInterval(h, mb.give || mb.owes),
+		MemberID: mb.ID, Epoch: mb.generation, Regex: mb.profile.Regex, Interval: g.HeartbeatInterval(h, mb.mustRevoke || mb.owes),
 	}
 	if withAssignment {
 		assigned, _ := g.grantsOf(mb.ID)
@@ -200,7 +200,7 @@ func (g *Group) original(req event.ReqID, as event.Event) event.Event {
 func (g *Group) becomeConsumerGroup() bool {
 	if slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain }) ||
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.profile != nil }) ||
-		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.gone) > 0 || g.Now < g.retryAt {
+		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Now < g.retryAt {
 		return false
 	}
 	im := g.Image

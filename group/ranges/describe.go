@@ -66,12 +66,12 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 }
 
 // describeUnopened describes a partition that has no frontier yet.
-func (g *Group) describeUnopened(key partKey, wanted bool) event.DescribedPartition {
+func (g *Group) describeUnopened(key partKey, isWanted bool) event.DescribedPartition {
 	d := event.DescribedPartition{Topic: key.topic, ID: key.id, Partition: key.partition, LowSince: g.Wall, LogStart: -1, LogEnd: -1}
 	d.Low.Offset, d.High.Offset = -1, -1
 	why := "start offset not known yet: Kafka was asked"
 	switch s := g.starts[key]; {
-	case !wanted:
+	case !isWanted:
 		why = "no worker subscribes to it"
 	case s != nil && s.none:
 		why = "no offset committed, and the reset policy is none"

@@ -97,7 +97,7 @@ func (g *Group) belowMaxSize(j *event.Join) bool {
 	}
 	n := len(g.Members)
 	for _, in := range g.joins {
-		if !in.known {
+		if !in.wasMember {
 			n++
 		}
 	}

@@ -21,40 +21,40 @@ type Group struct {
 	active     bool // between Begin and Retire
 	converting bool // the record that makes the group a range group is in flight
 
-	seen       uint64 // the sequence of the image that the members mirror
-	structure  uint64 // grows with each change on which the target depends
-	version    uint64 // grows with each change on which reconcile depends
-	reconciled uint64 // the version that was reconciled last
-	withheldAt uint64 // the image's StagedChanges when a range was last withheld for a transaction; 0: none is
-	workers    map[keyrange.Worker]*member
+	imageSequence uint64 // the sequence of the image that the members mirror
+	structure     uint64 // grows with each change on which the target depends
+	version       uint64 // grows with each change on which reconcile depends
+	reconciled    uint64 // the version that was reconciled last
+	withheldAt    uint64 // the image's StagedChanges when a range was last withheld for a transaction; 0: none is
+	workers       map[keyrange.Worker]*member
 
-	waiting []*joining // range members that wait for the conversion
-	joins   []*joining
-	leaves  []*leaving
-	gone    []*member           // members whose session or rebalance timeout has expired
-	fenced  map[string]struct{} // ids of members whose workers were all claimed by others
+	waiting  []*joining // range members that wait for the conversion
+	joins    []*joining
+	leaves   []*leaving
+	timedOut []*member           // members whose session or rebalance timeout has expired
+	fenced   map[string]struct{} // ids of members whose workers were all claimed by others
 
 	heartbeats map[event.ReqID]*event.ConsumerHeartbeat // parked as a join, a sync or a leave
 
-	target  *plan
-	adopted *plan         // the target under which ranges may be revoked from live workers
-	planned uint64        // the structure of target
-	topics  uint64        // the image's TopicChanges when targetTopics were last looked up
-	known   []knownTopic  // the topics on which the target depends
-	roundAt time.Duration // the earliest time at which adopted may become target again
+	target       *plan
+	adopted      *plan         // the target under which ranges may be revoked from live workers
+	planned      uint64        // the structure of target
+	topics       uint64        // the image's TopicChanges when targetTopics were last looked up
+	targetTopics []knownTopic  // the topics on which the target depends
+	roundAt      time.Duration // the earliest time at which adopted may become target again
 
-	starts    map[partKey]*start
-	sizes     map[partKey]int32    // the partition count of each topic when it was first planned; the key has partition 0
-	logs      map[partKey]*logEnds // log start and end offsets
-	logCheck  time.Duration        // when the log start and end offsets are next requested
-	handovers map[partKey]*handover
-	backoff   map[partKey]time.Duration // until when a hand-over that timed out is not tried again
-	hot       map[hotKey]*hotSlot
-	carves    map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
-	late      map[partKey]bool         // partitions with a drain that was reported as late
-	clock     keyrange.Lease           // as of the last entry of since
-	since     map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
-	policies  map[string]resetPolicy   // by topic
+	starts     map[partKey]*start
+	sizes      map[partKey]int32    // the partition count of each topic when it was first planned; the key has partition 0
+	logs       map[partKey]*logEnds // log start and end offsets
+	logCheckAt time.Duration        // when the log start and end offsets are next requested
+	handovers  map[partKey]*handover
+	backoff    map[partKey]time.Duration // until when a hand-over that timed out is not tried again
+	hot        map[hotKey]*hotSlot
+	carves     map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
+	late       map[partKey]bool         // partitions with a drain that was reported as late
+	clock      keyrange.Lease           // as of the last entry of since
+	since      map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
+	policies   map[string]resetPolicy   // by topic
 
 	// Changes that the next record makes without a request.
 	dueChanges  []image.RangeChange // follow from the image and the target
@@ -115,7 +115,7 @@ func keyOf(p *image.PartitionImage) partKey { return partKey{p.Topic, p.ID, p.Pa
 
 // rearm sets the group's timer to its next deadline.
 func (g *Group) rearm() {
-	due := g.logCheck
+	due := g.logCheckAt
 	if g.retryAt > g.Now {
 		due = min(due, g.retryAt)
 	}
@@ -140,8 +140,8 @@ func (g *Group) timerDue() {
 	g.version++
 	g.endBackoffs()
 	g.endHandovers()
-	if g.Now >= g.logCheck {
-		g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	if g.Now >= g.logCheckAt {
+		g.logCheckAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 		g.forgetLeases(g.Image)
 		g.requestLogOffsets()
 	}

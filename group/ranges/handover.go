@@ -36,7 +36,7 @@ func (g *Group) advanceHandover(key partKey, pi *image.PartitionImage, whole *me
 		h = g.beginHandover(key, pi, whole)
 	}
 	if free && !g.catchUp(h, pi) {
-		whole.get = true
+		whole.canAcquire = true
 		g.wantLogStart(key)
 	}
 	if h == nil {
@@ -82,7 +82,7 @@ func (g *Group) catchUp(h *handover, pi *image.PartitionImage) bool {
 	}
 	found := false
 	h.behind(g, pi, keyrange.Whole(), func(_ keyrange.Range, w keyrange.Worker) {
-		g.workers[w].get = true
+		g.workers[w].canAcquire = true
 		found = true
 	})
 	return found

@@ -35,7 +35,7 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 
 // behind reports whether Proceed has changes to catch up with.
 func (g *Group) behind() bool {
-	return g.reconciled != g.version || g.seen != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()
+	return g.reconciled != g.version || g.imageSequence != g.Image.Sequence || g.topics != g.Durable.TopicChanges() || g.verdictMayHaveCome()
 }
 
 // inGeneration reports whether a generation is the member's own. Until its next SyncGroup, a member that has rejoined may still have
@@ -50,21 +50,21 @@ func (g *Group) mustRejoin(mb *member) bool {
 	switch {
 	case mb.joined || mb.joining > 0 || mb.Sync != 0:
 		return false
-	case mb.rejoinDemanded || mb.give || mb.back:
+	case mb.rejoinDemanded || mb.mustRevoke || mb.hasReturning:
 		return true
 	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
 		return true // it may have missed the revocation; its next JoinGroup shows that
 	case mb.plain && !mb.cooperative && mb.holds: // each grant stops an eager member, so grants are batched
-		return mb.get && g.Now >= mb.syncedAt+g.Config.RebalancePause
+		return mb.canAcquire && g.Now >= mb.syncedAt+g.Config.RebalancePause
 	}
-	return mb.get
+	return mb.canAcquire
 }
 
 // demandRejoin makes sure that a member is told to join again until it does, or its rebalance timeout has passed.
 func (g *Group) demandRejoin(mb *member) {
 	if !mb.rejoinDemanded {
 		mb.rejoinDemanded = true
-		g.Timers.Arm(&mb.limit, g.Now+mb.Rebalance)
+		g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	}
 }
 
@@ -87,7 +87,7 @@ func (g *Group) expel(mb *member, why string) {
 	}
 	mb.expelled = true
 	g.Notice(event.Notice{Kind: event.MemberExpired, Group: g.Name, Generation: mb.generation, Member: mb.ID, Reason: why})
-	g.gone = append(g.gone, mb)
+	g.timedOut = append(g.timedOut, mb)
 	g.Proceed()
 }
 

@@ -23,12 +23,12 @@ type hotKey struct {
 
 // hotSlot is a slot that, by its worker's reports, takes much of that worker's time.
 type hotSlot struct {
-	member   string
-	worker   keyrange.Worker
-	perMille uint16        // at the last report
-	since    time.Duration // time of the first report
-	at       time.Duration // time of the last report
-	known    bool          // the slot is treated as hot
+	member     string
+	worker     keyrange.Worker
+	perMille   uint16        // at the last report
+	since      time.Duration // time of the first report
+	reportedAt time.Duration // time of the last report
+	isHot      bool          // the slot is treated as hot
 }
 
 const (
@@ -51,10 +51,10 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 		})
 	}
 	for hot, h := range g.hot { // the order is not seen
-		silent := len(loads) == 0 && g.Now-h.at < hotLasts // not every commit carries loads
+		silent := len(loads) == 0 && g.Now-h.reportedAt < hotLasts // not every commit carries loads
 		if hot.partKey == key && h.member == mb.ID && !silent && cooled(hot.slot) {
 			delete(g.hot, hot)
-			if h.known {
+			if h.isHot {
 				g.structure++
 				g.version++
 			}
@@ -63,7 +63,7 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	const most = 4096 // hot slots per group; with more, isolating them does not help
 	for _, l := range loads {
 		h := g.hot[hotKey{key, l.Slot}]
-		if int(l.PerMille) <= g.Config.HotSlotPerMille && (h == nil || h.member != mb.ID || !h.known) || h == nil && len(g.hot) >= most {
+		if int(l.PerMille) <= g.Config.HotSlotPerMille && (h == nil || h.member != mb.ID || !h.isHot) || h == nil && len(g.hot) >= most {
 			continue
 		}
 		_, owner := pi.Owners.At(l.Slot)
@@ -75,13 +75,13 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 			g.hot[hotKey{key, l.Slot}] = h
 		}
 		full := g.hotShareOf(owner.Worker) >= saturated
-		h.worker, h.perMille, h.at = owner.Worker, l.PerMille, g.Now
+		h.worker, h.perMille, h.reportedAt = owner.Worker, l.PerMille, g.Now
 		switch {
-		case h.known && full != (g.hotShareOf(owner.Worker) >= saturated):
+		case h.isHot && full != (g.hotShareOf(owner.Worker) >= saturated):
 			g.structure++
 			g.version++
-		case !h.known && g.Now >= h.since+hotAfter:
-			h.known = true
+		case !h.isHot && g.Now >= h.since+hotAfter:
+			h.isHot = true
 			g.carves[key] = append(g.carves[key], l.Slot)
 			g.structure++
 			g.version++
@@ -97,7 +97,7 @@ func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 func (g *Group) hotShareOf(w keyrange.Worker) int {
 	sum := 0
 	for _, h := range g.hot { // the order is not seen
-		if h.known && h.worker == w {
+		if h.isHot && h.worker == w {
 			sum += int(h.perMille)
 		}
 	}
@@ -136,7 +136,7 @@ func (g *Group) hotLoads(im *image.Group) map[keyrange.Worker]uint64 {
 	}
 	out := make(map[keyrange.Worker]uint64)
 	for hot, h := range g.hot { // the order is not seen
-		if pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition); pi != nil && h.known {
+		if pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition); pi != nil && h.isHot {
 			if _, owner := pi.Owners.At(hot.slot); !owner.Free() {
 				out[owner.Worker] += uint64(h.perMille)
 			}
@@ -153,7 +153,7 @@ func (g *Group) yielding(im *image.Group) map[hotKey]bool {
 	out := make(map[hotKey]bool)
 	for hot, h := range g.hot { // the order is not seen: earlier is a total order
 		pi := im.Ranges.Partition(hot.topic, hot.id, hot.partition)
-		if pi == nil || !h.known {
+		if pi == nil || !h.isHot {
 			continue
 		}
 		_, owner := pi.Owners.At(hot.slot)
@@ -186,7 +186,7 @@ func (g *Group) earlier(a, b hotKey) bool {
 // them.
 func (g *Group) pin(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, yields map[hotKey]bool) []assignment.Piece {
 	for hot, h := range g.hot { // the order is not seen
-		if hot.partKey != key || !h.known || yields[hot] {
+		if hot.partKey != key || !h.isHot || yields[hot] {
 			continue
 		}
 		_, owner := pi.Owners.At(hot.slot)
@@ -237,7 +237,7 @@ func (g *Group) scheduleCarves() {
 			if mb == nil || r.Size() == 1 || mb.plain {
 				return true // it has its own range already, or is unassigned
 			}
-			mb.get = true
+			mb.canAcquire = true
 			return false
 		})
 		if len(slots) == 0 {

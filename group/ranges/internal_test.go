@@ -33,7 +33,7 @@ func TestHotSlotIsNotPinnedToAPlainMember(t *testing.T) {
 	pi := &image.PartitionImage{Topic: "t"}
 	require.NoError(t, pi.Owners.Grant(keyrange.Whole(), keyrange.Owner{Worker: 7, Lease: 1}))
 	g := New(&kind.Group{})
-	g.hot[hotKey{key, 4711}] = &hotSlot{known: true} // from when range members had it
+	g.hot[hotKey{key, 4711}] = &hotSlot{isHot: true} // from when range members had it
 	mb := &member{plain: true, topics: []string{"t"}}
 	g.workers = map[keyrange.Worker]*member{7: mb}
 	target := []assignment.Piece{{Range: keyrange.Whole(), Worker: 3}}

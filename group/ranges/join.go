@@ -14,8 +14,8 @@ import (
 type joining struct {
 	event.Join
 	id         string // the member's id
-	known      bool   // it was a member when it sent the request
-	ticket     bool   // it has used a member id issued with MEMBER_ID_REQUIRED (KIP-394)
+	wasMember  bool   // it was a member when it sent the request
+	wasPending bool   // it has used a member id issued with MEMBER_ID_REQUIRED (KIP-394)
 	generation int32  // as proposed
 	held       map[heldKey][]event.HeldRange
 
@@ -72,8 +72,8 @@ func (g *Group) admit(j *event.Join) {
 // await parks a join until the next record; mb is nil for a new member.
 func (g *Group) await(in *joining, mb *member) {
 	if mb != nil {
-		in.known = true
-		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // one that it sent before is superseded
+		in.wasMember = true
+		g.answerSync(mb, event.SyncResult{Code: image.RebalanceInProgress}) // supersedes the member's earlier SyncGroup
 		mb.joining++
 		g.Renew(&mb.Member)
 	}
@@ -99,7 +99,7 @@ func (g *Group) identify(in *joining) (fresh, done bool) {
 			return true, true
 		}
 		g.UseTicket(t)
-		in.ticket = true
+		in.wasPending = true
 	default:
 		return false, false
 	}
@@ -151,7 +151,7 @@ func (c *composer) composeJoin(in *joining) bool {
 	if !c.r.Begin {
 		old = im.MemberIndex(in.id)
 	}
-	if in.known && old < 0 || c.removed[in.id] {
+	if in.wasMember && old < 0 || c.removed[in.id] {
 		code := image.UnknownMemberID
 		if old < 0 && !c.r.Begin {
 			code = im.Refusal(in.InstanceID) // it may have been replaced while it waited
@@ -232,7 +232,7 @@ func (c *composer) composeJoin(in *joining) bool {
 
 // answerJoining answers a join that waited for a record.
 func (g *Group) answerJoining(in *joining, r event.JoinResult) {
-	if mb := g.ByID[in.id]; mb != nil && in.known {
+	if mb := g.ByID[in.id]; mb != nil && in.wasMember {
 		mb.joining--
 		g.revive(mb)
 	}
@@ -247,10 +247,10 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 		g.answerJoining(in, kind.RefusedJoin(g.Image.Refusal(in.InstanceID), in.id))
 		return
 	}
-	if !in.known {
+	if !in.wasMember {
 		g.Notice(event.Notice{Kind: event.MemberJoined, Group: g.Name, Generation: in.generation, Member: mb.ID, Reason: kind.Reason(in.Reason)})
 	}
-	mb.joined, mb.rejoinDemanded, mb.had = !in.consumer, false, had
+	mb.joined, mb.rejoinDemanded, mb.gaveUp = !in.consumer, false, had
 	mb.declared = mb.declared[:0]
 	if in.Range != nil {
 		for _, w := range in.Range.Workers {
@@ -258,7 +258,7 @@ func (g *Group) answerJoined(in *joining, had []partKey) {
 		}
 	}
 	g.Renew(&mb.Member)
-	g.Timers.Arm(&mb.limit, g.Now+mb.Rebalance)
+	g.Timers.Arm(&mb.rebalanceEnd, g.Now+mb.Rebalance)
 	protocolType, protocol := consumerproto.Type, mb.protocol
 	g.answerJoining(in, event.JoinResult{
 		Generation: in.generation, ProtocolType: &protocolType, ProtocolName: &protocol, Leader: coordinatorID, MemberID: mb.ID,

@@ -67,13 +67,13 @@ func (c *composer) composeLeaves() {
 			c.remove(mb.ID)
 		}
 	}
-	for _, mb := range c.g.gone {
+	for _, mb := range c.g.timedOut {
 		if c.g.ByID[mb.ID] == mb {
 			c.remove(mb.ID)
-			c.fl.gone = append(c.fl.gone, mb)
+			c.fl.timedOut = append(c.fl.timedOut, mb)
 		}
 	}
-	c.fl.leaves, c.g.leaves, c.g.gone = c.g.leaves, nil, nil
+	c.fl.leaves, c.g.leaves, c.g.timedOut = c.g.leaves, nil, nil
 }
 
 // answerLeaves answers the LeaveGroup requests.

@@ -35,7 +35,7 @@ func New(base *kind.Group) *Group {
 // Begin loads the members of the image, each with a full session.
 func (g *Group) Begin(*kind.Legacy) {
 	g.active = true
-	g.logCheck = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	g.logCheckAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
 	g.recallDeleted()
 	g.joins, g.waiting = g.waiting, nil

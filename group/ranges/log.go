@@ -12,11 +12,11 @@ import (
 
 // logEnds caches the log start and end offsets of a partition.
 type logEnds struct {
-	start, end int64 // -1: not yet
-	epoch      int32 // leader epoch returned with end; -1: none
-	startAt    time.Duration
-	askedAt    time.Duration
-	asked      bool // a ListOffsets request is in flight
+	start, end      int64 // -1: not yet
+	epoch           int32 // leader epoch returned with end; -1: none
+	startAt         time.Duration
+	requestedAt     time.Duration
+	requestInFlight bool // a ListOffsets request is in flight
 }
 
 // logOf returns the cached offsets of a log, and creates the entry if needed.
@@ -53,7 +53,7 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 	}
 	l := g.logOf(key)
 	if a.At == event.AskEarliest {
-		l.asked = false
+		l.requestInFlight = false
 	}
 	if a.Code != image.None || a.Offset < 0 {
 		return
@@ -146,8 +146,8 @@ func (g *Group) wantLogStart(key partKey) bool {
 	if l.start >= 0 && g.Now-l.startAt <= maxLogStartAge {
 		return false
 	}
-	if !l.asked || g.Now-l.askedAt >= minLookupBackoff {
-		l.asked, l.askedAt = true, g.Now
+	if !l.requestInFlight || g.Now-l.requestedAt >= minLookupBackoff {
+		l.requestInFlight, l.requestedAt = true, g.Now
 		g.listOffset(key, event.AskEarliest)
 	}
 	return true

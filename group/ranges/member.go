@@ -24,11 +24,11 @@ type member struct {
 	expelled       bool // the next record removes it, or the one in flight
 
 	// The results of reconcile.
-	give  bool // it holds a range that the target gives to another worker
-	get   bool // a range that the target gives to it is free
-	back  bool // it holds a range that is returning
-	holds bool // it holds any range
-	owes  bool // it is a plain member with a partition that was left out of its last assignment
+	mustRevoke   bool // it holds a range that the target gives to another worker
+	canAcquire   bool // a range that the target gives to it is free
+	hasReturning bool // it holds a range that is returning
+	holds        bool // it holds any range
+	owes         bool // it is a plain member with a partition that was left out of its last assignment
 
 	plain       bool
 	cooperative bool
@@ -38,7 +38,7 @@ type member struct {
 	reset       keyrange.Reset
 	resetAge    int64     // milliseconds
 	declared    []string  // worker-ids of its last join, even if another member has claimed them since
-	had         []partKey // partitions that an eager member gave up with its join and may get back with its sync
+	gaveUp      []partKey // partitions that an eager member gave up with its join and may get back with its sync
 
 	profile  *image.Profile // set only for a member of the consumer protocol
 	resend   bool           // such a member may not know its assignment
@@ -48,9 +48,9 @@ type member struct {
 	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
 	forfeited map[string]image.TopicID
 
-	syncAt   time.Duration // when its last sync came
-	syncedAt time.Duration // when its last sync was answered
-	limit    kind.Deadline // the deadline for its JoinGroup or SyncGroup
+	syncAt       time.Duration // when its last sync came
+	syncedAt     time.Duration // when its last sync was answered
+	rebalanceEnd kind.Deadline // the deadline for its JoinGroup or SyncGroup
 }
 
 func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }
@@ -58,10 +58,10 @@ func (mb *member) parked() bool { return mb.Sync != 0 || mb.joining > 0 }
 // mirror updates the members from the image: a record that was reported as failed may have been committed.
 func (g *Group) mirror() {
 	im := g.Image
-	if g.seen == im.Sequence && g.workers != nil {
+	if g.imageSequence == im.Sequence && g.workers != nil {
 		return
 	}
-	g.seen = im.Sequence
+	g.imageSequence = im.Sequence
 	g.version++
 	g.State, g.Generation, g.ProtocolType = kind.StateStable, im.Generation, consumerproto.Type
 	changed := g.dropRemovedMembers() || g.workers == nil
@@ -111,7 +111,7 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 	mb := new(member)
 	mb.Load(mi)
 	mb.Expiry = g.NewDeadline(func() { g.expireMember(mb) })
-	mb.limit = g.NewDeadline(func() { g.memberLimit(mb) })
+	mb.rebalanceEnd = g.NewDeadline(func() { g.memberLimit(mb) })
 	for _, w := range sm.Workers { // a new Raft leader knows no other declared workers
 		mb.declared = append(mb.declared, w.ID)
 	}
@@ -140,7 +140,7 @@ func (g *Group) dropRemovedMembers() bool {
 func (g *Group) dropMember(mb *member, code image.Code) {
 	g.answerSync(mb, event.SyncResult{Code: code})
 	g.Timers.Disarm(&mb.Expiry)
-	g.Timers.Disarm(&mb.limit)
+	g.Timers.Disarm(&mb.rebalanceEnd)
 	g.Unindex(mb, &mb.Member)
 }
 

@@ -50,7 +50,7 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 		}
 	case re.before.Plain && in.Range == nil && !in.Subscription.Cooperative:
 		free(r) // an eager member gives up all that it had
-		c.had[in.id] = append(c.had[in.id], key)
+		c.gaveUp[in.id] = append(c.gaveUp[in.id], key)
 	case re.before.Plain && in.Range == nil:
 		if owner.Lease <= re.before.Applied && !owns(in.Subscription.Owned, key) {
 			free(r)

@@ -9,8 +9,8 @@ import (
 // propose proposes the composed record to Raft.
 func (g *Group) propose(c *composer) {
 	fl := c.fl
-	fl.roster = len(c.r.Members)+len(c.r.Removed) > 0
-	fl.had, fl.lost = c.had, c.lost
+	fl.changesMembers = len(c.r.Members)+len(c.r.Removed) > 0
+	fl.gaveUp, fl.lost = c.gaveUp, c.lost
 	g.converting = fl.begin
 	g.ProposeAlone(c.r, &kind.Waiter{
 		Landed: func(o image.Outcome) {
@@ -46,10 +46,10 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	for _, in := range fl.joins {
 		g.noticeReplaced(in)
 	}
-	if fl.roster || g.seen+1 != g.Image.Sequence {
+	if fl.changesMembers || g.imageSequence+1 != g.Image.Sequence {
 		g.mirror()
 	} else {
-		g.seen = g.Image.Sequence
+		g.imageSequence = g.Image.Sequence
 		g.version++
 	}
 	if clock := g.Image.Ranges.Epoch(); clock > g.clock {
@@ -57,7 +57,7 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 		g.since[clock] = g.Wall
 	}
 	for _, in := range fl.joins {
-		g.answerJoined(in, fl.had[in.id])
+		g.answerJoined(in, fl.gaveUp[in.id])
 	}
 	g.answerLeaves(fl.leaves)
 	for _, s := range fl.syncs {
@@ -103,7 +103,7 @@ func (g *Group) stale(fl *update) {
 	}
 	g.joins = append(fl.joins, g.joins...)
 	g.leaves = append(fl.leaves, g.leaves...)
-	g.gone = append(fl.gone, g.gone...)
+	g.timedOut = append(fl.timedOut, g.timedOut...)
 	g.version++
 }
 
@@ -122,7 +122,7 @@ func (g *Group) failed(fl *update, code image.Code) {
 		}
 	}
 	// Expired members are still members: expire them again after kind.RetryDelay.
-	for _, mb := range fl.gone {
+	for _, mb := range fl.timedOut {
 		if g.ByID[mb.ID] == mb {
 			mb.expelled = false
 			g.Timers.Arm(&mb.Expiry, g.Now+kind.RetryDelay)
@@ -145,7 +145,7 @@ func (g *Group) refuseUpdate(fl *update, code image.Code) {
 // reissue makes the issued id of a join valid again, if the join has used it and did not become a member.
 func (g *Group) reissue(in *joining) {
 	awake := g.Kind != nil
-	if in.ticket && awake && g.Tickets[in.id] == nil && (g.Image == nil || g.Image.MemberIndex(in.id) < 0) {
+	if in.wasPending && awake && g.Tickets[in.id] == nil && (g.Image == nil || g.Image.MemberIndex(in.id) < 0) {
 		g.AddTicket(in.id, in.SessionTimeout)
 	}
 }

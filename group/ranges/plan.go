@@ -31,8 +31,8 @@ func (p *plan) of(key partKey) []assignment.Piece {
 // RebalancePause, so a burst of joins moves a slot a bounded number of times.
 func (g *Group) plan() {
 	if g.topics != g.Durable.TopicChanges() {
-		if topics := g.knownTopics(); !slices.Equal(topics, g.known) {
-			g.known = topics
+		if topics := g.knownTopics(); !slices.Equal(topics, g.targetTopics) {
+			g.targetTopics = topics
 			g.structure++
 		}
 		g.topics = g.Durable.TopicChanges()
@@ -250,10 +250,10 @@ func currentPieces(pi *image.PartitionImage) []assignment.Piece {
 // back unless they are to move.
 func (g *Group) keepForEager(in *assignment.Input, p *plan) {
 	for _, mb := range g.Members {
-		if len(mb.had) == 0 || len(mb.workers) != 1 {
+		if len(mb.gaveUp) == 0 || len(mb.workers) != 1 {
 			continue
 		}
-		for _, key := range mb.had {
+		for _, key := range mb.gaveUp {
 			i, ok := p.index[key]
 			if ok && (len(in.Partitions[i].Now) == 0 || len(in.Partitions[i].Now) == 1 && in.Partitions[i].Now[0].Worker == 0) {
 				in.Partitions[i].Now = []assignment.Piece{{Range: keyrange.Whole(), Worker: mb.workers[0].Number}}

@@ -20,7 +20,7 @@ func (g *Group) reconcile() {
 	g.reconciled = g.version
 	g.dueChanges, g.revokedFrom, g.canOpen = g.dueChanges[:0], g.revokedFrom[:0], false
 	for _, mb := range g.Members {
-		mb.give, mb.get, mb.back, mb.holds, mb.owes = false, false, false, false, false
+		mb.mustRevoke, mb.canAcquire, mb.hasReturning, mb.holds, mb.owes = false, false, false, false, false
 	}
 	for i, key := range g.target.parts {
 		pieces := g.target.pieces[i]
@@ -34,7 +34,7 @@ func (g *Group) reconcile() {
 		for i := range pi.Drains {
 			d := &pi.Drains[i]
 			if mb := g.workers[d.Worker]; mb != nil {
-				mb.back = mb.back || d.Returning
+				mb.hasReturning = mb.hasReturning || d.Returning
 				mb.owes = mb.owes || mb.plain
 			}
 		}
@@ -81,10 +81,10 @@ func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces
 			if g.awaitsVerdict(key, r) {
 				free = false
 				if len(g.decidedParts(key, r, target)) > 0 {
-					g.workers[target].get = true
+					g.workers[target].canAcquire = true
 				}
 			} else if mb := g.workers[target]; mb != nil && whole == nil {
-				mb.get = true
+				mb.canAcquire = true
 			}
 			return
 		}
@@ -99,7 +99,7 @@ func (g *Group) reconcilePartition(key partKey, pi *image.PartitionImage, pieces
 			return
 		}
 		if g.eachToRevoke(key, pi, r, owner.Worker, func(keyrange.Range) {}) {
-			mb.give, gives = true, true
+			mb.mustRevoke, gives = true, true
 		}
 	})
 	g.advanceHandover(key, pi, whole, free, gives)

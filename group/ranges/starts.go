@@ -14,15 +14,15 @@ import (
 // start is the start offset of a partition that has no frontier yet. It is looked up once and made durable by ChangeOpen, so that all
 // workers of the partition start at the same offset.
 type start struct {
-	policy     resetPolicy
-	ask        int64 // Ask.At
-	position   keyrange.Position
-	known      bool          // position is valid
-	none       bool          // the reset policy is none: wait until an offset is committed
-	asked      bool          // a ListOffsets request is in flight
-	due        time.Duration // when the lookup is repeated
-	delay      time.Duration // the current retry backoff
-	reconciled uint64        // the version of the last reconciliation that wanted it
+	policy          resetPolicy
+	timestamp       int64 // Ask.At
+	position        keyrange.Position
+	resolved        bool          // position is valid
+	none            bool          // the reset policy is none: wait until an offset is committed
+	requestInFlight bool          // a ListOffsets request is in flight
+	retryAt         time.Duration // when the lookup is repeated
+	delay           time.Duration // the current retry backoff
+	reconciled      uint64        // the version of the last reconciliation that wanted it
 }
 
 // resetPolicy is the offset reset policy of a group's members.
@@ -48,7 +48,7 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 	if p, ok := g.Image.Committed(key.topic, key.id, key.partition); ok {
 		return p, true
 	}
-	if s := g.starts[key]; s != nil && s.known {
+	if s := g.starts[key]; s != nil && s.resolved {
 		return s.position, true
 	}
 	return keyrange.Position{}, false
@@ -57,7 +57,7 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 // startPending reports whether the lookup of a partition's start offset is in progress.
 func (g *Group) startPending(key partKey) bool {
 	s := g.starts[key]
-	return s != nil && !s.known && !s.none
+	return s != nil && !s.resolved && !s.none
 }
 
 // resolveStart determines the start offset of a partition that has a target owner.
@@ -68,8 +68,8 @@ func (g *Group) resolveStart(key partKey) {
 	}
 	policy := g.policyOf(key.topic)
 	s := g.starts[key]
-	if s == nil || !s.known && s.policy != policy {
-		s = &start{policy: policy, ask: g.timestampFor(policy), none: policy.reset == keyrange.ResetNone}
+	if s == nil || !s.resolved && s.policy != policy {
+		s = &start{policy: policy, timestamp: g.timestampFor(policy), none: policy.reset == keyrange.ResetNone}
 		g.starts[key] = s
 		if s.none {
 			g.structure++
@@ -81,11 +81,11 @@ func (g *Group) resolveStart(key partKey) {
 
 // requestStart requests a start offset if a lookup is due.
 func (g *Group) requestStart(key partKey, s *start) {
-	if s.known || s.none || g.Now < s.due {
+	if s.resolved || s.none || g.Now < s.retryAt {
 		return
 	}
-	s.asked, s.due = true, g.Now+lookupTimeout
-	g.listOffset(key, s.ask)
+	s.requestInFlight, s.retryAt = true, g.Now+lookupTimeout
+	g.listOffset(key, s.timestamp)
 }
 
 func (g *Group) listOffset(key partKey, at int64) {
@@ -152,8 +152,8 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 	}
 	for n := first; n < t.Partitions; n++ {
 		key.partition = n
-		if s := g.starts[key]; s == nil || !s.known {
-			g.starts[key] = &start{known: true, position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}
+		if s := g.starts[key]; s == nil || !s.resolved {
+			g.starts[key] = &start{resolved: true, position: keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}}
 		}
 	}
 }
@@ -161,24 +161,24 @@ func (g *Group) notePartitionCount(t *image.Topic, im *image.Group) {
 // startListed handles a ListOffsets result for a partition without a frontier.
 func (g *Group) startListed(key partKey, a *event.ListedOffset) {
 	s := g.starts[key]
-	if s == nil || s.known || !s.asked || s.ask != a.At {
+	if s == nil || s.resolved || !s.requestInFlight || s.timestamp != a.At {
 		return
 	}
 	if a.Code != image.None || a.Offset < 0 {
-		s.asked = false
+		s.requestInFlight = false
 		s.delay = min(max(2*s.delay, minLookupBackoff), maxLookupBackoff)
-		s.due = g.Now + s.delay
+		s.retryAt = g.Now + s.delay
 		return
 	}
-	s.known, s.position = true, keyrange.Position{Offset: a.Offset, LeaderEpoch: max(a.LeaderEpoch, keyrange.NoLeaderEpoch)}
+	s.resolved, s.position = true, keyrange.Position{Offset: a.Offset, LeaderEpoch: max(a.LeaderEpoch, keyrange.NoLeaderEpoch)}
 }
 
 // nextStart returns the time of the next lookup of a start offset.
 func (g *Group) nextStart() time.Duration {
 	next := never
 	for _, s := range g.starts { // the order is not seen
-		if !s.known && !s.none && s.reconciled == g.reconciled { // the others no longer have a target owner
-			next = min(next, s.due)
+		if !s.resolved && !s.none && s.reconciled == g.reconciled { // the others no longer have a target owner
+			next = min(next, s.retryAt)
 		}
 	}
 	return next

@@ -25,7 +25,7 @@ func (g *Group) Sync(s *event.Sync) {
 // parkSync keeps a request until the next record has served its member.
 func (g *Group) parkSync(mb *member, req event.ReqID) {
 	g.Renew(&mb.Member)
-	g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator}) // one that the member sent before is superseded
+	g.answerSync(mb, event.SyncResult{Code: image.NotCoordinator}) // supersedes the member's earlier SyncGroup
 	mb.Sync = req
 	g.Parked++
 	mb.syncAt = g.Now
@@ -59,9 +59,9 @@ func (g *Group) checkSync(s *event.Sync) (*member, image.Code) {
 
 // answerAssignment answers the parked sync of a member with its ranges in the image.
 func (g *Group) answerAssignment(mb *member) {
-	mb.joined, mb.rejoinDemanded, mb.had, mb.syncedAt = false, false, nil, g.Now
+	mb.joined, mb.rejoinDemanded, mb.gaveUp, mb.syncedAt = false, false, nil, g.Now
 	mb.acknowledgeForfeits()
-	g.Timers.Disarm(&mb.limit)
+	g.Timers.Disarm(&mb.rebalanceEnd)
 	g.Renew(&mb.Member)
 	protocolType, protocol := consumerproto.Type, mb.protocol
 	g.answerSync(mb, event.SyncResult{

@@ -27,9 +27,9 @@ type handler struct {
 func (h handler) Lead(term uint64) {
 	r := h.r
 	r.mu.Lock()
-	r.began = time.Now()
+	r.leadingSince = time.Now()
 	clear(r.since)
-	clear(r.left)
+	clear(r.replacedAt)
 	r.mu.Unlock()
 	h.Handler.Lead(term)
 	r.Replan()

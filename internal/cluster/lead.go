@@ -70,7 +70,7 @@ const startTime = 10 * time.Second
 
 // findDead marks silent nodes whose port refuses connections as gone, without waiting for the timeout.
 func (r *Registry) findDead(im *nodes.Image, members []nodes.Member) {
-	if time.Since(r.created) < startTime {
+	if time.Since(r.createdAt) < startTime {
 		return
 	}
 	for i := range members {
@@ -101,7 +101,7 @@ func (r *Registry) expireTrails(im *nodes.Image, now time.Time) *nodes.Image {
 	for _, p := range im.Placement {
 		for _, n := range p.Trail {
 			t := formerAddress{p.Broker, n}
-			since, ok := r.left[t]
+			since, ok := r.replacedAt[t]
 			if !ok {
 				since = now
 			}
@@ -112,7 +112,7 @@ func (r *Registry) expireTrails(im *nodes.Image, now time.Time) *nodes.Image {
 			left[t] = since
 		}
 	}
-	r.left = left
+	r.replacedAt = left
 	return im
 }
 
@@ -124,7 +124,7 @@ func (r *Registry) presence(members []raftstore.Member, now time.Time) []nodes.M
 	for i, m := range members {
 		out[i].ID = m.ID
 		switch {
-		case m.Silent < 0 && now.Sub(r.began) < newLeaderGoneAfter*r.cfg.HeartbeatTimeout,
+		case m.Silent < 0 && now.Sub(r.leadingSince) < newLeaderGoneAfter*r.cfg.HeartbeatTimeout,
 			m.Silent >= r.cfg.HeartbeatTimeout/2 && m.Silent < goneAfter*r.cfg.HeartbeatTimeout:
 			continue
 		case m.Silent < 0, m.Silent >= goneAfter*r.cfg.HeartbeatTimeout:
@@ -155,9 +155,9 @@ func (r *Registry) Announce(ctx context.Context, n nodes.Node) error {
 		if !contains(members, n.ID) {
 			return nil, fmt.Errorf("cannot register node %d: %w", n.ID, errNoMember)
 		}
-		known, _ := im.Node(n.ID)
-		running := known.ID == n.ID && known.Run == n.Run
-		if running && known.Draining {
+		registeredNode, _ := im.Node(n.ID)
+		running := registeredNode.ID == n.ID && registeredNode.Run == n.Run
+		if running && registeredNode.Draining {
 			return im, nil // a late announcement from before the node began to stop
 		}
 		if !n.Draining {
@@ -191,8 +191,8 @@ func (r *Registry) fetchAnnouncement(ctx context.Context, m raftstore.Member) (n
 // checkSettings refuses a node whose group settings differ from a running node's.
 func (r *Registry) checkSettings(ctx context.Context, im *nodes.Image, members []raftstore.Member, n *nodes.Node) error {
 	for _, m := range members {
-		known, ok := im.Node(m.ID)
-		if !ok || m.ID == n.ID || !m.Alive || nodes.Differences(n, &known) == "" {
+		registeredNode, ok := im.Node(m.ID)
+		if !ok || m.ID == n.ID || !m.Alive || nodes.Differences(n, &registeredNode) == "" {
 			continue
 		}
 		// The other node may have restarted with new settings. Its own announcement is compared later.
@@ -200,11 +200,11 @@ func (r *Registry) checkSettings(ctx context.Context, im *nodes.Image, members [
 		if err != nil {
 			return fmt.Errorf("cannot fetch the current settings of node %d: %w", m.ID, err)
 		}
-		if now.Run != known.Run {
+		if now.Run != registeredNode.Run {
 			continue
 		}
 		return fmt.Errorf("%w: the group settings must be the same on all daemons: %s; to change a setting, stop all daemons and start them anew",
-			ErrRefused, nodes.Differences(n, &known))
+			ErrRefused, nodes.Differences(n, &registeredNode))
 	}
 	return nil
 }

@@ -52,15 +52,15 @@ var errNoMember = errors.New("the node is not a member of the cluster")
 
 // Registry is one node's replica of the registry.
 type Registry struct {
-	cfg     Config
-	store   atomic.Pointer[Store]
-	image   *replicated.Value[nodes.Image]
-	created time.Time
+	cfg       Config
+	store     atomic.Pointer[Store]
+	image     *replicated.Value[nodes.Image]
+	createdAt time.Time
 
-	mu    sync.Mutex
-	began time.Time                   // when this node began to lead
-	since map[uint64]time.Time        // since when each other node has responded without interruption
-	left  map[formerAddress]time.Time // since when another address is advertised
+	mu           sync.Mutex
+	leadingSince time.Time                   // when this node began to lead
+	since        map[uint64]time.Time        // since when each other node has responded without interruption
+	replacedAt   map[formerAddress]time.Time // since when another address is advertised
 
 	kick chan struct{} // capacity 1: the image may have to change
 	stop context.CancelFunc
@@ -73,7 +73,7 @@ func New(cfg Config) *Registry {
 	if cfg.Racks == nil {
 		cfg.Racks = func(*nodes.Image) nodes.Racks { return nil }
 	}
-	r := &Registry{cfg: cfg, created: time.Now(), since: map[uint64]time.Time{}, kick: make(chan struct{}, 1)}
+	r := &Registry{cfg: cfg, createdAt: time.Now(), since: map[uint64]time.Time{}, kick: make(chan struct{}, 1)}
 	r.image = replicated.New(kind, r.publish, cfg.Fatal)
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	return r

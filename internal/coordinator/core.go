@@ -35,7 +35,7 @@ type Core struct {
 	held            []heldRead     // reads that wait for the next verification of leadership
 	verifying       []heldRead     // reads that the verification in flight covers
 	verifyingLeader bool           // a verification of leadership is in flight
-	seen            map[string]seenTopic
+	seenTopics      map[string]seenTopic
 	advanced        advances
 
 	out     Output
@@ -54,9 +54,9 @@ type Request struct {
 }
 
 type pending struct {
-	token event.Token
-	at    time.Time
-	rec   image.Record // kept only for commits, to avoid decoding them; see applyOne
+	token      event.Token
+	proposedAt time.Time
+	rec        image.Record // kept only for commits, to avoid decoding them; see applyOne
 }
 
 // seenTopic is a topic that was reported to the machine. Repeats are dropped for seenPause, so that a burst of commits proposes
@@ -76,7 +76,7 @@ type heldRead struct {
 
 // NewCore returns a core with an empty machine that does not lead.
 func NewCore(cfg group.Config) *Core {
-	return &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seen: make(map[string]seenTopic)}
+	return &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seenTopics: make(map[string]seenTopic)}
 }
 
 // Serve takes a client's request.
@@ -104,16 +104,16 @@ func (c *Core) Serve(now time.Time, r *Request) {
 
 // Seen reports a topic to the state machine.
 func (c *Core) Seen(now time.Time, t Topic) {
-	if s := c.seen[t.Name]; !c.leading || s.topic == t && now.Before(s.until) {
+	if s := c.seenTopics[t.Name]; !c.leading || s.topic == t && now.Before(s.until) {
 		return
 	}
-	c.seen[t.Name] = seenTopic{t, now.Add(seenPause)}
+	c.seenTopics[t.Name] = seenTopic{t, now.Add(seenPause)}
 	c.effects(now, c.m.Step(now, event.TopicSeen{Name: t.Name, ID: t.ID, Partitions: t.Partitions}))
 }
 
 // Gone reports a deleted topic to the state machine.
 func (c *Core) Gone(now time.Time, t Topic) {
-	delete(c.seen, t.Name)
+	delete(c.seenTopics, t.Name)
 	c.effects(now, c.m.Step(now, event.TopicGone{Name: t.Name, ID: t.ID}))
 }
 
@@ -162,14 +162,14 @@ func (c *Core) Lead(now time.Time, term uint64) {
 		c.Resign(now) // a new term: the proposals of the old one are abandoned
 	}
 	c.leading, c.term = true, term
-	clear(c.seen)
+	clear(c.seenTopics)
 	c.effects(now, c.m.Lead(now))
 }
 
 // Resign ends leadership, and fails all waiting requests.
 func (c *Core) Resign(now time.Time) {
 	c.leading, c.advanced = false, nil
-	clear(c.seen)
+	clear(c.seenTopics)
 	c.declining = outcomeUnknown
 	c.effects(now, c.m.Resign())
 	c.declining = outcomeServed

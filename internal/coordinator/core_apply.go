@@ -55,7 +55,7 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 	c.assigned.applied(c.m, rec)
 	if own {
 		if took != nil {
-			took(now.Sub(p.at))
+			took(now.Sub(p.proposedAt))
 		}
 		c.effects(now, c.m.Step(now, event.Committed{Token: p.token, Outcome: out}))
 	}

@@ -72,7 +72,7 @@ func (c *Core) effects(now time.Time, e event.Effects) {
 	c.out.OffsetRequests = append(c.out.OffsetRequests, e.Asks...)
 	for i := range e.Proposals {
 		p := &e.Proposals[i]
-		ref := c.pending.add(pending{token: p.Token, at: now, rec: hot(p.Record)})
+		ref := c.pending.add(pending{token: p.Token, proposedAt: now, rec: hot(p.Record)})
 		c.deadline.add(ref, now)
 		from := len(c.arena)
 		c.arena = image.AppendRecord(c.arena, p.Record)

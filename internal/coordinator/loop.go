@@ -41,11 +41,11 @@ type Loop struct {
 	closed bool
 	wake   chan struct{}
 
-	timer    <-chan time.Time
-	stop     func() bool
-	timerAt  time.Time
-	lastStat time.Time
-	stale    bool // the gauges may be out of date
+	timer   <-chan time.Time
+	stop    func() bool
+	timerAt time.Time
+	statsAt time.Time
+	stale   bool // the gauges may be out of date
 }
 
 // input is one entry of the inbox; exactly one field is set.
@@ -230,7 +230,7 @@ func (l *Loop) sleep() {
 // cheaper than a new timer for each.
 func (l *Loop) arm() {
 	at, ok := l.core.NextDeadline()
-	if due := l.lastStat.Add(statPause); l.stale && (!ok || due.Before(at)) {
+	if due := l.statsAt.Add(statPause); l.stale && (!ok || due.Before(at)) {
 		at, ok = due, true
 	}
 	if !ok || l.timer != nil && !at.Before(l.timerAt) {
@@ -338,11 +338,11 @@ const statPause = time.Second
 
 // gauge updates the gauges, at most once every statPause.
 func (l *Loop) gauge(now time.Time) {
-	if now.Sub(l.lastStat) < statPause {
+	if now.Sub(l.statsAt) < statPause {
 		l.stale = true
 		return
 	}
-	l.lastStat, l.stale = now, false
+	l.statsAt, l.stale = now, false
 	l.cfg.Metrics.gauges(l.core.m.Stats(), l.core.waiting.len(), l.core.pending.len(), l.core.leading)
 }
 

@@ -10,7 +10,7 @@ import (
 func (l *Loop) RefreshMetrics(ctx context.Context) {
 	done := make(chan struct{})
 	queued := l.do(func(now time.Time) {
-		l.lastStat = time.Time{}
+		l.statsAt = time.Time{}
 		l.gauge(now)
 		stats := l.core.m.Image().RangeStats() // only here, because it visits every step of every frontier
 		l.cfg.Metrics.ranges.set(&stats, now)

@@ -12,7 +12,7 @@ import (
 // txnMetrics are the metrics of staged offsets.
 type txnMetrics struct {
 	offsets, age prometheus.Gauge
-	oldest       *prometheus.GaugeVec
+	oldestAge    *prometheus.GaugeVec
 	ended        *prometheus.CounterVec
 	failed       prometheus.Counter
 }
@@ -28,7 +28,7 @@ func newTxnMetrics(reg prometheus.Registerer) txnMetrics {
 		age: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "coordinatord_staged_age_seconds", Help: "Age of the oldest staged offset.",
 		}),
-		oldest: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		oldestAge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "coordinatord_staged_oldest_info", Help: "Group and transactional id of the oldest staged offset; the labels are empty unless it is 30 s old.",
 		}, []string{"group", "transactional_id"}),
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -41,7 +41,7 @@ func newTxnMetrics(reg prometheus.Registerer) txnMetrics {
 	for _, verdict := range []image.Verdict{image.TxnCommitted, image.TxnAborted, image.TxnUnknown} {
 		m.ended.WithLabelValues(verdict.String())
 	}
-	reg.MustRegister(m.offsets, m.age, m.oldest, m.ended, m.failed)
+	reg.MustRegister(m.offsets, m.age, m.oldestAge, m.ended, m.failed)
 	return m
 }
 
@@ -65,6 +65,6 @@ func (m *txnMetrics) set(staging []*image.Group, now time.Time) {
 	}
 	m.offsets.Set(float64(offsets))
 	m.age.Set(oldest.Seconds())
-	m.oldest.Reset()
-	m.oldest.WithLabelValues(strings.ToValidUTF8(group, "\uFFFD"), strings.ToValidUTF8(id, "\uFFFD")).Set(1)
+	m.oldestAge.Reset()
+	m.oldestAge.WithLabelValues(strings.ToValidUTF8(group, "\uFFFD"), strings.ToValidUTF8(id, "\uFFFD")).Set(1)
 }

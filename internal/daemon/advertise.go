@@ -21,13 +21,13 @@ type advertiser struct {
 	probes    probes
 	self      uint64
 
-	mu         sync.Mutex
-	image      *nodes.Image
-	ended      []uint64         // nodes whose port refuses connections, until the image marks them as gone
-	leaderless time.Time        // since when no leader is known; zero: there is one
-	silent     map[uint64]bool  // nodes that have not responded since then; this daemon is advertised in their place
-	isolation  *kafka.Isolation // nil: there is a leader, or there was one lately
-	lost       []int32          // brokers that this daemon is cut off from
+	mu              sync.Mutex
+	image           *nodes.Image
+	ended           []uint64         // nodes whose port refuses connections, until the image marks them as gone
+	leaderlessSince time.Time        // since when no leader is known; zero: there is one
+	silent          map[uint64]bool  // nodes that have not responded since then; this daemon is advertised in their place
+	isolation       *kafka.Isolation // nil: there is a leader, or there was one lately
+	lost            []int32          // brokers that this daemon is cut off from
 }
 
 // follow applies the newest committed image.
@@ -49,13 +49,13 @@ func (a *advertiser) setLeaderKnown(known bool) {
 	defer a.mu.Unlock()
 	switch {
 	case known:
-		a.leaderless = time.Time{}
+		a.leaderlessSince = time.Time{}
 		if a.silent != nil || a.isolation != nil {
 			a.silent, a.isolation = nil, nil
 			a.publish()
 		}
-	case a.leaderless.IsZero():
-		a.leaderless = time.Now()
+	case a.leaderlessSince.IsZero():
+		a.leaderlessSince = time.Now()
 	}
 }
 
@@ -63,14 +63,14 @@ func (a *advertiser) setLeaderKnown(known bool) {
 func (a *advertiser) longLeaderless() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !a.leaderless.IsZero() && time.Since(a.leaderless) >= leaderTimeout
+	return !a.leaderlessSince.IsZero() && time.Since(a.leaderlessSince) >= leaderTimeout
 }
 
 // isolate marks the daemon as isolated once there has been no leader for timeout, and reports whether it is isolated.
 func (a *advertiser) isolate(timeout time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.isolation == nil && !a.leaderless.IsZero() && time.Since(a.leaderless) >= timeout {
+	if a.isolation == nil && !a.leaderlessSince.IsZero() && time.Since(a.leaderlessSince) >= timeout {
 		a.isolation = kafka.NewIsolation(time.Now())
 		a.publish()
 	}
@@ -89,7 +89,7 @@ func (a *advertiser) setLostBrokers(brokers []int32) {
 func (a *advertiser) replaceSilent(silent map[uint64]bool) (changed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.leaderless.IsZero() {
+	if a.leaderlessSince.IsZero() {
 		return false
 	}
 	changed = len(silent) != len(a.silent)

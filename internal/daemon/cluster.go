@@ -133,14 +133,14 @@ const (
 // join requests to be added to the cluster, until this node is a member.
 func (p *process) join() {
 	client := admin.Client{Dial: p.peers.Load(), Addr: p.cfg.Join}
-	var logged time.Time
+	var loggedAt time.Time
 	for {
 		done, err := p.tryJoin(&client)
 		if done {
 			return
 		}
-		if now := time.Now(); now.Sub(logged) > joinLogEvery {
-			logged = now
+		if now := time.Now(); now.Sub(loggedAt) > joinLogEvery {
+			loggedAt = now
 			p.log.Warn("this node has not joined the cluster yet", zap.String("join", p.cfg.Join), zap.Error(err))
 		}
 		select {

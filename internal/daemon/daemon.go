@@ -256,11 +256,11 @@ const kafkaTimeout = 3 * time.Second
 // findKafka returns Kafka's cluster.id, from Kafka or, if that is unreachable, from the metadata cache. A daemon without a cache waits
 // for Kafka, because it could serve no client.
 func (p *process) findKafka(ctx context.Context) (clusterID string, reachable bool, err error) {
-	known := p.directory.Table().ClusterID()
+	cachedID := p.directory.Table().ClusterID()
 	wait, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	clusterID, err = p.directory.Cluster(wait)
-	if known == "" && wait.Err() != nil && ctx.Err() == nil {
+	if cachedID == "" && wait.Err() != nil && ctx.Err() == nil {
 		p.log.Warn("cannot reach Kafka, and there is no metadata cache: nothing is served until Kafka responds", zap.Error(err))
 		clusterID, err = p.directory.Cluster(ctx)
 	}
@@ -275,7 +275,7 @@ func (p *process) findKafka(ctx context.Context) (clusterID string, reachable bo
 		return "", false, err
 	}
 	p.log.Warn("cannot reach Kafka: serving groups from the metadata cache", zap.Error(err))
-	return known, false, nil
+	return cachedID, false, nil
 }
 
 func (p *process) wrongCluster(m *kafka.ClusterMismatchError) error {

@@ -77,7 +77,7 @@ func (p *process) watchCuts() {
 
 func (p *process) watchBrokers() {
 	judge := cluster.Reach{Self: p.cfg.NodeID, ReturnDelay: p.cfg.AdvertiseReturnDelay}
-	var handedOver time.Time
+	var handedOverAt time.Time
 	for kafka.Sleep(p.ctx, reachPause) {
 		sight := p.sight()
 		if len(sight.Silent) > 0 && !sight.Isolated {
@@ -94,9 +94,9 @@ func (p *process) watchBrokers() {
 		} else {
 			p.closeLost(v.Elsewhere)
 		}
-		if len(v.Successors) > 0 && p.leads.Load() && time.Since(handedOver) > handOverPause {
+		if len(v.Successors) > 0 && p.leads.Load() && time.Since(handedOverAt) > handOverPause {
 			p.handOverTo(v.Successors)
-			handedOver = time.Now()
+			handedOverAt = time.Now()
 		}
 	}
 }
@@ -203,11 +203,11 @@ func (p *process) watchIsolation() {
 	const election = 4 // heartbeat timeouts
 	timeout := max(p.cfg.RelayTimeout, election*p.cfg.Raft.HeartbeatTimeout)
 	var was bool
-	var listed time.Time
+	var listedAt time.Time
 	for kafka.Sleep(p.ctx, isolationPause) {
 		isolated := p.advertiser.isolate(timeout)
 		if isolated != was {
-			was, listed = isolated, time.Time{}
+			was, listedAt = isolated, time.Time{}
 			p.relay.Load().router.Isolate(isolated)
 			if isolated {
 				p.log.Warn("no leader is known: group requests are refused at once, and other daemons are named as coordinators", zap.Duration("after", timeout))
@@ -217,8 +217,8 @@ func (p *process) watchIsolation() {
 			continue
 		}
 		p.server.Load().DismissMembers()
-		if time.Since(listed) > shareGroupsPause {
-			listed = time.Now()
+		if time.Since(listedAt) > shareGroupsPause {
+			listedAt = time.Now()
 			p.workers.Go(func() { p.directory.RedirectShareGroups(p.ctx) })
 		}
 	}

@@ -108,11 +108,11 @@ func (h *handlers) key(w http.ResponseWriter, r *http.Request) {
 }
 
 func keyQuery(r *http.Request) (KeyQuery, error) {
-	given, err := url.ParseQuery(r.URL.RawQuery)
+	params, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return KeyQuery{}, fmt.Errorf("cannot parse the query: %w", err)
 	}
-	for name, values := range given {
+	for name, values := range params {
 		switch name {
 		case "topic", "key", "partition", "key_encoding":
 		case "group":
@@ -126,27 +126,27 @@ func keyQuery(r *http.Request) (KeyQuery, error) {
 			return KeyQuery{}, fmt.Errorf("%s is given twice", name)
 		}
 	}
-	q := KeyQuery{Group: r.PathValue("group"), Topic: given.Get("topic"), Partition: -1}
+	q := KeyQuery{Group: r.PathValue("group"), Topic: params.Get("topic"), Partition: -1}
 	if q.Topic == "" {
 		return KeyQuery{}, errors.New("topic is missing")
 	}
-	if !given.Has("key") {
+	if !params.Has("key") {
 		return KeyQuery{}, errors.New("key is missing; an empty one is written key=")
 	}
-	switch encoding := given.Get("key_encoding"); encoding {
+	switch encoding := params.Get("key_encoding"); encoding {
 	case "", "text":
-		q.Key = []byte(given.Get("key"))
+		q.Key = []byte(params.Get("key"))
 	case "hex":
-		if q.Key, err = hex.DecodeString(given.Get("key")); err != nil {
+		if q.Key, err = hex.DecodeString(params.Get("key")); err != nil {
 			return KeyQuery{}, fmt.Errorf("key is not hexadecimal: %w", err)
 		}
 	default:
 		return KeyQuery{}, fmt.Errorf("key_encoding is text or hex, not %q", encoding)
 	}
-	if given.Has("partition") {
-		n, err := strconv.ParseInt(given.Get("partition"), 10, 32)
+	if params.Has("partition") {
+		n, err := strconv.ParseInt(params.Get("partition"), 10, 32)
 		if err != nil || n < 0 {
-			return KeyQuery{}, fmt.Errorf("partition is a number from 0 on, not %q", given.Get("partition"))
+			return KeyQuery{}, fmt.Errorf("partition is a number from 0 on, not %q", params.Get("partition"))
 		}
 		q.Partition = int32(n)
 	}

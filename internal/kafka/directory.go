@@ -102,12 +102,12 @@ type Directory struct {
 
 	mu          sync.Mutex
 	refreshed   chan struct{}        // closed and replaced whenever a refresh has ended
-	seen        bool                 // Kafka has responded since the start
+	responded   bool                 // Kafka has responded since the start
 	lastErr     error                // the error of the latest refresh
 	unreachable error                // why no broker is reachable although the bootstrap address is; nil: one has been
 	failed      map[string]time.Time // addresses that could not be dialled, and when
 	next        int                  // rotates Bootstrap
-	logged      map[any]time.Time    // by subject of logDue: when it was last logged
+	loggedAt    map[any]time.Time    // by subject of logDue: when it was last logged
 	cancel      context.CancelFunc
 	started     bool
 	stopped     chan struct{}   // closed when run has returned
@@ -126,7 +126,7 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	d := &Directory{
 		cfg: cfg, log: log, client: client, redirects: newRedirects(),
 		kick: make(chan struct{}, 1), refreshed: make(chan struct{}),
-		failed: map[string]time.Time{}, logged: map[any]time.Time{}, versionAddrs: map[int32]string{},
+		failed: map[string]time.Time{}, loggedAt: map[any]time.Time{}, versionAddrs: map[int32]string{},
 		stopped: make(chan struct{}),
 	}
 	d.shutdown, d.cancel = context.WithCancel(context.Background())
@@ -196,7 +196,7 @@ func (d *Directory) replace(t *Table) {
 func (d *Directory) Cluster(ctx context.Context) (clusterID string, err error) {
 	for {
 		d.mu.Lock()
-		seen, last, refreshed := d.seen, d.lastErr, d.refreshed
+		seen, last, refreshed := d.responded, d.lastErr, d.refreshed
 		d.mu.Unlock()
 		if seen {
 			return d.Table().ClusterID(), nil

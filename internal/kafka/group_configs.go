@@ -50,7 +50,7 @@ type groupConfig struct {
 	value        atomic.Pointer[event.GroupConfig]
 	used, wanted atomic.Bool // since the last round: the config was read; it is to be requested
 	read, denied LastTime
-	lastUse      time.Time // only rounds touch it
+	usedAt       time.Time // only rounds touch it
 }
 
 // GroupConfig returns the values that Kafka's group configs set for a group; nil: none, or not known yet. The result must not be
@@ -61,7 +61,7 @@ func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 		if len(group) > math.MaxInt16 || !utf8.ValidString(group) {
 			return nil // Kafka would fail the request that all groups share
 		}
-		entry, _ = d.configs.groups.LoadOrStore(strings.Clone(group), &groupConfig{lastUse: time.Now()})
+		entry, _ = d.configs.groups.LoadOrStore(strings.Clone(group), &groupConfig{usedAt: time.Now()})
 	}
 	c := entry.(*groupConfig)
 	if !c.used.Load() {
@@ -88,9 +88,9 @@ func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsR
 	for name, entry := range g.groups.Range {
 		c := entry.(*groupConfig)
 		if c.used.Swap(false) {
-			c.lastUse = now
+			c.usedAt = now
 		}
-		if now.Sub(c.lastUse) > pollIdle {
+		if now.Sub(c.usedAt) > pollIdle {
 			g.groups.Delete(name)
 		} else if (c.wanted.Swap(false) || all) && !c.denied.Within(deniedPause, now) {
 			due = append(due, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name.(string), ConfigNames: keys})

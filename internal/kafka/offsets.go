@@ -85,11 +85,11 @@ func namesOf(requests []OffsetRequest, which []int) []string {
 
 // staleMetadata reports whether an error may be due to a leader that has moved, or to a topic that is not cached yet.
 func staleMetadata(err error) bool {
-	known, ok := errors.AsType[*kerr.Error](err)
+	kafkaErr, ok := errors.AsType[*kerr.Error](err)
 	if !ok {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errClosed)
 	}
-	switch known.Code {
+	switch kafkaErr.Code {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.ReplicaNotAvailable.Code, kerr.KafkaStorageError.Code,
 		kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code, kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
 		return true

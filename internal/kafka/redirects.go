@@ -19,9 +19,9 @@ const (
 type Redirects struct {
 	added chan uint64
 
-	mu    sync.Mutex
-	until map[uint64]time.Time
-	swept time.Time
+	mu      sync.Mutex
+	until   map[uint64]time.Time
+	sweptAt time.Time
 }
 
 func newRedirects() *Redirects {
@@ -48,8 +48,8 @@ func (r *Redirects) Added() <-chan uint64 { return r.added }
 func (r *Redirects) Learn(hash uint64, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now.Sub(r.swept) > redirectTime {
-		r.swept = now
+	if now.Sub(r.sweptAt) > redirectTime {
+		r.sweptAt = now
 		maps.DeleteFunc(r.until, func(_ uint64, until time.Time) bool { return !now.Before(until) })
 	}
 	if len(r.until) >= maxRedirects {

@@ -91,7 +91,7 @@ func (d *Directory) refresh(ctx context.Context, full bool) error {
 	d.mu.Lock()
 	failedBefore := d.lastErr != nil
 	d.lastErr = err
-	d.seen = d.seen || err == nil
+	d.responded = d.responded || err == nil
 	d.mu.Unlock()
 	if err != nil {
 		d.wake()
@@ -227,13 +227,13 @@ func (d *Directory) logDue(subject any) bool {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if at, ok := d.logged[subject]; ok && now.Sub(at) < logPause {
+	if at, ok := d.loggedAt[subject]; ok && now.Sub(at) < logPause {
 		return false
 	}
-	if len(d.logged) >= 1024 {
-		clear(d.logged)
+	if len(d.loggedAt) >= 1024 {
+		clear(d.loggedAt)
 	}
-	d.logged[subject] = now
+	d.loggedAt[subject] = now
 	return true
 }
 

@@ -20,14 +20,14 @@ var (
 
 // topic is the cached metadata of a topic. The id is zero for brokers without topic ids.
 type topic struct {
-	name       string
-	id         [16]byte
-	partitions int32
-	leaders    []int32   // by partition; -1: none at present
-	epochs     []int32   // the leader epochs; -1: unknown
-	inSync     [][]int32 // the in-sync replicas
-	confirmed  time.Time // when Kafka last confirmed it; zero: in an earlier run
-	raw        []byte    // a Metadata response of version snapshotMetadata with this topic only
+	name        string
+	id          [16]byte
+	partitions  int32
+	leaders     []int32   // by partition; -1: none at present
+	epochs      []int32   // the leader epochs; -1: unknown
+	inSync      [][]int32 // the in-sync replicas
+	confirmedAt time.Time // when Kafka last confirmed it; zero: in an earlier run
+	raw         []byte    // a Metadata response of version snapshotMetadata with this topic only
 }
 
 // topicCache holds the existing topics that were requested, and batches concurrent requests. Absence is not cached: a topic may be
@@ -86,7 +86,7 @@ func (d *Directory) FreshName(name string, within time.Duration) bool {
 	d.topics.mu.RLock()
 	t, ok := d.topics.byName[name]
 	d.topics.mu.RUnlock()
-	return !ok || t.id == ([16]byte{}) || time.Since(t.confirmed) <= within
+	return !ok || t.id == ([16]byte{}) || time.Since(t.confirmedAt) <= within
 }
 
 // LookupID returns the cached topic or view with an id; it never blocks.
@@ -123,7 +123,7 @@ func (c *topicCache) keepNewer(t *kmsg.MetadataResponseTopic) *kmsg.MetadataResp
 	}
 	// Without ids, a recreated topic cannot be distinguished from a stale response. Data from an earlier run may predate a restore of
 	// Kafka.
-	if !ok || old.id != t.TopicID || old.id == ([16]byte{}) || old.confirmed.IsZero() ||
+	if !ok || old.id != t.TopicID || old.id == ([16]byte{}) || old.confirmedAt.IsZero() ||
 		len(t.Partitions) >= int(old.partitions) && !slices.ContainsFunc(t.Partitions, older) {
 		return t
 	}

@@ -203,7 +203,7 @@ func (c *topicCache) store(resp *kmsg.MetadataResponse, batch *topicBatch) {
 		case 0, kerr.LeaderNotAvailable.Code:
 			if t.Topic != nil && len(t.Partitions) > 0 { // Without partitions it is being created.
 				known := topicOf(c.keepNewer(t))
-				known.confirmed = now
+				known.confirmedAt = now
 				c.set(known)
 			}
 		case kerr.UnknownTopicOrPartition.Code, kerr.InvalidTopicException.Code:

@@ -43,7 +43,7 @@ const (
 	ConfigFailOnDataLoss = "view.fail.on.data.loss"
 	// ConfigUpdate says that a view of the name exists, and is to be changed.
 	ConfigUpdate = "view.update"
-	// ConfigRenumber goes with ConfigUpdate. If it is "true", a view whose topic has grown gets the numbers of a new one.
+	// ConfigRenumber is used together with ConfigUpdate. If it is "true", a view whose topic has grown is renumbered as if it were new.
 	ConfigRenumber = "view.renumber"
 )
 
@@ -138,9 +138,9 @@ func (im *Image) Admits(v *View) error {
 	if err := v.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	switch known := im.Named(v.Name); {
-	case known != nil:
-		return fmt.Errorf("%w: %s shows %s", ErrExists, known.Name, known.Topic)
+	switch existing := im.Named(v.Name); {
+	case existing != nil:
+		return fmt.Errorf("%w: %s shows %s", ErrExists, existing.Name, existing.Topic)
 	case im.Named(v.Topic) != nil:
 		return fmt.Errorf("%w: %s is a view itself", ErrInvalid, v.Topic)
 	case len(im.Views) >= MaxViews:

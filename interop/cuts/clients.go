@@ -128,11 +128,11 @@ func installTransforms(ctx context.Context, dir string) ([][]string, error) {
 type client struct {
 	clientSpec
 
-	mu        sync.Mutex
-	handlings []oracle.Handling // by real partition
-	acked     map[int32]int64   // the last acknowledged commit, by partition of the input
-	passed    []time.Time       // by round: when it was first seen committed
-	restarts  int               // how often a transactional driver has started over
+	mu           sync.Mutex
+	handlerCalls []oracle.HandlerCall // by real partition
+	acked        map[int32]int64      // the last acknowledged commit, by partition of the input
+	passed       []time.Time          // by round: when it was first seen committed
+	restarts     int                  // how often a transactional driver has started over
 }
 
 // stagedFor keeps each transaction open after TxnOffsetCommit, so that cuts fall there too.
@@ -170,7 +170,7 @@ func (c *client) collect(name string, stdout io.Reader, stdin io.Writer) {
 		if json.Unmarshal(lines.Bytes(), &l) != nil {
 			l.Event, _, _ = strings.Cut(lines.Text(), " ") // as transactional drivers print it
 		}
-		h := oracle.Handling{Member: name, Worker: l.Worker, Lease: l.Lease, Partition: l.Partition % partitions, Offset: l.Offset, Key: l.Key, Done: true}
+		h := oracle.HandlerCall{Member: name, Worker: l.Worker, Lease: l.Lease, Partition: l.Partition % partitions, Offset: l.Offset, Key: l.Key, Done: true}
 		id := oracle.Record{Partition: h.Partition, Offset: h.Offset}
 		c.mu.Lock()
 		switch l.Event {
@@ -181,14 +181,14 @@ func (c *client) collect(name string, stdout io.Reader, stdin io.Writer) {
 		case "committed":
 			maps.Copy(c.acked, l.Offsets)
 		case "record": // The group has one member, so the order of its lines is all the time that is needed.
-			h.Begun, h.Ended = int64(len(c.handlings)), int64(len(c.handlings))
-			c.handlings = append(c.handlings, h)
+			h.Begun, h.Ended = int64(len(c.handlerCalls)), int64(len(c.handlerCalls))
+			c.handlerCalls = append(c.handlerCalls, h)
 		case "start":
 			begun[id] = l.Mono
 		case "end":
 			h.Begun, h.Ended = begun[id], l.Mono
 			delete(begun, id)
-			c.handlings = append(c.handlings, h)
+			c.handlerCalls = append(c.handlerCalls, h)
 		}
 		c.mu.Unlock()
 	}

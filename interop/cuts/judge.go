@@ -62,17 +62,17 @@ func (l *load) verdict(c *client, last int) *oracle.Verdict {
 	for p, keys := range l.keys {
 		e.Keys[p] = keys[:ends[p]]
 	}
-	e.Handlings = slices.DeleteFunc(slices.Clone(c.handlings), func(h oracle.Handling) bool { return h.Offset >= ends[h.Partition] })
+	e.HandlerCalls = slices.DeleteFunc(slices.Clone(c.handlerCalls), func(h oracle.HandlerCall) bool { return h.Offset >= ends[h.Partition] })
 	switch c.Kind {
 	case ranged:
 		e.Unit = time.Nanosecond
 	case transactional:
-		e.Explain = func(_, _ *oracle.Handling) oracle.Cause { return oracle.Unexplained }
+		e.Explain = func(_, _ *oracle.HandlerCall) oracle.Cause { return oracle.Unexplained }
 	}
 	return e.Judge()
 }
 
-// readOutput takes the committed output of a transactional group for its handlings, until each key has passed the round last.
+// readOutput takes the committed output of a transactional group for its handler calls, until each key has passed the round last.
 func (r *rig) readOutput(ctx context.Context, c *client, last int) error {
 	reader, err := newClient(r.kafka.Bootstrap(), kgo.ConsumeTopics(c.group()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
@@ -96,8 +96,8 @@ func (r *rig) readOutput(ctx context.Context, c *client, last int) error {
 				continue
 			}
 			c.mu.Lock()
-			at := int64(len(c.handlings))
-			c.handlings = append(c.handlings, oracle.Handling{
+			at := int64(len(c.handlerCalls))
+			c.handlerCalls = append(c.handlerCalls, oracle.HandlerCall{
 				Member: c.group(), Partition: input.Partition, Offset: input.Offset, Key: input.Key, Begun: at, Ended: at, Done: true,
 			})
 			c.mu.Unlock()

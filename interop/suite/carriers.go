@@ -187,7 +187,7 @@ func (r *carriersRun) consume(
 	if err := s.stop(ctx, slices.Sorted(maps.Keys(s.members))...); err != nil {
 		return 0, err
 	}
-	e := oracle.Evidence{Unit: time.Nanosecond, Keys: r.keys, Handlings: s.journal.handlings(s.killed, s.skew), Killed: s.killed}
+	e := oracle.Evidence{Unit: time.Nanosecond, Keys: r.keys, HandlerCalls: s.journal.handlerCalls(s.killed, s.skew), Killed: s.killed}
 	j := e.Judge()
 	took := elapsed(&e)
 	r.say("%s: %d of %d records handled in %.1f s, %d out of order; handled again: %s", name, j.Processed, FlightsTotal, took.Seconds(), j.Count(oracle.Gap), j.Causes())
@@ -203,12 +203,12 @@ func (r *carriersRun) consume(
 
 // elapsed is the time from the first beginning to the last end.
 func elapsed(e *oracle.Evidence) time.Duration {
-	if len(e.Handlings) == 0 {
+	if len(e.HandlerCalls) == 0 {
 		return 0
 	}
-	first, last := e.Handlings[0].Begun, e.Handlings[0].Ended
-	for i := range e.Handlings {
-		first, last = min(first, e.Handlings[i].Begun), max(last, e.Handlings[i].Ended)
+	first, last := e.HandlerCalls[0].Begun, e.HandlerCalls[0].Ended
+	for i := range e.HandlerCalls {
+		first, last = min(first, e.HandlerCalls[i].Begun), max(last, e.HandlerCalls[i].Ended)
 	}
 	return time.Duration(last - first)
 }
@@ -216,8 +216,8 @@ func elapsed(e *oracle.Evidence) time.Duration {
 // lastKeys says which keys were done last, and when.
 func lastKeys(e *oracle.Evidence, n int) string {
 	first, ends := int64(math.MaxInt64), map[string]int64{}
-	for i := range e.Handlings {
-		h := &e.Handlings[i]
+	for i := range e.HandlerCalls {
+		h := &e.HandlerCalls[i]
 		first, ends[*h.Key] = min(first, h.Begun), max(ends[*h.Key], h.Ended)
 	}
 	keys := slices.SortedFunc(maps.Keys(ends), func(a, b string) int { return cmp.Compare(ends[b], ends[a]) })

@@ -22,20 +22,20 @@ type recordID struct {
 	offset    int64
 }
 
-// handlings are the handlings in a journal. Those of members that were killed in the middle ended when they were killed;
+// handlerCalls returns the handler calls in a journal. Calls of members that were killed in the middle ended when they were killed;
 // skew is how far the time of day is ahead of the monotonic clock, in nanoseconds.
-func (j *journal) handlings(killed map[string]int64, skew int64) []oracle.Handling {
+func (j *journal) handlerCalls(killed map[string]int64, skew int64) []oracle.HandlerCall {
 	type reader struct {
 		member string
 		recordID
 	}
 	entries, _ := j.since(0)
-	var out []oracle.Handling
+	var out []oracle.HandlerCall
 	open := map[reader]int{} // Where in out a handling is that has not ended.
 	for _, e := range entries {
 		l := &e.line
 		r := reader{e.member, recordID{l.Partition, l.Offset}}
-		h := oracle.Handling{Member: e.member, Worker: l.Worker, Lease: l.Lease, Partition: l.Partition, Offset: l.Offset, Key: l.Key}
+		h := oracle.HandlerCall{Member: e.member, Worker: l.Worker, Lease: l.Lease, Partition: l.Partition, Offset: l.Offset, Key: l.Key}
 		switch l.Event {
 		case "record":
 			at := e.at*1000 - skew

@@ -66,19 +66,19 @@ func TestHandlingsOfAJournal(t *testing.T) {
 	line("A", "exit", 0, 0)
 	j.add(entry{member: "P", at: 9_000, line: member.Line{Event: "record", Time: 9_000, Offset: 2, Key: new("k")}})
 	j.add(entry{member: "K", at: 900_000, line: member.Line{Event: "record", Offset: 3, Key: new("k")}})
-	h := func(name string, offset, begun, ended int64, done bool) oracle.Handling {
-		return oracle.Handling{Member: name, Worker: "w", Lease: 3, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: done}
+	h := func(name string, offset, begun, ended int64, done bool) oracle.HandlerCall {
+		return oracle.HandlerCall{Member: name, Worker: "w", Lease: 3, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: done}
 	}
-	plain := func(name string, offset, begun, ended int64) oracle.Handling {
-		return oracle.Handling{Member: name, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: true}
+	plain := func(name string, offset, begun, ended int64) oracle.HandlerCall {
+		return oracle.HandlerCall{Member: name, Offset: offset, Key: new("k"), Begun: begun, Ended: ended, Done: true}
 	}
-	assert.Equal(t, []oracle.Handling{
+	assert.Equal(t, []oracle.HandlerCall{
 		h("A", 0, 100, 120, true),
 		h("B", 1, 110, 500, false),
 		h("A", 0, 130, 130, false),
 		plain("P", 2, 9_000_000-1000+clockError, 9_000_000-1000-clockError),
 		plain("K", 3, 900_000_000-1000+clockError, 900_000_000-1000-clockError-readDelay),
-	}, j.handlings(map[string]int64{"B": 500}, 1000))
+	}, j.handlerCalls(map[string]int64{"B": 500}, 1000))
 }
 
 func TestBusy(t *testing.T) {

@@ -377,7 +377,7 @@ func (s *crowd) judgeAll() *oracle.Verdict {
 		s.away = append(s.away, s.stalls()...)
 	}
 	e := oracle.Evidence{
-		Unit: time.Nanosecond, Keys: s.feeder.content(), Handlings: s.journal.handlings(s.killed, s.skew), Killed: s.killed, Closed: s.drops, Away: s.away,
+		Unit: time.Nanosecond, Keys: s.feeder.content(), HandlerCalls: s.journal.handlerCalls(s.killed, s.skew), Killed: s.killed, Closed: s.drops, Away: s.away,
 	}
 	j := e.Judge()
 	s.result.Verdict = verdict{Records: j.Handled, Duplicates: j.Handled - j.Processed, Faults: j.Examples()}

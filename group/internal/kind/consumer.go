@@ -147,8 +147,8 @@ func (o Owned) Within(list image.Grants) bool {
 
 // Reported has the topic ids of a member's last report of owned partitions. It is volatile state of the leader.
 type Reported struct {
-	known bool
-	ids   []image.TopicID
+	hasReport bool
+	ids       []image.TopicID
 }
 
 // Note records the owned partitions of a heartbeat, which are nil if it has no report.
@@ -156,7 +156,7 @@ func (r *Reported) Note(owned []event.TopicPartitions) {
 	if owned == nil {
 		return
 	}
-	r.known, r.ids = true, r.ids[:0]
+	r.hasReport, r.ids = true, r.ids[:0]
 	for _, t := range owned {
 		if len(t.Partitions) > 0 {
 			r.ids = append(r.ids, t.ID)
@@ -165,7 +165,7 @@ func (r *Reported) Note(owned []event.TopicPartitions) {
 }
 
 // Lacks reports whether there is a report, and it has no partition of the topic.
-func (r *Reported) Lacks(id image.TopicID) bool { return r.known && !slices.Contains(r.ids, id) }
+func (r *Reported) Lacks(id image.TopicID) bool { return r.hasReport && !slices.Contains(r.ids, id) }
 
 // ByTopicID returns partitions in the form of a response; never nil.
 func ByTopicID(list image.Grants) []event.TopicPartitions {

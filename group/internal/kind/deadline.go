@@ -8,17 +8,17 @@ import (
 // Deadline is a timer as plain data: an instant on the leader's clock, and an action. Postponing it leaves its heap position unchanged
 // until it reaches the front, so a heartbeat costs one store.
 type Deadline struct {
-	at  time.Duration // its key in the heap; never later than due
-	due time.Duration // when it takes effect
-	seq uint64        // breaks ties in the order of arming
-	pos int           // index in the heap plus one; 0: not armed; overdue: expired, but not yet fired
+	heapAt time.Duration // its key in the heap; never later than dueAt
+	dueAt  time.Duration // when it takes effect
+	seq    uint64        // breaks ties in the order of arming
+	pos    int           // index in the heap plus one; 0: not armed; overdue: expired, but not yet fired
 
 	Group  *Group // the deadline waits while this group is busy; nil: none
 	Action func() // runs when the deadline expires
 }
 
 // Due returns the instant for which the deadline was last armed.
-func (d *Deadline) Due() time.Duration { return d.due }
+func (d *Deadline) Due() time.Duration { return d.dueAt }
 
 // Armed reports whether the deadline has yet to take effect.
 func (d *Deadline) Armed() bool { return d.pos != 0 }
@@ -50,13 +50,15 @@ func (h *Deadlines) Len() int { return len(h.heap) }
 // overdue is the pos of a deadline that has expired and can still be cancelled.
 const overdue = -1
 
-// Deadlines is a binary heap, ordered by at and then by seq.
+// Deadlines is a binary heap, ordered by heapAt and then by seq.
 type Deadlines struct {
 	heap []*Deadline
 	seq  uint64
 }
 
-func (d *Deadline) before(o *Deadline) bool { return d.at < o.at || d.at == o.at && d.seq < o.seq }
+func (d *Deadline) before(o *Deadline) bool {
+	return d.heapAt < o.heapAt || d.heapAt == o.heapAt && d.seq < o.seq
+}
 
 func (h *Deadlines) less(i, j int) bool { return h.heap[i].before(h.heap[j]) }
 
@@ -95,16 +97,16 @@ func (h *Deadlines) down(i int) {
 
 // Arm sets when d takes effect, whether it was armed or not.
 func (h *Deadlines) Arm(d *Deadline, due time.Duration) {
-	d.due = due
+	d.dueAt = due
 	switch {
 	case d.pos <= 0:
 		h.seq++
-		d.at, d.seq = due, h.seq
+		d.heapAt, d.seq = due, h.seq
 		h.heap = append(h.heap, d)
 		d.pos = len(h.heap)
 		h.up(d.pos - 1)
-	case due < d.at:
-		d.at = due
+	case due < d.heapAt:
+		d.heapAt = due
 		h.up(d.pos - 1)
 	}
 }
@@ -132,10 +134,10 @@ func (h *Deadlines) Disarm(d *Deadline) {
 func (h *Deadlines) Next() *Deadline {
 	for len(h.heap) > 0 {
 		d := h.heap[0]
-		if d.due == d.at {
+		if d.dueAt == d.heapAt {
 			return d
 		}
-		d.at = d.due
+		d.heapAt = d.dueAt
 		h.down(0)
 	}
 	return nil
@@ -144,7 +146,7 @@ func (h *Deadlines) Next() *Deadline {
 // expired removes and returns the earliest expired deadline, or nil.
 func (h *Deadlines) expired(now time.Duration) *Deadline {
 	d := h.Next()
-	if d == nil || d.due > now {
+	if d == nil || d.dueAt > now {
 		return nil
 	}
 	h.Disarm(d)
@@ -163,7 +165,7 @@ func (h *Deadlines) Reset() {
 // Check verifies the order of the heap.
 func (h *Deadlines) Check() error {
 	for i, d := range h.heap {
-		if d.pos != i+1 || d.due < d.at || i > 0 && h.less(i, (i-1)/2) {
+		if d.pos != i+1 || d.dueAt < d.heapAt || i > 0 && h.less(i, (i-1)/2) {
 			return fmt.Errorf("invariant I12 (deadline heap): the deadline at index %d violates the heap order", i)
 		}
 	}

@@ -32,14 +32,14 @@ func TestDeadlinesComeInOrder(t *testing.T) {
 						break
 					}
 					require.NotNil(t, got)
-					require.Equal(t, earliest, got.due)
+					require.Equal(t, earliest, got.dueAt)
 				}
 			default:
 				h.Arm(d, now+time.Duration(r.IntN(50)))
 			}
 			require.NoError(t, h.Check())
 			if next := h.Next(); next != nil {
-				require.Equal(t, earliestOf(all), next.due)
+				require.Equal(t, earliestOf(all), next.dueAt)
 			} else {
 				require.False(t, slices.ContainsFunc(all, func(d Deadline) bool { return d.pos > 0 }))
 			}
@@ -51,7 +51,7 @@ func earliestOf(all []Deadline) time.Duration {
 	earliest := time.Duration(1 << 62)
 	for i := range all {
 		if all[i].pos > 0 {
-			earliest = min(earliest, all[i].due)
+			earliest = min(earliest, all[i].dueAt)
 		}
 	}
 	return earliest

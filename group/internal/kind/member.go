@@ -56,19 +56,19 @@ func (r *Reign) AnswerSync(mb *Member, result event.SyncResult) {
 // LastHeard returns when a member last got a full session, and whether it has been silent for half a session since. A member
 // with a parked request waits for the coordinator, and is not silent.
 func (r *Reign) LastHeard(mb *Member, parked bool) (unixMilli int64, silent bool) {
-	if mb.Expiry.due == 0 { // its first session has yet to begin
+	if mb.Expiry.dueAt == 0 { // its first session has yet to begin
 		return r.Wall, false
 	}
-	ago := r.Now - (mb.Expiry.due - mb.Session)
+	ago := r.Now - (mb.Expiry.dueAt - mb.Session)
 	return r.Wall - ago.Milliseconds(), !parked && ago >= mb.Session/2
 }
 
 // Reason is the client's own reason (KIP-800), for logs.
-func Reason(given string) string {
-	if given == "" {
+func Reason(clientReason string) string {
+	if clientReason == "" {
 		return "not provided"
 	}
-	return strings.Clone(given)
+	return strings.Clone(clientReason)
 }
 
 // Milliseconds is a timeout as records hold it, clamped to 32 bits.

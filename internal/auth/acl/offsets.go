@@ -187,13 +187,13 @@ func (d decider) offsetFetch(req *kmsg.OffsetFetchRequest) (Decision, error) {
 	for i := range f.refused {
 		resp.Topics = append(resp.Topics, singleGroupTopic(&f.refused[i]))
 	}
-	if f.code != 0 || len(f.left) == 0 && req.Topics != nil {
+	if f.code != 0 || len(f.remaining) == 0 && req.Topics != nil {
 		return Decision{Resp: resp}, nil
 	}
 	remaining := *req
 	if req.Topics != nil {
 		remaining.Topics = nil
-		for _, i := range f.left {
+		for _, i := range f.remaining {
 			remaining.Topics = append(remaining.Topics, req.Topics[i])
 		}
 	}
@@ -233,10 +233,10 @@ func singleGroupTopic(t *kmsg.OffsetFetchResponseGroupTopic) kmsg.OffsetFetchRes
 
 // fetchDecision is the decision on one group of an OffsetFetch.
 type fetchDecision struct {
-	code    int16                                // the error code for the whole group
-	refused []kmsg.OffsetFetchResponseGroupTopic // requested topics that are denied
-	left    []int                                // indexes of the other requested topics
-	all     bool                                 // all topics are requested, so they are checked in the response
+	code      int16                                // the error code for the whole group
+	refused   []kmsg.OffsetFetchResponseGroupTopic // requested topics that are denied
+	remaining []int                                // indexes of the other requested topics
+	all       bool                                 // all topics are requested, so they are checked in the response
 }
 
 func (f *fetchDecision) unchanged() bool { return f.code == 0 && f.refused == nil && !f.all }
@@ -246,7 +246,7 @@ func (f *fetchDecision) refuse(topics []kmsg.OffsetFetchRequestGroupTopic, codes
 	for i := range topics {
 		code := codes[min(i, len(codes)-1)]
 		if code == 0 {
-			f.left = append(f.left, i)
+			f.remaining = append(f.remaining, i)
 			continue
 		}
 		t := kmsg.OffsetFetchResponseGroupTopic{Topic: topics[i].Topic, TopicID: topics[i].TopicID}
@@ -316,13 +316,13 @@ func (d decider) offsetFetchMany(req *kmsg.OffsetFetchRequest) (Decision, error)
 		}
 		decided[i] = f
 		whole = whole && f.unchanged()
-		if f.code != 0 || f.refused != nil && len(f.left) == 0 {
+		if f.code != 0 || f.refused != nil && len(f.remaining) == 0 {
 			continue
 		}
 		if f.refused != nil {
 			named := g.Topics
 			g.Topics = nil
-			for _, at := range f.left {
+			for _, at := range f.remaining {
 				g.Topics = append(g.Topics, named[at])
 			}
 		}
@@ -348,7 +348,7 @@ func (d decider) finishFetch(req *kmsg.OffsetFetchRequest, decided []fetchDecisi
 		f := &decided[i]
 		g := kmsg.NewOffsetFetchResponseGroup()
 		g.Group, g.ErrorCode = req.Groups[i].Group, f.code
-		if f.code == 0 && (f.refused == nil || len(f.left) > 0) && len(left) > 0 {
+		if f.code == 0 && (f.refused == nil || len(f.remaining) > 0) && len(left) > 0 {
 			g, left = left[0], left[1:]
 		}
 		if f.all && g.ErrorCode == 0 {

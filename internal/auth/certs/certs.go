@@ -36,19 +36,19 @@ type file[T any] struct {
 	// report is called with the error of each failed reload, with nil for the next successful one, and with each [ErrUnused].
 	report func(err error)
 
-	mu      sync.Mutex
-	value   T
-	states  []fileState
-	checked time.Time
-	failed  bool
+	mu        sync.Mutex
+	value     T
+	states    []fileState
+	checkedAt time.Time
+	failed    bool
 }
 
 // load returns the newest value that could be read.
 func (f *file[T]) load() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now := time.Now(); now.Sub(f.checked) >= checkInterval {
-		f.checked = now
+	if now := time.Now(); now.Sub(f.checkedAt) >= checkInterval {
+		f.checkedAt = now
 		f.reloadIfChanged()
 	}
 	return f.value

@@ -48,7 +48,7 @@ func TestACertificateIsReadAgain(t *testing.T) {
 	p, err := NewPair(filepath.Join(dir, "now", "cert"), filepath.Join(dir, "now", "key"), false, func(err error) { report = append(report, err) })
 	require.NoError(t, err)
 	serial := func() int64 {
-		p.checked = time.Time{}
+		p.checkedAt = time.Time{}
 		return p.Certificate().Leaf.SerialNumber.Int64()
 	}
 	require.True(t, p.Expires().After(time.Now()))
@@ -97,7 +97,7 @@ func TestAuthoritiesAreReadAgain(t *testing.T) {
 	before := a.Pool()
 	two, _ := issue()
 	require.NoError(t, os.WriteFile(path, append(one, two...), 0o600))
-	a.checked = time.Time{}
+	a.checkedAt = time.Time{}
 	require.False(t, before.Equal(a.Pool()))
 }
 
@@ -129,6 +129,6 @@ func TestKeysThatOthersCanWrite(t *testing.T) {
 	require.NoError(t, os.WriteFile(cert, append(c, '\n'), 0o600))
 	require.NoError(t, os.WriteFile(key, append(k, '\n'), 0o600))
 	require.NoError(t, os.Chmod(key, 0o666))
-	p.checked = time.Time{}
+	p.checkedAt = time.Time{}
 	require.Equal(t, before, p.Certificate())
 }

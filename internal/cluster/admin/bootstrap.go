@@ -25,7 +25,7 @@ const (
 // ([raftstore.Config.Found]).
 func (s *Server) Bootstrap(ctx context.Context, f raftstore.Founding) (map[uint64]string, error) {
 	s.Founding(f.Standing())
-	var reminded time.Time
+	var remindedAt time.Time
 	responses := map[uint64]raftstore.Standing{}
 	for {
 		missing, err := s.pollVoters(ctx, f, responses)
@@ -45,8 +45,8 @@ func (s *Server) Bootstrap(ctx context.Context, f raftstore.Founding) (map[uint6
 		if decided {
 			return founders, nil
 		}
-		if now := time.Now(); now.Sub(reminded) > bootstrapLogInterval {
-			reminded = now
+		if now := time.Now(); now.Sub(remindedAt) > bootstrapLogInterval {
+			remindedAt = now
 			s.Logger.Info("first start: waiting until every other node of --cluster says that it is empty", zap.String("missing", strings.Join(missing, "; ")))
 		}
 		select {

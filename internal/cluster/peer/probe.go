@@ -29,10 +29,10 @@ type Probe struct {
 	wake  chan struct{} // capacity 1
 	conn  *Conn         // owned by Run
 
-	mu      sync.Mutex
-	next    chan struct{} // closed when the next ping to begin has ended
-	silent  bool          // a ping has outlasted a caller, and the node has neither responded nor refused since
-	refused time.Time
+	mu        sync.Mutex
+	next      chan struct{} // closed when the next ping to begin has ended
+	silent    bool          // a ping has outlasted a caller, and the node has neither responded nor refused since
+	refusedAt time.Time
 }
 
 // Probe returns a probe of the node whose peer port is at one of addrs. The caller must call Run.
@@ -63,7 +63,7 @@ func (p *Probe) Refused(ctx context.Context) time.Time {
 			p.silent = true
 		}
 	}
-	return p.refused
+	return p.refusedAt
 }
 
 // Run sends the pings until ctx ends.
@@ -85,9 +85,9 @@ func (p *Probe) Run(ctx context.Context) {
 		p.mu.Lock()
 		p.silent = p.silent && !responded && !refused
 		if !refused {
-			p.refused = time.Time{}
-		} else if p.refused.IsZero() {
-			p.refused = time.Now()
+			p.refusedAt = time.Time{}
+		} else if p.refusedAt.IsZero() {
+			p.refusedAt = time.Now()
 		}
 		close(done)
 		p.mu.Unlock()

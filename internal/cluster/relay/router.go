@@ -38,14 +38,14 @@ type Router struct {
 	yielding atomic.Bool           // this node is stopping: requests are refused instead of waiting
 	isolated atomic.Bool           // requests are refused while there is no leader
 
-	mu      sync.Mutex
-	term    uint64               // the newest term with a known leader
-	leader  *route               // the route to the current leader; nil: none is known
-	newest  *route               // the last leader; it may have resigned
-	streams map[*stream]struct{} // the open ones
-	waiting map[*stream]struct{} // streams that wait for a leader
-	count   uint64               // the number of streams so far
-	found   chan struct{}        // closed when current is set
+	mu         sync.Mutex
+	term       uint64               // the newest term with a known leader
+	leader     *route               // the route to the current leader; nil: none is known
+	lastLeader *route               // the last leader; it may have resigned
+	streams    map[*stream]struct{} // the open ones
+	waiting    map[*stream]struct{} // streams that wait for a leader
+	count      uint64               // the number of streams so far
+	found      chan struct{}        // closed when current is set
 }
 
 // route is the way to the leader of one term.
@@ -134,8 +134,8 @@ func (r *Router) Resign() {
 
 // replace installs the route of the newest term, and ends the link of the previous leader. The lock is held.
 func (r *Router) replace(to *route) {
-	before := r.newest
-	r.term, r.leader, r.newest = to.term, to, to
+	before := r.lastLeader
+	r.term, r.leader, r.lastLeader = to.term, to, to
 	r.publish(to)
 	if before != nil && before.link != nil {
 		before.link.retire()

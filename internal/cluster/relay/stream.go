@@ -14,18 +14,18 @@ type stream struct {
 	router *Router
 	id     uint64
 
-	mu          sync.Mutex
-	first, last *request  // unanswered requests, oldest first
-	next        *request  // the first request to send; nil: all are in flight
-	sent        int       // requests in flight
-	over        *route    // the route of the requests in flight
-	newest      uint64    // the number of the last request that was sent
-	count       uint64    // requests so far
-	sending     bool      // a goroutine is in send
-	stalled     time.Time // since when a request has waited; zero: none does
-	inputEnded  bool      // the client has closed its side, so no request may wait
-	closed      bool
-	timer       *time.Timer // expires the waiting requests
+	mu           sync.Mutex
+	first, last  *request  // unanswered requests, oldest first
+	next         *request  // the first request to send; nil: all are in flight
+	sent         int       // requests in flight
+	over         *route    // the route of the requests in flight
+	lastSent     uint64    // the number of the last request that was sent
+	count        uint64    // requests so far
+	sending      bool      // a goroutine is in send
+	stalledSince time.Time // since when a request has waited; zero: none does
+	inputEnded   bool      // the client has closed its side, so no request may wait
+	closed       bool
+	timer        *time.Timer // expires the waiting requests
 }
 
 // Serve implements wire.Local.
@@ -71,16 +71,16 @@ func (s *stream) send() {
 			break // the router calls resume when there is one
 		}
 		q := s.next
-		if s.sent > 0 && (s.over != to || q.number < s.newest) {
+		if s.sent > 0 && (s.over != to || q.number < s.lastSent) {
 			break // the last request in flight calls resume
 		}
 		s.next = q.after
 		s.findNext()
 		q.waiting = false
 		s.sent++
-		s.over, s.newest = to, q.number
-		if !s.stalled.IsZero() {
-			s.router.cfg.Metrics.waited(min(time.Since(s.stalled), time.Since(q.since)))
+		s.over, s.lastSent = to, q.number
+		if !s.stalledSince.IsZero() {
+			s.router.cfg.Metrics.waited(min(time.Since(s.stalledSince), time.Since(q.since)))
 		}
 		s.mu.Unlock()
 		to.forward(q)
@@ -91,11 +91,11 @@ func (s *stream) send() {
 	}
 	s.sending = false
 	if s.next == nil || s.closed {
-		s.stalled = time.Time{}
+		s.stalledSince = time.Time{}
 		return
 	}
-	if s.stalled.IsZero() {
-		s.stalled = time.Now()
+	if s.stalledSince.IsZero() {
+		s.stalledSince = time.Now()
 	}
 	if s.timer == nil {
 		s.timer = time.AfterFunc(time.Until(s.next.since.Add(s.router.cfg.Timeout)), s.expire)

@@ -25,15 +25,15 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
 	if old == nil {
 		old = &image.Link{}
 	}
-	known := make(linkedPartitions)
+	linked := make(linkedPartitions)
 	for _, t := range old.Topics {
 		for _, p := range t.Partitions {
-			known[Partition{t.Name, p.Partition}] = p
+			linked[Partition{t.Name, p.Partition}] = p
 		}
 	}
 	inUse := onKafka.HasMembers
 	if old.Mirrored {
-		inUse = inUse || hasForeignCommit(known, want, onKafka.Offsets)
+		inUse = inUse || hasForeignCommit(linked, want, onKafka.Offsets)
 	} else {
 		inUse = inUse || own.LastCommit <= old.LastCommit || isAhead(onKafka.Offsets, want)
 	}
@@ -57,7 +57,7 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
 		if _, ok := want[p]; ok {
 			continue
 		}
-		if l, ok := known[p]; ok && l.Sent >= 0 && old.Deleted {
+		if l, ok := linked[p]; ok && l.Sent >= 0 && old.Deleted {
 			s.remove = append(s.remove, p)
 			before[p] = image.LinkedPartition{Seen: o.At, Sent: o.At}
 			continue
@@ -77,9 +77,9 @@ func plan(own *coordinator.LinkedGroup, want Offsets, onKafka *Group) step {
 }
 
 // hasForeignCommit reports an offset on Kafka that neither the mirror nor an export has written.
-func hasForeignCommit(known linkedPartitions, want, onKafka Offsets) bool {
+func hasForeignCommit(linked linkedPartitions, want, onKafka Offsets) bool {
 	for p, o := range onKafka {
-		if l, ok := known[p]; ok && (o.At == l.Seen || o.At == l.Sent) {
+		if l, ok := linked[p]; ok && (o.At == l.Seen || o.At == l.Sent) {
 			continue
 		}
 		if w, ok := want[p]; !ok || w.At != o.At {

@@ -19,15 +19,15 @@ func (c Client) Stable(ctx context.Context, group string, topics ...string) erro
 	if err != nil {
 		return err
 	}
-	asked := kmsg.NewOffsetFetchRequestGroup()
-	asked.Group = group
+	reqGroup := kmsg.NewOffsetFetchRequestGroup()
+	reqGroup.Group = group
 	for _, t := range details {
 		if t.Err == nil {
-			asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, TopicID: t.ID, Partitions: t.Partitions.Numbers()})
+			reqGroup.Topics = append(reqGroup.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, TopicID: t.ID, Partitions: t.Partitions.Numbers()})
 		}
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.RequireStable, req.Groups = true, []kmsg.OffsetFetchRequestGroup{asked}
+	req.RequireStable, req.Groups = true, []kmsg.OffsetFetchRequestGroup{reqGroup}
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return err

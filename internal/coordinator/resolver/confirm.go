@@ -205,7 +205,7 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 	switch q.Purpose {
 	case protocol.ToFetch:
 		held := r.cfg.Groups.HeldBy(q.WholeGroups)
-		names, ids := q.Stale(r.known, func(string) bool { return false })
+		names, ids := q.Stale(r.metadata, func(string) bool { return false })
 		for _, name := range names {
 			if t, ok := r.cfg.Image.ByName(name); ok {
 				held = append(held, t)
@@ -213,7 +213,7 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 		}
 		return r.confirmHeld(held, names, ids)
 	case protocol.ToStore:
-		names, ids := q.Stale(r.known, r.isFresh)
+		names, ids := q.Stale(r.metadata, r.isFresh)
 		if (names != nil || ids != nil) && !r.health.failed.Within(Backoff+r.cfg.MetadataTimeout, r.cfg.Clock.Now()) {
 			_ = r.refreshTopics(commitConfirmTimeout, names, ids)
 		}
@@ -244,11 +244,11 @@ func (r *Resolver) confirmHeld(held []Topic, names []string, ids []image.TopicID
 	ctx, cancel := context.WithTimeout(r.ctx, min(fetchConfirmTimeout, r.cfg.MetadataTimeout))
 	defer cancel()
 	for _, t := range held {
-		current, ok := r.known.ByName(t.Name)
+		current, ok := r.metadata.ByName(t.Name)
 		if stored, has := r.cfg.Image.ByName(t.Name); ok && has && stored.ID != current.ID {
 			r.cfg.Groups.TopicSeen(current) // so that the old id is not assigned any more
 		}
-		if ok || t.ID == (image.TopicID{}) || r.known.Deleted(t.ID) {
+		if ok || t.ID == (image.TopicID{}) || r.metadata.Deleted(t.ID) {
 			continue
 		}
 		gone, err := r.cfg.Topics.Gone(ctx, t.ID)

@@ -73,7 +73,7 @@ func (d *deletedTopics) keep(which func(id image.TopicID) bool) {
 // suspect records that Kafka has reported a topic's id as unknown, and returns the time since the first such report.
 func (r *Resolver) suspect(t Topic) time.Duration {
 	now := r.cfg.Clock.Now()
-	since, first := r.known.deleted.note(t.ID, now)
+	since, first := r.metadata.deleted.note(t.ID, now)
 	if first {
 		r.cfg.Logger.Info("topic is unknown to Kafka; its offsets are dropped if a second check confirms that", zap.String("topic", t.Name))
 	}

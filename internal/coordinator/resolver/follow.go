@@ -42,7 +42,7 @@ func (r *Resolver) followTopics() {
 // follower remembers the topics that Kafka did not know, so that a subscription to very many of them is not requested at every poll.
 type follower struct {
 	unknown map[string]struct{}
-	next    time.Time // when they are requested again
+	retryAt time.Time // when they are requested again
 }
 
 const (
@@ -55,7 +55,7 @@ const (
 // wanted returns the names to request: all subscribed ones or, after a change of subscriptions, only those that are not cached yet.
 // Topics that Kafka has reported as unknown are skipped until f.next.
 func (f *follower) wanted(now time.Time, subscribed []string, known func(string) bool, changed bool) []string {
-	retry := !changed && !now.Before(f.next)
+	retry := !changed && !now.Before(f.retryAt)
 	var names []string
 	for _, name := range subscribed {
 		_, unknown := f.unknown[name]
@@ -79,7 +79,7 @@ func (f *follower) noteUnknown(now time.Time, subscribed []string, known func(st
 			f.unknown[name] = struct{}{}
 		}
 	}
-	f.next = now.Add(min(every*time.Duration(len(f.unknown)/unknownTopics), unknownPause))
+	f.retryAt = now.Add(min(every*time.Duration(len(f.unknown)/unknownTopics), unknownPause))
 }
 
 // follow refreshes the subscribed topics that are due, and reports changes to the coordinator.

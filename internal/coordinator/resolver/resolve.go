@@ -24,7 +24,7 @@ func (r *Resolver) Resolve(q *protocol.Question) (a protocol.Answer, changed []T
 		return a, nil, false
 	}
 	if r.upToDate(q) {
-		return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
+		return protocol.Answer{Topics: r.metadata, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
 	}
 	if !r.fetchMissing(q) {
 		return protocol.Answer{Topics: r.knownOrImage(), Absent: image.CoordinatorNotAvailable, Ends: r.endsOf, CachedEnds: r.cachedEnds}, nil, true
@@ -32,14 +32,14 @@ func (r *Resolver) Resolve(q *protocol.Question) (a protocol.Answer, changed []T
 	if q.Purpose == protocol.ToStore {
 		changed = r.changedTopics(q)
 	}
-	return protocol.Answer{Topics: r.known, Ends: r.endsOf, CachedEnds: r.cachedEnds}, changed, true
+	return protocol.Answer{Topics: r.metadata, Ends: r.endsOf, CachedEnds: r.cachedEnds}, changed, true
 }
 
 // upToDate detects the common case, with one lookup for each topic: the cache has all partitions, and the image agrees.
 func (r *Resolver) upToDate(q *protocol.Question) bool {
 	for i := range q.Topics {
 		ref := &q.Topics[i]
-		t, ok := ref.Find(r.known)
+		t, ok := ref.Find(r.metadata)
 		if !ok || !ref.Fits(t) {
 			return false
 		}
@@ -50,11 +50,11 @@ func (r *Resolver) upToDate(q *protocol.Question) bool {
 	return true
 }
 
-func (r *Resolver) knownOrImage() protocol.DeletedLookup { return either{r.known, r.cfg.Image} }
+func (r *Resolver) knownOrImage() protocol.DeletedLookup { return either{r.metadata, r.cfg.Image} }
 
 // fetchMissing fetches the topics that the cache lacks. It reports whether the cache is authoritative afterwards.
 func (r *Resolver) fetchMissing(q *protocol.Question) bool {
-	names, ids := q.Missing(r.known)
+	names, ids := q.Missing(r.metadata)
 	if names == nil && ids == nil {
 		return true
 	}
@@ -73,7 +73,7 @@ func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
 	defer cancel()
 	for i := range q.Topics {
 		ref := &q.Topics[i]
-		t, ok := ref.Find(r.known)
+		t, ok := ref.Find(r.metadata)
 		if !ok {
 			if stored, _ := ref.Find(r.cfg.Image); r.missing(stored) && r.undisputed(ctx, stored) {
 				changed = append(changed, withdrawn(stored))
@@ -86,7 +86,7 @@ func (r *Resolver) changedTopics(q *protocol.Question) (changed []Topic) {
 		if stored, _ := r.cfg.Image.ByName(t.Name); stored == t {
 			continue
 		}
-		if t, ok = r.known.ByName(t.Name); ok { // the image goes by names, and a view hides a topic of its name
+		if t, ok = r.metadata.ByName(t.Name); ok { // the image goes by names, and a view hides a topic of its name
 			changed = append(changed, t)
 		}
 	}

@@ -114,7 +114,7 @@ type Config struct {
 type Resolver struct {
 	cfg      Config
 	ctx      context.Context
-	known    *kafkaTopics
+	metadata *kafkaTopics
 	health   kafkaHealth
 	renewals renewals
 	ends     *logEnds
@@ -130,7 +130,7 @@ func New(ctx context.Context, cfg Config) *Resolver {
 	cfg.setDefaults()
 	r := &Resolver{
 		cfg: cfg, ctx: ctx, ends: newLogEnds(),
-		known:    &kafkaTopics{Topics: cfg.Topics},
+		metadata: &kafkaTopics{Topics: cfg.Topics},
 		health:   kafkaHealth{retry: make(chan metadataRequest, 1)},
 		renewals: renewals{names: make(map[string]struct{}), wake: make(chan struct{}, 1)},
 	}
@@ -149,4 +149,4 @@ func (r *Resolver) Run() {
 }
 
 // Known returns the cached topics.
-func (r *Resolver) Known() protocol.DeletedLookup { return r.known }
+func (r *Resolver) Known() protocol.DeletedLookup { return r.metadata }

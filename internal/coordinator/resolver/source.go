@@ -64,8 +64,8 @@ func listCode(err error) image.Code {
 	if err == nil {
 		return image.None
 	}
-	if known, ok := errors.AsType[*kerr.Error](err); ok {
-		return image.Code(known.Code)
+	if kafkaErr, ok := errors.AsType[*kerr.Error](err); ok {
+		return image.Code(kafkaErr.Code)
 	}
 	return image.CoordinatorNotAvailable
 }

@@ -22,7 +22,7 @@ func (r *Resolver) watchTopics() {
 		case <-fired:
 		}
 		if !r.cfg.Groups.Leading() {
-			r.known.deleted.keep(func(image.TopicID) bool { return false })
+			r.metadata.deleted.keep(func(image.TopicID) bool { return false })
 			continue
 		}
 		r.checkTopics()
@@ -56,7 +56,7 @@ func (r *Resolver) checkTopics() {
 			r.cfg.Logger.Debug("cannot check whether a topic was deleted", zap.String("topic", t.Name), zap.Error(err))
 		}
 	}
-	r.known.deleted.keep(func(id image.TopicID) bool { return checked[id] })
+	r.metadata.deleted.keep(func(id image.TopicID) bool { return checked[id] })
 }
 
 // refreshAll refreshes topics in one request and, if that fails, in one request each: a single topic that the daemon may not describe
@@ -95,7 +95,7 @@ func topicNames(lists ...[]Topic) []string {
 // checkTopic checks an id that Kafka did not return for any name, and drops it once it has been unknown for TopicGone.
 func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 	if _, ok := r.cfg.Topics.ByID(t.ID); ok {
-		r.known.deleted.forget(t.ID)
+		r.metadata.deleted.forget(t.ID)
 		return nil
 	}
 	gone, err := r.cfg.Topics.Gone(ctx, t.ID)
@@ -103,7 +103,7 @@ func (r *Resolver) checkTopic(ctx context.Context, t Topic) error {
 		return err // no evidence either way; an earlier result stands
 	}
 	if !gone {
-		r.known.deleted.forget(t.ID)
+		r.metadata.deleted.forget(t.ID)
 		return nil
 	}
 	if r.suspect(t) < r.cfg.TopicGone {

@@ -49,7 +49,7 @@ const (
 )
 
 // Gate keeps a producer from overwriting the outcome of its transaction before the verdict on its offsets is replicated. A gate
-// gives no verdict, so one that fails to hold a request can cause repeated records, but no loss. Its methods are safe for
+// gives no verdict, so a gate that fails to hold a request can cause repeated records, but no loss. Its methods are safe for
 // concurrent use.
 type Gate struct {
 	cfg GateConfig
@@ -61,8 +61,8 @@ type Gate struct {
 
 // note caches Kafka's last response about a transactional id.
 type note struct {
-	plain  int64     // the start of the last transaction that had no group
-	denied time.Time // when Kafka last denied the daemon DescribeTransactions
+	grouplessStart int64     // the start of the last transaction that had no group
+	deniedAt       time.Time // when Kafka last denied the daemon DescribeTransactions
 }
 
 // NewGate returns a gate, which needs no closing.
@@ -133,7 +133,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	switch {
 	case history.Staged:
 		return needVerdict
-	case !history.Known && (g.cfg.Alone || g.cfg.Clock.Now().Sub(last.denied) < deniedFor || !g.cfg.Offered()):
+	case !history.Known && (g.cfg.Alone || g.cfg.Clock.Now().Sub(last.deniedAt) < deniedFor || !g.cfg.Offered()):
 		return needNone
 	}
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
@@ -143,17 +143,17 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	case g.cfg.Alone || errors.Is(err, kerr.TransactionalIDNotFound):
 		return needNone
 	case Denied(err) && !history.Known:
-		g.note(id, note{denied: g.cfg.Clock.Now()})
+		g.note(id, note{deniedAt: g.cfg.Clock.Now()})
 		return needNone
 	case err != nil:
 	case status.State == StateOngoing && len(status.Partitions) == 0:
-		g.note(id, note{plain: status.Start})
+		g.note(id, note{grouplessStart: status.Start})
 		return needNone
 	case status.open() && commit:
 		return needVerdict
 	case status.open():
 		return needTry
-	case !status.committed() || status.Start == last.plain || status.Start == history.Start:
+	case !status.committed() || status.Start == last.grouplessStart || status.Start == history.Start:
 		return needNone
 	}
 	if history.Known {

@@ -27,16 +27,16 @@ type reader struct {
 	tried      chan struct{}            // closed after the first read
 	stop       context.CancelFunc
 
-	used     time.Time
-	pruned   time.Time
-	prunedAt int64 // next, at that time
+	usedAt     time.Time
+	prunedAt   time.Time
+	prunedNext int64 // next, at that time
 }
 
 // follow returns a reader that covers a partition from floor on. The lock is held.
 func (t *Tracker) follow(partition int32, floor int64, now time.Time) *reader {
 	old := t.readers[partition]
 	if old != nil && old.from <= floor {
-		old.used = now
+		old.usedAt = now
 		return old
 	}
 	if old != nil {
@@ -45,7 +45,7 @@ func (t *Tracker) follow(partition int32, floor int64, now time.Time) *reader {
 	ctx, stop := context.WithCancel(t.ctx)
 	r := &reader{
 		from: floor, next: floor, markers: map[int64][]image.Marker{}, tried: make(chan struct{}), stop: stop,
-		used: now, pruned: now, prunedAt: floor,
+		usedAt: now, prunedAt: now, prunedNext: floor,
 	}
 	t.readers[partition] = r
 	if ctx.Err() == nil { // otherwise Run may be waiting already
@@ -139,20 +139,20 @@ func (t *Tracker) tidyReaders(now time.Time) {
 	for partition, r := range t.readers {
 		floor, needed := floors[partition]
 		switch {
-		case !needed && now.Sub(r.used) >= readerIdle:
+		case !needed && now.Sub(r.usedAt) >= readerIdle:
 			r.stop()
 			delete(t.readers, partition)
-		case now.Sub(r.pruned) < markerRetention:
+		case now.Sub(r.prunedAt) < markerRetention:
 		case needed:
-			r.prune(min(floor, r.prunedAt), now)
+			r.prune(min(floor, r.prunedNext), now)
 		default:
-			r.prune(r.prunedAt, now)
+			r.prune(r.prunedNext, now)
 		}
 	}
 }
 
 func (r *reader) prune(from int64, now time.Time) {
-	r.from, r.pruned, r.prunedAt = max(r.from, from), now, r.next
+	r.from, r.prunedAt, r.prunedNext = max(r.from, from), now, r.next
 	for producer, markers := range r.markers {
 		if n := below(markers, from); n == len(markers) {
 			delete(r.markers, producer)

@@ -58,7 +58,7 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 	}
 	// Transactions of one epoch differ only in their start, which Kafka gives in milliseconds.
 	last, _ := t.lastObservation(id)
-	if wait := time.Millisecond - t.cfg.Clock.Now().Sub(last.first); wait > 0 {
+	if wait := time.Millisecond - t.cfg.Clock.Now().Sub(last.firstSeenAt); wait > 0 {
 		kafka.Sleep(ctx, wait)
 	}
 	return applied, nil

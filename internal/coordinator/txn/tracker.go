@@ -50,7 +50,7 @@ type Tracker struct {
 	polling int               // the watch's requests in flight
 	warned  map[string]time.Time
 
-	ungated      time.Time           // when a daemon last lacked a gate
+	ungatedAt    time.Time           // when a daemon last lacked a gate
 	observations recent[observation] // the latest status seen in this term
 	admitted     recent[Verified]    // the last commit that was proposed
 	starts       recent[int64]       // see History.Start; kept on followers too
@@ -58,8 +58,8 @@ type Tracker struct {
 
 // tracked is the tracker's state of one staged transaction.
 type tracked struct {
-	round   uint64    // the last round that listed the transaction
-	decided time.Time // when Decide last returned a verdict
+	round     uint64    // the last round that listed the transaction
+	decidedAt time.Time // when Decide last returned a verdict
 	// floorLost: the log was truncated, so no marker can be attributed to the transaction.
 	floorLost bool
 
@@ -101,9 +101,9 @@ func (t *Tracker) gated() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !gated {
-		t.ungated = now
+		t.ungatedAt = now
 	}
-	return now.Sub(t.ungated) >= gateGrace
+	return now.Sub(t.ungatedAt) >= gateGrace
 }
 
 // Applied records an applied TxnStage, on any node.
@@ -179,11 +179,11 @@ func (t *Tracker) Decide(staged []image.Txn) (due []image.Decision, fresh []imag
 	t.watch(now)
 	for _, d := range t.verdicts(staged) {
 		s := t.staged[d.Txn]
-		if s.decided.IsZero() {
+		if s.decidedAt.IsZero() {
 			fresh = append(fresh, d.Verdict)
 		}
-		if now.Sub(s.decided) >= tickEvery {
-			s.decided, due = now, append(due, d)
+		if now.Sub(s.decidedAt) >= tickEvery {
+			s.decidedAt, due = now, append(due, d)
 		}
 	}
 	return due, fresh
@@ -239,7 +239,7 @@ func (t *Tracker) track(staged []image.Txn, now time.Time) {
 		if r == nil {
 			continue
 		}
-		r.used = now
+		r.usedAt = now
 		if markers := r.markers[txn.ProducerID]; below(markers, s.seenUpTo) < len(markers) {
 			s.seenUpTo, s.pollAt = r.next, time.Time{}
 		}

@@ -157,7 +157,7 @@ func (t *Tracker) verify(ctx context.Context, v *Verified, req *kmsg.TxnOffsetCo
 	if seen {
 		refusal, err = t.check(ctx, v, req, AnyBroker)
 	}
-	usual := refusal != nil && refusal.Code == kerr.ConcurrentTransactions.Code && t.cfg.Clock.Now().Sub(last.first) < tickEvery
+	usual := refusal != nil && refusal.Code == kerr.ConcurrentTransactions.Code && t.cfg.Clock.Now().Sub(last.firstSeenAt) < tickEvery
 	if !seen || refusal != nil && !usual || errors.Is(err, errStale) {
 		refusal, err = t.check(ctx, v, req, AllBrokers)
 	}

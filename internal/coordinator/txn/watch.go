@@ -142,7 +142,7 @@ func (s *tracked) learn(outcome Outcome, now time.Time) {
 // observation is the latest status that the leader has seen of a transactional id.
 type observation struct {
 	Status
-	first time.Time // when a status with this start was first seen
+	firstSeenAt time.Time // when a status with this start was first seen
 }
 
 // describe is [Kafka.Describe], and caches the latest status.
@@ -159,8 +159,8 @@ func (t *Tracker) describe(ctx context.Context, id string, broker int32) (Status
 	case !seen || status.After(&last.Status) && status.Start != last.Start:
 		t.observations.put(id, observation{status, now}, now)
 	case status.After(&last.Status):
-		t.observations.put(id, observation{status, last.first}, now)
-	case status.Sole && status.Start < last.Start && status.ProducerEpoch == last.ProducerEpoch && last.first.Equal(before.first):
+		t.observations.put(id, observation{status, last.firstSeenAt}, now)
+	case status.Sole && status.Start < last.Start && status.ProducerEpoch == last.ProducerEpoch && last.firstSeenAt.Equal(before.firstSeenAt):
 		t.observations.put(id, observation{status, now}, now) // the coordinator's clock has stepped back
 	}
 	return status, nil

@@ -27,11 +27,11 @@ func verdictOf(records []record, runs []run, mishaps []mishap) oracle.Verdict {
 		r := &runs[i]
 		ended := cmp.Or(int64(r.end.seq), math.MaxInt64)
 		endedAt[ended] = r.end.at
-		e.Handlings = append(e.Handlings, oracle.Handling{
+		e.HandlerCalls = append(e.HandlerCalls, oracle.HandlerCall{
 			Worker: r.worker, Lease: r.lease, Offset: r.offset, Key: &r.key, Begun: int64(r.begin.seq), Ended: ended, Done: r.done,
 		})
 	}
-	e.Explain = func(before, again *oracle.Handling) oracle.Cause {
+	e.Explain = func(before, again *oracle.HandlerCall) oracle.Cause {
 		for _, m := range mishaps {
 			between := before.Begun < int64(m.seq) && int64(m.seq) < again.Ended
 			if m.worker == before.Worker && between && m.at-endedAt[before.Ended] <= m.reach {

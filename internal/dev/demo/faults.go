@@ -71,7 +71,7 @@ func (s *show) hanging(ctx context.Context) error {
 	before := delaysOf(records, runs, from, t.now()-time.Second, others(key))
 	s.report.calm = before.worst()
 
-	release := s.handling.hang(key)
+	release := s.handler.hang(key)
 	defer release()
 	first, sent := len(runs), t.now()
 	s.feed.send(key)
@@ -194,7 +194,7 @@ func (s *show) plainBeside(ctx context.Context) error {
 	s.names = append(s.names, plainWorker)
 	s.mu.Unlock()
 	from := t.now()
-	p, err := startPlain(ctx, s.host.bootstrap, group, topic, s.cfg.Sizes.Session, s.handling, s.fail)
+	p, err := startPlain(ctx, s.host.bootstrap, group, topic, s.cfg.Sizes.Session, s.handler, s.fail)
 	if err != nil {
 		return err
 	}

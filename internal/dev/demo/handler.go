@@ -10,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/worker"
 )
 
-// handling simulates the processing of records, in the same way for workers and plain consumers.
-type handling struct {
+// simulatedHandler simulates the processing of records, in the same way for workers and plain consumers.
+type simulatedHandler struct {
 	t    *trace
 	cost time.Duration
 
@@ -19,12 +19,12 @@ type handling struct {
 	stop map[string]chan struct{} // keys that hang, until the channel is closed
 }
 
-func newHandling(t *trace, cost time.Duration) *handling {
-	return &handling{t: t, cost: cost, stop: map[string]chan struct{}{}}
+func newSimulatedHandler(t *trace, cost time.Duration) *simulatedHandler {
+	return &simulatedHandler{t: t, cost: cost, stop: map[string]chan struct{}{}}
 }
 
 // hang makes the handlers of a key hang until the returned function is called.
-func (h *handling) hang(key string) (release func()) {
+func (h *simulatedHandler) hang(key string) (release func()) {
 	gate := make(chan struct{})
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -38,13 +38,13 @@ func (h *handling) hang(key string) (release func()) {
 }
 
 // ranges is the handler of the range members.
-func (h *handling) ranges(ctx context.Context, r *kgo.Record) error {
+func (h *simulatedHandler) ranges(ctx context.Context, r *kgo.Record) error {
 	info, _ := worker.InfoFrom(ctx)
 	return h.handle(ctx, info.Worker, info.Lease, r)
 }
 
 // handle processes a record. It returns an error if ctx ends before.
-func (h *handling) handle(ctx context.Context, worker string, lease uint64, r *kgo.Record) error {
+func (h *simulatedHandler) handle(ctx context.Context, worker string, lease uint64, r *kgo.Record) error {
 	key := string(r.Key)
 	number, ok := h.t.start(run{offset: r.Offset, key: key, worker: worker, lease: lease})
 	if !ok {
@@ -59,7 +59,7 @@ func (h *handling) handle(ctx context.Context, worker string, lease uint64, r *k
 	return err
 }
 
-func (h *handling) work(ctx context.Context, key string) error {
+func (h *simulatedHandler) work(ctx context.Context, key string) error {
 	h.mu.Lock()
 	gate := h.stop[key]
 	h.mu.Unlock()

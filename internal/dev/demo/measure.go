@@ -9,13 +9,13 @@ import (
 type speed struct {
 	records  int           // the size of the backlog
 	from, to time.Duration // the window in which all workers were busy
-	counted  int           // records that were processed in the window
+	inWindow int           // records that were processed in the window
 	overall  time.Duration // from the first record to the last
 	heaviest float64       // the part of the backlog that the busiest worker processed
 }
 
 // perSecond returns the rate while all workers were busy.
-func (s speed) perSecond() float64 { return rate(s.counted, s.to-s.from) }
+func (s speed) perSecond() float64 { return rate(s.inWindow, s.to-s.from) }
 
 // overallPerSecond returns the rate up to the last record, including the time in which some workers were idle.
 func (s speed) overallPerSecond() float64 { return rate(s.records, s.overall) }
@@ -67,7 +67,7 @@ func speedOf(runs []run, workers []string) speed {
 		s.heaviest = max(s.heaviest, float64(w.n)/float64(s.records))
 	}
 	if from < to {
-		s.from, s.to, s.counted = from, to, ended(runs, from, to)
+		s.from, s.to, s.inWindow = from, to, ended(runs, from, to)
 	}
 	return s
 }
@@ -75,7 +75,7 @@ func speedOf(runs []run, workers []string) speed {
 // within returns the speed in the overlap of the windows of s and o.
 func (s speed) within(runs []run, o speed) speed {
 	s.from, s.to = max(s.from, o.from), min(s.to, o.to)
-	s.counted = ended(runs, s.from, s.to)
+	s.inWindow = ended(runs, s.from, s.to)
 	return s
 }
 

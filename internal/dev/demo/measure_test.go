@@ -27,13 +27,13 @@ func TestSpeedCountsWhileAllHaveWork(t *testing.T) {
 	s := speedOf(append(runs, failed), []string{"a", "b"})
 	require.Equal(t, 150, s.records)
 	require.Equal(t, 500*time.Millisecond, s.to-s.from)
-	require.Equal(t, 100, s.counted)
+	require.Equal(t, 100, s.inWindow)
 	require.InDelta(t, 200, s.perSecond(), 0.01)
 	require.Equal(t, time.Second, s.overall)
 	require.InDelta(t, 150, s.overallPerSecond(), 0.01)
 	require.InDelta(t, 2.0/3, s.heaviest, 0.001)
 
-	require.Equal(t, 50, s.within(runs, speed{from: 300 * time.Millisecond, to: 550 * time.Millisecond}).counted)
+	require.Equal(t, 50, s.within(runs, speed{from: 300 * time.Millisecond, to: 550 * time.Millisecond}).inWindow)
 	require.InDelta(t, 200, s.within(runs, speed{to: 300 * time.Millisecond}).perSecond(), 0.01)
 	require.Zero(t, s.within(runs, speed{from: time.Hour, to: 2 * time.Hour}).perSecond())
 

@@ -23,7 +23,7 @@ type member struct {
 }
 
 // startMember lets a worker join the group. failed is called if it ends by itself.
-func startMember(name, bootstrap string, session time.Duration, h *handling, log *slog.Logger, failed func(error)) (*member, error) {
+func startMember(name, bootstrap string, session time.Duration, h *simulatedHandler, log *slog.Logger, failed func(error)) (*member, error) {
 	m := &member{name: name, net: newNetwork(), t: h.t, ended: make(chan struct{})}
 	client, err := worker.New(worker.Config{
 		Brokers: []string{bootstrap}, Group: group, Topics: []string{topic}, Handler: h.ranges,

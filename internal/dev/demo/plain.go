@@ -19,7 +19,7 @@ type plain struct {
 	err    error
 }
 
-func startPlain(ctx context.Context, bootstrap, group, topic string, session time.Duration, h *handling, failed func(error)) (*plain, error) {
+func startPlain(ctx context.Context, bootstrap, group, topic string, session time.Duration, h *simulatedHandler, failed func(error)) (*plain, error) {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()),
@@ -40,7 +40,7 @@ func startPlain(ctx context.Context, bootstrap, group, topic string, session tim
 }
 
 // consume handles records until leave is called.
-func (p *plain) consume(ctx context.Context, h *handling) error {
+func (p *plain) consume(ctx context.Context, h *simulatedHandler) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer p.client.CloseAllowingRebalance()

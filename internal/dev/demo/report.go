@@ -61,7 +61,7 @@ func (r *Report) checks() []check {
 	held := r.hung - r.calm
 	window := 0.0
 	if r.ranged.records > 0 {
-		window = float64(r.ranged.counted) / float64(r.ranged.records)
+		window = float64(r.ranged.inWindow) / float64(r.ranged.records)
 	}
 	broken := len(v.Violations) + len(r.plainVerdict.Violations)
 	lost := len(v.Lost) + len(r.plainVerdict.Lost)

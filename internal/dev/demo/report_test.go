@@ -12,9 +12,9 @@ import (
 func fine() *Report {
 	return &Report{
 		workers: 8, session: 3 * time.Second,
-		alone:  speed{records: 50, counted: 50, to: time.Second, overall: time.Second},
-		beside: speed{records: 250, counted: 200, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
-		ranged: speed{records: 2000, counted: 1600, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
+		alone:  speed{records: 50, inWindow: 50, to: time.Second, overall: time.Second},
+		beside: speed{records: 250, inWindow: 200, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
+		ranged: speed{records: 2000, inWindow: 1600, from: time.Second, to: 3 * time.Second, overall: 3 * time.Second},
 		calm:   50 * time.Millisecond, hung: 600 * time.Millisecond, added: time.Second, plainHandled: 10, committed: 3000,
 		verdict:      oracle.Verdict{Records: 3000, Processed: 3000, Handled: 3010, Duplicates: map[oracle.Cause]int{causeKill: 10}},
 		plainVerdict: oracle.Verdict{Records: 100, Processed: 100, Handled: 100},
@@ -34,7 +34,7 @@ func TestReportFallsShort(t *testing.T) {
 	for name, spoil := range map[string]func(r *Report){
 		"slow":                     func(r *Report) { r.ranged.to += 200 * time.Millisecond },
 		"no plain consumer":        func(r *Report) { r.beside = speed{} },
-		"a short window":           func(r *Report) { r.ranged.counted, r.ranged.to = 800, 2*time.Second },
+		"a short window":           func(r *Report) { r.ranged.inWindow, r.ranged.to = 800, 2*time.Second },
 		"order":                    func(r *Report) { r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
 		"order of the plain one":   func(r *Report) { r.plainVerdict.Violations = []oracle.Violation{{Rule: oracle.Gap}} },
 		"lost":                     func(r *Report) { r.verdict.Lost = []oracle.Record{{Offset: 7}} },
@@ -60,7 +60,7 @@ func TestReportFallsShort(t *testing.T) {
 func TestReportNamesFaults(t *testing.T) {
 	r := fine()
 	r.Log = "/somewhere/log"
-	r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap, Handling: oracle.Handling{Offset: 7, Key: new("k"), Worker: "w1"}, Detail: "why"}}
+	r.verdict.Violations = []oracle.Violation{{Rule: oracle.Gap, HandlerCall: oracle.HandlerCall{Offset: 7, Key: new("k"), Worker: "w1"}, Detail: "why"}}
 	r.verdict.Lost = []oracle.Record{{Offset: 9}}
 	s := (&story{}).write("a", "b", "c", "d", "e").do("w1", 1, 3).do("w0", 1, 4)
 	s.mishap(causeKill, "w0")

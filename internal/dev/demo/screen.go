@@ -31,15 +31,15 @@ type frame struct {
 
 // screen prints frames and lines. On a terminal the frame stays below the lines; elsewhere it is printed as a line too.
 type screen struct {
-	mu       sync.Mutex
-	out      io.Writer
-	terminal bool
-	began    time.Time
-	drawn    int // lines of the frame that is on the screen
+	mu        sync.Mutex
+	out       io.Writer
+	terminal  bool
+	startedAt time.Time
+	drawn     int // lines of the frame that is on the screen
 }
 
 func newScreen(out io.Writer, terminal bool) *screen {
-	return &screen{out: out, terminal: terminal, began: time.Now()}
+	return &screen{out: out, terminal: terminal, startedAt: time.Now()}
 }
 
 func (s *screen) every() time.Duration {
@@ -51,7 +51,7 @@ func (s *screen) every() time.Duration {
 
 // say prints a line that stays.
 func (s *screen) say(format string, args ...any) {
-	s.print(fmt.Sprintf("%4.0fs  %s\n", time.Since(s.began).Seconds(), fmt.Sprintf(format, args...)))
+	s.print(fmt.Sprintf("%4.0fs  %s\n", time.Since(s.startedAt).Seconds(), fmt.Sprintf(format, args...)))
 }
 
 // print writes text that stays.
@@ -74,7 +74,7 @@ func (s *screen) show(f *frame) {
 	defer s.mu.Unlock()
 	var b bytes.Buffer
 	s.erase(&b)
-	text := wrap(f.table(time.Since(s.began)))
+	text := wrap(f.table(time.Since(s.startedAt)))
 	s.drawn = strings.Count(text, "\n")
 	b.WriteString(text)
 	_, _ = s.out.Write(b.Bytes())

@@ -32,7 +32,7 @@ type show struct {
 	plainRuns  []run // the handler calls for its last backlog
 	// Of the range group's topic.
 	rangeTrace *trace
-	handling   *handling
+	handler    *simulatedHandler
 	feed       *feed
 
 	mu      sync.Mutex // guards the fields that the screen shows

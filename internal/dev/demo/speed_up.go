@@ -39,7 +39,7 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 		return nil, err
 	}
 	_, before, _ := t.snapshot()
-	p, err := startPlain(ctx, s.host.bootstrap, plainGroup, plainTopic, s.cfg.Sizes.Session, newHandling(t, s.cfg.Handler), s.fail)
+	p, err := startPlain(ctx, s.host.bootstrap, plainGroup, plainTopic, s.cfg.Sizes.Session, newSimulatedHandler(t, s.cfg.Handler), s.fail)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 func (s *show) together(ctx context.Context) error {
 	t := s.rangeTrace
 	s.watch(t)
-	s.handling = newHandling(t, s.cfg.Handler)
+	s.handler = newSimulatedHandler(t, s.cfg.Handler)
 	f, err := newFeed(s.host.bootstrap, topic, t, s.keys, s.cfg.Seed)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (s *show) together(ctx context.Context) error {
 
 // start lets one more worker join.
 func (s *show) start(name string) error {
-	m, err := startMember(name, s.host.bootstrap, s.cfg.Sizes.Session, s.handling, s.log, s.fail)
+	m, err := startMember(name, s.host.bootstrap, s.cfg.Sizes.Session, s.handler, s.log, s.fail)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev/oracle"
 )
 
-// event is when something happened. Events of a trace have numbers in the order in which they happened; 0: it has not.
+// event is a point in the trace. Events of a trace have numbers in the order in which they happened; 0: it has not.
 type event struct {
 	seq int
 	at  time.Duration // since the trace began
@@ -41,30 +41,30 @@ type mishap struct {
 
 // trace records the events that the handlers observe.
 type trace struct {
-	mu       sync.Mutex
-	began    time.Time
-	seq      int
-	records  []record // by offset
-	runs     []run
-	mishaps  []mishap
-	dead     map[string]bool
-	running  map[string]map[int]struct{} // indexes of runs, by worker
-	done     []bool                      // by offset
-	low      int                         // all records below this offset are processed
-	handled  int                         // different records that are processed
-	finished map[string]int              // runs by worker
-	changed  chan struct{}               // closed at the next change
+	mu        sync.Mutex
+	startedAt time.Time
+	seq       int
+	records   []record // by offset
+	runs      []run
+	mishaps   []mishap
+	dead      map[string]bool
+	running   map[string]map[int]struct{} // indexes of runs, by worker
+	done      []bool                      // by offset
+	low       int                         // all records below this offset are processed
+	handled   int                         // different records that are processed
+	finished  map[string]int              // runs by worker
+	changed   chan struct{}               // closed at the next change
 }
 
 func newTrace(began time.Time) *trace {
 	return &trace{
-		began: began, dead: map[string]bool{}, running: map[string]map[int]struct{}{}, finished: map[string]int{},
+		startedAt: began, dead: map[string]bool{}, running: map[string]map[int]struct{}{}, finished: map[string]int{},
 		changed: make(chan struct{}),
 	}
 }
 
 // now returns the time that the trace counts in.
-func (t *trace) now() time.Duration { return time.Since(t.began) }
+func (t *trace) now() time.Duration { return time.Since(t.startedAt) }
 
 // next numbers an event. The lock is held.
 func (t *trace) next() event {

@@ -50,10 +50,10 @@ type Cluster struct {
 
 	defaultPartitions int32
 
-	mu       sync.Mutex
-	known    map[string]bool // topics that exist and are on disk
-	drops    int             // counts DeleteTopics requests, so that a result from before one is not cached
-	creating map[string]bool // topics with settings, whose creation is passed on by createWithSettings
+	mu           sync.Mutex
+	storedTopics map[string]bool // topics that exist and are on disk
+	drops        int             // counts DeleteTopics requests, so that a result from before one is not cached
+	creating     map[string]bool // topics with settings, whose creation is passed on by createWithSettings
 }
 
 // Start opens or creates the fake Kafka's directory and starts its brokers.
@@ -77,7 +77,7 @@ func Start(ctx context.Context, cfg Config, log *zap.Logger) (*Cluster, error) {
 		_ = lock.Close()
 		return nil, fmt.Errorf("the fake Kafka cannot start from %s: %w", cfg.Dir, err)
 	}
-	c := &Cluster{fake: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), known: make(map[string]bool), creating: make(map[string]bool)}
+	c := &Cluster{fake: cluster, lock: lock, log: log, defaultPartitions: int32(cfg.DefaultPartitions), storedTopics: make(map[string]bool), creating: make(map[string]bool)}
 	if c.client, err = kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...)); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("cannot create a client of the fake Kafka: %w", err)
@@ -139,7 +139,7 @@ func (c *Cluster) watchTopics() {
 		c.fake.KeepControl()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		clear(c.known)
+		clear(c.storedTopics)
 		c.drops++
 		return nil, nil, false
 	})
@@ -197,7 +197,7 @@ func (c *Cluster) missing(md *kmsg.MetadataRequest) []string {
 	defer c.mu.Unlock()
 	var names []string
 	for _, t := range md.Topics {
-		if t.Topic != nil && !c.known[*t.Topic] && kafka.LegalTopic(*t.Topic) {
+		if t.Topic != nil && !c.storedTopics[*t.Topic] && kafka.LegalTopic(*t.Topic) {
 			names = append(names, *t.Topic)
 		}
 	}
@@ -227,7 +227,7 @@ func (c *Cluster) create(names []string) {
 			continue
 		}
 		if drops == c.drops {
-			c.known[r.Topic] = true
+			c.storedTopics[r.Topic] = true
 		}
 	}
 }

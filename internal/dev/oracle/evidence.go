@@ -7,20 +7,20 @@ import (
 
 // Evidence is the history of a test run. Its instants are nanoseconds of one clock; with Explain they may be any ordered numbers.
 type Evidence struct {
-	Keys      map[int32][]*string // the keys of the topic's records, by partition and offset; nil: no key
-	Handlings []Handling
-	Unit      time.Duration // the unit of the instants, for messages; 0: they only give an order
+	Keys         map[int32][]*string // the keys of the topic's records, by partition and offset; nil: no key
+	HandlerCalls []HandlerCall
+	Unit         time.Duration // the unit of the instants, for messages; 0: they only give an order
 	// Closed are members that may each have committed and dropped one record when they were closed, as kcat does.
 	Closed []string
 
 	Killed map[string]int64 // members that were ended with SIGKILL, and when
 	Away   []Span           // outages of the coordinator that made members fence themselves
 	// Explain gives the cause of a duplicate, for a caller that knows more than Killed and Away. It replaces the default causes.
-	Explain func(before, again *Handling) Cause
+	Explain func(before, again *HandlerCall) Cause
 }
 
-// Handling is one call of a handler with one record, or the moment at which a plain consumer was given a record.
-type Handling struct {
+// HandlerCall is one call of a handler with one record, or the moment at which a plain consumer was given a record.
+type HandlerCall struct {
 	Member    string // the process
 	Worker    string
 	Lease     uint64 // 0: a plain consumer
@@ -32,9 +32,9 @@ type Handling struct {
 	Done      bool    // the record was processed
 }
 
-func (h *Handling) handler() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
+func (h *HandlerCall) handler() string { return strings.Trim(h.Member+"/"+h.Worker, "/") }
 
-func (h *Handling) record() Record { return Record{h.Partition, h.Offset, h.Key} }
+func (h *HandlerCall) record() Record { return Record{h.Partition, h.Offset, h.Key} }
 
 // Span is the time between two instants.
 type Span struct{ From, To int64 }

@@ -21,25 +21,25 @@ import (
 // Judge applies the rules.
 func (e *Evidence) Judge() *Verdict {
 	v := &Verdict{Duplicates: map[Cause]int{}}
-	var handlings []Handling
-	for _, h := range e.Handlings {
+	var calls []HandlerCall
+	for _, h := range e.HandlerCalls {
 		if why := e.foreign(&h); why != "" {
 			v.violate(Foreign, &h, "it is %s", why)
 			continue
 		}
-		handlings = append(handlings, h)
+		calls = append(calls, h)
 	}
-	slices.SortStableFunc(handlings, func(a, b Handling) int { return cmp.Compare(a.Begun, b.Begun) })
-	first := e.firstEnds(handlings)
-	e.checkLoss(v, handlings, first)
-	e.checkOrder(v, handlings, first)
-	e.checkKeys(v, handlings)
-	e.checkRepetition(v, handlings)
+	slices.SortStableFunc(calls, func(a, b HandlerCall) int { return cmp.Compare(a.Begun, b.Begun) })
+	first := e.firstEnds(calls)
+	e.checkLoss(v, calls, first)
+	e.checkOrder(v, calls, first)
+	e.checkKeys(v, calls)
+	e.checkRepetition(v, calls)
 	return v
 }
 
 // foreign describes a handler call for a record that is not in the topic; "" for any other.
-func (e *Evidence) foreign(h *Handling) string {
+func (e *Evidence) foreign(h *HandlerCall) string {
 	keys := e.Keys[h.Partition]
 	switch {
 	case h.Offset < 0 || h.Offset >= int64(len(keys)):
@@ -51,13 +51,13 @@ func (e *Evidence) foreign(h *Handling) string {
 }
 
 // firstEnds is when each record was processed for the first time, math.MaxInt64 if never.
-func (e *Evidence) firstEnds(handlings []Handling) map[int32][]int64 {
+func (e *Evidence) firstEnds(calls []HandlerCall) map[int32][]int64 {
 	first := map[int32][]int64{}
 	for p, keys := range e.Keys {
 		first[p] = slices.Repeat([]int64{math.MaxInt64}, len(keys))
 	}
-	for i := range handlings {
-		if h := &handlings[i]; h.Done {
+	for i := range calls {
+		if h := &calls[i]; h.Done {
 			at := &first[h.Partition][h.Offset]
 			*at = min(*at, h.Ended)
 		}
@@ -66,11 +66,11 @@ func (e *Evidence) firstEnds(handlings []Handling) map[int32][]int64 {
 }
 
 // checkLoss counts the processed and the lost records. A record that a closed member may have dropped is treated as processed.
-func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][]int64) {
+func (e *Evidence) checkLoss(v *Verdict, calls []HandlerCall, first map[int32][]int64) {
 	for _, m := range e.Closed {
 		last := map[int32]int64{}
-		for i := range handlings {
-			if h := &handlings[i]; h.Member == m {
+		for i := range calls {
+			if h := &calls[i]; h.Member == m {
 				last[h.Partition] = max(last[h.Partition], h.Offset)
 			}
 		}
@@ -81,8 +81,8 @@ func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][
 			}
 		}
 	}
-	for i := range handlings {
-		if handlings[i].Done {
+	for i := range calls {
+		if calls[i].Done {
 			v.Handled++
 		}
 	}
@@ -101,7 +101,7 @@ func (e *Evidence) checkLoss(v *Verdict, handlings []Handling, first map[int32][
 }
 
 // checkOrder finds records that are handled out of order.
-func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32][]int64) {
+func (e *Evidence) checkOrder(v *Verdict, calls []HandlerCall, first map[int32][]int64) {
 	type gate struct {
 		at int64 // when the last of the earlier records of the key was processed
 		of int64 // the offset of that record
@@ -126,8 +126,8 @@ func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32]
 			latest[*k] = g
 		}
 	}
-	for i := range handlings {
-		h := &handlings[i]
+	for i := range calls {
+		h := &calls[i]
 		switch g := gates[h.Partition][h.Offset]; {
 		case g.at == math.MaxInt64:
 			v.violate(Gap, h, "offset %d of its key was never handled", g.of)
@@ -139,19 +139,19 @@ func (e *Evidence) checkOrder(v *Verdict, handlings []Handling, first map[int32]
 
 // checkKeys checks the handler calls of each key, in the order of their starts: they do not overlap, and leases do not go back. A record
 // without a key is treated as having a unique key.
-func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
+func (e *Evidence) checkKeys(v *Verdict, calls []HandlerCall) {
 	type keyOf struct {
 		partition int32
 		key       string
 		offset    int64
 	}
 	type state struct {
-		longest *Handling // the one that ends last
-		newest  *Handling // the one with the newest lease
+		longest *HandlerCall // the one that ends last
+		newest  *HandlerCall // the one with the newest lease
 	}
 	states := map[keyOf]*state{}
-	for i := range handlings {
-		h := &handlings[i]
+	for i := range calls {
+		h := &calls[i]
 		k := keyOf{h.Partition, "", h.Offset}
 		if h.Key != nil {
 			k = keyOf{h.Partition, *h.Key, -1}
@@ -177,14 +177,14 @@ func (e *Evidence) checkKeys(v *Verdict, handlings []Handling) {
 }
 
 // checkRepetition finds the cause of each duplicate.
-func (e *Evidence) checkRepetition(v *Verdict, handlings []Handling) {
+func (e *Evidence) checkRepetition(v *Verdict, calls []HandlerCall) {
 	type recordID struct {
 		partition int32
 		offset    int64
 	}
-	last := map[recordID]*Handling{} // the last finished call, or else the last unfinished one
-	for i := range handlings {
-		h := &handlings[i]
+	last := map[recordID]*HandlerCall{} // the last finished call, or else the last unfinished one
+	for i := range calls {
+		h := &calls[i]
 		id := recordID{h.Partition, h.Offset}
 		l := last[id]
 		if l == nil || !l.Done {
@@ -203,7 +203,7 @@ func (e *Evidence) checkRepetition(v *Verdict, handlings []Handling) {
 }
 
 // cause is why a record was handled once more.
-func (e *Evidence) cause(before, again *Handling) Cause {
+func (e *Evidence) cause(before, again *HandlerCall) Cause {
 	if e.Explain != nil {
 		return e.Explain(before, again)
 	}

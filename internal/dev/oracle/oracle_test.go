@@ -27,7 +27,7 @@ func log(t *testing.T, keys string, lines ...string) *Evidence {
 		}
 	}
 	for _, line := range lines {
-		h := Handling{Worker: "w", Done: true}
+		h := HandlerCall{Worker: "w", Done: true}
 		end := ""
 		_, err := fmt.Sscan(line, &h.Member, &h.Lease, &h.Offset, &h.Begun, &end)
 		require.NoError(t, err, line)
@@ -40,7 +40,7 @@ func log(t *testing.T, keys string, lines ...string) *Evidence {
 		if int(h.Offset) < len(e.Keys[0]) {
 			h.Key = e.Keys[0][h.Offset]
 		}
-		e.Handlings = append(e.Handlings, h)
+		e.HandlerCalls = append(e.HandlerCalls, h)
 	}
 	return e
 }
@@ -207,14 +207,14 @@ func TestJudgeOfWhatIsWrong(t *testing.T) {
 		{
 			"another key", "a b",
 			[]string{"A 1 0 0 10", "A 1 1 10 20"},
-			func(e *Evidence) { e.Handlings[1].Key = e.Keys[0][0] },
+			func(e *Evidence) { e.HandlerCalls[1].Key = e.Keys[0][0] },
 			counts{Foreign: 1, Lost: 1},
 			"whose key is b",
 		},
 		{
 			"a partition that is not there", "a",
 			[]string{"A 1 0 0 10", "A 1 0 10 20"},
-			func(e *Evidence) { e.Handlings[1].Partition = 7 },
+			func(e *Evidence) { e.HandlerCalls[1].Partition = 7 },
 			counts{Foreign: 1},
 			"not in the topic",
 		},
@@ -291,7 +291,7 @@ func playedWell(seed uint64) *Evidence {
 			w := owners[k]
 			begin := max(at[k], free[w]) + rng.Int64N(5)
 			end := begin + 1 + rng.Int64N(20)
-			e.Handlings = append(e.Handlings, Handling{
+			e.HandlerCalls = append(e.HandlerCalls, HandlerCall{
 				Member: fmt.Sprint(generation, "-", w), Worker: "w", Lease: leases[k], Offset: offsets[k][done[k]], Key: &k,
 				Begun: begin, Ended: end, Done: true,
 			})
@@ -301,7 +301,7 @@ func playedWell(seed uint64) *Evidence {
 	}
 	for _, k := range names {
 		for ; done[k] < len(offsets[k]); done[k]++ {
-			e.Handlings = append(e.Handlings, Handling{
+			e.HandlerCalls = append(e.HandlerCalls, HandlerCall{
 				Member: fmt.Sprint(generation, "-", owners[k]), Worker: "w", Lease: leases[k], Offset: offsets[k][done[k]], Key: &k,
 				Begun: at[k], Ended: at[k] + 5, Done: true,
 			})
@@ -313,13 +313,13 @@ func playedWell(seed uint64) *Evidence {
 
 // TestJudgeFindsWhatIsPlanted plants one fault in runs that went well.
 func TestJudgeFindsWhatIsPlanted(t *testing.T) {
-	once := func(e *Evidence) []int { // handlings of records that were handled once only
+	once := func(e *Evidence) []int { // handler calls of records that were handled once only
 		n := map[int64]int{}
-		for _, h := range e.Handlings {
+		for _, h := range e.HandlerCalls {
 			n[h.Offset]++
 		}
 		var out []int
-		for i, h := range e.Handlings {
+		for i, h := range e.HandlerCalls {
 			if n[h.Offset] == 1 {
 				out = append(out, i)
 			}
@@ -330,18 +330,18 @@ func TestJudgeFindsWhatIsPlanted(t *testing.T) {
 		"a record is not handled": func(e *Evidence, rng *rand.Rand) bool {
 			o := once(e)
 			i := o[rng.IntN(len(o))]
-			e.Handlings = slices.Delete(e.Handlings, i, i+1)
+			e.HandlerCalls = slices.Delete(e.HandlerCalls, i, i+1)
 			return true
 		},
 		"a handler does not come to its end": func(e *Evidence, rng *rand.Rand) bool {
 			o := once(e)
-			e.Handlings[o[rng.IntN(len(o))]].Done = false
+			e.HandlerCalls[o[rng.IntN(len(o))]].Done = false
 			return true
 		},
 		"two records of a key change places": func(e *Evidence, _ *rand.Rand) bool {
 			for _, i := range once(e) {
 				for _, k := range once(e) {
-					a, b := &e.Handlings[i], &e.Handlings[k]
+					a, b := &e.HandlerCalls[i], &e.HandlerCalls[k]
 					if *a.Key == *b.Key && a.Offset < b.Offset {
 						a.Offset, b.Offset = b.Offset, a.Offset
 						return true
@@ -351,9 +351,9 @@ func TestJudgeFindsWhatIsPlanted(t *testing.T) {
 			return false
 		},
 		"a handler runs into the next one of the key": func(e *Evidence, rng *rand.Rand) bool {
-			i := rng.IntN(len(e.Handlings))
-			for k := range e.Handlings {
-				if a, b := &e.Handlings[i], &e.Handlings[k]; *a.Key == *b.Key && b.Begun >= a.Ended {
+			i := rng.IntN(len(e.HandlerCalls))
+			for k := range e.HandlerCalls {
+				if a, b := &e.HandlerCalls[i], &e.HandlerCalls[k]; *a.Key == *b.Key && b.Begun >= a.Ended {
 					a.Ended = b.Begun + 1
 					return true
 				}
@@ -361,16 +361,16 @@ func TestJudgeFindsWhatIsPlanted(t *testing.T) {
 			return false
 		},
 		"a record is handled again": func(e *Evidence, _ *rand.Rand) bool {
-			h := e.Handlings[len(e.Handlings)-1] // of one that was not killed
+			h := e.HandlerCalls[len(e.HandlerCalls)-1] // of one that was not killed
 			h.Member, h.Begun, h.Ended = "x", h.Ended+1, h.Ended+2
-			e.Handlings = append(e.Handlings, h)
+			e.HandlerCalls = append(e.HandlerCalls, h)
 			return true
 		},
 		"an old lease": func(e *Evidence, _ *rand.Rand) bool {
-			h := e.Handlings[len(e.Handlings)-1]
-			for i := range e.Handlings {
-				if o := &e.Handlings[i]; *o.Key == *h.Key && o.Lease < h.Lease {
-					e.Handlings[len(e.Handlings)-1].Lease = o.Lease
+			h := e.HandlerCalls[len(e.HandlerCalls)-1]
+			for i := range e.HandlerCalls {
+				if o := &e.HandlerCalls[i]; *o.Key == *h.Key && o.Lease < h.Lease {
+					e.HandlerCalls[len(e.HandlerCalls)-1].Lease = o.Lease
 					return true
 				}
 			}

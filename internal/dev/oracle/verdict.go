@@ -56,23 +56,23 @@ func keyText(k *string) string {
 
 // Violation is a handler call that breaks a rule.
 type Violation struct {
-	Rule     Rule
-	Handling Handling
-	Detail   string
+	Rule        Rule
+	HandlerCall HandlerCall
+	Detail      string
 }
 
 func (v Violation) String() string {
-	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.Handling.record(), v.Handling.handler(), v.Detail)
+	return fmt.Sprintf("%s: %v, worker %s: %s", v.Rule, v.HandlerCall.record(), v.HandlerCall.handler(), v.Detail)
 }
 
 // Duplicate is a second handler call for a record that no crash or rebalance explains.
-type Duplicate struct{ Before, Again Handling }
+type Duplicate struct{ Before, Again HandlerCall }
 
 func (d Duplicate) String() string {
 	return fmt.Sprintf("%v, first by %s, again by %s: %s", d.Again.record(), d.Before.handler(), d.Again.handler(), Unexplained)
 }
 
-func (v *Verdict) violate(rule Rule, h *Handling, format string, args ...any) {
+func (v *Verdict) violate(rule Rule, h *HandlerCall, format string, args ...any) {
 	v.Violations = append(v.Violations, Violation{rule, *h, fmt.Sprintf(format, args...)})
 }
 

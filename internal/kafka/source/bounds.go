@@ -75,15 +75,15 @@ func (s *Source) bounds(ctx context.Context, q *cache.BoundsRequest) cache.Fetch
 // codeOf returns the code that consumers get for an error of ListOffsets. It is NOT_LEADER_OR_FOLLOWER for all that a moved leader or
 // stale metadata can cause.
 func codeOf(err error) int16 {
-	known, ok := errors.AsType[*kerr.Error](err)
+	kafkaErr, ok := errors.AsType[*kerr.Error](err)
 	if !ok {
 		return codeNotLeader
 	}
-	switch known.Code {
+	switch kafkaErr.Code {
 	case kerr.ReplicaNotAvailable.Code, kerr.KafkaStorageError.Code, kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
 		return codeNotLeader
 	}
-	return forClients(known.Code)
+	return forClients(kafkaErr.Code)
 }
 
 // EpochEnd implements [cache.Source].

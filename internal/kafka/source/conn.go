@@ -27,10 +27,10 @@ const (
 type conn struct {
 	timeout time.Duration // for a response, beyond the wait that the request itself names
 
-	client *kgo.Client // nil: closed
-	seed   *kgo.Broker
-	addr   string
-	opened time.Time
+	client   *kgo.Client // nil: closed
+	seed     *kgo.Broker
+	addr     string
+	openedAt time.Time
 }
 
 func (c *conn) request(ctx context.Context, dir *kafka.Directory, broker int32, req kmsg.Request) (kmsg.Response, error) {
@@ -39,7 +39,7 @@ func (c *conn) request(ctx context.Context, dir *kafka.Directory, broker int32, 
 		dir.RefreshSoon()
 		return nil, kafka.ErrUnknownBroker
 	}
-	if addr != c.addr || time.Since(c.opened) > clientMaxAge {
+	if addr != c.addr || time.Since(c.openedAt) > clientMaxAge {
 		c.close()
 	}
 	if c.client == nil {
@@ -47,7 +47,7 @@ func (c *conn) request(ctx context.Context, dir *kafka.Directory, broker int32, 
 		if err != nil {
 			return nil, err
 		}
-		c.client, c.seed, c.addr, c.opened = client, client.SeedBrokers()[0], addr, time.Now()
+		c.client, c.seed, c.addr, c.openedAt = client, client.SeedBrokers()[0], addr, time.Now()
 	}
 	resp, err := c.seed.Request(ctx, req)
 	if err != nil && ctx.Err() == nil {

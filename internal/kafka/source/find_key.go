@@ -47,8 +47,8 @@ type KeyPlace struct {
 // KeyFinder finds the partitions of a key by reading records, because producers do not agree on a partitioner. It runs one search
 // at a time. The zero value is ready for use.
 type KeyFinder struct {
-	mu   sync.Mutex
-	kept map[keyQuery]keyResult
+	mu      sync.Mutex
+	results map[keyQuery]keyResult
 }
 
 type keyQuery struct {
@@ -73,8 +73,8 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic
 	d := from.dir
 	id, partitions, _ := d.LookupName(topic)
 	q := keyQuery{id, string(key)}
-	maps.DeleteFunc(f.kept, func(_ keyQuery, r keyResult) bool { return now.Sub(r.at) > searchKept })
-	if r, ok := f.kept[q]; ok {
+	maps.DeleteFunc(f.results, func(_ keyQuery, r keyResult) bool { return now.Sub(r.at) > searchKept })
+	if r, ok := f.results[q]; ok {
 		return r.places, r.err
 	}
 	s := keySearch{source: from, batches: new(split.Splitter), key: key, found: map[int32]KeyPlace{}}
@@ -90,10 +90,10 @@ func (f *KeyFinder) Find(ctx context.Context, now time.Time, from *Source, topic
 		r.err = cmp.Or(s.err, errors.New("no record has the key"))
 	}
 	if s.read > cheapSearch && ctx.Err() == nil {
-		if f.kept == nil || len(f.kept) >= searchesKept {
-			f.kept = map[keyQuery]keyResult{}
+		if f.results == nil || len(f.results) >= searchesKept {
+			f.results = map[keyQuery]keyResult{}
 		}
-		f.kept[q] = r
+		f.results[q] = r
 	}
 	return r.places, r.err
 }

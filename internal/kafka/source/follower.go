@@ -68,9 +68,9 @@ type replica struct {
 
 // avoidedFollowers holds the followers that have failed a read which the leader then served.
 type avoidedFollowers struct {
-	mu    sync.Mutex
-	since map[replica]time.Time
-	swept time.Time
+	mu      sync.Mutex
+	since   map[replica]time.Time
+	sweptAt time.Time
 }
 
 func (a *avoidedFollowers) has(r replica) bool {
@@ -87,9 +87,9 @@ func (a *avoidedFollowers) add(r replica) {
 	if a.since == nil {
 		a.since = map[replica]time.Time{}
 	}
-	if now.Sub(a.swept) >= avoidFor {
+	if now.Sub(a.sweptAt) >= avoidFor {
 		maps.DeleteFunc(a.since, func(_ replica, since time.Time) bool { return now.Sub(since) >= avoidFor })
-		a.swept = now
+		a.sweptAt = now
 	}
 	a.since[r] = now
 }

@@ -33,8 +33,8 @@ type poller struct {
 	inFlight []*partition // the partitions of the request in flight; empty: there is none
 
 	request uint64 // the number of the last request
-	sent    time.Time
-	wait    time.Duration
+	sentAt  time.Time
+	maxWait time.Duration
 }
 
 // wakePoller wakes the poller that can take new cursors now.
@@ -94,10 +94,10 @@ func (t *tail) next(l *poller) (req *kmsg.FetchRequest, cursors bool) {
 		return nil, cursors
 	}
 	t.requests++
-	l.request, l.sent, l.wait = t.requests, now, longWait
+	l.request, l.sentAt, l.maxWait = t.requests, now, longWait
 	// New cursors need bounds, and tend to come in crowds, which the next long poll should have.
 	if l.kind == shortPoll || unconfirmed {
-		l.wait = min(shortWait+time.Duration(len(l.inFlight))*shortWaitEach, longWait)
+		l.maxWait = min(shortWait+time.Duration(len(l.inFlight))*shortWaitEach, longWait)
 	}
 	return t.buildRequest(l), cursors
 }
@@ -121,7 +121,7 @@ func (p *partition) choose(lingering bool) (best *cursor) {
 // buildRequest returns the request for the cursors that next has chosen.
 func (t *tail) buildRequest(l *poller) *kmsg.FetchRequest {
 	req := newFetchRequest(t.committed)
-	req.MaxWaitMillis = int32(l.wait.Milliseconds())
+	req.MaxWaitMillis = int32(l.maxWait.Milliseconds())
 	full, left := l.session.begin(req), false
 	for _, p := range t.partitions {
 		e := &p.entries[l.kind]
@@ -145,7 +145,7 @@ func (t *tail) complete(l *poller, resp *kmsg.FetchResponse) (progress bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	progress = now.Sub(l.sent) >= l.wait/2
+	progress = now.Sub(l.sentAt) >= l.maxWait/2
 	lost, code := l.session.complete(resp), codeNotLeader
 	if resp != nil {
 		code = resp.ErrorCode
@@ -191,7 +191,7 @@ func (t *tail) applyPartitions(l *poller, resp *kmsg.FetchResponse, now time.Tim
 			e := &p.entries[l.kind]
 			c := e.cursor
 			r := &polled{FetchResponse: responseOf(&topic.Partitions[j], c.epoch), request: l.request}
-			r.Sent, r.Received = l.sent, now
+			r.Sent, r.Received = l.sentAt, now
 			if e.latest = nil; r.Code == 0 {
 				e.latest = r.withoutRecords()
 			}

@@ -17,7 +17,7 @@ type session struct {
 	broken bool  // the next request must be a full one
 }
 
-// sessionEntry is a partition as a session has it. The zero value is one that the session lacks.
+// sessionEntry is a partition as a session has it. The zero value stands for a partition that is not in the session.
 type sessionEntry struct {
 	present      bool
 	offset       int64

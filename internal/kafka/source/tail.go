@@ -49,15 +49,15 @@ type cursor struct {
 	maxBytes int32 // the byte limit of the latest caller
 	limit    int32 // the byte limit in Fetch requests
 
-	waiters []*waiter
-	expires time.Time // while there is no waiter
+	waiters   []*waiter
+	expiresAt time.Time // while there is no waiter
 
 	// latest is the newest response that has named the partition under this epoch; nil: none has. It has records only if unclaimed is set.
 	latest    *polled
 	unclaimed bool
 
 	inFlight [2]bool // by poller
-	request  uint64  // the last one that had the cursor
+	request  uint64  // the last request that had the cursor
 	quiet    bool    // a poll has returned without records
 	removed  bool
 }
@@ -204,7 +204,7 @@ func (t *tail) await(ctx context.Context, c *cursor, w *waiter, deadline time.Ti
 func (c *cursor) release(w *waiter, r *polled) {
 	w.done <- r
 	c.waiters = slices.DeleteFunc(c.waiters, func(other *waiter) bool { return other == w })
-	c.expires = time.Now().Add(linger)
+	c.expiresAt = time.Now().Add(linger)
 }
 
 // deliver hands records to the callers of a cursor, or keeps them for the next one.
@@ -239,7 +239,7 @@ func (t *tail) advance(p *partition, c *cursor, r *polled) {
 	if found.next > c.offset && found.next >= logEnd(&r.FetchResponse, t.committed) && p.cursorAt(found.next, c.epoch) == nil {
 		p.cursors = append(p.cursors, &cursor{
 			offset: found.next, epoch: c.epoch, maxBytes: c.maxBytes, limit: sizes.limit(p.Log, found.next, c.maxBytes),
-			expires: time.Now().Add(linger), latest: r.withoutRecords(),
+			expiresAt: time.Now().Add(linger), latest: r.withoutRecords(),
 		})
 	}
 }
@@ -264,7 +264,7 @@ func (t *tail) remove(p *partition, c *cursor) {
 // expire removes the cursors of a partition that have lingered for long enough.
 func (t *tail) expire(p *partition, now time.Time) {
 	for _, c := range slices.Backward(p.cursors) { // remove deletes from the slice
-		if len(c.waiters) == 0 && !now.Before(c.expires) && (c.unclaimed || !c.polling()) {
+		if len(c.waiters) == 0 && !now.Before(c.expiresAt) && (c.unclaimed || !c.polling()) {
 			t.remove(p, c)
 		}
 	}

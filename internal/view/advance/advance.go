@@ -76,10 +76,10 @@ type Config struct {
 type Advancer struct {
 	cfg Config
 	// before has the offsets of the round before, with the leader epoch under which each was moved; -1: it was not.
-	before map[Committed]int32
-	known  map[Place]cache.Seen // how far the round before got from each place where it could not advance
-	epochs map[epochOf]cache.EpochEnd
-	turn   int
+	before   map[Committed]int32
+	searched map[Place]cache.Seen // how far the round before got from each place where it could not advance
+	epochs   map[epochOf]cache.EpochEnd
+	turn     int
 }
 
 // New returns an Advancer.
@@ -132,7 +132,7 @@ func (r *Advancer) Round(ctx context.Context) {
 
 // advance returns the moves over offsets without a record of the virtual partition.
 func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.Log]cache.FetchResponse, offsets []candidate) (moves []Move) {
-	known, groups := make(map[Place]cache.Seen), make(map[Place][]candidate)
+	searched, groups := make(map[Place]cache.Seen), make(map[Place][]candidate)
 	var places, from []Place
 	var epochs []int32
 	for _, o := range offsets {
@@ -144,8 +144,8 @@ func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.L
 		if start.Offset < 0 {
 			start.Offset = b.LogStart
 		}
-		if seen, ok := r.known[o.Place]; ok && seen.Epoch == b.Epoch && seen.To >= start.Offset {
-			if known[o.Place], start.Offset = seen, seen.To; seen.More {
+		if seen, ok := r.searched[o.Place]; ok && seen.Epoch == b.Epoch && seen.To >= start.Offset {
+			if searched[o.Place], start.Offset = seen, seen.To; seen.More {
 				continue // nothing moves until the record is read
 			}
 		}
@@ -153,18 +153,18 @@ func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.L
 			places, from, epochs = append(places, o.Place), append(from, start), append(epochs, b.Epoch)
 		}
 	}
-	r.known = known
+	r.searched = searched
 	all := r.lookUp(ctx, im, from, epochs)
 	found := make(map[Place]cache.Seen)
 	for i, p := range places {
 		switch seen := all[i]; {
 		case seen.Epoch != epochs[i]:
 		case p.Offset < 0 && (seen.More || seen.To < logs[logOf(im, p)].High):
-			known[p] = seen // a first offset must be where both auto.offset.reset policies would begin
+			searched[p] = seen // a first offset must be where both auto.offset.reset policies would begin
 		case seen.To > p.Offset:
 			found[p] = seen
 		case seen.More:
-			known[p] = seen
+			searched[p] = seen
 		}
 	}
 	// The reading has taken time, and its leaders may be deposed by now.
@@ -182,7 +182,7 @@ func (r *Advancer) advance(ctx context.Context, im *view.Image, logs map[fetch.L
 			moves = append(moves, m)
 		}
 		if p.Offset = seen.To; seen.More {
-			known[p] = seen
+			searched[p] = seen
 		}
 	}
 	return moves

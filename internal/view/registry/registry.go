@@ -188,7 +188,7 @@ func (r *Registry) next(im *view.Image, c *Change) (*view.Image, error) {
 }
 
 func (r *Registry) create(im *view.Image, v *view.View) (*view.Image, error) {
-	if known := im.Named(v.Name); known != nil && known.ID == v.ID {
+	if existing := im.Named(v.Name); existing != nil && existing.ID == v.ID {
 		return im, nil
 	}
 	if err := im.Admits(v); err != nil {

@@ -26,29 +26,29 @@ func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 	if err := commit(ctx, admin, p.to, kadm.Offsets{}, marked); err != nil {
 		return fmt.Errorf("cannot start the copy to %s: %w", p.to, err)
 	}
-	var made []string
+	var createdTopics []string
 	defer func() {
 		if err == nil {
 			return
 		}
-		if discard(admin, p.to, made) != nil {
+		if discard(admin, p.to, createdTopics) != nil {
 			err = fmt.Errorf("%w; the partial copy remains, and the same command replaces it", err)
 		}
 	}()
 	for i := range topics {
 		if t := &topics[i]; t.leftOver {
-			made = append(made, t.Copy)
+			createdTopics = append(createdTopics, t.Copy)
 		}
 	}
-	if err := remove(ctx, admin, made); err != nil {
+	if err := remove(ctx, admin, createdTopics); err != nil {
 		return fmt.Errorf("cannot delete the topics of an earlier copy: %w", err)
 	}
-	made = nil
+	createdTopics = nil
 	for i := range topics {
 		t := &topics[i]
 		_, err := admin.CreateTopic(ctx, t.Partitions, t.replicas, t.settings.own, t.Copy)
 		if !errors.Is(err, kerr.TopicAlreadyExists) { // an existing topic is not ours to delete
-			made = append(made, t.Copy)
+			createdTopics = append(createdTopics, t.Copy)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create the topic %s: %w", t.Copy, unwrapShards(err))
@@ -117,10 +117,10 @@ func commit(ctx context.Context, admin *kadm.Client, group string, offsets kadm.
 const stallTimeout = 30 * time.Second
 
 // discard deletes the topics and the group of a failed copy. It has its own context, since the copy's may have ended.
-func discard(admin *kadm.Client, id string, made []string) error {
+func discard(admin *kadm.Client, id string, createdTopics []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stallTimeout)
 	defer cancel()
-	if err := remove(ctx, admin, made); err != nil {
+	if err := remove(ctx, admin, createdTopics); err != nil {
 		return err
 	}
 	_, err := admin.DeleteGroup(ctx, id) // the mark is deleted last

@@ -45,10 +45,10 @@ type Config struct {
 
 // Engine runs handlers.
 type Engine struct {
-	cfg    Config
-	begun  time.Time
-	ctx    context.Context // the parent context of all handlers
-	cancel context.CancelFunc
+	cfg       Config
+	startedAt time.Time
+	ctx       context.Context // the parent context of all handlers
+	cancel    context.CancelFunc
 
 	// Settled is signalled when a range may be releasable or a batch is full.
 	Settled chan struct{}
@@ -71,7 +71,7 @@ type Engine struct {
 func New(cfg Config) *Engine {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Engine{
-		cfg: cfg, begun: time.Now(), ctx: ctx, cancel: cancel, sched: scheduler.New(cfg.Limits), timers: map[*scheduler.Task]*time.Timer{},
+		cfg: cfg, startedAt: time.Now(), ctx: ctx, cancel: cancel, sched: scheduler.New(cfg.Limits), timers: map[*scheduler.Task]*time.Timer{},
 		Settled: make(chan struct{}, 1),
 	}
 	for _, w := range cfg.Workers {
@@ -80,7 +80,7 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-func (e *Engine) now() time.Duration { return time.Since(e.begun) }
+func (e *Engine) now() time.Duration { return time.Since(e.startedAt) }
 
 // signal puts a token into the channel if there is none.
 func signal(c chan struct{}) {

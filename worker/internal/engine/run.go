@@ -63,11 +63,11 @@ func (e *PanicError) Unwrap() error {
 
 // call is a handler invocation in progress.
 type call struct {
-	e     *Engine
-	t     *scheduler.Task
-	ctx   context.Context
-	end   context.CancelFunc
-	start time.Time
+	e         *Engine
+	t         *scheduler.Task
+	ctx       context.Context
+	end       context.CancelFunc
+	startedAt time.Time
 
 	mu        sync.Mutex
 	deferred  bool
@@ -150,9 +150,9 @@ func (e *Engine) newCall(t *scheduler.Task) *call {
 // run runs records of one worker until there is none for this goroutine.
 func (c *call) run() {
 	for c != nil {
-		c.start = time.Now()
+		c.startedAt = time.Now()
 		if c.e.cfg.Trace != nil {
-			c.e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: c.t.Record, Start: c.start})
+			c.e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: c.t.Record, Start: c.startedAt})
 		}
 		err := c.handle()
 		c.mu.Lock()
@@ -189,7 +189,7 @@ func (c *call) finishAndNext(err error) *call {
 	e, t := c.e, c.t
 	err = c.outcome(err)
 	if e.cfg.Trace != nil {
-		e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: t.Record, Start: c.start, End: time.Now(), Err: err})
+		e.cfg.Trace(Run{Info: c.info(), Context: c.ctx, Record: t.Record, Start: c.startedAt, End: time.Now(), Err: err})
 	}
 	if p := (*PermanentError)(nil); errors.As(err, &p) {
 		if c.deadLetter(p.Err) {

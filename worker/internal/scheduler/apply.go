@@ -54,38 +54,38 @@ func (sc *Scheduler) Apply(now time.Duration, grants map[Part][]Grant) Changes {
 }
 
 func (sc *Scheduler) applyPart(now time.Duration, p *Partition, grants []Grant, c *Changes) {
-	old := p.spans
-	p.spans = nil
+	old := p.held
+	p.held = nil
 	for i := range grants {
 		g := &grants[i]
-		sp := &span{r: g.Range, w: g.Worker, lease: g.Lease, highest: -1}
-		fresh := sc.inherit(p, old, sp, g, c)
-		p.spans = append(p.spans, sp)
+		hr := &heldRange{slots: g.Range, worker: g.Worker, lease: g.Lease, highest: -1}
+		fresh := sc.inherit(p, old, hr, g, c)
+		p.held = append(p.held, hr)
 		for _, r := range fresh {
 			c.Assigned = append(c.Assigned, Holding{p.Part, r, g.Worker, g.Lease})
 		}
 	}
 	sc.loseAllBut(p, old, c)
-	// Attach the remaining queues to the new spans.
+	// Attach the remaining queues to the new held ranges.
 	for _, q := range p.queues {
-		q.sp = p.spanAt(q.slot)
-		q.sp.open++
+		q.held = p.heldAt(q.slot)
+		q.held.openQueues++
 	}
 	for i := range grants {
 		g := &grants[i]
-		sp := p.spans[i]
+		hr := p.held[i]
 		if !g.Draining {
 			continue
 		}
-		was := drainBefore(old, sp)
+		was := drainBefore(old, hr)
 		if was == nil {
-			c.Draining = append(c.Draining, Holding{p.Part, sp.r, sp.w, sp.lease})
-			sc.drain(sp, now, g.Until)
+			c.Draining = append(c.Draining, Holding{p.Part, hr.slots, hr.worker, hr.lease})
+			sc.drain(hr, now, g.Until)
 			continue
 		}
-		sp.draining, sp.since, sp.until, sp.limit, sp.align, sp.held = true, was.since, was.until, was.limit, was.align, was.held
-		if g.Until != sp.until && (g.Until >= 0 || sp.align) {
-			sc.drain(sp, was.since, g.Until)
+		hr.draining, hr.drainingSince, hr.until, hr.limit, hr.align, hr.inCallback = true, was.drainingSince, was.until, was.limit, was.align, was.inCallback
+		if g.Until != hr.until && (g.Until >= 0 || hr.align) {
+			sc.drain(hr, was.drainingSince, g.Until)
 		}
 	}
 	for _, q := range p.queues {
@@ -95,17 +95,17 @@ func (sc *Scheduler) applyPart(now time.Duration, p *Partition, grants []Grant, 
 	}
 }
 
-// inherit carries the state of the old spans over to sp, and returns the parts of sp that start afresh.
-func (sc *Scheduler) inherit(p *Partition, old []*span, sp *span, g *Grant, c *Changes) []keyrange.Range {
+// inherit carries the state of the old held ranges over to hr, and returns the parts of hr that start afresh.
+func (sc *Scheduler) inherit(p *Partition, old []*heldRange, hr *heldRange, g *Grant, c *Changes) []keyrange.Range {
 	var fresh []keyrange.Range
 	for i, st := range g.Steps {
-		piece := keyrange.Range{Lo: st.Lo, Hi: sp.r.Hi}
+		piece := keyrange.Range{Lo: st.Lo, Hi: hr.slots.Hi}
 		if i+1 < len(g.Steps) {
 			piece.Hi = g.Steps[i+1].Lo - 1
 		}
 		lo := uint64(piece.Lo)
 		for _, o := range old {
-			both := o.r.Overlap(piece)
+			both := o.slots.Overlap(piece)
 			if both.Empty() {
 				continue
 			}
@@ -113,14 +113,14 @@ func (sc *Scheduler) inherit(p *Partition, old []*span, sp *span, g *Grant, c *C
 				fresh = sc.begin(p, fresh, keyrange.Range{Lo: uint32(lo), Hi: both.Lo - 1}, st.Position)
 			}
 			lo = uint64(both.Hi) + 1
-			if o.continues(p, sp, both, st.Position) {
-				sp.highest = max(sp.highest, o.highest)
+			if o.continues(p, hr, both, st.Position) {
+				hr.highest = max(hr.highest, o.highest)
 				p.acked.Raise(both, st.Position)
 				continue
 			}
 			c.Tasks = sc.lose(p, both, c.Tasks)
 			if !o.releasing {
-				c.Lost = append(c.Lost, Holding{p.Part, both, o.w, o.lease})
+				c.Lost = append(c.Lost, Holding{p.Part, both, o.worker, o.lease})
 			}
 			fresh = sc.begin(p, fresh, both, st.Position)
 		}
@@ -131,10 +131,10 @@ func (sc *Scheduler) inherit(p *Partition, old []*span, sp *span, g *Grant, c *C
 	return fresh
 }
 
-// continues reports whether o's part of r continues uninterrupted in sp, which has the given start position.
-func (o *span) continues(p *Partition, sp *span, r keyrange.Range, start keyrange.Position) bool {
-	if o.w != sp.w || o.lease == sp.lease {
-		return o.w == sp.w
+// continues reports whether o's part of r continues uninterrupted in hr, which has the given start position.
+func (o *heldRange) continues(p *Partition, hr *heldRange, r keyrange.Range, start keyrange.Position) bool {
+	if o.worker != hr.worker || o.lease == hr.lease {
+		return o.worker == hr.worker
 	}
 	if o.releasing {
 		return false
@@ -156,28 +156,28 @@ func (sc *Scheduler) begin(p *Partition, fresh []keyrange.Range, r keyrange.Rang
 	return append(fresh, r)
 }
 
-// drainBefore returns a draining span of the same lease and worker that overlaps sp, or nil.
-func drainBefore(old []*span, sp *span) *span {
+// drainBefore returns a draining range of the same lease and worker that overlaps hr, or nil.
+func drainBefore(old []*heldRange, hr *heldRange) *heldRange {
 	for _, o := range old {
-		if o.draining && o.lease == sp.lease && o.w == sp.w && !o.r.Overlap(sp.r).Empty() {
+		if o.draining && o.lease == hr.lease && o.worker == hr.worker && !o.slots.Overlap(hr.slots).Empty() {
 			return o
 		}
 	}
 	return nil
 }
 
-// loseAllBut drops the slots that the old spans cover and the new ones do not.
-func (sc *Scheduler) loseAllBut(p *Partition, old []*span, c *Changes) {
+// loseAllBut drops the slots that the old held ranges cover and the new ones do not.
+func (sc *Scheduler) loseAllBut(p *Partition, old []*heldRange, c *Changes) {
 	for _, o := range old {
-		rest := []keyrange.Range{o.r}
-		for _, sp := range p.spans {
-			rest = subtract(rest, sp.r)
+		rest := []keyrange.Range{o.slots}
+		for _, hr := range p.held {
+			rest = subtract(rest, hr.slots)
 		}
 		for _, r := range rest {
 			c.Tasks = sc.lose(p, r, c.Tasks)
 			sc.clear(p, r)
 			if !o.releasing {
-				c.Lost = append(c.Lost, Holding{p.Part, r, o.w, o.lease})
+				c.Lost = append(c.Lost, Holding{p.Part, r, o.worker, o.lease})
 			}
 		}
 	}
@@ -191,7 +191,7 @@ func (sc *Scheduler) lose(p *Partition, r keyrange.Range, tasks []*Task) []*Task
 		}
 		switch q.state {
 		case queueReady:
-			heap.Remove(&q.sp.w.ready, q.index)
+			heap.Remove(&q.held.worker.ready, q.index)
 		case queueRunning:
 			sc.zombies[slotKey{p.Part, slot}]++
 			tasks = append(tasks, q.task)
@@ -214,7 +214,7 @@ func (sc *Scheduler) clear(p *Partition, r keyrange.Range) {
 }
 
 func (sc *Scheduler) forget(p *Partition) {
-	if len(p.spans) == 0 {
+	if len(p.held) == 0 {
 		delete(sc.parts, p.Part)
 	}
 }
@@ -222,31 +222,31 @@ func (sc *Scheduler) forget(p *Partition) {
 // LoseAll drops all ranges: the member is fenced, or has fenced itself.
 func (sc *Scheduler) LoseAll(now time.Duration) Changes { return sc.Apply(now, nil) }
 
-// remove ends a span without queues.
-func (sc *Scheduler) remove(p *Partition, sp *span) {
-	p.spans = slices.DeleteFunc(p.spans, func(o *span) bool { return o == sp })
-	sc.clear(p, sp.r)
+// remove ends a held range without queues.
+func (sc *Scheduler) remove(p *Partition, hr *heldRange) {
+	p.held = slices.DeleteFunc(p.held, func(o *heldRange) bool { return o == hr })
+	sc.clear(p, hr.slots)
 	sc.forget(p)
 }
 
-// cut divides spans so that r is covered by whole spans, and returns those.
-func (p *Partition) cut(r keyrange.Range) []*span {
-	var all, in []*span
-	for _, sp := range p.spans {
-		both := sp.r.Overlap(r)
-		if both.Empty() || both == sp.r {
-			all = append(all, sp)
+// cut divides held ranges so that r is covered by whole held ranges, and returns those.
+func (p *Partition) cut(r keyrange.Range) []*heldRange {
+	var all, in []*heldRange
+	for _, hr := range p.held {
+		both := hr.slots.Overlap(r)
+		if both.Empty() || both == hr.slots {
+			all = append(all, hr)
 			if !both.Empty() {
-				in = append(in, sp)
+				in = append(in, hr)
 			}
 			continue
 		}
-		for _, part := range append(subtract([]keyrange.Range{sp.r}, both), both) {
-			n := *sp
-			n.r, n.open = part, 0
+		for _, part := range append(subtract([]keyrange.Range{hr.slots}, both), both) {
+			n := *hr
+			n.slots, n.openQueues = part, 0
 			for _, q := range p.queues {
-				if q.sp == sp && part.Has(q.slot) {
-					n.open++
+				if q.held == hr && part.Has(q.slot) {
+					n.openQueues++
 				}
 			}
 			all = append(all, &n)
@@ -255,10 +255,10 @@ func (p *Partition) cut(r keyrange.Range) []*span {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *span) int { return int(int64(a.r.Lo) - int64(b.r.Lo)) })
-	p.spans = all
+	slices.SortFunc(all, func(a, b *heldRange) int { return int(int64(a.slots.Lo) - int64(b.slots.Lo)) })
+	p.held = all
 	for _, q := range p.queues {
-		q.sp = p.spanAt(q.slot)
+		q.held = p.heldAt(q.slot)
 	}
 	return in
 }

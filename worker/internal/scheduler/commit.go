@@ -42,8 +42,8 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 	for _, p := range sc.parts {
 		c := Commit{Part: p.Part}
 		if o.Release {
-			for _, sp := range slices.Clone(p.spans) {
-				for _, r := range p.releasable(sp, now) {
+			for _, hr := range slices.Clone(p.held) {
+				for _, r := range p.releasable(hr, now) {
 					for _, part := range p.cut(r) {
 						part.releasing = true
 					}
@@ -52,11 +52,11 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 		}
 		for _, st := range p.report(now, o) {
 			low, _ := p.acked.Low(st.r)
-			if !st.sp.releasing && low.Offset >= st.pos.Offset && !p.reset {
+			if !st.held.releasing && low.Offset >= st.pos.Offset && !p.reset {
 				continue
 			}
 			c.Ranges = append(c.Ranges, keyrange.CommitRange{
-				Range: st.r, Lease: st.sp.lease, Release: st.sp.releasing && o.Release, Reset: p.reset, Position: st.pos,
+				Range: st.r, Lease: st.held.lease, Release: st.held.releasing && o.Release, Reset: p.reset, Position: st.pos,
 			})
 			p.claimed.Raise(st.r, st.pos)
 			if p.reset { // The coordinator lowers its position even if the response is lost.
@@ -67,8 +67,8 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 			sc.addLoads(p, &c, now, o.LoadsEvery)
 		}
 		if len(c.Ranges) > krframe.MaxRanges { // The rest goes with the next commit.
-			for _, sp := range p.cut(keyrange.Range{Lo: c.Ranges[krframe.MaxRanges].Range.Lo, Hi: math.MaxUint32}) {
-				sp.releasing = false
+			for _, hr := range p.cut(keyrange.Range{Lo: c.Ranges[krframe.MaxRanges].Range.Lo, Hi: math.MaxUint32}) {
+				hr.releasing = false
 			}
 			c.Ranges = c.Ranges[:krframe.MaxRanges]
 		}
@@ -82,44 +82,44 @@ func (sc *Scheduler) Commits(now time.Duration, o CommitOptions) []Commit {
 	return out
 }
 
-// step is a part of a span that stands at one position.
+// step is a part of a held range that stands at one position.
 type step struct {
-	sp  *span
-	r   keyrange.Range
-	pos keyrange.Position
+	held *heldRange
+	r    keyrange.Range
+	pos  keyrange.Position
 }
 
 // report returns the processed position of each slot, in at most MaxSteps steps. A slot's position is the lowest unprocessed record of
-// its span, except that slow slots get steps of their own while the limit allows.
+// its held range, except that slow slots get steps of their own while the limit allows.
 func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 	f := p.taken.Clone()
-	lows := make(map[*span]keyrange.Position, len(p.spans))
+	lows := make(map[*heldRange]keyrange.Position, len(p.held))
 	var stuck []*slotQueue
 	for _, q := range p.queues {
-		overtaken := o.exact && q.head().rec.Offset < q.sp.highest // It would hold back the output of other keys.
-		if overtaken || q.attempt > 0 && now-q.since >= o.Stuck {
+		overtaken := o.exact && q.head().rec.Offset < q.held.highest // It would hold back the output of other keys.
+		if overtaken || q.attempt > 0 && now-q.startedAt >= o.Stuck {
 			stuck = append(stuck, q)
 			continue
 		}
 		lower(lows, q)
 	}
-	if spareSteps := max(0, (o.MaxSteps-len(p.spans))/2); len(stuck) > spareSteps {
+	if spareSteps := max(0, (o.MaxSteps-len(p.held))/2); len(stuck) > spareSteps {
 		slices.SortFunc(stuck, func(a, b *slotQueue) int { return a.position().Compare(b.position()) })
 		for _, q := range stuck[spareSteps:] {
 			lower(lows, q)
 		}
 		stuck = stuck[:spareSteps]
 	}
-	for sp, low := range lows {
-		f.Lower(sp.r, low)
+	for hr, low := range lows {
+		f.Lower(hr.slots, low)
 	}
 	for _, q := range stuck {
 		f.Lower(keyrange.Range{Lo: q.slot, Hi: q.slot}, q.position())
 	}
 	var out []step
-	for _, sp := range p.spans {
-		for r, pos := range f.In(sp.r) {
-			out = append(out, step{sp, r, pos})
+	for _, hr := range p.held {
+		for r, pos := range f.In(hr.slots) {
+			out = append(out, step{hr, r, pos})
 		}
 	}
 	out = mergeTo(out, max(o.MaxSteps, 1))
@@ -129,20 +129,20 @@ func (p *Partition) report(now time.Duration, o CommitOptions) []step {
 	return out
 }
 
-func lower(lows map[*span]keyrange.Position, q *slotQueue) {
-	if low, ok := lows[q.sp]; !ok || q.position().Less(low) {
-		lows[q.sp] = q.position()
+func lower(lows map[*heldRange]keyrange.Position, q *slotQueue) {
+	if low, ok := lows[q.held]; !ok || q.position().Less(low) {
+		lows[q.held] = q.position()
 	}
 }
 
-// mergeTo merges neighbours of one span until there are at most limit steps, or none is left to merge. Each merge takes
+// mergeTo merges neighbours of one held range until there are at most limit steps, or none is left to merge. Each merge takes
 // the lower position; the cheapest is taken first: that which lowers the fewest slots by the fewest offsets.
 func mergeTo(steps []step, limit int) []step {
 	for len(steps) > limit {
 		best, least := -1, 0.0
 		for i := 1; i < len(steps); i++ {
 			a, b := steps[i-1], steps[i]
-			if a.sp != b.sp {
+			if a.held != b.held {
 				continue
 			}
 			slots := b.r.Size()
@@ -193,64 +193,64 @@ func (sc *Scheduler) Acked(c *Commit, answers []Answer) Changes {
 	if taken {
 		p.reset = false
 	}
-	p.mergeSpans()
+	p.mergeHeld()
 	return out
 }
 
 func (sc *Scheduler) acked(p *Partition, r keyrange.CommitRange, answer Answer, out *Changes) {
-	spans := p.spans
+	affected := p.held
 	if r.Release || answer == AnswerLost {
-		spans = p.cut(r.Range)
+		affected = p.cut(r.Range)
 	}
-	for _, sp := range slices.Clone(spans) {
-		both := sp.r.Overlap(r.Range)
-		if both.Empty() || sp.lease != r.Lease {
+	for _, hr := range slices.Clone(affected) {
+		both := hr.slots.Overlap(r.Range)
+		if both.Empty() || hr.lease != r.Lease {
 			continue
 		}
 		if r.Release {
-			sp.releasing = false
+			hr.releasing = false
 		}
 		switch {
 		case answer == AnswerTaken:
 			p.acked.Raise(both, r.Position)
 			if r.Release {
-				sc.remove(p, sp)
+				sc.remove(p, hr)
 			}
 		case answer == AnswerStale:
-			sp.suspect = true
+			hr.suspect = true
 		case answer == AnswerLost && r.Release: // An earlier attempt of this release was accepted.
-			sc.remove(p, sp)
+			sc.remove(p, hr)
 		case answer == AnswerLost:
-			out.Tasks = sc.lose(p, sp.r, out.Tasks)
-			out.Lost = append(out.Lost, Holding{p.Part, sp.r, sp.w, sp.lease})
-			sc.remove(p, sp)
+			out.Tasks = sc.lose(p, hr.slots, out.Tasks)
+			out.Lost = append(out.Lost, Holding{p.Part, hr.slots, hr.worker, hr.lease})
+			sc.remove(p, hr)
 		}
 	}
 }
 
-// mergeSpans merges adjacent spans that were split and have the same state again.
-func (p *Partition) mergeSpans() {
-	out := p.spans[:0]
-	for _, sp := range p.spans {
-		if n := len(out); n > 0 && out[n-1].mergeable(sp) {
+// mergeHeld merges adjacent held ranges that were split and have the same state again.
+func (p *Partition) mergeHeld() {
+	out := p.held[:0]
+	for _, hr := range p.held {
+		if n := len(out); n > 0 && out[n-1].mergeable(hr) {
 			o := out[n-1]
-			o.r.Hi, o.highest, o.open = sp.r.Hi, max(o.highest, sp.highest), o.open+sp.open
-			o.since, o.limit = min(o.since, sp.since), max(o.limit, sp.limit)
+			o.slots.Hi, o.highest, o.openQueues = hr.slots.Hi, max(o.highest, hr.highest), o.openQueues+hr.openQueues
+			o.drainingSince, o.limit = min(o.drainingSince, hr.drainingSince), max(o.limit, hr.limit)
 			continue
 		}
-		out = append(out, sp)
+		out = append(out, hr)
 	}
-	clear(p.spans[len(out):])
-	p.spans = out
+	clear(p.held[len(out):])
+	p.held = out
 	for _, q := range p.queues {
-		q.sp = p.spanAt(q.slot)
+		q.held = p.heldAt(q.slot)
 	}
 }
 
-// mergeable reports whether next directly follows sp and differs only in its slots.
-func (sp *span) mergeable(next *span) bool {
-	return sp.r.Hi+1 == next.r.Lo && sp.w == next.w && sp.lease == next.lease && sp.draining == next.draining && sp.align == next.align &&
-		sp.until == next.until && sp.suspect == next.suspect && sp.releasing == next.releasing && sp.held == next.held
+// mergeable reports whether next directly follows hr and differs only in its slots.
+func (hr *heldRange) mergeable(next *heldRange) bool {
+	return hr.slots.Hi+1 == next.slots.Lo && hr.worker == next.worker && hr.lease == next.lease && hr.draining == next.draining && hr.align == next.align &&
+		hr.until == next.until && hr.suspect == next.suspect && hr.releasing == next.releasing && hr.inCallback == next.inCallback
 }
 
 // Unknown completes a commit whose outcome is unknown. Its released ranges count as gone only once the next assignment confirms that.
@@ -273,13 +273,13 @@ func (sc *Scheduler) Truncated(p *Partition, to keyrange.Position) []*Task {
 			sc.dropFrom(q, first)
 		}
 	}
-	for _, sp := range p.spans {
-		taken, acked := p.taken.Lower(sp.r, to), p.acked.Lower(sp.r, to)
-		p.claimed.Lower(sp.r, to)
+	for _, hr := range p.held {
+		taken, acked := p.taken.Lower(hr.slots, to), p.acked.Lower(hr.slots, to)
+		p.claimed.Lower(hr.slots, to)
 		p.reset = p.reset || taken || acked
-		sp.highest = min(sp.highest, to.Offset-1)
-		if sp.align {
-			sp.limit = max(sp.highest+1, sp.until)
+		hr.highest = min(hr.highest, to.Offset-1)
+		if hr.align {
+			hr.limit = max(hr.highest+1, hr.until)
 		}
 	}
 	p.Main, p.CatchUp = Scan{}, Scan{}

@@ -13,33 +13,33 @@ const fewUnstarted = 16
 
 // drain begins to revoke a range. Running records finish, and so do those below the highest started offset. Failed records that await
 // a retry are left to the next owner. If until is at least 0, the range is first processed up to that offset.
-func (sc *Scheduler) drain(sp *span, now time.Duration, until int64) {
-	p := sc.partOf(sp)
-	sp.draining, sp.since, sp.until, sp.align = true, now, until, until >= 0
-	if sp.limit = max(sp.highest+1, until); !sp.align {
-		sp.limit = p.firstUnstarted(sp)
+func (sc *Scheduler) drain(hr *heldRange, now time.Duration, until int64) {
+	p := sc.partOf(hr)
+	hr.draining, hr.drainingSince, hr.until, hr.align = true, now, until, until >= 0
+	if hr.limit = max(hr.highest+1, until); !hr.align {
+		hr.limit = p.firstUnstarted(hr)
 	}
 	unstarted := 0
 	for _, q := range p.queues {
-		if q.sp != sp {
+		if q.held != hr {
 			continue
 		}
 		for i := range q.entries {
-			if q.entries[i].rec.Offset < sp.limit && (i > 0 || q.state != queueRunning) {
+			if q.entries[i].rec.Offset < hr.limit && (i > 0 || q.state != queueRunning) {
 				unstarted++
 			}
 		}
 	}
-	few := sp.align || unstarted <= fewUnstarted+2*sp.w.concurrency
+	few := hr.align || unstarted <= fewUnstarted+2*hr.worker.concurrency
 	for _, q := range p.queues {
-		if q.sp != sp {
+		if q.held != hr {
 			continue
 		}
 		keep, running := 0, 0
 		if q.state == queueRunning {
 			running = 1
 		}
-		for keep < len(q.entries) && q.entries[keep].rec.Offset < sp.limit {
+		for keep < len(q.entries) && q.entries[keep].rec.Offset < hr.limit {
 			keep++
 		}
 		if !few || q.state == queueBackoff {
@@ -48,25 +48,25 @@ func (sc *Scheduler) drain(sp *span, now time.Duration, until int64) {
 		sc.dropFrom(q, max(keep, running))
 	}
 	// No record from the limit on was started, but there is no need to refetch below the committed position either.
-	for r, at := range p.acked.In(sp.r) {
-		if at.Offset < sp.limit {
-			at = keyrange.Position{Offset: sp.limit, LeaderEpoch: keyrange.NoLeaderEpoch}
+	for r, at := range p.acked.In(hr.slots) {
+		if at.Offset < hr.limit {
+			at = keyrange.Position{Offset: hr.limit, LeaderEpoch: keyrange.NoLeaderEpoch}
 		}
 		p.taken.Lower(r, at)
 	}
 }
 
-// firstUnstarted returns the lowest queued offset of the span above its highest started one or, if there is none, the offset up to
-// which the span was read.
-func (p *Partition) firstUnstarted(sp *span) int64 {
-	high, _ := p.taken.High(sp.r)
-	first := max(high.Offset, sp.highest+1)
+// firstUnstarted returns the lowest queued offset of the held range above its highest started one or, if there is none, the offset up to
+// which the held range was read.
+func (p *Partition) firstUnstarted(hr *heldRange) int64 {
+	high, _ := p.taken.High(hr.slots)
+	first := max(high.Offset, hr.highest+1)
 	for _, q := range p.queues {
-		if q.sp != sp {
+		if q.held != hr {
 			continue
 		}
 		for i := range q.entries {
-			if o := q.entries[i].rec.Offset; o > sp.highest {
+			if o := q.entries[i].rec.Offset; o > hr.highest {
 				first = min(first, o)
 				break
 			}
@@ -75,9 +75,9 @@ func (p *Partition) firstUnstarted(sp *span) int64 {
 	return first
 }
 
-func (sc *Scheduler) partOf(sp *span) *Partition {
+func (sc *Scheduler) partOf(hr *heldRange) *Partition {
 	for _, p := range sc.parts {
-		if slices.Contains(p.spans, sp) {
+		if slices.Contains(p.held, hr) {
 			return p
 		}
 	}
@@ -88,14 +88,14 @@ func (sc *Scheduler) partOf(sp *span) *Partition {
 func (sc *Scheduler) DrainAll(now time.Duration) []Holding {
 	var out []Holding
 	for _, p := range sc.parts {
-		for _, sp := range p.spans {
-			if sp.draining && !sp.align {
+		for _, hr := range p.held {
+			if hr.draining && !hr.align {
 				continue
 			}
-			if !sp.draining {
-				out = append(out, Holding{p.Part, sp.r, sp.w, sp.lease})
+			if !hr.draining {
+				out = append(out, Holding{p.Part, hr.slots, hr.worker, hr.lease})
 			}
-			sc.drain(sp, now, -1)
+			sc.drain(hr, now, -1)
 		}
 	}
 	return out
@@ -112,24 +112,24 @@ func (sc *Scheduler) hold(h Holding, held bool) {
 	if p == nil {
 		return
 	}
-	for _, sp := range p.spans {
-		if sp.lease == h.Lease && !sp.r.Overlap(h.Range).Empty() {
-			sp.held = held
+	for _, hr := range p.held {
+		if hr.lease == h.Lease && !hr.slots.Overlap(h.Range).Empty() {
+			hr.inCallback = held
 		}
 	}
 }
 
-// busy returns the parts of a draining span that cannot be released yet.
-func (p *Partition) busy(sp *span) []keyrange.Range {
+// busy returns the parts of a draining range that cannot be released yet.
+func (p *Partition) busy(hr *heldRange) []keyrange.Range {
 	var out []keyrange.Range
 	for _, q := range p.queues {
-		if q.sp == sp {
+		if q.held == hr {
 			out = append(out, keyrange.Range{Lo: q.slot, Hi: q.slot})
 		}
 	}
-	if sp.align {
-		for r, t := range p.taken.In(sp.r) {
-			if t.Offset < sp.limit {
+	if hr.align {
+		for r, t := range p.taken.In(hr.slots) {
+			if t.Offset < hr.limit {
 				out = append(out, r)
 			}
 		}
@@ -137,31 +137,31 @@ func (p *Partition) busy(sp *span) []keyrange.Range {
 	return out
 }
 
-// releasable returns the parts of a draining span that can be released now. It returns none for drainGrace while a part is busy, or while
+// releasable returns the parts of a draining range that can be released now. It returns none for drainGrace while a part is busy, or while
 // more than maxHoles are, to keep the range from fragmenting.
-func (p *Partition) releasable(sp *span, now time.Duration) []keyrange.Range {
-	if !sp.draining || sp.releasing || sp.held || sp.suspect {
+func (p *Partition) releasable(hr *heldRange, now time.Duration) []keyrange.Range {
+	if !hr.draining || hr.releasing || hr.inCallback || hr.suspect {
 		return nil
 	}
-	busy := p.busy(sp)
-	if len(busy) > 0 && (now-sp.since < drainGrace && !p.stuck(sp, now) || len(busy) > maxHoles) {
+	busy := p.busy(hr)
+	if len(busy) > 0 && (now-hr.drainingSince < drainGrace && !p.stuck(hr, now) || len(busy) > maxHoles) {
 		return nil
 	}
-	rest := []keyrange.Range{sp.r}
+	rest := []keyrange.Range{hr.slots}
 	for _, r := range busy {
 		rest = subtract(rest, r)
 	}
 	return rest
 }
 
-// stuck reports whether all of a span's remaining records have run for so long that waiting for drainGrace is pointless.
-func (p *Partition) stuck(sp *span, now time.Duration) bool {
+// stuck reports whether all of a held range's remaining records have run for so long that waiting for drainGrace is pointless.
+func (p *Partition) stuck(hr *heldRange, now time.Duration) bool {
 	for _, q := range p.queues {
-		if q.sp == sp && (q.task == nil || now-q.task.Begun < drainGrace) {
+		if q.held == hr && (q.task == nil || now-q.task.Begun < drainGrace) {
 			return false
 		}
 	}
-	return !sp.align
+	return !hr.align
 }
 
 const (
@@ -174,12 +174,12 @@ const (
 // CanRelease reports whether [Scheduler.Commits] would release a range now, and otherwise how long until it might.
 func (sc *Scheduler) CanRelease(now time.Duration) (can bool, after time.Duration) {
 	for _, p := range sc.parts {
-		for _, sp := range p.spans {
-			if len(p.releasable(sp, now)) > 0 {
+		for _, hr := range p.held {
+			if len(p.releasable(hr, now)) > 0 {
 				return true, 0
 			}
-			if sp.draining && !sp.releasing && !sp.held && !sp.suspect {
-				if d := drainGrace - (now - sp.since); d > 0 && (after == 0 || d < after) {
+			if hr.draining && !hr.releasing && !hr.inCallback && !hr.suspect {
+				if d := drainGrace - (now - hr.drainingSince); d > 0 && (after == 0 || d < after) {
 					after = d
 				}
 			}

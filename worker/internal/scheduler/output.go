@@ -95,20 +95,20 @@ func (p *Partition) advances(r keyrange.CommitRange) bool {
 // throttle bounds the output that commits cannot pass, because more keys are slow than there are steps. The ranges concerned are read
 // only up to the median of their buffered output: that stops its growth, and still admits the records for which it waits.
 func (sc *Scheduler) throttle() {
-	volumes, offsets := map[*Worker]volume{}, map[*span][]int64{}
+	volumes, offsets := map[*Worker]volume{}, map[*heldRange][]int64{}
 	for _, p := range sc.parts {
 		for _, out := range p.outputs {
-			sp := p.spanAt(out.slot)
-			volumes[sp.w], offsets[sp] = volumes[sp.w].plus(out.records), append(offsets[sp], out.offset)
+			hr := p.heldAt(out.slot)
+			volumes[hr.worker], offsets[hr] = volumes[hr.worker].plus(out.records), append(offsets[hr], out.offset)
 		}
 	}
 	for _, p := range sc.parts {
-		for _, sp := range p.spans {
-			sp.ceiling = 0
-			if at := offsets[sp]; len(at) > 0 && volumes[sp.w].fills(&sc.limits, 1) {
+		for _, hr := range p.held {
+			hr.ceiling = 0
+			if at := offsets[hr]; len(at) > 0 && volumes[hr.worker].fills(&sc.limits, 1) {
 				slices.Sort(at)
-				low, _ := p.acked.Low(sp.r) // Retention may have moved it past the output.
-				sp.ceiling = max(at[len(at)/2], low.Offset) + 1
+				low, _ := p.acked.Low(hr.slots) // Retention may have moved it past the output.
+				hr.ceiling = max(at[len(at)/2], low.Offset) + 1
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (p *Partition) notBelowAcked(steps []step) []step {
 			if pos.Less(st.pos) {
 				pos = st.pos
 			}
-			out = append(out, step{st.sp, r, pos})
+			out = append(out, step{st.held, r, pos})
 		}
 	}
 	return out

@@ -88,32 +88,32 @@ type Partition struct {
 	CatchUp Scan // refetches for the slots that Main has left behind
 	Waits   bool // as of the last Steer, a scan is blocked or a slot is behind Main
 
-	spans   []*span           // ascending, not overlapping
-	taken   keyrange.Frontier // slot → the offset up to which records were enqueued
-	claimed keyrange.Frontier // slot → the highest position that this member has sent in a commit, or was granted
-	acked   keyrange.Frontier // slot → the position that the coordinator has acknowledged
-	reset   bool              // the log was truncated: the next commit may lower positions
-	queues  map[uint32]*slotQueue
-	outputs []output      // the output of processed records that no commit has passed yet
-	loads   time.Duration // when loads were last reported
+	held            []*heldRange      // ascending, not overlapping
+	taken           keyrange.Frontier // slot → the offset up to which records were enqueued
+	claimed         keyrange.Frontier // slot → the highest position that this member has sent in a commit, or was granted
+	acked           keyrange.Frontier // slot → the position that the coordinator has acknowledged
+	reset           bool              // the log was truncated: the next commit may lower positions
+	queues          map[uint32]*slotQueue
+	outputs         []output      // the output of processed records that no commit has passed yet
+	loadsReportedAt time.Duration // when loads were last reported
 }
 
-// span is a range that one worker holds under one lease.
-type span struct {
-	r         keyrange.Range
-	w         *Worker
-	lease     keyrange.Lease
-	draining  bool
-	since     time.Duration // when the drain began
-	until     int64         // the offset to drain up to, from the assignment; -1: none
-	limit     int64         // with draining: records from here on are not started
-	align     bool          // with draining: each slot is to reach limit
-	suspect   bool          // a commit was rejected: no record starts until the next assignment
-	releasing bool          // a release is in flight
-	held      bool          // OnDraining has not returned yet
-	highest   int64         // the highest offset that was started; -1: none
-	open      int           // number of slot queues
-	ceiling   int64         // records from here on are not read while too much output is buffered; 0: none
+// heldRange is a range that one worker holds under one lease.
+type heldRange struct {
+	slots         keyrange.Range
+	worker        *Worker
+	lease         keyrange.Lease
+	draining      bool
+	drainingSince time.Duration // when the drain began
+	until         int64         // the offset to drain up to, from the assignment; -1: none
+	limit         int64         // with draining: records from here on are not started
+	align         bool          // with draining: each slot is to reach limit
+	suspect       bool          // a commit was rejected: no record starts until the next assignment
+	releasing     bool          // a release is in flight
+	inCallback    bool          // OnDraining has not returned yet
+	highest       int64         // the highest offset that was started; -1: none
+	openQueues    int           // number of slot queues
+	ceiling       int64         // records from here on are not read while too much output is buffered; 0: none
 }
 
 // entry is a queued record.
@@ -142,11 +142,11 @@ func (sc *Scheduler) part(k Part) *Partition {
 // Slots returns the held slots as ascending ranges that do not touch.
 func (p *Partition) Slots() []keyrange.Range {
 	var out []keyrange.Range
-	for _, sp := range p.spans {
-		if n := len(out); n > 0 && out[n-1].Hi+1 == sp.r.Lo {
-			out[n-1].Hi = sp.r.Hi
+	for _, hr := range p.held {
+		if n := len(out); n > 0 && out[n-1].Hi+1 == hr.slots.Lo {
+			out[n-1].Hi = hr.slots.Hi
 		} else {
-			out = append(out, sp.r)
+			out = append(out, hr.slots)
 		}
 	}
 	return out
@@ -154,26 +154,26 @@ func (p *Partition) Slots() []keyrange.Range {
 
 // CoveredBy reports whether a fetch with the filter returns the records of all held slots.
 func (p *Partition) CoveredBy(f *krframe.Filter) bool {
-	for _, sp := range p.spans {
-		if !f.Covers(p.Topic, p.Partition, sp.r) {
+	for _, hr := range p.held {
+		if !f.Covers(p.Topic, p.Partition, hr.slots) {
 			return false
 		}
 	}
 	return true
 }
 
-func (p *Partition) spanAt(slot uint32) *span {
-	lo, hi := 0, len(p.spans)
+func (p *Partition) heldAt(slot uint32) *heldRange {
+	lo, hi := 0, len(p.held)
 	for lo < hi {
 		m := int(uint(lo+hi) >> 1)
-		if p.spans[m].r.Hi < slot {
+		if p.held[m].slots.Hi < slot {
 			lo = m + 1
 		} else {
 			hi = m
 		}
 	}
-	if lo < len(p.spans) && p.spans[lo].r.Has(slot) {
-		return p.spans[lo]
+	if lo < len(p.held) && p.held[lo].slots.Has(slot) {
+		return p.held[lo]
 	}
 	return nil
 }

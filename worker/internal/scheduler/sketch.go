@@ -56,9 +56,9 @@ func (sc *Scheduler) addRunningTime(now time.Duration) {
 	for _, p := range sc.parts {
 		for _, q := range p.queues {
 			if q.task != nil {
-				w := q.sp.w
-				w.sketch.add(slotKey{p.Part, q.slot}, now-max(q.task.Begun, q.task.counted, w.sketch.since))
-				q.task.counted = now
+				w := q.held.worker
+				w.sketch.add(slotKey{p.Part, q.slot}, now-max(q.task.Begun, q.task.countedUntil, w.sketch.since))
+				q.task.countedUntil = now
 			}
 		}
 	}
@@ -66,7 +66,7 @@ func (sc *Scheduler) addRunningTime(now time.Duration) {
 
 // addLoads attaches the loads of a partition's busiest slots to a commit, once in each interval.
 func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, interval time.Duration) {
-	if now-p.loads < interval {
+	if now-p.loadsReportedAt < interval {
 		return
 	}
 	hot := false
@@ -80,7 +80,7 @@ func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, interval time.Durati
 				continue
 			}
 			perMille := int64(t.time-t.maxError) * 1000 / (int64(window) * int64(w.concurrency))
-			if perMille < minReportedLoad || p.spanAt(t.key.slot) == nil {
+			if perMille < minReportedLoad || p.heldAt(t.key.slot) == nil {
 				continue
 			}
 			c.Loads = append(c.Loads, keyrange.SlotLoad{Slot: t.key.slot, PerMille: uint16(min(perMille, 1000))})
@@ -93,14 +93,14 @@ func (sc *Scheduler) addLoads(p *Partition, c *Commit, now, interval time.Durati
 	}
 	if hot && len(c.Ranges) == 0 { // Send a no-op commit to carry the loads.
 		l := c.Loads[0]
-		if sp := p.spanAt(l.Slot); sp != nil && !sp.releasing {
+		if hr := p.heldAt(l.Slot); hr != nil && !hr.releasing {
 			r := keyrange.Range{Lo: l.Slot, Hi: l.Slot}
 			position, _ := p.acked.Low(r)
-			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: sp.lease, Position: position})
+			c.Ranges = append(c.Ranges, keyrange.CommitRange{Range: r, Lease: hr.lease, Position: position})
 		}
 	}
 	if len(c.Ranges) > 0 {
-		p.loads = now
+		p.loadsReportedAt = now
 	}
 }
 

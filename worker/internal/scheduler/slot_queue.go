@@ -20,16 +20,16 @@ const (
 
 // slotQueue holds the queued and running records of one slot.
 type slotQueue struct {
-	p       *Partition
-	sp      *span
-	slot    uint32
-	entries []entry // the head is the one that runs or runs next
-	state   queueState
-	index   int           // in its worker's heap
-	attempt int           // how often the head record was started
-	since   time.Duration // when the first attempt of the head record began
-	task    *Task
-	parked  bool // later records were skipped, and are not refetched until the queue has shrunk
+	p         *Partition
+	held      *heldRange
+	slot      uint32
+	entries   []entry // the head is the one that runs or runs next
+	state     queueState
+	index     int           // in its worker's heap
+	attempt   int           // how often the head record was started
+	startedAt time.Duration // when the first attempt of the head record began
+	task      *Task
+	parked    bool // later records were skipped, and are not refetched until the queue has shrunk
 }
 
 func (q *slotQueue) head() *entry { return &q.entries[0] }
@@ -71,8 +71,8 @@ type Task struct {
 	Begun   time.Duration // when it began
 	Output  []*kgo.Record // the handler's output; set before [Scheduler.Done]
 
-	slotQueue *slotQueue    // nil once it is lost
-	counted   time.Duration // up to when its time is in the sketch
+	slotQueue    *slotQueue    // nil once it is lost
+	countedUntil time.Duration // up to when its time is in the sketch
 	// Cancel, if set, is called by the engine when the range is lost.
 	Cancel func()
 }
@@ -81,26 +81,26 @@ type Task struct {
 func (t *Task) Lost() bool { return t.slotQueue == nil }
 
 // Draining reports whether the range is being revoked.
-func (t *Task) Draining() bool { return t.slotQueue != nil && t.slotQueue.sp.draining }
+func (t *Task) Draining() bool { return t.slotQueue != nil && t.slotQueue.held.draining }
 
 // Next starts the worker's next record, or returns nil if there is none or the worker is busy.
 func (sc *Scheduler) Next(w *Worker, now time.Duration) *Task {
 	for w.running < w.concurrency && len(w.ready) > 0 && !sc.BatchFull() {
 		q := heap.Pop(&w.ready).(*slotQueue)
-		if q.sp.suspect { // The span became suspect after the queue became ready.
+		if q.held.suspect { // The held range became suspect after the queue became ready.
 			q.state = queueHeld
 			continue
 		}
 		q.state = queueRunning
 		q.attempt++
 		if q.attempt == 1 {
-			q.since = now
+			q.startedAt = now
 		}
 		e := q.head()
-		q.sp.highest = max(q.sp.highest, e.rec.Offset)
+		q.held.highest = max(q.held.highest, e.rec.Offset)
 		w.running++
 		q.task = &Task{
-			Part: q.p.Part, Slot: q.slot, Record: e.rec, Worker: w, Lease: q.sp.lease, Attempt: q.attempt, Begun: now, slotQueue: q,
+			Part: q.p.Part, Slot: q.slot, Record: e.rec, Worker: w, Lease: q.held.lease, Attempt: q.attempt, Begun: now, slotQueue: q,
 		}
 		return q.task
 	}
@@ -136,7 +136,7 @@ func (sc *Scheduler) Failed(t *Task, now time.Duration) bool {
 		return false
 	}
 	q.task, q.state = nil, queueBackoff
-	if q.sp.draining {
+	if q.held.draining {
 		sc.dropFrom(q, 0)
 		return false
 	}
@@ -154,7 +154,7 @@ func (sc *Scheduler) Wake(t *Task) {
 func (sc *Scheduler) end(t *Task, now time.Duration) {
 	w := t.Worker
 	w.running--
-	w.sketch.add(slotKey{t.Part, t.Slot}, now-max(t.Begun, t.counted, w.sketch.since))
+	w.sketch.add(slotKey{t.Part, t.Slot}, now-max(t.Begun, t.countedUntil, w.sketch.since))
 	if t.slotQueue != nil {
 		return
 	}
@@ -171,33 +171,33 @@ func (sc *Scheduler) end(t *Task, now time.Duration) {
 }
 
 func (sc *Scheduler) makeReady(q *slotQueue) {
-	if q.sp.suspect || sc.zombies[slotKey{q.p.Part, q.slot}] > 0 {
+	if q.held.suspect || sc.zombies[slotKey{q.p.Part, q.slot}] > 0 {
 		q.state = queueHeld
 		return
 	}
 	q.state = queueReady
-	heap.Push(&q.sp.w.ready, q)
+	heap.Push(&q.held.worker.ready, q)
 }
 
 // push appends a record to the queue of its slot.
-func (sc *Scheduler) push(p *Partition, sp *span, slot uint32, e entry) {
+func (sc *Scheduler) push(p *Partition, hr *heldRange, slot uint32, e entry) {
 	sc.seq++
 	e.seq = sc.seq
-	sp.w.queued++
-	sp.w.bytes += e.size
+	hr.worker.queued++
+	hr.worker.bytes += e.size
 	if q := p.queues[slot]; q != nil {
 		q.entries = append(q.entries, e)
 		return
 	}
-	q := &slotQueue{p: p, sp: sp, slot: slot, entries: []entry{e}}
+	q := &slotQueue{p: p, held: hr, slot: slot, entries: []entry{e}}
 	p.queues[slot] = q
-	sp.open++
+	hr.openQueues++
 	sc.makeReady(q)
 }
 
 // drop removes the entries from i to j of the queue.
 func (sc *Scheduler) drop(q *slotQueue, i, j int) {
-	w := q.sp.w
+	w := q.held.worker
 	for k := i; k < j; k++ {
 		w.queued--
 		w.bytes -= q.entries[k].size
@@ -225,7 +225,7 @@ func (sc *Scheduler) dropFrom(q *slotQueue, i int) {
 		return
 	}
 	if q.state == queueReady {
-		heap.Remove(&q.sp.w.ready, q.index)
+		heap.Remove(&q.held.worker.ready, q.index)
 	}
 	sc.drop(q, 0, len(q.entries))
 	sc.closeQueue(q)
@@ -233,5 +233,5 @@ func (sc *Scheduler) dropFrom(q *slotQueue, i int) {
 
 func (sc *Scheduler) closeQueue(q *slotQueue) {
 	delete(q.p.queues, q.slot)
-	q.sp.open--
+	q.held.openQueues--
 }

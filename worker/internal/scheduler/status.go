@@ -27,20 +27,20 @@ type Held struct {
 func (sc *Scheduler) Held() []Held {
 	var out []Held
 	for _, p := range sc.parts {
-		for _, sp := range p.spans {
-			low, _ := p.taken.Low(sp.r)
+		for _, hr := range p.held {
+			low, _ := p.taken.Low(hr.slots)
 			h := Held{
-				Part: p.Part, Range: sp.r, Lease: sp.lease, Worker: sp.w.ID, Draining: sp.draining, Suspect: sp.suspect,
-				Low: low.Offset, Oldest: -1, Behind: !sp.draining && p.Main.On && low.Offset < p.Main.Pos,
+				Part: p.Part, Range: hr.slots, Lease: hr.lease, Worker: hr.worker.ID, Draining: hr.draining, Suspect: hr.suspect,
+				Low: low.Offset, Oldest: -1, Behind: !hr.draining && p.Main.On && low.Offset < p.Main.Pos,
 			}
 			for _, q := range p.queues {
-				if q.sp != sp {
+				if q.held != hr {
 					continue
 				}
 				h.Low = min(h.Low, q.head().rec.Offset)
 				h.Queued += len(q.entries)
-				if q.attempt > 0 && (h.Oldest < 0 || q.since < h.Oldest) {
-					h.Oldest, h.Slot = q.since, q.slot
+				if q.attempt > 0 && (h.Oldest < 0 || q.startedAt < h.Oldest) {
+					h.Oldest, h.Slot = q.startedAt, q.slot
 				}
 			}
 			out = append(out, h)

@@ -20,7 +20,7 @@ func (sc *Scheduler) Steer(p *Partition, now time.Duration) {
 	low, high := int64(math.MaxInt64), int64(-1)
 	live := false
 	p.Waits = p.Main.Blocked || p.CatchUp.Blocked
-	sc.eachUnread(p, func(_ *span, _ keyrange.Range, t int64) {
+	sc.eachUnread(p, func(_ *heldRange, _ keyrange.Range, t int64) {
 		low, high = min(low, t), max(high, t)
 		live = live || t >= p.Main.Pos
 		p.Waits = p.Waits || t < p.Main.Pos
@@ -31,7 +31,7 @@ func (sc *Scheduler) Steer(p *Partition, now time.Duration) {
 	}
 	if !p.Main.On || (!live && !p.CatchUp.On) {
 		at := high
-		sc.eachUnread(p, func(_ *span, _ keyrange.Range, t int64) {
+		sc.eachUnread(p, func(_ *heldRange, _ keyrange.Range, t int64) {
 			if t >= high-maxRewind {
 				at = min(at, t)
 			}
@@ -47,26 +47,26 @@ func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
 	s := &p.CatchUp
 	served := false
 	hasSpace, starved := int64(math.MaxInt64), int64(math.MaxInt64)
-	sc.eachUnread(p, func(sp *span, r keyrange.Range, t int64) {
+	sc.eachUnread(p, func(hr *heldRange, r keyrange.Range, t int64) {
 		if t >= p.Main.Pos {
 			return
 		}
 		served = served || (s.On && t >= s.Pos)
-		if !sp.w.hasSpace(&sc.limits) {
+		if !hr.worker.hasSpace(&sc.limits) {
 			return
 		}
 		if q := p.queues[r.Lo]; r.Size() == 1 && q != nil && q.parked {
 			return
 		}
 		hasSpace = min(hasSpace, t)
-		if sp.w.Starved() {
+		if hr.worker.Starved() {
 			starved = min(starved, t)
 		}
 	})
 	switch {
 	case s.On && (s.Pos >= p.Main.Pos || !served):
 		*s = Scan{}
-	case s.On && starved < s.Pos && (s.Blocked && now-s.since >= 2*BlockTimeout || !s.Blocked && now-s.moved >= catchUpIdleTimeout):
+	case s.On && starved < s.Pos && (s.Blocked && now-s.blockedSince >= 2*BlockTimeout || !s.Blocked && now-s.movedAt >= catchUpIdleTimeout):
 		sc.put(s, starved, now)
 	}
 	if !s.On && hasSpace < p.Main.Pos {
@@ -75,11 +75,11 @@ func (sc *Scheduler) steerCatchUp(p *Partition, now time.Duration) {
 }
 
 // eachUnread calls f for each range that still needs records, with the next offset that it needs.
-func (sc *Scheduler) eachUnread(p *Partition, f func(*span, keyrange.Range, int64)) {
-	for _, sp := range p.spans {
-		for r, t := range p.taken.In(sp.r) {
-			if t.Offset < sp.end() {
-				f(sp, r, t.Offset)
+func (sc *Scheduler) eachUnread(p *Partition, f func(*heldRange, keyrange.Range, int64)) {
+	for _, hr := range p.held {
+		for r, t := range p.taken.In(hr.slots) {
+			if t.Offset < hr.end() {
+				f(hr, r, t.Offset)
 			}
 		}
 	}

@@ -14,13 +14,13 @@ import (
 
 // Scan is a sequential read of a partition's log.
 type Scan struct {
-	On      bool          // the scan is active
-	Pos     int64         // the next offset to look at
-	Epoch   int32         // the leader epoch of the record before Pos or, after a gap, of the one at Pos; -1: unknown
-	Gen     uint64        // changes when the scan starts or is repositioned
-	Blocked bool          // there is no queue space for the record at Pos
-	since   time.Duration // when it first blocked at Pos
-	moved   time.Duration // when it last advanced
+	On           bool          // the scan is active
+	Pos          int64         // the next offset to look at
+	Epoch        int32         // the leader epoch of the record before Pos or, after a gap, of the one at Pos; -1: unknown
+	Gen          uint64        // changes when the scan starts or is repositioned
+	Blocked      bool          // there is no queue space for the record at Pos
+	blockedSince time.Duration // when it first blocked at Pos
+	movedAt      time.Duration // when it last advanced
 }
 
 // BlockTimeout is how long a full queue may block a scan before the scan skips its records. Skipped records must be refetched.
@@ -29,7 +29,7 @@ const BlockTimeout = 50 * time.Millisecond
 // put repositions the scan. Gen is unique within the scheduler.
 func (sc *Scheduler) put(s *Scan, pos int64, now time.Duration) {
 	sc.gen++
-	*s = Scan{On: true, Pos: pos, Gen: sc.gen, Epoch: keyrange.NoLeaderEpoch, moved: now}
+	*s = Scan{On: true, Pos: pos, Gen: sc.gen, Epoch: keyrange.NoLeaderEpoch, movedAt: now}
 }
 
 type verdict uint8
@@ -59,18 +59,18 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 		}
 		next = r.Offset + 1
 		slot := sc.slotOf(r)
-		sp := p.spanAt(slot)
-		v := sc.take(p, s, sp, from, slot, r, now)
+		hr := p.heldAt(slot)
+		v := sc.take(p, s, hr, from, slot, r, now)
 		if v == trimQueues {
 			p.advance(from, r.Offset, s.Epoch) // The trimmed records end up behind the scan.
 			from = r.Offset
-			sc.trim(sp.w, now)
-			v = sc.take(p, s, sp, from, slot, r, now)
+			sc.trim(hr.worker, now)
+			v = sc.take(p, s, hr, from, slot, r, now)
 		}
 		if v == trimQueues {
 			v = block
 		}
-		if waited := blocked && r.Offset == s.Pos && now-s.since >= BlockTimeout; v == block && waited && sc.othersStarved(p, sp.w, from) {
+		if waited := blocked && r.Offset == s.Pos && now-s.blockedSince >= BlockTimeout; v == block && waited && sc.othersStarved(p, hr.worker, from) {
 			v = parkWorker
 		}
 		switch v {
@@ -78,7 +78,7 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 		case block:
 			p.advance(from, r.Offset, s.Epoch)
 			if !blocked || r.Offset != s.Pos {
-				s.since = now
+				s.blockedSince = now
 			}
 			s.Pos, s.Blocked = r.Offset, true
 			return i
@@ -88,9 +88,9 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 			from = r.Offset + 1
 		case parkWorker:
 			var of []keyrange.Range
-			for _, o := range p.spans {
-				if o.w == sp.w {
-					of = append(of, o.r)
+			for _, o := range p.held {
+				if o.worker == hr.worker {
+					of = append(of, o.slots)
 				}
 			}
 			p.park(of, from, r, s.Epoch)
@@ -102,22 +102,22 @@ func (sc *Scheduler) Offer(p *Partition, s *Scan, recs []*kgo.Record, now time.D
 		p.advance(from, recs[n-1].Offset+1, s.Epoch)
 		from = recs[n-1].Offset + 1
 	}
-	s.Pos, s.moved = max(s.Pos, from), now
+	s.Pos, s.movedAt = max(s.Pos, from), now
 	return len(recs)
 }
 
 // take enqueues the record if this scan serves its slot and there is queue space.
-func (sc *Scheduler) take(p *Partition, s *Scan, sp *span, from int64, slot uint32, r *kgo.Record, now time.Duration) verdict {
-	if sp == nil || r.Attrs.IsControl() || r.Offset >= sp.end() {
+func (sc *Scheduler) take(p *Partition, s *Scan, hr *heldRange, from int64, slot uint32, r *kgo.Record, now time.Duration) verdict {
+	if hr == nil || r.Attrs.IsControl() || r.Offset >= hr.end() {
 		return pass
 	}
 	if t := p.taken.At(slot).Offset; t < from || t > r.Offset {
 		return pass
 	}
-	w, q := sp.w, p.queues[slot]
+	w, q := hr.worker, p.queues[slot]
 	if q != nil && len(q.entries) >= sc.limits.Slot && !sc.limits.Serial {
-		if w.Starved() && q.stuck(now) && p.mayPark(&sc.limits) && p.inScan(from, func(o *span, r keyrange.Range) bool {
-			return o.w == w && r != keyrange.Range{Lo: slot, Hi: slot}
+		if w.Starved() && q.stuck(now) && p.mayPark(&sc.limits) && p.inScan(from, func(o *heldRange, r keyrange.Range) bool {
+			return o.worker == w && r != keyrange.Range{Lo: slot, Hi: slot}
 		}) {
 			return parkSlot
 		}
@@ -129,28 +129,28 @@ func (sc *Scheduler) take(p *Partition, s *Scan, sp *span, from int64, slot uint
 		}
 		return block
 	}
-	sc.push(p, sp, slot, entry{rec: r, size: size(r), epoch: s.Epoch})
+	sc.push(p, hr, slot, entry{rec: r, size: size(r), epoch: s.Epoch})
 	return pass
 }
 
 // stuck tells whether the head of the queue was started a while ago and is not done.
 func (q *slotQueue) stuck(now time.Duration) bool {
-	return q.attempt > 0 && now-q.since >= BlockTimeout
+	return q.attempt > 0 && now-q.startedAt >= BlockTimeout
 }
 
 // othersStarved reports whether other workers are starved and could continue if the scan skipped w.
 func (sc *Scheduler) othersStarved(p *Partition, w *Worker, from int64) bool {
-	return !sc.limits.Serial && p.mayPark(&sc.limits) && p.inScan(from, func(o *span, _ keyrange.Range) bool { return o.w != w && o.w.Starved() })
+	return !sc.limits.Serial && p.mayPark(&sc.limits) && p.inScan(from, func(o *heldRange, _ keyrange.Range) bool { return o.worker != w && o.worker.Starved() })
 }
 
-// end returns the offset from which no record of the span is enqueued.
-func (sp *span) end() int64 {
-	end := cmp.Or(sp.ceiling, math.MaxInt64)
+// end returns the offset from which no record of the held range is enqueued.
+func (hr *heldRange) end() int64 {
+	end := cmp.Or(hr.ceiling, math.MaxInt64)
 	switch {
-	case !sp.draining:
+	case !hr.draining:
 		return end
-	case sp.align:
-		return min(end, sp.limit)
+	case hr.align:
+		return min(end, hr.limit)
 	}
 	return 0 // Slots that are behind are released at their current position.
 }
@@ -159,10 +159,10 @@ func (sp *span) end() int64 {
 func (p *Partition) mayPark(l *Limits) bool { return p.taken.Len() < 2*l.Parked }
 
 // inScan reports whether a scan at the offset from serves, now or later, a range that satisfies ok.
-func (p *Partition) inScan(from int64, ok func(*span, keyrange.Range) bool) bool {
-	for _, sp := range p.spans {
-		for r, t := range p.taken.In(sp.r) {
-			if t.Offset >= from && t.Offset < sp.end() && ok(sp, r) {
+func (p *Partition) inScan(from int64, ok func(*heldRange, keyrange.Range) bool) bool {
+	for _, hr := range p.held {
+		for r, t := range p.taken.In(hr.slots) {
+			if t.Offset >= from && t.Offset < hr.end() && ok(hr, r) {
 				return true
 			}
 		}
@@ -175,7 +175,7 @@ func (sc *Scheduler) trim(w *Worker, now time.Duration) {
 	for _, p := range sc.parts {
 		for _, slot := range slices.Sorted(maps.Keys(p.queues)) { // In order, so that a run can be repeated.
 			q := p.queues[slot]
-			if q.sp.w == w && len(q.entries) > 1 && q.stuck(now) && p.mayPark(&sc.limits) {
+			if q.held.worker == w && len(q.entries) > 1 && q.stuck(now) && p.mayPark(&sc.limits) {
 				sc.dropFrom(q, 1)
 				q.parked = true
 			}
@@ -193,9 +193,9 @@ func (p *Partition) advance(from, to int64, epoch int32) {
 		to int64
 	}
 	var moves []move
-	for _, sp := range p.spans {
-		end := min(to, sp.end())
-		for r, t := range p.taken.In(sp.r) {
+	for _, hr := range p.held {
+		end := min(to, hr.end())
+		for r, t := range p.taken.In(hr.slots) {
 			if t.Offset >= from && t.Offset < end {
 				moves = append(moves, move{r, end})
 			}

@@ -276,21 +276,21 @@ func (w *world) answer() {
 func (w *world) check() {
 	queued := map[*Worker]int{}
 	for _, p := range w.b.parts {
-		open := map[*span]int{}
+		open := map[*heldRange]int{}
 		for slot, l := range p.queues {
 			require.NotEmpty(w.t, l.entries)
-			require.Same(w.t, p.spanAt(slot), l.sp, "the queue's range")
-			open[l.sp]++
-			queued[l.sp.w] += len(l.entries)
+			require.Same(w.t, p.heldAt(slot), l.held, "the queue's range")
+			open[l.held]++
+			queued[l.held.worker] += len(l.entries)
 			require.LessOrEqual(w.t, len(l.entries), w.b.limits.Slot)
 			require.True(w.t, slices.IsSortedFunc(l.entries, func(a, b entry) int { return int(a.rec.Offset - b.rec.Offset) }))
 			require.Greater(w.t, p.taken.At(slot).Offset, int64(-1))
 		}
 		last := int64(-1)
-		for _, sp := range p.spans {
-			require.Equal(w.t, open[sp], sp.open)
-			require.Less(w.t, last, int64(sp.r.Lo))
-			last = int64(sp.r.Hi)
+		for _, hr := range p.held {
+			require.Equal(w.t, open[hr], hr.openQueues)
+			require.Less(w.t, last, int64(hr.slots.Lo))
+			last = int64(hr.slots.Hi)
 		}
 	}
 	for _, worker := range w.ws {
@@ -341,7 +341,7 @@ func (w *world) settle() {
 		}
 		w.now += time.Second
 		p := w.b.Find(w.part)
-		buffered := w.b.BatchFull() || p != nil && (len(p.outputs) > 0 || slices.ContainsFunc(p.spans, func(sp *span) bool { return sp.ceiling > 0 }))
+		buffered := w.b.BatchFull() || p != nil && (len(p.outputs) > 0 || slices.ContainsFunc(p.held, func(hr *heldRange) bool { return hr.ceiling > 0 }))
 		w.commit("taken")
 		free := false
 		for i := range w.cells {
@@ -384,9 +384,9 @@ func (w *world) dump() string {
 	}
 	for _, p := range w.b.parts {
 		fmt.Fprintf(&s, "main %+v again %+v\n", p.Main, p.CatchUp)
-		for _, sp := range p.spans {
-			fmt.Fprintf(&s, "span %+v\n", *sp)
-			for r, t := range p.taken.In(sp.r) {
+		for _, hr := range p.held {
+			fmt.Fprintf(&s, "held range %+v\n", *hr)
+			for r, t := range p.taken.In(hr.slots) {
 				fmt.Fprintf(&s, "  %v taken %v\n", r, t)
 			}
 		}
