@@ -34,7 +34,8 @@ func (g *Group) Check() error {
 	case g.State == kind.StateEmpty && len(g.Members) > 0:
 		return fmt.Errorf("invariant I7 (empty group): the group is Empty with %d members", len(g.Members))
 	case joins != g.joins || unsynced != g.unsynced:
-		return fmt.Errorf("invariant I8 (parked requests): %d joins are parked and the counter is %d; %d members have not synced and the counter is %d", joins, g.joins, unsynced, g.unsynced)
+		return fmt.Errorf("invariant I8 (parked requests): %d joins are parked and the counter is %d; %d members have not synced and the counter is %d",
+			joins, g.joins, unsynced, g.unsynced)
 	case joins > 0 && g.State != kind.StatePreparing && g.proposed != proposalReplace:
 		return fmt.Errorf("invariant I8 (parked requests): %d joins are parked in state %s", joins, g.State)
 	case g.State == kind.StatePreparing && !g.Busy && !g.joinEnd.Armed():

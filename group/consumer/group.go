@@ -167,16 +167,16 @@ func (*Group) TopicLost(string) {}
 // OffsetsListed does nothing: a consumer group looks up no offsets.
 func (*Group) OffsetsListed([]event.ListedOffset) {}
 
-// Check verifies the invariants I6 (the index of members), I11 (session timers) and I18 (one owner for each partition) of package group.
+// Check verifies the invariants I6 (member index), I11 (timers) and I18 (single owner) of package group.
 func (g *Group) Check() error {
 	held, reconciling := 0, 0
 	for _, mb := range g.Members {
 		if !mb.Expiry.Armed() {
-			return fmt.Errorf("I11: member %s has no session timer", mb.ID)
+			return fmt.Errorf("invariant I11 (timers): member %s has no session timer", mb.ID)
 		}
 		for _, p := range slices.Concat(mb.state.Assigned, mb.state.Revoking) {
 			if held++; g.owners[keyOf(p)] != mb {
-				return fmt.Errorf("I18: %s is not the only owner of %s-%d", mb.ID, p.Topic, p.Partition)
+				return fmt.Errorf("invariant I18 (single owner): %s is not the only owner of %s-%d", mb.ID, p.Topic, p.Partition)
 			}
 		}
 		if !mb.state.Reconciled(g.TargetEpoch) {
@@ -184,7 +184,7 @@ func (g *Group) Check() error {
 		}
 	}
 	if held != len(g.owners) || reconciling != g.reconciling {
-		return fmt.Errorf("I18: members own %d partitions and the index has %d; %d members are reconciling and the counter is %d", held, len(g.owners), reconciling, g.reconciling)
+		return fmt.Errorf("invariant I18 (single owner): members own %d partitions and the index has %d; %d members are reconciling and the counter is %d", held, len(g.owners), reconciling, g.reconciling)
 	}
 	return g.CheckIndex(func(mb *member) *kind.Member { return &mb.Member })
 }

@@ -180,7 +180,8 @@ func (im *Group) checkConsumers() error {
 	if im.IsRange() || !slices.EqualFunc(im.Members, im.Consumers.Members, func(a MemberImage, b ConsumerMember) bool {
 		return a.MemberID == b.Member.MemberID
 	}) {
-		return fmt.Errorf("invariant I17 (consumer members): %d members, %d consumers, range group: %t", len(im.Members), len(im.Consumers.Members), im.IsRange())
+		return fmt.Errorf("invariant I17 (consumer members): %d members, %d consumers, range group: %t",
+			len(im.Members), len(im.Consumers.Members), im.IsRange())
 	}
 	return nil
 }

@@ -19,7 +19,8 @@ func (s *Ranges) check() error {
 		}
 		low := p.Frontier.LowWatermark()
 		if o, ok := im.Topics[place].Get(p.Partition); !ok || o.Offset != low.Offset || low.Offset < 0 {
-			return fmt.Errorf("invariant I13 (low watermark): partition %d of %q has the low watermark %d and the committed offset %d", p.Partition, p.Topic, low.Offset, o.Offset)
+			return fmt.Errorf("invariant I13 (low watermark): partition %d of %q has the low watermark %d and the committed offset %d",
+				p.Partition, p.Topic, low.Offset, o.Offset)
 		}
 		if err := s.checkPartition(p); err != nil {
 			return fmt.Errorf("partition %d of %q: %w", p.Partition, p.Topic, err)
@@ -37,7 +38,8 @@ func (s *Ranges) check() error {
 func (s *Ranges) checkMembers() error {
 	im, workers := s.im, 0
 	if len(s.Members) != len(im.Members) || im.Generation != s.Generation || im.Phase != PhaseStable {
-		return fmt.Errorf("invariant I15 (range ownership): the range state has %d members and the group %d; their generations are %d and %d", len(s.Members), len(im.Members), s.Generation, im.Generation)
+		return fmt.Errorf("invariant I15 (range ownership): the range state has %d members and the group %d; their generations are %d and %d",
+			len(s.Members), len(im.Members), s.Generation, im.Generation)
 	}
 	for i := range s.Members {
 		mb := &s.Members[i]
@@ -48,7 +50,8 @@ func (s *Ranges) checkMembers() error {
 			}
 		}
 		if mb.Applied > s.clock || mb.Generation > s.Generation || im.Members[i].Assignment != nil {
-			return fmt.Errorf("invariant I15 (range ownership): member %q is in generation %d of %d and applied %d of %d", im.Members[i].MemberID, mb.Generation, s.Generation, mb.Applied, s.clock)
+			return fmt.Errorf("invariant I15 (range ownership): member %q is in generation %d of %d and applied %d of %d",
+				im.Members[i].MemberID, mb.Generation, s.Generation, mb.Applied, s.clock)
 		}
 	}
 	if workers != len(s.Holders) {
@@ -60,7 +63,8 @@ func (s *Ranges) checkMembers() error {
 func (s *Ranges) checkPartition(p *PartitionImage) error {
 	if !s.active {
 		if p.Owners.Len() > 0 || p.Drains != nil || p.Frontier.Len() == 1 {
-			return fmt.Errorf("invariant I14 (classic group without ranges): a partition of an inactive range group has %d ranges, %d drains and %d steps", p.Owners.Len(), len(p.Drains), p.Frontier.Len())
+			return fmt.Errorf("invariant I14 (classic group without ranges): a partition of an inactive range group has %d ranges, %d drains and %d steps",
+				p.Owners.Len(), len(p.Drains), p.Frontier.Len())
 		}
 		return nil
 	}
@@ -71,7 +75,8 @@ func (s *Ranges) checkPartition(p *PartitionImage) error {
 	}
 	for i, d := range p.Drains {
 		if !p.Owners.Holds(d.Range, keyrange.Owner{Worker: d.Worker, Lease: d.Lease}) || i > 0 && p.Drains[i-1].Range.Hi >= d.Range.Lo {
-			return fmt.Errorf("invariant I15 (range ownership): the drain of range %v by worker %d under lease %d is out of order, or the worker does not hold the range", d.Range, d.Worker, d.Lease)
+			return fmt.Errorf("invariant I15 (range ownership): the drain of range %v by worker %d under lease %d is out of order, or the worker does not hold the range",
+				d.Range, d.Worker, d.Lease)
 		}
 	}
 	if p.Drains != nil && len(p.Drains) == 0 {

@@ -80,7 +80,8 @@ func (r *Roster[M]) CheckIndex(commonOf func(*M) *Member) error {
 		}
 	}
 	if len(r.ByID) != len(r.Members) || len(r.ByInstance) != instances {
-		return fmt.Errorf("invariant I6 (member index): the group has %d members, and its indexes have %d member ids and %d instance ids", len(r.Members), len(r.ByID), len(r.ByInstance))
+		return fmt.Errorf("invariant I6 (member index): the group has %d members, and its indexes have %d member ids and %d instance ids",
+			len(r.Members), len(r.ByID), len(r.ByInstance))
 	}
 	return nil
 }
