@@ -11,6 +11,10 @@ import (
 // maxRestoreBytes bounds the segments that one task reads from the spill file, but for the first.
 const maxRestoreBytes = 1 << 20
 
+// restorePause is the least time between two restores of one segment. Segments that do not fit into memory together evict each other, and
+// a fetch that waits for bounds would have them read in a busy loop.
+const restorePause = 10 * time.Millisecond
+
 // restore returns the task that reads a spilled segment of a bucket back into memory, with some that follow it.
 func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 	if first.restoring != nil {
@@ -24,7 +28,11 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 		}
 		segments = append(segments, s)
 	}
-	t := l.start(now, func(_ context.Context, t *task) {
+	wait := first.restored.Add(restorePause).Sub(now)
+	t := l.start(now, func(ctx context.Context, t *task) {
+		if wait > 0 {
+			pause(ctx, wait)
+		}
 		var buffer []byte
 		for _, s := range segments {
 			buffer = slices.Grow(buffer[:0], s.size)[:s.size]
@@ -46,7 +54,7 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 func (l *logCache) restored(b *bucket, s *segment, memory *region) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.memory, s.restoring = memory, nil; memory == nil {
+	if s.memory, s.restoring, s.restored = memory, nil, time.Now(); memory == nil {
 		b.drop(l.cache, func(other *segment) bool { return other == s })
 	}
 	l.cache.unpin(s)

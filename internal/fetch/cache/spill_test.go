@@ -84,3 +84,22 @@ func TestSpillFileUnderFaults(t *testing.T) {
 }
 
 func idle(*rig, *Spill) { time.Sleep(MaxAge + 10*time.Second) }
+
+// Two segments do not fit into memory together, and their fetch waits for the end of the log. In a busy loop, time would stand still.
+func TestSegmentsThatEvictEachOther(t *testing.T) {
+	run(t, 128<<10, func(r *rig) {
+		r.spill(1 << 20)
+		r.valueBytes = 100 << 10
+		both := func() []Part { return []Part{r.part(0, 0), r.part(1, 0)} }
+		r.request(Request{Parts: both(), Reader: 1}, 0) // it stays at offset 0
+		r.change(func() { r.probeTakes = 100 * roundTrip })
+		r.produce(1, 0)
+		time.Sleep(10 * roundTrip)
+		r.produce(1, 1)
+		time.Sleep(10 * roundTrip)
+		r.request(Request{Parts: both()[1:], Reader: 2}, maxWait)
+		require.Positive(t, r.cache.Stats().SpillWritten)
+		got := r.request(Request{Parts: both(), Reader: 3}, maxWait)
+		require.NotEmpty(t, append(got[0].offsets, got[1].offsets...))
+	})
+}
