@@ -39,7 +39,8 @@ func (r *run) checkWait(x *exchange, verdicts []verdict) error {
 		}
 		size, limited = size+len(x.responses[i].records), limited || p.maxBytes < unlimited
 		records, behind = records || v.more, behind || v.next < r.logOf(p.partition).limit(x.committed)
-		gap, delivered = gap || v.marked && p.offset < x.ends[i], delivered || len(v.records) > 0
+		// A partition that may be omitted counts as at the end when its request came, so only a record ends its wait.
+		gap, delivered = gap || v.marked && p.offset < x.ends[i] && !x.optional, delivered || len(v.records) > 0
 	}
 	short, waited := size < int(x.minBytes), x.took >= x.wait-time.Millisecond
 	switch {

@@ -55,7 +55,7 @@ func (r *run) begin(rd *reader, req *request, changing bool) *exchange {
 // judge compares a response with the twin, and fails the test at a difference that has no allowance.
 func (r *run) judge(x *exchange) []verdict {
 	r.noteLeaders()
-	r.note("%s: fetch wait=%v min=%d max=%d at daemon %d took %v", x.reader.name, x.wait, x.minBytes, x.maxBytes, x.daemon, x.took)
+	r.note("%s: fetch wait=%v min=%d max=%d optional=%t at daemon %d took %v", x.reader.name, x.wait, x.minBytes, x.maxBytes, x.optional, x.daemon, x.took)
 	r.noteGaps(x)
 	verdicts := make([]verdict, len(x.partitions))
 	for i, p := range x.partitions {
