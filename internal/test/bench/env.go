@@ -68,7 +68,7 @@ func (e *env) open(ctx context.Context) (err error) {
 	}
 	e.say("starting Kafka")
 	e.cluster, err = realkafka.Start(ctx, realkafka.Options{
-		Measured:  true,
+		Measured:  e.shrink == 1, // counts need no optimising compiler
 		Keystore:  broker.Both,
 		Listeners: []realkafka.Listener{{Name: "PUMPED", Addr: e.pumped, Advertised: e.pumpAt}},
 		Properties: map[string]string{

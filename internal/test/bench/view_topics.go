@@ -76,18 +76,67 @@ func (e *env) filled(ctx context.Context, s topicShape) (*filledTopic, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	for i := range batches {
-		for p := range s.partitions {
-			batch := m.batch(i*perBatch, perBatch)
-			if err := produceBatch(ctx, conn, t.name, p, batch); err != nil {
-				return nil, err
-			}
-			t.stored += float64(len(batch))
-		}
+	if err := t.fill(ctx, conn, m, perBatch); err != nil {
+		return nil, err
 	}
 	e.say("%s: %d partitions, %v, %.0f MB of records, %.0f MB in Kafka", t.name, s.partitions, s, t.gigabytes()*1000, t.stored/1e6)
 	e.filledTopics[s] = t
 	return t, nil
+}
+
+// fill writes a batch to every partition, with retries, and then pipelines the rest: a batch for each partition in each request.
+func (t *filledTopic) fill(ctx context.Context, conn *load.Conn, m *batchMaker, perBatch int) error {
+	const window = 64
+	conn.Patience = progressTimeout
+	var req *kmsg.ProduceRequest
+	inFlight := 0
+	for offset := 0; offset < t.perPartition; offset += perBatch {
+		batches := make([]kmsg.ProduceRequestTopicPartition, t.partitions)
+		for p := range batches {
+			batches[p] = kmsg.ProduceRequestTopicPartition{Partition: int32(p), Records: m.batch(offset, perBatch)}
+			t.stored += float64(len(batches[p].Records))
+		}
+		if offset == 0 {
+			for p := range batches {
+				if err := produceBatch(ctx, conn, t.name, p, batches[p].Records); err != nil {
+					return err
+				}
+			}
+			continue
+		}
+		req = produceRequest(t.name, batches...)
+		if err := conn.Send(req); err != nil {
+			return err
+		}
+		// The responses that are not read yet must fit into the socket's buffer.
+		if inFlight++; inFlight*t.partitions >= 4*window || inFlight == window {
+			if err := receiveProduced(conn, req, inFlight); err != nil {
+				return err
+			}
+			inFlight = 0
+		}
+	}
+	return receiveProduced(conn, req, inFlight)
+}
+
+func produceRequest(topic string, batches ...kmsg.ProduceRequestTopicPartition) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: batches}}}
+}
+
+// receiveProduced reads n responses to requests like req.
+func receiveProduced(conn *load.Conn, req *kmsg.ProduceRequest, n int) error {
+	for range n {
+		resp, err := conn.Receive(req)
+		if err != nil {
+			return err
+		}
+		for _, p := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return fmt.Errorf("cannot produce to %s-%d: %w", req.Topics[0].Topic, p.Partition, err)
+			}
+		}
+	}
+	return nil
 }
 
 // batchMaker encodes batches itself, so that their size does not depend on a producer's timing.
@@ -156,9 +205,7 @@ func encodeBatch(payload []byte, records int, codec kgo.CompressionCodecType) []
 
 // produceBatch retries while the broker has yet to create the partition's log.
 func produceBatch(ctx context.Context, conn *load.Conn, topic string, partition int, batch []byte) error {
-	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: int32(partition), Records: batch}},
-	}}}
+	req := produceRequest(topic, kmsg.ProduceRequestTopicPartition{Partition: int32(partition), Records: batch})
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	for {
