@@ -100,7 +100,7 @@ func parseGroupsQuery(raw string) (q groupsQuery, paged bool, err error) {
 	}
 	given, err := url.ParseQuery(raw)
 	if err != nil {
-		return q, true, fmt.Errorf("the query cannot be read: %w", err)
+		return q, true, fmt.Errorf("cannot parse the query: %w", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if !slices.Contains(groupsParameters, name) {

@@ -113,7 +113,7 @@ func TestInvalidPageParameters(t *testing.T) {
 		"limit=ten":               "limit is a number from 1 to 10000",
 		"limit=1&limit=2":         "limit is given twice",
 		"limit=1&after=g":         "there is no parameter after",
-		"limit=%zz":               "the query cannot be read",
+		"limit=%zz":               "cannot parse the query",
 		"state=Stable,Gone":       "there is no state",
 		"order=lag":               "order is name or active",
 		"cursor=billing":          "cursor is not one",

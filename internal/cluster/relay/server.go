@@ -169,7 +169,7 @@ func (e *refusedError) Error() string {
 	if e.status == welcomeStale {
 		return "it knows a newer leader"
 	}
-	return fmt.Sprintf("it speaks version %d of the relay protocol, and this node speaks %d", e.version, version)
+	return fmt.Sprintf("the peer uses version %d of the relay protocol, and this node uses %d", e.version, version)
 }
 
 // dial connects to the follower and greets it.
