@@ -3,7 +3,9 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Properties;
+import java.util.StringJoiner;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
@@ -15,7 +17,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
  * A consumer without a group that begins at given offsets, as Flink and Spark do from a checkpoint. It prints its records and each new position,
  * and ends at an offset out of range.
  *
- * <p>Arguments: TOPIC, the offsets of its partitions from 0 on with commas, and settings as NAME=VALUE.
+ * <p>Arguments: TOPIC, the offsets of its partitions from 0 on with commas, and settings as NAME=VALUE. With print.content=true it prints
+ * all of a record in place of its key.
  */
 public final class Assigned {
   public static void main(String[] argv) throws Exception {
@@ -28,6 +31,7 @@ public final class Assigned {
     if (config.remove("client.software.name") instanceof String name) {
       rename(name);
     }
+    boolean content = config.remove("print.content") != null;
     Map<TopicPartition, Long> checkpoint = new LinkedHashMap<>();
     for (String offset : argv[1].split(",")) {
       checkpoint.put(new TopicPartition(argv[0], checkpoint.size()), Long.parseLong(offset));
@@ -44,10 +48,17 @@ public final class Assigned {
           }
         }
         for (ConsumerRecord<String, String> r : consumer.poll(Duration.ofMillis(200))) {
-          print("record", r.partition(), r.offset(), r.key());
+          print("record", r.partition(), r.offset(), content ? content(r) : r.key());
         }
       }
     }
+  }
+
+  private static String content(ConsumerRecord<String, String> r) {
+    StringJoiner headers = new StringJoiner(",");
+    r.headers().forEach(h -> headers.add(h.key() + "=" + new String(h.value())));
+    return r.timestamp() + "|" + r.serializedKeySize() + "|" + Objects.toString(r.key(), "") + "|" + headers + "|" + r.serializedValueSize() + "|"
+        + Objects.toString(r.value(), "");
   }
 
   /** The client has no setting for its name; forks and vendors' builds change it in the source. */
