@@ -3,6 +3,7 @@ package worker
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,7 +13,9 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-var filterFlags = []string{"--group.keyrange.isolation", "read_committed", "--group.keyrange.hot.slot.permille", "0"}
+var filterFlags = []string{
+	"--group.keyrange.isolation", "read_committed", "--group.keyrange.hot.slot.permille", "0", "--group.keyrange.max.owners.per.partition", "64",
+}
 
 func TestFilteredFetchOnKafka(t *testing.T) {
 	d := beside(t, startKafka(t), slices.Concat(quickRebalances, filterFlags)...)
@@ -24,7 +27,7 @@ func TestFilteredFetchOnKafka(t *testing.T) {
 	}
 	run("joins, leaves and a kill on one partition", 1, (*sharers).churn)
 	run("joins, leaves and a kill on three partitions", 3, (*sharers).churn)
-	run("backlog", 1, (*sharers).backlog)
+	run("backlog", 1, func(s *sharers) { s.backlog(64, 64_000) })
 	run("hot key", 1, (*sharers).hotKey)
 	run("codecs", 1, (*sharers).codecs)
 	run("transactions", 1, (*sharers).transactions)
@@ -33,7 +36,7 @@ func TestFilteredFetchOnKafka(t *testing.T) {
 func TestFilteredFetchOnTheStandIn(t *testing.T) {
 	t.Parallel()
 	s := newSharers(t, newDev(t, "t:1", filterFlags...), 1)
-	s.backlog()
+	s.backlog(8, 4000)
 	s.hotKey()
 }
 
@@ -42,7 +45,7 @@ type sharers struct {
 	*pipeline
 	log      *runs
 	members  []*started
-	fetched  counter
+	fetched  batchBytes
 	produced map[string][]int64 // in the form of runs.noGap
 	records  int
 }
@@ -163,13 +166,31 @@ func (s *sharers) churn() {
 	bySurvivors.once(s.t)
 }
 
-func (s *sharers) backlog() {
-	const records = 4000
-	s.settle(8)
-	s.send(keys(records, records), uncompressed, kgo.ProducerBatchMaxBytes(16<<10))
+// backlog bounds the bytes that all members together receive for an uncompressed backlog.
+func (s *sharers) backlog(members, records int) {
+	s.settle(members)
+	var written batchBytes
+	before := s.fetched.Load()
+	s.send(keys(records, records), uncompressed, kgo.ProducerBatchMaxBytes(16<<10), kgo.WithHooks(&written))
+	s.log.await(s.t, s.records)
+	ratio := float64(s.fetched.Load()-before) / float64(written.Load())
 	s.verify()
 	s.log.once(s.t)
-	require.Less(s.t, s.fetched.records.Load(), int64(records*13/10), "records and markers that eight members have fetched")
+	s.t.Logf("%d members read the backlog %.2f times", members, ratio)
+	require.LessOrEqual(s.t, ratio, 1.3)
+}
+
+// batchBytes counts the bytes of produced and fetched batches. It leaves out idle polls, whose number depends on the time.
+type batchBytes struct{ atomic.Int64 }
+
+const batchHeader = 61
+
+func (b *batchBytes) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.ProduceBatchMetrics) {
+	b.Add(int64(batchHeader + m.CompressedBytes))
+}
+
+func (b *batchBytes) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
+	b.Add(int64(batchHeader + m.CompressedBytes))
 }
 
 // hotKey leaves all members but one with nothing but progress markers.
