@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -55,7 +57,8 @@ func openReaders(addr string, b workload) (readers shareReaders, err error) {
 		for _, p := range s.partitions {
 			from[p] = kgo.NewOffset().At(0)
 		}
-		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID(consumerClientID), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.topic: from}))
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID(consumerClientID), kgo.KeepRetryableFetchErrors(),
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.topic: from}))
 		if err != nil {
 			readers.close()
 			return nil, err
@@ -75,12 +78,18 @@ func (rs shareReaders) close() {
 
 // readUpTo polls until the reader has consumed n records in all.
 func (r *shareReader) readUpTo(ctx context.Context, n int) error {
-	for r.consumed < n {
-		poll, cancel := context.WithTimeout(ctx, progressTimeout)
+	for progress := time.Now(); r.consumed < n; {
+		poll, cancel := context.WithDeadline(ctx, progress.Add(progressTimeout))
 		fetches := r.client.PollRecords(poll, n-r.consumed)
 		cancel()
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("a consumer has stopped after %d of %d records: %w", r.consumed, r.records, err)
+		if fetches.NumRecords() > 0 {
+			progress = time.Now()
+		}
+		for _, failed := range fetches.Errors() {
+			// The client would retry a batch that the daemon refuses for ever.
+			if !kerr.IsRetriable(failed.Err) || errors.Is(failed.Err, kerr.CorruptMessage) {
+				return fmt.Errorf("a consumer has stopped after %d of %d records: %w", r.consumed, r.records, failed.Err)
+			}
 		}
 		r.consumed += fetches.NumRecords()
 	}

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	defaultCache = 256 << 20 // --view-cache-bytes
+	defaultCache  = 256 << 20 // --view-cache-bytes
+	smallestCache = 16 << 20
 	// progressTimeout ends a measurement that no longer advances.
 	progressTimeout = 2 * time.Minute
 )

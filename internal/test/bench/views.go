@@ -86,7 +86,7 @@ func viewSpeeds(ctx context.Context, e *env) error {
 		spill  bool
 		goal   float64
 	}{{viewFactor, false, 5}, {viewFactor, true, 1.5}, {largeFactor, true, 1.5}} {
-		what, args := fmt.Sprintf("view, speeds 1 to 10, factor %d", c.factor), []string{cacheFlag(64 << 20 / e.shrink)}
+		what, args := fmt.Sprintf("view, speeds 1 to 10, factor %d", c.factor), []string{cacheFlag(max(smallestCache, 64<<20/e.shrink))}
 		if c.spill {
 			dir, err := os.MkdirTemp(e.dir, "spill-")
 			if err != nil {
