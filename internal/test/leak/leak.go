@@ -12,6 +12,9 @@ import (
 // were told to end need longer than that.
 var tries = 60
 
+// fetchManager is a goroutine of franz-go that now and then outlives a closed client. A client that is not closed leaves others too.
+const fetchManager = "github.com/twmb/franz-go/pkg/kgo.(*fetchManager).manageFetchConcurrency"
+
 // VerifyTestMain runs the tests, looks for goroutines that are left, and ends the process.
 func VerifyTestMain(m interface{ Run() int }) { os.Exit(Verify(m.Run())) }
 
@@ -22,7 +25,7 @@ func Verify(code int) int {
 	}
 	var err error
 	for range tries {
-		if err = goleak.Find(); err == nil {
+		if err = goleak.Find(goleak.IgnoreTopFunction(fetchManager)); err == nil {
 			return 0
 		}
 	}
