@@ -71,7 +71,7 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 			f.encodeSelections()
 			return due
 		}
-		f.unpin()
+		f.putBack()
 		if timer == nil {
 			timer = time.NewTimer(until.Sub(now))
 			defer timer.Stop()
@@ -176,6 +176,18 @@ func (f *Fetch) HasRecords() bool {
 func (f *Fetch) Shrink(maxBytes int) {
 	f.takeAll(time.Now(), limits{bytes: maxBytes})
 	f.encodeSelections()
+}
+
+// putBack releases the results of a fetch that goes on waiting. Its reader still needs their records.
+func (f *Fetch) putBack() {
+	for i := range f.Parts {
+		if p := &f.Parts[i]; p.pinned != nil {
+			p.log.mu.Lock()
+			p.log.rewind(f.Reader, p)
+			p.log.mu.Unlock()
+		}
+	}
+	f.unpin()
 }
 
 func (f *Fetch) unpin() {

@@ -66,6 +66,14 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	}
 }
 
+// rewind takes a reader back to the first segment of a result that is not delivered.
+func (l *logCache) rewind(id uint64, p *Part) {
+	list := l.readers[p.Bucket.Index].list
+	if i := slices.IndexFunc(list, func(r reader) bool { return r.id == id }); i >= 0 && p.pinned != nil {
+		list[i].offset = max(p.Offset, p.pinned[0].first)
+	}
+}
+
 // expireReaders forgets silent readers, and stops counting the log as lagging once the others are at its end.
 func (l *logCache) expireReaders(now time.Time) {
 	behind := false

@@ -104,6 +104,7 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 	if !fresh && p.reached.offset >= b.end {
 		// Not even the records: an application that compares the last one with the high watermark would stop there.
 		omit := p.Optional && p.Size == 0 && p.reached.offset <= b.high
+		l.rewind(f.Reader, p)
 		p.unpinLocked()
 		p.clear()
 		if p.Omit = omit; !omit {
