@@ -113,7 +113,9 @@ func (d *modelDaemons) start(daemon int) {
 	n.running.Go(func() {
 		for round := 1; sleep(n.ctx, 2*time.Second); round++ {
 			if n.spill != nil && d.cfg.damageSpill {
-				assert.NoError(d.t, os.Truncate(spillFile, 100))
+				if err := os.Truncate(spillFile, 100); err != nil {
+					d.t.Error(err)
+				}
 			}
 			if daemon == 0 && round%3 == 0 {
 				n.Refresh(n.ctx, d.image().Divides())

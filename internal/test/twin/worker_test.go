@@ -183,7 +183,8 @@ func (r *run) judgeFiltered(x *exchange, i int, d delivery) error {
 			why = allowConcurrent
 		}
 		if late, pastErr := r.compareFiltered(x, i, d, l); pastErr == nil {
-			allowed, err = append(late, why), nil
+			allowed, err = late, nil
+			r.tally.allow(why)
 		}
 	}
 	r.tally.allow(allowed...)
