@@ -17,8 +17,8 @@ func largeGroups(ctx context.Context, e *env) error {
 	if err := e.commitToLargeGroups(ctx, what, 2000/e.shrink, 10*time.Millisecond); err != nil {
 		return err
 	}
-	// So short a run has no snapshot. This one is ten minutes of the same load, with the daemon's intervals a hundredth as long.
-	return e.commitToLargeGroups(ctx, "… over three snapshots", 60_000/e.shrink, 100*time.Microsecond, "--raft-write-behind=10ms", "--raft-snapshot-interval=100ms")
+	// So short a run has no snapshot. This one has the commits of ten minutes at full speed, and a snapshot as soon as each is due.
+	return e.commitToLargeGroups(ctx, "… over three snapshots", 62_000, 0, "--raft-snapshot-interval=100ms")
 }
 
 func (e *env) commitToLargeGroups(ctx context.Context, what string, commits int, every time.Duration, args ...string) error {
