@@ -180,7 +180,9 @@ func (r *rig) requireRecords(t *testing.T, rd *reader, records []*kgo.Record, de
 				t.Fatalf("record %d of partition %d is\n%.200s, and should be\n%.200s", i, p, got[p][i], want[p][i])
 			}
 		}
-		require.Equal(t, len(want[p]), len(got[p]), "records of partition %d", p)
+		if len(got[p]) != len(want[p]) { // require.Len would print all records
+			t.Fatalf("partition %d has %d records, and should have %d", p, len(got[p]), len(want[p]))
+		}
 	}
 }
 

@@ -7,16 +7,15 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/keyrange"
+	"github.com/coordinatord/coordinatord/wire/krframe"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/test/lab"
-	"github.com/coordinatord/coordinatord/keyrange"
-	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
 // Consumers of a view and of key ranges read a backlog of three times the smallest cache at different speeds, and the daemon is killed
