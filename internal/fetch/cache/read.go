@@ -91,9 +91,9 @@ func (l *logCache) load(bucket int32, offset int64, arrived, now time.Time) *tas
 }
 
 // read returns the read from an offset on that is in flight or has just failed, or begins one for the missing offsets. OFFSET_OUT_OF_RANGE holds only for
-// fetches that had arrived when it was sent: the log may have grown since.
+// fetches that had arrived when it was sent, and only until the log has grown to the offset.
 func (l *logCache) read(offset, missing int64, arrived, now time.Time) *task {
-	if t := l.reads[offset]; t.holds(now) && (t.code != codeOutOfRange || !t.sent.Before(arrived)) {
+	if t := l.reads[offset]; t.holds(now) && (t.code != codeOutOfRange || !t.sent.Before(arrived) && (offset <= t.high || offset > l.bounds.high)) {
 		return t
 	}
 	r := &read{request: FetchRequest{Log: l.key.Log, Offset: offset, Committed: l.key.Committed}, high: l.bounds.high, logStart: l.bounds.logStart}
@@ -106,7 +106,7 @@ func (l *logCache) read(offset, missing int64, arrived, now time.Time) *task {
 		l.run(ctx, r)
 		l.complete(r)
 	})
-	l.reads[offset] = t
+	l.reads[offset], t.high = t, r.high
 	return t
 }
 

@@ -21,6 +21,7 @@ type task struct {
 	repeatAfter time.Duration
 
 	// Of a read:
+	high   int64              // the high watermark that was known when it began
 	wanted map[int32]bool     // the buckets for which it was begun or joined, but for those of idle
 	idle   map[*Part]idlePart // parts at the end of the log; the key is only compared
 }

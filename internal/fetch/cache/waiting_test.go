@@ -25,3 +25,16 @@ func TestRecordsOfAWaitingFetchStayCached(t *testing.T) {
 		r.change(func() { require.Equal(t, 1, r.reads[0]) })
 	})
 }
+
+// Another client's fetch beyond the end fails at an offset that the waiting fetch reaches a moment later.
+func TestOutOfRangeOfAnotherReaderIsNotShared(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(1, 1)
+		f := r.cache.Begin(Request{Parts: []Part{r.part(0, 0)}, MinBytes: 1, MaxBytes: 1 << 20})
+		defer f.Release()
+		require.Equal(t, codeOutOfRange, r.request(Request{Parts: []Part{r.part(1, 2)}, Reader: 1}, maxWait)[0].Code)
+		r.produce(1, 1)
+		f.Await(r.t.Context(), time.Now().Add(maxWait))
+		require.Zero(t, f.Parts[0].Code)
+	})
+}
