@@ -40,6 +40,7 @@ type Fetch struct {
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
 	size       int
+	hadAll     bool  // the results once had records, and the logs no more
 	readBudget int64 // bytes of the cache for the reads of further parts
 }
 
@@ -99,9 +100,12 @@ type state struct {
 // waitUntil returns when the response goes out unless the fetch is signalled, and whether it is due by then rather than timed out.
 func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, due bool) {
 	until = deadline
+	f.hadAll = f.hadAll || s.records && !s.more
 	switch marked := f.arrived.Add(markerWait); {
 	case s.failed:
 		return now, true
+	case f.hadAll && s.backlog && s.counted < f.MinBytes && !now.Before(deadline):
+		until = deadline.Add(readWait) // records have left the cache during the wait
 	case s.records && (s.counted >= f.MinBytes || s.more):
 		until, due = now, true
 	case s.gap && s.counted >= f.MinBytes:

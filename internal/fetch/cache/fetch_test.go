@@ -73,6 +73,21 @@ func TestRecordsEvictedDuringTheWait(t *testing.T) {
 	})
 }
 
+// TestRecordsThatExpireDuringTheWait for fetch.min.bytes are read again for the response, although it has others.
+func TestRecordsThatExpireDuringTheWait(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(1, 0)
+		r.produce(1, 1)
+		r.request(Request{Parts: []Part{r.part(1, 1)}}, maxWait)
+		time.Sleep(MaxAge - maxWait + time.Second)
+		other := r.part(0, 0)
+		other.Bucket.Partition = 1 // another log, which is read only now
+		r.request(Request{Parts: []Part{other}}, maxWait)
+		got := r.request(Request{Parts: []Part{other, r.part(1, 1)}, MinBytes: 5000}, maxWait)
+		require.Equal(r.t, [][]int64{{0}, {1}}, [][]int64{got[0].offsets, got[1].offsets})
+	})
+}
+
 func TestAGapAtTheEndCostsNoWait(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.produce(1, 0)
