@@ -17,7 +17,7 @@ PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_a
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
-# Under a minute: deleted records, retention across a restart, and the marker of a renamed client.
+# About a minute: deleted records, retention across a restart, the marker of a renamed client, and a quota.
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds|TestQuotaHoldsOnAView
 
 .PHONY: help

@@ -36,7 +36,7 @@ sys.dont_write_bytecode = True
 import range_member
 m = range_member.Member(argparse.Namespace(handler_ms=0, bootstrap="localhost:1", topic="t"))
 m.joined, m.next_beat, m.alive_until = True, math.inf, math.inf
-m.read_on = lambda partition, offset: ([(o, 0, key) for o, key in enumerate([b"a b*", None, b""])], 3)
+m.read_on = lambda partition, offset: ([(o, 0, key) for o, key in enumerate([b"a b*", None, b""])], 3, 0)
 m.process(3, [range_member.Range(0, 2**32 - 1, "w/1", 9, math.inf, 0, -1)])
 `
 	cmd := exec.Command(python, "-c", script)
