@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 func TestALogIsReadOnceForAll(t *testing.T) {
@@ -186,5 +188,26 @@ func TestReaderFarBehindEvictsNothing(t *testing.T) {
 				require.True(r.t, n == 1 || offset < tail, "offset %d", offset)
 			}
 		})
+	})
+}
+
+// TestTheNextReadOverlapsDividing, and no more than that one.
+func TestTheNextReadOverlapsDividing(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.cache.cfg.ReadBytes = 1
+		r.produce(10, 0)
+		r.fetch(0, 0)
+		time.Sleep(10 * roundTrip)
+		var taken []*split.Splitter
+		for range cap(r.cache.splitters) {
+			taken = append(taken, <-r.cache.splitters)
+		}
+		r.request(Request{Parts: []Part{r.part(0, 5)}}, time.Second)
+		r.change(func() { assert.Equal(r.t, []int{1, 1, 0}, []int{r.reads[5], r.reads[6], r.reads[7]}) })
+		for _, s := range taken {
+			r.cache.splitters <- s
+		}
+		offsets, _ := r.drain(0, 5)
+		require.Equal(r.t, span(5, 10), offsets)
 	})
 }

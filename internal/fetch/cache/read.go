@@ -6,6 +6,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 const (
@@ -124,6 +126,30 @@ func (l *logCache) readAhead(bucket int32, from int64, now time.Time) {
 	}
 }
 
+// received notes where a response ends, before it is divided. The lock is not held.
+func (l *logCache) received(r *read, next int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := r.task; l.reads[r.request.Offset] == t && next > r.request.Offset {
+		t.next = next
+		for bucket := range t.wanted {
+			l.overlap(t, bucket, time.Now())
+		}
+	}
+}
+
+// overlap begins the read behind one for which a fetch waits, while that is still being divided. Readers that are faster than the daemon
+// thus keep Kafka and two processors busy with one log.
+func (l *logCache) overlap(t *task, bucket int32, now time.Time) {
+	if !t.awaited || t.next == 0 || t.next >= l.bounds.end || t.code != 0 || l.sizes.batches == 0 {
+		return
+	}
+	b := &l.buckets[bucket]
+	if _, takes := l.plan(anyOffsets); takes <= l.cache.share()/(readsAhead+1) && b.find(t.next, l.readAfter(now)) == nil {
+		l.load(bucket, t.next, time.Time{}, now)
+	}
+}
+
 // read is one Fetch request to Kafka and its outcome.
 type read struct {
 	task           *task
@@ -162,6 +188,7 @@ func (l *logCache) run(ctx context.Context, r *read) {
 		}
 	case resp.Code != 0:
 	case len(resp.Records) > 0:
+		l.received(r, split.NextOffset(resp.Records))
 		if l.divide(r, &resp); r.chunks != nil {
 			// A broker notes the bounds before it reads, so the records may reach beyond them. No segment may lie beyond the known end.
 			next := r.chunks[len(r.chunks)-1].next

@@ -159,7 +159,9 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	case p.full && admitted:
 		l.readAhead(bucket, offset, now)
 	case admitted:
-		code = l.load(bucket, offset, f.arrived, now).await(f.signal)
+		t := l.load(bucket, offset, f.arrived, now)
+		code, t.awaited = t.await(f.signal), true
+		l.overlap(t, bucket, now)
 	}
 	p.backlog = code == 0 && !p.full
 	return code

@@ -21,9 +21,11 @@ type task struct {
 	repeatAfter time.Duration
 
 	// Of a read:
-	high   int64              // the high watermark that was known when it began
-	wanted map[int32]bool     // the buckets for which it was begun or joined, but for those of idle
-	idle   map[*Part]idlePart // parts at the end of the log; the key is only compared
+	awaited bool               // by a fetch below the end of the log
+	next    int64              // the offset behind its response, while that is being divided; 0: not known
+	high    int64              // the high watermark that was known when it began
+	wanted  map[int32]bool     // the buckets for which it was begun or joined, but for those of idle
+	idle    map[*Part]idlePart // parts at the end of the log; the key is only compared
 }
 
 // idlePart is a part that waits for a record at the end of a log.
