@@ -35,6 +35,9 @@ const (
 // ConsumerConfig holds the settings of the consumer protocol (KIP-848).
 type ConsumerConfig = kind.ConsumerConfig
 
+// LaneConfig holds the settings of lanes.
+type LaneConfig = kind.LaneConfig
+
 // MigrationPolicy says which conversions between classic and consumer groups are made while members are present.
 type MigrationPolicy = kind.MigrationPolicy
 

@@ -4,10 +4,11 @@ import "github.com/coordinatord/coordinatord/group/image"
 
 // Effects holds the outputs of one step of the group state machine, in order. The slices belong to that machine and are valid until its next call.
 type Effects struct {
-	Replies   []Reply    // responses to clients
-	Proposals []Proposal // records for the Raft log
-	Notices   []Notice   // events for the log and the metrics
-	Asks      []Ask      // ListOffsets lookups; their results come as OffsetsListed
+	Replies   []Reply     // responses to clients
+	Proposals []Proposal  // records for the Raft log
+	Notices   []Notice    // events for the log and the metrics
+	Asks      []Ask       // ListOffsets lookups; their results come as OffsetsListed
+	Lanes     LaneLookups // their results come as LanesLookedUp
 }
 
 // Token is the id of a proposal, until [Committed] or [ProposalFailed] reports its outcome.

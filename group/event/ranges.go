@@ -124,6 +124,7 @@ type DescribedRange struct {
 	Until    int64  // -1: none
 	Target   string // the next owner, if that is another worker; "" otherwise
 	Reason   string // why the range is waiting, for display
+	Lane     DescribedLane
 }
 
 // DescribedWorker is a worker as an operator sees it.

@@ -125,6 +125,7 @@ type DescribedGroup struct {
 	Leader       string // likewise
 	Members      []DescribedMember
 	Shared       *RangeDescription    // set for a range group; for operators
+	Lanes        *LaneDescription     // set if lanes are on, or a partition is split; likewise
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
 	Consumer     *ConsumerDescription // set for a consumer group, which DescribeGroups must not show to clients
 }

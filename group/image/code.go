@@ -21,8 +21,10 @@ const (
 	UnknownMemberID           Code = 25
 	InvalidSessionTimeout     Code = 26
 	RebalanceInProgress       Code = 27
+	TopicAuthorizationFailed  Code = 29
 	GroupAuthorizationFailed  Code = 30
 	UnsupportedVersion        Code = 35
+	InvalidConfig             Code = 40
 	InvalidRequest            Code = 42
 	NonEmptyGroup             Code = 68
 	GroupIDNotFound           Code = 69
@@ -71,6 +73,10 @@ func (c Code) String() string {
 		return "INVALID_SESSION_TIMEOUT"
 	case RebalanceInProgress:
 		return "REBALANCE_IN_PROGRESS"
+	case TopicAuthorizationFailed:
+		return "TOPIC_AUTHORIZATION_FAILED"
+	case InvalidConfig:
+		return "INVALID_CONFIG"
 	case GroupAuthorizationFailed:
 		return "GROUP_AUTHORIZATION_FAILED"
 	case UnsupportedVersion:

@@ -34,6 +34,8 @@ type Config struct {
 	// has any.
 	GroupConfig func(group string, fresh bool) *event.GroupConfig
 
+	// Lanes serves the lookups of lanes. It is required if Group.Lanes.Ready is set.
+	Lanes LaneSource
 	// Adopter lets new groups begin at Kafka's offsets; nil: they begin without offsets.
 	Adopter Adopter
 

@@ -21,6 +21,7 @@ type Core struct {
 	decoder  image.Decoder
 	topics   *resolver.ImageTopics
 	assigned *assignedGroups
+	lanes    laneTables
 	linked   sync.Map        // names of groups that are known to have a link; connections read it
 	staged   func(image.Txn) // is called for each TxnStage; may be nil
 
@@ -76,7 +77,9 @@ type heldRead struct {
 
 // NewCore returns a core with an empty machine that does not lead.
 func NewCore(cfg group.Config) *Core {
-	return &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seenTopics: make(map[string]seenTopic)}
+	c := &Core{m: group.New(cfg), topics: resolver.NewImageTopics(), assigned: newAssignedGroups(), seenTopics: make(map[string]seenTopic)}
+	c.lanes.publish(nil)
+	return c
 }
 
 // Serve takes a client's request.

@@ -15,8 +15,9 @@ type Output struct {
 	Notices        []event.Notice
 	Proposals      []Proposal
 	Replies        []Reply
-	OffsetRequests []event.Ask // send to Kafka, and pass the responses to [Core.Listed]
-	Confirm        bool        // verify leadership, and pass the result to [Core.Confirmed]
+	OffsetRequests []event.Ask       // send to Kafka, and pass the responses to [Core.Listed]
+	LaneLookups    event.LaneLookups // fill in the results, and pass them to [Core.LanesLookedUp]
+	Confirm        bool              // verify leadership, and pass the result to [Core.Confirmed]
 }
 
 // Proposal is one encoded record on its way to the log.
@@ -59,7 +60,7 @@ func (c *Core) Reset() {
 	c.out.Notices, c.out.Replies, c.out.Proposals = c.out.Notices[:0], c.out.Replies[:0], c.out.Proposals[:0]
 	clear(c.out.OffsetRequests)
 	c.out.OffsetRequests = c.out.OffsetRequests[:0]
-	c.out.Confirm = false
+	c.out.LaneLookups, c.out.Confirm = event.LaneLookups{}, false
 	if cap(c.arena) > maxArena {
 		c.arena = nil
 	}
@@ -70,6 +71,10 @@ func (c *Core) Reset() {
 func (c *Core) effects(now time.Time, e event.Effects) {
 	c.out.Notices = append(c.out.Notices, e.Notices...)
 	c.out.OffsetRequests = append(c.out.OffsetRequests, e.Asks...)
+	if to := &c.out.LaneLookups; !e.Lanes.Empty() {
+		to.Surveys, to.Backlogs = append(to.Surveys, e.Lanes.Surveys...), append(to.Backlogs, e.Lanes.Backlogs...)
+		to.EpochEnds = append(to.EpochEnds, e.Lanes.EpochEnds...)
+	}
 	for i := range e.Proposals {
 		p := &e.Proposals[i]
 		ref := c.pending.add(pending{token: p.Token, proposedAt: now, rec: hot(p.Record)})

@@ -275,6 +275,9 @@ func (l *Loop) flush(now time.Time) {
 		if len(out.OffsetRequests) > 0 {
 			l.requestOffsets(slices.Clone(out.OffsetRequests))
 		}
+		if !out.LaneLookups.Empty() {
+			l.lookUpLanes(out.LaneLookups)
+		}
 		if out.Confirm {
 			l.confirm()
 		}

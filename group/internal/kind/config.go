@@ -53,9 +53,17 @@ type Config struct {
 	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often log start and end offsets are looked up
 
 	Consumer ConsumerConfig
+	Lanes    LaneConfig
 
 	// IsView reports whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
 	IsView func(topic string) bool
+}
+
+// LaneConfig holds the settings of lanes. Its functions must not block.
+type LaneConfig struct {
+	Ready   func() bool             // whether every daemon knows the records of lanes; nil: no group gets lanes
+	Groups  func(group string) bool // group.lanes.groups: the groups that have lanes unless their own mode says otherwise; nil: none
+	AnyHost bool                    // group.lanes.scope=client-id: a member's client id is shown lanes from any host
 }
 
 // NewMemberJoinTimeout is how long a new member may take to finish its first join (Kafka: not configurable).

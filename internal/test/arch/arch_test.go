@@ -21,7 +21,7 @@ var allowed = map[string][]string{
 	"assignment":                        {"keyrange"},
 	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/codec/consumerproto", "internal/plant", "keyrange"},
 	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/plant"},
-	"group/event":                       {"group/image", "keyrange"},
+	"group/event":                       {"group/image", "internal/lane", "keyrange"},
 	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/view", "internal/plant", "keyrange"},
 	"group/internal/build":              {},
 	"group/internal/grouptest":          {"group", "group/event", "group/image"},
@@ -43,7 +43,7 @@ var allowed = map[string][]string{
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                           {"internal/auth/acl", "internal/codec/topicregex", "internal/fetch", "internal/fetch/cache", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/kafka", "internal/kafka/source", "internal/view", "wire", "wire/krframe"},
-	"internal/coordinator":              {"group", "group/event", "group/image", "internal/codec/consumerproto", "internal/coordinator/txn", "internal/plant", "protocol", "raftstore", "internal/coordinator/resolver"},
+	"internal/coordinator":              {"group", "group/event", "group/image", "internal/codec/consumerproto", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/lane", "internal/plant", "protocol", "raftstore"},
 	"internal/httpapi":                  {"internal/httpapi/page"},
 	"internal/httpapi/page":             {},
 	"internal/daemon/setting":           {"group", "wire/krframe"},
@@ -63,6 +63,7 @@ var allowed = map[string][]string{
 	"internal/fetch":                    {},
 	"internal/fetch/quota":              {},
 	"internal/fetch/session":            {},
+	"internal/lane":                     {"keyrange"},
 	"internal/fetch/split":              {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":              {"internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/plant", "keyrange", "wire/krframe"},
@@ -105,7 +106,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
-	"internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
+	"internal/lane", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
 // pureImports is all that the pure packages may import from outside the module.

@@ -1,0 +1,123 @@
+package event
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// LaneLookups are the lookups that lanes need. The caller answers each of them exactly once, within a few seconds, by [LanesLookedUp].
+type LaneLookups struct {
+	Surveys   []Survey
+	Backlogs  []Backlog
+	EpochEnds []EpochEnd
+}
+
+// Empty reports whether there is no lookup.
+func (l *LaneLookups) Empty() bool { return len(l.Surveys)+len(l.Backlogs)+len(l.EpochEnds) == 0 }
+
+// LanesLookedUp returns lookups with their results filled in, in any order and number.
+type LanesLookedUp LaneLookups
+
+func (*LanesLookedUp) event() {}
+
+// Survey waits until every reachable daemon has applied a lane table, and finds the clients that produce to its topic.
+type Survey struct {
+	Topic    string
+	ID       image.TopicID
+	Sequence uint64        // of the table; 0: there is none yet
+	Clients  []lane.Client // may be empty
+
+	Producers []lane.Client // result: those of Clients from which any daemon has passed on a Produce request for the topic lately
+}
+
+// GroupPartition names the group and the real partition of a lookup.
+type GroupPartition struct {
+	Group     string
+	Topic     string
+	ID        image.TopicID
+	Partition int32
+}
+
+// Backlog finds the first unprocessed record of each of some key ranges. It reads the partition with the daemon's own login.
+type Backlog struct {
+	GroupPartition
+	Ranges []RangeBacklog // may be empty: the lookup then only shows that the partition may be read
+
+	Code image.Code // result: None, TopicAuthorizationFailed, or a transient error
+}
+
+// RangeBacklog is one range of a [Backlog].
+type RangeBacklog struct {
+	Range keyrange.Range
+	From  int64 // the range's committed offset
+
+	// Next is a result: the range has no record from From up to Next.Offset, which is at least From. Its leader epoch is that of the
+	// batch before it, or -1.
+	Next keyrange.Position
+	// Pending is a result: the range has a record at Next.Offset. If it is false, the search has reached the last stable offset, or its
+	// bound.
+	Pending bool
+	// ManyKeys is a result: the first pending records, as far as they were sampled, have more than one slot.
+	ManyKeys bool
+}
+
+// EpochEnd finds out whether a change of a partition's leader has removed records that were served as lanes.
+type EpochEnd struct {
+	GroupPartition
+	Epoch int32 // the former leader epoch
+
+	Code   image.Code // result: None, or an error after which the lookup is repeated
+	End    int64      // result: the end of Epoch in the present leader's log, by OffsetForLeaderEpoch; -1: unknown
+	Served int64      // result: the highest offset up to which a reachable daemon has served lanes from batches of Epoch or earlier; 0: none
+}
+
+// SetLanes stores the lane mode of a group, which need not exist. The response is a [SetLanesResult].
+type SetLanes struct {
+	Req   ReqID
+	Group string
+	Mode  lane.Mode
+}
+
+// SetLanesResult answers [SetLanes].
+type SetLanesResult struct {
+	Code    image.Code // InvalidConfig: the group cannot have lanes
+	Message string
+}
+
+// ListLanes lists the groups that have a lane mode of their own, lanes by the setting, or a split partition. The response is a
+// [ListLanesResult].
+type ListLanes struct{ Req ReqID }
+
+// ListLanesResult answers [ListLanes], sorted by name.
+type ListLanesResult struct {
+	Code   image.Code
+	Groups []LaneDescription
+}
+
+func (SetLanes) event()         {}
+func (ListLanes) event()        {}
+func (SetLanesResult) result()  {}
+func (ListLanesResult) result() {}
+
+// LaneDescription is the state of a group's lanes as an operator sees it.
+type LaneDescription struct {
+	Group     string
+	Mode      lane.Mode // On, NoMerge or Off
+	BySetting bool      // the group has no mode of its own
+	Members   int
+	Split     int // partitions that are split
+	Lanes     int // lanes of these partitions
+	// Repeated bounds the records that come again because this leader had to merge lanes at their lowest offset. It counts offsets, since
+	// the group's mode was last set.
+	Repeated int64
+	Notes    []string // why partitions are not split, or not further, each with its cure
+}
+
+// DescribedLane has the fields that a lane adds to a [DescribedRange].
+type DescribedLane struct {
+	Number int32         // the partition number that its member sees; 0: the range is no lane
+	Delay  time.Duration // the age of its oldest unprocessed record at its member's last commit
+}

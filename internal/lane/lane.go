@@ -1,0 +1,62 @@
+// Package lane is the pure model of lanes: key ranges of a partition that plain consumers see as further partitions of the same topic.
+//
+// A lane is half of a partition's slots, or half of a lane. A replicated [Table] for each topic id gives each lane in use a partition
+// number, and lists the clients whose Metadata responses show these numbers. A number means the same on every connection, so a wrong
+// guess about a client can stall it or repeat records, but cannot make it skip any (ADR 33).
+package lane
+
+import (
+	"math/bits"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Lane is a range of slots of a real partition. The whole partition is no lane: it has its own number.
+type Lane struct {
+	Partition int32
+	Range     keyrange.Range
+}
+
+// MaxDepth is how often a partition may be halved.
+const MaxDepth = 16
+
+// Depth returns how many halvings of a partition give r, from 0 to [MaxDepth]. ok is false if none do.
+func Depth(r keyrange.Range) (depth int, ok bool) {
+	size := r.Size()
+	depth = 32 - bits.TrailingZeros64(size)
+	return depth, bits.OnesCount64(size) == 1 && uint64(r.Lo)%size == 0 && depth <= MaxDepth
+}
+
+// Halves divides a range of an even number of slots.
+func Halves(r keyrange.Range) (low, high keyrange.Range) {
+	middle := r.Lo + uint32(r.Size()/2)
+	return keyrange.Range{Lo: r.Lo, Hi: middle - 1}, keyrange.Range{Lo: middle, Hi: r.Hi}
+}
+
+// Client identifies the sender of a Metadata request, which names no group. Host has Kafka's form, "/127.0.0.1".
+type Client struct {
+	ID   string
+	Host string // "" in a table: any host
+}
+
+// Matches reports whether c, which may stand for any host, is the sender.
+func (c Client) Matches(sender Client) bool {
+	return c.ID == sender.ID && (c.Host == "" || c.Host == sender.Host)
+}
+
+// Mode says whether a group's partitions may be split into lanes.
+type Mode uint8
+
+// The modes. Their values are stored.
+const (
+	Default Mode = iota // the setting group.lanes.groups decides
+	On
+	NoMerge // on, and a split partition stays split
+	Off
+)
+
+// Enabled reports whether partitions may be split.
+func (m Mode) Enabled() bool { return m == On || m == NoMerge }
+
+// String returns the word that operators see.
+func (m Mode) String() string { return [...]string{"default", "on", "no-merge", "off"}[min(m, Off)] }
