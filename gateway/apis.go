@@ -134,15 +134,18 @@ func (a *api) hasAddresses(version int16) bool {
 type condition uint8
 
 const (
-	always    condition = iota + 1
-	withViews           // while a view exists
-	withLogin           // if the brokers require a login
-	withGate            // if there is a TransactionGate
+	always           condition = iota + 1
+	withViews                  // while a view exists
+	withLanes                  // while a topic has a lane table
+	withViewsOrLanes           // while either holds
+	withLogin                  // if the brokers require a login
+	withGate                   // if there is a TransactionGate
 )
 
 func (u *upstream) meets(c condition) bool {
 	return c == always || c == withLogin && u.login != nil || c == withGate && u.srv.cfg.Transactions != nil ||
-		c == withViews && len(u.srv.dir.metadata.Views().Views) > 0
+		(c == withViews || c == withViewsOrLanes) && len(u.srv.dir.metadata.Views().Views) > 0 ||
+		(c == withLanes || c == withViewsOrLanes) && u.srv.laneTables() != nil
 }
 
 // passed narrows a broker's versions of an API to the versions that clients are offered. False: none.

@@ -52,6 +52,8 @@ type Config struct {
 	ViewCacheBytes int64
 	// Views creates, updates and deletes views. nil: such requests are forwarded to Kafka, which rejects them.
 	Views Views
+	// Lanes has the lane tables. nil: no topic has lanes.
+	Lanes Lanes
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.
 	Transactions TransactionGate
 	// Metrics may be nil.
@@ -137,6 +139,9 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	}
 	if cfg.Rights.Mode == "" {
 		cfg.Rights.Mode = RightsOff
+	}
+	if cfg.Lanes == nil {
+		cfg.Lanes = noLanes{}
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = noMetrics{}
@@ -303,6 +308,7 @@ func (s *Server) serve(stop context.Context, accepted net.Conn, broker int32) {
 		up.setCertUser(user)
 	}
 	c := wire.NewAuthorizedConn(&s.wire, nc, broker, up, local)
+	up.host = c.Host()
 	if !s.add(c, up) {
 		c.Close()
 		return

@@ -32,6 +32,7 @@ var errAcksZeroRejected = errors.New("the broker closed the connection after a P
 type upstream struct {
 	srv    *Server
 	broker int32
+	host   string // the client's, in Kafka's form
 	login  *login // nil if the brokers require none
 	cert   certLogin
 

@@ -88,6 +88,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.Int64Var(&c.ViewSpillBytes, "view-spill-bytes", c.ViewSpillBytes, "size limit of --view-spill-dir")
 	fs.Int32Var(&c.SocketRequestMaxBytes, "socket.request.max.bytes", c.SocketRequestMaxBytes, "largest request in bytes")
 
+	fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { return pflag.NormalizedName(flagName(name)) })
+	fs.StringVar(&c.LaneGroups, daemon.LaneGroupsFlag, c.LaneGroups, "regular expression for the whole names of groups that have lanes unless lanes disable says otherwise; also named "+laneGroupsKey)
 	for _, s := range setting.Group(&c.Group) {
 		fs.Var(s.Value, s.Key, s.Usage)
 	}

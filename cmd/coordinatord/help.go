@@ -34,7 +34,7 @@ var (
 		{"Client security", regexp.MustCompile(`^tls-|authorization`)},
 		{"Cluster and storage", regexp.MustCompile(`^(raft-|peer-|cluster$|join$|node-id$)`)},
 		{"HTTP", regexp.MustCompile(`^(http|pprof)`)},
-		{"Group", regexp.MustCompile(`^(group|offsets?)\.`)},
+		{"Group", regexp.MustCompile(`^(group|offsets?)\.|^lanes-`)},
 	}
 	operatorSections = []flagSection{
 		{"Connection", regexp.MustCompile(`^(daemon|bootstrap|http|node|timeout)$`)},

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/coordinatord/coordinatord/internal/daemon"
 )
 
 const (
@@ -24,6 +26,17 @@ const (
 
 // cacheVariable is the download directory of the make targets. A shell that exports it also runs the daemon.
 const cacheVariable = envPrefix + "CACHE"
+
+// laneGroupsKey is a second name of --lanes-groups, in the style of the other group settings.
+const laneGroupsKey = "group.lanes.groups"
+
+// flagName returns the flag of a setting's name.
+func flagName(name string) string {
+	if name == laneGroupsKey {
+		return daemon.LaneGroupsFlag
+	}
+	return name
+}
 
 // Annotations of flags.
 const (
@@ -52,7 +65,7 @@ func (a *app) applySettings(cmd *cobra.Command) error {
 	if !cmd.HasParent() || cmd.Name() == "help" || cmd.Parent().Name() == "completion" {
 		return nil
 	}
-	known := make(map[string]bool) // name → a flag of some command
+	known := map[string]bool{laneGroupsKey: true} // name → a flag of some command
 	walk(cmd.Root(), func(f *pflag.Flag) { known[f.Name] = true })
 
 	a.sources = make(map[string]source)
@@ -123,7 +136,7 @@ func envName(flag string) string {
 func (a *app) applyEnvironment(cmd *cobra.Command, known map[string]bool) error {
 	names := make(map[string]string, len(known)) // variable → flag
 	for name := range known {
-		names[envName(name)] = name
+		names[envName(name)] = flagName(name)
 	}
 	for _, kv := range a.env {
 		key, value, _ := strings.Cut(kv, "=")
@@ -270,7 +283,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 		case v.Kind == yaml.ScalarNode && v.Tag == "!!null":
 			return usagef("%s:%d: key %q has no value", path, k.Line, key)
 		case v.Kind == yaml.ScalarNode:
-			*out = append(*out, fileEntry{key, v.Value, k.Line})
+			*out = append(*out, fileEntry{flagName(key), v.Value, k.Line})
 		case v.Kind == yaml.SequenceNode:
 			items := make([]string, 0, len(v.Content))
 			for _, item := range v.Content {
@@ -279,7 +292,7 @@ func flatten(path, prefix string, m *yaml.Node, out *[]fileEntry) error {
 				}
 				items = append(items, item.Value)
 			}
-			*out = append(*out, fileEntry{key, strings.Join(items, ","), k.Line})
+			*out = append(*out, fileEntry{flagName(key), strings.Join(items, ","), k.Line})
 		default:
 			return usagef("%s:%d: key %q has a value that cannot be used (aliases are not followed)", path, k.Line, key)
 		}

@@ -48,6 +48,7 @@ type Config struct {
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
 
 	Group                 group.Config
+	LaneGroups            string        // --lanes-groups: a regular expression for whole group names; empty: none
 	ConnectionsMaxIdle    time.Duration // connections.max.idle.ms
 	SocketRequestMaxBytes int32         // socket.request.max.bytes
 	ViewCacheBytes        int64         // --view-cache-bytes, at least 16 MiB

@@ -14,6 +14,7 @@ import (
 	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
@@ -80,6 +81,7 @@ type process struct {
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration
+	laneGroups       laneGroups
 	advertiser       advertiser // which daemon for which broker
 	reach            reach
 	run              uint64 // distinguishes this process from earlier ones of the node
@@ -115,6 +117,7 @@ func newProcess(cfg Config, log *zap.Logger) *process {
 		led:   make(chan struct{}), failed: make(chan error, 1), metadataChanged: make(chan struct{}, 1), draining: make(chan struct{}),
 	}
 	p.advertiser.self, p.reach.announce = cfg.NodeID, make(chan struct{}, 1)
+	p.laneGroups.follow(&p.cfg, &nodes.Image{})
 	p.nodes = p.newNodes()
 	p.views = p.newViews()
 	p.summaries.value = newSummaries(p.die)

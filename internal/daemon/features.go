@@ -39,6 +39,8 @@ const (
 	featureGate feature = "feature.transaction-gate"
 	// featureRacks: the daemon places a broker at a daemon of the broker's rack, as the leader and when it anticipates a placement.
 	featureRacks feature = "feature.racks"
+	// featureLanes: the records of lanes. The daemon serves lane numbers and responds to surveys.
+	featureLanes feature = "feature.lanes"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -51,7 +53,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate, featureRacks,
+		featureConsumer, featureGate, featureRacks, featureLanes,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -22,7 +22,9 @@ import (
 // GroupSettings returns the settings that all daemons must share, because the leader applies its own. They are sorted by key.
 func (c *Config) GroupSettings() (s []nodes.Setting) {
 	for _, row := range setting.Group(&c.Group) {
-		s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
+		if row.Key != setting.LaneScope {
+			s = append(s, nodes.Setting{Key: row.Key, Value: row.Value.String()})
+		}
 	}
 	sortSettings(s)
 	return s
@@ -36,7 +38,7 @@ func sortSettings(s []nodes.Setting) {
 func (p *process) newNodes() *cluster.Registry {
 	return cluster.New(cluster.Config{
 		Alone:            !p.cfg.clustered(),
-		Publish:          func(im *nodes.Image) { p.advertiser.follow(im); p.followMigration(im) },
+		Publish:          p.followNodes,
 		Brokers:          func() []int32 { return p.directory.Table().IDs() },
 		Racks:            func(im *nodes.Image) nodes.Racks { return brokerRacks(im, p.directory.Table()) },
 		Announcement:     p.fetchAnnouncement,
@@ -45,6 +47,13 @@ func (p *process) newNodes() *cluster.Registry {
 		ReturnDelay:      p.cfg.AdvertiseReturnDelay,
 		Logger:           p.log.Named("nodes"),
 	})
+}
+
+// followNodes is called with each new image of the nodes.
+func (p *process) followNodes(im *nodes.Image) {
+	p.advertiser.follow(im)
+	p.followMigration(im)
+	p.laneGroups.follow(&p.cfg, im)
 }
 
 // self is this daemon's announcement.
@@ -56,6 +65,7 @@ func (p *process) self() nodes.Node {
 		settings = append(settings, nodes.Setting{Key: nodes.SharedPorts, Value: "true"})
 	}
 	settings = append(settings, p.cfg.Migration.settings()...)
+	settings = append(settings, p.cfg.laneSettings()...)
 	settings = append(settings, p.reach.settings()...)
 	settings = append(settings, p.cfg.roleSettings()...)
 	sortSettings(settings)

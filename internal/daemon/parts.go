@@ -27,12 +27,15 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups := p.cfg.Group
 	groups.Assign = assignment.KeyRange
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
+	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
+	groups.Lanes.Groups = p.laneGroups.match
 	bridge := p.newBridge(registry)
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
 		Adopter: bridge,
 		Topics:  resolver.Source{Directory: p.directory},
 		Offsets: resolver.Source{Directory: p.directory},
+		Lanes:   laneSource{p},
 		Logger:  p.log.Named("groups"),
 		Metrics: coordinator.NewMetrics(registry),
 		Owner:   func(group string) (int32, bool) { return p.directory.Table().Coordinator(group) },
@@ -122,6 +125,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		},
 		Cache:        p.cache,
 		Views:        p.views,
+		Lanes:        p.loop.Load(),
 		Transactions: p.newGate(),
 		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))

@@ -295,6 +295,9 @@ func (c *Config) validateGroup() error {
 	if keys, err := setting.CheckGroup(&c.Group); err != nil {
 		return bad(err.Error(), keys...)
 	}
+	if _, err := compileLaneGroups(c.LaneGroups); err != nil {
+		return bad(err.Error(), LaneGroupsFlag)
+	}
 	return nil
 }
 

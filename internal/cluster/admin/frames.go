@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -34,6 +36,7 @@ const (
 
 	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
+	opSurvey    = "survey"    // the receiver's part in the lanes of a topic
 )
 
 // request is one request.
@@ -49,10 +52,20 @@ type request struct {
 	Places []advance.Place `json:"places,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
-	// WaitMs shortens the time for which the node looks for a leader, so that its response arrives before the caller gives up.
+	// Survey is a survey of lanes.
+	Survey *Survey `json:"survey,omitempty"`
+	// WaitMs shortens the time for which the node waits for a leader or a table, so that its response arrives before the caller gives up.
 	WaitMs int64 `json:"wait_ms,omitempty"`
 	// Forwarded marks a forwarded request. A second forwarding could loop between two nodes that take each other for the leader.
 	Forwarded bool `json:"passed,omitempty"`
+}
+
+// bound limits ctx to the time for which the caller waits.
+func (r *request) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.WaitMs <= 0 || r.Forwarded {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, time.Duration(r.WaitMs)*time.Millisecond)
 }
 
 // Codes of a response.
@@ -73,6 +86,7 @@ type response struct {
 	Report   *nodes.Report       `json:"said,omitempty"`
 	Seen     []cache.Seen        `json:"seen,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
+	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 
 	Addresses json.RawMessage `json:"addresses,omitempty"`
 }

@@ -48,6 +48,8 @@ type Server struct {
 	Refusals func() []cache.Refusal
 	// Addresses returns the node's ports in JSON, for the operator's commands. May be nil.
 	Addresses func() []byte
+	// Survey responds to a survey of lanes, by the end of ctx. May be nil.
+	Survey func(ctx context.Context, s *Survey) Surveyed
 
 	founding atomic.Pointer[raftstore.Standing]
 	store    atomic.Pointer[raftstore.Store]
@@ -108,6 +110,9 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	if req.Op == opRefusals && s.Refusals != nil {
 		return &response{Refusals: s.Refusals()}
 	}
+	if req.Op == opSurvey && s.Survey != nil {
+		return s.survey(ctx, req)
+	}
 	if req.Op == opInspectCache {
 		return &response{Seen: s.InspectCache(req.Places)}
 	}
@@ -125,11 +130,8 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	case opSnapshot:
 		return outcome(store.TakeSnapshot(ctx))
 	case opMembers, opAdd, opPromote, opRemove, opTransfer:
-		if req.WaitMs > 0 && !req.Forwarded {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, time.Duration(req.WaitMs)*time.Millisecond)
-			defer cancel()
-		}
+		ctx, cancel := req.bound(ctx)
+		defer cancel()
 		if req.Op != opMembers && !req.Forwarded {
 			s.Logger.Info("an operator's request", zap.String("op", req.Op), zap.Uint64("node", req.ID), zap.String("address", req.Addr))
 		}

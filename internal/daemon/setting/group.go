@@ -19,6 +19,10 @@ type Setting struct {
 // minLogCheck is in milliseconds. Each check costs every partition leader a request.
 const minLogCheck = 100
 
+// LaneScope is the key of the one setting in which the daemons of a cluster may differ. It only affects clients that are shown lanes from
+// then on.
+const LaneScope = "group.lanes.scope"
+
 // Group returns the table in the order of the help text. Its values read and write the fields of g.
 func Group(g *group.Config) []Setting {
 	return append([]Setting{
@@ -97,6 +101,10 @@ func Group(g *group.Config) []Setting {
 		{
 			"group.keyrange.log.check.ms", Millis(&g.LogCheck, minLogCheck),
 			"milliseconds between checks of the start and end offsets of the partitions that range groups read",
+		},
+		{
+			LaneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
+			"which clients are shown a member's lanes: client-and-host (those with its client id and address), or client-id if a client's address varies",
 		},
 	}, consumer(&g.Consumer)...)
 }

@@ -26,7 +26,7 @@ func texts(g group.Config) map[string]string {
 func TestDocsHaveTheTable(t *testing.T) {
 	pages, err := filepath.Glob("../../../docs/*.md")
 	require.NoError(t, err)
-	row := regexp.MustCompile("(?m)^\\| `--((?:group|offsets?)\\.[a-z.]+)` \\| `?(\\w+)`? \\|")
+	row := regexp.MustCompile("(?m)^\\| `--((?:group|offsets?)\\.[a-z.]+)` \\| `?([\\w-]+)`? \\|")
 	defaults, documented := texts(group.DefaultConfig()), map[string]string{}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// Survey is the leader's request to a daemon about the lanes of one topic.
+type Survey struct {
+	Topic string   `json:"topic"`
+	ID    [16]byte `json:"id"`
+	// Sequence is that of the topic's lane table. The daemon responds once it has applied that table or a later one; 0: at once.
+	Sequence uint64 `json:"sequence,omitempty"`
+	// Clients are those of which the leader needs to know whether they produce to the topic.
+	Clients []SurveyClient `json:"clients,omitempty"`
+	// Epoch requests [Surveyed.Served]; may be nil.
+	Epoch *PartitionEpoch `json:"epoch,omitempty"`
+}
+
+// SurveyClient is a [lane.Client]. A client id need not be UTF-8, which a JSON string would not preserve.
+type SurveyClient struct {
+	ID   []byte `json:"id"`
+	Host string `json:"host,omitempty"`
+}
+
+// SurveyClients converts clients for a [Survey].
+func SurveyClients(clients []lane.Client) []SurveyClient {
+	out := make([]SurveyClient, len(clients))
+	for i, c := range clients {
+		out[i] = SurveyClient{[]byte(c.ID), c.Host}
+	}
+	return out
+}
+
+// Client converts c back.
+func (c SurveyClient) Client() lane.Client { return lane.Client{ID: string(c.ID), Host: c.Host} }
+
+// PartitionEpoch is a leader epoch of a real partition.
+type PartitionEpoch struct {
+	Partition int32 `json:"partition"`
+	Epoch     int32 `json:"epoch"`
+}
+
+// Surveyed is a daemon's response to a [Survey].
+type Surveyed struct {
+	// Producers has the indexes of the clients from which the daemon has lately passed on a Produce request for the topic.
+	Producers []int `json:"producers,omitempty"`
+	// Served is the highest offset up to which the daemon has served lanes from batches of the epoch or an earlier one; 0: none.
+	Served int64 `json:"served,omitempty"`
+}
+
+// Survey sends a survey to the node.
+func (c *Client) Survey(ctx context.Context, s *Survey) (Surveyed, error) {
+	r, err := c.call(ctx, &request{Op: opSurvey, Survey: s})
+	if err != nil {
+		return Surveyed{}, err
+	}
+	if r.Surveyed == nil {
+		return Surveyed{}, errFrame
+	}
+	for _, i := range r.Surveyed.Producers {
+		if i < 0 || i >= len(s.Clients) {
+			return Surveyed{}, errFrame
+		}
+	}
+	return *r.Surveyed, nil
+}
+
+func (s *Server) survey(ctx context.Context, req *request) *response {
+	if req.Survey == nil {
+		return &response{Code: codeRefused, Error: "a survey without a topic"}
+	}
+	ctx, cancel := req.bound(ctx)
+	defer cancel()
+	surveyed := s.Survey(ctx, req.Survey)
+	return &response{Surveyed: &surveyed}
+}

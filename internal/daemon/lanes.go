@@ -1,0 +1,148 @@
+package daemon
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/cluster/admin"
+	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/raftstore"
+)
+
+const (
+	// surveyTimeout bounds the wait for a daemon. A daemon that lags responds after two thirds of it, without the table.
+	surveyTimeout = 2 * time.Second
+	// surveyBytes bounds the client ids and hosts of one request, so that it fits into a frame of the peer port.
+	surveyBytes = 256 << 10
+)
+
+// laneSource serves the coordinator's lookups of lanes, on the leader.
+type laneSource struct{ p *process }
+
+// Survey implements coordinator.LaneSource.
+func (l laneSource) Survey(ctx context.Context, s *event.Survey) {
+	s.Producers = findProducers(ctx, s, l.p.surveyAll)
+}
+
+// Backlog implements coordinator.LaneSource.
+func (l laneSource) Backlog(_ context.Context, b *event.Backlog) {
+	b.Code = image.CoordinatorNotAvailable
+}
+
+// EpochEnd implements coordinator.LaneSource.
+func (l laneSource) EpochEnd(ctx context.Context, e *event.EpochEnd) {
+	e.Code, e.End = image.CoordinatorNotAvailable, -1
+	e.Served = l.served(ctx, e)
+}
+
+// served returns the highest offset up to which a reachable daemon has served lanes from batches of the epoch or an earlier one.
+func (l laneSource) served(ctx context.Context, e *event.EpochEnd) (offset int64) {
+	survey := &admin.Survey{Topic: e.Topic, ID: e.ID, Epoch: &admin.PartitionEpoch{Partition: e.Partition, Epoch: e.Epoch}}
+	for _, r := range l.p.surveyAll(ctx, survey) {
+		offset = max(offset, r.Served)
+	}
+	return offset
+}
+
+// findProducers returns the clients of s that any daemon reports as producers, in their order.
+func findProducers(ctx context.Context, s *event.Survey, surveyAll func(context.Context, *admin.Survey) []admin.Surveyed) (producers []lane.Client) {
+	produces := make([]bool, len(s.Clients))
+	var parts sync.WaitGroup
+	for from := 0; ; {
+		first, part := from, s.Clients[from:from+clientsThatFit(s.Clients[from:])]
+		parts.Go(func() {
+			for _, r := range surveyAll(ctx, &admin.Survey{Topic: s.Topic, ID: s.ID, Sequence: s.Sequence, Clients: admin.SurveyClients(part)}) {
+				for _, i := range r.Producers {
+					produces[first+i] = true
+				}
+			}
+		})
+		if from += len(part); from == len(s.Clients) {
+			break
+		}
+	}
+	parts.Wait()
+	for i, c := range s.Clients {
+		if produces[i] {
+			producers = append(producers, c)
+		}
+	}
+	return producers
+}
+
+// clientsThatFit returns how many of the first clients go into one request; at least one, if there is any.
+func clientsThatFit(clients []lane.Client) int {
+	const overhead = 20 // bytes of JSON
+	size := 0
+	for i, c := range clients {
+		if size += len(c.ID) + len(c.Host) + overhead; size > surveyBytes && i > 0 {
+			return i
+		}
+	}
+	return len(clients)
+}
+
+// surveyAll sends a survey to all daemons at once, and returns the responses that arrive in time.
+func (p *process) surveyAll(ctx context.Context, s *admin.Survey) []admin.Surveyed {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	var others []uint64
+	if p.cfg.clustered() {
+		im, members := p.membership()
+		others = surveyTargets(p.cfg.NodeID, im, members)
+	}
+	all := make([]admin.Surveyed, 1+len(others))
+	var requests sync.WaitGroup
+	for i, id := range others {
+		requests.Go(func() {
+			var err error
+			if all[1+i], err = p.clientOf(id).Survey(ctx, s); err != nil {
+				p.log.Debug("a daemon did not respond to a survey of lanes", zap.Uint64("node", id), zap.String("topic", s.Topic), zap.Error(err))
+			}
+		})
+	}
+	all[0] = p.survey(ctx, s)
+	requests.Wait()
+	return all
+}
+
+// surveyTargets returns the other members, except those that are known to be down: each would delay every survey.
+func surveyTargets(self uint64, im *nodes.Image, members []raftstore.Member) (ids []uint64) {
+	for _, m := range members {
+		if n, announced := im.Node(m.ID); m.ID != self && (m.Alive || announced && !n.Gone) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// survey is this daemon's response to a survey.
+func (p *process) survey(ctx context.Context, s *admin.Survey) (r admin.Surveyed) {
+	server := p.server.Load()
+	if server == nil {
+		return r // no client has been served
+	}
+	awaitLaneTable(ctx, p.loop.Load().LaneTables, s.ID, s.Sequence)
+	return r
+}
+
+// awaitLaneTable waits until the table of a topic id has at least the sequence, or ctx ends.
+func awaitLaneTable(ctx context.Context, tables func() (*lane.Tables, <-chan struct{}), id [16]byte, sequence uint64) {
+	for sequence > 0 {
+		all, replaced := tables()
+		if t := all.ByID(id); t != nil && t.Sequence >= sequence {
+			return
+		}
+		select {
+		case <-replaced:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
