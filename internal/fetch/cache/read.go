@@ -6,8 +6,6 @@ import (
 	"math"
 	"sync"
 	"time"
-
-	"github.com/coordinatord/coordinatord/internal/fetch/split"
 )
 
 const (
@@ -188,7 +186,7 @@ func (l *logCache) run(ctx context.Context, r *read) {
 		}
 	case resp.Code != 0:
 	case len(resp.Records) > 0:
-		l.received(r, split.NextOffset(resp.Records))
+		l.received(r, resp.Next)
 		if l.divide(r, &resp); r.chunks != nil {
 			// A broker notes the bounds before it reads, so the records may reach beyond them. No segment may lie beyond the known end.
 			next := r.chunks[len(r.chunks)-1].next

@@ -118,7 +118,7 @@ func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 			a.Records = append(a.Records, b.bytes[:max(left, 0)]...)
 			break
 		}
-		a.Records = append(a.Records, b.bytes...)
+		a.Records, a.Next = append(a.Records, b.bytes...), b.next
 	}
 	return a
 }

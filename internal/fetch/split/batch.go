@@ -144,16 +144,3 @@ func cut(records []byte) (batch, error) {
 	}
 	return b, nil
 }
-
-// NextOffset returns the offset behind the last whole batch of a record set by its headers alone, which it does not verify; 0 if there is
-// none.
-func NextOffset(records []byte) (next int64) {
-	for len(records) >= headerSize {
-		size := lengthOver + int64(binary.BigEndian.Uint32(records[lengthAt:]))
-		if size < headerSize || size > int64(len(records)) || records[magicAt] != 2 {
-			break
-		}
-		next, records = batch(records).last()+1, records[size:]
-	}
-	return next
-}

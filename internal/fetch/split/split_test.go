@@ -320,7 +320,6 @@ func TestCutOff(t *testing.T) {
 	for n := range set {
 		got, err := divide(t, s, Input{Records: set[:n], Rule: rule(1, 2)}, Encoding{})
 		require.NoError(t, err)
-		require.Equal(t, got.next, NextOffset(set[:n]))
 		if n < len(first) {
 			require.Empty(t, got.chunks)
 		} else {

@@ -129,6 +129,7 @@ func (b *backlog) complete(reads []*backlogRead, resp *kmsg.FetchResponse) {
 // deliver completes a read, unless it lacks a batch that the first place of a request would have got.
 func (b *backlog) deliver(r *backlogRead, resp cache.FetchResponse, first bool) bool {
 	if found := scanBatches(resp.Records); found.lastSize > 0 {
+		resp.Next = found.next
 		b.broker.source.sizes.note(r.Log, r.offset, found)
 	} else if !first && resp.Code == 0 && (len(resp.Records) > 0 || r.offset < logEnd(&resp, r.committed)) {
 		return false

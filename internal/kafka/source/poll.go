@@ -195,7 +195,8 @@ func (t *tail) applyPartitions(l *poller, resp *kmsg.FetchResponse, now time.Tim
 			if e.latest = nil; r.Code == 0 {
 				e.latest = r.withoutRecords()
 			}
-			if r.Code == 0 && scanBatches(r.Records).lastSize == 0 {
+			found := scanBatches(r.Records)
+			if r.Next = found.next; r.Code == 0 && found.lastSize == 0 {
 				continue
 			}
 			progress, e.cursor, c.inFlight[l.kind] = true, nil, false

@@ -79,7 +79,7 @@ func (p *polled) forCall(requests uint64) cache.FetchResponse {
 
 func (p *polled) withoutRecords() *polled {
 	bounds := *p
-	bounds.Records, bounds.Aborted = nil, nil
+	bounds.Records, bounds.Next, bounds.Aborted = nil, 0, nil
 	return &bounds
 }
 

@@ -182,6 +182,7 @@ func (s *modelSource) read(ctx context.Context, q cache.FetchRequest) (a cache.F
 	if code != 0 {
 		return cache.FetchResponse{Code: code}, 0
 	}
+	a.Next = next
 	return a, next
 }
 
