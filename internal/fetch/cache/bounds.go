@@ -45,7 +45,9 @@ func (l *logCache) requestBounds(now time.Time) *task {
 		return l.probe
 	}
 	req, before := BoundsRequest{Log: l.key.Log, LastStable: l.key.Committed, LogStart: l.startDue(now)}, l.highWatermark()
-	l.probe = l.start(now, func(ctx context.Context, t *task) {
+	t := new(task)
+	l.probe = t
+	l.start(t, now, func(ctx context.Context) {
 		resp := l.cache.cfg.Source.Bounds(ctx, req)
 		l.mu.Lock()
 		defer l.mu.Unlock()

@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -21,17 +20,6 @@ type chunk struct {
 type bucketSegment struct {
 	bucket int32
 	*segment
-}
-
-// hasRecords reports whether chunks may have records for a waiting part.
-func (w *idlePart) hasRecords(chunks []*chunk) bool {
-	return slices.ContainsFunc(chunks, func(c *chunk) bool {
-		if w.ranges != nil && len(c.segments) > 0 {
-			return c.segments[0].index.Select(w.ranges, 0, 0, true).Size > 0
-		}
-		_, found := slices.BinarySearchFunc(c.runs, w.bucket, func(r split.Run, bucket int32) int { return cmp.Compare(r.Bucket, bucket) })
-		return found
-	})
 }
 
 // divide splits a response into chunks. A few compressed megabytes may hold any amount, so the rest beyond the log's share of the cache
@@ -63,13 +51,13 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		if decoded.Next > next {
 			// Compaction may have left nothing between two batches.
 			ch := &chunk{first: max(min(decoded.First, next), in.LogStart), next: decoded.Next, epoch: decoded.Epoch, aborted: decoded.Aborted}
-			r.sizes.cached += l.encode(s, ch, r.task)
+			r.sizes.cached += l.encode(s, ch, r)
 			r.chunks, next = append(r.chunks, ch), ch.next
 		}
 		if bad, ok := errors.AsType[*split.Error](err); ok {
 			c.refuse(&l.key, bad) // if records came before it, the next read meets it first
 			if r.chunks == nil {
-				r.code, r.task.repeatAfter = codeOf(bad), refusedFor
+				r.failure, r.repeatAfter = codeOf(bad), refusedFor
 				return
 			}
 		}
@@ -78,7 +66,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		}
 	}
 	if r.chunks == nil {
-		r.code = codeCorruptMessage // whole batches, and none that reaches the offset
+		r.failure = codeCorruptMessage // whole batches, and none that reaches the offset
 		return
 	}
 	c.refusals.forget(&l.key, r.chunks[0].first, next)
@@ -92,7 +80,7 @@ func codeOf(err error) int16 {
 }
 
 // encode makes the segments of the splitter's present chunk, and returns the bytes of the cache that they take.
-func (l *logCache) encode(s *split.Splitter, ch *chunk, t *task) (cached int64) {
+func (l *logCache) encode(s *split.Splitter, ch *chunk, r *read) (cached int64) {
 	var pieces [][]byte
 	var index *split.Index
 	if !l.key.indexed() {
@@ -100,7 +88,7 @@ func (l *logCache) encode(s *split.Splitter, ch *chunk, t *task) (cached int64) 
 	} else if pieces, index = s.Index(); index != nil {
 		ch.runs = []split.Run{{First: index.First(), Last: ch.next - 1}}
 	}
-	ch.segments = slices.DeleteFunc(l.needed(ch, t), func(to bucketSegment) bool {
+	ch.segments = slices.DeleteFunc(l.needed(ch, r), func(to bucketSegment) bool {
 		if to.index = index; index == nil {
 			out := s.Bucket(to.bucket, to.first, l.cache.encoding(l.key.uncompressed))
 			pieces, to.batches = out.Pieces, slices.Clone(out.Batches)
@@ -120,7 +108,7 @@ func (l *logCache) encode(s *split.Splitter, ch *chunk, t *task) (cached int64) 
 
 // needed returns an empty segment for each bucket that has records in a chunk which are worth encoding: they are not cached yet, and a
 // reader is likely to reach them before they are evicted.
-func (l *logCache) needed(ch *chunk, t *task) (segments []bucketSegment) {
+func (l *logCache) needed(ch *chunk, r *read) (segments []bucketSegment) {
 	horizon := l.cache.horizon()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,7 +123,7 @@ func (l *logCache) needed(ch *chunk, t *task) (segments []bucketSegment) {
 			first = s.next
 		}
 		due := l.dueIn(int(run.Bucket), first, ch.next, now)
-		if first < ch.next && (joining || due != never && due <= horizon || t.wants(run.Bucket)) {
+		if first < ch.next && (joining || due != never && due <= horizon || r.wants(run.Bucket)) {
 			segments = append(segments, bucketSegment{run.Bucket, &segment{first: first, next: ch.next, epoch: ch.epoch, read: now}})
 		}
 	}

@@ -57,7 +57,7 @@ func (l *logCache) tidy(now time.Time) (removed bool) {
 			return now.Sub(s.read) >= MaxAge && (mayCompact || !needed) || s.spilled != nil && !needed
 		})
 	}
-	maps.DeleteFunc(l.reads, func(_ int64, t *task) bool { return !t.holds(now) })
+	maps.DeleteFunc(l.reads, func(_ int64, r *read) bool { return !r.holds(now) })
 	if l.removed = now.Sub(l.used) >= idleAfter; l.removed {
 		l.reset() // a read that ends later frees its memory
 		l.setLagging(false)

@@ -59,7 +59,7 @@ type content struct {
 	buckets []bucket
 	aborted int64 // the highest offset that was left out of an aborted transaction; -1: none
 
-	reads     map[int64]*task // by offset
+	reads     map[int64]*read // by offset
 	probe     *task           // the request for bounds
 	reconcile *task           // brings summaries to this epoch
 }
@@ -74,12 +74,12 @@ func newLogCache(c *Cache, k key, now time.Time) *logCache {
 // reset forgets the log. Requests in flight are disowned, and their waiters begin anew.
 func (l *logCache) reset() {
 	l.drop(func(*segment) bool { return true })
-	for _, t := range l.reads {
-		t.wake()
+	for _, r := range l.reads {
+		r.wake()
 	}
 	l.probe.wake()
 	l.reconcile.wake()
-	l.content = content{buckets: make([]bucket, len(l.readers)), aborted: -1, reads: make(map[int64]*task)}
+	l.content = content{buckets: make([]bucket, len(l.readers)), aborted: -1, reads: make(map[int64]*read)}
 }
 
 // readAfter returns the time after which a segment must have been read to be served.

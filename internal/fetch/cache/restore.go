@@ -29,7 +29,8 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 		segments = append(segments, s)
 	}
 	wait := first.restored.Add(restorePause).Sub(now)
-	t := l.start(now, func(ctx context.Context, t *task) {
+	t := new(task)
+	l.start(t, now, func(ctx context.Context) {
 		if wait > 0 {
 			pause(ctx, wait)
 		}

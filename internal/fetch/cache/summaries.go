@@ -178,7 +178,9 @@ func (l *logCache) judge(committed bool, bucket int32, deleted summary.Span, now
 	if l.reconcile.holds(now) {
 		return summary.Unknown, l.reconcile
 	}
-	l.reconcile = l.start(now, func(ctx context.Context, t *task) {
+	t := new(task)
+	l.reconcile = t
+	l.start(t, now, func(ctx context.Context) {
 		code := int16(0)
 		for _, level := range bothLevels(k) {
 			if code == 0 {

@@ -145,11 +145,11 @@ func (p *Part) unpinLocked() {
 func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	bucket, offset := p.Bucket.Index, p.reached.offset
 	if offset >= l.bounds.end && !p.full {
-		t := l.read(offset, anyOffsets, f.arrived, now)
+		r := l.read(offset, anyOffsets, f.arrived, now)
 		if offset > l.bounds.high {
-			return p.verify(t, f.signal) // only the leader knows whether that is out of range
+			return p.verify(&r.task, f.signal) // only the leader knows whether that is out of range
 		}
-		return t.awaitRecords(p, idlePart{f, bucket, p.Ranges})
+		return r.awaitRecords(p, idlePart{f, bucket, p.Ranges})
 	}
 	// Each read brings at least one batch, and those of all parts may be more than the cache holds. The first parts go first.
 	_, takes := l.plan(anyOffsets)
@@ -157,11 +157,14 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	f.readBudget -= takes
 	switch {
 	case p.full && admitted:
-		l.readAhead(bucket, offset, now)
+		l.readAhead(bucket, offset, takes, now)
 	case admitted:
 		t := l.load(bucket, offset, f.arrived, now)
-		code, t.awaited = t.await(f.signal), true
-		l.overlap(t, bucket, now)
+		if r := l.reads[offset]; r != nil && t == &r.task && t.code == 0 {
+			r.awaited = true
+			l.readAhead(bucket, offset, takes, now)
+		}
+		code = t.await(f.signal)
 	}
 	p.backlog = code == 0 && !p.full
 	return code

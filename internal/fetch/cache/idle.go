@@ -1,0 +1,59 @@
+package cache
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// idlePart is a part that waits for a record at the end of a log.
+type idlePart struct {
+	fetch  *Fetch
+	bucket int32
+	ranges []keyrange.Range
+}
+
+// hasRecords reports whether chunks may have records for a waiting part.
+func (w *idlePart) hasRecords(chunks []*chunk) bool {
+	return slices.ContainsFunc(chunks, func(c *chunk) bool {
+		if w.ranges != nil && len(c.segments) > 0 {
+			return c.segments[0].index.Select(w.ranges, 0, 0, true).Size > 0
+		}
+		_, found := slices.BinarySearchFunc(c.runs, w.bucket, func(r split.Run, bucket int32) int { return cmp.Compare(r.Bucket, bucket) })
+		return found
+	})
+}
+
+// awaitRecords is await for a part that need not be woken by the records of others.
+func (r *read) awaitRecords(p *Part, w idlePart) (code int16) {
+	if r.code == 0 {
+		if r.idle == nil {
+			r.idle = make(map[*Part]idlePart)
+		}
+		r.idle[p] = w
+	}
+	return r.code
+}
+
+// keepWaiting passes the parts that a read at the end of the log has brought no record on to the next read, without waking their fetches.
+func (l *logCache) keepWaiting(r *read, next int64, now time.Time) {
+	idle := r.idle
+	maps.DeleteFunc(idle, func(_ *Part, w idlePart) bool {
+		if !w.fetch.released.Load() && !w.hasRecords(r.chunks) {
+			return false
+		}
+		notify(w.fetch.signal)
+		return true
+	})
+	if len(idle) == 0 {
+		return
+	}
+	if following := l.read(next, anyOffsets, now, now); following.code == 0 {
+		maps.Copy(idle, following.idle)
+		r.idle, following.idle = nil, idle // a new map for each record would be most of its cost
+	}
+}
