@@ -170,19 +170,15 @@ func (s *Summary) Merge(o *Summary) {
 // Truncate makes the summary one of a later leader epoch, whose log is known to be the same below the offset end only.
 func (s *Summary) Truncate(epoch int32, end int64) {
 	s.Epoch, s.LogStart, s.AbortedEnd = epoch, min(s.LogStart, end), min(s.AbortedEnd, end)
-	if end < s.AbortsBelow { // a transaction whose abort marker is gone may commit
-		s.AbortsBelow = end
-		for i := range s.Buckets {
-			s.Buckets[i].From = max(s.Buckets[i].From, s.AbortedEnd)
-		}
+	from := int64(0)
+	if end < s.AbortsBelow { // a transaction whose abort marker is gone may commit, so its offsets count as not read
+		s.AbortsBelow, from = end, s.AbortedEnd
 	}
-	if end >= s.End() {
-		return
+	end = min(end, s.End()) // runs beyond that may be of a later epoch than BatchEpoch, by which end was found
+	for i, read := range s.Read {
+		s.Read[i] = Span{max(read.From, from), min(read.To, end)}
 	}
-	s.Read = slices.DeleteFunc(s.Read, func(read Span) bool { return read.From >= end })
-	if n := len(s.Read); n > 0 {
-		s.Read[n-1].To = min(s.Read[n-1].To, end)
-	}
+	s.Read = slices.DeleteFunc(s.Read, func(read Span) bool { return read.From >= read.To })
 	for i := range s.Buckets {
 		bucket := &s.Buckets[i]
 		bucket.From = min(bucket.From, end)

@@ -111,6 +111,28 @@ func TestTruncatedAbortMarker(t *testing.T) {
 	}
 }
 
+// TestDoubtAboutAbortsEndsWithANewRead, also where the truncation has left nothing above the aborted record at 5.
+func TestDoubtAboutAbortsEndsWithANewRead(t *testing.T) {
+	for _, end := range []int64{6, 25} {
+		old, present := New(key, 0), New(key, 1)
+		old.Committed, old.AbortedEnd, old.AbortsBelow, old.Read = true, 6, 30, []Span{{0, 20}}
+		old.AddRun(1, Run{First: 2, Last: 2})
+		old.Truncate(1, end)
+		present.Committed = true
+		present.Merge(old)
+		require.Equal(t, Unknown, Judge([]*Summary{present}, true, 0, Span{0, 6}))
+		require.Equal(t, HasRecords, Judge([]*Summary{present}, true, 1, Span{0, 6}))
+
+		cut := present.Clone()
+		cut.Truncate(2, 1)
+		require.Equal(t, Unknown, Judge([]*Summary{cut}, true, 1, Span{0, 6}), "the record at 2 is gone")
+
+		present.AddRead(Span{0, 3}, 0)
+		present.AddRead(Span{3, 8}, 1)
+		require.Equal(t, Empty, Judge([]*Summary{present}, true, 0, Span{0, 8}))
+	}
+}
+
 func sample() *Image {
 	a, b := New(key, 7), New(key, 2)
 	a.BatchEpoch, a.LogStart, a.Read = 6, 300, []Span{{100, 5000}, {6000, 1 << 40}}

@@ -162,8 +162,6 @@ func (l *ledger) compact(now time.Time) {
 // history is a real partition: its ledger, and the earlier ones that a daemon may still take for the present.
 type history struct {
 	undeleted int64 // the highest log start below which an unclean election has truncated the log
-	// abortedEnd lies behind the records that counted as aborted at an unclean election, which may have taken their marker.
-	abortedEnd int64
 	*ledger
 	broker   int32
 	past     []pastLedger // the oldest first
@@ -192,9 +190,6 @@ func (h *history) truncate(now time.Time) {
 	h.retire(now)
 	for p, entries := range h.follower.entries {
 		for i := range entries {
-			if h.entries[p][i].aborted {
-				h.abortedEnd = max(h.abortedEnd, entries[i].offset+1)
-			}
 			entries[i].reopened = entries[i].reopened || h.entries[p][i].aborted && !entries[i].aborted
 		}
 	}

@@ -105,12 +105,8 @@ func (r *run) wasRead(x *exchange, partition int32, from, to int64) bool {
 }
 
 // mustKnowEmpty tells whether the daemons must know that a virtual partition had no record from a fetch's offset up to the log start.
-// Their memory is bounded, so this is demanded only of the stretch behind the last record. Nor do they know which abort markers a
-// truncation has taken, and their doubt below those transactions stays.
+// Their memory is bounded, so this is demanded only of the stretch behind the last record.
 func (r *run) mustKnowEmpty(x *exchange, p requestPartition, l *ledger) bool {
-	if x.committed && p.offset < r.logOf(p.partition).abortedEnd {
-		return false
-	}
 	later := l.between(p.partition, p.offset, l.end)
 	return !slices.ContainsFunc(later, func(e entry) bool { return !e.aborted || !x.committed }) && r.wasRead(x, p.partition, p.offset, l.start)
 }
