@@ -40,8 +40,9 @@ type Fetch struct {
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
 	size       int
-	hadAll     bool  // the results once had records, and the logs no more
-	readBudget int64 // bytes of the cache for the reads of further parts
+	hadAll     bool      // the results once had records, and the logs no more
+	heldUntil  time.Time // how long the response waits at most for bounds that the last results lacked
+	readBudget int64     // bytes of the cache for the reads of further parts
 }
 
 // Begin begins a fetch that has arrived just now. The fetch owns the parts.
@@ -72,7 +73,12 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 			f.encodeSelections()
 			return due
 		}
-		f.putBack()
+		if s.deferred {
+			until = later(f.heldUntil, now) // at once if the bounds have arrived
+		}
+		if now.Before(deadline) || now.Before(f.heldUntil) { // else only reads are awaited, which must not evict the results
+			f.putBack()
+		}
 		if timer == nil {
 			timer = time.NewTimer(until.Sub(now))
 			defer timer.Stop()
@@ -94,7 +100,7 @@ type state struct {
 	more            bool // the log has records that the response lacks
 	backlog         bool // records are being read that Kafka has already
 	gap             bool // a part that came below the end has a marker
-	verifying       time.Time
+	deferred        bool // see Result
 }
 
 // waitUntil returns when the response goes out unless the fetch is signalled, and whether it is due by then rather than timed out.
@@ -115,10 +121,7 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 	case !s.records && s.backlog:
 		until = deadline.Add(readWait)
 	}
-	if !s.verifying.IsZero() {
-		until = later(until, s.verifying.Add(verifyWait))
-	}
-	return until, due
+	return later(until, f.heldUntil), due
 }
 
 func later(a, b time.Time) time.Time {
@@ -132,6 +135,7 @@ func later(a, b time.Time) time.Time {
 func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.unpin()
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
+	var verifying time.Time
 	for i := range f.Parts {
 		p := &f.Parts[i]
 		p.clear()
@@ -148,8 +152,9 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		if s.counted += p.Size; p.full {
 			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch
 		}
-		s.verifying = later(s.verifying, p.verifying)
+		s.deferred, verifying = s.deferred || p.deferred, later(verifying, p.verifying)
 	}
+	f.heldUntil = verifying.Add(verifyWait)
 	for i := range f.Parts { // markers come second, so that they keep no first batch out
 		p := &f.Parts[i]
 		kind := f.Marker

@@ -11,10 +11,6 @@ import (
 // maxRestoreBytes bounds the segments that one task reads from the spill file, but for the first.
 const maxRestoreBytes = 1 << 20
 
-// restorePause is the least time between two restores of one segment. Segments that do not fit into memory together evict each other, and
-// a fetch that waits for bounds would have them read in a busy loop.
-const restorePause = 10 * time.Millisecond
-
 // restore returns the task that reads a spilled segment of a bucket back into memory, with some that follow it.
 func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 	if first.restoring != nil {
@@ -28,12 +24,8 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 		}
 		segments = append(segments, s)
 	}
-	wait := first.restored.Add(restorePause).Sub(now)
 	t := new(task)
-	l.start(t, now, func(ctx context.Context) {
-		if wait > 0 {
-			pause(ctx, wait)
-		}
+	l.start(t, now, func(context.Context) {
 		var buffer []byte
 		for _, s := range segments {
 			buffer = slices.Grow(buffer[:0], s.size)[:s.size]
@@ -55,7 +47,7 @@ func (l *logCache) restore(b *bucket, first *segment, now time.Time) *task {
 func (l *logCache) restored(b *bucket, s *segment, memory *region) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.memory, s.restoring, s.restored = memory, nil, time.Now(); memory == nil {
+	if s.memory, s.restoring = memory, nil; memory == nil {
 		b.drop(l.cache, func(other *segment) bool { return other == s })
 	}
 	l.cache.unpin(s)

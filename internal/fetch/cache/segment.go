@@ -23,7 +23,6 @@ type segment struct {
 	memory    *region
 	spilled   *spilled
 	restoring *task
-	restored  time.Time // when it last came back from the spill file
 
 	used uint64 // when it was last served, by Cache.clock
 	pins int    // responses and tasks that use memory or spilled

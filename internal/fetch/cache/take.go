@@ -52,6 +52,8 @@ type Result struct {
 	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
 	backlog bool     // the log goes on behind reached, and is being read
+	// deferred says that the records behind reached stay in the spill file while the fetch waits for bounds.
+	deferred bool
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
 	verifying time.Time
 	pinned    []*segment        // in which the records lie
@@ -158,6 +160,10 @@ func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
 	switch {
 	case p.full && admitted:
 		l.readAhead(bucket, offset, takes, now)
+	case admitted && now.Before(f.heldUntil) && l.buckets[bucket].find(offset, l.readAfter(now)) != nil:
+		// The segment is spilled, and the response cannot go out yet. Segments that do not fit into memory together would evict each other
+		// in a busy loop.
+		p.deferred = true
 	case admitted:
 		t := l.load(bucket, offset, f.arrived, now)
 		if r := l.reads[offset]; r != nil && t == &r.task && t.code == 0 {
