@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
@@ -88,7 +89,7 @@ func (u *upstream) topicBehind(clientID, name string, timeoutMillis int32) (*kms
 				return found, nil, nil
 			}
 		}
-		if !time.Now().Before(end) || !kafka.Sleep(u.srv.ctx, topicPollInterval) {
+		if !time.Now().Before(end) || !await.Sleep(u.srv.ctx, topicPollInterval) {
 			return found, nil, nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/kafka"
@@ -78,7 +79,7 @@ func (p *process) watchCuts() {
 func (p *process) watchBrokers() {
 	judge := cluster.Reach{Self: p.cfg.NodeID, ReturnDelay: p.cfg.AdvertiseReturnDelay}
 	var handedOverAt time.Time
-	for kafka.Sleep(p.ctx, reachPause) {
+	for await.Sleep(p.ctx, reachPause) {
 		sight := p.sight()
 		if len(sight.Silent) > 0 && !sight.Isolated {
 			others := p.otherReports()
@@ -204,7 +205,7 @@ func (p *process) watchIsolation() {
 	timeout := max(p.cfg.RelayTimeout, election*p.cfg.Raft.HeartbeatTimeout)
 	var was bool
 	var listedAt time.Time
-	for kafka.Sleep(p.ctx, isolationPause) {
+	for await.Sleep(p.ctx, isolationPause) {
 		isolated := p.advertiser.isolate(timeout)
 		if isolated != was {
 			was, listedAt = isolated, time.Time{}

@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/cluster/relay"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 const (
@@ -33,7 +33,7 @@ func (p *process) passesShareGroups() bool {
 // spreadRedirects sends this daemon's redirects to the others, since a client's next lookup may reach any daemon.
 func (p *process) spreadRedirects(port *peer.Port) {
 	added := p.directory.Redirects().Added()
-	for kafka.Sleep(p.ctx, redirectSpacing) {
+	for await.Sleep(p.ctx, redirectSpacing) {
 		var batch []byte
 		select {
 		case <-p.ctx.Done():

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/replicated"
 )
 
@@ -53,7 +53,7 @@ func (p *process) keepSummaries() {
 		case <-ctx.Done():
 		}
 	}()
-	for pause, refreshed := publishEvery, time.Now(); kafka.Sleep(ctx, pause); {
+	for pause, refreshed := publishEvery, time.Now(); await.Sleep(ctx, pause); {
 		if p.leads.Load() && time.Since(refreshed) >= refreshEvery {
 			p.cache.Refresh(ctx, p.views.Image().Divides())
 			refreshed = time.Now()

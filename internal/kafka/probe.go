@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -74,7 +76,7 @@ func (p *Prober) Run(ctx context.Context) {
 		stop func() // returns when the probes have ended
 	}
 	watches := map[int32]watch{}
-	for running := true; ; running = Sleep(ctx, probePause) {
+	for running := true; ; running = await.Sleep(ctx, probePause) {
 		table := p.directory.Table()
 		for id, w := range watches {
 			if !running || table.Broker(id).Addr != w.addr {
@@ -107,7 +109,7 @@ func (p *Prober) watch(ctx context.Context, b Broker) {
 		defer p.mu.Unlock()
 		delete(p.contacts, b.ID)
 	}()
-	for ok := true; ok; ok = Sleep(ctx, probePause) {
+	for ok := true; ok; ok = await.Sleep(ctx, probePause) {
 		began := time.Now()
 		var err error
 		if client == nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -61,7 +63,7 @@ func (d *Directory) run(ctx context.Context) {
 				lastFull = began
 			}
 		}
-		if !Sleep(ctx, refreshSpacing) {
+		if !await.Sleep(ctx, refreshSpacing) {
 			return
 		}
 		delay := max(0, d.cfg.Refresh-time.Since(lastFull))
@@ -69,18 +71,6 @@ func (d *Directory) run(ctx context.Context) {
 			delay = min(d.cfg.Refresh, 250*time.Millisecond<<min(failures, 5))
 		}
 		timer.Reset(delay)
-	}
-}
-
-// Sleep waits for d; false when ctx ended first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

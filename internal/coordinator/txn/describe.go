@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
@@ -74,7 +75,7 @@ func (b *Brokers) describeAll(ctx context.Context, id string) (Status, error) {
 			continue
 		}
 		if claimed++; claimed == 1 {
-			go func() { kafka.Sleep(ctx, otherBrokersTimeout); cancel() }()
+			go func() { await.Sleep(ctx, otherBrokersTimeout); cancel() }()
 		}
 	}
 	b.remember(id, best.broker, best.err)

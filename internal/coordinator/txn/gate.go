@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/coordinator/resolver"
-	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // History is the state of a transactional id in this daemon's replica. A follower's replica may lack the latest entries.
@@ -180,7 +180,7 @@ func (g *Gate) awaitVerdict(ctx context.Context, n need, req kmsg.Request, broke
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for !g.cfg.Settle(ctx, req, broker) {
-		if g.cfg.Isolated != nil && g.cfg.Isolated() || !kafka.Sleep(ctx, settlePause) {
+		if g.cfg.Isolated != nil && g.cfg.Isolated() || !await.Sleep(ctx, settlePause) {
 			return n == needTry
 		}
 	}

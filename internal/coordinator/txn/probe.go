@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 // ProbeMarkers returns nil if markers can be read, and makes Kafka create a missing [OffsetsTopic]. It tries until Kafka refuses or ctx
@@ -44,7 +44,7 @@ func ProbeProducer(ctx context.Context, k Kafka, id, group string, level int16) 
 // retry calls try until it succeeds, is denied or ctx ends. It returns the last error that the end of ctx did not cause.
 func retry(ctx context.Context, try func() error) error {
 	err := try()
-	for pause := retryPause; err != nil && !Denied(err) && kafka.Sleep(ctx, pause); pause = min(2*pause, tickEvery) {
+	for pause := retryPause; err != nil && !Denied(err) && await.Sleep(ctx, pause); pause = min(2*pause, tickEvery) {
 		if next := try(); next == nil || ctx.Err() == nil {
 			err = next
 		}

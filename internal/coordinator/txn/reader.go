@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -96,7 +96,7 @@ func (t *Tracker) read(ctx context.Context, partition int32, r *reader) {
 		if Denied(err) {
 			pause = tickEvery
 		}
-		if !kafka.Sleep(ctx, pause) {
+		if !await.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 // ErrResigned says that the node is no longer the leader.
@@ -33,7 +33,7 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 		if err == nil {
 			break
 		}
-		if Denied(err) || broker == AllBrokers && !kafka.Sleep(ctx, retryPause) {
+		if Denied(err) || broker == AllBrokers && !await.Sleep(ctx, retryPause) {
 			t.failed("cannot get the outcome of a transaction; its producer will retry", err)
 			return false, err
 		}
@@ -59,7 +59,7 @@ func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err
 	// Transactions of one epoch differ only in their start, which Kafka gives in milliseconds.
 	last, _ := t.lastObservation(id)
 	if wait := time.Millisecond - t.cfg.Clock.Now().Sub(last.firstSeenAt); wait > 0 {
-		kafka.Sleep(ctx, wait)
+		await.Sleep(ctx, wait)
 	}
 	return applied, nil
 }

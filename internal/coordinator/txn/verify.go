@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -58,7 +58,7 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (Verified, image.Code
 		case err == nil:
 			t.noteVerified(id)
 			return v, image.None
-		case Denied(err) || !kafka.Sleep(ctx, retryPause):
+		case Denied(err) || !await.Sleep(ctx, retryPause):
 			t.failed("cannot verify a transactional offset commit; the client will retry", err)
 			return Verified{}, image.CoordinatorNotAvailable
 		}

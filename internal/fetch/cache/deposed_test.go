@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 // deposed is a model whose leader does not learn of an election: it lets a read at the end wait out its time, and answers as before.
@@ -18,7 +20,7 @@ func (d deposed) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 	if q.Offset != a.High {
 		return d.model.Fetch(ctx, q)
 	}
-	pause(ctx, q.Wait)
+	await.Sleep(ctx, q.Wait)
 	return a
 }
 

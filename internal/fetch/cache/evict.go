@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -31,7 +33,7 @@ func (c *Cache) horizon() time.Duration {
 
 // tidy frees old segments and idle logs, and ends with the last log.
 func (c *Cache) tidy(ctx context.Context) {
-	for pause(ctx, tidyEvery) {
+	for await.Sleep(ctx, tidyEvery) {
 		c.mu.Lock()
 		maps.DeleteFunc(c.logs, func(_ key, l *logCache) bool { return l.tidy(time.Now()) })
 		last := len(c.logs) == 0

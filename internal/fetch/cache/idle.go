@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -46,7 +47,7 @@ func (l *logCache) keepWaiting(r *read, next int64, now time.Time) {
 		if !w.fetch.released.Load() && !w.hasRecords(r.chunks) {
 			return false
 		}
-		notify(w.fetch.signal)
+		await.Signal(w.fetch.signal)
 		return true
 	})
 	if len(idle) == 0 {

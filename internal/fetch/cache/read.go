@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 const (
@@ -56,7 +58,7 @@ func (r *read) wants(bucket int32) bool {
 func (r *read) wake() {
 	r.task.wake()
 	for _, w := range r.idle {
-		notify(w.fetch.signal)
+		await.Signal(w.fetch.signal)
 	}
 	r.idle = nil
 }
@@ -130,21 +132,11 @@ func (l *logCache) run(ctx context.Context, r *read) {
 			}
 		}
 	case q.Offset < resp.LastStable || q.Wait == 0:
-		pause(ctx, failedFor) // offsets without a batch: the broker has not waited, and the fetch would read again at once
+		await.Sleep(ctx, failedFor) // offsets without a batch: the broker has not waited, and the fetch would read again at once
 	}
 	if resp.Code == 0 {
 		resp.Records, resp.Aborted = nil, nil
 		r.response = &resp
-	}
-}
-
-// pause waits, and reports whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

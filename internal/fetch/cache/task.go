@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 // failedFor is how long all fetches that need a failed request get its error, before it is sent again.
@@ -50,14 +52,7 @@ func (t *task) wake() {
 		return
 	}
 	for signal := range t.waiters {
-		notify(signal)
+		await.Signal(signal)
 	}
 	t.waiters = nil
-}
-
-func notify(signal chan<- struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default: // it is signalled already
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
@@ -39,7 +40,7 @@ func (b *backlog) read(ctx context.Context, at *read) cache.FetchResponse {
 	b.mu.Lock()
 	b.queue = append(b.queue, r)
 	b.mu.Unlock()
-	signal(b.wake)
+	await.Signal(b.wake)
 	select {
 	case resp := <-r.done:
 		return resp
@@ -87,7 +88,7 @@ func (b *backlog) next() (req *kmsg.FetchRequest, reads []*backlogRead) {
 		return true
 	})
 	if len(b.queue) > 0 {
-		signal(b.wake) // for the other connection
+		await.Signal(b.wake) // for the other connection
 	}
 	return req, reads
 }

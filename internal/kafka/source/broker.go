@@ -155,11 +155,3 @@ func (n topicNames) of(t *kmsg.FetchResponseTopic) string {
 	}
 	return n[t.TopicID]
 }
-
-// signal wakes the receiver of a channel with a buffer, now or at its next receive.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/await"
 )
 
 // The pollers of a tail.
@@ -40,9 +40,9 @@ type poller struct {
 // wakePoller wakes the poller that can take new cursors now.
 func (t *tail) wakePoller() {
 	if len(t.pollers[longPoll].inFlight) == 0 {
-		signal(t.pollers[longPoll].wake)
+		await.Signal(t.pollers[longPoll].wake)
 	} else {
-		signal(t.pollers[shortPoll].wake)
+		await.Signal(t.pollers[shortPoll].wake)
 	}
 }
 
@@ -51,7 +51,7 @@ func (t *tail) run(l *poller) {
 	ctx := t.broker.source.ctx
 	c := conn{timeout: fetchTimeout}
 	defer c.close()
-	expiry := time.AfterFunc(linger, func() { signal(l.wake) })
+	expiry := time.AfterFunc(linger, func() { await.Signal(l.wake) })
 	defer expiry.Stop()
 	for ctx.Err() == nil {
 		req, cursors := t.next(l)
@@ -61,7 +61,7 @@ func (t *tail) run(l *poller) {
 			}
 			c.idle(ctx, l.wake)
 		} else if !t.complete(l, t.broker.fetch(&c, req)) {
-			kafka.Sleep(ctx, shortWait) // a broker that does not wait must not cause a busy loop
+			await.Sleep(ctx, shortWait) // a broker that does not wait must not cause a busy loop
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (t *tail) buildRequest(l *poller) *kmsg.FetchRequest {
 		left = left || len(p.cursors) > 1
 	}
 	if left && l.kind == longPoll {
-		signal(t.pollers[shortPoll].wake)
+		await.Signal(t.pollers[shortPoll].wake)
 	}
 	return req
 }
@@ -173,7 +173,7 @@ func (t *tail) complete(l *poller, resp *kmsg.FetchResponse) (progress bool) {
 	clear(l.inFlight)
 	l.inFlight = l.inFlight[:0]
 	if l.kind == shortPoll && len(t.pollers[longPoll].inFlight) == 0 {
-		signal(t.pollers[longPoll].wake)
+		await.Signal(t.pollers[longPoll].wake)
 	}
 	return progress
 }

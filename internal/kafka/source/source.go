@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/await"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
@@ -128,7 +129,7 @@ func (s *Source) retry(ctx context.Context, topic string, request func() int16) 
 		if s.dir.RefreshTopics(ctx, []string{topic}, nil) == nil {
 			code = request()
 		}
-		if code != codeNotLeader || !time.Now().Before(end) || !kafka.Sleep(ctx, leaderBackoff) {
+		if code != codeNotLeader || !time.Now().Before(end) || !await.Sleep(ctx, leaderBackoff) {
 			break
 		}
 	}
