@@ -9,15 +9,15 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewAlterConfigs handles AlterConfigs and IncrementalAlterConfigs. It refuses to change the configuration of a view, which is that
-// of its topic, and forwards the other resources.
-func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+// alterConfigs handles AlterConfigs and IncrementalAlterConfigs. It sets the lane modes of groups, refuses to change the configuration
+// of a view, which is that of its topic, and forwards the other resources.
+func (u *upstream) alterConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	req, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	views := u.srv.dir.metadata.Views()
-	var refused []kmsg.AlterConfigsResponseResource
+	var served []kmsg.AlterConfigsResponseResource
 	forward := false
 	refuse := func(kind kmsg.ConfigResourceType, name string) bool {
 		v := configuredView(views, kind, name)
@@ -26,7 +26,7 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 			return false
 		}
 		why := refusef(kerr.PolicyViolation, "%s is a view and has the settings of its topic: change those of %s", v.Name, v.Topic)
-		refused = append(refused, kmsg.AlterConfigsResponseResource{ResourceType: kind, ResourceName: v.Name, ErrorCode: why.code, ErrorMessage: &why.text})
+		served = append(served, kmsg.AlterConfigsResponseResource{ResourceType: kind, ResourceName: v.Name, ErrorCode: why.code, ErrorMessage: &why.text})
 		return true
 	}
 	switch req := req.(type) {
@@ -35,11 +35,24 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 			return refuse(r.ResourceType, r.ResourceName)
 		})
 	case *kmsg.IncrementalAlterConfigsRequest:
+		for i := range req.Resources {
+			r := &req.Resources[i]
+			if !u.switchesLanes(r) {
+				continue
+			}
+			result := kmsg.AlterConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName}
+			if why, err := u.switchLanes(h.ClientID, r, req.ValidateOnly); err != nil {
+				return wire.Verdict{}, err
+			} else if why != nil {
+				result.ErrorCode, result.ErrorMessage = why.code, &why.text
+			}
+			served = append(served, result)
+		}
 		req.Resources = slices.DeleteFunc(req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
-			return refuse(r.ResourceType, r.ResourceName)
+			return u.switchesLanes(&r) || refuse(r.ResourceType, r.ResourceName)
 		})
 	}
-	if refused == nil {
+	if served == nil {
 		return wire.Verdict{Pass: true}, nil
 	}
 	resp, err := u.forwardRemaining(h.ClientID, req, forward)
@@ -48,9 +61,9 @@ func (u *upstream) viewAlterConfigs(h wire.Header, body []byte) (wire.Verdict, e
 	}
 	switch resp := resp.(type) {
 	case *kmsg.AlterConfigsResponse:
-		resp.Resources = append(resp.Resources, refused...)
+		resp.Resources = append(resp.Resources, served...)
 	case *kmsg.IncrementalAlterConfigsResponse:
-		for _, r := range refused {
+		for _, r := range served {
 			resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource(r))
 		}
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDescribeConfigs handles a DescribeConfigs request that names a view. A view has the configs of its topic, and the view.* configs.
-func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
+// describeConfigs handles a DescribeConfigs request that names a view or a group. A view has the configs of its topic, and the view.*
+// configs. A group has Kafka's configs, and those of lanes.
+func (u *upstream) describeConfigs(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -20,7 +21,12 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 	views := u.srv.dir.metadata.Views()
 	topics, forwarded := *req, *req // the views' source topics get a request of their own, without duplicates
 	topics.Resources, forwarded.Resources = nil, nil
+	var lanes []kmsg.DescribeConfigsRequestResource
 	for _, r := range req.Resources {
+		if u.describesLanes(&r) {
+			lanes = append(lanes, r)
+			continue
+		}
 		v := configuredView(views, r.ResourceType, r.ResourceName)
 		if v == nil {
 			forwarded.Resources = append(forwarded.Resources, r)
@@ -31,7 +37,7 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 			topics.Resources = append(topics.Resources, r)
 		}
 	}
-	if topics.Resources == nil {
+	if topics.Resources == nil && lanes == nil && !slices.ContainsFunc(forwarded.Resources, u.includesLaneMode) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	brokerResp, err := u.forwardRemaining(h.ClientID, &forwarded, forwarded.Resources != nil)
@@ -39,6 +45,15 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 		return wire.Verdict{}, err
 	}
 	resp := brokerResp.(*kmsg.DescribeConfigsResponse)
+	u.addLaneModes(&forwarded, resp)
+	list := u.laneLister(laneSwitchTimeout)
+	for i := range lanes {
+		described, err := u.describeLanes(h.ClientID, &lanes[i], list)
+		if err != nil {
+			return wire.Verdict{}, err
+		}
+		resp.Resources = append(resp.Resources, described...)
+	}
 	of, err := u.describeTopics(h.ClientID, &topics)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -58,6 +73,9 @@ func (u *upstream) viewDescribeConfigs(h wire.Header, body []byte) (wire.Verdict
 
 // describeTopics returns the configs of the views' source topics, or an error entry for each if the broker does not respond.
 func (u *upstream) describeTopics(clientID string, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
+	if req.Resources == nil {
+		return nil, nil
+	}
 	brokerResp, err := u.roundTrip(clientID, req)
 	if err == nil {
 		return brokerResp.(*kmsg.DescribeConfigsResponse).Resources, nil

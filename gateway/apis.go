@@ -91,9 +91,9 @@ func init() {
 		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
 		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).rejectDeleteRecordsOnViews},
 		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
-		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: withViews, inspect: (*upstream).viewDescribeConfigs, brokerLocal: true},
-		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
-		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: withViews, inspect: (*upstream).viewAlterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: (*upstream).describeConfigs, brokerLocal: true},
+		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},

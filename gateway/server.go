@@ -54,6 +54,8 @@ type Config struct {
 	Views Views
 	// Lanes has the lane tables. nil: no topic has lanes.
 	Lanes Lanes
+	// LaneSwitch serves the group configs of lanes. nil: they are forwarded to Kafka, which rejects them.
+	LaneSwitch LaneSwitch
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.
 	Transactions TransactionGate
 	// Metrics may be nil.

@@ -18,7 +18,7 @@ var commandGroups = []struct {
 	commands []string
 }{
 	{"Run:", []string{"serve", "dev", "demo"}},
-	{"Manage:", []string{"groups", "views", "cluster", "convert-log"}},
+	{"Manage:", []string{"groups", "lanes", "views", "cluster", "convert-log"}},
 	{"Diagnose:", []string{"status", "whois", "check", "inspect"}},
 }
 
@@ -60,6 +60,10 @@ var examples = []string{
 	"groups delete billing",
 	"groups reset-offsets billing --all-topics --to-earliest",
 	"groups reset-offsets billing --topic orders --to-latest --execute",
+	"lanes enable billing",
+	"lanes enable billing --no-merge",
+	"lanes disable billing",
+	"lanes list --daemon host-1:9192",
 	"views create orders.x8 --of orders --factor 8",
 	"views list",
 	"views describe orders.x8",

@@ -126,6 +126,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 		Cache:        p.cache,
 		Views:        p.views,
 		Lanes:        p.loop.Load(),
+		LaneSwitch:   laneSwitch{p},
 		Transactions: p.newGate(),
 		Metrics:      newGatewayMetrics(registry),
 	}, p.gatewayDirectory, p.opener(), p.log.Named("gateway"))

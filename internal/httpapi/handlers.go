@@ -61,6 +61,17 @@ func (h *handlers) views(w http.ResponseWriter, _ *http.Request) {
 	write(w, http.StatusOK, Views{list})
 }
 
+func (h *handlers) lanes(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	list, err := h.src.Lanes(ctx)
+	if err != nil {
+		h.fail(w, r, err)
+		return
+	}
+	write(w, http.StatusOK, list)
+}
+
 func (h *handlers) group(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()

@@ -10,6 +10,9 @@ import (
 // bytes, with every byte escaped.
 const MaxTargetBytes = 112 << 10
 
+// LanesPath is the path of the list of groups with lanes.
+const LanesPath = "/v1/lanes"
+
 const groupPrefix = "/v1/groups/"
 
 // GroupPath returns the path of a group of any name.

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi/page"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
 // Limits of the server.
@@ -47,6 +48,8 @@ type Source interface {
 	EachGroup(ctx context.Context, visit func(GroupSummary)) error
 	// Group returns ok false where there is no such group.
 	Group(ctx context.Context, name string) (g Group, ok bool, err error)
+	// Lanes lists the groups that have lanes switched on or off, or a split partition.
+	Lanes(ctx context.Context) (laneconfig.Groups, error)
 	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.
 	Key(ctx context.Context, q KeyQuery) (Key, error)
 }
@@ -128,6 +131,7 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/cluster", http.HandlerFunc(h.cluster))
 	get("/v1/kafka", http.HandlerFunc(h.kafka))
 	get("/v1/views", http.HandlerFunc(h.views))
+	get("/v1/lanes", http.HandlerFunc(h.lanes))
 	get("/v1/groups", http.HandlerFunc(h.groups))
 	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(h.group)), onlyGet(http.HandlerFunc(h.key))))
 	if opts.Addresses != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 	"github.com/coordinatord/coordinatord/internal/test/bubble"
 	"github.com/coordinatord/coordinatord/internal/test/leak"
 )
@@ -45,6 +46,10 @@ func (s *fakeSource) Group(_ context.Context, name string) (Group, bool, error) 
 		return Group{}, false, s.err
 	}
 	return Group{Group: name, State: "Empty"}, true, s.err
+}
+
+func (s *fakeSource) Lanes(context.Context) (laneconfig.Groups, error) {
+	return laneconfig.Groups{Groups: []laneconfig.Group{{Group: "g", Mode: "on"}}}, s.err
 }
 
 func (s *fakeSource) Key(_ context.Context, q KeyQuery) (Key, error) {

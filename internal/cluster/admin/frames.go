@@ -48,6 +48,8 @@ type request struct {
 	Node *nodes.Node `json:"node,omitempty"`
 	// Views is a change of the views.
 	Views *registry.Change `json:"views,omitempty"`
+	// LaneSwitch is the lane mode of a group.
+	LaneSwitch *laneSwitch `json:"lane_switch,omitempty"`
 	// Places are offsets in partitions of views.
 	Places []advance.Place `json:"places,omitempty"`
 	// Summaries is a summary.Image in its byte form.

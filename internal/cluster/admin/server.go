@@ -15,6 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
@@ -40,6 +41,8 @@ type Server struct {
 	Register func(ctx context.Context, n nodes.Node) error
 	// Views changes the views, on the leader.
 	Views func(ctx context.Context, c registry.Change) error
+	// SetLanes stores the lane mode of a group, on the leader. An error that wraps one of package laneconfig is final.
+	SetLanes func(ctx context.Context, group string, mode lane.Mode) error
 	// InspectCache looks up, in the node's fetch cache, the records after each of the places, in their order.
 	InspectCache func(places []advance.Place) []cache.Seen
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
@@ -141,7 +144,7 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 			return &response{Code: codeRefused, Error: "an announcement without a node"}
 		}
 		return s.toLeader(ctx, store, req)
-	case opSummaries:
+	case opSummaries, opLaneSwitch:
 		return s.toLeader(ctx, store, req)
 	case opViews:
 		if req.Views == nil {
@@ -206,6 +209,8 @@ func (s *Server) serveAsLeader(ctx context.Context, store *raftstore.Store, req 
 		return viewsOutcome(s.Views(ctx, *req.Views))
 	case opSummaries:
 		return outcome(s.mergeSummaries(ctx, req.Summaries))
+	case opLaneSwitch:
+		return s.switchLanes(ctx, req.LaneSwitch)
 	case opMembers:
 		return &response{Members: s.members(ctx, store)}
 	case opAdd:

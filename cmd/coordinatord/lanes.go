@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// laneEffects is what lanes change for an application.
+const laneEffects = `Order holds per key, no longer per partition; a record's partition is its lane.
+Whatever is keyed by partition (state, file names, own offsets) will break.`
+
+const (
+	// mergeTimeout is the default time limit of lanes disable. A dead member keeps its lane for its session timeout, by default 45 s.
+	mergeTimeout = time.Minute
+	mergePoll    = 200 * time.Millisecond
+)
+
+func (a *app) lanesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "lanes",
+		Short: "Let a group have more consumers than partitions",
+		Long: `With lanes on, the daemon splits partitions by key among a group's consumers
+when there are more consumers than partitions, and merges them when consumers
+leave. Any client works, under the topic's own name, without a restart.`,
+		Args: cobra.NoArgs,
+		RunE: a.body(func(*cobra.Command, []string) error {
+			return usagef("lanes needs one of enable, disable, list")
+		}),
+	}
+	cmd.AddCommand(a.lanesEnableCommand(), a.lanesDisableCommand(), a.lanesListCommand())
+	return cmd
+}
+
+// oneLaneGroup refuses a command line that does not name one group that Kafka can authorize.
+func oneLaneGroup(_ *cobra.Command, args []string) error {
+	switch {
+	case len(args) != 1:
+		return usagef("expected exactly one GROUP")
+	case args[0] == "" || len(args[0]) > math.MaxInt16 || !utf8.ValidString(args[0]):
+		return usagef("GROUP must be 1 to %d bytes of UTF-8", math.MaxInt16)
+	}
+	return nil
+}
+
+// withLanes runs the body of a lanes command within --timeout.
+func (a *app) withLanes(c *clientFlags, body func(ctx context.Context, client *laneClient, args []string) error) func(*cobra.Command, []string) error {
+	return a.body(func(cmd *cobra.Command, args []string) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
+		defer cancel()
+		client, err := c.client()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return body(ctx, &laneClient{c, client}, args)
+	})
+}
+
+func (a *app) lanesEnableCommand() *cobra.Command {
+	var c clientFlags
+	var noMerge bool
+	cmd := &cobra.Command{
+		Use:   "enable GROUP",
+		Short: "Switch lanes on for a group, running or not",
+		Long: `Switches lanes on for a group, which need not exist yet. The user needs Kafka's
+ALTER_CONFIGS on the group; with brokers before Kafka 4.0, DELETE.
+
+` + laneEffects,
+		Args: oneLaneGroup,
+		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
+			mode := lane.On
+			if noMerge {
+				mode = lane.NoMerge
+			}
+			g, err := client.set(ctx, args[0], mode)
+			if err != nil {
+				return fmt.Errorf("cannot enable lanes for %s: %w", printable(args[0]), err)
+			}
+			if c.output == formatJSON {
+				_, _ = fmt.Fprintln(a.stderr, laneEffects)
+				return a.printJSON(g)
+			}
+			_, err = fmt.Fprintf(a.stdout, "Lanes are %s for %s: consumers beyond its partitions get work.\n%s\n%s",
+				modeWords(&g), printable(g.Group), laneEffects, noteLines(g.Notes))
+			return err
+		}),
+	}
+	cmd.Flags().BoolVar(&noMerge, "no-merge", false, "keep partitions split when consumers leave")
+	_ = cmd.Flags().SetAnnotation("no-merge", commandLineOnly, []string{"yes"})
+	c.kafkaFlags(cmd)
+	return cmd
+}
+
+func (a *app) lanesDisableCommand() *cobra.Command {
+	var c clientFlags
+	cmd := &cobra.Command{
+		Use:   "disable GROUP",
+		Short: "Switch lanes off, and wait until the partitions are whole",
+		Long: `Switches lanes off for a group, even if --lanes-groups names it, and waits until
+its partitions are whole. A partition resumes at the offset of its slowest lane,
+so records that faster lanes have processed come again. The command says so.`,
+		Args: oneLaneGroup,
+		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, args []string) error {
+			g, err := client.set(ctx, args[0], lane.Off)
+			if err != nil {
+				return fmt.Errorf("cannot disable lanes for %s: %w", printable(args[0]), err)
+			}
+			if g, err = client.awaitWhole(ctx, g); err != nil {
+				return err
+			}
+			if c.output == formatJSON {
+				return a.printJSON(g)
+			}
+			repeats := "The merge repeats no record."
+			if g.Repeated > 0 {
+				repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated), "record"))
+			}
+			_, err = fmt.Fprintf(a.stdout, "Lanes are off for %s, and its partitions are whole.\n%s\n", printable(g.Group), repeats)
+			return err
+		}),
+	}
+	c.kafkaFlags(cmd)
+	c.timeout = mergeTimeout
+	cmd.Flags().Lookup("timeout").DefValue = mergeTimeout.String()
+	return cmd
+}
+
+// awaitWhole polls a group whose lanes were switched off, until it has no split partition or ctx ends.
+func (c *laneClient) awaitWhole(ctx context.Context, g laneconfig.Group) (laneconfig.Group, error) {
+	var lastErr error
+	for g.Split > 0 && g.Mode == lane.Off.String() {
+		select {
+		case <-ctx.Done():
+			return g, errors.Join(fmt.Errorf("lanes are off for %s, but it still has %s split after --timeout %s; the merge goes on, and groups describe shows who holds a lane",
+				printable(g.Group), plural(g.Split, "partition"), c.flags.timeout), lastErr)
+		case <-time.After(mergePoll):
+		}
+		if now, err := c.status(ctx, g.Group); err == nil {
+			g, lastErr = now, nil
+		} else if ctx.Err() == nil {
+			lastErr = fmt.Errorf("the last request failed: %w", err)
+		}
+	}
+	if g.Mode != lane.Off.String() {
+		return g, fmt.Errorf("another client has switched lanes on again for %s", printable(g.Group))
+	}
+	return g, nil
+}
+
+func (a *app) lanesListCommand() *cobra.Command {
+	var c clientFlags
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the groups for which lanes are switched on or off",
+		Args:  cobra.NoArgs,
+		RunE: a.withLanes(&c, func(ctx context.Context, client *laneClient, _ []string) error {
+			list, err := client.list(ctx)
+			if err != nil {
+				return fmt.Errorf("cannot list the groups with lanes: %w", err)
+			}
+			if c.output == formatJSON {
+				return a.printJSON(list)
+			}
+			t := table{heading: []string{"GROUP", "MODE", "SET-BY", "MEMBERS", "SPLIT-PARTITIONS", "LANES", "NOTES"}}
+			for _, g := range list.Groups {
+				by := "command"
+				if g.BySetting {
+					by = "setting"
+				}
+				t.add(g.Group, g.Mode, by, g.Members, g.Split, g.Lanes, strings.Join(g.Notes, "; "))
+			}
+			return a.printTable(&t)
+		}),
+	}
+	c.kafkaFlags(cmd)
+	return cmd
+}
+
+func modeWords(g *laneconfig.Group) string {
+	if g.Mode == lane.NoMerge.String() {
+		return "on, without merging,"
+	}
+	return printable(g.Mode)
+}
+
+func noteLines(notes []string) string {
+	var b strings.Builder
+	for _, note := range notes {
+		b.WriteString(prefixed("note: ", note) + "\n")
+	}
+	return b.String()
+}

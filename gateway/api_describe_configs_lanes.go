@@ -1,0 +1,179 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/auth/acl"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
+
+// laneModeTimeout bounds how long Kafka's configs of a group wait for the leader. Then they are returned without the lane mode.
+const laneModeTimeout = 2 * time.Second
+
+// laneLister returns the same list, or error, for all resources of a request.
+type laneLister func() (laneconfig.Groups, error)
+
+func (u *upstream) laneLister(timeout time.Duration) laneLister {
+	return sync.OnceValues(func() (laneconfig.Groups, error) {
+		ctx, closed := u.untilClosed()
+		defer closed()
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return u.srv.cfg.LaneSwitch.ListLanes(ctx)
+	})
+}
+
+// describesLanes reports whether a resource requests only configs of lanes, so that the daemon serves it.
+func (u *upstream) describesLanes(r *kmsg.DescribeConfigsRequestResource) bool {
+	other := func(name string) bool {
+		return name != laneconfig.Mode && name != laneconfig.Status && name != laneconfig.List
+	}
+	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
+		len(r.ConfigNames) > 0 && !slices.ContainsFunc(r.ConfigNames, other)
+}
+
+// includesLaneMode reports whether the lane mode belongs among Kafka's configs of a resource.
+func (u *upstream) includesLaneMode(r kmsg.DescribeConfigsRequestResource) bool {
+	return u.srv.cfg.LaneSwitch != nil && r.ResourceType == kmsg.ConfigResourceTypeGroupConfig &&
+		(len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, laneconfig.Mode))
+}
+
+// addLaneModes adds the modes that are set for groups to Kafka's response.
+func (u *upstream) addLaneModes(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
+	wanted := map[string]bool{}
+	for _, r := range req.Resources {
+		if u.includesLaneMode(r) {
+			wanted[r.ResourceName] = true
+		}
+	}
+	list := u.laneLister(laneModeTimeout)
+	for i := range resp.Resources {
+		r := &resp.Resources[i]
+		if r.ResourceType != kmsg.ConfigResourceTypeGroupConfig || r.ErrorCode != codeNone || !wanted[r.ResourceName] {
+			continue
+		}
+		if all, err := list(); err == nil {
+			if g := all.Find(r.ResourceName); !g.BySetting {
+				r.Configs = append(r.Configs, laneConfigs(g, laneconfig.Mode).Configs...)
+			}
+		}
+	}
+}
+
+// describeLanes serves a resource for which describesLanes holds. An error closes the client's connection.
+func (u *upstream) describeLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]kmsg.DescribeConfigsResponseResource, error) {
+	groups, refused, err := u.requestedLanes(clientID, r, list)
+	switch {
+	case err != nil:
+		return nil, err
+	case refused != nil:
+		return []kmsg.DescribeConfigsResponseResource{{
+			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: refused.code, ErrorMessage: &refused.text,
+		}}, nil
+	case r.ResourceName != "":
+		return []kmsg.DescribeConfigsResponseResource{laneConfigs(groups[0], r.ConfigNames...)}, nil
+	}
+	all := []kmsg.DescribeConfigsResponseResource{{
+		ResourceType: r.ResourceType,
+		Configs:      []kmsg.DescribeConfigsResponseResourceConfig{{Name: laneconfig.List, Value: new(strconv.Itoa(len(groups))), ReadOnly: true}},
+	}}
+	for _, g := range groups {
+		all = append(all, laneConfigs(g, laneconfig.Status))
+	}
+	return all, nil
+}
+
+// requestedLanes returns the group that a resource names or, for [laneconfig.List], all that the client may describe.
+func (u *upstream) requestedLanes(clientID string, r *kmsg.DescribeConfigsRequestResource, list laneLister) ([]laneconfig.Group, *refusal, error) {
+	listing := r.ResourceName == "" && slices.Contains(r.ConfigNames, laneconfig.List)
+	if !listing {
+		if refused, err := u.mayDescribeGroup(clientID, r.ResourceName); refused != nil || err != nil {
+			return nil, refused, err
+		}
+	}
+	all, err := list()
+	switch {
+	case err != nil:
+		return nil, refusef(kerr.RequestTimedOut, "%v", err), nil
+	case listing:
+		return u.describableGroups(clientID, all.Groups)
+	}
+	return []laneconfig.Group{all.Find(r.ResourceName)}, nil, nil
+}
+
+// mayDescribeGroup has Kafka authorize DESCRIBE_CONFIGS on a group, by describing it on the client's own connection.
+func (u *upstream) mayDescribeGroup(clientID, group string) (*refusal, error) {
+	switch {
+	case !validGroupResource(group):
+		return errGroupResource, nil
+	case u.lacksGroupConfigs():
+		return u.mayUseGroup(clientID, group, acl.Describe)
+	}
+	msg, err := u.roundTripNewest(clientID, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{laneconfig.Mode}},
+	}})
+	if err != nil {
+		return refuseOnBrokerError(err)
+	}
+	results := msg.(*kmsg.DescribeConfigsResponse).Resources
+	if len(results) != 1 {
+		return errNoResponse, nil
+	}
+	return groupRefusal(results[0].ErrorCode, results[0].ErrorMessage, kmsg.ACLOperationDescribeConfigs.String()), nil
+}
+
+// describableGroups keeps the groups that ListGroups would show to the client.
+func (u *upstream) describableGroups(clientID string, groups []laneconfig.Group) ([]laneconfig.Group, *refusal, error) {
+	if u.srv.cfg.Rights.Mode == RightsOff {
+		return groups, nil, nil
+	}
+	d, err := acl.Decide(kmsg.NewPtrListGroupsRequest(), clientAuthorizer{u, clientID})
+	if err != nil || d.Finish == nil {
+		return groups, nil, err
+	}
+	all, byName := kmsg.NewPtrListGroupsResponse(), make(map[string]laneconfig.Group, len(groups))
+	for _, g := range groups {
+		all.Groups, byName[g.Group] = append(all.Groups, kmsg.ListGroupsResponseGroup{Group: g.Group}), g
+	}
+	msg, err := d.Finish(all)
+	if err != nil {
+		return nil, nil, err
+	}
+	shown := msg.(*kmsg.ListGroupsResponse)
+	if shown.ErrorCode != codeNone {
+		return nil, errNoResponse, nil
+	}
+	kept := make([]laneconfig.Group, len(shown.Groups))
+	for i := range shown.Groups {
+		kept[i] = byName[shown.Groups[i].Group]
+	}
+	return kept, nil, nil
+}
+
+// laneConfigs returns the named configs of a group.
+func laneConfigs(g laneconfig.Group, names ...string) kmsg.DescribeConfigsResponseResource {
+	r := kmsg.DescribeConfigsResponseResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Group}
+	add := func(name, value string, source kmsg.ConfigSource) {
+		if slices.Contains(names, name) {
+			c := kmsg.NewDescribeConfigsResponseResourceConfig()
+			c.Name, c.Value, c.ConfigType, c.Source, c.ReadOnly = name, &value, kmsg.ConfigTypeString, source, name != laneconfig.Mode
+			r.Configs = append(r.Configs, c)
+		}
+	}
+	source := kmsg.ConfigSourceGroupConfig
+	if g.BySetting {
+		source = kmsg.ConfigSourceDefaultConfig
+	}
+	status, _ := json.Marshal(g) // strings and numbers always encode
+	add(laneconfig.Mode, g.Mode, source)
+	add(laneconfig.Status, string(status), kmsg.ConfigSourceDefaultConfig)
+	return r
+}

@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+	"github.com/coordinatord/coordinatord/raftstore"
+)
+
+// opLaneSwitch sets the lane mode of a group; it is sent to the leader.
+const opLaneSwitch = "lane-switch"
+
+// laneSwitch is the content of an opLaneSwitch request.
+type laneSwitch struct {
+	Group string    `json:"group"`
+	Mode  lane.Mode `json:"mode"`
+}
+
+// laneSwitchCodes are the error codes of opLaneSwitch, in addition to the common codes.
+var laneSwitchCodes = map[string]error{"invalid": laneconfig.ErrRefused, "behind": laneconfig.ErrBehind}
+
+// SwitchLanes has the leader store the lane mode of a group; it returns the errors of [Server.SetLanes]. It retries across elections.
+func (s *Server) SwitchLanes(ctx context.Context, group string, mode lane.Mode) error {
+	store := s.store.Load()
+	if store == nil {
+		return ErrStarting
+	}
+	r := s.toLeader(ctx, store, &request{Op: opLaneSwitch, LaneSwitch: &laneSwitch{group, mode}})
+	if is, ok := laneSwitchCodes[r.Code]; ok {
+		return &responseError{r.Error, is}
+	}
+	if r.Code == codeRefused { // the response of a release without lanes
+		return fmt.Errorf("%w: %s", laneconfig.ErrBehind, r.Error)
+	}
+	return r.err()
+}
+
+func (s *Server) switchLanes(ctx context.Context, req *laneSwitch) *response {
+	if req == nil || req.Mode > lane.Off {
+		return outcome(errFrame)
+	}
+	err := s.SetLanes(ctx, req.Group, req.Mode)
+	for code, is := range laneSwitchCodes {
+		if errors.Is(err, is) {
+			return &response{Code: code, Error: raftstore.Sentence(err).Error()}
+		}
+	}
+	return outcome(err)
+}

@@ -1,0 +1,65 @@
+// Package laneconfig defines the group configs by which operators switch lanes and read their state. The daemon serves them in
+// IncrementalAlterConfigs and DescribeConfigs, so that Kafka's ACLs and tools apply. Kafka never stores them.
+package laneconfig
+
+import (
+	"errors"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// The names of the configs.
+const (
+	// Mode is a group's own mode: on, no-merge or off.
+	Mode = "coordinatord.lanes"
+	// Status is a [Group] in JSON. It is read-only, and returned only if it is requested by name.
+	Status = "coordinatord.lanes.status"
+	// List, requested for the group with the empty name, is the number of groups with lanes that the client may describe. A
+	// resource with the [Status] of each follows.
+	List = "coordinatord.lanes.list"
+)
+
+// The errors after which a mode is certainly not stored.
+var (
+	ErrRefused = errors.New("the group cannot have lanes")
+	ErrBehind  = errors.New("lanes need every daemon of the cluster to know them")
+)
+
+// ParseMode parses a value of [Mode].
+func ParseMode(text string) (mode lane.Mode, ok bool) {
+	for _, mode := range []lane.Mode{lane.On, lane.NoMerge, lane.Off} {
+		if text == mode.String() {
+			return mode, true
+		}
+	}
+	return lane.Default, false
+}
+
+// Group is the state of a group's lanes, as the commands and the HTTP API show it.
+type Group struct {
+	Group     string `json:"group"`
+	Mode      string `json:"mode"`       // on, no-merge or off
+	BySetting bool   `json:"by_setting"` // the group has no mode of its own
+	Members   int    `json:"members"`
+	Split     int    `json:"split_partitions"`
+	Lanes     int    `json:"lanes"` // of the split partitions
+	// Repeated bounds the records that come again because lanes were merged at their lowest offset. It counts offsets since the mode was
+	// last set, or since the last election.
+	Repeated int64    `json:"repeated"`
+	Notes    []string `json:"notes,omitempty"` // why partitions are not split, or not further, each with its cure
+}
+
+// Groups lists the groups that have a mode of their own, lanes by the setting, or a split partition.
+type Groups struct {
+	Groups []Group `json:"groups"` // by name
+}
+
+// Find returns the state of a group. One that is not listed has lanes off.
+func (l Groups) Find(name string) Group {
+	for _, g := range l.Groups {
+		if g.Group == name {
+			return g
+		}
+	}
+	return Group{Group: name, Mode: lane.Off.String(), BySetting: true}
+}
