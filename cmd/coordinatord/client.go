@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -96,13 +97,16 @@ func (c *clientFlags) admin() (*kadm.Client, error) {
 	return kadm.NewClient(client), nil
 }
 
+// commandClientID returns a client id that no member of a group has. A command that was shown lanes would take them for partitions.
+func commandClientID() string { return "coordinatord-cli-" + rand.Text()[:8] }
+
 // client is like admin, for requests that kadm lacks.
 func (c *clientFlags) client() (*kgo.Client, error) {
 	security, err := c.security.validSecurity()
 	if err != nil {
 		return nil, err
 	}
-	opts := []kgo.Opt{kgo.SeedBrokers(c.bootstrap...), kgo.ClientID("coordinatord-cli"), kgo.RetryTimeout(c.timeout)}
+	opts := []kgo.Opt{kgo.SeedBrokers(c.bootstrap...), kgo.ClientID(commandClientID()), kgo.RetryTimeout(c.timeout)}
 	auth, err := security.ClientOptions()
 	if err != nil {
 		return nil, err

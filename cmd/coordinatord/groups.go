@@ -64,11 +64,15 @@ func (a *app) groupsListCommand() *cobra.Command {
 				return a.printJSON(list)
 			}
 			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS"}}
+			lanes := c.groupsWithLanes(ctx)
 			for _, g := range list.Groups {
 				assigns := "partitions"
-				if g.Shared {
+				switch {
+				case lanes[g.Group]:
+					assigns = "lanes"
+				case g.Shared:
 					assigns = "key-ranges"
-				} else if g.ProtocolType != "" && g.ProtocolType != "consumer" {
+				case g.ProtocolType != "" && g.ProtocolType != "consumer":
 					assigns = "" // Kafka Connect and others assign other resources
 				}
 				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns)
@@ -141,6 +145,9 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	if err := a.printStaged(g.Staged); err != nil {
 		return err
 	}
+	if g.Lanes != nil {
+		return a.printLanes(g, verbose)
+	}
 	return a.printRanges(g.Shared, verbose)
 }
 
@@ -150,9 +157,10 @@ func memberTable(g *httpapi.Group) *table {
 	if g.Consumer != nil {
 		t.heading = append(t.heading, "TARGET", "EPOCH", "PROTOCOL")
 	}
+	lanes := laneWords(g.Shared)
 	for i := range g.Members {
 		m := &g.Members[i]
-		parts := partitionWords(m.Assignment)
+		parts := append(partitionWords(m.Assignment), lanes[m.MemberID]...)
 		if m.Reason != "" {
 			parts = append(parts, "nothing: "+m.Reason)
 		}
@@ -189,7 +197,7 @@ func offsetTable(g *httpapi.Group) *table {
 	type row struct {
 		at     partition
 		cells  [3]string // offset, log end, lag
-		member string
+		owners []string
 	}
 	rows := make(map[partition]row)
 	for _, o := range g.Offsets {
@@ -205,10 +213,7 @@ func offsetTable(g *httpapi.Group) *table {
 			for _, p := range t.Partitions {
 				at := partition{t.Topic, p}
 				r := rows[at]
-				if r.member != "" {
-					r.member += " " // several workers share it
-				}
-				r.at, r.member = at, r.member+m.MemberID
+				r.at, r.owners = at, append(r.owners, m.MemberID)
 				rows[at] = r
 			}
 		}
@@ -218,7 +223,11 @@ func offsetTable(g *httpapi.Group) *table {
 	})
 	t := &table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "LOG-END", "LAG", "MEMBER"}}
 	for _, r := range sorted {
-		t.add(r.at.topic, r.at.id, r.cells[0], r.cells[1], r.cells[2], r.member)
+		owners := strings.Join(r.owners, " ")
+		if g.Lanes != nil && len(r.owners) > 1 { // the table of lanes names them
+			owners = plural(len(r.owners), "member")
+		}
+		t.add(r.at.topic, r.at.id, r.cells[0], r.cells[1], r.cells[2], owners)
 	}
 	return t
 }

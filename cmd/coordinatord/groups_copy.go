@@ -55,8 +55,8 @@ func (a *app) groupsExportCommand() *cobra.Command {
 		Use:   "export --to host:port (--group GROUP | --all-groups)",
 		Short: "Copy the offsets of groups from the daemon to Kafka",
 		Long: `Stop the members of a group, export it, and start them with Kafka in
-bootstrap.servers. For key ranges and views, Kafka gets the lowest offset of
-each real partition. The daemon keeps its offsets. Without --execute nothing
+bootstrap.servers. For lanes, key ranges and views, Kafka gets the lowest offset
+of each real partition. The daemon keeps its offsets. Without --execute nothing
 changes.`,
 		Example: `  coordinatord groups export --to kafka-1:9092 --group billing --execute`,
 	})

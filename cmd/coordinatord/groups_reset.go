@@ -193,7 +193,11 @@ func (c *clientFlags) refuseMembers(ctx context.Context, admin *kadm.Client, gro
 func (f *resetFlags) partitions(ctx context.Context, admin *kadm.Client, group string, current kadm.OffsetResponses) (kadm.TopicsSet, error) {
 	set := make(kadm.TopicsSet)
 	if f.allTopics {
-		current.Each(func(o kadm.OffsetResponse) { set.Add(o.Topic, o.Partition) })
+		current.Each(func(o kadm.OffsetResponse) {
+			if o.At >= 0 {
+				set.Add(o.Topic, o.Partition)
+			}
+		})
 		if len(set) == 0 {
 			return nil, fmt.Errorf("group %s has no committed offsets: name the topics with --topic", printable(group))
 		}

@@ -25,9 +25,9 @@ func (a *app) whoisCommand() *cobra.Command {
 	var w whoisFlags
 	cmd := &cobra.Command{
 		Use:   "whois --group G --topic T --key K",
-		Short: "Show which worker owns a key, its progress and why it waits",
-		Long: `Shows a key's slot and partition, the worker that owns it and its lease, the
-offset up to which it is processed, and the reason if it is waiting.
+		Short: "Show which consumer or worker owns a key, its progress and why it waits",
+		Long: `Shows a key's slot, partition and lane, its owner and lease, the offset up to
+which it is processed, and the reason if it is waiting.
 
 Without --partition the daemon searches the topic's newest records for the key.
 If none has it, the partition is the one that the Java client would choose.`,
@@ -128,6 +128,10 @@ func (a *app) printKey(k *httpapi.Key) error {
 		t.add("not found", k.NotFound+"; the partition is a guess")
 	}
 	t.add("owner", owner)
+	if k.Range.Lane != 0 {
+		t.add("lane", fmt.Sprintf("%d (the partition number that its consumer sees)", k.Range.Lane))
+		t.add("delay", delayText(&k.Range))
+	}
 	if k.Shared {
 		t.add("range", slots(&k.Range))
 		t.add("lease", lease(k.Range.Lease))

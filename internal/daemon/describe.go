@@ -54,6 +54,10 @@ func (p *process) describe(ctx context.Context, name string) (d coordinator.Desc
 		return d, false, fmt.Errorf("the group is %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
 	d, ok, err = loop.Group(ctx, name)
+	for i := range d.Offsets { // a group with lanes stores -1 for a partition without a commit
+		t := &d.Offsets[i]
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(o event.FetchedPartition) bool { return o.Offset < 0 })
+	}
 	return d, ok, unavailable(err)
 }
 
@@ -61,7 +65,7 @@ func (p *process) describe(ctx context.Context, name string) (d coordinator.Desc
 func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	g := httpapi.Group{
 		Group: d.Group, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol, Generation: d.Generation, Leader: d.Leader,
-		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged),
+		Shared: rangeGroupJSON(d.Shared, ends), Staged: StagedJSON(d.Staged), Lanes: lanesJSON(d.Lanes),
 	}
 	for i := range d.Members {
 		g.Members = append(g.Members, memberJSON(d, i))

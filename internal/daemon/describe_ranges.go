@@ -83,6 +83,7 @@ func rangeJSON(p *event.DescribedPartition, r *event.DescribedRange) httpapi.Ran
 	out := httpapi.Range{
 		Lo: r.Range.Lo, Hi: r.Range.Hi, Worker: r.Worker, MemberID: r.MemberID, Plain: r.Plain, Lease: uint64(r.Lease),
 		State: string(r.State), Since: instant(r.Since), Offset: p.Lowest(r.Range), Target: r.Target, Reason: r.Reason,
+		Lane: r.Lane.Number, DelayMs: r.Lane.Delay.Milliseconds(),
 	}
 	if r.State == event.RangeDraining {
 		out.Until = known(r.Until)

@@ -56,6 +56,9 @@ type Range struct {
 	Offset   int64      `json:"offset"`          // the lowest offset of the frontier in the range
 	Target   string     `json:"target,omitempty"`
 	Reason   string     `json:"reason,omitempty"` // why it is waiting
+
+	Lane    int32 `json:"lane,omitempty"`     // the partition number that its member sees; absent: the range is no lane
+	DelayMs int64 `json:"delay_ms,omitempty"` // of a lane: the age of its oldest unprocessed record at its member's last commit
 }
 
 // WorkerOffset is a worker's progress in a partition: all of its ranges there are processed up to the offset.

@@ -1,6 +1,10 @@
 package httpapi
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
+)
 
 // Cluster is the response to GET /v1/cluster.
 type Cluster struct {
@@ -110,6 +114,8 @@ type Group struct {
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
 
 	Consumer *ConsumerGroup `json:"consumer,omitempty"` // absent: its type is classic
+
+	Lanes *laneconfig.Group `json:"lanes,omitempty"` // absent: lanes are off, and no partition is split
 }
 
 // ConsumerGroup has the additional fields of a [Group] of the type consumer (KIP-848), whose Generation is the group epoch.

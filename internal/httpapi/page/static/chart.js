@@ -3,7 +3,7 @@
 /** @import { Int64, KeyRange, Partition } from "./types.js" */
 import { colorOf } from "./colors.js";
 import { h } from "./dom.js";
-import { count, number, ownerName, partitionName, slots } from "./format.js";
+import { count, late, number, ownerName, partitionName, slots } from "./format.js";
 import { lagOf, stepsIn } from "./frontier.js";
 import { name } from "./widgets.js";
 
@@ -27,7 +27,9 @@ export function chart(partition, stuck, marked) {
     const line = steps.map((step) => `${x(step.lo)},${y(step.offset)} ${x(step.hi + 1)},${y(step.offset)}`).join(" ");
     const held = stuck ? steps.filter((step) => step.offset === partition.low_watermark) : [];
     const lag = `lag ${number(lagOf(partition, range))}`;
-    const title = [ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, range.reason ?? ""].join("\n").trim();
+    const title = [
+      range.lane && `lane ${range.lane}`, ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, late(range), range.reason,
+    ].filter(Boolean).join("\n");
     return h(`div.range.${range.reason ? "waiting" : ""}`, { title, style: `${colorOf(range)}; flex-grow: ${(1e6 * width) / allSlots}` },
       h("div.plot", {},
         line && h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" },
@@ -35,7 +37,7 @@ export function chart(partition, stuck, marked) {
           h("path.line", { d: `M${line}` }),
           held.map((step) => h("path.held", { d: `M${x(step.lo)},0V${y(step.offset)}H${x(step.hi + 1)}V0` }))),
         marked !== undefined && range.lo <= marked && marked <= range.hi && h("span.marker", { style: `left: ${x(marked + 0.5)}%` }, h("span", {}, "key"))),
-      h("div.owner", {}, name(ownerName(range)), h("span", {}, range.target ? ["→ ", name(range.target)] : lag)));
+      h("div.owner", {}, name(range.lane ? String(range.lane) : ownerName(range)), h("span", {}, range.target ? ["→ ", name(range.target)] : lag)));
   }
 
   const label = `${partitionName(partition)} in ${count(partition.ranges.length, "range")}, listed in the table that follows`;

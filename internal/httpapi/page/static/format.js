@@ -42,6 +42,9 @@ export function duration(ms) {
   return s < 2 * 86400 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
 }
 
+/** The delay of a lane, from one second on. @param {{ delay_ms?: Int64 }} range */
+export const late = ({ delay_ms = 0 }) => delay_ms >= 1000 && `${duration(Number(delay_ms))} late`;
+
 /** Writes [0, 1, 2, 5] as "0–2, 5". @param {number[]} numbers */
 export function runs(numbers) {
   /** @type {[number, number][]} */

@@ -1,4 +1,4 @@
-// One group: its members, its offsets and, for a range group, its key ranges.
+// One group: its members, its offsets and, for a range group, its key ranges or lanes.
 
 /** @import { Group, Member, Offset } from "./types.js" */
 import * as api from "./api.js";
@@ -9,22 +9,28 @@ import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
 import { param } from "./route.js";
 import { foundKey, whoisCard } from "./whois.js";
-import { badge, card, choice, filterField, heading, loaded, name, paged, stateBadge, table, tiles } from "./widgets.js";
+import { badge, card, choice, filterField, heading, loaded, name, notice, paged, stateBadge, table, tiles } from "./widgets.js";
 
 export function groupScreen() {
   const resource = api.group(param("name"), paces.detail);
   const { data, previous, time = 0 } = resource;
   assignColors(data?.shared?.workers ?? []);
   return [
-    heading(name(param("name")), data && stateBadge(data.state), data?.shared && badge("info", "range group")),
+    heading(name(param("name")), data && stateBadge(data.state), kindBadge(data)),
     ...loaded(resource, (group) => [
       summary(group),
+      ...(group.lanes?.notes ?? []).map((note) => notice("warn", "Lanes:", name(note))),
       whoisCard(topicsOf(group)),
-      group.shared && rangesCard(group.shared, previous?.shared, time, foundKey()?.data),
+      group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, previous?.shared, time, foundKey()?.data),
       membersCard(group, time),
       offsetsCard(group),
     ]),
   ];
+}
+
+/** @param {Group | undefined} group */
+function kindBadge(group) {
+  return group?.lanes ? badge("info", `lanes ${group.lanes.mode}`) : group?.shared && badge("info", "range group");
 }
 
 /** The topics that a group reads or has offsets of, sorted. @param {Group} group */
@@ -35,13 +41,13 @@ export function topicsOf(group) {
 
 /** @param {Group} group */
 function summary(group) {
-  const { members, shared } = group;
+  const { members, shared, lanes } = group;
   const silent = members.filter((member) => member.silent).length;
   return tiles([
     ["Lag", groupLag(group), group.lag_partial ? "some log ends are unknown" : shared ? "from the low watermarks" : "in all partitions"],
     ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer ? "epoch" : "generation"} ${group.generation}`],
-    shared
-      ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
+    lanes ? ["Lanes", number(lanes.lanes), lanes.lanes ? `in ${count(lanes.split_partitions, "partition")}` : "no partition is split"]
+      : shared ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
       : [group.consumer ? "Assignor" : "Protocol", name(group.protocol || "–"), group.consumer ? "run by the coordinator" : "chosen by the members"],
     ["Partitions", number((shared?.partitions ?? partitionsOf(group)).length), `in ${count(topicsOf(group).length, "topic")}`],
   ]);
@@ -50,6 +56,13 @@ function summary(group) {
 /** @param {Group} group @param {number} now */
 function membersCard(group, now) {
   const workers = Map.groupBy(group.shared?.workers ?? [], (worker) => worker.member_id);
+  const ranges = (group.shared?.partitions ?? []).flatMap(({ topic, ranges }) => ranges.map((range) => ({ topic, ...range })));
+  const lanes = Map.groupBy(ranges.filter((range) => range.lane), (range) => range.member_id);
+  /** @param {Member} m @param {string} topic */
+  function lanesOf(m, topic) {
+    const numbers = (lanes.get(m.member_id) ?? []).filter((range) => range.topic === topic).map((range) => range.lane ?? 0);
+    return numbers.length > 0 && ` (${numbers.length === 1 ? "lane" : "lanes"} ${runs(numbers)})`;
+  }
   /** @param {Member} m */
   const text = (m) => [m.member_id, m.client_id, m.instance_id, m.host, workers.get(m.member_id)?.map((w) => w.worker)].join(" ");
   return card("Members", filterField("members"), paged("members", group.members, text, (page) => table(page, (m) => m.member_id, [
@@ -63,7 +76,7 @@ function membersCard(group, now) {
     ["Host", (m) => m.host.replace(/^\//, "")],
     ["Last heard", (m) => [`${duration(now - Date.parse(m.last_heard))} ago `, m.silent && badge("warn", "silent")]],
     ["Assignment", (m) => [
-      ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []))),
+      ...m.assignment.map((held) => h("p", {}, name(held.topic), ": ", runs(held.partitions ?? []), lanesOf(m, held.topic))),
       m.assignment.length === 0 && name(m.reason ?? "none"),
       pendingTarget(m),
       h("p.chips", {}, workers.get(m.member_id)?.map(ownerChip)),

@@ -4,15 +4,15 @@
 import { chart, legend } from "./chart.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { count, duration, number, ownerName, partitionName, reason, slots } from "./format.js";
+import { count, duration, late, number, ownerName, partitionName, reason, slots } from "./format.js";
 import { lagOf, stepsIn, stuckTimes } from "./frontier.js";
 import { badge, card, facts, filterField, name, notice, paged, table } from "./widgets.js";
 
 const partitionsPerPage = 6;
 const maxNamed = 3;
 
-/** @param {RangeGroup} group @param {RangeGroup | undefined} previous @param {number} now @param {Key | undefined} key */
-export function rangesCard(group, previous, now, key) {
+/** @param {string} title @param {RangeGroup} group @param {RangeGroup | undefined} previous @param {number} now @param {Key | undefined} key */
+export function rangesCard(title, group, previous, now, key) {
   const stuck = stuckTimes(group, previous, now);
   const rows = group.partitions.map((partition, i) => {
     const id = partitionName(partition);
@@ -21,7 +21,7 @@ export function rangesCard(group, previous, now, key) {
     return { id, partition, stuckMs, marked, rank: marked !== undefined ? 0 : stuckMs ? 1 : 2 };
   });
   rows.sort((a, b) => a.rank - b.rank); // what the reader looks for is on the first page
-  return card("Key ranges", [legend(), filterField("partitions")],
+  return card(title, [legend(), filterField("partitions")],
     paged("partitions", rows, (row) => row.id, (page) => page.map(partitionBlock), partitionsPerPage));
 }
 
@@ -35,7 +35,7 @@ function partitionBlock({ id, partition, stuckMs, marked }) {
     stuckMs > 0 && stuckNotice(partition, stuckMs),
     waitingNotices(partition),
     h("details", {},
-      h("summary", {}, count(partition.ranges.length, "range")),
+      h("summary", {}, count(partition.ranges.length, partition.ranges.every((range) => range.lane) ? "lane" : "range")),
       paged(`ranges of ${id}`, partition.ranges, ownerName, (page) => rangeTable(partition, page, stuckMs > 0))));
 }
 
@@ -70,11 +70,11 @@ function few(items) {
 /** @param {Partition} partition @param {KeyRange[]} ranges @param {boolean} stuck */
 function rangeTable(partition, ranges, stuck) {
   return table(ranges, (range) => String(range.lo), [
-    ["Slots", (range) => h("code", {}, slots(range)), "wide"],
+    ["Slots", (range) => [h("code", {}, slots(range)), range.lane !== undefined && h("p.muted", {}, `lane ${range.lane}`)], "wide"],
     ["Owner", (range) => [ownerChip(range), range.target && h("p.muted", {}, "next: ", name(range.target))]],
     ["Lease", (range) => String(range.lease ?? "–"), "num"],
     ["Frontier", (range) => number(range.offset), "num"],
-    ["Lag", (range) => number(lagOf(partition, range)), "num"],
+    ["Lag", (range) => [number(lagOf(partition, range)), late(range) && h("p.muted", {}, late(range))], "num"],
     ["State", (range) => [
       badge(range.reason ? "warn" : "good", range.state), " ", stuck && range.offset === partition.low_watermark && badge("bad", "stuck"),
       range.reason && h("p.muted", {}, name(reason(range.reason))),

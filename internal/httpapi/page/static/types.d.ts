@@ -23,6 +23,7 @@ export interface Group {
   lag: Int64;
   lag_partial: boolean;
   shared?: RangeGroup;
+  lanes?: Lanes;
   consumer?: { assignment_epoch: number };
 }
 
@@ -39,6 +40,7 @@ export interface Member {
 }
 
 export interface Offset { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64; lag?: Int64 }
+export interface Lanes { mode: string; split_partitions: number; lanes: number; notes?: string[] }
 export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number }
 export interface Owner { worker?: string; member_id?: string }
 
@@ -62,6 +64,8 @@ export interface KeyRange extends Owner {
   offset: Int64;
   target?: string;
   reason?: string;
+  lane?: number;
+  delay_ms?: Int64;
 }
 
 export interface Key {

@@ -52,6 +52,7 @@ function answer(key) {
     facts({
       Owner: ownerChip(range),
       Partition: name(partitionName(key)),
+      Lane: range.lane?.toString(),
       Slot: key.shared && h("code", {}, slot(key.slot)),
       State: range.state,
       Lease: range.lease?.toString(),
