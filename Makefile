@@ -56,6 +56,10 @@ run: build ## everyday: build, then run one daemon with an in-process fake Kafka
 demo: build ## demos: key ranges at work, in one process and under 90 seconds
 	@exec bin/coordinatord demo
 
+.PHONY: demo-lanes
+demo-lanes: build ## demos: plain consumers of one partition go from 1 to 8 and back, in one process and under 90 seconds
+	@exec bin/coordinatord demo --lanes
+
 .PHONY: demo-streams
 demo-streams: build-notice ## demos: Kafka Streams on a topic of one partition and on its view, side by side, on a real Apache Kafka; two minutes
 	@cd interop && exec $(GO) run ./cmd/streams

@@ -13,16 +13,19 @@ import (
 
 func (a *app) demoCommand() *cobra.Command {
 	cfg := demo.Config{Workers: 8, Seed: 1}
-	handler, plain := 10, false
+	handler, plain, lanes := 10, false, false
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show key ranges at work; needs nothing else",
+		Short: "Show lanes or key ranges at work; needs nothing else",
 		Long: `Runs a daemon, a fake Kafka and workers in this process, and shows how several
 workers share one partition by key ranges: how much faster they are than a plain
 consumer, and what happens when a key hangs, a worker is added, one is killed,
 and a plain consumer joins and leaves. It verifies that each key's records stay
 in order and that none is lost. It ends within 90 seconds, and exits 1 if a
-check fails.`,
+check fails.
+
+With --lanes, plain consumers share the partition instead: their number is
+doubled up to --workers, and then all but one leave.`,
 		Args: cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			if cfg.Workers < demo.MinWorkers || cfg.Workers > demo.MaxWorkers {
@@ -33,7 +36,13 @@ check fails.`,
 				return usagef("--handler-ms: %d is not between %d and %d", handler, demo.MinHandler.Milliseconds(), demo.MaxHandler.Milliseconds())
 			}
 			cfg.Out, cfg.Terminal = a.stdout, !plain && isTerminal(a.stdout)
-			report, err := demo.Run(cmd.Context(), cfg)
+			var report interface{ OK() bool }
+			var err error
+			if lanes {
+				report, err = demo.RunLanes(cmd.Context(), cfg)
+			} else {
+				report, err = demo.Run(cmd.Context(), cfg)
+			}
 			if err != nil {
 				return err
 			}
@@ -45,7 +54,8 @@ check fails.`,
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.IntVar(&cfg.Workers, "workers", cfg.Workers, "workers that share the partition")
+	fs.BoolVar(&lanes, "lanes", lanes, "show lanes: plain consumers instead of workers")
+	fs.IntVar(&cfg.Workers, "workers", cfg.Workers, "workers or consumers that share the partition")
 	fs.IntVar(&handler, "handler-ms", handler, "processing time of a record, in milliseconds")
 	fs.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for the order of the keys")
 	fs.BoolVar(&plain, "plain", plain, "print plain lines, even on a terminal")

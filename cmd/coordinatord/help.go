@@ -47,6 +47,7 @@ var examples = []string{
 	"serve --data-dir data --kafka-brokers kafka-1:9092",
 	"serve --config /etc/coordinatord/coordinatord.yaml",
 	"dev --topics orders:6",
+	"demo --lanes",
 	"demo --workers 4",
 	"status --daemon host-1:9192",
 	"status --short",

@@ -194,7 +194,7 @@ func (s *show) plainBeside(ctx context.Context) error {
 	s.names = append(s.names, plainWorker)
 	s.mu.Unlock()
 	from := t.now()
-	p, err := startPlain(ctx, s.host.bootstrap, group, topic, s.cfg.Sizes.Session, s.handler, s.fail)
+	p, err := startPlain(ctx, plainWorker, s.host.bootstrap, group, topic, s.cfg.Sizes.Session, s.handler, s.fail)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,9 @@ type feed struct {
 }
 
 func newFeed(bootstrap, topic string, t *trace, k *keys, seed uint64) (*feed, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(1<<20))
+	// Consumers with the client id of a producer on their host would get no lanes.
+	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ClientID("feed"),
+		kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(1<<20))
 	if err != nil {
 		return nil, err
 	}

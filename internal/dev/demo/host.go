@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	coordinator "github.com/coordinatord/coordinatord/group"
@@ -19,6 +21,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/dev"
 	"github.com/coordinatord/coordinatord/internal/dev/fakekafka"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/lane/laneconfig"
 )
 
 // host is a daemon and a fake Kafka in this process.
@@ -129,23 +133,45 @@ func freePorts(n int) ([]uint16, error) {
 
 // describe returns the daemon's description of the range group; nil while the group has no range member.
 func (h *host) describe(ctx context.Context) (*httpapi.RangeGroup, error) {
+	g, err := h.group(ctx)
+	return g.Shared, err
+}
+
+// enableLanes does what coordinatord lanes enable does.
+func (h *host) enableLanes(ctx context.Context) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(h.bootstrap))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: laneconfig.Mode, Value: new(lane.On.String())}},
+	}}}).RequestWith(ctx, client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot enable lanes: %w", err)
+	}
+	return nil
+}
+
+func (h *host) group(ctx context.Context) (g httpapi.Group, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/v1/groups/"+url.PathEscape(group), nil)
 	if err != nil {
-		return nil, err
+		return g, err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, err
+		return g, err
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the daemon responds with %s", resp.Status)
+		return g, fmt.Errorf("the daemon responds with %s", resp.Status)
 	}
-	var g httpapi.Group
-	if err := json.NewDecoder(resp.Body).Decode(&g); err != nil {
-		return nil, err
-	}
-	return g.Shared, nil
+	err = json.NewDecoder(resp.Body).Decode(&g)
+	return g, err
 }

@@ -13,23 +13,24 @@ const plainBatch = 20
 
 // plain is an ordinary consumer of a group: it knows partitions, and handles their records one after another.
 type plain struct {
+	name   string // in the trace
 	client *kgo.Client
 	quit   chan struct{}
 	ended  chan struct{}
 	err    error
 }
 
-func startPlain(ctx context.Context, bootstrap, group, topic string, session time.Duration, h *simulatedHandler, failed func(error)) (*plain, error) {
-	client, err := kgo.NewClient(
+func startPlain(ctx context.Context, name, bootstrap, group, topic string, session time.Duration, h *simulatedHandler, failed func(error), opts ...kgo.Opt) (*plain, error) {
+	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()),
-		kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(10*time.Second),
+		kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(10 * time.Second),
 		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(commitInterval), kgo.BlockRebalanceOnPoll(),
-	)
+	}, opts...)...)
 	if err != nil {
 		return nil, err
 	}
-	p := &plain{client: client, quit: make(chan struct{}), ended: make(chan struct{})}
+	p := &plain{name: name, client: client, quit: make(chan struct{}), ended: make(chan struct{})}
 	go func() {
 		defer close(p.ended)
 		if p.err = p.consume(ctx, h); p.err != nil {
@@ -62,7 +63,7 @@ func (p *plain) consume(ctx context.Context, h *simulatedHandler) error {
 			if polling.Err() != nil {
 				break
 			}
-			if err := h.handle(ctx, plainWorker, 0, r); err != nil {
+			if err := h.handle(ctx, p.name, 0, r); err != nil {
 				return err
 			}
 			p.client.MarkCommitRecords(r)

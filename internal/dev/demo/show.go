@@ -46,18 +46,34 @@ type show struct {
 	cleanups []func()
 }
 
-// Run runs the demo. An error means that it could not run to its end; failed checks are in the report.
+// Run runs the demo of key ranges. An error means that it could not run to its end; failed checks are in the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	if err := cfg.check(); err != nil {
+	var s *show
+	log, err := perform(ctx, cfg, func() bool { return s.report.OK() }, func(ctx context.Context, opened *show) error {
+		s = opened
+		defer s.draw(ctx)()
+		return s.phases(ctx)
+	})
+	if err != nil {
 		return nil, err
+	}
+	s.report.Log = log
+	s.screen.print(s.report.String())
+	return &s.report, nil
+}
+
+// perform runs the phases of a demo beside a daemon. It keeps the daemon's log, and returns its path, unless they end well and ok holds.
+func perform(ctx context.Context, cfg Config, ok func() bool, phases func(context.Context, *show) error) (log string, err error) {
+	if err := cfg.check(); err != nil {
+		return "", err
 	}
 	table, err := readKeys(planesTable)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	dir, err := os.MkdirTemp(cfg.Dir, "coordinatord-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("cannot create the demo's directory: %w", err)
+		return "", fmt.Errorf("cannot create the demo's directory: %w", err)
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -70,7 +86,12 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		cfg: cfg, keys: table, screen: newScreen(cfg.Out, cfg.Terminal), fail: fail, gone: map[string]string{}, members: map[string]*member{},
 		plainTrace: newTrace(began), rangeTrace: newTrace(began), report: Report{workers: cfg.Workers, session: cfg.Sizes.Session},
 	}
-	err = s.all(ctx, dir)
+	if err = s.open(ctx, dir); err == nil {
+		top, part := s.keys.top()
+		s.screen.say("a topic of one partition; its %d keys are tail numbers of planes, as often as they flew: the most frequent (%s) is %.2f %% of the records",
+			len(s.keys.names), top, part*100)
+		err = phases(ctx, s)
+	}
 	cause := context.Cause(ctx) // before everything is ended
 	s.end()
 	switch {
@@ -80,16 +101,15 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	default:
 		err = cause
 	}
-	if err != nil || !s.report.OK() {
-		s.report.Log = filepath.Join(dir, "log")
+	if err != nil || !ok() {
+		log = filepath.Join(dir, "log")
 	} else if e := os.RemoveAll(dir); e != nil {
 		err = fmt.Errorf("cannot remove the demo's directory: %w", e)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w (the log is in %s)", err, s.report.Log)
+		return "", fmt.Errorf("%w (the log is in %s)", err, log)
 	}
-	s.screen.print(s.report.String())
-	return &s.report, nil
+	return log, nil
 }
 
 // end runs the cleanups in reverse order.
@@ -101,19 +121,6 @@ func (s *show) end() {
 }
 
 func (s *show) cleanup(f func()) { s.cleanups = append(s.cleanups, f) }
-
-func (s *show) all(ctx context.Context, dir string) error {
-	if err := s.open(ctx, dir); err != nil {
-		return err
-	}
-	top, part := s.keys.top()
-	s.screen.say("a topic of one partition; its %d keys are tail numbers of planes, as often as they flew: the most frequent (%s) is %.2f %% of the records",
-		len(s.keys.names), top, part*100)
-	stop := s.draw(ctx)
-	err := s.phases(ctx)
-	stop()
-	return err
-}
 
 func (s *show) open(ctx context.Context, dir string) error {
 	file, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)

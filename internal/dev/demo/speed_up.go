@@ -39,7 +39,7 @@ func (s *show) plainBacklog(ctx context.Context, n int) (finish func(context.Con
 		return nil, err
 	}
 	_, before, _ := t.snapshot()
-	p, err := startPlain(ctx, s.host.bootstrap, plainGroup, plainTopic, s.cfg.Sizes.Session, newSimulatedHandler(t, s.cfg.Handler), s.fail)
+	p, err := startPlain(ctx, plainWorker, s.host.bootstrap, plainGroup, plainTopic, s.cfg.Sizes.Session, newSimulatedHandler(t, s.cfg.Handler), s.fail)
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ var allowed = map[string][]string{
 	"internal/test/crash":               {},
 	"internal/test/bench":               {"internal/view", "group", "group/image", "internal/test/testca", "internal/httpapi", "internal/test/lab", "internal/test/load", "internal/test/realkafka", "keyrange", "worker"},
 	"internal/dev/oracle":               {},
-	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka"},
+	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
 	"internal/test/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "keyrange"},
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
 	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/plant", "keyrange"},
