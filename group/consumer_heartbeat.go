@@ -45,7 +45,7 @@ func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s not found.", h.Group))
 		return
 	}
-	if !g.Kind.ConsumerHeartbeat(h) {
+	if !g.resumeLanesFor(h) && !g.Kind.ConsumerHeartbeat(h) {
 		g.upgradeFor(h)
 	}
 	m.unloadIfIdle(g)

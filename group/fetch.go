@@ -26,6 +26,7 @@ func (m *Machine) fetch(f *event.Fetch) {
 		case !from.All:
 			to.Topics = m.fetchTopics(im, from.Topics, from.IDs)
 			m.completeFetched(im, to.Topics, from.Progress)
+			m.fetchLanes(im, to.Topics, f.RequireStable)
 		case im != nil:
 			twice := repeated.named(from.Group)
 			if twice && repeated.budget < 0 {

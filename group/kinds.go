@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/classic"
 	"github.com/coordinatord/coordinatord/group/consumer"
@@ -11,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/ranges"
 )
 
-// This file loads and unloads groups, and converts them between kinds. No other file of the package names the kinds.
+// This file loads and unloads groups, and converts them between kinds. Only lanes.go also names the kinds.
 
 // loadedGroup is the leader's volatile state of a group.
 type loadedGroup struct {
@@ -19,6 +20,10 @@ type loadedGroup struct {
 	id        kindID    // identifies the loaded kind
 	successor kind.Kind // prepares a conversion to a range group; nil if there is none
 	place     int       // index in Machine.order
+
+	lanesTimer   kind.Deadline // when a conversion for lanes is considered again
+	lanesRetryAt time.Duration // the earliest time for that, after an attempt
+	lanesRefused string        // why the group cannot be converted
 }
 
 // kindID names a kind of group.
@@ -97,6 +102,35 @@ func (g *loadedGroup) convertFor(j *event.Join) {
 	g.successor.Join(j)
 }
 
+// resumeLanesFor handles the first heartbeat to an empty group that has left a partition split.
+func (g *loadedGroup) resumeLanesFor(h *event.ConsumerHeartbeat) bool {
+	topics := h.Topics
+	if h.Match != nil {
+		topics = slices.Concat(topics, h.Match.Topics)
+	}
+	if h.Epoch != event.EpochJoin || g.successor != nil || !ranges.ResumesLanes(&g.Group, topics) {
+		return false
+	}
+	successor := ranges.New(&g.Group)
+	g.successor = successor
+	successor.AwaitConversion(h)
+	return true
+}
+
+// resumesLanes reports whether a join is the first to an empty group that has left a partition split.
+func (g *loadedGroup) resumesLanes(j *event.Join) bool {
+	return j.Subscription != nil && ranges.ResumesLanes(&g.Group, j.Subscription.Topics) && ranges.IsPlainJoin(j)
+}
+
+// laneTopicGrown tells the classic groups that a topic with lanes has more partitions. The other kinds compare the image's topics themselves.
+func (m *Machine) laneTopicGrown(t *image.Topic) {
+	for _, g := range slices.Clone(m.order) {
+		if c, ok := g.Kind.(*classic.Group); ok && !g.outdated() {
+			c.LaneTopicGrown(t)
+		}
+	}
+}
+
 // upgradeFor handles a heartbeat that needs a consumer group.
 func (g *loadedGroup) upgradeFor(h *event.ConsumerHeartbeat) { consumer.Upgrade(&g.Group, h) }
 
@@ -161,6 +195,7 @@ func (m *Machine) unloadIfIdle(g *loadedGroup) {
 		return
 	}
 	g.Kind.Retire()
+	m.reign.Timers.Disarm(&g.lanesTimer)
 	g.Kind, m.entered = nil, nil
 	delete(m.loaded, g.Name)
 	last := len(m.order) - 1

@@ -58,6 +58,10 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, r)
 	case event.Replicate:
 		m.reign.Reply(ev.Req, kind.CommitResult(code))
+	case event.SetLanes:
+		m.reign.Reply(ev.Req, event.SetLanesResult{Code: code})
+	case event.ListLanes:
+		m.reign.Reply(ev.Req, event.ListLanesResult{Code: code})
 	case event.List:
 		m.reign.Reply(ev.Req, event.ListResult{Code: code})
 	case event.DeleteGroups:

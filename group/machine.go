@@ -36,7 +36,7 @@ func New(cfg Config) *Machine {
 		}
 	})
 	m.reign = kind.Reign{Config: cfg, Durable: m.image, Flights: kind.NewFlights(), Dispatch: m.redispatch}
-	m.sweep.Action = m.expireOffsets
+	m.sweep.Action, m.reign.Tables.Wake = m.expireOffsets, m.lanesChanged
 	return m
 }
 
@@ -50,9 +50,11 @@ func (m *Machine) Lead(now time.Time) event.Effects {
 	}
 	m.leading, m.leadingSince, m.reign.Now, m.reign.Wall = true, now, 0, now.UnixMilli()
 	m.reign.Timers.Arm(&m.sweep, m.reign.Config.RetentionCheckInterval)
+	m.reign.Tables.Lead(&m.reign)
+	m.reign.Repeated = make(map[string]int64)
 	for _, im := range m.image.Groups() {
 		if len(im.Members) > 0 {
-			m.load(im.Name)
+			m.considerLanes(m.load(im.Name))
 		}
 	}
 	if plant.StagedLost {
@@ -135,6 +137,12 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.txnsEnded(ev.Decisions)
 	case event.Rest:
 		m.advanceOffsets(&ev)
+	case event.SetLanes:
+		m.setLanes(&ev)
+	case event.ListLanes:
+		m.listLanes(ev)
+	case *event.LanesLookedUp:
+		m.lanesLookedUp(ev)
 	case event.Tick:
 		m.tick()
 	}
@@ -199,6 +207,9 @@ func (m *Machine) begin() {
 	empty(&fx.Proposals)
 	empty(&fx.Notices)
 	empty(&fx.Asks)
+	if !fx.Lanes.Empty() {
+		fx.Lanes = event.LaneLookups{}
+	}
 }
 
 // empty truncates a list and keeps its memory. Most steps leave one element or none, for which clear costs more.

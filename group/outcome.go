@@ -47,6 +47,7 @@ func (m *Machine) unblock(busy *kind.Group, respond func()) {
 	}
 	if g := m.loaded[busy.Name]; g != nil {
 		g.eachKind(kind.Kind.Proceed)
+		m.considerLanes(g)
 		m.unloadIfIdle(g)
 	}
 }

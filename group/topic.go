@@ -17,11 +17,19 @@ func (m *Machine) topicSeen(s *event.TopicSeen) {
 	if s.Partitions == 0 && (!t.Exists() || t.ID != s.ID) {
 		return // the topic may have been recreated since the lookup
 	}
-	name := strings.Clone(s.Name)
+	if m.reign.Tables.Hides(s) {
+		return
+	}
+	name, grows := strings.Clone(s.Name), t.Exists() && t.ID == s.ID && s.Partitions > t.Partitions
 	m.upserting[name] = nil
 	done := func(code image.Code) { m.upserted(name, code) }
 	m.reign.Propose(&image.TopicUpsert{Name: name, ID: s.ID, Partitions: s.Partitions}, &kind.Waiter{
-		Landed: func(image.Outcome) { done(image.None) }, Failed: done, Abandoned: done,
+		Failed: done, Abandoned: done, Landed: func(image.Outcome) {
+			if grows && m.image.LaneTable(name) != nil {
+				m.laneTopicGrown(m.image.Topic(name))
+			}
+			done(image.None)
+		},
 	})
 }
 

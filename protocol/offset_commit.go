@@ -15,12 +15,14 @@ package protocol
 //	v10  topic ids instead of names, in both directions
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 const (
@@ -41,6 +43,7 @@ type offsetCommit struct {
 	sources [][3]int
 
 	inRangeGroup bool
+	lanes        *lane.Tables
 	framed       bool         // some partition may have a frame
 	allTagged    bool         // every partition has a frame in a tagged field
 	frames       FramedCommit // nil: they are in the unknown tags
@@ -92,13 +95,17 @@ func (c *offsetCommit) lookup(metadata Lookup, t *kmsg.OffsetCommitRequestTopic)
 
 // Question implements [Questioner].
 func (c *offsetCommit) Question(q *Question, isRange func(group string) bool) {
-	c.inRangeGroup = isRange(c.msg.Group)
+	c.inRangeGroup, c.lanes = isRange(c.msg.Group), q.Lanes
 	q.Purpose = ToStore
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
 		if ref, ok := c.topicRef(t); ok {
+			table := c.lanes.ByName(t.Topic)
+			if ref.ID != noTopicID {
+				table = c.lanes.ByID(ref.ID)
+			}
 			for j := range t.Partitions {
-				ref.include(t.Partitions[j].Partition)
+				ref.include(realPartition(table, t.Partitions[j].Partition))
 			}
 			q.Topics = append(q.Topics, ref)
 		}
@@ -111,6 +118,13 @@ func (c *offsetCommit) topicRef(t *kmsg.OffsetCommitRequestTopic) (TopicRef, boo
 		return partitionsOf(t.Topic, t.TopicID), t.TopicID != noTopicID
 	}
 	return partitionsOf(t.Topic, noTopicID), true
+}
+
+func (c *offsetCommit) allExist(topic Topic, partitions []kmsg.OffsetCommitRequestTopicPartition) bool {
+	if c.lanes == nil {
+		return allWithin(partitions, topic.Partitions)
+	}
+	return !slices.ContainsFunc(partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool { return !c.exists(topic, p.Partition) })
 }
 
 func allWithin(partitions []kmsg.OffsetCommitRequestTopicPartition, count int32) bool {
@@ -135,7 +149,7 @@ func (c *offsetCommit) Accept(a Answer) {
 	for i := range c.msg.Topics {
 		t := &c.msg.Topics[i]
 		topic, ok := c.lookup(a.Topics, t)
-		if !ok || !allWithin(t.Partitions, topic.Partitions) {
+		if !ok || !c.allExist(topic, t.Partitions) {
 			clean = false
 			break
 		}
@@ -146,6 +160,9 @@ func (c *offsetCommit) Accept(a Answer) {
 	}
 	if c.framed {
 		c.readFrames()
+	}
+	if c.lanes != nil {
+		c.readLanes()
 	}
 	if c.inRangeGroup && a.Ends != nil && len(c.ev.Topics) > 0 { // a classic group may commit beyond the log end, as in Kafka
 		c.ev.Ends = c.highestOffsets()

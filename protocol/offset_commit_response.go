@@ -47,7 +47,7 @@ func (c *offsetCommit) resolveSome(metadata Lookup, absent image.Code) {
 				add(t, t.Partitions[j].Partition, image.UnknownTopicID)
 			case !ok:
 				add(t, t.Partitions[j].Partition, unknown)
-			case !within(t.Partitions[j].Partition, topic.Partitions):
+			case !c.exists(topic, t.Partitions[j].Partition):
 				add(t, t.Partitions[j].Partition, beyond)
 			}
 		}
@@ -63,7 +63,7 @@ func (c *offsetCommit) resolveSome(metadata Lookup, absent image.Code) {
 		var ps []image.OffsetPartition
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if within(p.Partition, topic.Partitions) {
+			if c.exists(topic, p.Partition) {
 				ps = append(ps, offsetPartition(p))
 				c.sources, c.framed = append(c.sources, [3]int{i, j, first + j}), c.framed || mayHaveFrame(p)
 				order = append(order, add(t, p.Partition, image.None))

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
 // Questioner is a [Request] that needs topic metadata from Kafka. Its Question is the metadata lookup and its Answer the result; its
@@ -24,6 +25,9 @@ type Question struct {
 	Topics      []TopicRef
 	WholeGroups []string  // groups whose offsets are fetched for all topics
 	Refused     []Refusal // parts of the request that cannot be read, for the log
+
+	// Lanes is set by the caller, before the request fills the rest; nil: no topic has lanes.
+	Lanes *lane.Tables
 }
 
 // Purpose is the use that a request makes of its topics. It decides how fresh the metadata must be.

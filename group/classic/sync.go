@@ -65,6 +65,7 @@ func (g *Group) assign(given []image.Assignment) {
 			images[i].Assignment = slices.Clone(a.Bytes)
 		}
 	}
+	g.withoutLanes(images)
 	g.propose(proposalAssignment, &image.GroupMeta{
 		Group:        g.Name,
 		Sequence:     g.Image.NextSequence(),

@@ -51,4 +51,13 @@ const (
 	LogTruncated        NoticeKind = "log truncated below the frontier"
 	ResetPoliciesDiffer NoticeKind = "reset policies of members differ"
 	SlotIsHot           NoticeKind = "hot slot"
+
+	LanesSwitched   NoticeKind = "lane mode set"
+	LanesWithheld   NoticeKind = "lanes withheld"
+	LanesMerged     NoticeKind = "lanes merged"
+	LanesNotMerged  NoticeKind = "lanes not merged"
+	LanesRepeat     NoticeKind = "lanes merged at their lowest offset"
+	LanesHalved     NoticeKind = "lanes of a late member halved"
+	LanesRenumbered NoticeKind = "lanes renumbered for a grown topic"
+	LanesUnassigned NoticeKind = "lane numbers removed from an assignment"
 )

@@ -40,6 +40,7 @@ type RangeSubscription struct {
 // PartitionRanges is the frame of one partition of a commit. The zero value stands for a partition without one.
 type PartitionRanges struct {
 	Form     image.CommitForm
+	Lane     bool                   // there is no frame: the request names a lane's number, which is the only entry of the fine form
 	Bad      string                 // why the frame cannot be read; the partition is refused with INVALID_REQUEST
 	Entries  []keyrange.CommitRange // fine
 	Worker   string                 // coarse

@@ -29,8 +29,14 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyAdopt(r)
 	case *TopicUpsert:
 		st.applyTopicUpsert(r)
+		st.dropOutdatedLaneTable(r.Name)
 	case *TopicDrop:
 		o = st.applyTopicDrop(r)
+		st.dropOutdatedLaneTable(r.Name)
+	case *LaneTable:
+		o = st.applyLaneTable(r)
+	case *LaneSwitch:
+		st.applyLaneSwitch(r)
 	case *ViewUpdate:
 		o = st.applyViewUpdate(r)
 	case *ViewGrowth:

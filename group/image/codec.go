@@ -37,7 +37,14 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *TopicDrop:
 		dst = codec.AppendString(append(dst, codec.Format, codec.KindTopicDrop), r.Name)
 		return append(dst, r.ID[:]...)
+	case *LaneTable:
+		return appendLaneTable(append(dst, codec.Format, codec.KindLaneTable), r.Table)
+	case *LaneSwitch:
+		return append(codec.AppendString(append(dst, codec.Format, codec.KindLaneSwitch), r.Group), byte(r.Mode))
 	case *GroupImage:
+		if r.Shared.isSplit() {
+			return appendSplitImage(append(dst, codec.Format, codec.KindSplitImage), r)
+		}
 		if r.Consumers != nil {
 			return appendConsumers(appendStagedImage(append(dst, codec.Format, codec.KindConsumerImage), r), r.Consumers)
 		}
@@ -133,6 +140,12 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readConsumerUpdate(&r)
 	case codec.KindConsumerImage:
 		rec = readConsumerImage(&r)
+	case codec.KindLaneTable:
+		rec = readLaneTable(&r)
+	case codec.KindLaneSwitch:
+		rec = readLaneSwitch(&r)
+	case codec.KindSplitImage:
+		rec = readSplitImage(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
 		rec = readOffsetRest(&r, kind == codec.KindOffsetSet)
 	default:
@@ -158,7 +171,7 @@ func DecodeKey(b []byte) (Key, error) {
 		return Key{}, fmt.Errorf("cannot decode a key: %w", codec.ErrShort)
 	}
 	switch k := KeyKind(b[0]); k {
-	case KindGroup, KindTopic, KindLink:
+	case KindGroup, KindTopic, KindLink, KindLaneTable, KindLaneSwitch:
 		return Key{Kind: k, Name: string(b[1:])}, nil
 	default:
 		return Key{}, fmt.Errorf("a key has the kind %d, which this release does not know", b[0])

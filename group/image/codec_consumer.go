@@ -45,8 +45,12 @@ func appendConsumers(dst []byte, c *Consumers) []byte {
 
 func readConsumerImage(r *reader) *GroupImage {
 	g := readStagedImage(r)
-	g.Consumers = &Consumers{ConsumerEpochs: readEpochs(r), Active: r.flag(), Members: readConsumerMembers(r)}
+	g.Consumers = readConsumers(r)
 	return g
+}
+
+func readConsumers(r *reader) *Consumers {
+	return &Consumers{ConsumerEpochs: readEpochs(r), Active: r.flag(), Members: readConsumerMembers(r)}
 }
 
 func appendEpochs(dst []byte, e ConsumerEpochs) []byte {

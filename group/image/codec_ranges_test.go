@@ -131,6 +131,7 @@ func toJSON(rec Record) any {
 	for _, p := range g.Shared.Partitions {
 		j := jsonPartition{Frontier: hex.EncodeToString(p.Frontier.Append(nil)), Owners: hex.EncodeToString(p.Owners.Append(nil))}
 		j.Topic, j.ID, j.Partition, j.Drains, j.LowSince, j.PlainAt = p.Topic, p.ID, p.Partition, p.Drains, p.LowSince, p.PlainAt
+		j.Lanes = p.Lanes
 		out.Shared.Partitions = append(out.Shared.Partitions, j)
 	}
 	return out
@@ -138,7 +139,7 @@ func toJSON(rec Record) any {
 
 func fromJSON(t *testing.T, kind string, raw []byte) Record {
 	t.Helper()
-	if kind != "SharedImage" {
+	if kind != "SharedImage" && kind != "SplitImage" {
 		rec := newOfKind(kind)
 		require.NotNil(t, rec, kind)
 		require.NoError(t, json.Unmarshal(raw, rec))

@@ -98,6 +98,7 @@ func samples() map[string]Record {
 	maps.Copy(all, sharedSamples(id, &meta))
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))
+	maps.Copy(all, laneSamples(id, all))
 	return all
 }
 
@@ -138,6 +139,10 @@ func newOfKind(kind string) Record {
 		return new(RangeUpdate)
 	case "RangeCommit":
 		return new(RangeCommit)
+	case "LaneTable":
+		return new(LaneTable)
+	case "LaneSwitch":
+		return new(LaneSwitch)
 	case "OffsetRest":
 		return new(OffsetRest)
 	}
@@ -145,6 +150,9 @@ func newOfKind(kind string) Record {
 }
 
 func kindOf(r Record) string {
+	if g, ok := r.(*GroupImage); ok && g.Shared.isSplit() {
+		return "SplitImage"
+	}
 	if g, ok := r.(*GroupImage); ok && g.Consumers != nil {
 		return "ConsumerImage"
 	}
@@ -193,7 +201,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 18, "a golden record of each kind")
+	require.Len(t, seen, 21, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

@@ -58,6 +58,9 @@ func cloneRangeImage(from *RangeImage) *RangeImage {
 			Topic: p.Topic, ID: p.ID, Partition: p.Partition, Frontier: p.Frontier.Clone(), Owners: p.Owners.Clone(),
 			Drains: slices.Clone(p.Drains), LowSince: p.LowSince, PlainAt: p.PlainAt,
 		}
+		if p.Lanes != nil {
+			to.Partitions[i].Lanes = &LaneImage{Starts: slices.Clone(p.Lanes.Starts), Verified: p.Lanes.Verified}
+		}
 	}
 	return &to
 }

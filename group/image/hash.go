@@ -91,6 +91,9 @@ func (h hasher) ranges(r *RangeImage) {
 		h.number(p.LowSince)
 		h.number(p.PlainAt)
 	}
+	if r.isSplit() {
+		h.bytes(appendCuts(nil, r))
+	}
 }
 
 func (h hasher) rangeMember(mb *RangeMember) {

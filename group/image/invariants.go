@@ -12,12 +12,15 @@ import (
 //	I3  Members and phase: a group has members if and only if its phase is not PhaseEmpty; their ids differ; its leader is one of them, but a
 //	    range group or consumer group has none.
 //	I4  Offsets: they are sorted by topic and id, none is counted twice, and each topic knows how many groups hold it.
-//	I13 Low watermark: partitions with a frontier are sorted, and each has an offset among the group's: the low watermark.
-//	I14 Classic group without ranges: in a classic group nothing is held, nothing drains, and each frontier that is left has several steps.
+//	I13 Low watermark: partitions with a frontier are sorted, and each has an offset among the group's: the low watermark, or -1
+//	    before the first commit.
+//	I14 Classic group without ranges: in a classic group nothing is held, nothing drains, and each frontier that is left has several steps
+//	    or lanes.
 //	I15 Range ownership: in a range group workers have distinct numbers, each held range belongs to one of them under a lease that the clock has
 //	    passed, and each draining range is still held by the worker that has to release it.
 //	I16 Staged offsets: the staging list has each group with staged offsets once, and no other. No list of staged offsets is empty.
 //	I17 Consumer members: a consumer group is not a range group, and has the state of each of its members.
+//	I19 Cut: the lanes of a split partition cover each slot once.
 
 // mustHold panics when an invariant is broken. A check reads the whole state, so a large one is not checked each time.
 func (st *State) mustHold() {

@@ -6,7 +6,7 @@ type Key struct {
 	Name string
 }
 
-// KeyKind distinguishes groups, topics and links.
+// KeyKind distinguishes groups, topics, links, lane tables and lane modes.
 type KeyKind uint8
 
 // The kinds of [Key].
@@ -14,4 +14,7 @@ const (
 	KindGroup KeyKind = 1
 	KindTopic KeyKind = 2
 	KindLink  KeyKind = 5
+
+	KindLaneTable  KeyKind = 7 // after the topics, which a table needs when it is restored
+	KindLaneSwitch KeyKind = 8
 )

@@ -1,6 +1,8 @@
 package image
 
 import (
+	"slices"
+
 	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
@@ -54,20 +56,21 @@ func (im *Group) outdated(p *PartitionImage) bool {
 	return im.Topics[i].Topic.Disowns(p.ID)
 }
 
-// assigned lists the ranges of a member's workers in the partition. A plain member holds the whole partition or nothing.
+// assigned lists the ranges of a member's workers in the partition. A plain member holds the whole partition, or lanes of it.
 func (p *PartitionImage) assigned(mb *RangeMember, places map[keyrange.Worker]int) []AssignedRange {
-	if mb.Plain {
-		lease, whole := p.WholeOf(mb)
-		if !whole {
-			return nil
-		}
-		r := AssignedRange{Range: keyrange.Whole(), Lease: lease, Until: -1, Steps: p.Steps(keyrange.Whole())}
-		if len(p.Drains) > 0 {
-			r.Draining, r.Until = true, p.Drains[0].Until
-		}
-		return []AssignedRange{r}
-	}
 	var out []AssignedRange
+	if mb.Plain {
+		for r := range p.Cut() {
+			if owner := p.SoleOwner(r); mb.Has(owner.Worker) {
+				held := AssignedRange{Range: r, Lease: owner.Lease, Until: -1, Steps: p.Steps(r)}
+				if i := slices.IndexFunc(p.Drains, func(d DrainImage) bool { return !d.Range.Overlap(r).Empty() }); i >= 0 {
+					held.Draining, held.Until = true, p.Drains[i].Until
+				}
+				out = append(out, held)
+			}
+		}
+		return out
+	}
 	for r, owner := range p.Owners.All() {
 		worker, ok := places[owner.Worker]
 		if !ok {
@@ -160,7 +163,7 @@ type AssignedRange struct {
 	Steps    []keyrange.Step // the committed positions of its slots
 }
 
-// AssignedPartition has a member's ranges in one partition. A plain member has one range, the whole partition.
+// AssignedPartition has a member's ranges in one partition. A plain member has the whole partition, or lanes.
 type AssignedPartition struct {
 	Partition int32
 	Ranges    []AssignedRange

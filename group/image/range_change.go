@@ -1,21 +1,33 @@
 package image
 
-import "github.com/coordinatord/coordinatord/keyrange"
+import (
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
 
 // applyChange applies one change of a range group, and reports whether it used the lease. A change that no longer matches the state has no
 // effect.
 func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, now int64) bool {
 	id := st.PresentID(c.Topic, c.ID)
-	if c.Kind == ChangeOpen {
+	p := im.Ranges.Partition(c.Topic, id, c.Partition)
+	switch {
+	case p == nil && c.Kind == ChangeOpen:
 		st.openFrontier(im, c.Topic, id, c.Partition, c.Position, now)
 		return false
-	}
-	p := im.Ranges.Partition(c.Topic, id, c.Partition)
-	if p == nil {
+	case p == nil && c.Kind == ChangeOpenUncommitted:
+		st.openUncommitted(im, c.Topic, id, c.Partition, now)
+		return false
+	case p == nil:
 		return false
 	}
 	switch c.Kind {
 	case ChangeGrant:
+		if _, isLane := lane.Depth(c.Range); isLane && im.Ranges.IsPlain(c.Worker) && p.FreeIn(c.Range) {
+			if c.Range != keyrange.Whole() && im.Uncommitted(p) {
+				return false
+			}
+			p.cutFor(c.Range, c.Position)
+		}
 		return im.Ranges.grant(p, c.Range, keyrange.Owner{Worker: c.Worker, Lease: lease})
 	case ChangeDrain:
 		p.startDrain(c.Range, c.Worker, c.Lease, now, max(c.Until, -1))
@@ -35,12 +47,19 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 			st.storeLowWatermark(im, p, now, "")
 		}
 	case ChangeRaise:
-		if p.Frontier.Raise(c.Range, c.Position) {
+		if !im.Uncommitted(p) && p.Frontier.Raise(c.Range, c.Position) {
 			st.storeLowWatermark(im, p, now, "")
 		}
 	case ChangeClose:
 		st.closePartition(im, p)
 	case ChangeOpen:
+		if im.Uncommitted(p) {
+			p.Frontier = keyrange.NewFrontier(c.Position)
+			st.storeLowWatermark(im, p, now, "")
+		}
+	case ChangeAdvance, ChangeMerge, ChangeVerify:
+		st.applyLaneChange(im, p, c, now)
+	case ChangeOpenUncommitted:
 	}
 	return false
 }

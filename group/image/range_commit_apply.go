@@ -148,7 +148,7 @@ func afterPartition(im *Group, mb *RangeMember, p *PartitionImage, maxSteps int)
 	if plant.DroppedStep || plant.MergeHigher {
 		plantCap(&p.Frontier, maxSteps)
 	}
-	if im.Staged != nil && mb.Plain { // raises of ranges need no order among themselves
+	if im.Staged != nil && mb.Plain && p.Lanes == nil { // raises of ranges need no order among themselves
 		overtake(im.Staged, partitionSet{{p.Topic, p.Partition}: true})
 	}
 	p.Frontier.Cap(maxSteps)
@@ -184,6 +184,9 @@ func (s *Ranges) guard(d *Guard) (*RangeMember, Code) {
 
 // commitEntry commits a range of the fine form, and reports whether the raise was accepted: a release may be refused alone.
 func (p *PartitionImage) commitEntry(mb *RangeMember, e *keyrange.CommitRange, end int64) (bool, Code) {
+	if mb.Plain {
+		return p.commitLane(mb, e, end)
+	}
 	in, owner := p.Owners.At(e.Range.Lo)
 	switch {
 	case e.Range.Empty():
@@ -281,7 +284,7 @@ func (p *PartitionImage) commitPlain(mb *RangeMember, c *RangePartition) Code {
 		synced = min(synced, c.Applied)
 	}
 	if mb.Plain {
-		if lease, whole := p.WholeOf(mb); !whole || lease > synced {
+		if lease, whole := p.WholeOf(mb); !whole || lease > synced || p.Lanes != nil {
 			return RebalanceInProgress
 		}
 	}

@@ -100,7 +100,7 @@ func (h *hostile) update(m *State, group string) Record {
 	}
 	for range h.some(5) {
 		r.Changes = append(r.Changes, RangeChange{
-			Kind: ChangeKind(edge(h, 1, 1, 2, 2, 2, 3, 3, 4, 5, 6, 7, 8, 9, 10, 0, 255)), Topic: h.topic(), ID: h.topicID(), Partition: h.partition(),
+			Kind: ChangeKind(edge(h, 1, 1, 2, 2, 2, 3, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 0, 255)), Topic: h.topic(), ID: h.topicID(), Partition: h.partition(),
 			Range: h.slots(), Worker: h.number(), Lease: edge(h, 0, 0, h.lease()), Until: h.offset(), Position: h.place(),
 		})
 	}

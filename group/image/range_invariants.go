@@ -18,7 +18,7 @@ func (s *Ranges) check() error {
 			return fmt.Errorf("invariant I13 (low watermark): partition %d of %q has no offset", p.Partition, p.Topic)
 		}
 		low := p.Frontier.LowWatermark()
-		if o, ok := im.Topics[place].Get(p.Partition); !ok || o.Offset != low.Offset || low.Offset < 0 {
+		if o, ok := im.Topics[place].Get(p.Partition); !ok || o.Offset != low.Offset && !p.untouched(o.Offset) || low.Offset < 0 {
 			return fmt.Errorf("invariant I13 (low watermark): partition %d of %q has the low watermark %d and the committed offset %d",
 				p.Partition, p.Topic, low.Offset, o.Offset)
 		}
@@ -61,8 +61,11 @@ func (s *Ranges) checkMembers() error {
 }
 
 func (s *Ranges) checkPartition(p *PartitionImage) error {
+	if p.Lanes != nil && !p.Lanes.valid() {
+		return fmt.Errorf("invariant I19 (cut): the slots %x do not start lanes", p.Lanes.Starts)
+	}
 	if !s.active {
-		if p.Owners.Len() > 0 || p.Drains != nil || p.Frontier.Len() == 1 {
+		if p.Owners.Len() > 0 || p.Drains != nil || p.Frontier.Len() == 1 && p.Lanes == nil {
 			return fmt.Errorf("invariant I14 (classic group without ranges): a partition of an inactive range group has %d ranges, %d drains and %d steps",
 				p.Owners.Len(), len(p.Drains), p.Frontier.Len())
 		}

@@ -58,6 +58,9 @@ func (g *modelGroup) commitOne(mb *modelMember, c *RangePartition) (Code, []Refu
 	}
 	switch c.Form {
 	case CommitFine:
+		if mb.plain {
+			return None, nil, false // it names lanes, and the model's ranges are none: dropped
+		}
 		return g.commitFine(p, mb, c, bound)
 	case CommitCoarse:
 		w := mb.number(c.Worker)

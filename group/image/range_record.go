@@ -29,7 +29,7 @@ type ChangeKind uint8
 // The kinds of RangeChange. A change that names a worker and a lease affects only the slots held by that worker under that lease.
 const (
 	ChangeOpen   ChangeKind = iota + 1 // the partition gets a frontier at Position, if it has none
-	ChangeGrant                        // the free parts of the range go to Worker under a new lease
+	ChangeGrant                        // the free parts of the range go to Worker under a new lease; for a plain member it becomes a lane
 	ChangeDrain                        // Worker must release the range, after processing up to Until
 	ChangeReturn                       // the drain is cancelled: a release under Lease is no longer accepted
 	ChangeRelet                        // Worker's leases in the range, all of it held by it, become one new lease; it is not draining any more
@@ -38,6 +38,11 @@ const (
 	ChangeLower                        // the frontier goes down to at most Position: truncation
 	ChangeRaise                        // the frontier goes up to at least Position: records below the log start are gone
 	ChangeClose                        // the partition is forgotten: frontier, ownership and offset
+
+	ChangeOpenUncommitted // as ChangeOpen, but a partition without a committed offset stays without one
+	ChangeAdvance         // a lane without records from Until up to Position goes up to Position, unless it is below Until
+	ChangeMerge           // the partition is no longer split, unless a plain member holds a lane of it
+	ChangeVerify          // Position becomes [LaneImage.Verified]
 )
 
 // RangeChange is one change of a partition. Changes of a record take effect in their order.
@@ -126,6 +131,7 @@ type PartitionImage struct {
 	Drains    []DrainImage       // ascending, not overlapping
 	LowSince  int64              // Unix milliseconds when the low watermark last moved
 	PlainAt   int64              // the last commit of the plain member that holds it; -1: none yet
+	Lanes     *LaneImage         // nil: the partition is not split
 }
 
 // RangeImage is the stored form of [Ranges]. A classic group that was a range group keeps the partitions whose frontier has several steps,

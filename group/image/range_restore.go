@@ -34,11 +34,14 @@ func (st *State) restoreRanges(im *Group, r *RangeImage, now int64) {
 			Topic: o.Topic.Name, ID: from.ID, Partition: from.Partition,
 			Frontier: from.Frontier.Clone(), LowSince: from.LowSince, PlainAt: max(from.PlainAt, -1),
 		}
+		if from.Lanes != nil && from.Lanes.valid() {
+			p.Lanes = &LaneImage{Starts: slices.Clone(from.Lanes.Starts), Verified: from.Lanes.Verified}
+		}
 		if s.active {
 			s.restoreOwners(p, from)
 		}
 		s.insert(p)
-		if at, ok := o.Get(p.Partition); !ok || at.Offset != p.Frontier.LowWatermark().Offset {
+		if at, ok := o.Get(p.Partition); !ok || at.Offset != p.Frontier.LowWatermark().Offset && !p.untouched(at.Offset) {
 			st.storeLowWatermark(im, p, now, "")
 		}
 	}

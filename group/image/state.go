@@ -28,6 +28,7 @@ type State struct {
 
 	links      map[string]*Link
 	dirtyLinks []string
+	lanes      laneState
 	changes    uint64 // counts the changes of groups on this node
 
 	watch     func(name string, im *Group)
@@ -95,6 +96,7 @@ func (st *State) dropImage(im *Group) int {
 // MarkAllDirty makes the next [State.TakeDirty] give the whole state.
 func (st *State) MarkAllDirty() {
 	st.dirtyLinks = append(st.dirtyLinks, st.linkNames()...)
+	st.lanes.dirty = append(st.lanes.dirty, st.laneKeys()...)
 	for _, im := range st.order {
 		st.markDirty(im)
 	}
@@ -139,6 +141,7 @@ func (st *State) TakeDirty(f func(key Key, r Record)) {
 		}
 	}
 	st.takeDirtyLinks(f)
+	st.takeDirtyLanes(f)
 	clear(st.dirty)
 	clear(st.dirtyTopics)
 	st.dirty, st.dirtyTopics = st.dirty[:0], st.dirtyTopics[:0]
@@ -163,6 +166,9 @@ func (st *State) Hash() uint64 {
 	}
 	for _, name := range st.linkNames() {
 		h.bytes(appendLink(nil, st.links[name]))
+	}
+	for _, key := range st.laneKeys() {
+		h.bytes(AppendRecord(nil, st.laneRecord(key)))
 	}
 	return h.Sum64()
 }

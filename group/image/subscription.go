@@ -1,6 +1,11 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+import (
+	"maps"
+	"slices"
+
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+)
 
 // Subscribed are the topics that a group is subscribed to. Unknown stands for any topic.
 type Subscribed struct {
@@ -16,6 +21,9 @@ func (s Subscribed) Has(topic string) bool {
 	_, ok := s.topics[topic]
 	return ok
 }
+
+// Topics returns a new list of the topics, sorted; none if they are unknown.
+func (s Subscribed) Topics() []string { return slices.Sorted(maps.Keys(s.topics)) }
 
 // Subscribed reads the topics from the members' metadata as they were when the generation began.
 func (im *Group) Subscribed() Subscribed {

@@ -72,18 +72,21 @@ func (im *Group) checkStage(p *PartitionImage, mb *RangeMember, c *RangePartitio
 	if p == nil {
 		return IllegalGeneration
 	}
-	trial, code := PartitionImage{Frontier: p.Frontier.Clone(), Owners: p.Owners}, None
+	trial, code := PartitionImage{Frontier: p.Frontier.Clone(), Owners: p.Owners, Drains: p.Drains, Lanes: p.Lanes}, None
 	switch {
 	case mb.Plain && c.Form == CommitPlain:
 		code = trial.commitPlain(mb, c)
-	case mb.Plain || c.Form != CommitFine:
+	case c.Form != CommitFine:
 		return InvalidRequest
 	}
 	for i := 0; i < len(c.Entries) && code == None; i++ {
 		if c.Entries[i].Release || c.Entries[i].Reset {
 			return InvalidRequest
 		}
-		_, code = trial.commitEntry(mb, &c.Entries[i], c.End)
+		raised := false
+		if raised, code = trial.commitEntry(mb, &c.Entries[i], c.End); !raised && code == None {
+			return IllegalGeneration // a lane that the member does not hold: the transaction has its output, too
+		}
 	}
 	if code == None && im.mayExceed(p, &trial.Frontier, max(maxSteps, p.Frontier.Len())) {
 		return TransactionAbortable
@@ -193,7 +196,7 @@ func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime
 		p.Frontier.Raise(r.Range, r.Position)
 	}
 	st.storeLowWatermark(im, p, commitTime, "")
-	if !im.IsRange() && p.Frontier.Len() == 1 {
+	if !im.IsRange() && p.Frontier.Len() == 1 && p.Lanes == nil {
 		im.dropFrontier(from.Topic, id, from.Partition)
 	}
 }

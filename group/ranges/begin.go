@@ -92,8 +92,8 @@ func (g *Group) convertTimeout() {
 	g.waiting = nil
 }
 
-// composeBegin builds the record that converts the group for one range member. It returns why conversion is impossible, or whether the
-// record is ready to be proposed.
+// composeBegin builds the record that converts the group for one range member, or for lanes: then in is nil or a plain member. It
+// returns why conversion is impossible, or whether the record is ready to be proposed.
 func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) {
 	im := c.im
 	c.r.Begin, c.r.Generation = true, im.Generation
@@ -112,7 +112,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	seen := make(map[heldKey]struct{})
 	for i := range im.Members {
 		mi := &im.Members[i]
-		if mi.MemberID == in.id || mi.InstanceID != nil && in.InstanceID != nil && *mi.InstanceID == *in.InstanceID {
+		if in != nil && (mi.MemberID == in.id || mi.InstanceID != nil && in.InstanceID != nil && *mi.InstanceID == *in.InstanceID) {
 			c.count--
 			continue // the range member replaces it, and it has given up its partitions
 		}
@@ -124,7 +124,7 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		if !ok {
 			return "the subscription of member " + mi.MemberID + " cannot be read", false
 		}
-		if v := g.viewAmong(sm.Topics); v != "" {
+		if v := viewAmong(&g.Config, sm.Topics); v != "" {
 			return "member " + mi.MemberID + " reads the view " + v, false
 		}
 		if consumer != nil && consumer.Classic() && protocolOf(mi.Protocols, true) == "" {
@@ -176,15 +176,19 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		}
 	}
 	ready = true
+	forLanes := in == nil || in.Range == nil
 	for _, t := range takes {
 		of := g.Durable.Topic(t.key.topic)
 		current := of != nil && of.Known && of.ID == t.key.id
-		if current {
+		if forLanes && !current {
+			return "topic " + t.key.topic + " is not known yet", false
+		}
+		if current && !forLanes {
 			c.g.notePartitionCount(of, im)
 		}
 		kept := im.Ranges != nil && im.Ranges.Partition(t.key.topic, t.key.id, t.key.partition) != nil
 		at, known := g.startOf(t.key)
-		if !known && !kept {
+		if !known && !kept && !forLanes {
 			if current { // otherwise the start offset could be that of another topic with this name
 				// The plain member's client may have seen a new partition first. Like later new partitions, it starts at the earliest
 				// offset.
@@ -195,7 +199,9 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 			continue
 		}
 		open := changeOf(image.ChangeOpen, t.key, keyrange.Whole(), 0, 0)
-		open.Position = at
+		if open.Position = at; forLanes {
+			open.Kind = image.ChangeOpenUncommitted
+		}
 		c.r.Changes = append(c.r.Changes, open, changeOf(image.ChangeGrant, t.key, keyrange.Whole(), t.number, 0))
 		if t.drain {
 			c.r.Changes = append(c.r.Changes, changeOf(image.ChangeDrain, t.key, keyrange.Whole(), t.number, 0))
@@ -203,6 +209,9 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 	}
 	if !ready {
 		return "", false
+	}
+	if in == nil {
+		return "", true
 	}
 	if c.count >= g.Config.MaxSize {
 		return image.GroupMaxSizeReached.String(), false

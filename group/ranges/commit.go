@@ -31,6 +31,8 @@ func (g *Group) Commit(c *event.Commit) {
 	var then *kind.Waiter
 	if releases {
 		then = &kind.Waiter{Landed: g.released}
+	} else if g.lanes != nil && mb.plain {
+		then = &kind.Waiter{Landed: func(image.Outcome) { mb.committedAt = g.Now }}
 	}
 	g.proposeCommit(mb, c, r, codes, then)
 }
@@ -87,7 +89,7 @@ func (g *Group) rangeCommit(mb *member, c *event.Commit) (r *image.RangeCommit, 
 		for j := range t.Partitions {
 			partitions = append(partitions, image.RangePartition{Partition: t.Partitions[j].Partition, End: image.EndUnknown})
 			p := &partitions[len(partitions)-1]
-			code, refused := g.rangePartition(mb, c, &t.Partitions[j], at, p)
+			code, refused := g.rangePartition(mb, c, t, &t.Partitions[j], at, p)
 			if mb.profile != nil && g.holdsWhole(mb, g.commitKey(t, p.Partition)) {
 				p.Applied = 0 // a lease renewal in flight does not interrupt the owner (KIP-1251)
 			}
@@ -130,9 +132,16 @@ func (g *Group) commitKey(t *image.OffsetTopic, partition int32) partKey {
 }
 
 // rangePartition fills in p, one partition of a commit, or returns the error code that rejects it; why explains an invalid frame.
-func (g *Group) rangePartition(mb *member, c *event.Commit, from *image.OffsetPartition, at int, p *image.RangePartition) (code image.Code, why string) {
+func (g *Group) rangePartition(mb *member, c *event.Commit, t *image.OffsetTopic, from *image.OffsetPartition, at int, p *image.RangePartition) (code image.Code, why string) {
 	if at < len(c.Ends) {
 		p.End = c.Ends[at]
+	}
+	if at < len(c.Ranges) && c.Ranges[at].Lane {
+		if !mb.plain {
+			return image.UnknownTopicOrPartition, ""
+		}
+		g.laneCommit(mb, g.commitKey(t, from.Partition), c.Ranges[at].Entries[0], p)
+		return image.None, ""
 	}
 	if at < len(c.Ranges) {
 		if fr := &c.Ranges[at]; fr.Form != image.CommitPlain || fr.Bad != "" {
@@ -145,6 +154,10 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, from *image.OffsetPa
 	}
 	if g.MetadataTooLarge(from.Metadata) {
 		return image.OffsetMetadataTooLarge, ""
+	}
+	if key := g.commitKey(t, from.Partition); g.lanes != nil && mb.plain && !g.holdsWhole(mb, key) {
+		g.laneCommit(mb, key, keyrange.CommitRange{Range: keyrange.Whole()}, p)
+		return image.None, ""
 	}
 	// The commit must not cover ranges that an in-flight SyncGroup grants, although they may be granted by the time it is applied.
 	if sm := g.Image.Ranges.Member(mb.ID); sm != nil {

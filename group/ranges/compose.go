@@ -153,13 +153,17 @@ func (c *composer) claim(worker, id string) {
 // openPartitions creates a frontier for the partitions that have a target owner and a known start offset.
 func (c *composer) openPartitions() {
 	for i, key := range c.g.target.parts {
-		if c.im.Ranges.Partition(key.topic, key.id, key.partition) != nil || !hasTarget(c.g.target.pieces[i]) {
+		pi := c.g.partitionOf(key)
+		if pi != nil && !c.g.awaitsStart(key, pi) || !hasTarget(c.g.target.pieces[i]) {
 			continue
 		}
 		if p, ok := c.g.startOf(key); ok {
 			ch := changeOf(image.ChangeOpen, key, keyrange.Whole(), 0, 0)
 			ch.Position = p
 			c.r.Changes = append(c.r.Changes, ch)
+			c.opened[key] = true
+		} else if c.g.opensUncommitted(key) {
+			c.r.Changes = append(c.r.Changes, changeOf(image.ChangeOpenUncommitted, key, keyrange.Whole(), 0, 0))
 			c.opened[key] = true
 		}
 	}

@@ -69,10 +69,10 @@ func (g *Group) checkConsumer(h *event.ConsumerHeartbeat, mb *member) *event.Con
 			return refusal
 		}
 	}
-	if mb == nil && g.Config.PlainJoin == kind.PlainReject {
+	if mb == nil && g.rejectsPlain() {
 		return kind.HeartbeatError(image.InvalidRequest, "Group %s has key-range members, and group.keyrange.plain.join is reject.", g.Name)
 	}
-	if v := g.viewAmong(h.Topics); v != "" {
+	if v := viewAmong(&g.Config, h.Topics); v != "" {
 		return kind.HeartbeatError(image.InvalidRequest, "%s is a view, and group %s has key-range members.", v, g.Name)
 	}
 	return kind.BadRegex(h)
@@ -86,21 +86,30 @@ func (mb *member) consumer() image.ConsumerMember {
 	}}
 }
 
-// grantsOf returns the partitions that a plain member holds in the image.
+// grantsOf returns the partitions and lanes that a plain member holds in the image.
 func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 	sm := g.Image.Ranges.Member(id)
 	if sm == nil {
 		return nil, nil
 	}
 	for _, pi := range g.Image.Ranges.Partitions {
-		if _, whole := pi.WholeOf(sm); !whole || g.outdated(pi) {
-			continue
+		for r := range pi.Cut() {
+			if !sm.Has(pi.SoleOwner(r).Worker) || g.outdated(pi) {
+				continue
+			}
+			number, ok := g.numberOf(keyOf(pi), r)
+			switch p := (image.Grant{Topic: pi.Topic, ID: pi.ID, Partition: number}); {
+			case !ok:
+			case pi.DrainAt(r.Lo) != nil || pi.Lanes == nil && len(pi.Drains) > 0:
+				revoking = append(revoking, p)
+			default:
+				assigned = append(assigned, p)
+			}
 		}
-		if p := (image.Grant{Topic: pi.Topic, ID: pi.ID, Partition: pi.Partition}); len(pi.Drains) > 0 {
-			revoking = append(revoking, p)
-		} else {
-			assigned = append(assigned, p)
-		}
+	}
+	if g.Durable.LaneChanges() > 0 {
+		slices.SortFunc(assigned, image.CompareGrants)
+		slices.SortFunc(revoking, image.CompareGrants)
 	}
 	return assigned, revoking
 }
@@ -108,7 +117,7 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 // holdsWhole reports whether a plain member holds a partition in the image.
 func (g *Group) holdsWhole(mb *member, key partKey) bool {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
-	return pi != nil && holds(pi, mb.workers[0].Number)
+	return pi != nil && pi.Lanes == nil && holds(pi, mb.workers[0].Number)
 }
 
 // joinFor returns the join that a heartbeat acts as; nil if the member, which may be nil, is unchanged and releases nothing.
@@ -201,6 +210,17 @@ func (g *Group) becomeConsumerGroup() bool {
 	if slices.ContainsFunc(g.Members, func(mb *member) bool { return !mb.plain }) ||
 		!slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.profile != nil }) ||
 		slices.ContainsFunc(g.joins, func(in *joining) bool { return in.Range != nil }) || len(g.timedOut) > 0 || g.Now < g.retryAt {
+		return false
+	}
+	// The answer only changes with the inputs of the target.
+	if g.lanes != nil && g.planned == g.structure && g.topics == g.Durable.TopicChanges() && g.lanes.stays {
+		return false
+	}
+	stays, _ := needsLanes(g.Group, g.subscribers(), g.LaneMode(g.Name).Enabled())
+	if stays || slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil && g.Image.Ranges.PlainHolds(pi) }) {
+		if g.lanes != nil {
+			g.lanes.stays = stays
+		}
 		return false
 	}
 	im := g.Image

@@ -1,6 +1,7 @@
 package ranges
 
 import (
+	"github.com/coordinatord/coordinatord/assignment"
 	"strconv"
 	"time"
 
@@ -88,16 +89,22 @@ func (g *Group) describePartition(pi *image.PartitionImage) event.DescribedParti
 		Steps: pi.Steps(keyrange.Whole()), LogStart: -1, LogEnd: -1,
 	}
 	d.High, _ = pi.Frontier.High(keyrange.Whole())
+	if g.Image.Uncommitted(pi) {
+		d.Low.Offset, d.High.Offset, d.Steps = -1, -1, nil
+	}
 	if l := g.logs[key]; l != nil {
 		d.LogStart, d.LogEnd = l.start, l.end
 	}
-	overlay(pi, g.target.of(key), func(r keyrange.Range, owner keyrange.Owner, to keyrange.Worker) {
+	overlay(pi, withinCut(pi, g.target.of(key)), func(r keyrange.Range, owner keyrange.Owner, to keyrange.Worker) {
 		base := event.DescribedRange{Range: r, State: event.RangeOwned, Until: -1, Lease: owner.Lease}
 		base.Since = g.since[owner.Lease]
 		if owner.Free() {
 			base.State = event.RangeFree
 		}
 		base.Worker, base.MemberID, base.Plain = nameOf(g.Image, owner.Worker)
+		if base.Plain && pi.Lanes != nil {
+			base.Lane = g.describeLane(key, pi.LaneAt(r.Lo))
+		}
 		if to != owner.Worker {
 			base.Target, _, _ = nameOf(g.Image, to)
 			if _, id, isPlain := nameOf(g.Image, to); isPlain {
@@ -133,6 +140,26 @@ func (g *Group) describePartition(pi *image.PartitionImage) event.DescribedParti
 		}
 	})
 	d.Ranges = joinRanges(d.Ranges)
+	return d
+}
+
+// withinCut divides the pieces of a target where lanes begin.
+func withinCut(pi *image.PartitionImage, pieces []assignment.Piece) (out []assignment.Piece) {
+	if pi.Lanes == nil {
+		return pieces
+	}
+	for r := range pi.Cut() {
+		eachTarget(pieces, r, func(part keyrange.Range, to keyrange.Worker) {
+			out = append(out, assignment.Piece{Range: part, Worker: to})
+		})
+	}
+	return out
+}
+
+func (g *Group) describeLane(key partKey, r keyrange.Range) (d event.DescribedLane) {
+	if d.Number, _ = g.numberOf(key, r); g.lanes != nil {
+		d.Delay, _ = g.delayOf(key, r)
+	}
 	return d
 }
 
@@ -266,7 +293,7 @@ func (g *Group) Fetched(topics []event.FetchedTopic, progress bool) {
 			if !progress {
 				continue
 			}
-			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil {
+			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil && !g.Image.Uncommitted(pi) {
 				d := g.describePartition(pi)
 				p.Progress, p.Workers = &d, workersOf(g.Image, pi)
 			}

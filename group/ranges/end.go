@@ -21,7 +21,7 @@ func (c *composer) endsRangeGroup(withJoins bool) bool {
 	if slices.ContainsFunc(members, func(sm *image.RangeMember) bool { return !sm.Plain || image.ProfileOf(sm.Member.Protocols) != nil }) {
 		return false
 	}
-	return len(members) == 0 || commonProtocol(members) != ""
+	return len(members) == 0 || commonProtocol(members) != "" && !c.g.staysForLanes(members)
 }
 
 // members lists the members after the record.
@@ -68,7 +68,7 @@ func (c *composer) composeEnd() {
 	for _, sm := range members {
 		var held image.Grants
 		for _, pi := range c.im.Ranges.Partitions {
-			if _, whole := pi.WholeOf(sm); !whole || c.g.outdated(pi) {
+			if _, whole := pi.WholeOf(sm); !whole || pi.Lanes != nil || c.g.outdated(pi) {
 				continue
 			}
 			held = append(held, image.Grant{Topic: pi.Topic, Partition: pi.Partition})

@@ -57,7 +57,7 @@ func (g *Group) joinError(j *event.Join) string {
 		}
 		seen[w.ID] = struct{}{}
 	}
-	if v := g.viewAmong(j.Subscription.Topics); v != "" {
+	if v := viewAmong(&g.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and workers share the topic itself"
 	}
 	return ""
@@ -65,10 +65,10 @@ func (g *Group) joinError(j *event.Join) string {
 
 // viewAmong returns the first view among topics, or "". Range groups cannot consume views: a key range ends at an offset that all
 // readers of the partition share, while the partitions of a view are committed separately.
-func (g *Group) viewAmong(topics []string) string {
-	if g.Config.IsView != nil {
+func viewAmong(cfg *kind.Config, topics []string) string {
+	if cfg.IsView != nil {
 		for _, t := range topics {
-			if g.Config.IsView(t) {
+			if cfg.IsView(t) {
 				return t
 			}
 		}
@@ -81,13 +81,23 @@ func (g *Group) groupJoinError(j *event.Join) string {
 	if why := g.joinError(j); why != "" || j.Range != nil {
 		return why
 	}
-	if g.Config.PlainJoin == kind.PlainReject && g.ByID[j.MemberID] == nil {
+	if g.rejectsPlain() && g.ByID[j.MemberID] == nil {
 		return "plain members may not join a range group"
 	}
-	if v := g.viewAmong(j.Subscription.Topics); v != "" {
+	if v := viewAmong(&g.Config, j.Subscription.Topics); v != "" {
 		return v + " is a view, and the group has range members"
 	}
 	return ""
+}
+
+// rejectsPlain reports whether new plain members are refused. A group with lanes is made for them.
+func (g *Group) rejectsPlain() bool {
+	return g.Config.PlainJoin == kind.PlainReject && g.lanes == nil && !g.LaneMode(g.Name).Enabled()
+}
+
+// IsPlainJoin reports whether a join is that of a consumer whose assignor the coordinator may replace.
+func IsPlainJoin(j *event.Join) bool {
+	return !j.OffersRanges() && j.ProtocolType == consumerproto.Type && protocolOf(j.Protocols, true) != ""
 }
 
 // belowMaxSize checks group.max.size for a new member.

@@ -64,6 +64,8 @@ type Group struct {
 	canOpen     bool                // a partition can get its frontier
 	retryAt     time.Duration       // the earliest time for such a record after one has failed
 
+	lanes *laneState // nil: plain members hold whole partitions only
+
 	timer kind.Deadline
 }
 
@@ -83,7 +85,7 @@ func (g *Group) Proceed() {
 	}
 	g.plan()
 	g.reconcile()
-	if g.planned != g.structure { // a partition turned out to have no start offset
+	if g.planned != g.structure { // a partition turned out to have no start offset, or lanes have taken a step
 		g.plan()
 		g.reconcile()
 	}
@@ -121,6 +123,9 @@ func (g *Group) rearm() {
 	}
 	if g.adopted != g.target {
 		due = min(due, max(g.roundAt, g.Now))
+	}
+	if g.lanes != nil {
+		due = min(due, g.lanes.tickAt)
 	}
 	due = min(due, g.nextStart(), g.nextBackoffEnd(), g.nextHandover(), g.nextDrain())
 	for _, mb := range g.Members {

@@ -27,6 +27,9 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		return image.RebalanceInProgress // it rejoined but missed the response, and would never sync
 	}
 	if g.mustRejoin(mb) {
+		if !mb.rejoinDemanded {
+			g.noteRefresh(mb)
+		}
 		g.demandRejoin(mb)
 		return image.RebalanceInProgress
 	}
@@ -54,7 +57,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 		return true
 	case mb.owes && g.Now >= mb.syncedAt+g.Config.RebalancePause:
 		return true // it may have missed the revocation; its next JoinGroup shows that
-	case mb.plain && !mb.cooperative && mb.holds: // each grant stops an eager member, so grants are batched
+	case mb.plain && !mb.cooperative && mb.holds && g.lanes == nil: // each grant stops an eager member, so grants of whole partitions are batched
 		return mb.canAcquire && g.Now >= mb.syncedAt+g.Config.RebalancePause
 	}
 	return mb.canAcquire

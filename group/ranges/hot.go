@@ -42,7 +42,7 @@ const (
 // at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
 func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
 	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
-	if g.Config.HotSlotPerMille <= 0 || pi == nil {
+	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.laned(key, pi) {
 		return
 	}
 	cooled := func(slot uint32) bool { // well below the threshold, or the next report would make it hot again

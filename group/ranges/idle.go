@@ -13,6 +13,9 @@ func (g *Group) idleReason(mb *member) string {
 	if g.target == nil {
 		return "" // a new Raft leader has not computed the target yet
 	}
+	if mb.noLanes != "" {
+		return mb.noLanes
+	}
 	can, waits := false, "" // whether any of its partitions is assignable; why one is withheld for now
 	for i, key := range g.target.parts {
 		if !slices.Contains(mb.topics, key.topic) {
@@ -38,6 +41,10 @@ func (g *Group) idleReason(mb *member) string {
 		return "there is no place for it: " + strconv.Itoa(g.Config.MaxOwners) + " workers at most share a partition (group.keyrange.max.owners.per.partition)"
 	case waits != "":
 		return waits
+	case g.lanes != nil && len(g.lanes.notes) > 0:
+		return "it has no lane: " + g.lanes.notes[0]
+	case g.lanes != nil && g.lanes.mode.Enabled():
+		return "waits for a lane"
 	case g.Config.PlainJoin != kind.PlainTake && slices.ContainsFunc(g.Members, func(o *member) bool { return !o.plain }):
 		return "plain members have all but one partition of each topic, which stays with the range members (group.keyrange.plain.join)"
 	}

@@ -128,7 +128,7 @@ func (g *Group) fence(id string) {
 
 func (g *Group) refuseJoinBecause(j *event.Join, code image.Code, why string) {
 	g.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: j.MemberID, Reason: "join: " + code.String() + ": " + why})
-	g.Reply(j.Req, kind.RefusedJoin(code, j.MemberID))
+	g.reply(j.Req, code, kind.RefusedJoin(code, j.MemberID))
 }
 
 // composeJoins adds the waiting joins to the record. A join whose member or worker the record already changes waits for the next

@@ -61,15 +61,21 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 	switch a.At {
 	case event.AskEarliest:
 		l.start, l.startAt = a.Offset, g.Now
-		if pi != nil {
+		if pi != nil && !g.Image.Uncommitted(pi) {
 			g.passLogStart(key, pi, a.Offset)
 		}
 	case event.AskLatest:
-		before := l.epoch
+		before, split := l.epoch, pi != nil && pi.Lanes != nil
+		if split && a.LeaderEpoch < before {
+			return // responses may overtake each other
+		}
 		l.end, l.epoch = a.Offset, a.LeaderEpoch
-		if pi != nil {
+		if pi != nil && !split {
 			g.findTruncation(key, pi, l, before)
 		}
+	}
+	if pi != nil && g.lanes != nil {
+		g.laneLogListed(key, pi, l, a.At == event.AskLatest)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// member is a member of a range group: a range member, or a plain one that holds whole partitions.
+// member is a member of a range group: a range member, or a plain one that holds whole partitions or lanes.
 type member struct {
 	kind.Member
 	generation    int32 // its own: each member has one
@@ -48,6 +48,10 @@ type member struct {
 	// that finds the same partition in its next assignment keeps its position, and would skip the start of the new topic.
 	forfeited map[string]image.TopicID
 
+	sees    map[image.TopicID]int32 // of a classic plain member: the lane numbers below this count are in its Metadata
+	noLanes string                  // why a plain member gets no lanes
+	pace
+
 	syncAt       time.Duration // when its last sync came
 	syncedAt     time.Duration // when its last sync was answered
 	rebalanceEnd kind.Deadline // the deadline for its JoinGroup or SyncGroup
@@ -73,6 +77,7 @@ func (g *Group) mirror() {
 	}
 	g.structure++
 	g.policies = nil
+	g.releaseConfined()
 	maps.DeleteFunc(g.starts, func(_ partKey, s *start) bool { return s.none })
 	g.workers = make(map[keyrange.Worker]*member, len(g.Members))
 	for _, mb := range g.Members {
@@ -115,6 +120,7 @@ func (g *Group) addMember(mi *image.MemberImage, sm *image.RangeMember) *member 
 	for _, w := range sm.Workers { // a new Raft leader knows no other declared workers
 		mb.declared = append(mb.declared, w.ID)
 	}
+	g.assumeRefreshed(mb, sm)
 	g.Enrol(mb, &mb.Member)
 	g.Renew(&mb.Member)
 	if t := g.Tickets[mb.ID]; t != nil { // its join was reported as failed, and the id issued again

@@ -28,8 +28,11 @@ func (c *composer) omissions() {
 		}
 	}
 	for _, pi := range c.im.Ranges.Partitions {
+		if pi.Lanes != nil {
+			c.omittedLanes(by, pi)
+		}
 		for r, owner := range pi.Owners.All() {
-			if re := by[owner.Worker]; re != nil && !owner.Free() {
+			if re := by[owner.Worker]; re != nil && !owner.Free() && (pi.Lanes == nil || !re.before.Plain) {
 				c.omitted(re, pi, r, owner)
 			}
 		}

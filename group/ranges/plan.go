@@ -39,9 +39,11 @@ func (g *Group) plan() {
 	}
 	if g.target == nil || g.planned != g.structure {
 		g.planned = g.structure
+		g.updateLaneState()
 		in, p := g.planInput()
 		p.pieces = g.divide(in)
 		g.pinHot(p)
+		g.planLanes(p)
 		g.target = p
 		g.version++
 	}

@@ -22,13 +22,27 @@ func (g *Group) reconcile() {
 	for _, mb := range g.Members {
 		mb.mustRevoke, mb.canAcquire, mb.hasReturning, mb.holds, mb.owes = false, false, false, false, false
 	}
+	if g.lanes != nil {
+		g.reconcileMerges()
+		g.lanes.settled = true
+	}
 	for i, key := range g.target.parts {
-		pieces := g.target.pieces[i]
-		if pi := im.Ranges.Partition(key.topic, key.id, key.partition); pi != nil {
-			g.reconcilePartition(key, pi, pieces)
-		} else if hasTarget(pieces) {
+		switch pi, pieces := g.partitionOf(key), g.target.pieces[i]; {
+		case pi == nil && hasTarget(pieces):
 			g.resolveStart(key)
+		case pi == nil:
+		case g.laned(key, pi):
+			g.reconcileLanes(key, pi, pieces)
+		case g.awaitsStart(key, pi):
+			if g.resolveStart(key); g.wholeFor(pieces) != nil {
+				g.reconcilePartition(key, pi, pieces)
+			}
+		default:
+			g.reconcilePartition(key, pi, pieces)
 		}
+	}
+	if g.lanes != nil {
+		g.reconcileWatches()
 	}
 	for _, pi := range im.Ranges.Partitions {
 		for i := range pi.Drains {

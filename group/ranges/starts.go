@@ -62,7 +62,7 @@ func (g *Group) startPending(key partKey) bool {
 
 // resolveStart determines the start offset of a partition that has a target owner.
 func (g *Group) resolveStart(key partKey) {
-	if _, ok := g.startOf(key); ok {
+	if _, ok := g.startOf(key); ok || g.opensUncommitted(key) {
 		g.canOpen = true
 		return
 	}

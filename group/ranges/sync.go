@@ -65,11 +65,12 @@ func (g *Group) answerAssignment(mb *member) {
 	g.Renew(&mb.Member)
 	protocolType, protocol := consumerproto.Type, mb.protocol
 	g.answerSync(mb, event.SyncResult{
-		ProtocolType: &protocolType, ProtocolName: &protocol, Shared: g.assignmentFor(mb.ID),
+		ProtocolType: &protocolType, ProtocolName: &protocol, Shared: g.numbered(g.assignmentFor(mb.ID)),
 	})
 }
 
-// assignmentFor returns the assignment that a member is sent. A plain member knows no draining: its revoked partitions are left out.
+// assignmentFor returns the assignment of a member, by real partitions. A plain member knows no draining: its revoked partitions and
+// lanes are left out.
 func (g *Group) assignmentFor(id string) *image.RangeAssignment {
 	a := image.AssignmentOf(g.Image, id, g.stepShare(g.Image), g.Config.ReadCommitted)
 	if a == nil || a.Range {
@@ -77,9 +78,10 @@ func (g *Group) assignmentFor(id string) *image.RangeAssignment {
 	}
 	for i := range a.Topics {
 		t := &a.Topics[i]
-		t.Partitions = slices.DeleteFunc(t.Partitions, func(p image.AssignedPartition) bool {
-			return slices.ContainsFunc(p.Ranges, func(r image.AssignedRange) bool { return r.Draining })
-		})
+		for j := range t.Partitions {
+			t.Partitions[j].Ranges = slices.DeleteFunc(t.Partitions[j].Ranges, func(r image.AssignedRange) bool { return r.Draining })
+		}
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p image.AssignedPartition) bool { return len(p.Ranges) == 0 })
 	}
 	a.Topics = slices.DeleteFunc(a.Topics, func(t image.AssignedTopic) bool { return len(t.Partitions) == 0 })
 	return a
@@ -122,6 +124,11 @@ func (c *composer) composeSyncs() {
 	for i, key := range c.g.target.parts {
 		pi := c.im.Ranges.Partition(key.topic, key.id, key.partition)
 		switch {
+		case pi != nil && c.g.laned(key, pi):
+			c.renewLeases(by, key, pi)
+			c.syncLanes(by, key, pi, c.g.target.pieces[i])
+		case pi != nil && c.g.awaitsStart(key, pi) && c.g.wholeFor(c.g.target.pieces[i]) == nil:
+			c.renewLeases(by, key, pi)
 		case pi != nil:
 			c.syncPartition(by, i, key, pi)
 		case c.opened[key]:
@@ -254,7 +261,7 @@ func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyran
 // hot slot that gets a range of its own, and to merge adjacent ranges where there are many. The owner learns of the new lease from
 // this very SyncGroup response, which is why leases are renewed nowhere else.
 func (c *composer) renewLeases(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage) {
-	merge := pi.Owners.Len() > max(1, min(c.g.Config.MaxRanges, image.MaxPieces)/2)
+	merge := pi.Lanes == nil && pi.Owners.Len() > max(1, min(c.g.Config.MaxRanges, image.MaxPieces)/2)
 	var run keyrange.Range // adjacent ranges of one worker, under several leases
 	var holder keyrange.Worker
 	leases := 0

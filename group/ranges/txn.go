@@ -9,6 +9,11 @@ import (
 
 // TxnCommit takes a TxnOffsetCommit (key 28). One refused range refuses all: the transaction holds the output of that range, too.
 func (g *Group) TxnCommit(c *event.TxnCommit) {
+	if g.lanes != nil && c.Anonymous() {
+		if holder := g.holderOf(&c.Commit); holder != nil {
+			c.MemberID, c.Generation = holder.ID, holder.generation
+		}
+	}
 	mb := g.committer(&c.Commit)
 	if mb == nil {
 		return

@@ -33,6 +33,10 @@ const (
 	KindViewsExtended  = 22 // all views, if any has added partitions or a config; may change committed offsets
 	KindSummaries      = 23 // the offsets at which virtual partitions have records
 	KindOffsetSet      = 24 // as KindOffsetRest, but may also create or lower offsets
+
+	KindLaneTable  = 25 // the partition numbers and the scope of a topic's lanes
+	KindLaneSwitch = 26 // the lane mode of a group
+	KindSplitImage = 27 // a GroupImage with a partition that is split into lanes
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// assignedGroups are the groups whose partitions the coordinator assigns (range groups and consumer groups), with their subscribed
+// assignedGroups are the groups whose partitions the coordinator assigns (range groups and consumer groups) or may soon (lanes), with their subscribed
 // topics. The loop writes them. The connections read them to decide how to parse a request before it reaches the loop. A reader may
 // lag slightly, which is safe: the state machine validates each request against its own image.
 type assignedGroups struct {
@@ -81,9 +81,11 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	case *image.ConsumerUpdate:
 		name = r.Group
 	case *image.GroupMeta:
-		if name = r.Group; !s.has(name) {
+		if name = r.Group; !s.has(name) && !m.LanesOn(name) {
 			return
 		}
+	case *image.LaneSwitch:
+		name = r.Group
 	case *image.GroupDelete:
 		if name = r.Group; !s.has(name) {
 			return
@@ -91,7 +93,7 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	default:
 		return
 	}
-	g, ok := assignedGroupOf(m.Image(), name)
+	g, ok := assignedGroupOf(m, name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !ok {
@@ -107,8 +109,11 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	}
 }
 
-func assignedGroupOf(st *image.State, name string) (assignedGroup, bool) {
-	topics, byRanges, ok := st.AssignedTopics(name)
+func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
+	topics, byRanges, ok := m.Image().AssignedTopics(name)
+	if im := m.Image().Group(name); !ok && im != nil && len(im.Members) > 0 && m.LanesOn(name) {
+		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes
+	}
 	return assignedGroup{topics, byRanges}, ok
 }
 
@@ -125,7 +130,7 @@ func (s *assignedGroups) load(m *group.Machine) {
 	defer s.mu.Unlock()
 	clear(s.groups)
 	for _, im := range m.Image().Groups() {
-		if g, ok := assignedGroupOf(m.Image(), im.Name); ok {
+		if g, ok := assignedGroupOf(m, im.Name); ok {
 			s.groups[im.Name] = g
 		}
 	}

@@ -44,7 +44,11 @@ func (c *Core) applyOne(now time.Time, index, ref uint64, cmd []byte, took func(
 			return err
 		}
 	}
+	laneChanges := c.m.Image().LaneChanges()
 	out := c.m.ApplyAt(index, rec)
+	if st := c.m.Image(); st.LaneChanges() != laneChanges {
+		c.lanes.publish(st.LaneTables())
+	}
 	c.topics.Applied(rec)
 	if link, ok := rec.(*image.Link); ok && link.Drop {
 		c.linked.Delete(link.Group)

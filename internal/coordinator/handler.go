@@ -95,6 +95,7 @@ func (l *Loop) Load(index uint64, next func() (key, value []byte, ok bool, err e
 		}
 		l.core.m, l.core.index = m, index
 		l.core.topics.Load(m)
+		l.core.lanes.publish(m.Image().LaneTables())
 		l.core.linked.Clear()
 		l.core.assigned.load(m)
 	})
@@ -118,6 +119,14 @@ func load(m *group.Machine, dec *image.Decoder, k, v []byte) error {
 	case *image.Link:
 		if key != (image.Key{Kind: image.KindLink, Name: r.Group}) {
 			return fmt.Errorf("coordinator: the key %q holds the link of %q", key.Name, r.Group)
+		}
+	case *image.LaneTable:
+		if key != (image.Key{Kind: image.KindLaneTable, Name: r.Topic}) {
+			return fmt.Errorf("coordinator: the key %q holds the lane table of %q", key.Name, r.Topic)
+		}
+	case *image.LaneSwitch:
+		if key != (image.Key{Kind: image.KindLaneSwitch, Name: r.Group}) {
+			return fmt.Errorf("coordinator: the key %q holds the lane mode of %q", key.Name, r.Group)
 		}
 	case *image.TopicUpsert:
 		if key != (image.Key{Kind: image.KindTopic, Name: r.Name}) {

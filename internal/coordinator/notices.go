@@ -33,7 +33,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	n := &noticeLog{log: log, metrics: m, limits: make(map[event.NoticeKind]*limit)}
 	for _, k := range []event.NoticeKind{
 		event.RequestRefused, event.CommitStale, event.MemberFenced, event.MemberIDIssued, event.MemberIDExpired,
-		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot,
+		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot, event.LanesWithheld, event.LanesUnassigned,
 	} {
 		n.limits[k] = new(limit)
 	}
@@ -46,7 +46,7 @@ func level(k event.NoticeKind) zapcore.Level {
 		return zapcore.DebugLevel
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
-		event.ResetPoliciesDiffer, event.StagedDropped:
+		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

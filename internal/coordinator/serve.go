@@ -79,6 +79,7 @@ const maxPooledTopics = 4096
 // resolve looks up the topics that a request refers to. False means that the client has to retry.
 func (l *Loop) resolve(r *Request, req protocol.Questioner) bool {
 	q := lookups.Get().(*protocol.Question)
+	q.Lanes, _ = l.core.LaneTables()
 	if r.Key == int16(kmsg.JoinGroup) {
 		req.Question(q, l.core.assigned.has)
 	} else {

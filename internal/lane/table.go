@@ -67,10 +67,10 @@ func (t *Table) Real(inKafka int32) int32 {
 // Limit returns the number above all lanes and blanks: no client is, or was, shown more partitions.
 func (t *Table) Limit(inKafka int32) int32 {
 	partitions := t.Real(inKafka)
-	if t == nil || partitions <= 0 || t.First >= MaxNumbers {
+	if t == nil || partitions <= 0 {
 		return partitions
 	}
-	return roundUp(CountFor(t.Next()), partitions)
+	return roundUp(max(CountFor(min(t.Next(), MaxNumbers)), partitions), partitions)
 }
 
 // Shown returns the partition count in a client's Metadata response. It is a multiple of the real count, so that a producer's number

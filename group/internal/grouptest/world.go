@@ -29,10 +29,11 @@ type World struct {
 	Labels    map[event.ReqID]string
 	Answered  map[event.ReqID]bool
 	Fresh     int
-	OnNotices func([]event.Notice) // called with the notices of each step, when set
-	OnAsks    func([]event.Ask)    // called with the lookups of each step, when set
-	OnReply   func(event.Reply)    // called for each reply, when set
-	handed    map[string]int32     // by group, the last generation that was begun
+	OnNotices func([]event.Notice)    // called with the notices of each step, when set
+	OnAsks    func([]event.Ask)       // called with the lookups of each step, when set
+	OnLookups func(event.LaneLookups) // likewise, with those of lanes
+	OnReply   func(event.Reply)       // called for each reply, when set
+	handed    map[string]int32        // by group, the last generation that was begun
 	Out       strings.Builder
 }
 
@@ -81,6 +82,9 @@ func (w *World) TakeEffects(fx event.Effects) {
 	}
 	if w.OnAsks != nil && len(fx.Asks) > 0 {
 		w.OnAsks(slices.Clone(fx.Asks))
+	}
+	if w.OnLookups != nil && !fx.Lanes.Empty() {
+		w.OnLookups(fx.Lanes)
 	}
 	if w.Hold {
 		for _, p := range proposed {

@@ -19,6 +19,9 @@ type Reign struct {
 	Durable  *image.State      // the committed state
 	Dispatch func(event.Event) // handles a deferred request like a new one
 	Config   Config
+
+	Tables   LaneTables
+	Repeated map[string]int64 // by group: see [event.LaneDescription.Repeated]
 }
 
 // RetryDelay is the minimum time before a failed proposal is retried without a client's request.

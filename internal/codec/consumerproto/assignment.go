@@ -52,3 +52,13 @@ func HasUserData(assignment []byte) bool {
 	r.partitionSets(math.MaxInt32, math.MaxInt32)
 	return len(r.nullableBytes()) > 0
 }
+
+// ReplacePartitions returns a readable assignment with other partitions, and with its version and user data.
+func ReplacePartitions(assignment []byte, held []PartitionSet) []byte {
+	r := reader{b: assignment}
+	r.int16()
+	r.partitionSets(math.MaxInt32, math.MaxInt32)
+	b := EncodeAssignment(held)
+	copy(b, assignment[:2])
+	return append(b[:len(b)-4], r.b...)
+}

@@ -1,0 +1,58 @@
+package image
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// laneSamples adds the records of lanes to the others.
+func laneSamples(id TopicID, others map[string]Record) map[string]Record {
+	member := lane.Client{ID: "billing", Host: "/10.0.0.1"}
+	half, deepest := keyrange.Range{Lo: 1 << 31, Hi: 1<<32 - 1}, keyrange.Range{Lo: 3 << 16, Hi: 4<<16 - 1}
+	split := *others["shared_image"].(*GroupImage)
+	shared, first := *split.Shared, *split.Shared.Partitions[0]
+	first.Lanes = &LaneImage{Starts: []uint32{0, 1 << 30, 1 << 31}, Verified: keyrange.Position{Offset: 1200, LeaderEpoch: 4}}
+	shared.Partitions = append([]*PartitionImage{&first}, shared.Partitions[1:]...)
+	split.Shared = &shared
+	return map[string]Record{
+		"lane_table": &LaneTable{&lane.Table{
+			Topic: "orders", ID: id, Sequence: 300, Partitions: 3, First: 100,
+			Lanes:   []lane.Lane{{Partition: 2, Range: half}, {Range: deepest}},
+			Viewers: []lane.Viewer{{Client: lane.Client{ID: "any"}, Count: 192}, {Client: member, Count: 128}},
+			Holds:   []lane.Hold{{Group: "billing", Partition: 2, Offset: 1200, Until: 1764442800123, Clients: []lane.Client{member}}},
+		}},
+		"lane_switch": &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
+		"split_image": &split,
+		"shared_update_lanes": &RangeUpdate{Group: "billing", Sequence: 301, Changes: []RangeChange{
+			{Kind: ChangeOpenUncommitted, Topic: "orders", ID: id, Partition: 1, Until: -1},
+			{Kind: ChangeAdvance, Topic: "orders", ID: id, Partition: 2, Range: half, Until: 1100, Position: first.Lanes.Verified},
+			{Kind: ChangeVerify, Topic: "orders", ID: id, Partition: 2, Until: -1, Position: first.Lanes.Verified},
+			{Kind: ChangeMerge, Topic: "orders", ID: id, Partition: 2, Until: -1},
+		}},
+	}
+}
+
+func TestALaneTableLivesAsLongAsItsTopicID(t *testing.T) {
+	st, id := New(nil), TopicID{1}
+	table := &lane.Table{Topic: "t", ID: id, Sequence: 1, Partitions: 1, First: 100}
+	require.True(t, st.Apply(&LaneTable{table}).Stale, "the topic is not known")
+	st.Apply(&TopicUpsert{Name: "t", ID: id, Partitions: 1})
+	require.False(t, st.Apply(&LaneTable{table}).Stale)
+	require.True(t, st.Apply(&LaneTable{table}).Stale, "its sequence is taken")
+	st.Apply(&LaneSwitch{Group: "g", Mode: lane.On})
+
+	copied := make(map[Key]Record)
+	materialise(st, copied)
+	require.Equal(t, st.Hash(), rebuilt(copied).Hash())
+	require.Equal(t, table, rebuilt(copied).LaneTable("t"))
+
+	st.Apply(&TopicUpsert{Name: "t", ID: TopicID{2}, Partitions: 1})
+	st.Apply(&LaneSwitch{Group: "g"})
+	require.Nil(t, st.LaneTable("t"))
+	materialise(st, copied)
+	require.Len(t, copied, 1, "only the topic is left")
+}

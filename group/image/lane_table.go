@@ -1,0 +1,131 @@
+package image
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// LaneTable replaces the lane table of a topic whose sequence is one less, or a missing one. It is stale unless the image knows the topic
+// under that id. The state keeps the table, which must not be changed afterwards.
+type LaneTable struct{ *lane.Table }
+
+// LaneSwitch stores the lane mode of a group. The mode outlives the group, as a group config does.
+type LaneSwitch struct {
+	Group string
+	Mode  lane.Mode // Default removes it
+}
+
+func (*LaneTable) record()  {}
+func (*LaneSwitch) record() {}
+
+// laneState is the part of [State] that lanes add beside the groups.
+type laneState struct {
+	tables  map[string]*lane.Table // by topic
+	modes   map[string]lane.Mode   // by group
+	dirty   []Key
+	changes uint64
+}
+
+// LaneTable returns the lane table of a topic, or nil. It has the id that [State.Topic] has.
+func (st *State) LaneTable(topic string) *lane.Table { return st.lanes.tables[topic] }
+
+// LaneTables returns a new list of all lane tables, by topic.
+func (st *State) LaneTables() []*lane.Table {
+	return slices.SortedFunc(maps.Values(st.lanes.tables), func(a, b *lane.Table) int { return strings.Compare(a.Topic, b.Topic) })
+}
+
+// LaneChanges grows whenever a lane table is stored or removed.
+func (st *State) LaneChanges() uint64 { return st.lanes.changes }
+
+// LaneMode returns the mode that is stored for a group.
+func (st *State) LaneMode(group string) lane.Mode { return st.lanes.modes[group] }
+
+// SwitchedGroups returns a new list of the groups that have a stored lane mode, by name.
+func (st *State) SwitchedGroups() []string { return slices.Sorted(maps.Keys(st.lanes.modes)) }
+
+func (st *State) applyLaneSwitch(r *LaneSwitch) {
+	name := strings.Clone(r.Group)
+	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneSwitch, name})
+	if r.Mode == lane.Default {
+		delete(st.lanes.modes, name)
+		return
+	}
+	if st.lanes.modes == nil {
+		st.lanes.modes = make(map[string]lane.Mode)
+	}
+	st.lanes.modes[name] = r.Mode
+}
+
+func (st *State) applyLaneTable(r *LaneTable) Outcome {
+	topic, old := st.topics[r.Topic], st.lanes.tables[r.Topic]
+	if topic == nil || !topic.Known || topic.ID != r.ID ||
+		old != nil && (r.Sequence != old.Sequence+1 || r.First != old.First && st.LanesHeld(r.Topic)) {
+		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
+	}
+	if st.lanes.tables == nil {
+		st.lanes.tables = make(map[string]*lane.Table)
+	}
+	st.lanes.tables[topic.Name] = r.Table
+	st.laneTableChanged(topic.Name)
+	return Outcome{}
+}
+
+func (st *State) laneTableChanged(topic string) {
+	st.lanes.dirty = append(st.lanes.dirty, Key{KindLaneTable, topic})
+	st.lanes.changes++
+}
+
+// dropOutdatedLaneTable removes the table of a topic that was deleted or recreated.
+func (st *State) dropOutdatedLaneTable(name string) {
+	if table, t := st.lanes.tables[name], st.topics[name]; table != nil && (t == nil || !t.Known || t.ID != table.ID) {
+		delete(st.lanes.tables, name)
+		st.laneTableChanged(table.Topic)
+	}
+}
+
+// LanesHeld reports whether a member of any group holds a lane of a topic. Its cost grows with the number of groups.
+func (st *State) LanesHeld(topic string) bool {
+	return slices.ContainsFunc(st.order, func(im *Group) bool {
+		return im.IsRange() && slices.ContainsFunc(im.Ranges.Partitions, func(p *PartitionImage) bool {
+			return p.Lanes != nil && p.Topic == topic && im.Ranges.PlainHolds(p)
+		})
+	})
+}
+
+// laneKeys lists the keys of all lane tables and modes, in their order.
+func (st *State) laneKeys() (keys []Key) {
+	for _, t := range st.LaneTables() {
+		keys = append(keys, Key{KindLaneTable, t.Topic})
+	}
+	for _, name := range st.SwitchedGroups() {
+		keys = append(keys, Key{KindLaneSwitch, name})
+	}
+	return keys
+}
+
+// laneRecord returns the record that rebuilds a lane table or mode; nil if it is gone.
+func (st *State) laneRecord(key Key) Record {
+	if t := st.lanes.tables[key.Name]; key.Kind == KindLaneTable && t != nil {
+		return &LaneTable{t}
+	}
+	if mode := st.lanes.modes[key.Name]; key.Kind == KindLaneSwitch && mode != lane.Default {
+		return &LaneSwitch{Group: key.Name, Mode: mode}
+	}
+	return nil
+}
+
+func (st *State) takeDirtyLanes(f func(key Key, r Record)) {
+	slices.SortFunc(st.lanes.dirty, func(a, b Key) int {
+		if a.Kind != b.Kind {
+			return int(a.Kind) - int(b.Kind)
+		}
+		return strings.Compare(a.Name, b.Name)
+	})
+	for _, key := range slices.Compact(st.lanes.dirty) {
+		f(key, st.laneRecord(key))
+	}
+	st.lanes.dirty = nil
+}

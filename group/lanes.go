@@ -1,0 +1,203 @@
+package group
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/group/ranges"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// setLanes stores the lane mode of a group.
+func (m *Machine) setLanes(s *event.SetLanes) {
+	req, name, mode := s.Req, strings.Clone(s.Group), s.Mode
+	group, cfg := m.reign.NewGroup(name), &m.reign.Config
+	refusal := event.SetLanesResult{Code: image.InvalidConfig}
+	switch why := ranges.Unfit(&group); {
+	case name == "":
+		refusal = event.SetLanesResult{Code: image.InvalidGroupID, Message: "the group id is empty"}
+	case mode > lane.Off:
+		refusal.Message = "the lane mode is not known"
+	case cfg.Lanes.Ready == nil || cfg.Assign == nil:
+		refusal.Message = "this coordinator has no lanes"
+	case !cfg.Lanes.Ready():
+		refusal = event.SetLanesResult{Code: image.UnsupportedVersion, Message: "lanes need a release that knows them on every daemon"}
+	case mode.Enabled() && why != "":
+		refusal.Message = "group " + name + " cannot have lanes: " + why
+	}
+	if refusal.Message != "" {
+		m.reign.Reply(req, refusal)
+		return
+	}
+	m.reign.Parked++
+	respond := func(code image.Code) {
+		m.reign.Parked--
+		m.reign.Reply(req, event.SetLanesResult{Code: code})
+	}
+	m.reign.Propose(&image.LaneSwitch{Group: name, Mode: mode}, &kind.Waiter{Failed: respond, Abandoned: respond, Landed: func(image.Outcome) {
+		delete(m.reign.Repeated, name)
+		m.reign.Notice(event.Notice{Kind: event.LanesSwitched, Group: name, Reason: mode.String()})
+		respond(image.None)
+		m.lanesChanged(name)
+	}})
+}
+
+// lanesChanged lets a group act on a new mode, table or survey.
+func (m *Machine) lanesChanged(name string) {
+	g := m.enter(name)
+	if g == nil {
+		return
+	}
+	if r, ok := g.Kind.(*ranges.Group); ok {
+		r.LanesChanged()
+		return
+	}
+	m.considerLanes(g)
+	m.unloadIfIdle(g)
+}
+
+// considerLanes converts a stable classic group or a consumer group that has lanes switched on, if it needs them.
+func (m *Machine) considerLanes(g *loadedGroup) {
+	cfg := &m.reign.Config.Lanes
+	if cfg.Ready == nil || g.id == rangeKind || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
+		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.reign.Now < g.lanesRetryAt {
+		return
+	}
+	if !m.reign.LaneMode(g.Name).Enabled() {
+		if m.image.LaneMode(g.Name) == lane.Default && cfg.Groups != nil && cfg.Groups(g.Name) {
+			m.reconsiderLanes(g) // an older daemon has yet to be upgraded
+		}
+		return
+	}
+	why := ranges.Unfit(&g.Group)
+	if why == "" {
+		wants, complete := ranges.WantsLanes(&g.Group)
+		if !complete || wants {
+			m.reconsiderLanes(g)
+		}
+		if wants {
+			successor := ranges.New(&g.Group)
+			g.successor, g.lanesRetryAt = successor, m.reign.Now+kind.RetryDelay
+			why = successor.ConvertForLanes()
+		}
+	}
+	if why != "" && why != g.lanesRefused {
+		m.reign.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
+	}
+	g.lanesRefused = why
+}
+
+func (m *Machine) reconsiderLanes(g *loadedGroup) {
+	if g.lanesTimer.Action == nil {
+		g.lanesTimer = g.NewDeadline(func() { m.considerLanes(g) })
+	}
+	m.reign.Timers.Arm(&g.lanesTimer, m.reign.Now+kind.RetryDelay)
+}
+
+// LanesOn reports whether a group has lanes switched on, by its own mode or by the setting. It may be called on a follower.
+func (m *Machine) LanesOn(group string) bool {
+	c, mode := &m.reign.Config.Lanes, m.image.LaneMode(group)
+	return mode.Enabled() || mode == lane.Default && c.Groups != nil && c.Groups(group)
+}
+
+// lanesLookedUp passes the results of lookups to their groups and tables.
+func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
+	for i := range results.Surveys {
+		m.reign.Tables.Surveyed(&results.Surveys[i])
+	}
+	for i := range results.Backlogs {
+		if r := m.rangeGroup(results.Backlogs[i].Group); r != nil {
+			r.BacklogFound(&results.Backlogs[i])
+		}
+	}
+	for i := range results.EpochEnds {
+		if r := m.rangeGroup(results.EpochEnds[i].Group); r != nil {
+			r.EpochEndFound(&results.EpochEnds[i])
+		}
+	}
+}
+
+func (m *Machine) rangeGroup(name string) *ranges.Group {
+	if g := m.enter(name); g != nil {
+		r, _ := g.Kind.(*ranges.Group)
+		return r
+	}
+	return nil
+}
+
+func (m *Machine) listLanes(l event.ListLanes) {
+	names := m.image.SwitchedGroups()
+	for _, im := range m.image.Groups() {
+		if m.describeLanes(im.Name) != nil {
+			names = append(names, im.Name)
+		}
+	}
+	slices.Sort(names)
+	var r event.ListLanesResult
+	for _, name := range slices.Compact(names) {
+		r.Groups = append(r.Groups, *m.describeLanes(name))
+	}
+	m.reign.Reply(l.Req, r)
+}
+
+// describeLanes returns nil for a group that has neither a mode, nor lanes by the setting, nor a split partition.
+func (m *Machine) describeLanes(name string) *event.LaneDescription {
+	d := event.LaneDescription{Group: name, Mode: m.reign.LaneMode(name), BySetting: m.image.LaneMode(name) == lane.Default, Repeated: m.reign.Repeated[name]}
+	if im := m.image.Group(name); im != nil {
+		d.Members = len(im.Members)
+		for i := 0; im.Ranges != nil && i < len(im.Ranges.Partitions); i++ {
+			if l := im.Ranges.Partitions[i].Lanes; l != nil {
+				d.Split, d.Lanes = d.Split+1, d.Lanes+len(l.Starts)
+			}
+		}
+	}
+	if d.BySetting && !d.Mode.Enabled() && d.Split == 0 {
+		return nil
+	}
+	if g := m.loaded[name]; g != nil {
+		if r, ok := g.Kind.(*ranges.Group); ok {
+			r.DescribeLanes(&d)
+		} else if g.lanesRefused != "" && d.Mode.Enabled() {
+			d.Notes = []string{g.lanesRefused}
+		}
+	}
+	return &d
+}
+
+// fetchLanes fills in the offsets of lane numbers: the lowest of each lane's slots, without a leader epoch.
+func (m *Machine) fetchLanes(im *image.Group, topics []event.FetchedTopic, requireStable bool) {
+	for _, t := range topics {
+		table := m.image.LaneTable(t.Topic)
+		if table == nil || im == nil || table.ID != t.ID {
+			continue
+		}
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			l, ok := table.Lane(p.Partition)
+			if !ok {
+				continue
+			}
+			*p = event.FetchedPartition{Partition: p.Partition, Offset: laneOffset(im, table, l), LeaderEpoch: keyrange.NoLeaderEpoch}
+			if requireStable && im.Undecided(t.Topic, l.Partition, l.Range) {
+				p.Offset, p.Code = -1, image.UnstableOffsetCommit
+			}
+		}
+	}
+}
+
+func laneOffset(im *image.Group, table *lane.Table, l lane.Lane) int64 {
+	low, ok := im.Committed(table.Topic, table.ID, l.Partition)
+	if !ok {
+		return -1
+	}
+	if im.Ranges != nil {
+		if pi := im.Ranges.Partition(table.Topic, table.ID, l.Partition); pi != nil {
+			low, _ = pi.Frontier.Low(l.Range)
+		}
+	}
+	return low.Offset
+}

@@ -1,0 +1,140 @@
+package ranges
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// divideClass decides the pieces of a class and their owners, and which columns are to be merged.
+func (g *Group) divideClass(c *class) {
+	b := g.newBudget(c)
+	laneHolders := 0
+	for _, m := range c.pool {
+		laneHolders += btoi(!m.WholeOnly)
+	}
+	splits := c.wantsLanes && !c.undecided && laneHolders > 1 && len(c.laneTopics) > 0
+	if splits {
+		g.halve(c, b)
+	}
+	in := lane.Input{Members: c.pool}
+	for i := range c.pool {
+		mb := g.workers[c.pool[i].Worker]
+		c.pool[i].Confined = c.wantsLanes && mb.confined
+	}
+	for _, col := range c.columns {
+		in.Columns = append(in.Columns, lane.Column{Pieces: col.pieces, Partitions: len(col.keys), Splittable: col.splittable})
+	}
+	if splits {
+		in.MaySplit = func(i int, r keyrange.Range) bool { return b.split(c.columns[i], r) }
+	}
+	awaited := lane.Divide(&in)
+	for i, col := range c.columns {
+		col.pieces = in.Columns[i].Pieces
+		if !slices.ContainsFunc(col.keys, g.hasLanes) {
+			continue
+		}
+		col.mustMerge = g.mustMerge(col, laneHolders)
+		needless := !c.wantsLanes || !c.undecided && laneHolders < 2
+		worn := 4*len(col.pieces) >= 3*g.maxLanes() && len(col.pieces)*len(c.columns) > 8*len(c.pool) &&
+			!slices.ContainsFunc(c.pool, func(m lane.Member) bool { return m.Confined })
+		col.wantsMerge = col.mustMerge != "" || g.lanes.mode == lane.On && !c.hasWorkers && (needless || worn || slices.Contains(awaited, i))
+	}
+}
+
+// mustMerge returns why the lanes of a column cannot go on; "" if they can.
+func (g *Group) mustMerge(col *column, laneHolders int) string {
+	c := col.class
+	switch {
+	case !g.lanes.mode.Enabled():
+		return "lanes are switched off"
+	case laneHolders == 0 && !c.undecided:
+		return "no member is left that can hold lanes"
+	}
+	for _, key := range col.keys {
+		if a := g.lanes.access[topicKey{key.topic, key.id}]; a != nil && a.denied {
+			return "the daemon's user may not read topic " + key.topic
+		}
+		if t := g.Tables.Of(key.topic); t.Next() >= lane.MaxNumbers && !t.Retiring() && g.highestNumber(c, key.topic) >= lane.MaxNumbers {
+			return "topic " + key.topic + " has no lane numbers left"
+		}
+	}
+	return ""
+}
+
+// maxLanes bounds the lanes of a partition, each of which needs a range of the ownership and a step of the frontier.
+func (g *Group) maxLanes() int { return min(g.Config.MaxRanges, g.Config.MaxSteps, image.MaxPieces) }
+
+// budget counts the numbers and lanes that a target uses.
+type budget struct {
+	g     *Group
+	class *class
+	next  map[string]int32 // by topic
+	lanes map[*column]int
+}
+
+// newBudget counts the present pieces of a class. Splits of the last target that no longer fit are called off.
+func (g *Group) newBudget(c *class) *budget {
+	b := &budget{g: g, class: c, next: make(map[string]int32), lanes: make(map[*column]int)}
+	for _, name := range c.laneTopics {
+		b.next[name] = g.Tables.Of(name).Next()
+	}
+	for _, col := range c.columns {
+		var ranges []keyrange.Range
+		for _, p := range col.pieces {
+			ranges = append(ranges, p.Range)
+		}
+		if len(ranges) > 1 && b.reserve(col, ranges...) != "" {
+			col.pieces = g.piecesOf(col.keys, false)
+		}
+		b.lanes[col] = len(col.pieces)
+	}
+	return b
+}
+
+// reserve counts the numbers of lanes in all topics of a column, or returns the topic that has too few.
+func (b *budget) reserve(col *column, ranges ...keyrange.Range) (exhausted string) {
+	next := make([]int32, len(col.keys))
+	for i, key := range col.keys {
+		t := b.g.Tables.Of(key.topic)
+		next[i] = b.next[key.topic]
+		for _, r := range ranges {
+			n, ok := t.Number(lane.Lane{Partition: key.partition, Range: r})
+			if !ok {
+				n, next[i] = next[i], next[i]+1
+			}
+			if n >= b.class.limitOf(key.topic) {
+				return key.topic
+			}
+		}
+	}
+	for i, key := range col.keys {
+		b.next[key.topic] = next[i]
+	}
+	return ""
+}
+
+// split reserves the halves of a piece, or notes why it cannot.
+func (b *budget) split(col *column, r keyrange.Range) bool {
+	l := b.g.lanes
+	if b.lanes[col] >= b.g.maxLanes() {
+		l.note(partText(col.keys[0]) + " is not split further: it has " + strconv.Itoa(b.lanes[col]) +
+			" lanes (group.keyrange.max.ranges, group.keyrange.max.steps)")
+		return false
+	}
+	low, high := lane.Halves(r)
+	switch topic := b.reserve(col, low, high); {
+	case topic == "":
+		b.lanes[col]++
+		return true
+	case b.class.limitOf(topic) < lane.MaxNumbers:
+		l.note("topic " + topic + " is not split further: a member's client also produces to it, and must keep its partition count; " +
+			"give the consumers a client.id of their own")
+	default:
+		l.note("topic " + topic + " is not split further: it has used its " + strconv.Itoa(lane.MaxNumbers) + " partition numbers")
+	}
+	return false
+}

@@ -1,0 +1,260 @@
+package ranges
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// A whole partition has one offset, so lanes merge without a repeat only if no processed record lies behind the first unprocessed one. The
+// daemons hold all lanes at one offset, the members release them, and a lookup decides. If it fails they get the lanes back.
+
+const (
+	holdLeast     = time.Second      // for members to process the records below the hold
+	holdMost      = 3 * time.Second  // for the log to reach it
+	mergeTimeout  = 15 * time.Second // also ends the hold
+	checkTimeout  = 5 * time.Second  // for the lookup, once all lanes are released
+	minMergeDelay = 5 * time.Second
+	maxMergeDelay = 5 * time.Minute
+)
+
+// merge is an attempt to make the partitions of a column whole.
+type merge struct {
+	keys       []partKey
+	since      time.Duration
+	holds      map[partKey]int64 // the offset of each hold
+	holdUntil  int64             // Unix milliseconds
+	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
+	revoking   bool
+	released   bool
+	releasedAt time.Duration
+	decided    bool
+}
+
+// reconcileMerges begins, continues and ends merges. It runs before the partitions are reconciled, which it may withdraw.
+func (g *Group) reconcileMerges() {
+	l := g.lanes
+	for _, key := range sortedKeys(l.merges) {
+		m, col := l.merges[key], l.columns[key]
+		switch {
+		case m == nil:
+		case !slices.ContainsFunc(m.keys, g.hasLanes):
+			for _, key := range m.keys {
+				delete(l.remembered, key)
+			}
+			l.mergeDelay = 0
+			g.endMerge(m)
+		case col == nil || !slices.Equal(col.keys, m.keys) || !col.wantsMerge && !m.decided:
+			g.endMerge(m)
+		case key == m.keys[0]:
+			g.continueMerge(m, col)
+		}
+	}
+	for _, c := range l.classes {
+		for _, col := range c.columns {
+			if col.wantsMerge && l.merges[col.keys[0]] == nil && slices.ContainsFunc(col.keys, g.hasLanes) {
+				g.beginMerge(col)
+			}
+		}
+	}
+}
+
+func (g *Group) endMerge(m *merge) {
+	for _, key := range m.keys {
+		delete(g.lanes.merges, key)
+	}
+	g.structure++
+}
+
+func (g *Group) beginMerge(col *column) {
+	l := g.lanes
+	m := &merge{keys: col.keys, since: g.Now}
+	switch caughtUp := g.caughtUp(col); {
+	case col.mustMerge == "" && g.Now < l.mergeAt:
+		return
+	case !g.holdsLanes(col.keys):
+		m.revoking = true
+	case caughtUp && (l.settled || col.mustMerge != ""):
+		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+mergeTimeout.Milliseconds()
+		for _, key := range col.keys {
+			if g.hasLanes(key) {
+				m.holds[key] = l.watches[key].endSoon(g.Now)
+			}
+		}
+	case col.mustMerge != "":
+		m.revoking = true
+	default:
+		return
+	}
+	for _, key := range col.keys {
+		l.merges[key] = m
+	}
+	g.continueMerge(m, col)
+}
+
+// caughtUp reports whether no lane of a column has a backlog.
+func (g *Group) caughtUp(col *column) bool {
+	for _, key := range col.keys {
+		if !g.hasLanes(key) {
+			continue
+		}
+		for r := range g.partitionOf(key).Cut() {
+			if delay, known := g.delayOf(key, r); !known || delay > lateAfter {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// holdsLanes reports whether a plain member holds a lane of any of the partitions, or a transaction may still commit one.
+func (g *Group) holdsLanes(keys []partKey) bool {
+	return slices.ContainsFunc(keys, func(key partKey) bool {
+		return g.hasLanes(key) && (g.Image.Ranges.PlainHolds(g.partitionOf(key)) || g.awaitsVerdict(key, keyrange.Whole()))
+	})
+}
+
+// endSoon estimates the log end offset half a second from now. No member may have passed a hold when it reaches the daemons.
+func (w *watch) endSoon(now time.Duration) int64 {
+	first, last := w.ends[max(0, len(w.ends)-4)], w.ends[len(w.ends)-1]
+	span, ahead := (last.at - first.at).Milliseconds(), (now - last.at + time.Second/2).Milliseconds()
+	if span <= 0 {
+		return last.end
+	}
+	return last.end + ((last.end-first.end)*ahead+span-1)/span
+}
+
+func (g *Group) continueMerge(m *merge, col *column) {
+	if !m.revoking {
+		m.revoking = g.heldLongEnough(m) || g.Now >= m.since+2*holdMost
+		return
+	}
+	if g.holdsLanes(m.keys) {
+		if m.released = false; col.mustMerge == "" && g.Now >= m.since+mergeTimeout {
+			g.giveUpMerge(m, "not all lanes were released in time")
+		}
+		return
+	}
+	if !m.released {
+		m.released, m.releasedAt = true, g.Now
+	}
+	known, level := true, true
+	for _, key := range m.keys {
+		if g.hasLanes(key) {
+			k, l := g.isLevel(key, m.releasedAt)
+			known, level = known && k, level && l
+		}
+	}
+	switch {
+	case !known && g.Now < m.releasedAt+checkTimeout:
+	case known && level || col.mustMerge != "":
+		g.completeMerge(m, col)
+	case known:
+		g.giveUpMerge(m, "some lanes are ahead of unprocessed records of others")
+	default:
+		g.giveUpMerge(m, "the backlog of the lanes could not be looked up")
+	}
+}
+
+// heldLongEnough reports whether the members have had the time to process all records below the holds.
+func (g *Group) heldLongEnough(m *merge) bool {
+	reached := true
+	for _, key := range sortedKeys(m.holds) {
+		spread := g.Tables.Of(key.topic).Spread
+		if spread == nil || !slices.ContainsFunc(spread.Holds, func(h lane.Hold) bool {
+			return h.Group == g.Name && h.Partition == key.partition && h.Until == m.holdUntil
+		}) {
+			return false
+		}
+		reached = reached && g.logs[key].end >= m.holds[key]
+	}
+	if m.heldAt == 0 {
+		m.heldAt = g.Now
+	}
+	return reached && g.Now >= m.heldAt+holdLeast || g.Now >= m.heldAt+holdMost
+}
+
+// isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It sends the lookup if that is
+// not known.
+func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level bool) {
+	pi, w := g.partitionOf(key), g.lanes.watchOf(key)
+	if !g.logVerified(key, pi) {
+		return false, false
+	}
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	level = true
+	for r := range pi.Cut() {
+		low, _ := pi.Frontier.Low(r)
+		if low.Offset == high.Offset {
+			continue
+		}
+		b, ok := w.backlogs[r]
+		if !ok || b.From > low.Offset || b.Next.Offset < high.Offset && (b.From != low.Offset || b.askedAt < releasedAt) {
+			if w.askedAt < releasedAt {
+				g.lookUpBacklog(key, pi, w, true)
+			}
+			return false, false
+		}
+		level = level && b.Next.Offset >= high.Offset
+	}
+	return true, level
+}
+
+// completeMerge brings each lane as near to the highest offset as its records allow, and makes the partitions whole.
+func (g *Group) completeMerge(m *merge, col *column) {
+	for _, key := range m.keys {
+		if !g.hasLanes(key) {
+			continue
+		}
+		pi := g.partitionOf(key)
+		high, _ := pi.Frontier.High(keyrange.Whole())
+		if high.LeaderEpoch < 0 && g.logVerified(key, pi) {
+			high.LeaderEpoch = pi.Lanes.Verified.LeaderEpoch // from now on the member detects a truncation
+		}
+		least := high.Offset
+		for r := range pi.Cut() {
+			low, _ := pi.Frontier.Low(r)
+			b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
+			if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
+				b = found.RangeBacklog
+			}
+			if b.Next.Offset >= high.Offset {
+				b.Next = high
+			}
+			least = min(least, b.Next.Offset)
+			g.dueChanges = append(g.dueChanges, advanceOf(key, &b, b.Next))
+		}
+		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
+		if !m.decided {
+			g.noticeMerged(key, high.Offset-least, col.mustMerge)
+		}
+	}
+	m.decided = true
+}
+
+func (g *Group) noticeMerged(key partKey, repeated int64, why string) {
+	n := event.Notice{Kind: event.LanesMerged, Group: g.Name, Generation: g.Generation, Reason: partText(key)}
+	if repeated > 0 {
+		g.Repeated[g.Name] += repeated
+		n.Kind, n.Count = event.LanesRepeat, int(min(repeated, 1<<31-1))
+		n.Reason += ": " + why + "; processed records within this many offsets come again"
+	}
+	g.Notice(n)
+}
+
+func (g *Group) giveUpMerge(m *merge, why string) {
+	l := g.lanes
+	if g.Now >= l.mergeAt {
+		l.mergeDelay = min(max(2*l.mergeDelay, minMergeDelay), maxMergeDelay)
+		l.mergeAt = g.Now + l.mergeDelay
+	}
+	g.Notice(event.Notice{
+		Kind: event.LanesNotMerged, Group: g.Name, Generation: g.Generation,
+		Reason: partText(m.keys[0]) + ": " + why + "; the members keep their lanes for " + l.mergeDelay.String() + " or longer",
+	})
+	g.endMerge(m)
+}

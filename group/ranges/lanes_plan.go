@@ -1,0 +1,320 @@
+package ranges
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// class is a cohort whose target package lane decides.
+type class struct {
+	*cohort
+	members    []*member
+	columns    []*column
+	hasWorkers bool
+	wantsLanes bool      // its partitions are to be split, as far as they can be
+	laneTopics []string  // the topics that are split, or can be now
+	admitted   []*member // the plain members that are to be shown lanes
+	undecided  bool      // one of them is not surveyed yet
+	limits     map[string]int32
+	pool       []lane.Member
+}
+
+// column is the partitions that have the same cut and the same owners.
+type column struct {
+	class      *class
+	keys       []partKey
+	pieces     []lane.Piece
+	splittable bool
+	wantsMerge bool
+	mustMerge  string // why it is merged even if that repeats records; "": it is not
+}
+
+// planLanes replaces the target of the topics that plain members may split.
+func (g *Group) planLanes(p *plan) {
+	l := g.lanes
+	if l == nil {
+		return
+	}
+	before := l.notes
+	l.classes, l.columns, l.notes = nil, make(map[partKey]*column), nil
+	for _, mb := range g.Members {
+		mb.noLanes = ""
+	}
+	cohorts, _ := cohortsOf(g.Durable, g.subscribers())
+	for _, co := range cohorts {
+		c := g.newClass(co, p)
+		if !g.admitToLanes(c) {
+			continue
+		}
+		g.divideClass(c)
+		l.classes = append(l.classes, c)
+		for _, col := range c.columns {
+			pieces := make([]assignment.Piece, len(col.pieces))
+			for i, piece := range col.pieces {
+				pieces[i] = assignment.Piece{Range: piece.Range, Worker: piece.Owner}
+			}
+			for _, key := range col.keys {
+				l.columns[key], l.remembered[key], p.pieces[p.index[key]] = col, col.pieces, pieces
+			}
+		}
+	}
+	l.halving = nil
+	maps.DeleteFunc(l.remembered, func(key partKey, _ []lane.Piece) bool { return l.columns[key] == nil })
+	for _, note := range l.notes {
+		if !slices.Contains(before, note) {
+			g.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: note})
+		}
+	}
+}
+
+// maxNotes bounds the reasons that a description lists.
+const maxNotes = 20
+
+func (l *laneState) note(text string) {
+	if len(l.notes) < maxNotes && !slices.Contains(l.notes, text) {
+		l.notes = append(l.notes, text)
+	}
+}
+
+func (g *Group) partitionOf(key partKey) *image.PartitionImage {
+	return g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+}
+
+func (g *Group) hasLanes(key partKey) bool {
+	pi := g.partitionOf(key)
+	return pi != nil && pi.Lanes != nil
+}
+
+// newClass lays out the columns of a cohort, with their present pieces.
+func (g *Group) newClass(co *cohort, p *plan) *class {
+	c := &class{cohort: co, wantsLanes: co.crowded && g.lanes.mode.Enabled()}
+	for _, i := range co.subscribers {
+		c.members, c.hasWorkers = append(c.members, g.Members[i]), c.hasWorkers || !g.Members[i].plain
+	}
+	type place struct{ count, partition int32 }
+	joined := make(map[place]int)
+	var groups [][]partKey
+	for _, t := range co.topics {
+		for n := range t.Partitions {
+			key := partKey{t.Name, t.ID, n}
+			if _, planned := p.index[key]; !planned {
+				continue
+			}
+			i, ok := joined[place{t.Partitions, n}]
+			if !ok || !co.joins && !c.wantsLanes {
+				i, groups = len(groups), append(groups, nil)
+				joined[place{t.Partitions, n}] = i
+			}
+			groups[i] = append(groups[i], key)
+		}
+	}
+	for _, keys := range groups {
+		g.addColumns(c, keys)
+	}
+	slices.Sort(c.laneTopics)
+	c.laneTopics = slices.Compact(c.laneTopics)
+	return c
+}
+
+// addColumns adds joined partitions as one column. One that cannot follow the others into lanes gets a column of its own.
+func (g *Group) addColumns(c *class, keys []partKey) {
+	col, split := &column{class: c, splittable: c.wantsLanes}, slices.ContainsFunc(keys, g.hasLanes)
+	for _, key := range keys {
+		if split && !g.hasLanes(key) && !g.splittable(c, key) {
+			g.addColumns(c, []partKey{key})
+			continue
+		}
+		col.keys = append(col.keys, key)
+		col.splittable = c.wantsLanes && g.splittable(c, key) && col.splittable
+	}
+	col.pieces = g.piecesOf(col.keys, split || col.splittable)
+	for _, key := range col.keys {
+		if split || col.splittable {
+			c.laneTopics = append(c.laneTopics, key.topic)
+		}
+	}
+	c.columns = append(c.columns, col)
+}
+
+// splittable reports whether a partition may be split now, and notes why not.
+func (g *Group) splittable(c *class, key partKey) bool {
+	pi, a := g.partitionOf(key), g.lanes.access[topicKey{key.topic, key.id}]
+	switch {
+	case key.id == image.TopicID{}:
+		g.lanes.note("topic " + key.topic + " has no topic id; lanes need Kafka 2.8 or later")
+	case a != nil && a.denied:
+		g.lanes.note("the daemon's user may not read topic " + key.topic + "; grant it READ on the topic")
+	case pi == nil || a == nil || !a.known:
+	case g.Image.Uncommitted(pi):
+		if l := g.logs[key]; c.wantsLanes && l != nil && l.start >= 0 && l.end > l.start {
+			g.lanes.note(partText(key) + " stays whole until the group has committed an offset of it")
+		}
+	default:
+		return true
+	}
+	return false
+}
+
+// piecesOf returns the coarsest pieces that lie within those of the image and, if split, those of the last target.
+func (g *Group) piecesOf(keys []partKey, split bool) []lane.Piece {
+	var starts []uint32
+	var last []lane.Piece
+	for _, key := range keys {
+		for r := range g.partitionOf(key).Cut() {
+			starts = append(starts, r.Lo)
+		}
+		remembered := g.lanes.remembered[key]
+		if !split && len(remembered) > 1 {
+			continue // the split was called off before it began
+		}
+		for _, p := range remembered {
+			starts = append(starts, p.Range.Lo)
+		}
+		if last == nil {
+			last = remembered
+		}
+	}
+	slices.Sort(starts)
+	starts = slices.Compact(starts)
+	pieces := make([]lane.Piece, len(starts))
+	for i, lo := range starts {
+		p := &pieces[i]
+		if p.Range = (keyrange.Range{Lo: lo, Hi: keyrange.Whole().Hi}); i+1 < len(starts) {
+			p.Range.Hi = starts[i+1] - 1
+		}
+		for len(last) > 0 && last[0].Range.Hi < lo {
+			last = last[1:]
+		}
+		if len(last) > 0 {
+			p.Owner = last[0].Owner
+		}
+		for _, key := range keys {
+			if pi := g.partitionOf(key); pi != nil && g.workers[p.Owner] == nil {
+				p.Owner = pi.SoleOwner(p.Range).Worker
+			}
+		}
+	}
+	return pieces
+}
+
+// admitToLanes decides which members of a class may hold lanes. It returns false if the class is left to the assignor of range groups.
+func (g *Group) admitToLanes(c *class) bool {
+	holds, holdsLane := make(map[keyrange.Worker]bool), make(map[keyrange.Worker]bool)
+	split := false
+	for _, col := range c.columns {
+		split = split || slices.ContainsFunc(col.keys, g.hasLanes)
+		for _, p := range col.pieces {
+			holds[p.Owner], holdsLane[p.Owner] = true, holdsLane[p.Owner] || len(col.pieces) > 1
+		}
+	}
+	members := slices.Clone(c.members)
+	slices.SortStableFunc(members, func(a, b *member) int { // owners keep their places
+		return cmp.Compare(btoi(holds[b.workers[0].Number]), btoi(holds[a.workers[0].Number]))
+	})
+	c.limits = make(map[string]int32)
+	places := len(c.columns) * max(1, g.Config.MaxOwners)
+	for _, mb := range members {
+		w := mb.workers[0].Number
+		switch {
+		case places <= 0:
+			mb.noLanes = "there is no place for it: " + strconv.Itoa(g.Config.MaxOwners) +
+				" members at most share a partition (group.keyrange.max.owners.per.partition)"
+			g.lanes.note("some members are idle: " + strconv.Itoa(g.Config.MaxOwners) +
+				" members at most share a partition; raise group.keyrange.max.owners.per.partition")
+			continue
+		case !mb.plain:
+			for _, worker := range mb.workers {
+				c.pool, places = append(c.pool, lane.Member{Worker: worker.Number, Weight: worker.Weight}), places-1
+			}
+			continue
+		}
+		m := lane.Member{Worker: w, Weight: defaultWeight}
+		switch g.scopeOf(c, mb) {
+		case outOfScope:
+			m.WholeOnly = true
+		case unsurveyed:
+			c.undecided, m.WholeOnly = true, !holdsLane[w]
+			if !holds[w] && c.wantsLanes {
+				c.admitted, places = append(c.admitted, mb), places-1
+				continue
+			}
+		case viewer:
+		}
+		c.pool, c.admitted = append(c.pool, m), append(c.admitted, mb)
+		places -= btoi(!m.WholeOnly)
+	}
+	hasPlain := len(c.admitted) > 0
+	return !c.hasWorkers || hasPlain && (split || c.wantsLanes)
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// scope says whether a plain member is shown the lanes of its class.
+type scope uint8
+
+const (
+	viewer scope = iota
+	unsurveyed
+	outOfScope
+)
+
+// scopeOf returns the scope of a plain member. If its client produces and keeps its partition count, that limits the numbers of the class.
+func (g *Group) scopeOf(c *class, mb *member) scope {
+	client, result := g.LaneClient(mb.Client), viewer
+	for _, name := range c.laneTopics {
+		t := g.Tables.Of(name)
+		switch count := t.Table().CountOf(client); {
+		case t.Produces(client) && (count == 0 || g.highestNumber(c, name) >= count):
+			mb.noLanes = "client id " + strconv.Quote(mb.Client.ID) + " on host " + mb.Client.Host + " also produces to topic " + name +
+				", so its members hold whole partitions only; give the consumers a client.id of their own"
+			g.lanes.note(mb.noLanes)
+			return outOfScope
+		case count == 0 && !g.lanes.mode.Enabled():
+			return outOfScope
+		case count == 0:
+			result = unsurveyed
+		}
+	}
+	for _, name := range c.laneTopics {
+		if t := g.Tables.Of(name); t.Produces(client) {
+			c.limits[name] = min(c.limitOf(name), t.Table().CountOf(client))
+		}
+	}
+	return result
+}
+
+func (c *class) limitOf(topic string) int32 { return cmp.Or(c.limits[topic], lane.MaxNumbers) }
+
+// highestNumber returns the highest number that the image's lanes of a topic have, or would get; 0 if it has none.
+func (g *Group) highestNumber(c *class, topic string) (highest int32) {
+	t := g.Tables.Of(topic)
+	next := t.Next()
+	for _, col := range c.columns {
+		for _, key := range col.keys {
+			if key.topic != topic || !g.hasLanes(key) {
+				continue
+			}
+			for r := range g.partitionOf(key).Cut() {
+				n, ok := t.Number(lane.Lane{Partition: key.partition, Range: r})
+				if !ok {
+					n, next = next, next+1
+				}
+				highest = max(highest, n)
+			}
+		}
+	}
+	return highest
+}

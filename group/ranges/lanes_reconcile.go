@@ -1,0 +1,314 @@
+package ranges
+
+import (
+	"slices"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// laned reports whether a partition is split, or is to be. Plain members then release and receive it lane by lane.
+func (g *Group) laned(key partKey, pi *image.PartitionImage) bool {
+	if g.lanes == nil {
+		return false
+	}
+	col := g.lanes.columns[key]
+	return pi.Lanes != nil || col != nil && len(col.pieces) > 1
+}
+
+// opensUncommitted reports whether only plain members read a partition, who need no start offset from the coordinator.
+func (g *Group) opensUncommitted(key partKey) bool {
+	return g.lanes != nil && g.lanes.columns[key] != nil && !g.lanes.columns[key].class.hasWorkers
+}
+
+// awaitsStart reports whether a partition has no commit although a worker subscribes to it, which needs a start offset.
+func (g *Group) awaitsStart(key partKey, pi *image.PartitionImage) bool {
+	return g.Image.Uncommitted(pi) && !g.opensUncommitted(key) && slices.ContainsFunc(g.Members, func(mb *member) bool {
+		return !mb.plain && slices.Contains(mb.topics, key.topic)
+	})
+}
+
+// laneMoves receives the steps that lead from the image of a laned partition to its target.
+type laneMoves struct {
+	holds   func(mb *member)
+	revoke  func(mb *member, w keyrange.Worker, r keyrange.Range, until int64)
+	grant   func(mb *member, w keyrange.Worker, r keyrange.Range)
+	awaits  func(mb *member) // a lane of the member is not free yet
+	refresh func(mb *member) // the member has to read Metadata first
+}
+
+// eachLaneMove visits the steps that are possible now, and reports whether the partition has reached its target.
+func (g *Group) eachLaneMove(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, m *laneMoves) (settled bool) {
+	t, withdrawn := g.Tables.Of(key.topic), g.withdrawn(key)
+	grantable := !withdrawn && g.logVerified(key, pi)
+	ready := grantable // no lane is revoked before its successors can be granted
+	settled = len(pi.Drains) == 0
+	for _, p := range pieces {
+		mb := g.workers[p.Worker]
+		if mb == nil || !mb.plain {
+			continue
+		}
+		held := pi.LaneAt(p.Range.Lo) == p.Range && pi.SoleOwner(p.Range).Worker == p.Worker
+		settled = settled && held
+		switch number, spread := g.spreadNumber(t, mb, key, p.Range); {
+		case !spread:
+			ready = ready && held
+		case mb.profile == nil && number >= mb.sees[key.id]:
+			m.refresh(mb)
+		case held:
+		case grantable && pi.FreeIn(p.Range) && !g.awaitsVerdict(key, p.Range):
+			m.grant(mb, p.Worker, p.Range)
+		default:
+			m.awaits(mb)
+		}
+	}
+	for r := range pi.Cut() {
+		w := pi.SoleOwner(r).Worker
+		mb := g.workers[w]
+		if mb == nil || !mb.plain {
+			continue
+		}
+		m.holds(mb)
+		moves := !hasPiece(pieces, r, w) && !hasPiece(g.adopted.of(key), r, w)
+		if d := pi.DrainAt(r.Lo); (d == nil || d.Returning) && (withdrawn && pi.Lanes != nil || ready && moves) {
+			m.revoke(mb, w, r, -1)
+		}
+	}
+	g.eachWorkerMove(key, pi, pieces, ready, m)
+	return settled
+}
+
+func hasPiece(pieces []assignment.Piece, r keyrange.Range, w keyrange.Worker) bool {
+	return slices.Contains(pieces, assignment.Piece{Range: r, Worker: w})
+}
+
+// eachWorkerMove visits the steps of the workers in a laned partition. A lane has one offset, so a worker first brings its part of a future
+// lane up to the highest.
+func (g *Group) eachWorkerMove(key partKey, pi *image.PartitionImage, pieces []assignment.Piece, ready bool, m *laneMoves) {
+	overlay(pi, pieces, func(r keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+		from, to := g.workers[owner.Worker], g.workers[target]
+		switch {
+		case owner.Free():
+			if to != nil && !to.plain && g.logVerified(key, pi) && !g.awaitsVerdict(key, r) {
+				m.grant(to, target, r)
+			}
+		case from == nil || from.plain:
+		default:
+			m.holds(from)
+			if target == owner.Worker || !ready {
+				return
+			}
+			until := int64(-1)
+			if to != nil && to.plain {
+				i := slices.IndexFunc(pieces, func(p assignment.Piece) bool { return p.Range.Has(r.Lo) })
+				high, _ := pi.Frontier.High(pieces[i].Range)
+				until = high.Offset
+			}
+			g.eachToRevoke(key, pi, r, owner.Worker, func(part keyrange.Range) {
+				if d := pi.DrainAt(part.Lo); d == nil || d.Returning {
+					m.revoke(from, owner.Worker, part, until)
+				}
+			})
+		}
+	})
+}
+
+// spreadNumber returns the number of a lane, and whether every daemon shows it to the member.
+func (g *Group) spreadNumber(t *kind.TopicLanes, mb *member, key partKey, r keyrange.Range) (int32, bool) {
+	l := lane.Lane{Partition: key.partition, Range: r}
+	n, ok := t.Number(l)
+	spread, known := t.Spread.Lane(n)
+	return n, ok && known && spread == l && t.Spread.CountOf(lane.Client(mb.Client)) > n
+}
+
+// withdrawn reports whether all lanes of a partition must be released, and none granted.
+func (g *Group) withdrawn(key partKey) bool {
+	m := g.lanes.merges[key]
+	return m != nil && m.revoking || g.Tables.Of(key.topic).Retiring()
+}
+
+// reconcileLanes is reconcilePartition for a laned partition.
+func (g *Group) reconcileLanes(key partKey, pi *image.PartitionImage, pieces []assignment.Piece) {
+	settled := g.eachLaneMove(key, pi, pieces, &laneMoves{
+		holds:   func(mb *member) { mb.holds = true },
+		revoke:  func(mb *member, _ keyrange.Worker, _ keyrange.Range, _ int64) { mb.mustRevoke = true },
+		grant:   func(mb *member, _ keyrange.Worker, _ keyrange.Range) { mb.canAcquire = true },
+		awaits:  func(*member) {},
+		refresh: func(mb *member) { mb.canAcquire = true },
+	})
+	g.lanes.settled = g.lanes.settled && settled
+	if g.lanes.columns[key] == nil && hasTarget(pieces) && !g.Image.Ranges.PlainHolds(pi) { // only workers are left
+		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
+	}
+}
+
+// syncLanes is syncPartition for a laned partition.
+func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key partKey, pi *image.PartitionImage, pieces []assignment.Piece) {
+	stateOf := func(mb *member) *syncState { return by[mb.workers[0].Number] }
+	c.g.eachLaneMove(key, pi, pieces, &laneMoves{
+		holds: func(mb *member) {
+			if st := stateOf(mb); st != nil {
+				st.holds = true
+			}
+		},
+		revoke: func(mb *member, w keyrange.Worker, r keyrange.Range, until int64) {
+			if st := stateOf(mb); st != nil && (!mb.plain || mb.cooperative) { // an eager member releases everything when it rejoins
+				c.drain(st, key, r, w, until)
+			}
+		},
+		grant: func(mb *member, w keyrange.Worker, r keyrange.Range) {
+			st, before := stateOf(mb), len(c.r.Changes)
+			if st == nil {
+				return
+			}
+			if c.grant(st, key, r, w); len(c.r.Changes) > before && mb.plain {
+				c.r.Changes[before].Position = c.g.verifiedAtSplit(key, pi)
+			}
+		},
+		awaits: func(mb *member) {
+			if st := stateOf(mb); st != nil {
+				st.pending = true // a response now would cost it another heartbeat interval
+			}
+		},
+		refresh: func(*member) {},
+	})
+}
+
+// noteRefresh records the numbers that a classic member knows once it has obeyed the demand to rejoin that it is being sent. Some clients read
+// Metadata only before they join, and wait in silence for a partition that it lacked.
+func (g *Group) noteRefresh(mb *member) {
+	if g.lanes == nil || !mb.plain {
+		return
+	}
+	for _, name := range mb.topics {
+		if g.Durable.LaneTable(name) != nil {
+			mb.see(g.Tables.Of(name).Spread)
+		}
+	}
+}
+
+func (mb *member) see(table *lane.Table) {
+	if count := table.CountOf(lane.Client(mb.Client)); count > 0 {
+		if mb.sees == nil {
+			mb.sees = make(map[image.TopicID]int32)
+		}
+		mb.sees[table.ID] = count
+	}
+}
+
+// assumeRefreshed spares a rejoin to a member that already holds lanes when this leader first meets it.
+func (g *Group) assumeRefreshed(mb *member, sm *image.RangeMember) {
+	if !sm.Plain || len(sm.Workers) == 0 || g.Durable.LaneChanges() == 0 {
+		return
+	}
+	for _, pi := range g.Image.Ranges.Partitions {
+		for range pi.Owners.HeldBy(sm.Workers[0].Number) {
+			if pi.Lanes != nil {
+				mb.see(g.Durable.LaneTable(pi.Topic))
+			}
+			break
+		}
+	}
+}
+
+// provideLanes asks for the numbers, viewers and holds that the target needs.
+func (g *Group) provideLanes() {
+	for _, c := range g.lanes.classes {
+		needs := make(map[string]*kind.LaneNeeds, len(c.topics))
+		var members, viewers []lane.Client
+		for _, mb := range c.members {
+			members = append(members, g.LaneClient(mb.Client))
+		}
+		for _, mb := range c.admitted {
+			viewers = append(viewers, g.LaneClient(mb.Client))
+		}
+		slices.SortFunc(viewers, lane.Compare)
+		viewers = slices.Compact(viewers)
+		for _, t := range c.topics {
+			needs[t.Name] = &kind.LaneNeeds{Members: members}
+			if g.lanes.mode.Enabled() && slices.Contains(c.laneTopics, t.Name) {
+				needs[t.Name].Viewers = viewers
+			}
+		}
+		for _, col := range c.columns {
+			for _, key := range col.keys {
+				g.addNeeds(needs[key.topic], col, key, viewers)
+			}
+		}
+		for _, t := range c.topics {
+			if n := needs[t.Name]; len(n.Viewers) > 0 || g.Durable.LaneTable(t.Name) != nil {
+				g.Tables.Of(t.Name).Provide(g.Name, n)
+			}
+		}
+	}
+}
+
+func (g *Group) addNeeds(n *kind.LaneNeeds, col *column, key partKey, viewers []lane.Client) {
+	for _, p := range col.pieces {
+		if mb := g.workers[p.Owner]; mb != nil && mb.plain && len(col.pieces) > 1 {
+			n.Lanes = append(n.Lanes, lane.Lane{Partition: key.partition, Range: p.Range})
+		}
+	}
+	if m := g.lanes.merges[key]; m != nil && m.holdUntil > g.Wall {
+		if offset, held := m.holds[key]; held {
+			n.Holds = append(n.Holds, lane.Hold{Group: g.Name, Partition: key.partition, Offset: offset, Until: m.holdUntil, Clients: viewers})
+		}
+	}
+}
+
+// numberOf returns the partition number under which a plain member knows a range of the cut.
+func (g *Group) numberOf(key partKey, r keyrange.Range) (int32, bool) {
+	if r == keyrange.Whole() {
+		return key.partition, true
+	}
+	if table := g.Durable.LaneTable(key.topic); table == nil || table.ID != key.id {
+		return 0, false
+	}
+	return g.Tables.Of(key.topic).Number(lane.Lane{Partition: key.partition, Range: r})
+}
+
+// numbered returns a plain member's assignment as it is sent: each lane as a partition of its own.
+func (g *Group) numbered(a *image.RangeAssignment) *image.RangeAssignment {
+	if a == nil || a.Range || g.lanes == nil {
+		return a
+	}
+	for i := range a.Topics {
+		t := &a.Topics[i]
+		id := g.Durable.PresentID(t.Topic, image.TopicID{})
+		var out []image.AssignedPartition
+		for _, p := range t.Partitions {
+			for k := range p.Ranges {
+				if n, ok := g.numberOf(partKey{t.Topic, id, p.Partition}, p.Ranges[k].Range); ok {
+					out = append(out, image.AssignedPartition{Partition: n, Ranges: p.Ranges[k : k+1]})
+				}
+			}
+		}
+		slices.SortFunc(out, func(a, b image.AssignedPartition) int { return int(a.Partition - b.Partition) })
+		t.Partitions = out
+	}
+	return a
+}
+
+// omittedLanes frees the lanes that a rejoining plain member no longer lists.
+func (c *composer) omittedLanes(by map[keyrange.Worker]*rejoining, pi *image.PartitionImage) {
+	key := keyOf(pi)
+	for r := range pi.Cut() {
+		owner := pi.SoleOwner(r)
+		re := by[owner.Worker]
+		if re == nil || !re.before.Plain || re.in.Range != nil {
+			continue
+		}
+		n, numbered := c.g.numberOf(key, r)
+		switch in := re.in; {
+		case !numbered: // its topic is gone
+		case in.consumer && (pi.DrainAt(r.Lo) == nil || in.released.Find(key.topic, n) == nil):
+			continue
+		case !in.consumer && in.Subscription.Cooperative && (owner.Lease > re.before.Applied || owns(in.Subscription.Owned, partKey{key.topic, key.id, n})):
+			continue
+		}
+		c.r.Changes = append(c.r.Changes, changeOf(image.ChangeFree, key, r, owner.Worker, 0))
+	}
+}

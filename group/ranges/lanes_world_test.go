@@ -1,0 +1,312 @@
+package ranges_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/grouptest"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+const (
+	laneKeys = 200
+	laneStep = 100 * time.Millisecond
+)
+
+// laneWorld has the topic t of one partition, a producer of 200 keys in turn, and eager consumers that know partition numbers only.
+type laneWorld struct {
+	*rangeWorld
+	lookups   []event.LaneLookups
+	rate      int // records in each step
+	keys      []int
+	arrived   []time.Time
+	processed []int // how often, by offset
+	consumers []*plainConsumer
+	producers []lane.Client
+	denied    bool
+	slowKey   int // takes two seconds; -1: none
+	epochEnd  int64
+	served    int64
+	joins     int
+}
+
+type plainConsumer struct {
+	w          *laneWorld
+	client     image.Client
+	id         string
+	generation int32
+	waitsFor   event.ReqID
+	count      int32 // of partitions: it reads Metadata only before a join
+	positions  map[int32]int64
+	beatAt     time.Time
+	busyUntil  time.Time
+	silent     bool // it never commits
+}
+
+func newLaneWorld(t *testing.T) *laneWorld {
+	t.Helper()
+	cfg := rangeConfig()
+	cfg.Lanes.Ready = func() bool { return true }
+	w := &laneWorld{rangeWorld: newRangeWorld(t, cfg, 1), rate: 5, slowKey: -1}
+	w.logOf("t", 0)[1] = 0
+	w.OnLookups = func(l event.LaneLookups) { w.lookups = append(w.lookups, l) }
+	w.setMode(lane.On)
+	return w
+}
+
+func (w *laneWorld) setMode(mode lane.Mode) event.SetLanesResult {
+	req := w.Request("lanes")
+	w.do(event.SetLanes{Req: req, Group: w.group, Mode: mode})
+	return w.replies[req].(event.SetLanesResult)
+}
+
+func (w *laneWorld) table() *lane.Table { return w.Leader.Image().LaneTable("t") }
+
+func slotOf(key int) uint32 { return uint32(key) * 2654435761 }
+
+// next returns the offset of a range's first record from an offset on, or the log end offset.
+func (w *laneWorld) next(r keyrange.Range, from int64) int64 {
+	for from < int64(len(w.keys)) && !r.Has(slotOf(w.keys[from])) {
+		from++
+	}
+	return from
+}
+
+func (w *laneWorld) lookUp() {
+	for w.answer(); len(w.lookups) > 0; w.answer() {
+		l := event.LanesLookedUp(w.lookups[0])
+		w.lookups = w.lookups[1:]
+		for i := range l.Surveys {
+			l.Surveys[i].Producers = w.producers
+		}
+		for i := range l.Backlogs {
+			w.findBacklog(&l.Backlogs[i])
+		}
+		for i := range l.EpochEnds {
+			l.EpochEnds[i].End, l.EpochEnds[i].Served = w.epochEnd, w.served
+		}
+		w.Step(&l)
+	}
+}
+
+func (w *laneWorld) findBacklog(b *event.Backlog) {
+	if w.denied {
+		b.Code = image.TopicAuthorizationFailed
+		return
+	}
+	for i := 0; i < len(b.Ranges) && b.Partition == 0; i++ {
+		r, end := &b.Ranges[i], int64(len(w.keys))
+		r.Next = keyrange.Position{Offset: w.next(r.Range, r.From), LeaderEpoch: -1}
+		r.Pending = r.Next.Offset < end
+		for at := r.Next.Offset; at < end && !r.ManyKeys; at = w.next(r.Range, at+1) {
+			r.ManyKeys = w.keys[at] != w.keys[r.Next.Offset]
+		}
+	}
+}
+
+func (w *laneWorld) run(d time.Duration) {
+	w.T.Helper()
+	for end := w.Now.Add(d); w.Now.Before(end); {
+		for range w.rate {
+			w.keys, w.arrived, w.processed = append(w.keys, len(w.keys)%laneKeys), append(w.arrived, w.Now), append(w.processed, 0)
+		}
+		w.logOf("t", 0)[1] = int64(len(w.keys))
+		for _, c := range w.consumers {
+			c.step()
+			w.lookUp()
+		}
+		w.pass(laneStep)
+		w.lookUp()
+	}
+}
+
+// add starts consumers, each with a client id of its own.
+func (w *laneWorld) add(n int) {
+	for range n {
+		w.Fresh++
+		c := &plainConsumer{w: w, client: image.Client{ID: fmt.Sprint("c", w.Fresh), Host: "/h"}}
+		w.consumers = append(w.consumers, c)
+		c.join()
+	}
+}
+
+// keep makes all but the first n consumers leave.
+func (w *laneWorld) keep(n int) {
+	for _, c := range w.consumers[n:] {
+		c.commit()
+		w.do(event.Leave{Req: w.Request("leave"), Group: w.group, Members: []event.LeaveMember{{MemberID: c.id}}})
+	}
+	w.consumers = w.consumers[:n]
+}
+
+func (c *plainConsumer) join() {
+	w := c.w
+	w.joins++
+	c.positions, c.waitsFor = nil, w.Request("join")
+	c.count = w.table().Shown(lane.Client(c.client), w.Leader.Image().Topic("t").Partitions)
+	w.do(event.Join{
+		Req: c.waitsFor, Version: 3, Group: w.group, MemberID: c.id, Client: c.client, SessionTimeout: 45 * time.Second,
+		RebalanceTimeout: time.Minute, ProtocolType: "consumer", FreshID: "id", Subscription: &event.Subscription{Topics: []string{"t"}},
+		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, "t")}},
+	})
+}
+
+func (c *plainConsumer) step() {
+	w := c.w
+	switch r := w.replies[c.waitsFor].(type) {
+	case event.JoinResult:
+		if r.Code != image.None {
+			c.join()
+			return
+		}
+		c.id, c.generation, c.waitsFor = r.MemberID, r.Generation, w.Request("sync")
+		s := event.Sync{Req: c.waitsFor, Group: w.group, MemberID: c.id, Generation: c.generation}
+		if r.Leader == c.id { // it takes all that it sees
+			all := consumerproto.PartitionSet{Topic: "t"}
+			for p := range c.count {
+				all.Partitions = append(all.Partitions, p)
+			}
+			s.Assignments = []image.Assignment{{MemberID: c.id, Bytes: consumerproto.EncodeAssignment([]consumerproto.PartitionSet{all})}}
+		}
+		w.do(s)
+	case event.SyncResult:
+		c.assigned(r)
+	case nil:
+		if c.waitsFor == 0 && !w.Now.Before(c.busyUntil) {
+			c.poll()
+		}
+	}
+}
+
+func (c *plainConsumer) assigned(r event.SyncResult) {
+	if r.Code != image.None {
+		c.join()
+		return
+	}
+	c.waitsFor, c.positions, c.beatAt = 0, make(map[int32]int64), c.w.Now.Add(time.Second)
+	var numbers []int32
+	if sets, _ := consumerproto.ReadAssignment(r.Assignment); len(sets) > 0 {
+		numbers = sets[0].Partitions
+	}
+	for i := 0; r.Shared != nil && len(r.Shared.Topics) > 0 && i < len(r.Shared.Topics[0].Partitions); i++ {
+		numbers = append(numbers, r.Shared.Topics[0].Partitions[i].Partition)
+	}
+	for _, n := range numbers {
+		require.True(c.w.T, n < c.count || n < c.w.Leader.Image().Topic("t").Partitions, "%s was given a number that its Metadata lacks", c.id)
+		c.positions[n] = max(0, c.w.committed(n))
+	}
+}
+
+func (w *laneWorld) committed(number int32) int64 {
+	req := w.Request("fetch")
+	w.do(event.Fetch{Req: req, Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
+	return w.replies[req].(event.FetchResult).Groups[0].Topics[0].Partitions[0].Offset
+}
+
+// poll commits the last poll, obeys the coordinator, and processes up to 50 records, or up to one of the slow key.
+func (c *plainConsumer) poll() {
+	w := c.w
+	c.commit()
+	if !w.Now.Before(c.beatAt) {
+		req := w.Request("beat")
+		c.beatAt = w.Now.Add(time.Second)
+		if w.do(event.Heartbeat{Req: req, Group: w.group, MemberID: c.id, Generation: c.generation}); w.replies[req] != (event.HeartbeatResult{}) {
+			c.join()
+			return
+		}
+	}
+	for range 50 {
+		number, offset := c.oldest()
+		if offset < 0 {
+			return
+		}
+		c.positions[number] = offset + 1
+		w.processed[offset]++
+		if offset >= laneKeys {
+			require.NotZero(w.T, w.processed[offset-laneKeys], "offset %d overtook the one before it of its key", offset)
+		}
+		if w.keys[offset] == w.slowKey {
+			c.busyUntil = w.Now.Add(2 * time.Second)
+			return
+		}
+	}
+}
+
+// oldest returns the consumer's next record; -1 if there is none.
+func (c *plainConsumer) oldest() (number int32, offset int64) {
+	w := c.w
+	offset = -1
+	for n, position := range c.positions {
+		l, isLane := w.table().Lane(n)
+		end := int64(len(w.keys))
+		if !isLane {
+			l = lane.Lane{Partition: n, Range: keyrange.Whole()}
+		} else if at, held := w.table().HeldAt(lane.Client(c.client), 0, w.Now.UnixMilli()); held {
+			end = min(end, at)
+		}
+		if at := w.next(l.Range, position); l.Partition == 0 && at < end && (offset < 0 || at < offset) {
+			number, offset = n, at
+		}
+	}
+	return number, offset
+}
+
+func (c *plainConsumer) commit() {
+	if !c.silent && len(c.positions) > 0 {
+		c.commitOffsets(c.positions)
+	}
+}
+
+// commitOffsets sends a commit as package protocol translates it, which must succeed.
+func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
+	w := c.w
+	ev := &event.Commit{Req: w.Request("commit"), Version: 8, Group: w.group, MemberID: c.id, Generation: c.generation, Retention: -1}
+	ev.Topics = []image.OffsetTopic{{Name: "t", ID: w.id}}
+	for _, n := range slices.Sorted(maps.Keys(offsets)) {
+		p, ranges := image.OffsetPartition{Partition: n, Offset: offsets[n], LeaderEpoch: -1}, event.PartitionRanges{}
+		if l, ok := w.table().Lane(n); ok {
+			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: -1}}
+			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
+		}
+		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, 1<<40)
+	}
+	w.do(ev)
+	r := w.replies[ev.Req].(*event.CommitResult)
+	require.Equal(w.T, image.None, cmp.Or(append([]image.Code{r.Code}, r.Partitions...)...))
+}
+
+// finish stops the producer, lets the consumers end, and returns how many records came twice. None may be lost.
+func (w *laneWorld) finish() (repeats int) {
+	w.T.Helper()
+	w.rate, w.slowKey = 0, -1
+	w.run(15 * time.Second)
+	require.Equal(w.T, -1, slices.Index(w.processed, 0), "the first lost offset")
+	require.EqualValues(w.T, len(w.keys), w.committed(0), "the lag returns to 0")
+	for _, n := range w.processed {
+		repeats += n - 1
+	}
+	return repeats
+}
+
+func (w *laneWorld) working() (n int) {
+	for _, c := range w.consumers {
+		n += min(1, len(c.positions))
+	}
+	return n
+}
+
+func (w *laneWorld) describe() event.DescribedGroup {
+	req := w.Request("describe")
+	w.do(event.Describe{Req: req, Groups: []string{w.group}})
+	return w.replies[req].(event.DescribeResult).Groups[0]
+}

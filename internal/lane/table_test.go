@@ -1,0 +1,60 @@
+package lane
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+func TestCountsAreMultiplesOfTheRealOne(t *testing.T) {
+	member, other := Client{"app", "/10.0.0.1"}, Client{"app", "/10.0.0.2"}
+	table := &Table{Partitions: 3, First: FirstFor(3)}
+	table.Show(member, CountFor(table.First))
+	require.EqualValues(t, 129, table.Shown(member, 3))
+	require.EqualValues(t, 129, table.Limit(3))
+	require.EqualValues(t, 3, table.Shown(other, 3))
+	require.EqualValues(t, 130, table.Shown(member, 10), "growth into blanks shows at once")
+	require.EqualValues(t, 3, table.Shown(other, 101), "growth into lanes is hidden")
+
+	table.Show(Client{ID: "app"}, 192)
+	require.EqualValues(t, 192, table.Shown(other, 3), "from any host")
+
+	var none *Table
+	require.EqualValues(t, 7, none.Shown(member, 7))
+	require.EqualValues(t, 7, none.Limit(7))
+}
+
+func TestASuccessorLeavesItsTableAlone(t *testing.T) {
+	low, high := Halves(keyrange.Whole())
+	table := &Table{First: 100, Lanes: append(make([]Lane, 0, 4), Lane{0, low}), Viewers: []Viewer{{Client{ID: "a"}, 128}}}
+	one, two := table.Successor(), table.Successor()
+	one.Lanes, two.Lanes = append(one.Lanes, Lane{0, high}), append(two.Lanes, Lane{1, high})
+	one.Show(Client{ID: "a"}, 192)
+
+	l, ok := one.Lane(101)
+	require.True(t, ok)
+	require.Equal(t, Lane{0, high}, l)
+	_, ok = table.Lane(101)
+	require.False(t, ok)
+	require.EqualValues(t, 128, table.CountOf(Client{ID: "a"}))
+}
+
+func TestTheLowestHoldOfAClientCountsUntilItEnds(t *testing.T) {
+	a, b := Client{"a", "/h"}, Client{"b", "/h"}
+	table := &Table{Holds: []Hold{{Offset: 9, Until: 200, Clients: []Client{a}}, {Offset: 5, Until: 100, Clients: []Client{{ID: "a"}}}}}
+	for now, want := range map[int64]int64{99: 5, 100: 9} {
+		offset, held := table.HeldAt(a, 0, now)
+		require.True(t, held)
+		require.Equal(t, want, offset)
+	}
+	for _, miss := range []struct {
+		c         Client
+		partition int32
+		now       int64
+	}{{a, 0, 200}, {a, 1, 0}, {b, 0, 0}} {
+		_, held := table.HeldAt(miss.c, miss.partition, miss.now)
+		require.False(t, held, "%+v", miss)
+	}
+}

@@ -1,0 +1,43 @@
+package protocol
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// realPartition returns the partition that a number of a commit stands for. The table may be nil.
+func realPartition(table *lane.Table, number int32) int32 {
+	if l, ok := table.Lane(number); ok {
+		return l.Partition
+	}
+	return number
+}
+
+// exists reports whether a commit may name a number: a real partition that clients are shown or, in a range group, a lane.
+func (c *offsetCommit) exists(topic Topic, number int32) bool {
+	table := c.lanes.ByID(topic.ID)
+	_, isLane := table.Lane(number)
+	return within(number, table.Real(topic.Partitions)) || isLane && c.inRangeGroup
+}
+
+// readLanes turns the numbers of lanes in the event into ranges of their real partitions.
+func (c *offsetCommit) readLanes() {
+	at := 0
+	for _, t := range c.ev.Topics {
+		table := c.lanes.ByID(t.ID)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if l, ok := table.Lane(p.Partition); ok {
+				if c.ev.Ranges == nil {
+					c.ev.Ranges = make([]event.PartitionRanges, c.partitionCount())
+				}
+				position := keyrange.Position{Offset: p.Offset, LeaderEpoch: max(p.LeaderEpoch, keyrange.NoLeaderEpoch)}
+				c.ev.Ranges[at] = event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: l.Range, Position: position}}}
+				p.Partition, p.Metadata = l.Partition, ""
+			}
+			at++
+		}
+	}
+}
