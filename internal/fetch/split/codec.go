@@ -120,7 +120,7 @@ func (d *decoder) gunzip(dst, src []byte) ([]byte, error) {
 type compressor struct {
 	gzip    *gzip.Writer
 	gzipOut bytes.Buffer
-	lz4     *lz4.Compressor
+	lz4     *lz4.CompressorCCompat
 	zstd    *zstd.Encoder
 }
 

@@ -31,6 +31,10 @@ const (
 	lz4BlockSize    = 64 << 10
 )
 
+// lz4Acceleration is the step of the search for a match. At 4 a block is up to 4 % larger than with the library's default, which merging
+// makes up for, and takes a third to four fifths of the time. Larger steps lose more bytes than time.
+const lz4Acceleration = 4
+
 // lz4Header begins the frames that are written here: independent blocks of 64 KiB without checksums, as Java producers write them. The
 // last byte is the checksum of the two before.
 var lz4Header = []byte{0x04, 0x22, 0x4D, 0x18, lz4Version | lz4Independent, 0x40, 0x82}
@@ -109,7 +113,7 @@ func unlz4(dst, src []byte) ([]byte, error) {
 // appendLZ4 appends the records to dst as a frame.
 func (c *compressor) appendLZ4(dst, records []byte) ([]byte, error) {
 	if c.lz4 == nil {
-		c.lz4 = new(lz4.Compressor)
+		c.lz4 = &lz4.CompressorCCompat{Acceleration: lz4Acceleration}
 	}
 	dst = append(dst, lz4Header...)
 	for block := range slices.Chunk(records, lz4BlockSize) {
