@@ -164,8 +164,11 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 		if kind == NoMarker || p.Code != 0 || p.reached.offset <= p.after {
 			continue
 		}
-		marker := kind.Append(nil, p.reached.offset-1, p.reached.epoch)
+		marker := kind.Append(p.marker[:0], p.reached.offset-1, p.reached.epoch)
 		if n := len(marker); total.first && f.size == 0 || p.Size+n <= int(p.MaxBytes) && f.size+n <= total.bytes {
+			if p.Records == nil {
+				p.Records = p.markerOnly[:0]
+			}
 			p.Records, p.Size, f.size = append(p.Records, marker), p.Size+n, f.size+n
 			s.counted, s.gap = s.counted+n, s.gap || p.behind && p.Ranges == nil // or each batch would wake every worker
 		}

@@ -7,8 +7,11 @@ import (
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
-// headerBytes is the size of a record batch without records.
-const headerBytes = 61
+const (
+	// headerBytes is the size of a record batch without records.
+	headerBytes    = 61
+	maxMarkerBytes = headerBytes + 17 // with commitRecord
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

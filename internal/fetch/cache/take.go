@@ -36,6 +36,9 @@ type Part struct {
 	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.
 	scanned   position
 	scannedIn *bounds
+	// At the end of a log most results are a marker alone, which these two hold without an allocation.
+	marker     [maxMarkerBytes]byte
+	markerOnly [1][]byte
 }
 
 // Result is the response for a [Part].

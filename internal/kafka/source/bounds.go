@@ -42,8 +42,7 @@ func (s *Source) Bounds(ctx context.Context, q cache.BoundsRequest) (r cache.Fet
 
 func (s *Source) bounds(ctx context.Context, q *cache.BoundsRequest) cache.FetchResponse {
 	r := cache.FetchResponse{Epoch: s.LeaderEpoch(q.Log), High: -1, LastStable: -1, LogStart: -1}
-	var lookups []kafka.OffsetRequest
-	var into []*int64
+	lookups, into := make([]kafka.OffsetRequest, 0, 3), make([]*int64, 0, 3)
 	add := func(bound *int64, at int64, committed bool) {
 		lookups = append(lookups, kafka.OffsetRequest{Topic: q.Topic, ID: q.TopicID, Partition: q.Partition, At: at, Committed: committed, Fenced: true})
 		into = append(into, bound)
