@@ -61,7 +61,7 @@ func (p *process) keepSummaries() {
 		if err := p.publishSummaries(ctx, publishTimeout); err != nil {
 			p.log.Debug("cannot replicate the summaries of views' logs; trying again", zap.Error(err))
 		}
-		pause = publishEvery + time.Duration(len(summary.Append(nil, p.summaries.value.Now())))*time.Second/publishRate
+		pause = publishEvery + time.Duration(p.summaries.value.Now().Size())*time.Second/publishRate
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/codec"
 )
@@ -16,18 +17,45 @@ func IsRecord(record []byte) bool { return len(record) > 1 && record[1] == codec
 
 // Append appends the byte form of an image to dst; the same bytes are its record and its value in the materialised copy.
 func Append(dst []byte, im *Image) []byte {
-	dst = binary.AppendUvarint(append(dst, codec.Format, codec.KindSummaries), im.Sequence)
-	dst = binary.AppendUvarint(dst, uint64(len(im.Summaries)))
+	dst = im.appendHeader(slices.Grow(dst, im.Size()))
 	for _, s := range im.Summaries {
-		dst = appendSummary(dst, s)
+		dst = s.appendHeader(dst)
+		for i := range s.Buckets {
+			dst = s.Buckets[i].append(dst)
+		}
 	}
 	return dst
 }
 
-// Size returns how many bytes the summary takes in the byte form of an image.
-func (s *Summary) Size() int { return len(appendSummary(nil, s)) }
+// scratchBytes holds any usual header or bucket, so that sizes are found without an allocation.
+const scratchBytes = 512
 
-func appendSummary(dst []byte, s *Summary) []byte {
+// Size returns the bytes of the image's byte form.
+func (im *Image) Size() int {
+	n := len(im.appendHeader(make([]byte, 0, scratchBytes)))
+	for _, s := range im.Summaries {
+		n += s.Size()
+	}
+	return n
+}
+
+// Size returns how many bytes the summary takes in the byte form of an image.
+func (s *Summary) Size() int {
+	scratch := make([]byte, 0, scratchBytes)
+	n := len(s.appendHeader(scratch))
+	for i := range s.Buckets {
+		n += len(s.Buckets[i].append(scratch))
+	}
+	return n
+}
+
+func (im *Image) appendHeader(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, codec.Format, codec.KindSummaries), im.Sequence)
+	return binary.AppendUvarint(dst, uint64(len(im.Summaries)))
+}
+
+// appendHeader appends all of a summary that comes before its buckets.
+func (s *Summary) appendHeader(dst []byte) []byte {
 	level := byte(0)
 	if s.Committed {
 		level = 1
@@ -41,13 +69,13 @@ func appendSummary(dst []byte, s *Summary) []byte {
 	for _, read := range s.Read {
 		dst, at = appendDistances(dst, read.From-at, read.To-read.From), read.To
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(s.Buckets)))
-	for i := range s.Buckets {
-		bucket := &s.Buckets[i]
-		dst, at = appendDistances(dst, bucket.From, int64(len(bucket.Runs))), 0
-		for _, r := range bucket.Runs {
-			dst, at = appendDistances(dst, r.First-at, r.Last-r.First, r.Gap), r.Last+1
-		}
+	return binary.AppendUvarint(dst, uint64(len(s.Buckets)))
+}
+
+func (s *Bucket) append(dst []byte) []byte {
+	dst, at := appendDistances(dst, s.From, int64(len(s.Runs))), int64(0)
+	for _, r := range s.Runs {
+		dst, at = appendDistances(dst, r.First-at, r.Last-r.First, r.Gap), r.Last+1
 	}
 	return dst
 }

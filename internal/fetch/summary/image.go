@@ -60,7 +60,7 @@ func (im *Image) With(updates []*Summary, shown func(fetch.Log, fetch.Rule) bool
 		}
 	}
 	next.Summaries = slices.DeleteFunc(next.Summaries, func(s *Summary) bool { return !shown(s.Log, s.Rule) })
-	excess := len(Append(nil, next)) - MaxBytes
+	excess := next.Size() - MaxBytes
 	for _, changed := range []bool{false, true} {
 		next.Summaries = slices.DeleteFunc(next.Summaries, func(s *Summary) bool {
 			if excess <= 0 || !changed && im.Of(s.Key) != s {

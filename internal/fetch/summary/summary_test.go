@@ -171,6 +171,8 @@ func TestGoldenImage(t *testing.T) {
 	im, err := Decode(b)
 	require.NoError(t, err)
 	require.Equal(t, sample(), im)
+	require.Zero(t, testing.AllocsPerRun(1, func() { _ = im.Size() }))
+	require.Len(t, b, im.Size())
 	for n := range b {
 		_, err := Decode(b[:n])
 		require.Error(t, err)
