@@ -12,7 +12,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/ranges"
 )
 
-// This file loads and unloads groups, and converts them between kinds. Only lanes.go also names the kinds.
+// This file loads and unloads groups, and converts them between kinds. No other file of the package names the kinds.
 
 // loadedGroup is the leader's volatile state of a group.
 type loadedGroup struct {
@@ -100,6 +100,24 @@ func (g *loadedGroup) convertFor(j *event.Join) {
 		g.successor = ranges.New(&g.Group)
 	}
 	g.successor.Join(j)
+}
+
+// unfitForLanes returns why the present members of a group cannot hold lanes; "" if they can.
+func unfitForLanes(g *kind.Group) string { return ranges.Unfit(g) }
+
+// convertForLanes proposes the conversion of a group that has lanes switched on, if it needs them, or returns why that is impossible. again
+// says that the outcome is open: a topic is not known yet, or the proposal may fail.
+func (g *loadedGroup) convertForLanes() (why string, again bool) {
+	if why = ranges.Unfit(&g.Group); why != "" {
+		return why, false
+	}
+	wants, complete := ranges.WantsLanes(&g.Group)
+	if !wants {
+		return "", !complete
+	}
+	successor := ranges.New(&g.Group)
+	g.successor, g.lanesRetryAt = successor, g.Now+kind.RetryDelay
+	return successor.ConvertForLanes(), true
 }
 
 // resumeLanesFor handles the first heartbeat to an empty group that has left a partition split.

@@ -7,17 +7,24 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/group/ranges"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
+
+// laneKind is a kind of group whose members can hold lanes.
+type laneKind interface {
+	LanesChanged()
+	BacklogFound(b *event.Backlog)
+	EpochEndFound(e *event.EpochEnd)
+	DescribeLanes(d *event.LaneDescription)
+}
 
 // setLanes stores the lane mode of a group.
 func (m *Machine) setLanes(s *event.SetLanes) {
 	req, name, mode := s.Req, strings.Clone(s.Group), s.Mode
 	group, cfg := m.reign.NewGroup(name), &m.reign.Config
 	refusal := event.SetLanesResult{Code: image.InvalidConfig}
-	switch why := ranges.Unfit(&group); {
+	switch why := unfitForLanes(&group); {
 	case name == "":
 		refusal = event.SetLanesResult{Code: image.InvalidGroupID, Message: "the group id is empty"}
 	case mode > lane.Off:
@@ -52,7 +59,7 @@ func (m *Machine) lanesChanged(name string) {
 	if g == nil {
 		return
 	}
-	if r, ok := g.Kind.(*ranges.Group); ok {
+	if r, ok := g.Kind.(laneKind); ok {
 		r.LanesChanged()
 		return
 	}
@@ -63,7 +70,7 @@ func (m *Machine) lanesChanged(name string) {
 // considerLanes converts a stable classic group or a consumer group that has lanes switched on, if it needs them.
 func (m *Machine) considerLanes(g *loadedGroup) {
 	cfg := &m.reign.Config.Lanes
-	if cfg.Ready == nil || g.id == rangeKind || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
+	if _, converted := g.Kind.(laneKind); cfg.Ready == nil || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
 		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.reign.Now < g.lanesRetryAt {
 		return
 	}
@@ -73,17 +80,9 @@ func (m *Machine) considerLanes(g *loadedGroup) {
 		}
 		return
 	}
-	why := ranges.Unfit(&g.Group)
-	if why == "" {
-		wants, complete := ranges.WantsLanes(&g.Group)
-		if !complete || wants {
-			m.reconsiderLanes(g)
-		}
-		if wants {
-			successor := ranges.New(&g.Group)
-			g.successor, g.lanesRetryAt = successor, m.reign.Now+kind.RetryDelay
-			why = successor.ConvertForLanes()
-		}
+	why, again := g.convertForLanes()
+	if again {
+		m.reconsiderLanes(g)
 	}
 	if why != "" && why != g.lanesRefused {
 		m.reign.Notice(event.Notice{Kind: event.LanesWithheld, Group: g.Name, Generation: g.Generation, Reason: why})
@@ -110,20 +109,20 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 		m.reign.Tables.Surveyed(&results.Surveys[i])
 	}
 	for i := range results.Backlogs {
-		if r := m.rangeGroup(results.Backlogs[i].Group); r != nil {
+		if r := m.laneKindOf(results.Backlogs[i].Group); r != nil {
 			r.BacklogFound(&results.Backlogs[i])
 		}
 	}
 	for i := range results.EpochEnds {
-		if r := m.rangeGroup(results.EpochEnds[i].Group); r != nil {
+		if r := m.laneKindOf(results.EpochEnds[i].Group); r != nil {
 			r.EpochEndFound(&results.EpochEnds[i])
 		}
 	}
 }
 
-func (m *Machine) rangeGroup(name string) *ranges.Group {
+func (m *Machine) laneKindOf(name string) laneKind {
 	if g := m.enter(name); g != nil {
-		r, _ := g.Kind.(*ranges.Group)
+		r, _ := g.Kind.(laneKind)
 		return r
 	}
 	return nil
@@ -159,7 +158,7 @@ func (m *Machine) describeLanes(name string) *event.LaneDescription {
 		return nil
 	}
 	if g := m.loaded[name]; g != nil {
-		if r, ok := g.Kind.(*ranges.Group); ok {
+		if r, ok := g.Kind.(laneKind); ok {
 			r.DescribeLanes(&d)
 		} else if g.lanesRefused != "" && d.Mode.Enabled() {
 			d.Notes = []string{g.lanesRefused}

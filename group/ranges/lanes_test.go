@@ -60,7 +60,7 @@ func TestLanesSplitAndMergeWithoutARepeat(t *testing.T) {
 	require.Zero(t, w.finish())
 
 	w.keep(0)
-	w.run(4 * time.Minute)
+	w.run(14 * time.Minute)
 	require.NotEmpty(t, w.table().Viewers)
 	w.run(2 * time.Minute)
 	require.Empty(t, w.table().Viewers)

@@ -70,17 +70,35 @@ func (t *Table) Limit(inKafka int32) int32 {
 	if t == nil || partitions <= 0 {
 		return partitions
 	}
-	return roundUp(max(CountFor(min(t.Next(), MaxNumbers)), partitions), partitions)
+	count := CountFor(min(t.Next(), MaxNumbers))
+	for _, v := range t.Viewers {
+		count = max(count, v.Count)
+	}
+	return t.multiple(count, partitions)
 }
 
 // Shown returns the partition count in a client's Metadata response. It is a multiple of the real count, so that a producer's number
 // v stands for the right real partition, v modulo that count.
 func (t *Table) Shown(c Client, inKafka int32) int32 {
 	partitions := t.Real(inKafka)
-	if partitions <= 0 {
+	if t == nil || partitions <= 0 {
 		return partitions
 	}
-	return roundUp(max(t.CountOf(c), partitions), partitions)
+	return t.multiple(t.CountOf(c), partitions)
+}
+
+// multiple rounds a count up to the stored partition count first, so that it does not fall when the topic grows: some clients ignore a
+// falling count.
+func (t *Table) multiple(count, partitions int32) int32 {
+	return roundUp(max(roundUp(count, max(t.Partitions, 1)), partitions), partitions)
+}
+
+// Resize stores the real partition count in a successor, and keeps the counts that viewers have been shown.
+func (t *Table) Resize(partitions int32) {
+	for i := 0; partitions != t.Partitions && i < len(t.Viewers); i++ {
+		t.Viewers[i].Count = min(roundUp(t.Viewers[i].Count, max(t.Partitions, 1)), MaxNumbers)
+	}
+	t.Partitions = partitions
 }
 
 // CountOf returns the [Viewer.Count] of a client; 0 if it is outside the scope.

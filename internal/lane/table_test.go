@@ -18,6 +18,12 @@ func TestCountsAreMultiplesOfTheRealOne(t *testing.T) {
 	require.EqualValues(t, 130, table.Shown(member, 10), "growth into blanks shows at once")
 	require.EqualValues(t, 3, table.Shown(other, 101), "growth into lanes is hidden")
 
+	require.EqualValues(t, 132, table.Shown(member, 4), "the count does not fall")
+	grown := table.Successor()
+	grown.Resize(4)
+	require.EqualValues(t, 132, grown.Shown(member, 4))
+	require.EqualValues(t, 132, grown.Limit(4))
+
 	table.Show(Client{ID: "app"}, 192)
 	require.EqualValues(t, 192, table.Shown(other, 3), "from any host")
 

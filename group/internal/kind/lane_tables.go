@@ -16,7 +16,8 @@ const (
 	// producerRecheck is when a client that produced is surveyed again.
 	producerRecheck = time.Minute
 	// viewerLinger is how long a client stays in the scope after its last member, so that its count does not fall during a restart.
-	viewerLinger = 5 * time.Minute
+	// It outlasts the ten minutes for which some clients keep their Metadata.
+	viewerLinger = 15 * time.Minute
 )
 
 // LaneTables is the only writer of lane tables. Groups state their needs, and are woken when a table or a survey has changed. Each topic has
@@ -201,7 +202,7 @@ func (t *TopicLanes) successor() *lane.Table {
 	if table := t.Table(); table != nil {
 		next = table.Successor()
 	}
-	next.Partitions = t.partitions()
+	next.Resize(t.partitions())
 	return next
 }
 
@@ -293,7 +294,7 @@ func (t *TopicLanes) renumber() {
 		return
 	}
 	next := t.successor()
-	next.Partitions = max(t.grown, next.Partitions)
+	next.Resize(max(t.grown, next.Partitions))
 	next.First, next.Lanes, next.Holds = max(next.Next(), lane.FirstFor(next.Partitions)), nil, nil
 	t.propose(next, func() {
 		r.Notice(event.Notice{Kind: event.LanesRenumbered, Reason: "topic " + t.name, Count: int(next.Partitions)})

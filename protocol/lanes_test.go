@@ -1,0 +1,55 @@
+package protocol
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// soleTopic is a [Lookup] of one topic.
+type soleTopic Topic
+
+func (s soleTopic) ByName(name string) (Topic, bool)    { return Topic(s), name == s.Name }
+func (s soleTopic) ByID(id image.TopicID) (Topic, bool) { return Topic(s), id == s.ID }
+
+func TestCommitsOfLaneNumbers(t *testing.T) {
+	id := image.TopicID{1}
+	half, _ := lane.Halves(keyrange.Whole())
+	tables := lane.NewTables([]*lane.Table{{Topic: "t", ID: id, Partitions: 3, First: 100, Lanes: []lane.Lane{{Partition: 2, Range: half}}}})
+	commit := func(isRange bool, topic Topic, numbers ...int32) (*event.Commit, map[int32]image.Code) {
+		msg := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}
+		for _, n := range numbers {
+			msg.Topics[0].Partitions = append(msg.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: n, Offset: 7, LeaderEpoch: 4})
+		}
+		c := newOffsetCommit(msg)
+		c.Question(&Question{Lanes: tables}, func(string) bool { return isRange })
+		c.Accept(Answer{Topics: soleTopic(topic)})
+		ev, _ := c.Event(1).(*event.Commit)
+		codes := make(map[int32]image.Code)
+		for _, p := range c.Answer(&event.CommitResult{}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+			codes[p.Partition] = image.Code(p.ErrorCode)
+		}
+		return ev, codes
+	}
+	const unknown = image.UnknownTopicOrPartition
+
+	ev, codes := commit(true, Topic{"t", id, 3}, 0, 50, 100, 101)
+	require.Equal(t, map[int32]image.Code{0: 0, 50: unknown, 100: 0, 101: unknown}, codes, "blanks were never handed out")
+	require.EqualValues(t, 2, ev.Topics[0].Partitions[1].Partition)
+	require.Equal(t, []event.PartitionRanges{{}, {
+		Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{{Range: half, Position: keyrange.Position{Offset: 7, LeaderEpoch: 4}}},
+	}}, ev.Ranges)
+
+	_, codes = commit(false, Topic{"t", id, 3}, 0, 100)
+	require.Equal(t, map[int32]image.Code{0: 0, 100: unknown}, codes, "other groups have no lanes")
+	_, codes = commit(false, Topic{"t", id, 200}, 2, 50, 100)
+	require.Equal(t, map[int32]image.Code{2: 0, 50: unknown, 100: unknown}, codes, "growth into the lanes is still hidden")
+	_, codes = commit(true, Topic{"t", image.TopicID{2}, 3}, 100)
+	require.Equal(t, map[int32]image.Code{100: unknown}, codes, "a recreated topic has no lanes")
+}
