@@ -12,7 +12,8 @@ type Config struct {
 	// MaxRequestBytes is the largest frame of a client: socket.request.max.bytes, 100 MiB.
 	MaxRequestBytes int32
 	// MaxHeldBytes bounds the requests of one connection that are held in memory at the same time: those that Local has not answered
-	// yet and those whose body must be inspected. A single larger request is refused. 16 MiB.
+	// yet and those whose body must be inspected. A single larger request is refused, except Produce, which
+	// MaxUnfinishedBytes bounds. 16 MiB.
 	MaxHeldBytes int32
 	// MaxLargeBytes bounds the requests of all connections together that are decoded and larger than 64 KiB. A decoded
 	// request may take twenty times the memory of its bytes, where it consists of many small elements. 32 MiB.

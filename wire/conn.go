@@ -17,7 +17,8 @@ type Conn struct {
 	cfg        *Config
 	nc         net.Conn
 	up         AuthorizingUpstream
-	peeker     Peeker // up, or nil
+	peeker     Peeker        // up, or nil
+	produces   ProducePeeker // likewise
 	local      Local
 	broker     int32
 	host       string
@@ -59,6 +60,7 @@ func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *
 	}
 	c := NewAuthorizedConn(cfg, nc, broker, authorizing, local)
 	c.peeker, _ = up.(Peeker) // permitAll hides it
+	c.produces, _ = up.(ProducePeeker)
 	return c
 }
 
@@ -66,6 +68,7 @@ func NewConn(cfg *Config, nc net.Conn, broker int32, up Upstream, local Local) *
 func NewAuthorizedConn(cfg *Config, nc net.Conn, broker int32, up AuthorizingUpstream, local Local) *Conn {
 	c := &Conn{cfg: cfg, nc: nc, up: up, local: local, broker: broker, host: hostOf(nc.RemoteAddr())}
 	c.peeker, _ = up.(Peeker)
+	c.produces, _ = up.(ProducePeeker)
 	c.change.L, c.ready.L = &c.mu, &c.mu
 	c.rd = NewReader(nc, c.beforeWait)
 	c.wr = NewWriter(nc, cfg.ProgressTimeout)

@@ -2,19 +2,18 @@ package wire
 
 import (
 	"errors"
-	"fmt"
 )
 
 // forward streams a request to the broker.
 func (c *Conn) forward(h Header) error {
-	answered := true
 	if h.Key == keyProduce {
-		a, err := c.peekAcks(h)
-		if err != nil {
-			return err
-		}
-		answered = a != 0
+		return c.produce(h)
 	}
+	return c.stream(h, true, nil)
+}
+
+// stream is forward once it is known whether the broker will respond.
+func (c *Conn) stream(h Header, answered bool, note any) error {
 	if err := c.up.Connect(h, answered); err != nil {
 		if !c.up.Refusable(h) {
 			return err
@@ -31,7 +30,7 @@ func (c *Conn) forward(h Header) error {
 	}
 	if answered {
 		// The slot is taken before the broker can answer.
-		if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr}}); err != nil {
+		if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: note}}); err != nil {
 			return err
 		}
 	}
@@ -71,28 +70,4 @@ func (c *Conn) cut(err error) error {
 		c.close(err)
 	}
 	return err
-}
-
-// peekAcks reads the acks of the Produce request that is next, without consuming it.
-func (c *Conn) peekAcks(h Header) (int16, error) {
-	for want := min(64, int(h.Size)); ; want = min(2*want, int(h.Size), bufSize-sizeLen) {
-		b, err := c.rd.Peek(sizeLen + want)
-		if err != nil {
-			return 0, unfinished(err)
-		}
-		b = b[sizeLen:]
-		if len(b) > int(h.Size) {
-			b = b[:h.Size]
-		}
-		a, err := acks(h.Version, b)
-		if err == nil {
-			return a, nil
-		}
-		if want == int(h.Size) || want == bufSize-sizeLen {
-			return 0, fmt.Errorf("api key %d: %w", h.Key, err)
-		}
-		if len(b) > want {
-			want = len(b)
-		}
-	}
 }

@@ -235,11 +235,14 @@ func (c *Conn) inspect(h Header) error {
 	if !v.Pass {
 		return c.respond(h, v)
 	}
-	if err := c.up.Connect(h, true); err != nil {
+	answered := answered(h, frame)
+	if err := c.up.Connect(h, answered); err != nil {
 		return c.refuse(h, body, err)
 	}
-	if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: v.Note}}); err != nil {
-		return err
+	if answered {
+		if err := c.enqueue(entry{Slot: Slot{Key: h.Key, Version: h.Version, Corr: h.Corr, Note: v.Note}}); err != nil {
+			return err
+		}
 	}
 	var size [sizeLen]byte
 	binary.BigEndian.PutUint32(size[:], uint32(h.Size))
@@ -286,8 +289,8 @@ func (c *Conn) refuse(h Header, body []byte, cause error) error {
 
 // frame consumes the request that is next and returns it whole, without its length prefix, in memory of its own.
 func (c *Conn) frame(h Header) ([]byte, error) {
-	if h.Size > c.cfg.MaxHeldBytes {
-		return nil, fmt.Errorf("api key %d: a request of %d bytes exceeds the in-memory limit of %d", h.Key, h.Size, c.cfg.MaxHeldBytes)
+	if limit := c.maxFrame(h.Key); int64(h.Size) > limit {
+		return nil, fmt.Errorf("api key %d: a request of %d bytes exceeds the in-memory limit of %d", h.Key, h.Size, limit)
 	}
 	if _, err := c.rd.Peek(sizeLen + fixedHeader); err != nil {
 		return nil, unfinished(err)

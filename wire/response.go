@@ -27,9 +27,9 @@ func (c *Conn) writeResponses() error {
 			err = c.wr.Append(func(dst []byte) []byte { return appendFrame(dst, e.Slot, e.body) })
 		default:
 			err = c.up.Receive(e.Slot, c.wr)
-			if e.Key == keyProduce && err == nil {
-				c.producedAt = time.Now()
-			}
+		}
+		if e.Key == keyProduce && err == nil {
+			c.producedAt = time.Now()
 		}
 		if err != nil {
 			_ = c.flush() // earlier responses are still sent if possible
