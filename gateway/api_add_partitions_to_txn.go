@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,8 +10,8 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewAddPartitions refuses to add a view to a transaction. The request's other partitions get OPERATION_NOT_ATTEMPTED, as in Kafka.
-func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectAddPartitions refuses to add a view to a transaction. The request's other partitions get OPERATION_NOT_ATTEMPTED, as in Kafka.
+func (u *upstream) inspectAddPartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -22,7 +23,7 @@ func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, 
 		named = named || views.Named(req.Topics[i].Topic) != nil
 	}
 	if !named {
-		return wire.Verdict{Pass: true}, nil
+		return u.addRealPartitions(h, req)
 	}
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	for i := range req.Topics {
@@ -38,6 +39,49 @@ func (u *upstream) viewAddPartitions(h wire.Header, body []byte) (wire.Verdict, 
 			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)
+	}
+	return wire.Verdict{Resp: resp}, nil
+}
+
+// addRealPartitions adds the real partition of each lane number to the transaction. Its batches are then refused, with a message that
+// this response cannot carry. Kafka's own error for the number would make the producer retry until its time is over.
+func (u *upstream) addRealPartitions(h wire.Header, req *kmsg.AddPartitionsToTxnRequest) (wire.Verdict, error) {
+	forwarded := *req
+	forwarded.Topics = slices.Clone(req.Topics)
+	numbers := map[produceEntry][]int32{}
+	translated := false
+	for i := range forwarded.Topics {
+		t := &forwarded.Topics[i]
+		partitions, shown, viewed := u.viewedTopic(h.ClientID, t.Topic)
+		t.Partitions = nil
+		for _, number := range req.Topics[i].Partitions {
+			key := produceEntry{t.Topic, number}
+			if viewed && number >= partitions && number < shown {
+				key.partition, translated = number%partitions, true
+			}
+			if numbers[key] = append(numbers[key], number); len(numbers[key]) == 1 {
+				t.Partitions = append(t.Partitions, key.partition)
+			}
+		}
+	}
+	if !translated {
+		return wire.Verdict{Pass: true}, nil
+	}
+	msg, err := u.roundTrip(h.ClientID, &forwarded)
+	if err != nil {
+		return wire.Verdict{}, err
+	}
+	resp := msg.(*kmsg.AddPartitionsToTxnResponse)
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		results := t.Partitions
+		t.Partitions = nil
+		for _, result := range results {
+			for _, number := range numbers[produceEntry{t.Topic, result.Partition}] {
+				result.Partition = number
+				t.Partitions = append(t.Partitions, result)
+			}
+		}
 	}
 	return wire.Verdict{Resp: resp}, nil
 }

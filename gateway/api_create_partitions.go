@@ -7,26 +7,24 @@ import (
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewCreatePartitions refuses to add partitions to a view: records that have been consumed would move to other partitions.
-func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectCreatePartitions forwards the topics of a request that growthRefusal permits.
+func (u *upstream) inspectCreatePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.CreatePartitionsRequest)
-	views := u.srv.dir.metadata.Views()
 	forwarded := *req
 	forwarded.Topics = nil
 	var refused []kmsg.CreatePartitionsResponseTopic
 	for _, requested := range req.Topics {
-		v := views.Named(requested.Topic)
-		if v == nil {
+		why := u.growthRefusal(h.ClientID, requested.Topic, requested.Count)
+		if why == nil {
 			forwarded.Topics = append(forwarded.Topics, requested)
 			continue
 		}
-		why := refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
 		t := kmsg.NewCreatePartitionsResponseTopic()
-		t.Topic, t.ErrorCode, t.ErrorMessage = v.Name, why.code, &why.text
+		t.Topic, t.ErrorCode, t.ErrorMessage = requested.Topic, why.code, &why.text
 		refused = append(refused, t)
 	}
 	if refused == nil {
@@ -39,4 +37,17 @@ func (u *upstream) viewCreatePartitions(h wire.Header, body []byte) (wire.Verdic
 	resp := brokerResp.(*kmsg.CreatePartitionsResponse)
 	resp.Topics = append(resp.Topics, refused...)
 	return wire.Verdict{Resp: resp}, nil
+}
+
+// growthRefusal returns why a topic must not grow to count partitions, or nil. A view must not: records that have been consumed would
+// move to other partitions. Nor must a count that is derived from lanes become real, which could not be undone.
+func (u *upstream) growthRefusal(clientID, topic string, count int32) *refusal {
+	if v := u.srv.dir.metadata.Views().Named(topic); v != nil {
+		return refusef(kerr.InvalidPartitions, "%s is a view of %s and keeps its %d partitions: create another view with a larger factor, or add partitions to the topic", v.Name, v.Topic, v.Size())
+	}
+	if partitions, shown, ok := u.viewedTopic(clientID, topic); ok && count >= shown {
+		return refusef(kerr.InvalidPartitions, "the real partition count of %s is %d: this client is shown %d, lanes included, because it has the client.id of a consumer; %s",
+			topic, partitions, shown, collisionCure)
+	}
+	return nil
 }

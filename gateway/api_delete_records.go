@@ -1,15 +1,17 @@
 package gateway
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// rejectDeleteRecordsOnViews forwards only the real topics of a request. Deleting records of a virtual partition would also delete
-// the records of the other virtual partitions of its real partition.
-func (u *upstream) rejectDeleteRecordsOnViews(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectDeleteRecords forwards only the real partitions of a request. Deleting records of a virtual partition or of a lane would also
+// delete those of the other keys of its real partition.
+func (u *upstream) inspectDeleteRecords(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
@@ -20,18 +22,25 @@ func (u *upstream) rejectDeleteRecordsOnViews(h wire.Header, body []byte) (wire.
 	forwarded.Topics = nil
 	var refused []kmsg.DeleteRecordsResponseTopic
 	for _, requested := range req.Topics {
-		if views.Named(requested.Topic) == nil {
-			forwarded.Topics = append(forwarded.Topics, requested)
-			continue
-		}
-		t := kmsg.NewDeleteRecordsResponseTopic()
-		t.Topic = requested.Topic
-		for i := range requested.Partitions {
+		isView := views.Named(requested.Topic) != nil
+		partitions, shown, viewed := u.viewedTopic(h.ClientID, requested.Topic)
+		t, kept := kmsg.NewDeleteRecordsResponseTopic(), requested
+		t.Topic, kept.Partitions = requested.Topic, nil
+		for _, entry := range requested.Partitions {
+			if !isView && (!viewed || entry.Partition < partitions || entry.Partition >= shown) {
+				kept.Partitions = append(kept.Partitions, entry)
+				continue
+			}
 			p := kmsg.NewDeleteRecordsResponseTopicPartition()
-			p.Partition, p.LowWatermark, p.ErrorCode = requested.Partitions[i].Partition, -1, kerr.PolicyViolation.Code
+			p.Partition, p.LowWatermark, p.ErrorCode = entry.Partition, -1, kerr.PolicyViolation.Code
 			t.Partitions = append(t.Partitions, p)
 		}
-		refused = append(refused, t)
+		if len(kept.Partitions) > 0 {
+			forwarded.Topics = append(forwarded.Topics, kept)
+		}
+		if len(t.Partitions) > 0 {
+			refused = append(refused, t)
+		}
 	}
 	if refused == nil {
 		return wire.Verdict{Pass: true}, nil
@@ -42,6 +51,12 @@ func (u *upstream) rejectDeleteRecordsOnViews(h wire.Header, body []byte) (wire.
 		return wire.Verdict{}, err
 	}
 	resp := brokerResp.(*kmsg.DeleteRecordsResponse)
-	resp.Topics = append(resp.Topics, refused...)
+	for _, t := range refused {
+		if i := slices.IndexFunc(resp.Topics, func(other kmsg.DeleteRecordsResponseTopic) bool { return other.Topic == t.Topic }); i >= 0 {
+			resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, t.Partitions...)
+		} else {
+			resp.Topics = append(resp.Topics, t)
+		}
+	}
 	return wire.Verdict{Resp: resp}, nil
 }

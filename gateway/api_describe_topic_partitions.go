@@ -7,25 +7,30 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewDescribePartitions handles a DescribeTopicPartitions request that names a view. Responses are paginated, and a view's pages differ
-// from its topic's, so all pages of the real topics are read and paginated again.
-func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectDescribePartitions handles a DescribeTopicPartitions request for a view, or for a topic whose lanes change its partition count.
+// Responses are paginated, and the pages of these differ from Kafka's, so all pages of the real topics are read and paginated again.
+func (u *upstream) inspectDescribePartitions(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.DescribeTopicPartitionsRequest)
-	views := u.srv.dir.metadata.Views()
-	if !slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return views.Named(t.Topic) != nil }) {
+	if req.Cursor != nil && req.Cursor.Partition < 0 || !u.changesDescription(h.ClientID, req) { // Kafka rejects such a cursor
 		return wire.Verdict{Pass: true}, nil
+	}
+	if len(req.Topics) == 0 {
+		if req.Topics, err = u.allTopics(h.ClientID); err != nil {
+			return wire.Verdict{}, err
+		}
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	slices.SortFunc(req.Topics, func(a, b kmsg.DescribeTopicPartitionsRequestTopic) int { return cmp.Compare(a.Topic, b.Topic) })
 	req.Topics = slices.CompactFunc(req.Topics, func(a, b kmsg.DescribeTopicPartitionsRequestTopic) bool { return a.Topic == b.Topic })
-	left := int(req.ResponsePartitionLimit)
+	left := max(1, int(req.ResponsePartitionLimit))
 	for i := range req.Topics {
 		name, first := req.Topics[i].Topic, int32(0)
 		if c := req.Cursor; c != nil {
@@ -56,6 +61,33 @@ func (u *upstream) viewDescribePartitions(h wire.Header, body []byte) (wire.Verd
 		}
 	}
 	return wire.Verdict{Resp: resp}, nil
+}
+
+// changesDescription reports whether the response to a request may differ from Kafka's.
+func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPartitionsRequest) bool {
+	views, tables := u.srv.dir.metadata.Views(), u.srv.laneTables()
+	changes := func(t *lane.Table) bool {
+		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.topicOfTable(t).partitions > t.First)
+	}
+	if len(req.Topics) == 0 {
+		return slices.ContainsFunc(slices.Collect(tables.All()), changes)
+	}
+	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
+		return views.Named(t.Topic) != nil || changes(tables.ByName(t.Topic))
+	})
+}
+
+// allTopics lists the topics that the client may describe.
+func (u *upstream) allTopics(clientID string) (topics []kmsg.DescribeTopicPartitionsRequestTopic, err error) {
+	const version = 9 // every broker with DescribeTopicPartitions has it
+	msg, err := u.roundTrip(clientID, &kmsg.MetadataRequest{Version: version})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range msg.(*kmsg.MetadataResponse).Topics {
+		topics = append(topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: *t.Topic})
+	}
+	return topics, nil
 }
 
 // describePartitions returns all partitions of a topic or a view.
@@ -90,6 +122,11 @@ func (u *upstream) describePartitions(clientID string, version int16, name strin
 		cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: topic, Partition: resp.NextCursor.Partition}
 	}
 	if v == nil {
+		if t := u.srv.laneTables().ByID(out.TopicID); t != nil {
+			out.Partitions = shownPartitions(out.Partitions, t, u.sender(clientID), func(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (number, epoch *int32) {
+				return &p.Partition, &p.LeaderEpoch
+			})
+		}
 		return out, nil
 	}
 	out.Topic = &v.Name

@@ -5,24 +5,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
 // Views are read only. Producers fail at once on an authorization error, but would retry for minutes if the topic were unknown.
 var codeReadOnly = kerr.TopicAuthorizationFailed.Code
 
-// rewriteProduceViewErrors replaces Kafka's unknown-topic error for a view by TOPIC_AUTHORIZATION_FAILED. Editing the response
-// avoids decoding the request, which carries the records.
-func (u *upstream) rewriteProduceViewErrors(s wire.Slot, body []byte) ([]byte, error) {
+// editProduce handles views, and the topics of a large request, in the response. That avoids decoding the request, which carries the
+// records.
+func (u *upstream) editProduce(s wire.Slot, body []byte) ([]byte, error) {
 	views := u.srv.dir.metadata.Views()
-	if len(views.Views) == 0 {
+	if len(views.Views) == 0 && s.Note == nil {
 		return body, nil
 	}
 	resp := kmsg.NewPtrProduceResponse()
 	if err := decode(resp, s.Version, body); err != nil {
 		return nil, err
 	}
-	changed := false
+	if client, ok := s.Note.(*lane.Client); ok {
+		u.noteProduced(client, resp)
+	}
+	if !refuseViews(views, resp) {
+		return body, nil
+	}
+	return resp.AppendTo(nil), nil
+}
+
+// refuseViews replaces Kafka's unknown-topic error for a view by TOPIC_AUTHORIZATION_FAILED.
+func refuseViews(views *view.Image, resp *kmsg.ProduceResponse) (changed bool) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if views.Named(t.Topic) == nil && views.WithID(t.TopicID) == nil {
@@ -34,10 +46,7 @@ func (u *upstream) rewriteProduceViewErrors(s wire.Slot, body []byte) ([]byte, e
 			}
 		}
 	}
-	if !changed {
-		return body, nil
-	}
-	return resp.AppendTo(nil), nil
+	return changed
 }
 
 // rewriteProduce replaces the NodeEndpoints (KIP-951) of a Produce response of version 10 or above. Almost no response has any, so the topics are

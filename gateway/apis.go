@@ -58,7 +58,7 @@ var apis []*api
 func init() {
 	apis = []*api{
 		kmsg.Produce: {
-			maxVersion: 13, editIf: withViews, edit: (*upstream).rewriteProduceViewErrors,
+			maxVersion: 13, inspectIf: ifPeeked, inspect: (*upstream).inspectProduce, editIf: withViews, edit: (*upstream).editProduce,
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
@@ -66,8 +66,8 @@ func init() {
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
-			maxVersion: 13, inspectIf: withViews, inspect: (*upstream).viewMetadata,
-			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editAliases, refuse: refuseMetadata, discovery: true,
+			maxVersion: 13, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectMetadata,
+			rewrite: (*Directory).rewriteMetadata, editIf: always, edit: (*upstream).editMetadata, refuse: refuseMetadata, discovery: true,
 		},
 		kmsg.FindCoordinator: {
 			maxVersion: 6, inspectIf: always, inspect: (*upstream).findCoordinator,
@@ -85,15 +85,15 @@ func init() {
 
 		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViews, inspect: (*upstream).viewListOffsets, refuse: refuseListOffsets},
 		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViews, inspect: (*upstream).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
-		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViews, inspect: (*upstream).viewAddPartitions, refuse: refuseAddPartitionsToTxn},
+		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
 		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},
-		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViews, inspect: (*upstream).viewCreatePartitions},
-		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).rejectDeleteRecordsOnViews},
-		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViews, inspect: (*upstream).viewDescribePartitions},
 		kmsg.DescribeConfigs:         {maxVersion: 4, inspectIf: always, inspect: (*upstream).describeConfigs, brokerLocal: true},
 		kmsg.AlterConfigs:            {maxVersion: 2, inspectIf: withViews, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
 		kmsg.IncrementalAlterConfigs: {maxVersion: 1, inspectIf: always, inspect: (*upstream).alterConfigs, editIf: always, edit: (*upstream).noteAltered, brokerLocal: true},
+		kmsg.CreatePartitions:        {maxVersion: 3, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectCreatePartitions},
+		kmsg.DeleteRecords:           {maxVersion: 2, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectDeleteRecords},
+		kmsg.DescribeTopicPartitions: {maxVersion: 0, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectDescribePartitions},
 
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
@@ -140,6 +140,7 @@ const (
 	withViewsOrLanes           // while either holds
 	withLogin                  // if the brokers require a login
 	withGate                   // if there is a TransactionGate
+	ifPeeked                   // if PeekProduce selects the request
 )
 
 func (u *upstream) meets(c condition) bool {

@@ -1,6 +1,11 @@
 package gateway
 
 import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
 	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
@@ -24,4 +29,76 @@ func (s *Server) laneTables() *lane.Tables {
 // sender identifies the client of a request on this connection.
 func (u *upstream) sender(clientID string) lane.Client {
 	return lane.Client{ID: clientID, Host: u.host}
+}
+
+// tableOf returns the table of a topic in a message: by id if the message has one, else by name. It may be nil.
+func tableOf(tables *lane.Tables, name string, id [16]byte) *lane.Table {
+	if id != ([16]byte{}) {
+		return tables.ByID(id)
+	}
+	return tables.ByName(name)
+}
+
+// laneTopicAge is how old the cached id and partition count of a topic with lanes may be, and how long a request waits for newer ones.
+const laneTopicAge = time.Second
+
+// topicState is the state in Kafka of the topic that a table names.
+type topicState struct {
+	known      bool  // the other fields are set
+	recreated  bool  // the name has another id now, so the table does not apply
+	partitions int32 // Kafka's count
+}
+
+// topicOfTable looks up the topic of a table. While Kafka does not respond, the result is the cached state, however old.
+func (s *Server) topicOfTable(t *lane.Table) topicState {
+	dir := s.dir.metadata
+	id, partitions, ok := dir.LookupName(t.Topic)
+	if !ok || id != t.ID || !dir.FreshName(t.Topic, laneTopicAge) {
+		ctx, cancel := context.WithTimeout(s.ctx, laneTopicAge)
+		defer cancel()
+		_ = dir.RefreshTopics(ctx, []string{t.Topic}, nil) // after an error the cached topic stays
+		id, partitions, ok = dir.LookupName(t.Topic)
+	}
+	return topicState{known: ok && partitions > 0, recreated: ok && id != t.ID, partitions: partitions}
+}
+
+// viewedTopic returns the real partition count of a topic, and the count that the client is shown. ok is false unless that has lanes.
+func (u *upstream) viewedTopic(clientID, topic string) (partitions, shown int32, ok bool) {
+	t, client := u.srv.laneTables().ByName(topic), u.sender(clientID)
+	if t.CountOf(client) == 0 {
+		return 0, 0, false
+	}
+	state := u.srv.topicOfTable(t)
+	if !state.known {
+		state.partitions = t.Partitions
+	}
+	partitions, shown = t.Real(state.partitions), t.Shown(client, state.partitions)
+	return partitions, shown, !state.recreated && shown > partitions
+}
+
+// A collision is a client that is shown the lanes of a topic because it has the client id and the host of a member, but does not use
+// them as a member does. The values are the log messages.
+type collision string
+
+const (
+	collidingProducer    collision = "a producer is shown the lanes of a topic: its records reach their real partitions, but more slowly, and not while the topic grows"
+	collidingTransaction collision = "refused a transactional batch, because its producer is shown the lanes of the topic"
+	collidingReader      collision = "a consumer that assigns partitions to itself is shown the lanes of a topic, and may read records twice"
+)
+
+// collisionCure is part of every message about a collision.
+const collisionCure = "give it a client.id that no member of a group with lanes has"
+
+const (
+	collisionLogPause = 10 * time.Minute // the least time between two warnings of one collision
+	maxCollisions     = 1 << 12          // those that are remembered
+)
+
+func (u *upstream) warnCollision(what collision, topic, clientID string) {
+	key, now := u.srv.collisions.key(string(what), topic, clientID, u.host), time.Now()
+	if u.srv.collisions.has(key, now) {
+		return
+	}
+	u.srv.collisions.add(key, now)
+	u.srv.wire.Log.Warn(string(what)+"; "+collisionCure, zap.String("topic", topic), zap.String("client", clientID), zap.String("host", u.host))
 }

@@ -48,13 +48,18 @@ func (u *upstream) roundTripBody(clientID string, req kmsg.Request) ([]byte, err
 
 // roundTripRaw writes a request on the open, idle connection and reads the response body. The caller keeps the in-flight count.
 func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error) {
-	u.readsInline = true
-	defer func() { u.readsInline = false }()
 	u.corr++
 	s := wire.Slot{Key: h.Key, Version: h.Version, Corr: u.corr}
 	if err := u.wr.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(h.ClientID)).AppendRequest(nil, req, u.corr)); err != nil {
 		return nil, err
 	}
+	return u.readInline(s)
+}
+
+// readInline flushes the requests that were written since the connection was idle, and reads the body of the next response.
+func (u *upstream) readInline(s wire.Slot) ([]byte, error) {
+	u.readsInline = true
+	defer func() { u.readsInline = false }()
 	if err := u.wr.Flush(); err != nil {
 		return nil, err
 	}
@@ -63,7 +68,7 @@ func (u *upstream) roundTripRaw(h wire.Header, req kmsg.Request) ([]byte, error)
 		return nil, err
 	}
 	if size > u.srv.cfg.MaxEditedBytes {
-		return nil, fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(h.Key), size, u.srv.cfg.MaxEditedBytes)
+		return nil, fmt.Errorf("the broker's %s response has %d bytes, more than %d", kmsg.NameForKey(s.Key), size, u.srv.cfg.MaxEditedBytes)
 	}
 	u.rd.Discard(sizeLen)
 	frame, err := u.rd.ReadFull(nil, int(size))

@@ -105,6 +105,9 @@ type Server struct {
 	denialLog denialLog
 	tokens    tokens
 
+	producers  *recentSet // see Produces
+	collisions *recentSet // those that were logged
+
 	ctx    context.Context // ends when Shutdown closes the remaining connections
 	cancel context.CancelFunc
 
@@ -159,6 +162,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		conns: map[*wire.Conn]*upstream{}, reachedAt: map[string]time.Time{}, redialling: map[string]bool{},
 	}
 	s.anonymous.srv, s.denialLog.log, s.tokens.srv = s, log, s
+	s.producers, s.collisions = newRecentSet(producerMemory+producerRenewal, maxProducerKeys), newRecentSet(collisionLogPause, maxCollisions)
 	s.anonymous.probing = make(chan struct{}, 1)
 	s.listen = (&net.ListenConfig{KeepAliveConfig: kafka.KeepAlive}).Listen
 	s.dials = dials{dir: dir, timeout: cfg.DialTimeout}

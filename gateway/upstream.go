@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/coordinatord/coordinatord/wire"
 )
 
@@ -62,9 +64,10 @@ type upstream struct {
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
 
-	traits atomic.Pointer[clientTraits] // never nil
-	lookup coordinatorLookup
-	fetch  fetchConn
+	traits  atomic.Pointer[clientTraits] // never nil
+	lookup  coordinatorLookup
+	fetch   fetchConn
+	produce produceConn
 
 	socket           net.Conn    // the client's, below TLS
 	needsOtherDaemon atomic.Bool // see noteNoCoordinator
@@ -163,6 +166,9 @@ func (u *upstream) Refuse(h wire.Header, body []byte) (wire.Verdict, error) {
 		v, err := refuse(u, msg)
 		if err != nil && u.cutOff {
 			u.reset()
+		}
+		if resp, ok := v.Resp.(*kmsg.MetadataResponse); ok {
+			u.srv.showLanes(u.sender(h.ClientID), resp)
 		}
 		return v, err
 	}

@@ -79,7 +79,7 @@ func (u *upstream) noteResponse() {
 // edits reports whether a response is read whole, to be changed or inspected.
 func (u *upstream) edits(s wire.Slot) bool {
 	a := apiOf(s.Key)
-	return a.hasAddresses(s.Version) || u.meets(a.editIf)
+	return a.hasAddresses(s.Version) || u.meets(a.editIf) || s.Key == keyProduce && s.Note != nil
 }
 
 // edit reads a response of size bytes whole, and writes the edited response to w.

@@ -129,6 +129,11 @@ func (p *process) survey(ctx context.Context, s *admin.Survey) (r admin.Surveyed
 		return r // no client has been served
 	}
 	awaitLaneTable(ctx, p.loop.Load().LaneTables, s.ID, s.Sequence)
+	for i, c := range s.Clients {
+		if server.Produces(c.Client(), s.Topic, s.ID) {
+			r.Producers = append(r.Producers, i)
+		}
+	}
 	return r
 }
 

@@ -1,0 +1,142 @@
+package gateway
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// inspectMetadata handles the views in a Metadata request. For lanes it notes the client, which the response does not name.
+func (u *upstream) inspectMetadata(h wire.Header, body []byte) (v wire.Verdict, err error) {
+	v.Pass = true
+	if u.meets(withViews) {
+		if v, err = u.viewMetadata(h, body); err != nil {
+			return v, err
+		}
+	}
+	if resp, ok := v.Resp.(*kmsg.MetadataResponse); ok {
+		u.srv.showLanes(u.sender(h.ClientID), resp)
+	} else {
+		v.Note = u.sender(h.ClientID)
+	}
+	return v, nil
+}
+
+// editMetadata applies lanes and aliases to a broker's response. It is decoded for lanes only if a topic in it changes.
+func (u *upstream) editMetadata(s wire.Slot, body []byte) ([]byte, error) {
+	client, noted := s.Note.(lane.Client)
+	if tables := u.srv.laneTables(); noted && tables != nil {
+		changes, err := anyMetadataTopic(s.Version, body, func(name []byte, id [16]byte, partitions int32) bool {
+			return tableOf(tables, string(name), id).Shown(client, partitions) != partitions
+		})
+		if err != nil {
+			return nil, err
+		}
+		if changes {
+			resp := kmsg.NewPtrMetadataResponse()
+			if err := decode(resp, s.Version, body); err != nil {
+				return nil, err
+			}
+			u.srv.showLanes(client, resp)
+			body = resp.AppendTo(nil)
+		}
+	}
+	return u.editAliases(s, body)
+}
+
+// showLanes gives the topics of a response the partition counts that a client is shown.
+func (s *Server) showLanes(client lane.Client, resp *kmsg.MetadataResponse) {
+	tables := s.laneTables()
+	for i := range resp.Topics {
+		topic := &resp.Topics[i]
+		if topic.Topic == nil {
+			continue // unknown
+		}
+		t, inKafka := tableOf(tables, *topic.Topic, topic.TopicID), int32(len(topic.Partitions))
+		// In a version without topic ids, the table applies unless the topic is known to be another: responses must not flap.
+		if t.Shown(client, inKafka) == inKafka || topic.TopicID == ([16]byte{}) && s.topicOfTable(t).recreated {
+			continue
+		}
+		topic.Partitions = shownPartitions(topic.Partitions, t, client, func(p *kmsg.MetadataResponseTopicPartition) (number, epoch *int32) {
+			return &p.Partition, &p.LeaderEpoch
+		})
+	}
+}
+
+// shownPartitions returns the partitions that a client is shown, given all that Kafka has. A lane or a blank is a copy of the partition
+// that a producer means by its number, without the leader epoch: a client would ignore a new real partition of that number for its
+// lower epoch.
+func shownPartitions[P any](inKafka []P, t *lane.Table, client lane.Client, fields func(*P) (number, epoch *int32)) []P {
+	numberOf := func(p *P) int32 { number, _ := fields(p); return *number }
+	slices.SortFunc(inKafka, func(a, b P) int { return cmp.Compare(numberOf(&a), numberOf(&b)) })
+	partitions := t.Real(int32(len(inKafka)))
+	shown := make([]P, t.Shown(client, int32(len(inKafka))))
+	for v := range int32(len(shown)) {
+		shown[v] = inKafka[v%partitions]
+		if v >= partitions {
+			number, epoch := fields(&shown[v])
+			*number, *epoch = v, -1
+		}
+	}
+	return shown
+}
+
+// anyMetadataTopic reports whether f holds for a topic of an encoded Metadata response. It does not allocate: a response may have
+// thousands of topics, of which few have lanes. The id is zero before version 10.
+func anyMetadataTopic(version int16, body []byte, f func(name []byte, id [16]byte, partitions int32) bool) (bool, error) {
+	r := fieldReader{kbin.Reader{Src: body}, version >= 9}
+	since := func(first int16, size int) {
+		if version >= first {
+			r.Span(size)
+		}
+	}
+	since(3, 4) // the throttle time
+	for n := r.count(); n > 0 && r.Ok(); n-- {
+		r.Int32()  // the broker's id
+		r.string() // the host
+		r.Int32()  // the port
+		if version >= 1 {
+			r.string() // the rack
+		}
+		r.tags()
+	}
+	if version >= 2 {
+		r.string() // the cluster id
+	}
+	since(1, 4) // the controller
+	for n := r.count(); n > 0 && r.Ok(); n-- {
+		r.Int16() // the error code
+		name := r.string()
+		var id [16]byte
+		if version >= 10 {
+			id = r.Uuid()
+		}
+		since(1, 1) // is_internal
+		partitions := int32(0)
+		for n := r.count(); n > 0 && r.Ok(); n-- {
+			partitions++
+			r.Span(2 + 4 + 4)             // the error code, the number and the leader
+			since(7, 4)                   // the leader epoch
+			r.Span(4 * max(0, r.count())) // the replicas
+			r.Span(4 * max(0, r.count())) // those in sync
+			if version >= 5 {
+				r.Span(4 * max(0, r.count())) // those offline
+			}
+			r.tags()
+		}
+		since(8, 4) // the authorized operations
+		r.tags()
+		if r.Ok() && f(name, id, partitions) {
+			return true, nil
+		}
+	}
+	if !r.Ok() {
+		return false, errTruncated
+	}
+	return false, nil
+}

@@ -1,0 +1,214 @@
+package gateway
+
+import (
+	"hash/maphash"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// The first Produce versions that have a feature.
+const (
+	versionProduceTransactions = 3
+	versionProduceFlexible     = 9
+	versionProduceID           = 13 // topic ids instead of names
+)
+
+// The memory of producers. A client that produces to a topic must not be shown its lanes: records that it has queued for a partition
+// could be overtaken by later ones of the same key.
+const (
+	producerMemory = 5 * time.Minute
+	// producerRenewal is how often a connection renews its entries, which spares the other requests the shared lock.
+	producerRenewal = 10 * time.Second
+	// maxProducerKeys bounds the memory to about 10 MiB. A client and a topic have two keys: with the host, and for any host.
+	maxProducerKeys = 1 << 17
+	// maxConnTopics bounds the topics that a connection knows to be in the memory.
+	maxConnTopics = 1024
+	// unackedSample is how often a connection's request is read whole if nothing else shows all of its topics.
+	unackedSample = time.Second
+)
+
+// Produces reports whether a client has sent a Produce request for a topic to this server within the last five minutes. An empty host
+// stands for any.
+func (s *Server) Produces(c lane.Client, topic string, id [16]byte) bool {
+	now := time.Now()
+	return s.producers.has(s.producers.key(topic, c.ID, c.Host, ""), now) || s.producers.has(s.producers.key(string(id[:]), c.ID, c.Host, ""), now)
+}
+
+// noteProducer remembers a producer. topic is the name or the id.
+func (s *Server) noteProducer(c lane.Client, topic string, now time.Time) {
+	s.producers.add(s.producers.key(topic, c.ID, c.Host, ""), now)
+	s.producers.add(s.producers.key(topic, c.ID, "", ""), now)
+}
+
+// produceConn is the state of the produce path on one connection. It belongs to the goroutine that reads from the client.
+type produceConn struct {
+	client    *lane.Client        // of the last request; never changed, only replaced
+	noted     map[uint64]struct{} // hashes of the topics that were noted since renewedAt
+	renewedAt time.Time
+	sampledAt time.Time // see unackedSample
+
+	tables *lane.Tables // those for which viewer was computed
+	viewer bool         // client is in the scope of a table
+}
+
+// PeekProduce implements wire.ProducePeeker. It notes the request's topics, and selects the requests that may name a lane number.
+func (u *upstream) PeekProduce(h wire.Header, clientID, start []byte, more bool) (wire.Route, any) {
+	p, now := &u.produce, time.Now()
+	if p.client == nil || p.client.ID != string(clientID) {
+		*p = produceConn{client: new(u.sender(string(clientID)))}
+	}
+	if tables := u.srv.laneTables(); tables != p.tables {
+		p.tables, p.viewer = tables, tables.HasViewer(*p.client)
+	}
+	seen := scanProduce(h.Version, start, func(topic []byte) int32 {
+		u.noteTopic(topic, now)
+		return p.firstTranslated(h.Version, topic)
+	})
+	switch {
+	case seen.found:
+		return wire.Look, nil
+	case seen.complete:
+		return wire.Forward, nil
+	case more:
+		return wire.Peek, nil
+	case p.viewer:
+		return wire.Look, nil
+	case seen.acks != 0:
+		return wire.Forward, p.client // the response names all topics
+	case now.Sub(p.sampledAt) >= unackedSample && h.Size <= u.srv.wire.MaxHeldBytes:
+		p.sampledAt = now
+		return wire.Look, nil
+	}
+	return wire.Forward, nil
+}
+
+// noteTopic remembers that the connection's client produces to a topic, given by name or id.
+func (u *upstream) noteTopic(topic []byte, now time.Time) {
+	p := &u.produce
+	if now.Sub(p.renewedAt) >= producerRenewal || len(p.noted) >= maxConnTopics {
+		p.renewedAt, p.noted = now, map[uint64]struct{}{}
+	}
+	key := maphash.Bytes(u.srv.producers.seed, topic)
+	if _, ok := p.noted[key]; !ok {
+		p.noted[key] = struct{}{}
+		u.srv.noteProducer(*p.client, string(topic), now)
+	}
+}
+
+// noNumber is above all partition numbers of a topic.
+const noNumber = math.MaxInt32
+
+// firstTranslated returns the lowest number of a topic, given by name or id, that may stand for another partition.
+func (p *produceConn) firstTranslated(version int16, topic []byte) int32 {
+	if !p.viewer {
+		return noNumber
+	}
+	var t *lane.Table
+	if version >= versionProduceID {
+		t = p.tables.ByID([16]byte(topic))
+	} else {
+		t = p.tables.ByName(string(topic))
+	}
+	if t.CountOf(*p.client) == 0 {
+		return noNumber
+	}
+	return t.Partitions
+}
+
+// topicKey returns the name or the id by which a Produce version names a topic.
+func topicKey(version int16, name string, id [16]byte) string {
+	if version >= versionProduceID {
+		return string(id[:])
+	}
+	return name
+}
+
+// noteProduced remembers the topics of a response whose request was too large to show them.
+func (u *upstream) noteProduced(c *lane.Client, resp *kmsg.ProduceResponse) {
+	now := time.Now()
+	for i := range resp.Topics {
+		u.srv.noteProducer(*c, topicKey(resp.Version, resp.Topics[i].Topic, resp.Topics[i].TopicID), now)
+	}
+}
+
+// produceScan is the result of scanProduce.
+type produceScan struct {
+	acks     int16
+	found    bool // an entry has a number that was looked for
+	complete bool // all topics were seen, and no entry has such a number
+}
+
+// scanProduce reads the beginning of the body of a Produce request, without allocating. from gets each topic's name or id, and returns
+// the lowest partition number to look for, or noNumber.
+func scanProduce(version int16, start []byte, from func(topic []byte) int32) (s produceScan) {
+	r := fieldReader{kbin.Reader{Src: start}, version >= versionProduceFlexible}
+	if version >= versionProduceTransactions {
+		r.string()
+	}
+	s.acks = r.Int16()
+	r.Int32() // the timeout
+	for topics := r.count(); topics > 0 && r.Ok(); topics-- {
+		var topic []byte
+		if version >= versionProduceID {
+			topic = r.Span(16)
+		} else {
+			topic = r.string()
+		}
+		if !r.Ok() {
+			return s
+		}
+		first := from(topic)
+		if first == noNumber && topics == 1 {
+			break
+		}
+		for entries := r.count(); entries > 0 && r.Ok(); entries-- {
+			if number := r.Int32(); r.Ok() && number >= first && first != noNumber {
+				s.found = true
+				return s
+			}
+			if topics == 1 && entries == 1 {
+				s.complete = r.Ok()
+				return s
+			}
+			r.Span(max(0, r.count())) // the records
+			r.tags()
+		}
+		r.tags()
+	}
+	s.complete = r.Ok()
+	return s
+}
+
+// fieldReader skips the fields whose encoding differs between flexible versions and earlier ones.
+type fieldReader struct {
+	kbin.Reader
+	flexible bool
+}
+
+// count reads the length of an array or of bytes; it is negative for null. The caller must not trust it.
+func (r *fieldReader) count() int {
+	if r.flexible {
+		return int(r.Uvarint()) - 1
+	}
+	return int(r.Int32())
+}
+
+// string reads a string that may be null.
+func (r *fieldReader) string() []byte {
+	if r.flexible {
+		return r.Span(max(0, r.count()))
+	}
+	return r.Span(max(0, int(r.Int16())))
+}
+
+func (r *fieldReader) tags() {
+	if r.flexible {
+		skipTags(&r.Reader)
+	}
+}
