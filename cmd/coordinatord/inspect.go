@@ -76,6 +76,9 @@ type inspection struct {
 	Groups    []inspectGroup    `json:"groups,omitempty"`
 	Topics    []inspectTopic    `json:"topics,omitempty"`
 	Entries   []inspectEntry    `json:"entries,omitempty"`
+
+	LaneModes  []inspectLaneMode  `json:"lane_modes,omitempty"`
+	LaneTables []inspectLaneTable `json:"lane_tables,omitempty"`
 }
 
 type inspectSnapshot struct {
@@ -218,6 +221,7 @@ func (out *inspection) readState(r *raftstore.Reader, f *inspectFlags) error {
 		return err
 	}
 	m.TakeDirty(keep)
+	out.readLanes(m.Image(), f.group)
 	for _, name := range sortedKeys(groups) {
 		if f.group == "" || f.group == name {
 			out.Groups = append(out.Groups, groups[name])
@@ -365,6 +369,11 @@ func recordText(rec image.Record) string {
 	case *image.ConsumerUpdate:
 		return fmt.Sprintf("ConsumerUpdate group=%q sequence=%d epoch=%d target=%d begin=%t end=%t members=%d removed=%d",
 			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.End, len(r.Members), len(r.Removed))
+	case *image.LaneSwitch:
+		return fmt.Sprintf("LaneSwitch group=%q mode=%s", r.Group, r.Mode)
+	case *image.LaneTable:
+		return fmt.Sprintf("LaneTable topic=%q id=%x sequence=%d first=%d lanes=%d scope=%d holds=%d",
+			r.Topic, r.ID, r.Sequence, r.First, len(r.Lanes), len(r.Viewers), len(r.Holds))
 	case *image.RangeUpdate:
 		return rangeUpdateText(r)
 	case *image.RangeCommit:

@@ -35,7 +35,10 @@ func (a *app) printInspection(f *inspectFlags, out *inspection) error {
 	case f.entries:
 		return a.printEntries(out.Entries)
 	case f.group != "":
-		return a.printInspectedGroup(&out.Groups[0])
+		if err := a.printInspectedGroup(&out.Groups[0]); err != nil {
+			return err
+		}
+		return a.printInspectedLanes(out)
 	}
 	if len(out.Nodes) > 0 {
 		if err := a.printInspectedNodes(out.Nodes); err != nil {
@@ -59,7 +62,10 @@ func (a *app) printInspection(f *inspectFlags, out *inspection) error {
 	for _, t := range out.Topics {
 		topics.add(t.Topic, t.ID, t.Partitions)
 	}
-	return a.printTable(&topics)
+	if err := a.printTable(&topics); err != nil {
+		return err
+	}
+	return a.printInspectedLanes(out)
 }
 
 func (a *app) printEntries(entries []inspectEntry) error {

@@ -34,6 +34,7 @@ type inspectPartition struct {
 	LowSince  string         `json:"low_since"` // when the low watermark last moved
 	Steps     []inspectStep  `json:"frontier"`
 	Ranges    []inspectRange `json:"ranges"`
+	Lanes     []uint32       `json:"lanes,omitempty"` // the first slot of each lane; absent: it is not split
 }
 
 // inspectStep is a step of the frontier: the position of the slots from Lo up to the next step.
@@ -80,6 +81,9 @@ func inspectedRangeGroup(g *image.GroupImage) *inspectRangeGroup {
 		at := inspectPartition{
 			Topic: p.Topic, TopicID: fmt.Sprintf("%x", p.ID), Partition: p.Partition, LowSince: millisText(p.LowSince),
 			Ranges: inspectedRanges(p, ids),
+		}
+		if p.Lanes != nil {
+			at.Lanes = p.Lanes.Starts
 		}
 		for r, pos := range p.Frontier.All() {
 			at.Steps = append(at.Steps, inspectStep{r.Lo, pos.Offset, pos.LeaderEpoch})
@@ -147,9 +151,13 @@ func (a *app) printInspectedRangeGroup(s *inspectRangeGroup) error {
 		workers.add(workerName(w.Worker, w.Plain), w.Number, w.Weight, w.MemberID, w.Generation, w.Applied)
 	}
 	ranges := table{heading: []string{"TOPIC", "PARTITION", "SLOTS", "WORKER", "LEASE", "STATE", "SINCE", "UNTIL"}}
+	lanes := table{heading: []string{"TOPIC", "PARTITION", "LANES"}}
 	steps := table{heading: []string{"TOPIC", "PARTITION", "FROM-SLOT", "OFFSET", "EPOCH"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
+		if p.Lanes != nil {
+			lanes.add(p.Topic, p.Partition, len(p.Lanes))
+		}
 		for _, r := range p.Ranges {
 			worker := ""
 			if r.Number != 0 {
@@ -161,7 +169,7 @@ func (a *app) printInspectedRangeGroup(s *inspectRangeGroup) error {
 			steps.add(p.Topic, p.Partition, fmt.Sprintf("%08x", st.Lo), st.Offset, st.LeaderEpoch)
 		}
 	}
-	for _, t := range []*table{&workers, &ranges, &steps} {
+	for _, t := range []*table{&workers, &ranges, &lanes, &steps} {
 		if len(t.rows) == 0 {
 			continue
 		}
@@ -183,6 +191,7 @@ func untilText(until *int64) string {
 var changeNames = map[image.ChangeKind]string{
 	image.ChangeOpen: "open", image.ChangeGrant: "grant", image.ChangeDrain: "drain", image.ChangeReturn: "return", image.ChangeRelet: "relet",
 	image.ChangeFree: "free", image.ChangeCarve: "carve", image.ChangeLower: "lower", image.ChangeRaise: "raise", image.ChangeClose: "close",
+	image.ChangeOpenUncommitted: "open-uncommitted", image.ChangeVerify: "verify", image.ChangeMerge: "merge", image.ChangeAdvance: "advance",
 }
 
 // rangeUpdateText formats a RangeUpdate as one line, with the number of changes of each kind. Its label there is SharedUpdate.
@@ -200,10 +209,8 @@ func rangeUpdateText(r *image.RangeUpdate) string {
 	for i := range r.Changes {
 		counts[r.Changes[i].Kind]++
 	}
-	for kind := image.ChangeOpen; kind <= image.ChangeClose; kind++ {
-		if counts[kind] > 0 {
-			fmt.Fprintf(text, " %s=%d", changeNames[kind], counts[kind])
-		}
+	for _, kind := range sortedKeys(counts) {
+		fmt.Fprintf(text, " %s=%d", changeNames[kind], counts[kind])
 	}
 	return text.String()
 }

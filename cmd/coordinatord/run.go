@@ -97,6 +97,7 @@ key). A flag wins over the environment, the environment over the file.`,
   coordinatord serve --data-dir data --kafka-brokers kafka-1:9092
   coordinatord status --daemon host-1:9192
   coordinatord groups describe billing
+  coordinatord lanes enable billing
   coordinatord views create orders.x8 --of orders --factor 8`,
 		SilenceErrors: true,
 		SilenceUsage:  true,

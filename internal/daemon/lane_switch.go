@@ -77,6 +77,8 @@ func (p *process) storeLaneMode(ctx context.Context, group string, mode lane.Mod
 		return err
 	case result.Code == image.InvalidConfig:
 		return fmt.Errorf("%w: %s", laneconfig.ErrRefused, result.Message)
+	case result.Code == image.UnsupportedVersion:
+		return fmt.Errorf("%w: coordinatord cluster members lists them", laneconfig.ErrBehind)
 	case result.Code != image.None:
 		return fmt.Errorf("the coordinator responded with %s", strings.TrimSpace(result.Code.String()+" "+result.Message))
 	}

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// inspectLaneMode is the lane mode that is stored for a group, which need not exist.
+type inspectLaneMode struct {
+	Group string `json:"group"`
+	Mode  string `json:"mode"`
+}
+
+// inspectLaneTable is the lane table of a topic.
+type inspectLaneTable struct {
+	Topic    string          `json:"topic"`
+	TopicID  string          `json:"topic_id"`
+	Sequence uint64          `json:"sequence"`
+	First    int32           `json:"first"` // the lowest lane number
+	Lanes    []inspectLane   `json:"lanes"`
+	Scope    []inspectViewer `json:"scope"`
+}
+
+type inspectLane struct {
+	Number    int32  `json:"number"`
+	Partition int32  `json:"partition"`
+	Lo        uint32 `json:"lo"`
+	Hi        uint32 `json:"hi"`
+}
+
+type inspectViewer struct {
+	ClientID string `json:"client_id"`
+	Host     string `json:"host"`  // "": any
+	Count    int32  `json:"count"` // it is shown at least the numbers below this one
+}
+
+// readLanes adds the lane modes and tables; with a group, only its mode.
+func (out *inspection) readLanes(st *image.State, group string) {
+	for _, name := range st.SwitchedGroups() {
+		if group == "" || group == name {
+			out.LaneModes = append(out.LaneModes, inspectLaneMode{name, st.LaneMode(name).String()})
+		}
+	}
+	if group != "" {
+		return
+	}
+	for _, t := range st.LaneTables() {
+		table := inspectLaneTable{
+			Topic: t.Topic, TopicID: fmt.Sprintf("%x", t.ID), Sequence: t.Sequence, First: t.First, Lanes: []inspectLane{}, Scope: []inspectViewer{},
+		}
+		for i, l := range t.Lanes {
+			table.Lanes = append(table.Lanes, inspectLane{t.First + int32(i), l.Partition, l.Range.Lo, l.Range.Hi})
+		}
+		for _, v := range t.Viewers {
+			table.Scope = append(table.Scope, inspectViewer{v.ID, v.Host, v.Count})
+		}
+		out.LaneTables = append(out.LaneTables, table)
+	}
+}
+
+func (a *app) printInspectedLanes(out *inspection) error {
+	modes := table{heading: []string{"GROUP", "LANE-MODE"}}
+	for _, m := range out.LaneModes {
+		modes.add(m.Group, m.Mode)
+	}
+	tables := table{heading: []string{"TOPIC", "ID", "SEQUENCE", "FIRST-LANE", "LANES", "CLIENTS-IN-SCOPE"}}
+	for i := range out.LaneTables {
+		t := &out.LaneTables[i]
+		tables.add(t.Topic, t.TopicID, t.Sequence, t.First, len(t.Lanes), len(t.Scope))
+	}
+	for _, t := range []*table{&modes, &tables} {
+		if len(t.rows) == 0 {
+			continue
+		}
+		if err := a.printTable(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
