@@ -49,8 +49,8 @@ build: build-notice ## everyday: build bin/coordinatord
 	$(GO) build -ldflags '-X main.release=$(VERSION)' -o bin/coordinatord ./cmd/coordinatord
 
 .PHONY: run
-run: build ## everyday: build, then run one daemon with an in-process fake Kafka that has a topic, orders
-	@exec bin/coordinatord dev --topics orders:6
+run: build ## everyday: build, then run one daemon with an in-process fake Kafka that has the topics orders and jobs
+	@exec bin/coordinatord dev --topics orders:6,jobs:1
 
 .PHONY: demo
 demo: build ## demos: key ranges at work, in one process and under 90 seconds

@@ -79,7 +79,7 @@ func TestReferencePages(t *testing.T) {
 		}
 	}
 	for path, query := range map[string]string{
-		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/groups": "", "/v1/groups/{group}": "",
+		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
 		"/v1/groups/{group}/key": "?topic=t&key=k",
 	} {
 		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
