@@ -25,7 +25,7 @@ func (a *app) whoisCommand() *cobra.Command {
 	var w whoisFlags
 	cmd := &cobra.Command{
 		Use:   "whois --group G --topic T --key K",
-		Short: "Show which consumer or worker owns a key, its progress and why it waits",
+		Short: "Show who owns a key, its progress and why it waits",
 		Long: `Shows a key's slot, partition and lane, its owner and lease, the offset up to
 which it is processed, and the reason if it is waiting.
 
