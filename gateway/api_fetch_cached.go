@@ -19,19 +19,21 @@ import (
 // when the cache gets records, so the daemon polls the two in turns.
 const mixedWait = 50 * time.Millisecond
 
-// cachedFetch is a Fetch request that the gateway answers itself: virtual and filtered partitions from the cache, all others from the
-// broker, in one response and with one wait.
+// cachedFetch is a Fetch request that the gateway answers itself: lanes, virtual and filtered partitions from the cache, all others from
+// the broker, in one response and with one wait.
 type cachedFetch struct {
 	upstream *upstream
 	clientID string
 	req      *kmsg.FetchRequest
 	session  *session.Session // has all partitions, also those that an incremental request omits
 	filter   *rackFilter      // nil: none
+	arrived  time.Time
 
 	topics     map[unique.Handle[session.Topic]]fetchTopic
 	failed     map[fetch.Log]bool // filtered partitions that the cache could not serve
 	unfiltered int                // filtered partitions in direct
 
+	lanes      lanePlan
 	parts      []cache.Part
 	cached     []cachedPartition // by part
 	fromCache  *cache.Fetch
@@ -45,8 +47,9 @@ type cachedFetch struct {
 // cachedPartition is the gateway's side of a cache.Part.
 type cachedPartition struct {
 	*session.Partition
-	preferredReplica int32 // -1: none
-	listed           bool  // in the response
+	lane             *cachedLane // nil: none
+	preferredReplica int32       // -1: none
+	listed           bool        // in the response
 }
 
 // cachedFetches recycles the slices and maps, which would be most of what an incremental fetch allocates.
@@ -63,7 +66,7 @@ func (u *upstream) serveFetch(h wire.Header, req *kmsg.FetchRequest, s *session.
 		return wire.Verdict{Resp: req.ResponseKind()}, nil
 	}
 	f := cachedFetches.Get().(*cachedFetch)
-	f.upstream, f.clientID, f.req, f.session, f.filter = u, h.ClientID, req, s, filter
+	f.upstream, f.clientID, f.req, f.session, f.filter, f.arrived = u, h.ClientID, req, s, filter, time.Now()
 	limit := u.consumerQuota(h.ClientID)
 	if err := f.read(limit.MaxBytes(int(req.MaxBytes))); err != nil {
 		f.discard()
@@ -87,7 +90,7 @@ func (f *cachedFetch) committed() bool { return f.req.IsolationLevel == 1 }
 
 // read waits for the results of all partitions. The cache returns at most maxBytes, except for a first batch.
 func (f *cachedFetch) read(maxBytes int) error {
-	u, deadline := f.upstream, time.Now()
+	u, deadline := f.upstream, f.arrived
 	if f.req.MinBytes > 0 {
 		deadline = deadline.Add(time.Duration(max(f.req.MaxWaitMillis, 0)) * time.Millisecond)
 	}
@@ -98,21 +101,21 @@ func (f *cachedFetch) read(maxBytes int) error {
 		u.fetch.reader = u.srv.fetch.readers.Add(1)
 	}
 	traits := u.traits.Load()
-	for { // each repetition gives the broker at least one more partition
+	for { // each repetition gives the broker at least one more partition, or follows a new hold or leader epoch
 		if err := f.plan(); err != nil {
 			return err
 		}
 		f.fromCache = u.srv.cache.Begin(cache.Request{
 			Parts: f.parts, MinBytes: int(f.req.MinBytes), MaxBytes: maxBytes, Committed: f.committed(),
-			Marker: traits.marker, Reader: u.fetch.reader, Uncompressed: traits.lacks(f.req.Version),
+			Marker: traits.marker, Reader: u.fetch.reader, Uncompressed: traits.lacks(f.req.Version), MaxLaneRecords: f.lanes.maxRecords,
 		})
 		ctx, cancel := u.untilClosed()
-		diverted, err := f.await(ctx, deadline)
+		diverted, err := f.await(ctx, f.lanes.until(deadline))
 		cancel()
 		if err != nil {
 			return err
 		}
-		if !diverted {
+		if !diverted && !f.lanesOutdated() {
 			return nil
 		}
 		f.discard()

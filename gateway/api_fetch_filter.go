@@ -160,7 +160,7 @@ func (f *cachedFetch) divertFailed() (diverted bool) {
 		p := &f.parts[i]
 		log := p.Bucket.Log
 		switch since, unconfirmed := f.filter.unconfirmed[log]; {
-		case p.Ranges == nil || f.cached[i].preferredReplica >= 0:
+		case !p.Filtered() || f.cached[i].preferredReplica >= 0:
 			continue
 		case p.Code == kerr.TopicAuthorizationFailed.Code:
 			f.upstream.srv.logDaemonDenied(log.Topic)

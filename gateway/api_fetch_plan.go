@@ -7,8 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -18,9 +20,10 @@ const minOptionalWait = 100
 
 // fetchTopic is the current meaning of a topic in a request.
 type fetchTopic struct {
-	view    *view.View // nil: a real topic
-	stopped bool       // the view cannot be read
-	// name and id are those of the real topic that the cache reads. The name is empty if the cache serves none of the partitions.
+	view    *view.View  // nil: a real topic
+	stopped bool        // the view cannot be read
+	lanes   *lane.Table // nil: none
+	// name and id are those of the real topic behind a view or a filter. The name is empty if there is neither.
 	name string
 	id   [16]byte
 }
@@ -35,7 +38,7 @@ func viewOf(views *view.Image, t session.Topic) *view.View {
 // resolveTopics fills f.topics, and returns the real topics that the cache would read.
 func (f *cachedFetch) resolveTopics() (names []string) {
 	metadata := f.upstream.srv.dir.metadata
-	views := metadata.Views()
+	views, tables := metadata.Views(), f.upstream.srv.laneTables()
 	clear(f.topics)
 	for _, p := range f.session.Partitions {
 		if _, ok := f.topics[p.Topic]; ok {
@@ -47,8 +50,14 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 		} else if f.filter != nil {
 			t = f.filteredTopic(p.Topic.Value())
 		}
+		if t.view == nil {
+			t.lanes = requestedTable(tables, p.Topic.Value().Name, p.Topic.Value().ID)
+		}
 		if f.topics[p.Topic] = t; t.name != "" {
 			names = append(names, t.name)
+		}
+		if t.lanes != nil {
+			names = append(names, t.lanes.Topic)
 		}
 	}
 	return names
@@ -60,7 +69,7 @@ func (f *cachedFetch) plan() error {
 	if err != nil {
 		return err
 	}
-	f.parts, f.cached, f.direct, f.unfiltered = f.parts[:0], f.cached[:0], nil, 0
+	f.parts, f.cached, f.direct, f.unfiltered, f.lanes = f.parts[:0], f.cached[:0], nil, 0, lanePlan{}
 	now := time.Now()
 	mayOmit := session.Incremental(f.req) && f.req.MinBytes > 0 && f.req.MaxWaitMillis >= minOptionalWait
 	rack := f.remoteRack()
@@ -71,8 +80,12 @@ func (f *cachedFetch) plan() error {
 			Partition: r.Partition, Offset: r.FetchOffset, LeaderEpoch: r.CurrentLeaderEpoch, MaxBytes: r.PartitionMaxBytes,
 			Optional: mayOmit && p.AtConfirmedEnd(f.committed(), now),
 		}
+		c := cachedPartition{Partition: p}
+		n, isLane := f.upstream.resolveNumber(t.lanes, r.Partition)
 		if t.view != nil {
 			f.viewPart(&part, t, denied[t.name])
+		} else if isLane {
+			c.lane = f.lanePart(&part, n, denied[n.log.Topic])
 		} else if !f.filteredPart(&part, t, denied[t.name], now) {
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
@@ -82,9 +95,14 @@ func (f *cachedFetch) plan() error {
 			last.Partitions = append(last.Partitions, *r)
 			continue
 		}
-		replica := f.preferReplica(&part, rack, now)
-		f.parts, f.cached = append(f.parts, part), append(f.cached, cachedPartition{Partition: p, preferredReplica: replica})
+		shown := part.Bucket.Log
+		if isLane {
+			shown = fetch.Log{Topic: n.log.Topic, TopicID: n.log.TopicID, Partition: n.shownAs}
+		}
+		c.preferredReplica = f.preferReplica(&part, shown, rack, now)
+		f.parts, f.cached = append(f.parts, part), append(f.cached, c)
 	}
+	f.planLanes()
 	return nil
 }
 

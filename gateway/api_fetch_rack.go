@@ -20,8 +20,13 @@ const (
 
 // replicaRedirects counts the recent redirects of a connection's partitions.
 type replicaRedirects struct {
-	byBucket map[fetch.Bucket]replicaRedirect
-	swept    time.Time
+	byPart map[redirectKey]replicaRedirect
+	swept  time.Time
+}
+
+type redirectKey struct {
+	fetch.Bucket
+	number int32 // the lanes of a partition have the same bucket
 }
 
 type replicaRedirect struct {
@@ -46,15 +51,15 @@ func (f *cachedFetch) remoteRack() string {
 	return rack
 }
 
-// preferReplica returns the preferred read replica of a part for a client in a remote rack, or -1. With a replica it marks
-// the part as refused, so that the cache reads nothing for it and the fetch does not wait.
-func (f *cachedFetch) preferReplica(part *cache.Part, rack string, now time.Time) int32 {
-	if rack == "" || part.Refused != 0 {
+// preferReplica returns the preferred read replica of a part for a client in a remote rack, or -1. shown is the real partition
+// whose replicas the client knows for the part. With a replica it marks the part as refused, so that the cache reads nothing for it and the fetch does not wait.
+func (f *cachedFetch) preferReplica(part *cache.Part, shown fetch.Log, rack string, now time.Time) int32 {
+	if rack == "" || part.Refused != 0 || part.Blank {
 		return -1
 	}
 	metadata := f.upstream.srv.dir.metadata
 	table := metadata.Table()
-	replicas, _ := metadata.Replicas(part.Bucket.Log)
+	replicas, _ := metadata.Replicas(shown)
 	replica, ok := replicas.InRack(table, rack)
 	if !ok || replica == replicas.Leader || table.AtPortOf(f.upstream.broker) != replicas.Leader {
 		return -1
@@ -71,21 +76,21 @@ func (f *cachedFetch) preferReplica(part *cache.Part, rack string, now time.Time
 func (f *cachedFetch) reportRedirect(part *cache.Part, now time.Time) {
 	part.Code = codeNone
 	r := &f.upstream.fetch.redirects
-	if r.byBucket == nil {
-		r.byBucket = map[fetch.Bucket]replicaRedirect{}
+	if r.byPart == nil {
+		r.byPart = map[redirectKey]replicaRedirect{}
 	}
 	if now.Sub(r.swept) >= redirectWindow {
-		maps.DeleteFunc(r.byBucket, func(_ fetch.Bucket, old replicaRedirect) bool { return now.Sub(old.first) >= redirectWindow })
+		maps.DeleteFunc(r.byPart, func(_ redirectKey, old replicaRedirect) bool { return now.Sub(old.first) >= redirectWindow })
 		r.swept = now
 	}
 	recent := r.of(part, now)
 	recent.count++
-	r.byBucket[part.Bucket] = recent
+	r.byPart[redirectKey{part.Bucket, part.Partition}] = recent
 }
 
 // of returns the redirects of a part at its present offset.
 func (r *replicaRedirects) of(part *cache.Part, now time.Time) replicaRedirect {
-	if recent, ok := r.byBucket[part.Bucket]; ok && recent.offset == part.Offset && now.Sub(recent.first) < redirectWindow {
+	if recent, ok := r.byPart[redirectKey{part.Bucket, part.Partition}]; ok && recent.offset == part.Offset && now.Sub(recent.first) < redirectWindow {
 		return recent
 	}
 	return replicaRedirect{offset: part.Offset, first: now}

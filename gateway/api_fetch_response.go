@@ -20,6 +20,8 @@ func (f *cachedFetch) report() {
 		p, c := &f.parts[i], &f.cached[i]
 		if c.preferredReplica >= 0 {
 			f.reportRedirect(p, now)
+		} else if p.Blank {
+			reportBlank(p)
 		} else if p.Omit {
 			continue
 		}
@@ -28,13 +30,14 @@ func (f *cachedFetch) report() {
 			Records: p.Size > 0, Exception: p.Code != 0 || c.preferredReplica >= 0,
 		}, now)
 		c.listed = changed || full
-		if p.Ranges != nil {
+		if p.Filtered() {
 			filtered += p.Size
 		}
 	}
 	if f.fromBroker != nil && f.session.ID != 0 {
 		f.reportDirect(now, full)
 	}
+	f.reportLanes(now)
 	f.session.Rotate()
 	if f.filter != nil {
 		f.upstream.srv.fetch.filteredBytes.Add(uint64(filtered))

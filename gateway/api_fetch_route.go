@@ -11,6 +11,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/quota"
 	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/wire"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
@@ -68,11 +69,16 @@ type fetchConn struct {
 
 	redirects replicaRedirects
 
+	lanes         laneReader
+	refreshFailed time.Time // see resolveNumber
+	// strayLane says that the broker's session may have a lane that this daemon did not know yet. Later requests would not name it.
+	strayLane bool
+
 	mutedUntil time.Time       // see awaitUnmuted; zero: not muted
 	stop       context.Context // ends when the server stops accepting
 }
 
-// routeFetch decides on a Fetch request while there is no view.
+// routeFetch decides on a Fetch request while there is no view and no lane table.
 func (u *upstream) routeFetch(h wire.Header) wire.Route {
 	switch {
 	case u.fetch.session != nil || u.fetch.filter != nil:
@@ -100,7 +106,7 @@ func reservedSessionID(version int16, body []byte) []byte {
 	return body[at : at+4]
 }
 
-// inspectFetch serves a Fetch request that names a view or has a filter, and passes any other to the broker.
+// inspectFetch serves a Fetch request that names a view or a lane or has a filter, and passes any other to the broker.
 func (u *upstream) inspectFetch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -108,7 +114,7 @@ func (u *upstream) inspectFetch(h wire.Header, body []byte) (wire.Verdict, error
 	}
 	req := msg.(*kmsg.FetchRequest)
 	filter := u.filterOf(req.Rack)
-	needsCache := filter != nil || u.namesView(req)
+	needsCache := filter != nil || u.namesCached(req)
 	if session.Incremental(req) {
 		return u.incrementalFetch(h, req, filter, needsCache)
 	}
@@ -127,12 +133,12 @@ func (u *upstream) inspectFetch(h wire.Header, body []byte) (wire.Verdict, error
 // incrementalFetch handles a request that continues a session. A session cannot move between the broker and the daemon: the client is
 // told that it is not found, and sends a full request.
 func (u *upstream) incrementalFetch(h wire.Header, req *kmsg.FetchRequest, filter *rackFilter, needsCache bool) (wire.Verdict, error) {
-	if !needsCache && !session.Reserved(req.SessionID) {
+	if !needsCache && !session.Reserved(req.SessionID) && !u.fetch.strayLane {
 		return wire.Verdict{Pass: true}, nil
 	}
 	s := u.fetch.session
 	code := s.Update(req)
-	if code == 0 && !needsCache && len(s.Partitions) > 0 && !u.hasView(s) {
+	if code == 0 && !needsCache && len(s.Partitions) > 0 && !u.hasCached(s) {
 		u.closeFetchSession()
 		code = codeNoFetchSession
 	}
@@ -147,20 +153,39 @@ func (u *upstream) closeFetchSession() {
 	u.fetch.session = nil
 }
 
-func (u *upstream) namesView(req *kmsg.FetchRequest) bool {
-	views := u.srv.dir.metadata.Views()
+// namesCached reports whether a request names a virtual partition, a lane or a blank.
+func (u *upstream) namesCached(req *kmsg.FetchRequest) bool {
+	views, tables := u.srv.dir.metadata.Views(), u.srv.laneTables()
+	u.fetch.strayLane = u.fetch.strayLane && session.Incremental(req)
 	for i := range req.Topics {
-		if t := &req.Topics[i]; len(t.Partitions) > 0 && viewOf(views, session.Topic{Name: t.Topic, ID: t.TopicID}) != nil {
+		t := &req.Topics[i]
+		if len(t.Partitions) > 0 && viewOf(views, session.Topic{Name: t.Topic, ID: t.TopicID}) != nil {
 			return true
+		}
+		table := requestedTable(tables, t.Topic, t.TopicID)
+		for j := 0; table != nil && j < len(t.Partitions); j++ {
+			if _, ok := u.resolveNumber(table, t.Partitions[j].Partition); ok {
+				return true
+			}
+			u.fetch.strayLane = u.fetch.strayLane || t.Partitions[j].Partition >= table.First
 		}
 	}
 	return false
 }
 
-func (u *upstream) hasView(s *session.Session) bool {
-	views := u.srv.dir.metadata.Views()
+// hasCached is namesCached for a session.
+func (u *upstream) hasCached(s *session.Session) bool {
+	views, tables := u.srv.dir.metadata.Views(), u.srv.laneTables()
+	var table *lane.Table
 	for i, p := range s.Partitions {
-		if (i == 0 || p.Topic != s.Partitions[i-1].Topic) && viewOf(views, p.Topic.Value()) != nil {
+		if i == 0 || p.Topic != s.Partitions[i-1].Topic {
+			topic := p.Topic.Value()
+			if viewOf(views, topic) != nil {
+				return true
+			}
+			table = requestedTable(tables, topic.Name, topic.ID)
+		}
+		if _, ok := u.resolveNumber(table, p.Request.Partition); ok {
 			return true
 		}
 	}

@@ -5,51 +5,92 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/coordinatord/coordinatord/internal/view"
+	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewListOffsets handles a ListOffsets request that names a view. A virtual partition has the offsets of its real partition. Kafka
-// rejects duplicate partitions, so virtual partitions with the same real partition and timestamp share one query.
-func (u *upstream) viewListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectListOffsets handles a ListOffsets request that names a view, a lane or a blank. Virtual partitions and lanes have the offsets of
+// their real partition. Kafka rejects duplicate partitions, so those with the same real partition and timestamp share one query.
+func (u *upstream) inspectListOffsets(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.ListOffsetsRequest)
-	views := u.srv.dir.metadata.Views()
-	named := false
+	var targets []offsetTarget
+	resolver := u.newTargetResolver()
 	for i := range req.Topics {
-		named = named || views.Named(req.Topics[i].Topic) != nil
+		for _, p := range req.Topics[i].Partitions {
+			targets = append(targets, offsetTarget{resolver.resolve(req.Topics[i].Topic, p.Partition), p})
+		}
 	}
-	if !named {
+	if !resolver.translated {
 		return wire.Verdict{Pass: true}, nil
 	}
-	a := offsetQueries{}
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		v := views.Named(t.Topic)
-		for j := range t.Partitions {
-			if p := t.Partitions[j]; v == nil {
-				a.add(t.Topic, p)
-			} else if v.Has(p.Partition) {
-				p.Partition = v.Real(p.Partition)
-				a.add(v.Topic, p)
+	var a, atLeaders offsetQueries
+	for _, lanes := range [...]bool{false, true} { // a shared query has the leader epoch of its first partition, and lanes have none
+		for i := range targets {
+			if t := &targets[i]; t.numbered() == lanes && t.partition >= 0 {
+				a.add(t)
 			}
 		}
 	}
-	if err := a.send(u, h.ClientID, req); err != nil {
+	if err := a.send(req, func(req kmsg.Request) (kmsg.Response, error) { return u.roundTrip(h.ClientID, req) }); err != nil {
 		if errors.Is(err, errLostLogin) {
 			return wire.Verdict{}, err
 		}
 		return wire.Verdict{Resp: notLeaderListOffsets(req)}, nil
 	}
+	for i := range targets {
+		if t := &targets[i]; t.kind == laneTarget && needsLeader(a.result(t, codeUnknownTopic).ErrorCode) {
+			atLeaders.add(t)
+		}
+	}
+	own := kmsg.NewPtrListOffsetsRequest()
+	own.ReplicaID, own.IsolationLevel = -1, req.IsolationLevel
+	_ = atLeaders.send(own, func(req kmsg.Request) (kmsg.Response, error) { return u.requestAtLeaders(req), nil }) // it cannot fail
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, a.responseTopic(&req.Topics[i], views.Named(req.Topics[i].Topic)))
+		t := kmsg.NewListOffsetsResponseTopic()
+		t.Topic = req.Topics[i].Topic
+		for range req.Topics[i].Partitions {
+			t.Partitions, targets = append(t.Partitions, targets[0].response(&a, &atLeaders)), targets[1:]
+		}
+		resp.Topics = append(resp.Topics, t)
 	}
 	return wire.Verdict{Resp: resp}, nil
 }
+
+// offsetTarget is one partition of a ListOffsets request.
+type offsetTarget struct {
+	target
+	requested kmsg.ListOffsetsRequestTopicPartition
+}
+
+// response returns the result of a partition, from those of the port's broker and those of other leaders.
+func (t *offsetTarget) response(atBroker, atLeaders *offsetQueries) kmsg.ListOffsetsResponseTopicPartition {
+	p := atBroker.result(t, codeUnknownTopic)
+	switch {
+	case t.kind == laneTarget && needsLeader(p.ErrorCode):
+		p = atLeaders.result(t, codeNotLeader)
+	case t.kind == blankTarget && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)):
+		// An empty log. If the number becomes a partition, or is a lane that this daemon does not know yet, 0 skips no record.
+		p = kmsg.ListOffsetsResponseTopicPartition{Timestamp: -1, Offset: -1}
+		if at := t.requested.Timestamp; at == kafka.AtLatest || at == kafka.AtEarliest || at == atEarliestLocal {
+			p.Offset = 0
+		}
+	}
+	if p.Partition = t.requested.Partition; t.numbered() {
+		p.LeaderEpoch = -1
+		if p.OldStyleOffsets == nil && p.ErrorCode == codeNone && p.Offset >= 0 {
+			p.OldStyleOffsets = []int64{p.Offset} // for version 0
+		}
+	}
+	return p
+}
+
+// atEarliestLocal is the timestamp that requests the first offset on the broker's own disk (KIP-405).
+const atEarliestLocal = -4
 
 // offsetQuery is a timestamp to look up in a real partition.
 type offsetQuery struct {
@@ -65,7 +106,11 @@ type offsetQueries struct {
 	results map[offsetQuery]*kmsg.ListOffsetsResponseTopicPartition
 }
 
-func (a *offsetQueries) add(topic string, p kmsg.ListOffsetsRequestTopicPartition) {
+func (a *offsetQueries) add(t *offsetTarget) {
+	topic, p := t.topic, t.requested
+	if p.Partition = t.partition; t.numbered() {
+		p.CurrentLeaderEpoch = -1
+	}
 	if a.results == nil {
 		a.results, a.times = map[offsetQuery]*kmsg.ListOffsetsResponseTopicPartition{}, map[offsetQuery]int{}
 	}
@@ -83,7 +128,7 @@ func (a *offsetQueries) add(topic string, p kmsg.ListOffsetsRequestTopicPartitio
 	a.rounds[round][topic] = append(a.rounds[round][topic], p)
 }
 
-func (a *offsetQueries) send(u *upstream, clientID string, like *kmsg.ListOffsetsRequest) error {
+func (a *offsetQueries) send(like *kmsg.ListOffsetsRequest, roundTrip func(kmsg.Request) (kmsg.Response, error)) error {
 	for _, round := range a.rounds {
 		req := *like
 		req.Topics = nil
@@ -96,7 +141,7 @@ func (a *offsetQueries) send(u *upstream, clientID string, like *kmsg.ListOffset
 				requested[offsetQuery{name, partitions[i].Partition, 0}] = partitions[i].Timestamp
 			}
 		}
-		msg, err := u.roundTrip(clientID, &req)
+		msg, err := roundTrip(&req)
 		if err != nil {
 			return err
 		}
@@ -114,24 +159,14 @@ func (a *offsetQueries) send(u *upstream, clientID string, like *kmsg.ListOffset
 	return nil
 }
 
-// responseTopic returns the response entry for one topic of the request; v is nil for a real topic.
-func (a *offsetQueries) responseTopic(requested *kmsg.ListOffsetsRequestTopic, v *view.View) kmsg.ListOffsetsResponseTopic {
-	t := kmsg.NewListOffsetsResponseTopic()
-	t.Topic = requested.Topic
-	for i := range requested.Partitions {
-		q := offsetQuery{requested.Topic, requested.Partitions[i].Partition, requested.Partitions[i].Timestamp}
-		if v != nil {
-			q.topic, q.partition = v.Topic, v.Real(q.partition)
-		}
-		p := kmsg.NewListOffsetsResponseTopicPartition()
-		p.ErrorCode, p.Timestamp, p.Offset, p.LeaderEpoch = codeUnknownTopic, -1, -1, -1
-		if found := a.results[q]; found != nil && (v == nil || v.Has(requested.Partitions[i].Partition)) {
-			p = *found
-		}
-		p.Partition = requested.Partitions[i].Partition
-		t.Partitions = append(t.Partitions, p)
+// result returns the result of a partition's query, or one with the code missing if there is none.
+func (a *offsetQueries) result(t *offsetTarget, missing int16) kmsg.ListOffsetsResponseTopicPartition {
+	if found := a.results[offsetQuery{t.topic, t.partition, t.requested.Timestamp}]; found != nil {
+		return *found
 	}
-	return t
+	p := kmsg.NewListOffsetsResponseTopicPartition()
+	p.ErrorCode, p.Timestamp, p.Offset, p.LeaderEpoch = missing, -1, -1, -1
+	return p
 }
 
 func refuseListOffsets(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {

@@ -2,92 +2,120 @@ package gateway
 
 import (
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/wire"
 )
 
-// viewOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, with the leader epochs of the real partitions.
-func (u *upstream) viewOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
+// inspectOffsetForLeaderEpoch handles an OffsetForLeaderEpoch request that names a view, a lane or a blank, with the leader epochs of the
+// real partitions. Lanes show no leader epoch, but their batches have one, which a client may ask about.
+func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
 		return wire.Verdict{}, err
 	}
 	req := msg.(*kmsg.OffsetForLeaderEpochRequest)
-	views := u.srv.dir.metadata.Views()
-	forwarded := *req
-	forwarded.Topics = nil
-	named := false
+	var targets, atLeaders []*epochTarget
+	resolver := u.newTargetResolver()
 	for i := range req.Topics {
-		t := req.Topics[i]
-		if v := views.Named(t.Topic); v != nil {
-			named = true
-			partitions := make([]kmsg.OffsetForLeaderEpochRequestTopicPartition, len(t.Partitions))
-			for j, p := range t.Partitions { // a partition may be named more than once here
-				if p.Partition = v.Real(p.Partition); !v.Has(t.Partitions[j].Partition) {
-					p.Partition = -1 // so that Kafka responds with UNKNOWN_TOPIC_OR_PARTITION
-				}
-				partitions[j] = p
-			}
-			t.Topic, t.Partitions = v.Topic, partitions
+		for _, p := range req.Topics[i].Partitions {
+			targets = append(targets, &epochTarget{target: resolver.resolve(req.Topics[i].Topic, p.Partition), requested: p})
 		}
-		forwarded.Topics = append(forwarded.Topics, t)
 	}
-	if !named {
+	if !resolver.translated {
 		return wire.Verdict{Pass: true}, nil
 	}
-	switch brokerResp, err := u.roundTrip(h.ClientID, &forwarded); {
-	case err == nil:
-		return wire.Verdict{Resp: epochsOf(req, &forwarded, brokerResp.(*kmsg.OffsetForLeaderEpochResponse))}, nil
+	switch brokerResp, err := u.roundTrip(h.ClientID, epochRequest(*req, targets)); {
 	case errors.Is(err, errLostLogin):
 		return wire.Verdict{}, err
+	case err != nil:
+		return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
+	default:
+		takeEpochs(targets, brokerResp, codeUnknownTopic)
 	}
-	return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
-}
-
-// epochsOf builds the response to req from Kafka's response to forwarded, which is req with real partitions in place of virtual ones.
-func epochsOf(req, forwarded *kmsg.OffsetForLeaderEpochRequest, from *kmsg.OffsetForLeaderEpochResponse) kmsg.Response {
-	type query struct {
-		topic     string
-		partition int32
-		epoch     int32
-	}
-	results := map[query]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
-	requested := map[query][]int32{} // each partition's epochs, in request order
-	for i := range forwarded.Topics {
-		for _, p := range forwarded.Topics[i].Partitions {
-			q := query{forwarded.Topics[i].Topic, p.Partition, 0}
-			requested[q] = append(requested[q], p.LeaderEpoch)
+	for _, t := range targets {
+		if t.kind == laneTarget && needsLeader(t.result.ErrorCode) {
+			atLeaders = append(atLeaders, t)
 		}
 	}
-	for i := range from.Topics {
-		for _, p := range from.Topics[i].Partitions {
-			q := query{from.Topics[i].Topic, p.Partition, 0}
-			if epochs := requested[q]; len(epochs) > 0 {
-				requested[q] = epochs[1:]
-				q.epoch = epochs[0]
-				results[q] = p
-			}
-		}
+	if atLeaders != nil {
+		takeEpochs(atLeaders, u.requestAtLeaders(epochRequest(kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}, atLeaders)), codeNotLeader)
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for i := range req.Topics {
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		t.Topic = req.Topics[i].Topic
-		for j, requested := range req.Topics[i].Partitions {
-			of := forwarded.Topics[i].Partitions[j]
-			p, ok := results[query{forwarded.Topics[i].Topic, of.Partition, of.LeaderEpoch}]
-			if !ok {
-				p = kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-				p.ErrorCode, p.LeaderEpoch, p.EndOffset = codeUnknownTopic, -1, -1
-			}
-			p.Partition = requested.Partition
-			t.Partitions = append(t.Partitions, p)
+		for range req.Topics[i].Partitions {
+			t.Partitions, targets = append(t.Partitions, targets[0].response()), targets[1:]
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	return resp
+	return wire.Verdict{Resp: resp}, nil
+}
+
+// epochTarget is one partition of an OffsetForLeaderEpoch request.
+type epochTarget struct {
+	target
+	requested kmsg.OffsetForLeaderEpochRequestTopicPartition
+	result    kmsg.OffsetForLeaderEpochResponseTopicPartition
+}
+
+func (t *epochTarget) response() kmsg.OffsetForLeaderEpochResponseTopicPartition {
+	p := t.result
+	unknown := t.numbered() && p.ErrorCode == codeNone && p.EndOffset < 0
+	if unknown || t.kind == blankTarget && (p.ErrorCode == codeNone || needsLeader(p.ErrorCode)) {
+		// No position is truncated. After an unknown end, a client would reset its offset, and might skip records.
+		p = kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: t.requested.LeaderEpoch, EndOffset: math.MaxInt64}
+	}
+	p.Partition = t.requested.Partition
+	return p
+}
+
+// epochRequest returns a request like another for the real partitions of targets. It may name a partition more than once, and has -1
+// for one that does not exist, so that Kafka responds with UNKNOWN_TOPIC_OR_PARTITION.
+func epochRequest(req kmsg.OffsetForLeaderEpochRequest, targets []*epochTarget) kmsg.Request {
+	req.Topics = nil
+	for i, t := range targets {
+		if i == 0 || t.topic != targets[i-1].topic {
+			req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.topic})
+		}
+		p, last := t.requested, &req.Topics[len(req.Topics)-1]
+		if p.Partition = t.partition; t.numbered() {
+			p.CurrentLeaderEpoch = -1
+		}
+		last.Partitions = append(last.Partitions, p)
+	}
+	return &req
+}
+
+// takeEpochs gives targets their results from the response to their epochRequest, or the code missing if it has none.
+func takeEpochs(targets []*epochTarget, resp kmsg.Response, missing int16) {
+	type partition struct {
+		topic  string
+		number int32
+	}
+	results := map[partition][]kmsg.OffsetForLeaderEpochResponseTopicPartition{} // in the order of the request
+	for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
+		for _, p := range t.Partitions {
+			results[partition{t.Topic, p.Partition}] = append(results[partition{t.Topic, p.Partition}], p)
+		}
+	}
+	shared := map[partition]map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition{} // by epoch
+	for _, t := range targets {
+		of := partition{t.topic, t.partition}
+		if left := results[of]; len(left) > 0 {
+			if shared[of] == nil {
+				shared[of] = map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+			}
+			t.result, results[of], shared[of][t.requested.LeaderEpoch] = left[0], left[1:], left[0]
+		} else if same, ok := shared[of][t.requested.LeaderEpoch]; ok { // an old broker responds once for each partition
+			t.result = same
+		} else {
+			t.result = kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: missing, LeaderEpoch: -1, EndOffset: -1}
+		}
+	}
 }
 
 func refuseOffsetForLeaderEpoch(_ *upstream, msg kmsg.Request) (wire.Verdict, error) {

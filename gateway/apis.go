@@ -62,7 +62,7 @@ func init() {
 			rewrite: (*Directory).rewriteProduce, addressesFrom: 10, refuse: refuseProduce,
 		},
 		kmsg.Fetch: {
-			maxVersion: 18, inspectIf: withViews, inspect: (*upstream).inspectFetch,
+			maxVersion: 18, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectFetch,
 			rewrite: (*Directory).rewriteFetch, addressesFrom: wire.FetchMaxOpaque + 1, refuse: refuseFetch,
 		},
 		kmsg.Metadata: {
@@ -83,8 +83,8 @@ func init() {
 		kmsg.SASLHandshake:    {maxVersion: 1, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 		kmsg.SASLAuthenticate: {maxVersion: 2, beforeLogin: true, inspectIf: withLogin, inspect: (*upstream).inspectSASL, editIf: withLogin, edit: (*upstream).editSASL},
 
-		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViews, inspect: (*upstream).viewListOffsets, refuse: refuseListOffsets},
-		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViews, inspect: (*upstream).viewOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
+		kmsg.ListOffsets:             {maxVersion: 11, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectListOffsets, refuse: refuseListOffsets},
+		kmsg.OffsetForLeaderEpoch:    {maxVersion: 4, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectOffsetForLeaderEpoch, refuse: refuseOffsetForLeaderEpoch},
 		kmsg.AddPartitionsToTxn:      {maxVersion: 5, inspectIf: withViewsOrLanes, inspect: (*upstream).inspectAddPartitions, refuse: refuseAddPartitionsToTxn},
 		kmsg.CreateTopics:            {maxVersion: 7, inspectIf: always, inspect: (*upstream).viewCreateTopics},
 		kmsg.DeleteTopics:            {maxVersion: 6, inspectIf: withViews, inspect: (*upstream).viewDeleteTopics},

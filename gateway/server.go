@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/wire"
@@ -56,6 +57,8 @@ type Config struct {
 	Lanes Lanes
 	// LaneSwitch serves the group configs of lanes. nil: they are forwarded to Kafka, which rejects them.
 	LaneSwitch LaneSwitch
+	// Truncations withholds lanes after an unclean election. It must be set if both Cache and Lanes are.
+	Truncations *truncation.Guard
 	// Transactions delays EndTxn and InitProducerId until the outcome of staged offsets is replicated. nil: both are forwarded at once.
 	Transactions TransactionGate
 	// Metrics may be nil.
@@ -170,7 +173,9 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	if s.cache == nil {
 		brokers := source.New(dir.metadata, source.Config{Log: log})
 		s.cache = cache.New(cache.Config{Source: brokers, CacheBytes: cfg.ViewCacheBytes, Log: log})
+		s.cfg.Truncations = truncation.New(truncation.Config{EpochEnd: brokers.EpochEnd, Log: log})
 		s.closeCache = func() {
+			s.cfg.Truncations.Close()
 			s.cache.Close()
 			brokers.Close()
 		}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 )
 
 // The values of --view-compression.
@@ -26,6 +27,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 		Source: p.source, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
 		Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
+	p.truncations = truncation.New(truncation.Config{EpochEnd: p.source.EpochEnd, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
 	registerCache(reg, p.cache)
 	registerSource(reg, p.source)
 	return nil
@@ -34,6 +36,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 // closeCache ends the reads of the cache, if there is one, and empties its spill file.
 func (p *process) closeCache() {
 	if p.cache != nil {
+		p.truncations.Close()
 		p.cache.Close()
 	}
 	if p.spill == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
@@ -78,6 +79,7 @@ type process struct {
 	views            *views.Registry
 	source           *source.Source
 	cache            *cache.Cache
+	truncations      *truncation.Guard
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration

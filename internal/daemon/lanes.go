@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -28,26 +28,6 @@ type laneSource struct{ p *process }
 // Survey implements coordinator.LaneSource.
 func (l laneSource) Survey(ctx context.Context, s *event.Survey) {
 	s.Producers = findProducers(ctx, s, l.p.surveyAll)
-}
-
-// Backlog implements coordinator.LaneSource.
-func (l laneSource) Backlog(_ context.Context, b *event.Backlog) {
-	b.Code = image.CoordinatorNotAvailable
-}
-
-// EpochEnd implements coordinator.LaneSource.
-func (l laneSource) EpochEnd(ctx context.Context, e *event.EpochEnd) {
-	e.Code, e.End = image.CoordinatorNotAvailable, -1
-	e.Served = l.served(ctx, e)
-}
-
-// served returns the highest offset up to which a reachable daemon has served lanes from batches of the epoch or an earlier one.
-func (l laneSource) served(ctx context.Context, e *event.EpochEnd) (offset int64) {
-	survey := &admin.Survey{Topic: e.Topic, ID: e.ID, Epoch: &admin.PartitionEpoch{Partition: e.Partition, Epoch: e.Epoch}}
-	for _, r := range l.p.surveyAll(ctx, survey) {
-		offset = max(offset, r.Served)
-	}
-	return offset
 }
 
 // findProducers returns the clients of s that any daemon reports as producers, in their order.
@@ -133,6 +113,9 @@ func (p *process) survey(ctx context.Context, s *admin.Survey) (r admin.Surveyed
 		if server.Produces(c.Client(), s.Topic, s.ID) {
 			r.Producers = append(r.Producers, i)
 		}
+	}
+	if s.Epoch != nil {
+		r.Served = p.truncations.Served(fetch.Log{Topic: s.Topic, TopicID: s.ID, Partition: s.Epoch.Partition}, s.Epoch.Epoch)
 	}
 	return r
 }

@@ -124,6 +124,7 @@ func (p *process) startServer(ctx context.Context, registry *registry) error {
 			LeaderHints:     p.cfg.LeaderHints,
 		},
 		Cache:        p.cache,
+		Truncations:  p.truncations,
 		Views:        p.views,
 		Lanes:        p.loop.Load(),
 		LaneSwitch:   laneSwitch{p},

@@ -38,7 +38,7 @@ func (l *logCache) divide(r *read, resp *FetchResponse) {
 		MaxBatch: c.maxBatch,
 		TooLarge: func(base int64, crc uint32) bool { return c.refusals.tooLarge(&l.key, base, crc) },
 	}
-	if l.key.indexed() {
+	if l.key.filtered() {
 		in.MaxBatch = split.ScratchBytes // its readers can have a larger batch from the broker
 	}
 	s.Begin(in)

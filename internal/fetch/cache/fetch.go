@@ -25,7 +25,8 @@ type Request struct {
 	Parts              []Part
 	MinBytes, MaxBytes int
 	Committed          bool   // read_committed
-	Marker             Marker // for buckets; a part with Ranges gets a progress marker
+	Marker             Marker // for buckets and lanes; a filtered part gets a progress marker
+	MaxLaneRecords     int    // bounds the records of all lanes together; at least 1 if there is a lane
 	// Reader tells consumers apart, as the number of a connection does. The cache keeps the records that lie ahead of each.
 	Reader uint64
 	// Uncompressed has the codecs whose batches the client gets uncompressed.
@@ -36,6 +37,7 @@ type Request struct {
 type Fetch struct {
 	Request
 	cache      *Cache
+	order      []int // see orderOf
 	arrived    time.Time
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
@@ -47,9 +49,9 @@ type Fetch struct {
 
 // Begin begins a fetch that has arrived just now. The fetch owns the parts.
 func (c *Cache) Begin(req Request) *Fetch {
-	f := &Fetch{Request: req, cache: c, arrived: time.Now(), signal: make(chan struct{}, 1)}
+	f := &Fetch{Request: req, cache: c, order: orderOf(req.Parts), arrived: time.Now(), signal: make(chan struct{}, 1)}
 	for i := range req.Parts {
-		if p := &req.Parts[i]; p.Refused == 0 {
+		if p := &req.Parts[i]; p.reads() {
 			p.log = f.logOf(p) // all of them first: the first read must know with how many it shares the cache
 		}
 	}
@@ -57,7 +59,9 @@ func (c *Cache) Begin(req Request) *Fetch {
 }
 
 func (f *Fetch) logOf(p *Part) *logCache {
-	return f.cache.log(keyOf(p.Bucket, f.Committed, f.Uncompressed))
+	k := keyOf(p.Bucket, f.Committed, f.Uncompressed)
+	k.lanes = p.Lane != nil
+	return f.cache.log(k)
 }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
@@ -67,7 +71,7 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	var timer *time.Timer
 	for {
 		now := time.Now()
-		s := f.takeAll(now, limits{f.MaxBytes, true})
+		s := f.takeAll(now, limits{f.MaxBytes, true, f.MaxLaneRecords})
 		until, due := f.waitUntil(&s, deadline, now)
 		if !until.After(now) || ctx.Err() != nil {
 			f.encodeSelections()
@@ -131,24 +135,23 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// takeAll makes the results anew, in the order of the request. As at Kafka, only the first batch of the response may exceed a limit.
+// takeAll makes the results anew, in the order of the parts' turns. As at Kafka, only the first batch of the response may exceed a limit.
 func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	f.unpin()
 	f.size, f.readBudget = 0, f.cache.cfg.CacheBytes/4
 	var verifying time.Time
-	for i := range f.Parts {
-		p := &f.Parts[i]
+	for p := range f.inTurn {
 		p.clear()
-		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0}
+		limit := limits{min(int(p.MaxBytes), total.bytes-f.size), total.first && f.size == 0, total.laneRecords}
 		if p.Ranges != nil {
 			limit.bytes = min(limit.bytes, maxSelectedBytes-f.size)
 		}
-		for p.Refused == 0 && !p.log.take(f, p, limit, now) {
+		for p.reads() && !p.log.take(f, p, limit, now) {
 			p.log = f.logOf(p)
 		}
-		f.size += p.Size
+		f.size, total.laneRecords = f.size+p.Size, total.laneRecords-p.LaneRecords
 		s.failed, s.records, s.backlog = s.failed || p.Code != 0, s.records || p.Size > 0, s.backlog || p.backlog
-		s.more = s.more || p.backlog || p.full && limit.bytes < int(p.MaxBytes)
+		s.more = s.more || p.backlog || p.Cut || p.full && limit.bytes < int(p.MaxBytes)
 		if s.counted += p.Size; p.full {
 			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch
 		}
@@ -158,7 +161,7 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 	for i := range f.Parts { // markers come second, so that they keep no first batch out
 		p := &f.Parts[i]
 		kind := f.Marker
-		if p.Ranges != nil {
+		if p.Filtered() {
 			kind = progressBatch
 		}
 		if kind == NoMarker || p.Code != 0 || p.reached.offset <= p.after {
@@ -169,8 +172,8 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 			if p.Records == nil {
 				p.Records = p.markerOnly[:0]
 			}
-			p.Records, p.Size, f.size = append(p.Records, marker), p.Size+n, f.size+n
-			s.counted, s.gap = s.counted+n, s.gap || p.behind && p.Ranges == nil // or each batch would wake every worker
+			p.Records, p.Size, p.marked, f.size = append(p.Records, marker), p.Size+n, true, f.size+n
+			s.counted, s.gap = s.counted+n, s.gap || p.behind && !p.Filtered() // or each batch would wake every worker
 		}
 	}
 	return s
@@ -181,12 +184,12 @@ func (f *Fetch) Size() int { return f.size }
 
 // HasRecords reports whether the results have more than markers.
 func (f *Fetch) HasRecords() bool {
-	return slices.ContainsFunc(f.Parts, func(p Part) bool { return p.after > p.Offset })
+	return slices.ContainsFunc(f.Parts, func(p Part) bool { return p.HasRecords() })
 }
 
 // Shrink makes the results anew, with so many bytes at most: they follow other records in the response.
 func (f *Fetch) Shrink(maxBytes int) {
-	f.takeAll(time.Now(), limits{bytes: maxBytes})
+	f.takeAll(time.Now(), limits{bytes: maxBytes, laneRecords: f.MaxLaneRecords})
 	f.encodeSelections()
 }
 
@@ -195,7 +198,7 @@ func (f *Fetch) putBack() {
 	for i := range f.Parts {
 		if p := &f.Parts[i]; p.pinned != nil {
 			p.log.mu.Lock()
-			p.log.rewind(f.Reader, p)
+			p.log.rewind(f.readerOf(p), p)
 			p.log.mu.Unlock()
 		}
 	}

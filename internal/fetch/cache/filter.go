@@ -11,11 +11,15 @@ const maxSelectedBytes = 4 << 20
 // selectFrom adds the records of a part's key ranges in an indexed segment to its result, and reports whether none is left.
 func (p *Part) selectFrom(s *segment, limit limits) (whole bool) {
 	selection := s.index.Select(p.Ranges, p.reached.offset, limit.bytes, limit.first)
+	p.addSelection(s, selection)
+	return selection.Whole
+}
+
+func (p *Part) addSelection(s *segment, selection split.Selection) {
 	if selection.Size > 0 {
 		p.selected = append(p.selected, selection)
 		p.add(s, selection.Size, selection.Last+1)
 	}
-	return selection.Whole
 }
 
 // encodeSelections turns the selections of all parts into batches. It holds no lock, as that takes time.

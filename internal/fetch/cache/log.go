@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 // Kafka's error codes.
@@ -23,10 +24,11 @@ const (
 type key struct {
 	summary.Key
 	uncompressed split.Codecs
+	lanes        bool // the readers of an indexed log are plain consumers, not workers
 }
 
 func keyOf(b fetch.Bucket, committed bool, uncompressed split.Codecs) key {
-	k := key{summary.Key{Log: b.Log, Rule: b.Rule, Committed: committed}, uncompressed}
+	k := key{Key: summary.Key{Log: b.Log, Rule: b.Rule, Committed: committed}, uncompressed: uncompressed}
 	if k.indexed() {
 		k.uncompressed = 0 // batches are encoded for each response
 	}
@@ -35,6 +37,9 @@ func keyOf(b fetch.Bucket, committed bool, uncompressed split.Codecs) key {
 
 // indexed reports whether readers select records by key range. The log then has one bucket.
 func (k *key) indexed() bool { return k.Rule.Factor == 0 }
+
+// filtered reports whether readers can have the records from the broker instead.
+func (k *key) filtered() bool { return k.indexed() && !k.lanes }
 
 // logCache is the cache of one real partition as a rule divides it, for one isolation level. Methods that do not take mu need it held.
 type logCache struct {
@@ -57,6 +62,7 @@ type logCache struct {
 type content struct {
 	bounds  *bounds // nil: the leader has not responded yet
 	buckets []bucket
+	lanes   map[keyrange.Range]*laneState
 	aborted int64 // the highest offset that was left out of an aborted transaction; -1: none
 
 	reads     map[int64]*read // by offset

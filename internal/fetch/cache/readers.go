@@ -13,6 +13,8 @@ const (
 	speedWindow = 10 * time.Second
 	// maxReaders bounds the readers of a bucket; the one that has been silent longest is forgotten first.
 	maxReaders = 256
+	// maxLaneReaders replaces it for lanes, each of which has a reader of its own.
+	maxLaneReaders = 1024
 )
 
 // reader is the position of a consumer in a bucket.
@@ -48,7 +50,7 @@ func (l *logCache) track(id uint64, p *Part, now time.Time) {
 	i := slices.IndexFunc(r.list, func(r reader) bool { return r.id == id })
 	known := i >= 0 && p.Offset >= r.list[i].fetched
 	if i < 0 {
-		if len(r.list) == maxReaders {
+		if len(r.list) == maxLaneReaders || len(r.list) == maxReaders && !l.key.lanes {
 			oldest := slices.MinFunc(r.list, func(a, b reader) int { return a.at.Compare(b.at) })
 			r.list = slices.DeleteFunc(r.list, func(r reader) bool { return r.id == oldest.id })
 		}

@@ -22,7 +22,7 @@ const (
 	refusalKept = time.Hour
 )
 
-// Refusal is a batch that cannot be divided. No reader of a bucket of its log gets past it.
+// Refusal is a batch that cannot be divided. No reader of a bucket or a lane of its log gets past it.
 type Refusal struct {
 	fetch.Log
 	Offset int64 // the batch's base offset
@@ -36,9 +36,9 @@ type refusals struct {
 }
 
 type refusalKey struct {
-	log     fetch.Log
-	indexed bool // such logs have a lower limit
-	base    int64
+	log      fetch.Log
+	filtered bool // such logs have a lower limit
+	base     int64
 }
 
 type refusal struct {
@@ -46,13 +46,13 @@ type refusal struct {
 	met time.Time
 }
 
-// Refusals returns the batches that have stopped readers of buckets at this daemon within the last hour, in order.
+// Refusals returns the batches that have stopped readers of buckets or lanes at this daemon within the last hour, in order.
 func (c *Cache) Refusals() (all []Refusal) {
 	r := &c.refusals
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k, refused := range r.all {
-		if !k.indexed && time.Since(refused.met) < refusalKept {
+		if !k.filtered && time.Since(refused.met) < refusalKept {
 			all = append(all, Refusal{k.log, k.base, refused.err.Err.Error()})
 		}
 	}
@@ -64,18 +64,18 @@ func (c *Cache) Refusals() (all []Refusal) {
 
 // refuse notes a batch that cannot be divided.
 func (c *Cache) refuse(k *key, err *split.Error) {
-	r, at := &c.refusals, refusalKey{k.Log, k.indexed(), err.Base}
+	r, at := &c.refusals, refusalKey{k.Log, k.filtered(), err.Base}
 	r.mu.Lock()
 	maps.DeleteFunc(r.all, func(_ refusalKey, old refusal) bool { return time.Since(old.met) >= refusalKept })
 	before, known := r.all[at]
 	r.all[at] = refusal{err, time.Now()}
 	r.mu.Unlock()
-	if k.indexed() {
+	if k.filtered() {
 		return // no reader stops
 	}
 	c.broken.Add(1)
 	if !known || before.err.CRC != err.CRC {
-		c.cfg.Log.Error("cannot divide a record batch among the partitions of a view; its consumers stop at this offset",
+		c.cfg.Log.Error("cannot divide a record batch among the partitions of a view or among lanes; their consumers stop at this offset",
 			zap.String("topic", k.Topic), zap.Int32("partition", k.Partition), zap.Int64("offset", err.Base), zap.Error(err))
 	}
 }
@@ -83,7 +83,7 @@ func (c *Cache) refuse(k *key, err *split.Error) {
 func (r *refusals) tooLarge(k *key, base int64, crc uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known, ok := r.all[refusalKey{k.Log, k.indexed(), base}]
+	known, ok := r.all[refusalKey{k.Log, k.filtered(), base}]
 	return ok && known.err.CRC == crc && errors.Is(known.err, split.ErrTooLarge)
 }
 
@@ -92,6 +92,6 @@ func (r *refusals) forget(k *key, first, next int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.all, func(at refusalKey, _ refusal) bool {
-		return at.log == k.Log && at.indexed == k.indexed() && first <= at.base && at.base < next
+		return at.log == k.Log && at.filtered == k.filtered() && first <= at.base && at.base < next
 	})
 }

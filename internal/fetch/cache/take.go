@@ -18,6 +18,11 @@ type Part struct {
 	Bucket    fetch.Bucket
 	// Ranges selects the records of a Bucket with the zero Rule by their slots; at least one, and none is empty. The slice must not change.
 	Ranges []keyrange.Range
+	Lane   *Lane // nil: the part is none
+	// Blank says that the part has no log, and never a record.
+	Blank bool
+	// Turn orders the parts when they take their records: the lowest goes first, and of equal ones the first of the request.
+	Turn uint64
 	// FailOnDataLoss refuses an offset below the log start unless the deleted offsets are known to have had no record of the bucket.
 	FailOnDataLoss bool
 	Offset         int64
@@ -50,7 +55,11 @@ type Result struct {
 	Omit bool
 	// High, LastStable and LogStart are -1 where the leader has not confirmed them in time; there are no records then.
 	High, LastStable, LogStart int64
+	// LaneRecords counts the records of a lane. Cut says that a limit on that count has kept further ones out.
+	LaneRecords int
+	Cut         bool
 
+	marked  bool     // Records ends with a marker
 	after   int64    // the offset behind the last record
 	reached position // from after up to here the log has no record of the part
 	full    bool     // the next batch exceeds a limit
@@ -66,8 +75,9 @@ type Result struct {
 
 // limits says how much a part may take.
 type limits struct {
-	bytes int
-	first bool // the first batch may be larger
+	bytes       int
+	first       bool // the first batch may be larger
+	laneRecords int
 }
 
 // take fills in the result of a part from the cache. It does not wait: missing records and bounds are requested in the background, and the
@@ -90,15 +100,19 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 	if p.scannedIn == b {
 		p.reached = p.scanned
 	}
-	if p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached); p.reached.offset < b.logStart && !l.passDeleted(f, p, now) {
+	switch p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached); {
+	case p.Lane != nil:
+		l.collectLane(p, limit, now)
+	case p.reached.offset < b.logStart && !l.passDeleted(f, p, now):
 		return true
+	default:
+		l.collect(p, limit, now)
 	}
-	l.collect(p, limit, now)
 	if p.Ranges != nil && p.Size == 0 {
 		p.scanned, p.scannedIn = p.reached, b
 	}
-	l.track(f.Reader, p, now)
-	if code := l.readOn(f, p, now); code != 0 && p.Size == 0 {
+	l.track(f.readerOf(p), p, now)
+	if code := l.readOn(f, p, now); code != 0 && p.Size == 0 && (code != codeOutOfRange || p.Lane == nil) {
 		p.Code = code
 		return true
 	}
@@ -109,7 +123,7 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 	if !fresh && p.reached.offset >= b.end {
 		// Not even the records: an application that compares the last one with the high watermark would stop there.
 		omit := p.Optional && p.Size == 0 && p.reached.offset <= b.high
-		l.rewind(f.Reader, p)
+		l.rewind(f.readerOf(p), p)
 		p.unpinLocked()
 		p.clear()
 		if p.Omit = omit; !omit {
@@ -148,6 +162,9 @@ func (p *Part) unpinLocked() {
 
 // readOn has the log read behind the records of a result, and returns the error of the read for which the part waits.
 func (l *logCache) readOn(f *Fetch, p *Part, now time.Time) (code int16) {
+	if p.withheld(l.bounds) {
+		return 0
+	}
 	bucket, offset := p.Bucket.Index, p.reached.offset
 	if offset >= l.bounds.end && !p.full {
 		r := l.read(offset, anyOffsets, f.arrived, now)
@@ -211,7 +228,7 @@ func (l *logCache) collect(p *Part, limit limits, now time.Time) {
 			return
 		}
 		s.used = l.cache.clock.Add(1)
-		left := limits{limit.bytes - p.Size, limit.first && p.Size == 0}
+		left := limits{bytes: limit.bytes - p.Size, first: limit.first && p.Size == 0}
 		if s.index != nil {
 			p.full = !p.selectFrom(s, left)
 		} else {

@@ -1,7 +1,7 @@
 package split
 
 import (
-	"sort"
+	"math"
 	"unsafe"
 
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -62,9 +62,10 @@ func (x *Index) start(i int) uint32 {
 
 // Selection is the records of some key ranges within a part of an [Index].
 type Selection struct {
-	Size  int   // at least the bytes of their batches; 0: there is no record
-	Last  int64 // offset of the last record
-	Whole bool  // no later record of the index lies in the ranges
+	Size    int   // at least the bytes of their batches; 0: there is no record
+	Last    int64 // offset of the last record
+	Whole   bool  // no later record of the index lies in the ranges and the window
+	Records int
 
 	from, to int // in Index.records
 }
@@ -74,20 +75,31 @@ const recordOverhead = headerSize
 
 // Select returns the records of ranges at or after an offset, as many as fit into limit bytes, or with atLeastOne at least one.
 func (x *Index) Select(ranges []keyrange.Range, offset int64, limit int, atLeastOne bool) Selection {
+	return x.SelectWithin(ranges, Window{offset, math.MaxInt64, math.MaxInt}, limit, atLeastOne)
+}
+
+// Window bounds a selection to so many records, from an offset up to, but not including, another.
+type Window struct {
+	From, Before int64
+	Records      int
+}
+
+// SelectWithin is Select within a window. atLeastOne does not override the window.
+func (x *Index) SelectWithin(ranges []keyrange.Range, w Window, limit int, atLeastOne bool) Selection {
 	var s Selection
-	for i := sort.Search(len(x.records), func(i int) bool { return x.first+int64(x.records[i].delta) >= offset }); i < len(x.records); i++ {
+	for i, end := x.search(w.From), x.search(w.Before); i < end; i++ {
 		r := &x.records[i]
 		if !has(ranges, r.slot) {
 			continue
 		}
 		size := int(r.end-x.start(i)) + recordOverhead
-		if s.Size+size > limit && (s.Size > 0 || !atLeastOne) {
+		if s.Records == w.Records || s.Size+size > limit && (s.Size > 0 || !atLeastOne) {
 			return s
 		}
 		if s.Size == 0 {
 			s.from = i
 		}
-		s.Size, s.Last, s.to = s.Size+size, x.first+int64(r.delta), i+1
+		s.Size, s.Records, s.Last, s.to = s.Size+size, s.Records+1, x.offset(i), i+1
 	}
 	s.Whole = true
 	return s

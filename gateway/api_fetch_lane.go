@@ -1,0 +1,179 @@
+package gateway
+
+import (
+	"time"
+	"unique"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/pace"
+	"github.com/coordinatord/coordinatord/internal/fetch/session"
+	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+const (
+	// withheldWait bounds the wait of a fetch with a lane that is held or withheld: nothing wakes it when that ends. It is also how long a
+	// fetch waits for the check of a new leader epoch before it serves its other partitions.
+	withheldWait = 100 * time.Millisecond
+	// maxTurns bounds the partitions whose turns a connection remembers.
+	maxTurns = 16 << 10
+)
+
+// laneReader is the state of a connection that fetches lanes.
+type laneReader struct {
+	pace pace.Pace
+	busy int // lanes that had records to serve in the last response
+
+	// The partitions that have waited longest for records go first. A session's rotation would not do: many clients have none.
+	responses uint64
+	turns     map[turnKey]uint64 // the last response with records of a partition
+}
+
+type turnKey struct {
+	topic  unique.Handle[session.Topic]
+	number int32
+}
+
+// lanePlan is the part of a fetch's plan that concerns lanes.
+type lanePlan struct {
+	count      int  // of lanes, without blanks
+	maxRecords int  // of all of them
+	withheld   bool // at least one does not get all records of its log
+}
+
+// cachedLane is the gateway's side of a lane's cache.Part, which points into it.
+type cachedLane struct {
+	cache.Lane
+	ranges   [1]keyrange.Range
+	admitted bool // see truncation.Guard.Admits
+}
+
+// lanePart completes the part of a lane or a blank. denied is the error code of the client's ACLs. It returns nil unless the cache reads a
+// lane for the part.
+func (f *cachedFetch) lanePart(part *cache.Part, n laneNumber, denied int16) *cachedLane {
+	switch part.Topic = n.log.Topic; {
+	case f.req.Version < versionFetchBatches:
+		part.Refused = kerr.UnsupportedForMessageFormat.Code
+	case denied != 0:
+		part.Refused = denied
+	case n.blank:
+		part.Blank = true
+	default:
+		// The client knows no leader epoch. With the daemon's, the cache refuses to serve a log that planLanes has not checked.
+		replicas, _ := f.upstream.srv.dir.metadata.Replicas(n.log)
+		l := &cachedLane{ranges: [...]keyrange.Range{n.slots}}
+		part.Bucket, part.Ranges, part.Lane = fetch.Bucket{Log: n.log}, l.ranges[:], &l.Lane
+		part.Offset, part.LeaderEpoch = max(part.Offset, 0), replicas.Epoch
+		f.lanes.count++
+		return l
+	}
+	return nil
+}
+
+// eachLane yields the parts that are lanes.
+func (f *cachedFetch) eachLane(yield func(*cache.Part, *cachedLane) bool) {
+	for i := range f.parts {
+		if l := f.cached[i].lane; l != nil && !yield(&f.parts[i], l) {
+			return
+		}
+	}
+}
+
+// planLanes sets the limits of the lanes, and the turns of all parts.
+func (f *cachedFetch) planLanes() {
+	if f.lanes.count == 0 {
+		return
+	}
+	u, guard := f.upstream, f.upstream.srv.cfg.Truncations
+	for _, patience := range [...]time.Duration{0, withheldWait} { // the checks of all logs run at once
+		var last fetch.Log
+		for p := range f.eachLane {
+			if p.Bucket.Log != last {
+				last = p.Bucket.Log
+				guard.Prepare(last, p.LeaderEpoch, patience)
+			}
+		}
+	}
+	reader, client, tables, now := &u.fetch.lanes, u.sender(f.clientID), u.srv.laneTables(), time.Now().UnixMilli()
+	f.lanes.maxRecords = reader.pace.Limit(f.arrived)
+	sharing := f.lanes.count
+	if reader.busy > 0 {
+		sharing = min(sharing, reader.busy)
+	}
+	for p, l := range f.eachLane {
+		l.End, l.MaxRecords = cache.NoEnd, max(pace.MinRecords, (f.lanes.maxRecords+sharing-1)/sharing)
+		if l.admitted = guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: client, Number: p.Partition}, p.Offset); !l.admitted {
+			l.End = 0
+		} else if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held {
+			l.End = offset
+		}
+		f.lanes.withheld = f.lanes.withheld || l.End != cache.NoEnd
+	}
+	for i := range f.parts {
+		f.parts[i].Turn = reader.turns[turnKey{f.cached[i].Topic, f.parts[i].Partition}]
+	}
+}
+
+// until returns the end of the wait for a fetch with a deadline.
+func (p *lanePlan) until(deadline time.Time) time.Time {
+	if soon := time.Now().Add(withheldWait); p.withheld && soon.Before(deadline) {
+		return soon
+	}
+	return deadline
+}
+
+// lanesOutdated reports whether the fetch must be planned again: during the wait, a lane's leader epoch has changed, or a hold has begun
+// that its result exceeds.
+func (f *cachedFetch) lanesOutdated() bool {
+	if f.lanes.count == 0 {
+		return false
+	}
+	u := f.upstream
+	client, tables, now := u.sender(f.clientID), u.srv.laneTables(), time.Now().UnixMilli()
+	for p := range f.eachLane {
+		if p.Code == kerr.FencedLeaderEpoch.Code {
+			if replicas, _ := u.srv.dir.metadata.Replicas(p.Bucket.Log); replicas.Epoch > p.LeaderEpoch {
+				return true
+			}
+			p.Code = codeNotLeader // the client has sent no epoch
+		}
+		if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held && p.Size > 0 && p.Reached() > offset {
+			return true
+		}
+	}
+	return false
+}
+
+// reportBlank gives a blank the bounds of a log that ends at the client's position.
+func reportBlank(p *cache.Part) {
+	p.High, p.LastStable, p.LogStart = max(p.Offset, 0), max(p.Offset, 0), 0
+}
+
+// reportLanes notes the results of a response that is about to be sent.
+func (f *cachedFetch) reportLanes(now time.Time) {
+	if f.lanes.count == 0 {
+		return
+	}
+	reader, records, cut := &f.upstream.fetch.lanes, 0, false
+	reader.busy = 0
+	for p, l := range f.eachLane {
+		if l.admitted && p.Reached() <= p.High {
+			f.upstream.srv.cfg.Truncations.Note(p.Bucket.Log, p.LeaderEpoch, p.Reached())
+		}
+		if records, cut = records+p.LaneRecords, cut || p.Cut; p.LaneRecords > 0 || p.Cut {
+			reader.busy++
+		}
+	}
+	reader.pace.Sent(records, cut && records >= f.lanes.maxRecords/2, now)
+	if reader.responses++; reader.turns == nil || len(reader.turns) > maxTurns {
+		reader.turns = map[turnKey]uint64{}
+	}
+	for i := range f.parts {
+		if p := &f.parts[i]; p.HasRecords() {
+			reader.turns[turnKey{f.cached[i].Topic, p.Partition}] = reader.responses
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package cache
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// NoEnd is the [Lane.End] of a lane that is served up to the end of its log.
+const NoEnd = math.MaxInt64
+
+// Lane makes a [Part] with one key range a partition of a plain consumer. Unlike a filtered part it has no broker to fall back on, so
+// it never gets OFFSET_OUT_OF_RANGE: below the log start it is served from there, and beyond the end it waits.
+type Lane struct {
+	// End withholds the records and markers from this offset on.
+	End int64
+	// MaxRecords bounds the records of the result; at least 1.
+	MaxRecords int
+}
+
+// laneState is what is known of one lane in the log of a leader epoch.
+type laneState struct {
+	empty   stretches
+	pending foundRecord
+}
+
+// lane returns the state of a lane. The lane tables bound their number.
+func (l *logCache) lane(r keyrange.Range) *laneState {
+	s := l.lanes[r]
+	if s == nil {
+		if l.lanes == nil {
+			l.lanes = make(map[keyrange.Range]*laneState)
+		}
+		s = new(laneState)
+		l.lanes[r] = s
+	}
+	return s
+}
+
+// skip returns the first position at or after at, and at or after the log start, where a lane may have a record.
+func (l *logCache) skip(s *laneState, at position) position {
+	if at.offset < l.bounds.logStart {
+		at = position{l.bounds.logStart, -1}
+	}
+	for {
+		next := s.empty.skip(l.buckets[0].empty.skip(at))
+		if next == at {
+			return at
+		}
+		at = next
+	}
+}
+
+// collectLane is [logCache.collect] for a lane.
+func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
+	state, records := l.lane(p.Ranges[0]), min(p.Lane.MaxRecords, limit.laneRecords)
+	for p.reached = l.skip(state, p.reached); p.reached.offset < p.Lane.End; {
+		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
+		if s == nil || s.memory == nil {
+			break
+		}
+		s.used = l.cache.clock.Add(1)
+		window := split.Window{From: p.reached.offset, Before: p.Lane.End, Records: records - p.LaneRecords}
+		selection := s.index.SelectWithin(p.Ranges, window, limit.bytes-p.Size, limit.first && p.Size == 0)
+		p.addSelection(s, selection)
+		if p.LaneRecords += selection.Records; !selection.Whole {
+			p.full, p.Cut = true, p.LaneRecords == records
+			break
+		}
+		p.reached = l.skip(state, s.end())
+	}
+	if end := max(p.Lane.End, p.Offset); p.reached.offset > end {
+		p.reached = position{end, -1}
+	}
+	if p.Size == 0 { // a client without markers fetches this offset until it gets a record
+		state.empty.add(stretch{p.Offset, p.reached})
+	}
+}
+
+// withheld reports whether a lane's result ends where no read can add to it.
+func (p *Part) withheld(b *bounds) bool {
+	return p.Lane != nil && (p.reached.offset >= p.Lane.End || p.reached.offset > b.high)
+}
+
+// reads reports whether a part has a log.
+func (p *Part) reads() bool { return p.Refused == 0 && !p.Blank }
+
+// Filtered reports whether a part is that of a worker.
+func (p *Part) Filtered() bool { return p.Ranges != nil && p.Lane == nil }
+
+// readerOf tells the lanes of one consumer apart: each has a position of its own in the same log.
+func (f *Fetch) readerOf(p *Part) uint64 {
+	if p.Lane == nil {
+		return f.Reader
+	}
+	return f.Reader<<16 | uint64(uint16(p.Partition))
+}
+
+// inTurn yields the parts in the order in which they take their records.
+func (f *Fetch) inTurn(yield func(*Part) bool) {
+	for i := range f.Parts {
+		if f.order != nil {
+			i = f.order[i]
+		}
+		if !yield(&f.Parts[i]) {
+			return
+		}
+	}
+}
+
+// orderOf returns the indexes of parts by their turns; nil if that is their own order.
+func orderOf(parts []Part) []int {
+	sorted := true
+	for i := 1; i < len(parts) && sorted; i++ {
+		sorted = parts[i-1].Turn <= parts[i].Turn
+	}
+	if sorted {
+		return nil
+	}
+	order := make([]int, len(parts))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(parts[a].Turn, parts[b].Turn) })
+	return order
+}
+
+// HasRecords reports whether the result has more than a marker.
+func (p *Part) HasRecords() bool { return p.after > p.Offset }
+
+// Reached returns the offset that the result takes its reader to at most.
+func (p *Part) Reached() int64 {
+	if p.marked {
+		return p.reached.offset
+	}
+	return p.after
+}

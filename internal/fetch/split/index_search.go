@@ -1,0 +1,42 @@
+package split
+
+import (
+	"iter"
+	"sort"
+
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+func (x *Index) offset(i int) int64 { return x.first + int64(x.records[i].delta) }
+
+// search returns the index of the first record at or after an offset.
+func (x *Index) search(offset int64) int {
+	return sort.Search(len(x.records), func(i int) bool { return x.offset(i) >= offset })
+}
+
+// Next returns the offset of the first record of a range at or after from, and the leader epoch of the offset before it; -1 if the
+// index has no record there.
+func (x *Index) Next(r keyrange.Range, from int64) (offset int64, epochBefore int32, found bool) {
+	for i := x.search(from); i < len(x.records); i++ {
+		if !r.Has(x.records[i].slot) {
+			continue
+		}
+		if i == 0 || x.offset(i-1) != x.offset(i)-1 {
+			return x.offset(i), -1, true
+		}
+		before := sort.Search(len(x.batches), func(j int) bool { return x.batches[j].end >= i })
+		return x.offset(i), x.batches[before].header.epoch, true
+	}
+	return 0, -1, false
+}
+
+// Slots yields the slots of a range's records at or after an offset.
+func (x *Index) Slots(r keyrange.Range, from int64) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for _, record := range x.records[x.search(from):] {
+			if r.Has(record.slot) && !yield(record.slot) {
+				return
+			}
+		}
+	}
+}

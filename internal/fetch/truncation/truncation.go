@@ -1,0 +1,262 @@
+// Package truncation keeps the readers of lanes from going on in a log that an unclean election has truncated.
+//
+// Lanes have no leader epoch, so their clients cannot notice a truncation (KIP-320). Once the log has regrown past a reader's position,
+// that reader would get later records of a key before the coordinator revokes its lane and has the earlier ones read. So each daemon
+// remembers how far it has served each log, and checks each new leader epoch before it serves a record under it. The check covers what
+// all daemons have served, because an election moves clients from one daemon to another.
+package truncation
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+const (
+	// WithholdFor is how long after a truncation is found its readers get no records, unless they go back. The coordinator revokes
+	// their lanes within seconds.
+	WithholdFor = time.Minute
+
+	checkTimeout = 10 * time.Second
+	// retryPause is the least time between two checks of a log that fail.
+	retryPause = 250 * time.Millisecond
+	// servedKept is how long the offsets of a former leader epoch are reported after they were first requested: until all daemons and the
+	// coordinator have checked the new one.
+	servedKept = 5 * time.Minute
+	// maxEpochs bounds the leader epochs that are remembered for a log.
+	maxEpochs = 16
+	// maxReturned bounds the readers that are remembered for a truncation. Further ones wait for its end.
+	maxReturned = 16 << 10
+	// logKept is how long a log is remembered after its last reader. Readers go on fetching while a partition has no leader.
+	logKept = time.Hour
+)
+
+// Config configures a [Guard].
+type Config struct {
+	// EpochEnd is that of [cache.Source].
+	EpochEnd func(ctx context.Context, log fetch.Log, epoch int32) cache.EpochEnd
+	// ServedAnywhere returns the highest result of [Guard.Served] at all reachable daemons. nil: there is no other daemon.
+	ServedAnywhere func(ctx context.Context, log fetch.Log, epoch int32) int64
+	Log            *zap.Logger
+}
+
+// Reader is a consumer of one lane.
+type Reader struct {
+	Client lane.Client
+	Number int32
+}
+
+// Guard decides which readers may be served. It is safe for concurrent use.
+type Guard struct {
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	mu      sync.Mutex
+	logs    map[fetch.Log]*logState
+	swept   time.Time
+	running sync.WaitGroup
+}
+
+type logState struct {
+	used    time.Time
+	served  []served // by ascending epoch
+	checked int32    // the newest leader epoch that has been checked; -1: none
+	check   *check   // in flight, or the last one if it has failed
+	cut     *cut     // the last truncation; nil: none
+}
+
+// served is the highest position of a reader under a leader epoch.
+type served struct {
+	epoch     int32
+	offset    int64
+	requested time.Time // when Served first reported it; zero: never
+}
+
+type check struct {
+	began  time.Time
+	failed time.Time // zero: it has not
+	done   chan struct{}
+}
+
+// cut is a truncation: positions above end, up to served, may be those of records that are gone.
+type cut struct {
+	end, served int64
+	until       time.Time
+	returned    map[Reader]struct{} // have fetched at or below end since
+}
+
+// New returns a guard that has seen no reader. The caller closes it.
+func New(cfg Config) *Guard {
+	g := &Guard{cfg: cfg, logs: map[fetch.Log]*logState{}}
+	if cfg.ServedAnywhere == nil {
+		g.cfg.ServedAnywhere = func(_ context.Context, log fetch.Log, epoch int32) int64 { return g.Served(log, epoch) }
+	}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	return g
+}
+
+// Close ends the checks.
+func (g *Guard) Close() {
+	g.mu.Lock()
+	g.cancel()
+	g.mu.Unlock()
+	g.running.Wait()
+}
+
+func (g *Guard) state(log fetch.Log, now time.Time) *logState {
+	if now.Sub(g.swept) >= logKept {
+		maps.DeleteFunc(g.logs, func(_ fetch.Log, s *logState) bool { return now.Sub(s.used) >= logKept })
+		g.swept = now
+	}
+	s := g.logs[log]
+	if s == nil {
+		s = &logState{checked: -1}
+		g.logs[log] = s
+	}
+	s.used = now
+	return s
+}
+
+// Prepare starts the check of a leader epoch if that is due, and waits for it until it has taken the time patience.
+func (g *Guard) Prepare(log fetch.Log, epoch int32, patience time.Duration) {
+	now := time.Now()
+	g.mu.Lock()
+	s := g.state(log, now)
+	if s.checked >= epoch {
+		g.mu.Unlock()
+		return
+	}
+	if due := s.check == nil || !s.check.failed.IsZero() && now.Sub(s.check.failed) >= retryPause; due && g.ctx.Err() == nil {
+		s.check = &check{began: now, done: make(chan struct{})}
+		former := s.checked
+		g.running.Go(func() { g.run(log, s, former, epoch) })
+	}
+	c := s.check
+	g.mu.Unlock()
+	if c == nil || now.Sub(c.began) >= patience {
+		return
+	}
+	timer := time.NewTimer(patience - now.Sub(c.began))
+	defer timer.Stop()
+	select {
+	case <-c.done:
+	case <-timer.C:
+	}
+}
+
+// run checks a leader epoch. former is the one that was checked before: the log may have been truncated and have regrown in between.
+func (g *Guard) run(log fetch.Log, s *logState, former, epoch int32) {
+	ctx, cancel := context.WithTimeout(g.ctx, checkTimeout)
+	defer cancel()
+	var found *cut
+	code := int16(0)
+	for _, e := range slices.Compact([]int32{former, epoch - 1}) {
+		if e < 0 || code != 0 {
+			continue
+		}
+		if offset := g.cfg.ServedAnywhere(ctx, log, e); offset > 0 {
+			end := g.cfg.EpochEnd(ctx, log, e)
+			if code = end.Code; code == 0 && end.End >= 0 && end.End < offset {
+				found = found.with(end.End, offset)
+			}
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	defer close(s.check.done)
+	now := time.Now()
+	if code != 0 {
+		s.check.failed = now
+		g.cfg.Log.Debug("cannot find the end of a leader epoch; the partition's lanes wait",
+			zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Error(kerr.ErrorForCode(code)))
+		return
+	}
+	if s.checked, s.check = epoch, nil; found == nil {
+		return
+	}
+	g.cfg.Log.Warn("a new leader has truncated records that were served as lanes; their consumers get no records until they go back",
+		zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Int32("leader_epoch", epoch),
+		zap.Int64("truncated_to", found.end), zap.Int64("served_to", found.served))
+	if s.cut != nil && now.Before(s.cut.until) {
+		found = found.with(s.cut.end, s.cut.served)
+	}
+	found.until, found.returned, s.cut = now.Add(WithholdFor), map[Reader]struct{}{}, found
+}
+
+// with returns a truncation that covers c, which may be nil, and another.
+func (c *cut) with(end, served int64) *cut {
+	if c != nil {
+		end, served = min(end, c.end), max(served, c.served)
+	}
+	return &cut{end: end, served: served}
+}
+
+// Admits reports whether a reader at an offset may get records under a leader epoch. None may before [Guard.Prepare] has checked it.
+func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool {
+	now := time.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.state(log, now)
+	if s.cut != nil && !now.Before(s.cut.until) {
+		s.cut = nil
+	}
+	switch c := s.cut; {
+	case s.checked < epoch:
+		return false
+	case c == nil || offset > c.served:
+		return true
+	case offset > c.end:
+		_, returned := c.returned[r]
+		return returned
+	case len(c.returned) < maxReturned:
+		r.Client.ID = strings.Clone(r.Client.ID) // it may point into a request
+		c.returned[r] = struct{}{}
+	}
+	return true
+}
+
+// Note records that a reader has reached an offset under a leader epoch, before the response is sent.
+func (g *Guard) Note(log fetch.Log, epoch int32, offset int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.state(log, time.Now())
+	i, known := slices.BinarySearchFunc(s.served, epoch, func(s served, epoch int32) int { return int(s.epoch) - int(epoch) })
+	if !known {
+		s.served = slices.Insert(s.served, i, served{epoch: epoch})
+	}
+	s.served[i].offset = max(s.served[i].offset, offset)
+	if len(s.served) > maxEpochs {
+		s.served = slices.Delete(s.served, 0, 1)
+	}
+}
+
+// Served returns the highest offset that a reader has reached at this daemon under a former leader epoch or an earlier one; 0: none.
+func (g *Guard) Served(log fetch.Log, epoch int32) (offset int64) {
+	now := time.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.logs[log]
+	if s == nil {
+		return 0
+	}
+	s.served = slices.DeleteFunc(s.served, func(s served) bool { return !s.requested.IsZero() && now.Sub(s.requested) >= servedKept })
+	for i := range s.served {
+		if at := &s.served[i]; at.epoch <= epoch {
+			if offset = max(offset, at.offset); at.requested.IsZero() {
+				at.requested = now
+			}
+		}
+	}
+	return offset
+}
