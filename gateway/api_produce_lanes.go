@@ -53,8 +53,7 @@ func (u *upstream) planTopic(plan *producePlan, clientID string, topic *kmsg.Pro
 	if !state.known {
 		return false
 	}
-	partitions := t.Real(state.partitions)
-	limit := t.Limit(state.partitions) + partitions // before the topic grew, the count was rounded up to another multiple
+	partitions, limit := t.Real(state.partitions), t.Limit(state.partitions)
 	translates := func(entry *kmsg.ProduceRequestTopicPartition) bool {
 		return !state.recreated && entry.Partition >= partitions && entry.Partition < limit
 	}

@@ -37,13 +37,13 @@ const (
 // stands for any.
 func (s *Server) Produces(c lane.Client, topic string, id [16]byte) bool {
 	now := time.Now()
-	return s.producers.has(s.producers.key(topic, c.ID, c.Host, ""), now) || s.producers.has(s.producers.key(string(id[:]), c.ID, c.Host, ""), now)
+	return s.producers.has(s.producers.key(topic, c.ID, c.Host), now) || s.producers.has(s.producers.key(string(id[:]), c.ID, c.Host), now)
 }
 
 // noteProducer remembers a producer. topic is the name or the id.
 func (s *Server) noteProducer(c lane.Client, topic string, now time.Time) {
-	s.producers.add(s.producers.key(topic, c.ID, c.Host, ""), now)
-	s.producers.add(s.producers.key(topic, c.ID, "", ""), now)
+	s.producers.add(s.producers.key(topic, c.ID, c.Host), now)
+	s.producers.add(s.producers.key(topic, c.ID, ""), now)
 }
 
 // produceConn is the state of the produce path on one connection. It belongs to the goroutine that reads from the client.

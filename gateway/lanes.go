@@ -90,12 +90,12 @@ const (
 const collisionCure = "give it a client.id that no member of a group with lanes has"
 
 const (
-	collisionLogPause = 10 * time.Minute // the least time between two warnings of one collision
+	collisionLogPause = 10 * time.Minute // the least time between two warnings for one topic and client id
 	maxCollisions     = 1 << 12          // those that are remembered
 )
 
 func (u *upstream) warnCollision(what collision, topic, clientID string) {
-	key, now := u.srv.collisions.key(string(what), topic, clientID, u.host), time.Now()
+	key, now := u.srv.collisions.key(string(what), topic, clientID), time.Now()
 	if u.srv.collisions.has(key, now) {
 		return
 	}

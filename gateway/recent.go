@@ -21,11 +21,9 @@ func newRecentSet(lifetime time.Duration, maxKeys int) *recentSet {
 	return &recentSet{lifetime: lifetime, half: maxKeys / 2, seed: maphash.MakeSeed()}
 }
 
-// key returns the key of up to four strings. It is a hash, so that a client's long id costs no memory.
-func (s *recentSet) key(a, b, c, d string) uint64 {
-	return maphash.Comparable(s.seed, [...]uint64{
-		maphash.String(s.seed, a), maphash.String(s.seed, b), maphash.String(s.seed, c), maphash.String(s.seed, d),
-	})
+// key returns the key of three strings. It is a hash, so that a client's long id costs no memory.
+func (s *recentSet) key(a, b, c string) uint64 {
+	return maphash.Comparable(s.seed, [...]uint64{maphash.String(s.seed, a), maphash.String(s.seed, b), maphash.String(s.seed, c)})
 }
 
 func (s *recentSet) add(key uint64, now time.Time) {

@@ -71,3 +71,22 @@ func TestPastedFilesGetTheirCauseNamed(t *testing.T) {
 	r := runCommand(t, nil, "status", "--http", lab.Flag(freePorts(t, 1).args(), "--http"), "--http-token-file", writeFile(t, "# token\nabc\n"))
 	require.Contains(t, r.stderr, "has several lines")
 }
+
+func TestLaneGroupsHaveTwoNames(t *testing.T) {
+	groups := func(env []string, args ...string) string {
+		t.Helper()
+		d, err := parse(t, env, args...)
+		require.NoError(t, err)
+		return d.config.LaneGroups
+	}
+	names := []string{"lanes-groups", laneGroupsKey}
+	for _, name := range names {
+		require.Equal(t, "file", groups(nil, "--config", writeFile(t, name+": file\n")))
+		for _, other := range names {
+			require.Equal(t, "flag", groups([]string{envName(other) + "=variable"}, "--"+name, "flag"))
+			require.Equal(t, "variable", groups([]string{envName(name) + "=variable"}, "--config", writeFile(t, other+": file\n")))
+		}
+	}
+	_, err := parse(t, nil, "--config", writeFile(t, "lanes-groups: a\ngroup:\n  lanes:\n    groups: b\n"))
+	require.ErrorContains(t, err, "already set in line 1")
+}
