@@ -54,6 +54,7 @@ const (
 
 	LanesSwitched   NoticeKind = "lane mode set"
 	LanesWithheld   NoticeKind = "lanes withheld"
+	LanesSplit      NoticeKind = "partition split into lanes"
 	LanesMerged     NoticeKind = "lanes merged"
 	LanesNotMerged  NoticeKind = "lanes not merged"
 	LanesRepeat     NoticeKind = "lanes merged at their lowest offset"

@@ -62,6 +62,9 @@ func (g *Group) planLanes(p *plan) {
 				pieces[i] = assignment.Piece{Range: piece.Range, Worker: piece.Owner}
 			}
 			for _, key := range col.keys {
+				if len(pieces) > 1 && len(l.remembered[key]) <= 1 && !g.hasLanes(key) {
+					g.Notice(event.Notice{Kind: event.LanesSplit, Group: g.Name, Generation: g.Generation, Reason: partText(key), Count: len(pieces)})
+				}
 				l.columns[key], l.remembered[key], p.pieces[p.index[key]] = col, col.pieces, pieces
 			}
 		}

@@ -56,6 +56,7 @@ func TestLanesSplitAndMergeWithoutARepeat(t *testing.T) {
 	w.keep(1)
 	w.run(12 * time.Second)
 	w.requireWhole()
+	require.Equal(t, [2]int{1, 1}, [2]int{w.noticed(event.LanesSplit), w.noticed(event.LanesMerged)})
 	require.True(t, w.image().IsRange(), "a member that was shown lanes must not lead")
 	require.Zero(t, w.finish())
 
