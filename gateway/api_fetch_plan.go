@@ -85,6 +85,7 @@ func (f *cachedFetch) plan() error {
 		if t.view != nil {
 			f.viewPart(&part, t, denied[t.name])
 		} else if isLane {
+			f.upstream.noteLaneFetch(t.lanes, f.clientID, r.Partition)
 			c.lane = f.lanePart(&part, n, denied[n.log.Topic])
 		} else if !f.filteredPart(&part, t, denied[t.name], now) {
 			if p.Topic != lastDirect {

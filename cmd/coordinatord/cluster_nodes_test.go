@@ -163,7 +163,7 @@ func TestAllDaemonsMoveAtOnce(t *testing.T) {
 	c.awaitAdvertised([]int{1, 2, 3}, func(nodes []int) bool { return !slices.Contains(nodes, 0) })
 }
 
-// Every setting of groups, and no other, must be the same on all daemons.
+// Every setting of groups except those of lanes, and no other, must be the same on all daemons.
 func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	t.Parallel()
 	d := newDaemonFlags()
@@ -176,7 +176,7 @@ func TestGroupSettingsAreThoseOfTheFlags(t *testing.T) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		value, ok := compared[f.Name]
 		delete(compared, f.Name)
-		require.Equal(t, strings.HasPrefix(f.Name, "group.") || strings.HasPrefix(f.Name, "offset"), ok, f.Name)
+		require.Equal(t, strings.HasPrefix(f.Name, "group.") && !strings.HasPrefix(f.Name, "group.lanes.") || strings.HasPrefix(f.Name, "offset"), ok, f.Name)
 		if ok {
 			require.Equal(t, f.DefValue, value, f.Name)
 		}
