@@ -103,3 +103,24 @@ func TestSegmentsThatEvictEachOther(t *testing.T) {
 		require.NotEmpty(t, append(got[0].offsets, got[1].offsets...))
 	})
 }
+
+// The same for a fetch that has waited for fetch.min.bytes, while a response to a slow client took the memory of one segment.
+func TestSegmentsThatEvictEachOtherAtTheDeadline(t *testing.T) {
+	run(t, 256<<10, func(r *rig) {
+		r.spill(1 << 20)
+		r.valueBytes = 100 << 10
+		r.produce(1, 0, 1)
+		done := make(chan []response)
+		go func() {
+			done <- r.request(Request{Parts: []Part{r.part(0, 0), r.part(1, 0)}, MinBytes: 1 << 20, Reader: 1}, maxWait)
+		}()
+		time.Sleep(10 * roundTrip)
+		r.produce(1, 2)
+		slow := r.cache.Begin(Request{Parts: []Part{r.part(2, 2)}, MinBytes: 1, MaxBytes: 1 << 20, Reader: 2})
+		defer slow.Release()
+		slow.Await(r.t.Context(), time.Now().Add(maxWait))
+		require.Positive(t, r.cache.Stats().SpillWritten)
+		got := <-done
+		require.Equal(t, [][]int64{{0}, {1}}, [][]int64{got[0].offsets, got[1].offsets})
+	})
+}
