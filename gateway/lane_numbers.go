@@ -58,7 +58,7 @@ func (u *upstream) resolveNumber(t *lane.Table, number int32) (n laneNumber, ok 
 	if !known || id != t.ID || partitions <= 0 || number < partitions || number >= t.Limit(inKafka) {
 		return n, false
 	}
-	l, isLane := t.Lane(number)
+	l, isLane := t.Served(number, inKafka)
 	n = laneNumber{log: fetch.Log{Topic: t.Topic, TopicID: t.ID, Partition: l.Partition}, shownAs: number % partitions, slots: l.Range, blank: !isLane}
 	if n.blank {
 		n.log.Partition = n.shownAs

@@ -19,7 +19,7 @@ func appendLaneTable(dst []byte, t *lane.Table) []byte {
 	dst = append(codec.AppendString(dst, t.Topic), t.ID[:]...)
 	dst = binary.AppendUvarint(dst, t.Sequence)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, int64(t.Partitions)), int64(t.First))
-	dst = binary.AppendUvarint(dst, uint64(len(t.Lanes)))
+	dst = binary.AppendUvarint(appendFlag(dst, t.Retired), uint64(len(t.Lanes)))
 	for _, l := range t.Lanes {
 		depth, _ := lane.Depth(l.Range)
 		dst = append(codec.AppendVarint(dst, int64(l.Partition)), byte(depth))
@@ -48,7 +48,7 @@ func appendLaneClient(dst []byte, c lane.Client) []byte {
 func (r *reader) laneClient() lane.Client { return lane.Client{ID: r.Name(), Host: r.Name()} }
 
 func readLaneTable(r *reader) *LaneTable {
-	t := &lane.Table{Topic: r.Name(), ID: r.ID(), Sequence: r.Uvarint(), Partitions: r.Int32(), First: r.Int32()}
+	t := &lane.Table{Topic: r.Name(), ID: r.ID(), Sequence: r.Uvarint(), Partitions: r.Int32(), First: r.Int32(), Retired: r.flag()}
 	for range r.Count(minLaneBytes) {
 		partition, depth, index := r.Int32(), int(r.Byte()), r.Uvarint()
 		if partition < 0 || depth < 1 || depth > lane.MaxDepth || index>>depth != 0 {

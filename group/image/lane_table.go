@@ -62,7 +62,7 @@ func (st *State) applyLaneSwitch(r *LaneSwitch) {
 func (st *State) applyLaneTable(r *LaneTable) Outcome {
 	topic, old := st.topics[r.Topic], st.lanes.tables[r.Topic]
 	if topic == nil || !topic.Known || topic.ID != r.ID ||
-		old != nil && (r.Sequence != old.Sequence+1 || r.First != old.First && st.LanesHeld(r.Topic)) {
+		old != nil && (r.Sequence != old.Sequence+1 || (r.First != old.First || r.Retired) && st.LanesHeld(r.Topic)) {
 		return Outcome{Code: CoordinatorNotAvailable, Stale: true}
 	}
 	if st.lanes.tables == nil {

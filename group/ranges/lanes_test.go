@@ -235,6 +235,23 @@ func TestLanesAreReleasedBeforeGrowthReachesTheirNumbers(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+func TestNoDaemonServesALaneUnderTheNumberOfANewPartition(t *testing.T) {
+	w := splitWorld(t, 3)
+	applied := w.table() // by a daemon that applies a table only when a survey waits for it
+	w.OnLookups = func(l event.LaneLookups) {
+		if w.lookups = append(w.lookups, l); len(l.Surveys) > 0 {
+			applied = w.table()
+		}
+	}
+	w.topic("t", 1, 101)
+	for i := 0; w.table().Real(101) == 1; i++ {
+		require.Less(t, i, 200, "the new partitions stay hidden")
+		_, isLane := applied.Lane(100)
+		w.run(laneStep)
+		require.False(t, isLane && w.table().Real(101) == 101, "number 100 is a lane at one daemon and a partition at another")
+	}
+}
+
 func TestATruncationIsFoundAfterTheLogHasRegrown(t *testing.T) {
 	w := splitWorld(t, 3)
 	w.epochs["t-0"], w.epochEnd, w.served = 1, int64(len(w.keys)), int64(len(w.keys))

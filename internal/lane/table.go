@@ -23,10 +23,12 @@ type Table struct {
 	Sequence uint64 // one more than that of the table that it replaces
 	// Partitions is the real partition count that everybody is shown while Kafka's count exceeds First.
 	Partitions int32
-	First      int32    // the number of Lanes[0]
-	Lanes      []Lane   // only appended to, until the topic grows beyond First: a number is never reused
-	Viewers    []Viewer // the scope, by client id and host
-	Holds      []Hold
+	First      int32  // the number of Lanes[0]
+	Lanes      []Lane // only appended to, until the topic grows beyond First: a number is never reused
+	// Retired makes all lanes blank. Every daemon applies such a table before one that shows real partitions under the same numbers.
+	Retired bool
+	Viewers []Viewer // the scope, by client id and host
+	Holds   []Hold
 }
 
 // Viewer is a client that is shown the lanes.
@@ -126,10 +128,19 @@ func Compare(a, b Client) int {
 
 // Lane returns the lane of a number; ok is false for a whole partition and for a blank.
 func (t *Table) Lane(number int32) (l Lane, ok bool) {
-	if t == nil || number < t.First || number >= t.Next() {
+	if t == nil || t.Retired || number < t.First || number >= t.Next() {
 		return Lane{}, false
 	}
 	return t.Lanes[number-t.First], true
+}
+
+// Served is [Table.Lane] for a fetch, if Kafka has inKafka partitions. A lane whose number has become that of a real partition is blank: a
+// daemon that is cut off from its peers does not learn when the others begin to show that partition.
+func (t *Table) Served(number, inKafka int32) (l Lane, ok bool) {
+	if number < inKafka {
+		return Lane{}, false
+	}
+	return t.Lane(number)
 }
 
 // HeldAt returns the offset from which a client's lanes of a partition get no records at the time now, in Unix milliseconds.

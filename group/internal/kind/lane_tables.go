@@ -130,7 +130,7 @@ func (t *TopicLanes) Produces(c lane.Client) bool { return t.results[c].produces
 // Retiring reports whether the topic has grown beyond the first lane number. All its lanes must then be released, to get new numbers.
 func (t *TopicLanes) Retiring() bool {
 	table := t.Table()
-	return table != nil && max(t.grown, t.partitions()) > table.First
+	return table != nil && (table.Retired || max(t.grown, t.partitions()) > table.First)
 }
 
 // Hides reports whether a topic's partition count must not be stored yet, because numbers of lanes would change their meaning. The count
@@ -287,15 +287,27 @@ func (ts *LaneTables) maintain() {
 	ts.arm()
 }
 
-// renumber drops all numbers and reveals the topic's new partitions, once no member holds a lane.
+// renumber drops all numbers and reveals the topic's new partitions, once no member holds a lane and no daemon serves one. A daemon that
+// lags would otherwise serve a lane's records as those of a new partition, and their reader would commit offsets that it never had.
 func (t *TopicLanes) renumber() {
 	r := t.tables.reign
 	if r.Durable.LanesHeld(t.name) {
 		return
 	}
-	next := t.successor()
+	table, next := t.Table(), t.successor()
+	switch {
+	case !table.Retired:
+		next.Retired, next.Holds = true, nil
+		t.propose(next, nil)
+		return
+	case t.Spread != table:
+		t.survey(nil)
+		return
+	case max(t.grown, t.partitions()) <= table.First:
+		return // this leader has yet to see the topic
+	}
 	next.Resize(max(t.grown, next.Partitions))
-	next.First, next.Lanes, next.Holds = max(next.Next(), lane.FirstFor(next.Partitions)), nil, nil
+	next.First, next.Lanes, next.Retired = max(next.Next(), lane.FirstFor(next.Partitions)), nil, false
 	t.propose(next, func() {
 		r.Notice(event.Notice{Kind: event.LanesRenumbered, Reason: "topic " + t.name, Count: int(next.Partitions)})
 		r.Dispatch(event.TopicSeen{Name: t.name, ID: t.id, Partitions: next.Partitions})
