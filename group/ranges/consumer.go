@@ -132,7 +132,9 @@ func (g *Group) joinFor(h *event.ConsumerHeartbeat, mb *member) *joining {
 	} else {
 		g.Amend(&m, h)
 	}
-	before.Member.Client = m.Member.Client // a range group keeps that of the first join
+	if g.lanes == nil {
+		before.Member.Client = m.Member.Client // a range group without lanes keeps that of the first join
+	}
 	same := m.Equal(&before) && h.Epoch != event.EpochAway
 	if same && owned == nil {
 		return nil

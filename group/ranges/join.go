@@ -190,7 +190,10 @@ func (c *composer) composeJoin(in *joining) bool {
 	if old >= 0 {
 		before = c.im.Ranges.MemberAt(old)
 		if replaces == "" {
-			sm.Member.Client, sm.Applied = im.Members[old].Client, before.Applied
+			sm.Applied = before.Applied
+		}
+		if replaces == "" && c.g.lanes == nil { // as in Kafka; lanes must be shown to the client that the member is now
+			sm.Member.Client = im.Members[old].Client
 		}
 	}
 	if in.Range != nil {

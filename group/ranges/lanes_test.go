@@ -111,6 +111,18 @@ func TestAnEmptyLogCountsAsCommitted(t *testing.T) {
 	require.Equal(t, 3, w.working())
 }
 
+// A classic group keeps the host of a static member's first process, as Kafka does, and a restarted pod has another.
+func TestLanesAreShownToTheHostOfAMembersLastJoin(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(1)
+	w.run(2 * time.Second)
+	w.consumers[0].client.Host = "/elsewhere"
+	w.add(2)
+	w.run(10 * time.Second)
+	require.Equal(t, 3, w.working(), w.picture())
+	require.Zero(t, w.finish())
+}
+
 func TestAProducerGetsNoLanes(t *testing.T) {
 	w := newLaneWorld(t)
 	w.producers = []lane.Client{{ID: "c1", Host: "/h"}}

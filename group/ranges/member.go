@@ -96,6 +96,9 @@ func (g *Group) mirrorMember(mi *image.MemberImage, sm *image.RangeMember) bool 
 		mb = g.addMember(mi, sm)
 	}
 	mb.Refresh(mi)
+	if mb.Client != mi.Client {
+		mb.Client, mb.sees, changed = mi.Client, nil, true
+	}
 	if mb.Instance != mi.InstanceID { // a member may join again under another instance id
 		g.Unindex(mb, &mb.Member)
 		mb.Instance = mi.InstanceID

@@ -17,7 +17,7 @@ type Member struct {
 	Sync      event.ReqID   // the parked SyncGroup; 0: none
 	ID        string
 	Instance  *string      // nil: a dynamic member
-	Client    image.Client // the client that sent the member's first join
+	Client    image.Client // the client that sent the member's first join; in a group with lanes, its last
 	Protocols []image.Protocol
 }
 
