@@ -96,10 +96,18 @@ func (c *cluster) deliver(r *request) {
 	c.parked[c.nextReq] = r
 	ev := r.event(c.nextReq)
 	if txn, ok := ev.(*event.TxnCommit); ok {
+		if c.w.lanes != nil && !c.w.lanes.translate(&txn.Commit) {
+			c.answer(event.Reply{Req: c.nextReq, Result: &event.CommitResult{Code: image.IllegalGeneration}})
+			return
+		}
 		c.deliverTxn(txn)
 		return
 	}
 	if commit, ok := ev.(*event.Commit); ok {
+		if c.w.lanes != nil && !c.w.lanes.translate(commit) {
+			c.answer(event.Reply{Req: c.nextReq, Result: &event.CommitResult{}})
+			return
+		}
 		if code := c.complete(commit); code != image.None {
 			c.answer(event.Reply{Req: c.nextReq, Result: refused(ev, code)})
 			return
@@ -174,7 +182,7 @@ func condense(commit *event.Commit) {
 
 func compactable(r *event.PartitionRanges) bool {
 	releases := slices.ContainsFunc(r.Entries, func(e keyrange.CommitRange) bool { return e.Release })
-	return r.Form == image.CommitFine && r.Bad == "" && r.Loads == nil && len(r.Entries) > 0 && !releases
+	return r.Form == image.CommitFine && !r.Lane && r.Bad == "" && r.Loads == nil && len(r.Entries) > 0 && !releases
 }
 
 // take does what a step of the leader asks for.
@@ -187,6 +195,9 @@ func (c *cluster) take(fx event.Effects) {
 	}
 	if len(fx.Asks) > 0 {
 		c.ask(slices.Clone(fx.Asks))
+	}
+	if !fx.Lanes.Empty() {
+		c.w.lanes.lookUp(&fx.Lanes)
 	}
 	for _, p := range fx.Proposals {
 		c.propose(p)
@@ -239,7 +250,14 @@ func (c *cluster) ask(asks []event.Ask) {
 		for i, ask := range asks {
 			answers[i] = c.list(ask)
 		}
-		c.step(event.OffsetsListed{Group: groupName, Answers: answers})
+		for len(answers) > 0 {
+			n := 1
+			for n < len(answers) && answers[n].Group == answers[0].Group {
+				n++
+			}
+			c.step(event.OffsetsListed{Group: answers[0].Group, Answers: answers[:n]})
+			answers = answers[n:]
+		}
 	})
 }
 
@@ -284,6 +302,10 @@ func refused(ev event.Event, code image.Code) event.Result {
 		return event.SyncResult{Code: code}
 	case *event.Heartbeat:
 		return event.HeartbeatResult{Code: code}
+	case *event.ConsumerHeartbeat:
+		return &event.ConsumerHeartbeatResult{Code: code}
+	case event.SetLanes:
+		return event.SetLanesResult{Code: code}
 	case event.Leave:
 		return event.LeaveResult{Code: code}
 	case *event.Commit:

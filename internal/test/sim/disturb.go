@@ -32,7 +32,7 @@ func (w *world) doProcess(p *process, op Op) {
 	case OpHang:
 		p.hang = ms
 	case OpRewind:
-		if m, ok := p.member.(*plainMember); ok {
+		if m, ok := p.member.(interface{ rewind(by int64) }); ok {
 			m.rewind(op.Arg)
 		}
 	case OpMischief:
@@ -78,6 +78,7 @@ func (p *process) pause(d time.Duration, wakes int64) {
 
 // trouble explains what the process and its handlers do until it has heard of the coordinator again.
 func (p *process) trouble(d time.Duration) {
+	p.w.lanes.fault(d)
 	if d > p.w.ep.Setting.Session/2 {
 		p.troubled = max(p.troubled, p.w.now+d+2*p.w.ep.Setting.Session)
 		p.w.oracle.orphan(p, "its process stood still or was cut off")

@@ -57,6 +57,8 @@ type Setting struct {
 	GatewayDeaths   int // EndTxn requests whose gateway dies after Kafka has answered
 
 	Ungated bool // a daemon of an older release has no gate, so markers decide; no broker is deposed
+
+	Lanes LaneSetting
 }
 
 // Goers says who comes and goes.
@@ -114,13 +116,23 @@ const (
 	OpAdmin                    // an operator asks, resets offsets or deletes; Arg: what
 	OpCalm                     // for Arg milliseconds nothing goes wrong, and at the end what can move must have moved
 	OpClock                    // the wall clock of the coordinator jumps to Arg milliseconds ahead of virtual time
+
+	// The operations of episodes of lanes.
+	OpStartConsumer // seat Who starts a consumer that may get lanes; Arg: the seed of its kind
+	OpSwitch        // the operator sets a group's lane mode to Arg
+	OpProduce       // client id Arg begins to produce
+	OpCutDaemon     // daemon Who applies no record for Arg milliseconds, and goes on serving fetches
+	OpSlowKey       // the records of one key take long from now on
+	OpElect         // a partition gets a new leader epoch, and loses nothing
+	OpDiverge       // an unclean election cuts off Arg records, and others take their offsets at once
+	OpGrowFar       // a topic grows beyond its first lane number
 	opKinds
 )
 
 var opNames = [opKinds]string{
 	"start range", "start eager", "start coop", "leave", "crash", "pause", "reset", "isolate", "hang", "rewind", "twin", "claim", "mischief",
 	"hot", "release", "rejoin", "lead", "lose", "doubt", "restart", "stale", "burst", "retain", "truncate", "grow", "recreate", "admin", "calm",
-	"clock",
+	"clock", "consumer", "switch", "produce", "cut daemon", "slow key", "elect", "diverge", "grow far",
 }
 
 func (k OpKind) String() string { return opNames[k] }

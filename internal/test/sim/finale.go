@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +23,14 @@ func (w *world) finale() {
 	}
 	w.populate()
 	w.wakeAll()
+	if w.lanes != nil {
+		w.lanes.finale(w.lastActs)
+		return
+	}
+	w.lastActs()
+}
+
+func (w *world) lastActs() {
 	w.act, w.actEnds = 1, w.now+w.ep.Calm
 	if len(w.hanging()) == 0 {
 		w.act = 2
@@ -34,7 +43,11 @@ func (w *world) finale() {
 func (w *world) populate() {
 	w.after(2*w.ep.Setting.Session, w.populate) // who is about to leave, or is fenced, will be gone
 	i := slices.Index(w.seats, nil)
-	if i < 0 || slices.ContainsFunc(w.seats, func(p *process) bool { return p != nil && p.stand != leaving }) {
+	if i < 0 || slices.ContainsFunc(w.seats, func(p *process) bool { return p != nil && p.stand != leaving && p.judged() }) {
+		return
+	}
+	if w.lanes != nil {
+		w.lanes.startConsumer(i, uint64(w.now))
 		return
 	}
 	kind := OpStartRange
@@ -181,6 +194,9 @@ func (w *world) unfinishedPart(p *partition, hung map[*key]bool) string {
 		case v.frontier != p.end() && !p.overcrowded() && (len(hung) == 0 || !p.crowded()):
 			return "not committed: " + w.oracle.describeKey(k)
 		}
+	}
+	if offset := p.unpaid(); offset >= 0 {
+		return fmt.Sprintf("not processed after a truncation: offset %d of %s", offset, p)
 	}
 	for _, k := range p.nulls {
 		if !hung[k] && k.next == 0 {

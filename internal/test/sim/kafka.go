@@ -44,6 +44,7 @@ type partition struct {
 	cutAt    int64
 	cutWhen  time.Duration
 	closedTo time.Duration // until then producers have no leader
+	lost     lostLog       // in episodes of lanes
 	grown    bool          // it came when the group had begun the topic: nothing of it may be left out
 }
 
@@ -61,6 +62,9 @@ type record struct {
 
 	repeatable bool         // transactions may publish it more than once
 	publisher  *transaction // the last that did
+
+	receipt receipt
+	owed    bool // it counts as done, and must be handled all the same: see [laneWorld.diverge]
 }
 
 // key is a key in one partition, and what the oracle knows of it.
@@ -249,8 +253,8 @@ func (p *partition) append(d dice, n, nullPerMille int) {
 // shadow takes a record out of what is judged if it was written below a frontier that stems from before a truncation:
 // Kafka has lost records there, and nobody can tell this one from those.
 func (p *partition) shadow(k *key, offset int64) {
-	if p.shadowed && k.view.frontier > offset {
-		p.records[offset].done = true
+	if p.shadowed && k.view.frontier > offset || offset < p.lost.to {
+		p.records[offset].done, p.records[offset].owed = true, p.lost.owed && offset < p.lost.to
 		p.view.w.stats.add(ShadowedRecord)
 		k.settle()
 	}

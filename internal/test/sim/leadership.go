@@ -70,6 +70,9 @@ func (c *cluster) restart() {
 		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, func(a, b image.Key) int {
+		if a.Kind != b.Kind && max(a.Kind, b.Kind) >= image.KindLaneTable { // a table needs its topic
+			return int(a.Kind) - int(b.Kind)
+		}
 		if a.Kind != b.Kind {
 			return int(b.Kind) - int(a.Kind)
 		}

@@ -66,7 +66,7 @@ func (p *process) stage(t *transaction, c *event.Commit, done func(staged bool))
 		case r.Code == image.RebalanceInProgress || r.Partitions != nil:
 			p.w.fail("fatal answer: %s is told %s in a transaction", p, short(r))
 		default:
-			if r.Code == image.IllegalGeneration && c.Generation == p.gen {
+			if _, aborts := p.member.(*consumer); !aborts && r.Code == image.IllegalGeneration && c.Generation == p.gen {
 				p.behind()
 			}
 			done(r.Code == image.None)

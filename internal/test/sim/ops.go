@@ -25,6 +25,10 @@ func (w *world) do(op Op) {
 			if w.ep.Setting.Goers == PlainGo {
 				op.Kind = OpStartEager
 			}
+			if w.lanes != nil {
+				w.lanes.startConsumer(op.Who, uint64(op.At))
+				return
+			}
 			w.doStart(op)
 		case p == nil:
 		case op.Kind == OpCrash || op.Kind == OpPause || op.Kind == OpIsolate:
@@ -33,6 +37,7 @@ func (w *world) do(op Op) {
 			w.soon(w.now, p.awake(func() { w.doProcess(p, op) }))
 		}
 	case OpLead:
+		w.lanes.fault(time.Second)
 		w.cluster.lead(int(op.Arg), time.Duration(op.Arg2)*time.Millisecond)
 	case OpLose:
 		w.cluster.lose = int(op.Arg)
@@ -42,6 +47,7 @@ func (w *world) do(op Op) {
 		w.cluster.restart()
 	case OpStale:
 		w.cluster.noEnds = w.now + ms
+		w.lanes.fault(ms)
 	case OpBurst, OpRetain, OpTruncate, OpGrow, OpRecreate:
 		w.doLog(op)
 	case OpAdmin:
@@ -51,6 +57,8 @@ func (w *world) do(op Op) {
 		w.heal()
 	case OpClock:
 		w.wallClockError = ms
+	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar:
+		w.lanes.do(op)
 	case opKinds:
 	}
 }
@@ -60,7 +68,10 @@ func (w *world) pick(op Op) *process {
 	fits := func(*process) bool { return true }
 	switch op.Kind { //nolint:exhaustive // the others are for other parts of the world
 	case OpRewind:
-		fits = func(p *process) bool { return p.plain && p.stand == settled && len(p.member.(*plainMember).parts) > 0 }
+		fits = func(p *process) bool {
+			m, ok := p.member.(*plainMember)
+			return p.plain && p.stand == settled && (!ok || len(m.parts) > 0)
+		}
 	case OpHot, OpRelease:
 		fits = func(p *process) bool { return !p.plain && len(p.member.(*rangeMember).holdings) > 0 }
 	case OpTwin:
@@ -127,6 +138,7 @@ func (w *world) doLog(op Op) {
 		w.kafka.grow(t).grown = known
 	case OpRecreate:
 		w.stats.add(Recreation)
+		w.lanes.fault(time.Duration(op.Arg) * time.Millisecond)
 		w.kafka.remove(t)
 		w.after(time.Duration(op.Arg)*time.Millisecond, func() {
 			if w.kafka.topics[t.place] == nil {

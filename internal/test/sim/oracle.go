@@ -74,6 +74,11 @@ type partView struct {
 	// Kept in worlds with transactions.
 	offset      int64 // that plain clients see
 	committedAt int   // the place in the log of the last commit of the whole partition that counts
+
+	// Kept in worlds with lanes.
+	firstCommit time.Duration // 0: there was none
+	lanes       int
+	mustMerge   bool // since it was last split, lanes were switched off or had no member to hold them
 }
 
 // at returns what the image says of a slot that is no key's yet.
@@ -119,7 +124,9 @@ func (o *oracle) start(p *process, k *key, offset int64, worker string, lease ui
 	if rec.null && rec.done {
 		return h // it has no order to keep, and is followed no more
 	}
-	o.mayHold(h)
+	if o.mayHold(h); o.w.lanes != nil {
+		o.w.lanes.checkRepeat(h, rec.receipt)
+	}
 	for _, other := range k.running {
 		if other.orphan != "" || o.excused(other.p) != "" || h.orphan != "" || (p.plain || other.p.plain) && part.topic.young(o.w.now) {
 			o.w.stats.add(ExplainedOverlap)
@@ -178,7 +185,7 @@ func (o *oracle) finish(h *handler) {
 		return // another record may have its offset now
 	}
 	if h.offset >= part.start && part.records[h.offset].key == h.key {
-		if !part.records[h.offset].done {
+		if part.records[h.offset].owed = false; !part.records[h.offset].done {
 			part.records[h.offset].done = true
 			o.w.stats.add(RecordDone)
 		}

@@ -23,7 +23,7 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		case who.member != r.Guard.MemberID || was.worker == 0:
 		case c.Form == image.CommitFine:
 			for _, e := range c.Entries {
-				if e.Range.Has(k.slot) && e.Lease == was.lease && to <= e.Position.Offset {
+				if e.Range.Has(k.slot) && (e.Lease == was.lease || who.plain && was.lease <= j.seen[who.member]) && to <= e.Position.Offset {
 					return
 				}
 			}
@@ -43,6 +43,10 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 		if !j.oracle.active { // a classic offset was taken over
 			return
 		}
+		if p.view.lanes > 0 && !slices.ContainsFunc(k.offsets, func(o int64) bool { return o >= max(was.frontier, p.start) && o < to && !p.lost.explains(o, j.w.now) }) {
+			j.once(LaneAdvanced)
+			return
+		}
 		j.w.fail("a change of the group raised key %s in %s from %d to %d, above the log start %d", k.name, p, was.frontier, to, p.start)
 	case *image.OffsetCommit:
 		if j.active {
@@ -56,6 +60,12 @@ func (j *judgement) raised(p *partition, k *key, was keyView) {
 	}
 }
 
+// byOwner tells whether the record is a commit of the member that had a slot.
+func (j *judgement) byOwner(was keyView) bool {
+	r, ok := j.rec.(*image.RangeCommit)
+	return ok && was.worker != 0 && j.holders[was.worker].member == r.Guard.MemberID
+}
+
 // lowered counts why a frontier went down, which is always safe.
 func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
 	r, ok := j.rec.(*image.RangeCommit)
@@ -66,7 +76,7 @@ func (j *judgement) lowered(p *partition, pi *image.PartitionImage) {
 	switch {
 	case c == nil:
 		j.w.fail("a commit of other partitions lowered the frontier of %s", p)
-	case c.Form == image.CommitPlain: // a rewind, or a commit that came late
+	case c.Form == image.CommitPlain, p.split() && j.isPlain(r.Guard.MemberID): // a rewind, or a commit that came late
 	case slices.ContainsFunc(c.Entries, func(e keyrange.CommitRange) bool { return e.Reset }):
 	default:
 		j.once(CapMerge)
@@ -144,19 +154,33 @@ func freed(u *image.RangeUpdate, p *partition, slot uint32, w keyrange.Worker) b
 	return false
 }
 
-// partitionOf finds what a commit says of a partition.
-func partitionOf(r *image.RangeCommit, p *partition) *image.RangePartition {
+func (o *oracle) isPlain(member string) bool {
+	for _, h := range o.holders {
+		if h.member == member {
+			return h.plain
+		}
+	}
+	return false
+}
+
+// partitionOf finds what a commit says of a partition. The lanes of a consumer's commit come as one fine form, and the partition's own
+// number counts only while it is whole.
+func partitionOf(r *image.RangeCommit, p *partition) (found *image.RangePartition) {
 	for i := range r.Topics {
 		if r.Topics[i].Name != p.topic.name || r.Topics[i].ID != p.topic.id && r.Topics[i].ID != (image.TopicID{}) {
 			continue
 		}
 		for n := range r.Topics[i].Partitions {
-			if r.Topics[i].Partitions[n].Partition == p.number {
-				return &r.Topics[i].Partitions[n]
+			switch c := r.Topics[i].Partitions[n]; {
+			case c.Partition != p.number:
+			case found != nil && found.Form == image.CommitFine && c.Form == image.CommitFine:
+				found.Entries = slices.Concat(found.Entries, c.Entries)
+			case found == nil || p.split() == (c.Form == image.CommitFine):
+				found = &c
 			}
 		}
 	}
-	return nil
+	return found
 }
 
 // stillHeld tells whether a worker has something left of a lease.

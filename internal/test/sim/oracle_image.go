@@ -15,6 +15,9 @@ func (o *oracle) changed(key image.Key, r image.Record) {
 		return
 	}
 	o.image, o.shared = nil, nil
+	if r != nil && o.w.ep.Setting.Lanes.Neighbours > 0 { // the next group's record takes the same memory
+		r, _ = image.DecodeRecord(image.AppendRecord(nil, r))
+	}
 	if g, ok := r.(*image.GroupImage); ok {
 		o.image, o.shared = g, g.Shared
 	}
@@ -132,6 +135,9 @@ func (o *oracle) members() {
 
 // removed explains what a process may do that was taken out of the group without its doing.
 func (o *oracle) removed(p *process) {
+	if l := o.w.lanes; l != nil && o.w.now > l.faultsEnd && p.stand != leaving && len(o.w.hanging()) == 0 {
+		o.w.fail("removed: %s is taken out of the group, and nothing has gone wrong", p)
+	}
 	if p.plain { // it fences nobody but itself when it hears of it
 		p.explain("a plain member that was removed goes on until it hears of it")
 	}
@@ -220,7 +226,7 @@ func (j *judgement) bounds(p *partition, pi *image.PartitionImage) {
 		for _, s := range t.Partitions {
 			if s.Partition == pi.Partition {
 				found = true
-				if s.Offset != low.Offset {
+				if uncommitted := j.w.lanes != nil && s.Offset == -1 && p.view.firstCommit == 0; s.Offset != low.Offset && !uncommitted {
 					j.w.fail("plain clients see offset %d of %s, and its low watermark is %d", s.Offset, p, low.Offset)
 				}
 			}
@@ -260,6 +266,9 @@ func (j *judgement) key(p *partition, k *key) bool {
 	}
 	if now.worker != was.worker || now.lease != was.lease {
 		j.moved(p, k, was)
+	}
+	if j.w.lanes != nil && now.known && now.frontier < was.frontier && j.byOwner(was) {
+		meaning{p, keyrange.Range{Lo: k.slot, Hi: k.slot}}.forget(now.frontier)
 	}
 	return was.known && now.known && now.frontier < was.frontier
 }
@@ -322,6 +331,10 @@ func recordText(r image.Record) string {
 		return fmt.Sprintf("a range commit of %q: %+v", r.Guard.MemberID, r.Topics)
 	case *image.OffsetCommit:
 		return fmt.Sprintf("a commit of %q: %+v", r.Guard.MemberID, r.Topics)
+	case *image.LaneTable:
+		return fmt.Sprintf("a table: %+v", *r.Table)
+	case *image.LaneSwitch:
+		return fmt.Sprintf("a switch: %+v", *r)
 	case *image.RangeUpdate:
 		return fmt.Sprintf("an update: removed %q, %d members, changes %+v", r.Removed, len(r.Members), r.Changes)
 	}

@@ -23,6 +23,9 @@ func (o *oracle) noticed(n event.Notice) {
 		}
 	case event.HandOverTimedOut:
 		o.w.stats.add(AlignTimedOut)
+	case event.LanesHalved:
+		o.w.lanes.halved = o.w.lanes.halved || n.Group == groupName
+		o.w.stats.add(LateMemberRelieved)
 	default:
 	}
 }

@@ -7,9 +7,10 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/lane"
 )
 
-// groupName is the group of all clients.
+// groupName is the group that the oracle judges.
 const groupName = "g"
 
 // condition is where a process stands with the coordinator.
@@ -50,6 +51,11 @@ type process struct {
 	instance *string
 	id       string
 	gen      int32
+	group    string
+	client   lane.Client
+	beats    *consumerSession // nil: it speaks the classic protocol
+	unfit    bool             // its last join was refused for its protocols
+	parted   bool             // it has sent its last request
 
 	stand       condition
 	joinedAs    event.JoinResult // the answer to its last JoinGroup
@@ -81,6 +87,7 @@ type process struct {
 func newProcess(w *world, seat int) *process {
 	w.processes++
 	p := &process{w: w, seat: seat, number: w.processes, alive: true, dice: newDice(w.ep.Seed, uint64(100+w.processes)), gen: -1}
+	p.group, p.client = groupName, lane.Client{ID: "c", Host: "/127.0.0.1"}
 	p.conn = newConn(p)
 	return p
 }
@@ -92,6 +99,9 @@ func (p *process) String() string {
 	}
 	return fmt.Sprintf("%s process %d of seat %d (%s)", kind, p.number, p.seat, p.id)
 }
+
+// judged tells whether the process is of the group that the oracle judges.
+func (p *process) judged() bool { return p.group == groupName }
 
 // at lets something happen in the process at an instant: later if it stands still then, never if it has ended.
 func (p *process) at(at time.Duration, do func()) { p.w.at(at, p.awake(do)) }
@@ -128,7 +138,11 @@ func (p *process) cut() bool { return p.w.now < p.cutTo }
 func (p *process) start() {
 	p.acked = p.w.now
 	p.stand = joining
-	p.after(p.dice.around(10*time.Millisecond), p.join)
+	if p.beats != nil {
+		p.beats.start()
+	} else {
+		p.after(p.dice.around(10*time.Millisecond), p.join)
+	}
 	p.after(p.beat(), p.heartbeat)
 	p.after(p.w.ep.Setting.Commit, p.commitTimer)
 }
@@ -172,6 +186,7 @@ func (p *process) reset() {
 		return
 	}
 	p.w.stats.add(ConnectionReset)
+	p.w.lanes.fault(0)
 	old := p.conn
 	p.conn = newConn(p)
 	p.beating = false
@@ -184,23 +199,33 @@ func (p *process) leave() {
 		return
 	}
 	p.stand = leaving
-	p.after(p.w.ep.Setting.Session, p.sayGoodbye)
+	if _, waits := p.member.(*consumer); !waits { // a consumer's thread finishes its poll
+		p.after(p.w.ep.Setting.Session, p.sayGoodbye)
+	}
 	p.wake(0)
 }
 
 // sayGoodbye leaves the group with whatever is left.
 func (p *process) sayGoodbye() {
+	if _, once := p.member.(*consumer); once && p.parted {
+		return
+	}
+	if p.parted = true; p.beats != nil {
+		p.beats.leave()
+		return
+	}
 	if p.instance != nil || p.id == "" {
 		p.end()
 		return
 	}
-	l := event.Leave{Version: 5, Group: groupName, Members: []event.LeaveMember{{MemberID: p.id}}}
+	l := event.Leave{Version: 5, Group: p.group, Members: []event.LeaveMember{{MemberID: p.id}}}
 	p.w.stats.add(map[bool]Event{false: Leave, true: PlainLeave}[p.plain])
 	p.conn.send("leave", func(id event.ReqID) event.Event { l.Req = id; return l }, p.w.ep.Setting.Session/2, func(event.Result) { p.end() })
 }
 
 // crash ends the process at once.
 func (p *process) crash() {
+	p.w.lanes.fault(0)
 	p.w.stats.add(map[bool]Event{false: Crash, true: PlainCrash}[p.plain])
 	p.end()
 }
@@ -260,8 +285,13 @@ func (p *process) handle(k *key, offset int64, worker string, lease uint64, done
 		p.goOn()
 	}
 	d := p.dice.around(p.w.ep.Setting.Handler)
+	if p.w.lanes != nil && p.w.lanes.slow == k {
+		d = slowHandler
+		p.w.stats.add(SlowRecord)
+	}
 	if p.hang > 0 {
 		d, p.hang = p.hang, 0
+		p.w.lanes.fault(min(d, p.w.ep.Setting.Rebalance))
 		p.w.stats.add(HungKey)
 		p.w.hung(h, func() { p.at(p.w.now, end) })
 	}

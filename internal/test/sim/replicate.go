@@ -41,6 +41,7 @@ func (c *cluster) propose(p event.Proposal) {
 }
 
 func (c *cluster) failLater(token event.Token) {
+	c.w.lanes.fault(0)
 	term := c.term
 	c.w.soon(c.w.now+c.dice.around(c.w.ep.Setting.Delay), func() {
 		if c.term == term {
@@ -105,7 +106,14 @@ func sameOutcome(a, b *image.Outcome) bool {
 func (c *cluster) observe(rec image.Record) image.Outcome {
 	o := c.observer.ApplyAt(c.index, rec)
 	c.observer.TakeDirty(c.w.oracle.changed)
+	active := c.w.oracle.active
 	c.w.oracle.applied(rec)
+	if c.w.lanes != nil {
+		if c.w.trace != nil {
+			c.w.trace("applied, %s: %s", o.Code, recordText(rec))
+		}
+		c.w.lanes.applied(rec, active)
+	}
 	if c.w.ep.Setting.Transactional > 0 {
 		c.w.oracle.appliedWithTxns(rec, &o)
 		c.planReading()

@@ -21,7 +21,7 @@ func (p *process) join() {
 	p.tries++
 	p.w.joins++
 	j := event.Join{
-		Version: 9, Group: groupName, MemberID: p.id, InstanceID: p.instance, Client: image.Client{ID: "c", Host: "/127.0.0.1"},
+		Version: 9, Group: p.group, MemberID: p.id, InstanceID: p.instance, Client: image.Client(p.client),
 		SessionTimeout: p.w.ep.Setting.Session, RebalanceTimeout: p.w.ep.Setting.Rebalance, ProtocolType: "consumer",
 		FreshID: fmt.Sprintf("%d-%d", p.number, p.w.joins),
 	}
@@ -63,7 +63,9 @@ func (p *process) joined(r event.JoinResult, sent time.Duration) {
 	case image.None:
 		p.id, p.gen, p.joinedAs = r.MemberID, r.Generation, r
 		p.acked = max(p.acked, sent)
-		p.w.oracle.generation(p, r)
+		if p.unfit = false; p.judged() {
+			p.w.oracle.generation(p, r)
+		}
 		p.stand = syncing
 		p.sync(p.member.assign(r))
 	case image.MemberIDRequired:
@@ -74,6 +76,7 @@ func (p *process) joined(r event.JoinResult, sent time.Duration) {
 	case image.FencedInstanceID:
 		p.end()
 	case image.InconsistentGroupProtocol, image.GroupMaxSizeReached:
+		p.unfit = true
 		p.member.lost()
 		p.joinIn(p.dice.between(200*time.Millisecond, time.Second))
 	default:
@@ -94,7 +97,7 @@ func (p *process) leaveBehind() {
 
 func (p *process) sync(given []image.Assignment) {
 	s := event.Sync{
-		Version: 5, Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen, Assignments: given,
+		Version: 5, Group: p.group, MemberID: p.id, InstanceID: p.instance, Generation: p.gen, Assignments: given,
 		ProtocolType: p.joinedAs.ProtocolType, ProtocolName: p.joinedAs.ProtocolName,
 	}
 	sent := p.w.now
@@ -138,11 +141,11 @@ func (p *process) heartbeat() {
 		p.reset()
 	}
 	waits := p.stand == joining && p.rejoin // for a handler to end, before it joins again
-	if p.stand != settled && p.stand != leaving && !waits || p.beating || p.id == "" {
+	if p.stand != settled && p.stand != leaving && !waits || p.beating || p.id == "" || p.beats != nil {
 		return
 	}
 	p.beating = true
-	h := &event.Heartbeat{Group: groupName, MemberID: p.id, InstanceID: p.instance, Generation: p.gen}
+	h := &event.Heartbeat{Group: p.group, MemberID: p.id, InstanceID: p.instance, Generation: p.gen}
 	sent := p.w.now
 	p.conn.send("heartbeat", func(id event.ReqID) event.Event { h.Req = id; return h }, p.w.ep.Setting.Session/2, func(res event.Result) {
 		p.beating = false
@@ -188,7 +191,7 @@ func (p *process) behind() {
 
 // wantJoin joins again, once what must be finished is.
 func (p *process) wantJoin() {
-	if p.stand != settled {
+	if p.stand != settled || p.beats != nil {
 		return
 	}
 	p.stand, p.rejoin = joining, true

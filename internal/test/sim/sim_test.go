@@ -27,11 +27,29 @@ func TestRandomWalk(t *testing.T) {
 	}
 }
 
+// TestLanes is the short form of make sim-lanes.
+func TestLanes(t *testing.T) {
+	steps := uint64(500_000)
+	if raced || testing.Short() {
+		steps = 50_000
+	}
+	stats, ep, f := RunLanes("", 20260601, steps, nil)
+	if f != nil {
+		fail(t, ep, f)
+	}
+	require.Positive(t, stats.Count[PartitionSplit])
+	require.Positive(t, stats.Count[PartitionMerged])
+}
+
 // fail ends a test with the shortest history of a failure.
 func fail(t *testing.T, ep *Episode, f *Failure) {
 	t.Helper()
 	short, last := Shrink(ep, f, 200)
-	t.Logf("make sim EPISODE=%d: %v; shortened: %v", ep.Seed, f, last)
+	target := "sim"
+	if ep.Setting.Lanes.On {
+		target = "sim-lanes"
+	}
+	t.Logf("make %s EPISODE=%d: %v; shortened: %v", target, ep.Seed, f, last)
 	t.Logf("%+v", short.Setting)
 	for _, op := range short.Ops {
 		t.Log(op)
@@ -61,13 +79,15 @@ func TestPlainMembersOfAClassicGroup(t *testing.T) {
 }
 
 func TestAnEpisodeIsAlwaysTheSame(t *testing.T) {
-	for n := range uint64(8) {
-		ep := Walk(EpisodeSeed(7, n))
-		first, f := Play(ep)
-		require.Nil(t, f)
-		again, f := Play(Walk(ep.Seed))
-		require.Nil(t, f)
-		require.Equal(t, first, again)
+	for _, episodeOf := range []func(uint64) *Episode{Walk, WalkLanes} {
+		for n := range uint64(8) {
+			ep := episodeOf(EpisodeSeed(7, n))
+			first, f := Play(ep)
+			require.Nil(t, f)
+			again, f := Play(episodeOf(ep.Seed))
+			require.Nil(t, f)
+			require.Equal(t, first, again)
+		}
 	}
 }
 

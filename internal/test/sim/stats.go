@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"io"
+	"slices"
 )
 
 // Event is a kind of thing that may happen in a run and is counted.
@@ -74,6 +75,26 @@ const (
 	AdminReset
 	CalmReached
 	ExplainedRepeat
+
+	// The kinds of worlds with lanes.
+	PartitionSplit
+	PartitionMerged
+	LaneHalved
+	LaneGranted
+	LaneAdvanced
+	LanesHeld
+	LanesTruncated
+	Renumbering
+	FormerNumberCommitted
+	AnonymousTxn
+	WholeForProducer
+	BegunByPolicy
+	BlankFetched
+	DaemonCut
+	BrokerElection
+	SlowRecord
+	LateMemberRelieved
+	GroupBalanced
 	events
 )
 
@@ -93,7 +114,11 @@ var eventNames = [events]string{
 	"record done", "duplicate", "explained overlap", "record applied",
 	"transaction committed", "transaction aborted", "transaction timed out", "marker skipped", "marker repeated",
 	"broker deposed", "gateway died in EndTxn", "staged offset overtaken", "record published in a transaction",
-	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat in a transaction",
+	"explained start", "record in a truncation's shadow", "offsets reset", "calm reached", "explained repeat",
+	"partition split", "partition merged", "lane halved", "lane granted", "quiet lane advanced", "lanes held for a merge",
+	"split partition truncated", "lanes renumbered", "former number committed", "transaction without a member",
+	"whole partition for a producer", "begun by auto.offset.reset", "lane blank at its daemon", "daemon cut off", "new leader epoch",
+	"slow record", "late member relieved", "group balanced and steady",
 }
 
 func (e Event) String() string { return eventNames[e] }
@@ -115,10 +140,16 @@ func (s *Stats) merge(o *Stats) {
 
 // Write prints the table.
 func (s *Stats) Write(w io.Writer) {
+rows:
 	for i, n := range s.Count {
 		switch i {
 		case 0:
 			fmt.Fprintf(w, "%-36s %12s\n", "event, race or exit", "count")
+		case int(PartitionSplit):
+			if slices.Max(s.Count[i:]) == 0 {
+				break rows
+			}
+			fmt.Fprintf(w, "\n%-36s %12s\n", "lanes", "count")
 		case kinds:
 			fmt.Fprintf(w, "\n%-36s %12s\n", "the oracle's own bookkeeping", "count")
 		}
@@ -128,11 +159,16 @@ func (s *Stats) Write(w io.Writer) {
 }
 
 // Rare returns the kinds that happened fewer than n times.
-func (s *Stats) Rare(n uint64) []Event {
+func (s *Stats) Rare(n uint64) []Event { return s.rare(0, Event(kinds), n) }
+
+// RareOfLanes returns the kinds of worlds with lanes that happened less than once in 500,000 steps.
+func (s *Stats) RareOfLanes() []Event { return s.rare(PartitionSplit, events, s.Steps/500_000) }
+
+func (s *Stats) rare(from, to Event, n uint64) []Event {
 	var rare []Event
-	for i, c := range s.Count[:kinds] {
-		if c < n {
-			rare = append(rare, Event(i))
+	for e := from; e < to; e++ {
+		if s.Count[e] < n {
+			rare = append(rare, e)
 		}
 	}
 	return rare

@@ -35,6 +35,9 @@ func (w *world) picture() []string {
 		}
 		g := r.Groups[0]
 		lines = append(lines, fmt.Sprintf("group: %s, protocol %q, generation %d, %d members", g.State, g.Protocol, g.Generation, len(g.Members)))
+		if g.Lanes != nil {
+			lines = append(lines, fmt.Sprintf("lanes: %+v", *g.Lanes))
+		}
 		if g.Shared == nil {
 			continue
 		}
@@ -74,6 +77,8 @@ func short(res event.Result) string {
 			}
 		}
 		return b.String()
+	case *event.ConsumerHeartbeatResult:
+		return fmt.Sprintf("%s epoch %d %v", r.Code, r.Epoch, r.Assignment)
 	case event.HeartbeatResult:
 		return r.Code.String()
 	case *event.CommitResult:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/internal/lane"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -162,12 +163,24 @@ func start(seed uint64) (dice, *profile) {
 }
 
 // Profiles returns the names of the worlds.
-func Profiles() []string {
-	names := make([]string, len(profiles))
-	for i := range profiles {
-		names[i] = profiles[i].name
+func Profiles() []string { return names(profiles) }
+
+func names(of []profile) []string {
+	out := make([]string, len(of))
+	for i := range of {
+		out[i] = of[i].name
 	}
-	return names
+	return out
+}
+
+// draw chooses an operation by its weight.
+func draw(d dice, of *weights, total int) OpKind {
+	n, kind := d.below(total), OpKind(0)
+	for n >= of[kind] {
+		n -= of[kind]
+		kind++
+	}
+	return kind
 }
 
 func walk(seed uint64, d dice, p *profile) *Episode {
@@ -194,11 +207,7 @@ func walk(seed uint64, d dice, p *profile) *Episode {
 		} else {
 			at += d.around(p.pace)
 		}
-		n, kind := d.below(total), OpKind(0)
-		for n >= weights[kind] {
-			n -= weights[kind]
-			kind++
-		}
+		kind := draw(d, &weights, total)
 		op := Op{At: at, Kind: kind, Who: d.below(s.Seats)}
 		detail(d, s, &op)
 		if kind == OpStartRange {
@@ -230,7 +239,7 @@ func detail(d dice, s *Setting, op *Op) {
 		}
 	case OpRewind:
 		op.Arg = int64(1 + d.below(10))
-	case OpMischief, OpHot, OpAdmin:
+	case OpMischief, OpHot, OpAdmin, OpProduce, OpSlowKey:
 		op.Arg = int64(d.below(60))
 	case OpRelease:
 		op.Arg, op.Arg2 = int64(d.below(4)), int64(d.below(2))
@@ -244,11 +253,15 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(5 + d.below(20))
 	case OpRetain:
 		op.Arg = int64(1 + d.below(30))
-	case OpTruncate:
+	case OpTruncate, OpDiverge, OpGrowFar:
 		op.Arg = int64(1 + d.below(8))
 	case OpRecreate:
 		op.Arg = ms(0, 2*time.Second)
-	case OpCalm:
+	case OpStartConsumer:
+		op.Arg = int64(d.below(1 << 30))
+	case OpSwitch:
+		op.Arg = int64([]lane.Mode{lane.On, lane.On, lane.On, lane.NoMerge, lane.Off, lane.Off, lane.Default}[d.below(7)])
+	case OpCalm, OpCutDaemon:
 		op.Arg = ms(time.Second, 5*time.Second)
 	case OpClock:
 		op.Arg = int64(d.below(3)-1) * time.Hour.Milliseconds()
@@ -256,6 +269,6 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(2))
 	case OpReset:
 		op.Arg = []int64{0, 1, 1, 2, 3}[d.below(5)]
-	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, opKinds:
+	case OpStartEager, OpStartCoop, OpRejoin, OpRestart, OpGrow, OpElect, opKinds:
 	}
 }

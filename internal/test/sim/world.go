@@ -21,6 +21,7 @@ type world struct {
 	txns      *txnCoordinator
 	cluster   *cluster
 	oracle    *oracle
+	lanes     *laneWorld // nil: the episode has no lanes
 	stats     Stats
 	seats     []*process // who is at each seat; nil: nobody
 	live      []*process // all that have not ended
@@ -93,6 +94,9 @@ func newWorld(ep *Episode) *world {
 	w.kafka = newKafka(w, ep.Setting.Topics, ep.Setting.Partitions)
 	w.txns = &txnCoordinator{w: w, dice: newDice(ep.Seed, 3), producers: make(map[int64]*producer)}
 	w.oracle.present()
+	if ep.Setting.Lanes.On {
+		w.lanes = newLaneWorld(w)
+	}
 	w.cluster = newCluster(w)
 	return w
 }
@@ -201,7 +205,7 @@ func (w *world) hung(h *handler, end func()) {
 
 // mayBegin tells whether a partition may begin at an offset although what lies below was not processed.
 func (w *world) mayBegin(p *partition, offset int64) bool {
-	if p.grown {
+	if p.grown || w.lanes != nil && !w.lanes.hasWorkers() { // consumers begin by their own policy
 		return false
 	}
 	switch w.ep.Setting.Reset {
@@ -235,5 +239,9 @@ func (s *Setting) config() group.Config {
 	cfg.PlainJoin, cfg.AlignTimeout = s.PlainJoin, s.Align
 	cfg.MaxSteps, cfg.MaxRanges, cfg.MaxOwners = s.MaxSteps, s.MaxRanges, s.MaxOwners
 	cfg.RebalancePause, cfg.LogCheck = s.Pause, s.LogCheck
+	if s.Lanes.On {
+		cfg.Consumer.SessionTimeout = s.Session
+		cfg.Lanes = group.LaneConfig{Ready: func() bool { return true }, Groups: func(string) bool { return s.Lanes.BySetting }}
+	}
 	return cfg
 }

@@ -13,6 +13,21 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/sim"
 )
 
+// suite is a set of worlds.
+type suite struct {
+	target string // of make
+	worlds []string
+	walk   func(seed uint64) *sim.Episode
+	run    func(world string, seed, steps uint64, progress func(*sim.Stats)) (*sim.Stats, *sim.Episode, *sim.Failure)
+	rare   func(stats *sim.Stats, steps uint64) []sim.Event
+}
+
+var (
+	ranges = &suite{"sim", sim.Profiles(), sim.Walk, sim.Run, func(s *sim.Stats, steps uint64) []sim.Event { return s.Rare(sim.Least(steps)) }}
+
+	withLanes = &suite{"sim-lanes", sim.LaneProfiles(), sim.WalkLanes, sim.RunLanes, func(s *sim.Stats, _ uint64) []sim.Event { return s.RareOfLanes() }}
+)
+
 func main() {
 	seed := flag.Uint64("seed", 1, "of the run")
 	steps := flag.Uint64("steps", 1_000_000, "to be played at least")
@@ -21,9 +36,14 @@ func main() {
 	plays := flag.Int("shrink", 400, "how many episodes may be played to shorten a failing one")
 	lines := flag.Int("lines", 40, "how much of a shortened episode's end is told")
 	world := flag.String("world", "", "stay in one of the worlds: "+strings.Join(sim.Profiles(), ", "))
+	lanes := flag.Bool("lanes", false, "play the worlds of lanes: "+strings.Join(sim.LaneProfiles(), ", "))
 	profile := flag.String("cpuprofile", "", "where to write a profile")
 	flag.Parse()
-	if *world != "" && !slices.Contains(sim.Profiles(), *world) {
+	s := ranges
+	if *lanes {
+		s = withLanes
+	}
+	if *world != "" && !slices.Contains(s.worlds, *world) {
 		fmt.Fprintf(os.Stderr, "there is no world %q\n", *world)
 		os.Exit(2)
 	}
@@ -39,12 +59,12 @@ func main() {
 		}
 		stop = pprof.StopCPUProfile
 	}
-	code := run(*world, *seed, *steps, *episode, *plays, *lines, *expect)
+	code := s.play(*world, *seed, *steps, *episode, *plays, *lines, *expect)
 	stop()
 	os.Exit(code)
 }
 
-func run(world string, seed, steps, episode uint64, plays, lines int, expect bool) int {
+func (s *suite) play(world string, seed, steps, episode uint64, plays, lines int, expect bool) int {
 	began := time.Now()
 	var (
 		stats   *sim.Stats
@@ -52,11 +72,11 @@ func run(world string, seed, steps, episode uint64, plays, lines int, expect boo
 		failure *sim.Failure
 	)
 	if episode != 0 {
-		ep = sim.Walk(episode)
+		ep = s.walk(episode)
 		stats, failure = sim.Play(ep)
 	} else {
 		next := began.Add(10 * time.Second)
-		stats, ep, failure = sim.Run(world, seed, steps, func(total *sim.Stats) {
+		stats, ep, failure = s.run(world, seed, steps, func(total *sim.Stats) {
 			if now := time.Now(); now.After(next) {
 				next = now.Add(10 * time.Second)
 				fmt.Fprintf(os.Stderr, "%d steps, %.0f/s\n", total.Steps, float64(total.Steps)/time.Since(began).Seconds())
@@ -68,7 +88,7 @@ func run(world string, seed, steps, episode uint64, plays, lines int, expect boo
 		fmt.Printf("%-36s %12.0f\n", "steps per second", float64(stats.Steps)/time.Since(began).Seconds())
 	}
 	if failure != nil {
-		report(ep, failure, plays, lines, expect)
+		s.report(ep, failure, plays, lines, expect)
 		if expect {
 			return 0
 		}
@@ -82,20 +102,20 @@ func run(world string, seed, steps, episode uint64, plays, lines int, expect boo
 	if episode != 0 || world != "" {
 		return 0
 	}
-	if rare := stats.Rare(sim.Least(steps)); len(rare) > 0 {
-		fmt.Printf("happened fewer than %d times, so this run has shown too little: %v\n", sim.Least(steps), rare)
+	if rare := s.rare(stats, steps); len(rare) > 0 {
+		fmt.Printf("happened too rarely, so this run has shown too little: %v\n", rare)
 		return 1
 	}
 	return 0
 }
 
 // report prints a broken rule and the shortest history of it that was found.
-func report(ep *sim.Episode, failure *sim.Failure, plays, lines int, expect bool) {
+func (s *suite) report(ep *sim.Episode, failure *sim.Failure, plays, lines int, expect bool) {
 	fmt.Printf("VIOLATION %v\n", failure)
 	if expect {
 		return
 	}
-	fmt.Printf("play it again with: make sim EPISODE=%d\n", ep.Seed)
+	fmt.Printf("play it again with: make %s EPISODE=%d\n", s.target, ep.Seed)
 	short, last := sim.Shrink(ep, failure, plays)
 	fmt.Printf("shortened to %d of %d operations, where it fails with:\n  %s\n", len(short.Ops), len(ep.Ops), last.Reason)
 	fmt.Printf("setting: %+v\n", short.Setting)

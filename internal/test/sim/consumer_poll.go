@@ -1,0 +1,370 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// consumer is an unmodified consumer in a world with lanes. It knows partition numbers only, and reads whatever its daemon serves under
+// them. One thread polls, handles the records of the poll, and rebalances between two polls.
+type consumer struct {
+	*process
+	traits  Trait
+	topics  []string
+	maxPoll int
+	daemon  *daemon
+
+	known      map[*topic]int32 // the highest partition count that Metadata has shown
+	refreshing bool
+	assigned   bool    // it has had an assignment
+	assignedBy []int32 // as a classic leader: the partition counts by which it has assigned
+
+	held    []*numbered
+	former  []*numbered // given up, and still to be committed
+	poll    []polled
+	turn    int
+	running *handler
+	out     bool          // a commit is out
+	final   bool          // it has committed for the rebalance that is due
+	repeat  time.Duration // when unchanged offsets are committed again
+}
+
+// numbered is a partition number that a consumer holds, and its position there.
+type numbered struct {
+	of     *consumer
+	topic  *topic
+	number int32
+	means  meaning // when it was assigned; only the oracle knows that
+
+	next      int64             // the offset to fetch; -1: not known yet
+	epoch     int32             // of the log, at the last fetch
+	done      keyrange.Position // to be committed; offset -1: nothing
+	told      int64             // the last commit that was answered without an error
+	stored    int64             // likewise, while the member was sure to hold the number
+	revoked   bool
+	inherited bool          // from the static member that its consumer has replaced, under another client id perhaps
+	withheld  time.Duration // until then the daemon serves nothing, after a truncation
+	refusable bool          // Kafka would have refused its last commit, too
+}
+
+// polled is a record of a poll.
+type polled struct {
+	from   *numbered
+	offset int64
+	epoch  int32             // of the log, when it was fetched
+	after  keyrange.Position // the position that follows it
+}
+
+// slowHandler is how long a record of the slow key takes.
+const slowHandler = 1500 * time.Millisecond
+
+func (m *consumer) has(t Trait) bool { return m.traits&t != 0 }
+
+func (m *consumer) reads(p *partition) bool {
+	return slices.ContainsFunc(m.held, func(h *numbered) bool { return h.means.part == p })
+}
+
+// idle tells whether the thread is between two polls.
+func (m *consumer) idle() bool { return m.running == nil && len(m.poll) == 0 && !m.inTxn }
+
+func (m *consumer) pump() {
+	for m.running == nil && len(m.poll) > 0 {
+		m.handleNext()
+	}
+	if !m.idle() {
+		return
+	}
+	if m.assignedBy != nil && !slices.Equal(m.assignedBy, m.counts()) {
+		m.wantJoin()
+	}
+	switch {
+	case m.stand == leaving:
+		if m.depart() {
+			m.held = nil
+			m.sayGoodbye()
+		}
+	case m.beats != nil && !m.beats.reconcile():
+	case m.stand == joining && (m.rejoin || m.eager):
+	case m.producer != nil:
+		m.transact()
+	default:
+		m.pollNext()
+	}
+}
+
+// pollNext fetches the numbers in turn, until one has records.
+func (m *consumer) pollNext() {
+	for range m.held {
+		m.turn++
+		h := m.held[m.turn%len(m.held)]
+		offsets, to, ok := h.fetch(m.maxPoll)
+		if !ok {
+			continue
+		}
+		p := h.means.part
+		if h.next = to; len(offsets) == 0 && !m.has(TraitRecordsOnly) && to > h.done.Offset {
+			h.done = p.position(to)
+		}
+		for _, o := range offsets {
+			m.poll = append(m.poll, polled{from: h, offset: o, epoch: p.epoch(), after: p.position(o + 1)})
+		}
+		if len(m.poll) > 0 {
+			m.pump()
+			return
+		}
+	}
+}
+
+func (m *consumer) handleNext() {
+	r := m.poll[0]
+	m.poll = m.poll[1:]
+	h, p := r.from, r.from.means.part
+	if p.topic.gone || r.offset < p.start || r.offset >= p.forkedAt(r.epoch) || !m.judged() { // nothing is judged of it
+		h.done = r.after
+		return
+	}
+	m.running = m.handle(p.records[r.offset].key, r.offset, "", 0, func(*handler) {
+		m.running, h.done = nil, r.after
+		if r.offset < p.forkedAt(r.epoch) {
+			p.records[r.offset].receipt = receipt{h, m.w.now}
+		}
+	})
+}
+
+// fetch returns at most so many records, and the position after the response. ok is false if there is no response.
+func (h *numbered) fetch(most int) (offsets []int64, to int64, ok bool) {
+	m, w := h.of, h.of.w
+	if h.next < 0 || h.revoked || h.topic.gone || !m.knows(h) {
+		return nil, 0, false
+	}
+	served := resolve(m.daemon.tables, h.topic, h.number)
+	if _, ok := m.daemon.tables.ByID(h.topic.id).Served(h.number, m.daemon.partitions(h.topic)); served.isLane() && !ok {
+		served = meaning{}
+	}
+	if served != h.means || served.part == nil {
+		w.lanes.checkServed(h, served)
+		return nil, 0, false
+	}
+	p, limit := served.part, served.part.end()
+	h.crossEpochs()
+	if served.isLane() {
+		if held, ok := m.daemon.tables.ByID(h.topic.id).HeldAt(m.client, p.number, w.time().UnixMilli()); ok {
+			limit = min(limit, held)
+		}
+	}
+	if to = max(h.next, p.start); to >= limit && to == h.next || w.now < h.withheld {
+		return nil, 0, false
+	}
+	for ; to < limit && len(offsets) < most; to++ {
+		if served.slots.Has(p.records[to].key.slot) {
+			offsets = append(offsets, to)
+		}
+	}
+	if served.isLane() {
+		m.daemon.serve(p, to)
+	}
+	return offsets, to, true
+}
+
+// crossEpochs handles a new leader epoch. The reader of a whole partition notices a truncation (KIP-320). That of a lane does not: the
+// daemon withholds its records for a minute, unless it is another daemon than before.
+func (h *numbered) crossEpochs() {
+	m, p := h.of, h.means.part
+	fork := p.forkedAt(h.epoch)
+	switch {
+	case h.epoch == p.epoch() || h.next <= fork:
+	case !h.means.isLane():
+		if h.next = fork; h.done.Offset > fork {
+			h.done = p.position(fork)
+		}
+	case m.dice.chance(700):
+		h.withheld = m.w.now + time.Minute
+	}
+	h.epoch = p.epoch()
+}
+
+// stallEnd stands for the ten minutes after which sarama reads Metadata again.
+const stallEnd = 20 * time.Second
+
+// knows tells whether Metadata has shown a number, and asks again if not.
+func (m *consumer) knows(h *numbered) bool {
+	if h.number < m.known[h.topic] || !h.means.isLane() {
+		return true
+	}
+	if !m.refreshing {
+		wait, since := m.dice.between(10*time.Millisecond, time.Second), m.w.now
+		if m.has(TraitStalls) {
+			wait = stallEnd
+			m.w.lanes.stalled(h, since)
+		}
+		m.refreshing = true
+		m.after(wait, func() {
+			if m.has(TraitStalls) {
+				m.w.lanes.stalled(h, since)
+			}
+			m.refreshing = false
+			m.refresh()
+			m.goOn()
+		})
+	}
+	return false
+}
+
+// refresh reads Metadata. Like franz-go, the consumer ignores a count that falls.
+func (m *consumer) refresh() {
+	for _, t := range m.w.kafka.topics {
+		if t != nil {
+			m.known[t] = max(m.known[t], m.daemon.shown(t, m.client))
+		}
+	}
+}
+
+// counts returns the real partition counts that a classic leader watches.
+func (m *consumer) counts() []int32 {
+	counts := []int32{int32(m.w.kafka.nextID)}
+	for _, t := range m.w.kafka.topics {
+		if t != nil {
+			counts = append(counts, m.daemon.tables.ByID(t.id).Real(int32(len(t.parts))))
+		}
+	}
+	return counts
+}
+
+// revokeOthers marks the numbers that an assignment leaves out as revoked, and reports whether there are any.
+func (m *consumer) revokeOthers(assigned []image.PartitionSet) (some bool) {
+	for _, h := range m.held {
+		h.revoked = h.revoked || h.topic.gone || !slices.ContainsFunc(assigned, func(s image.PartitionSet) bool {
+			return s.Topic == h.topic.name && slices.Contains(s.Partitions, h.number)
+		})
+		some = some || h.revoked
+	}
+	return some
+}
+
+// take begins to hold the numbers of an assignment that are new, and reports whether there are any.
+func (m *consumer) take(assigned []image.PartitionSet) bool {
+	before := len(m.held)
+	for _, s := range assigned {
+		t := m.w.kafka.byName(s.Topic)
+		for _, n := range s.Partitions {
+			if t == nil || slices.ContainsFunc(m.held, func(h *numbered) bool { return h.topic == t && h.number == n }) {
+				continue
+			}
+			h := &numbered{of: m, topic: t, number: n, means: resolve(m.w.lanes.tables, t, n), next: -1, done: position(-1, -1), told: -1}
+			h.inherited = m.instance != nil && !m.assigned
+			m.w.lanes.checkAssigned(h)
+			m.held = append(m.held, h)
+		}
+	}
+	m.assigned = true
+	m.fetchOffsets(slices.Clone(m.held[before:]))
+	return len(m.held) > before
+}
+
+// giveUp drops the revoked numbers, or all.
+func (m *consumer) giveUp(all bool) {
+	m.final = false
+	m.held = slices.DeleteFunc(m.held, func(h *numbered) bool {
+		if h.revoked = h.revoked || all || h.topic.gone; h.revoked && h.done.Offset >= 0 && m.has(TraitLate|TraitMap) {
+			m.former = slices.DeleteFunc(m.former, h.sameNumber)
+			m.former = append(m.former, h)
+		}
+		return h.revoked
+	})
+}
+
+func (h *numbered) sameNumber(o *numbered) bool { return h.topic == o.topic && h.number == o.number }
+
+// lost drops everything without a commit.
+func (m *consumer) lost() {
+	for _, h := range m.held {
+		h.refusable = h.refusable || m.w.lanes.lately(m.w.lanes.classicAt)
+	}
+	m.poll = nil
+	m.giveUp(true)
+}
+
+// byTopic lists the numbers by topic, in order.
+func byTopic(all []*numbered) (sets []image.PartitionSet, ids []image.TopicID) {
+	for _, h := range all {
+		i := slices.Index(ids, h.topic.id)
+		if i < 0 {
+			i, sets, ids = len(ids), append(sets, image.PartitionSet{Topic: h.topic.name}), append(ids, h.topic.id)
+		}
+		at, _ := slices.BinarySearch(sets[i].Partitions, h.number)
+		sets[i].Partitions = slices.Insert(sets[i].Partitions, at, h.number)
+	}
+	return sets, ids
+}
+
+// fetchOffsets asks where to begin, until it knows.
+func (m *consumer) fetchOffsets(of []*numbered) {
+	of = slices.DeleteFunc(of, func(h *numbered) bool { return h.next >= 0 || h.revoked || h.topic.gone || h.means.part == nil })
+	if len(of) == 0 {
+		return
+	}
+	sets, ids := byTopic(of)
+	f := event.Fetch{RequireStable: m.producer != nil, Groups: []event.FetchGroup{{Group: m.group, MemberEpoch: -1, Topics: sets, IDs: ids}}}
+	sent := m.w.now
+	m.conn.send("fetch", func(id event.ReqID) event.Event { f.Req = id; return f }, m.w.ep.Setting.Session/2, func(res event.Result) {
+		if r, ok := res.(event.FetchResult); ok {
+			for _, t := range r.Groups[0].Topics {
+				for _, p := range t.Partitions {
+					i := slices.IndexFunc(of, func(h *numbered) bool { return h.topic.name == t.Topic && h.number == p.Partition })
+					if p.Code == image.None && !of[i].revoked && !of[i].topic.gone {
+						of[i].begin(position(p.Offset, p.LeaderEpoch), sent)
+					}
+				}
+			}
+		}
+		if slices.ContainsFunc(of, func(h *numbered) bool { return h.next < 0 }) {
+			m.after(3*m.again(), func() { m.fetchOffsets(of) })
+		}
+		m.goOn()
+	})
+}
+
+// begin takes the committed offset of an OffsetFetch that was sent at some time.
+func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
+	m, p := h.of, h.means.part
+	switch {
+	case at.Offset < 0 && m.w.ep.Setting.Lanes.Latest:
+		h.next = p.end()
+	case at.Offset < 0:
+		h.next = p.start
+	case h.means.isLane():
+		h.next = at.Offset
+	default:
+		h.next = p.validate(at)
+	}
+	if h.epoch = p.epoch(); !m.has(TraitRecordsOnly) {
+		h.done = position(h.next, keyrange.NoLeaderEpoch)
+		if !h.means.isLane() {
+			h.done = p.position(h.next)
+		}
+	}
+	h.told = at.Offset
+	m.w.lanes.checkBegin(h, at.Offset, sent)
+}
+
+// rewind seeks back by so many offsets in all numbers, and commits that.
+func (m *consumer) rewind(by int64) {
+	if m.stand != settled || m.out || !m.idle() {
+		return
+	}
+	for _, h := range m.held {
+		if p := h.means.part; h.next >= 0 && !h.revoked && h.epoch == p.epoch() && h.next <= p.end() && max(h.next-by, p.start) < h.next {
+			h.next = max(h.next-by, p.start)
+			h.done = p.position(h.next)
+			m.w.stats.add(Rewind)
+			if m.judged() {
+				h.means.forget(h.next)
+			}
+		}
+	}
+	m.sendCommit()
+}

@@ -1,0 +1,72 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Trait is a set of habits of real clients and applications.
+type Trait uint16
+
+// The traits.
+const (
+	TraitStatic      Trait = 1 << iota // has an instance id
+	TraitRecordsOnly                   // commits the offset after its last record, not its position
+	TraitNoEpochs                      // commits without leader epochs
+	TraitCareless                      // does not commit when a partition is revoked
+	TraitLate                          // commits a revoked partition after it has given it up, as kafka-go does
+	TraitMap                           // commits a map of all offsets that it ever had
+	TraitStalls                        // reads Metadata only before it joins, as sarama's eager protocol does
+	TraitAnonymous                     // names no member in its transactions
+	allTraits        = 1<<iota - 1
+)
+
+// startConsumer starts a consumer at the first free seat. Its kind follows from the seed and the setting.
+func (l *laneWorld) startConsumer(from int, seed uint64) {
+	w, s, d := l.w, &l.w.ep.Setting.Lanes, newDice(seed, 5)
+	for i := range w.seats {
+		seat := (from + i) % len(w.seats)
+		if w.seats[seat] != nil {
+			continue
+		}
+		p := newProcess(w, seat)
+		m := &consumer{
+			process: p, traits: Trait(d.below(allTraits+1)&d.below(allTraits+1)) & s.Traits, topics: w.topicNames(), maxPoll: 1 + d.below(3),
+			daemon: &l.daemons[d.below(len(l.daemons))], known: make(map[*topic]int32),
+		}
+		p.member, p.plain, p.eager, p.client = m, true, d.chance(s.Eager), l.client(p.number)
+		if seat >= len(w.seats)-s.Neighbours {
+			p.group = neighbourName
+		}
+		if d.chance(s.KIP848) {
+			p.eager, p.beats = false, &consumerSession{m: m}
+		}
+		if !p.eager {
+			m.traits &^= TraitStalls
+		}
+		if m.has(TraitMap) {
+			m.traits |= TraitRecordsOnly
+		}
+		if m.has(TraitStatic) {
+			p.instance = new(fmt.Sprintf("i%d", seat))
+		}
+		w.enlist(p)
+		p.start()
+		return
+	}
+}
+
+// consumers returns the live consumers of both groups.
+func (w *world) consumers() (all []*consumer) {
+	for _, p := range w.live {
+		if m, ok := p.member.(*consumer); ok && p.alive {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// judgedConsumers returns the live consumers of the judged group.
+func (w *world) judgedConsumers() []*consumer {
+	return slices.DeleteFunc(w.consumers(), func(m *consumer) bool { return !m.judged() })
+}

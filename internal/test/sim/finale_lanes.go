@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+)
+
+// An episode of lanes has two more acts before the last ones, and producers go on during both. First the group must give all members
+// even shares and stop rebalancing. Then members leave, and it must return to whole partitions.
+
+// quiet is for how long a group must not rebalance to count as steady.
+const quiet = 15 * time.Second
+
+// finale plays the two acts, and then calls last.
+func (l *laneWorld) finale(last func()) {
+	w := l.w
+	w.unhang()
+	for _, p := range w.live {
+		p.hang = 0
+	}
+	l.balance(func() {
+		w.stats.add(GroupBalanced)
+		l.shrink()
+		l.await("merge", l.unmerged, last)
+	})
+}
+
+// balance awaits even shares. A member that was late keeps its small share while the others are on time, until the members change.
+func (l *laneWorld) balance(then func()) {
+	l.await("balance", l.unbalanced, func() {
+		switch members := l.admitted(); {
+		case l.slow != nil:
+			l.slow = nil
+			l.balance(then)
+		case l.halved && len(members) > 1:
+			l.halved = false
+			members[0].leave()
+			l.balance(then)
+		default:
+			then()
+		}
+	})
+}
+
+// await calls then once nothing is pending and the group is steady.
+func (l *laneWorld) await(act string, pending func() string, then func()) {
+	w, began := l.w, l.w.now
+	var look func()
+	look = func() {
+		why := pending()
+		if why == "" && (l.switching > 0 || w.now < max(l.movedAt, began)+quiet) {
+			why = fmt.Sprintf("the group still rebalances: at %v %s", l.movedAt, l.moved)
+		}
+		switch {
+		case why == "":
+			then()
+		case w.now > began+2*w.ep.Calm:
+			w.fail("no %s: %s", act, why)
+		default:
+			w.after(time.Second, look)
+		}
+	}
+	look()
+}
+
+// admitted returns the consumers of the judged group but those whose protocols the others do not have.
+func (l *laneWorld) admitted() []*consumer {
+	return slices.DeleteFunc(l.w.judgedConsumers(), func(m *consumer) bool { return m.unfit })
+}
+
+func (l *laneWorld) unbalanced() string {
+	members := l.admitted()
+	for _, m := range members {
+		if m.stand != settled {
+			return m.String() + " has no assignment"
+		}
+	}
+	if !l.mode().Enabled() {
+		return l.stillSplit()
+	}
+	owners := len(members)
+	for _, p := range l.w.live {
+		if m, ok := p.member.(*rangeMember); ok && p.alive {
+			owners += len(m.workers)
+		}
+	}
+	if owners > l.w.ep.Setting.MaxOwners {
+		return ""
+	}
+	workers := owners > len(members)
+	outsiders := slices.ContainsFunc(members, l.outsider)
+	total, most, split := 0.0, 0.0, l.stillSplit() != ""
+	for _, m := range members {
+		share := m.share()
+		if share == 0 && !outsiders && (!workers || split) {
+			return m.String() + " has no work"
+		}
+		total, most = total+share, max(most, share)
+	}
+	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && split && !workers && !outsiders && !l.halved {
+		return fmt.Sprintf("a member has %.3f partitions, and the mean of %d members is %.3f", most, len(members), mean)
+	}
+	return ""
+}
+
+// outsider tells whether a consumer may be outside the scope, or shown only some of the lanes.
+func (l *laneWorld) outsider(m *consumer) bool {
+	_, produces := l.producers[m.client]
+	return produces
+}
+
+// share returns how many partitions the numbers that the consumer reads add up to.
+func (m *consumer) share() (share float64) {
+	for _, h := range m.held {
+		if h.next >= 0 && !h.topic.gone && (!h.means.isLane() || h.number < m.known[h.topic]) {
+			share += float64(h.means.slots.Size()) / (1 << 32)
+		}
+	}
+	return share
+}
+
+// shrink lets members leave until there are no more than the smallest topic has partitions.
+func (l *laneWorld) shrink() {
+	stay := len(l.w.kafka.topics[0].parts)
+	for _, t := range l.w.kafka.topics {
+		stay = min(stay, len(t.parts))
+	}
+	stay = 1 + l.dice.below(stay)
+	for _, p := range l.w.seats {
+		switch {
+		case p == nil || !p.judged():
+		case p.plain && !p.unfit && stay > 0:
+			stay--
+		default:
+			l.w.soon(l.w.now, p.awake(p.leave))
+		}
+	}
+}
+
+func (l *laneWorld) unmerged() string {
+	// Lanes are level only by chance unless their members commit before they give them up.
+	if l.mode() == lane.NoMerge || slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate) }) {
+		return ""
+	}
+	return l.stillSplit()
+}
+
+func (l *laneWorld) stillSplit() string {
+	for _, m := range l.w.judgedConsumers() {
+		for _, h := range m.held {
+			if h.means.isLane() && !h.topic.gone {
+				return fmt.Sprintf("%s holds %s", m, h.means)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// weights are the frequencies of operations.
+type weights = [opKinds]int
+
+// Operations that several worlds of lanes have.
+var (
+	comeAndGo    = weights{OpStartConsumer: 100, OpLeave: 55, OpBurst: 10, OpRestart: 8, OpElect: 8}
+	memberFaults = weights{OpCrash: 16, OpPause: 10, OpReset: 14, OpIsolate: 5, OpHang: 8, OpRewind: 14, OpRejoin: 5}
+	leaderFaults = weights{OpLead: 14, OpLose: 12, OpDoubt: 12, OpStale: 3}
+)
+
+func sum(all ...weights) (total weights) {
+	for _, w := range all {
+		for i := range w {
+			total[i] += w[i]
+		}
+	}
+	return total
+}
+
+// careful are the traits of consumers that repeat nothing unless something goes wrong.
+const careful = TraitStatic | TraitRecordsOnly | TraitNoEpochs | TraitStalls
+
+// laneProfiles are the worlds of lanes.
+var laneProfiles = []profile{
+	{name: "faultless", pace: 1500 * time.Millisecond, weights: comeAndGo, shape: func(_ dice, s *Setting) { s.Lanes.Traits = careful | TraitMap }},
+	{name: "members", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults)},
+	{name: "elections", pace: 500 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, leaderFaults, weights{OpCutDaemon: 10})},
+	{name: "merges", pace: 2 * time.Second, weights: sum(comeAndGo, leaderFaults, weights{OpLeave: 45, OpCrash: 20, OpBurst: 30}), shape: func(d dice, s *Setting) {
+		s.Seats, s.Busy = s.Partitions+1+d.below(2), true
+	}},
+	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40})},
+	{name: "scope", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpProduce: 10, OpCrash: 10}), shape: func(d dice, s *Setting) {
+		s.Lanes.Clients = 3 + d.below(10)
+	}},
+	{name: "workers", pace: 900 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpStartRange: 30, OpLeave: 20, OpSwitch: 5, OpHot: 5})},
+	{name: "two groups", pace: 600 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpSwitch: 15, OpCrash: 10, OpGrow: 3}), shape: twoGroups},
+	{name: "topics", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpGrow: 6, OpRecreate: 8, OpRetain: 30, OpCrash: 10})},
+	{name: "growth", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpGrowFar: 8, OpCutDaemon: 5, OpCrash: 10, OpSwitch: 5}), shape: func(d dice, s *Setting) {
+		if s.Topics, s.Keys = 1, 6; d.chance(400) {
+			twoGroups(d, s)
+		}
+	}},
+	{name: "truncation", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpDiverge: 30, OpCrash: 10, OpPause: 5}), shape: func(_ dice, s *Setting) {
+		s.Lanes.Traits &^= TraitMap | TraitLate // their offsets from before a truncation would skip records in Kafka, too
+	}},
+	{name: "slow key", pace: 1500 * time.Millisecond, weights: sum(comeAndGo, weights{OpSlowKey: 20, OpLead: 4}), shape: func(_ dice, s *Setting) {
+		s.Topics, s.Rate = 1, 400*time.Millisecond
+	}},
+	{name: "transactions", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpCrash: 8, OpPause: 8, OpReset: 8, OpSwitch: 4}), shape: func(d dice, s *Setting) {
+		s.Transactional, s.CrashesInTxn = 1000, 20*d.below(2)
+		s.Lanes.Traits &^= TraitAnonymous
+	}},
+	{name: "anonymous", pace: 1200 * time.Millisecond, weights: comeAndGo, shape: func(_ dice, s *Setting) {
+		s.Transactional, s.Lanes.Traits = 1000, careful|TraitAnonymous // nothing fences such a member, so nothing goes wrong here
+	}},
+}
+
+func twoGroups(d dice, s *Setting) {
+	s.Lanes.Neighbours = 2 + d.below(4)
+	s.Seats += s.Lanes.Neighbours
+	s.Lanes.BySetting = true
+}
+
+// startLanes returns the dice of an episode of lanes and the world that they choose.
+func startLanes(seed uint64) (dice, *profile) {
+	d := dice{rand.New(rand.NewPCG(seed, 0x1a9e5))}
+	return d, &laneProfiles[d.below(len(laneProfiles))]
+}
+
+// LaneProfiles returns the names of the worlds of lanes.
+func LaneProfiles() []string { return names(laneProfiles) }
+
+// WalkLanes makes the episode of lanes of a seed.
+func WalkLanes(seed uint64) *Episode {
+	d, p := startLanes(seed)
+	ep := &Episode{Seed: seed, Setting: laneSetting(d), Calm: time.Minute}
+	s := &ep.Setting
+	if p.shape != nil {
+		p.shape(d, s)
+	}
+	total := 0
+	for _, w := range p.weights {
+		total += w
+	}
+	on := Op{Kind: OpSwitch, Arg: int64(lane.On)}
+	if d.chance(150) {
+		on.Arg = int64(lane.NoMerge)
+	}
+	at, onAt := time.Duration(0), d.below(12)
+	for i := range 25 + d.below(50) {
+		at += d.around(p.pace)
+		op := Op{At: at, Kind: draw(d, &p.weights, total), Who: d.below(s.Seats)}
+		detail(d, s, &op)
+		if ep.Ops = append(ep.Ops, op); i == onAt && !s.Lanes.BySetting {
+			on.At = at
+			ep.Ops = append(ep.Ops, on)
+		}
+	}
+	return ep
+}
+
+func laneSetting(d dice) Setting {
+	s := DefaultSetting()
+	s.Topics, s.Partitions = 1+d.below(4)/3, 1+d.below(3)
+	s.Seats, s.Keys, s.Rate = s.Topics*s.Partitions+2+d.below(5), 16, time.Second
+	s.Rebalance, s.Drain, s.Align, s.LogCheck, s.MaxSteps, s.MaxRanges = 10*time.Second, 10*time.Second, 5*time.Second, 5*time.Second, 256, 256
+	if d.chance(900) {
+		s.MaxOwners = 32
+	}
+	s.Lanes = LaneSetting{
+		On: true, BySetting: d.chance(200), Eager: 1000 * d.below(2), KIP848: []int{0, 0, 300, 1000}[d.below(4)], Clients: []int{1, 3, 0}[d.below(3)],
+		Traits: allTraits, Latest: d.chance(300), Lag: []time.Duration{5, 50, 400}[d.below(3)] * time.Millisecond,
+	}
+	if d.chance(100) {
+		s.Lanes.Eager = 500
+	}
+	if s.Lanes.Latest {
+		s.Reset = keyrange.ResetLatest
+	}
+	return s
+}
+
+// RunLanes is [Run] for the worlds of lanes.
+func RunLanes(profile string, seed, steps uint64, progress func(total *Stats)) (*Stats, *Episode, *Failure) {
+	total := &Stats{}
+	for n := uint64(1); total.Steps < steps; n++ {
+		if _, p := startLanes(EpisodeSeed(seed, n)); profile != "" && p.name != profile {
+			continue
+		}
+		ep := WalkLanes(EpisodeSeed(seed, n))
+		stats, failure := Play(ep)
+		if total.merge(stats); failure != nil {
+			return total, ep, failure
+		}
+		if progress != nil {
+			progress(total)
+		}
+	}
+	return total, nil, nil
+}
