@@ -14,6 +14,7 @@ OPERATIONS ?= 100000
 DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
+LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
@@ -219,17 +220,25 @@ durability: ## faults: count the syncs of a serial client's commits (needs strac
 .PHONY: sim
 sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
-	$(if $(EPISODE),,$(MAKE) sim-consumer)
+	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer)
+
+.PHONY: sim-lanes
+sim-lanes: ## faults: simulate lanes (part of make sim): SEED (1), STEPS (1000000); EPISODE plays one again
+	$(GO) run ./internal/test/sim/cmd/sim -lanes -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-consumer
 sim-consumer: ## faults: simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
 	$(GO) run ./internal/test/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
 .PHONY: sim-selftest
-sim-selftest: ## faults: plant faults in range groups, transactions, consumer groups and views, one after another: the simulation has to find each
+sim-selftest: ## faults: plant faults in range groups, transactions, lanes, consumer groups and views, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
+	done
+	@set -euo pipefail; for plant in $(LANE_PLANTS); do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -lanes -expect-violation -seed $(SEED) -steps 3000000; \
 	done
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \

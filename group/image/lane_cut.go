@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -155,7 +156,7 @@ func (p *PartitionImage) acceptsLaneCommit(mb *RangeMember, e *keyrange.CommitRa
 		return false
 	}
 	d := p.DrainAt(e.Range.Lo)
-	return d == nil || d.Until < 0 || e.Position.Offset <= d.Until
+	return d == nil || d.Until < 0 || e.Position.Offset <= d.Until || plant.LateLaneCommit
 }
 
 // commitLane is commitEntry for a plain member. A commit that does not count is dropped without an error: applications that keep a map of

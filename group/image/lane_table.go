@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // LaneTable replaces the lane table of a topic whose sequence is one less, or a missing one. It is stale unless the image knows the topic
@@ -88,7 +89,7 @@ func (st *State) dropOutdatedLaneTable(name string) {
 
 // LanesHeld reports whether a member of any group holds a lane of a topic. Its cost grows with the number of groups.
 func (st *State) LanesHeld(topic string) bool {
-	return slices.ContainsFunc(st.order, func(im *Group) bool {
+	return !plant.NumberReused && slices.ContainsFunc(st.order, func(im *Group) bool {
 		return im.IsRange() && slices.ContainsFunc(im.Ranges.Partitions, func(p *PartitionImage) bool {
 			return p.Lanes != nil && p.Topic == topic && im.Ranges.PlainHolds(p)
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -222,7 +223,7 @@ func (g *Group) completeMerge(m *merge, col *column) {
 			if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
 				b = found.RangeBacklog
 			}
-			if b.Next.Offset >= high.Offset {
+			if b.Next.Offset >= high.Offset || plant.MergeAboveLowest {
 				b.Next = high
 			}
 			least = min(least, b.Next.Offset)

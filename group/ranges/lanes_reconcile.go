@@ -7,6 +7,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -75,6 +76,9 @@ func (g *Group) eachLaneMove(key partKey, pi *image.PartitionImage, pieces []ass
 		moves := !hasPiece(pieces, r, w) && !hasPiece(g.adopted.of(key), r, w)
 		if d := pi.DrainAt(r.Lo); (d == nil || d.Returning) && (withdrawn && pi.Lanes != nil || ready && moves) {
 			m.revoke(mb, w, r, -1)
+			if plant.ChildBeforeParent && !slices.ContainsFunc(pieces, func(p assignment.Piece) bool { return p.Range.Covers(r) }) {
+				g.revokeByForce(changeOf(image.ChangeFree, key, r, w, 0))
+			}
 		}
 	}
 	g.eachWorkerMove(key, pi, pieces, ready, m)

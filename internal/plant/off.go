@@ -32,6 +32,14 @@ const (
 	StagedLost    = false // drops staged offsets at an election
 )
 
+// Faults of lanes, which `make sim-selftest` must find.
+const (
+	ChildBeforeParent = false // takes a lane for released as soon as it is to be halved, and grants its halves
+	LateLaneCommit    = false // accepts a lane's commit above the offset at which the log was truncated
+	MergeAboveLowest  = false // merges lanes at their highest offset, although one has records below it
+	NumberReused      = false // gives the numbers of lanes to new partitions while members hold them
+)
+
 // Faults of consumer groups, which `make sim-selftest` must find.
 const (
 	GrowthUnseen = false // keeps the group epoch when a topic gets more partitions
