@@ -201,6 +201,11 @@ func TestNumbersThatAreNotTranslated(t *testing.T) {
 		require.Len(t, s.stored(3), 3)
 		require.Zero(t, code(viewerID, 128), "the last number of the former count")
 
+		s.grow(5)
+		s.split(s.table.ID, 5, lane.Client{ID: viewerID})
+		c.produceTo(s.request(12, -1, entry(4, batchOf(-1, 0, "a")), entry(9, batchOf(-1, 0, "b"))))
+		require.Equal(t, []string{"a", "b"}, s.stored(4), "the table knows of the growth before this daemon")
+
 		s.recreate(1)
 		time.Sleep(2 * time.Second)
 		require.Equal(t, unknown, code(viewerID, 100))

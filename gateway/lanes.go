@@ -44,9 +44,9 @@ const laneTopicAge = time.Second
 
 // topicState is the state in Kafka of the topic that a table names.
 type topicState struct {
-	known      bool  // the other fields are set
+	known      bool  // Kafka is known to have a topic of that name
 	recreated  bool  // the name has another id now, so the table does not apply
-	partitions int32 // Kafka's count
+	partitions int32 // Kafka's count, or the table's if the leader has seen it grow first
 }
 
 // topicOfTable looks up the topic of a table. While Kafka does not respond, the result is the cached state, however old.
@@ -59,7 +59,7 @@ func (s *Server) topicOfTable(t *lane.Table) topicState {
 		_ = dir.RefreshTopics(ctx, []string{t.Topic}, nil) // after an error the cached topic stays
 		id, partitions, ok = dir.LookupName(t.Topic)
 	}
-	return topicState{known: ok && partitions > 0, recreated: ok && id != t.ID, partitions: partitions}
+	return topicState{known: ok && partitions > 0, recreated: ok && id != t.ID, partitions: max(partitions, t.Partitions)}
 }
 
 // viewedTopic returns the real partition count of a topic, and the count that the client is shown. ok is false unless that has lanes.
@@ -69,9 +69,6 @@ func (u *upstream) viewedTopic(clientID, topic string) (partitions, shown int32,
 		return 0, 0, false
 	}
 	state := u.srv.topicOfTable(t)
-	if !state.known {
-		state.partitions = t.Partitions
-	}
 	partitions, shown = t.Real(state.partitions), t.Shown(client, state.partitions)
 	return partitions, shown, !state.recreated && shown > partitions
 }
