@@ -1,0 +1,138 @@
+package producers
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// balancerHost is the host that the daemons advertise. They listen on 127.0.0.1.
+const balancerHost = "127.0.0.2"
+
+// A balancer gives each new connection to the next daemon, and forces producers to retry.
+type balancer struct {
+	bootstrap string
+	next      atomic.Uint32
+
+	mu       sync.Mutex
+	pending  map[string]bool // by producer: its next request is to fail
+	failures map[string]int  // by producer
+}
+
+func startBalancer(t *testing.T, daemons *lab.Cluster) *balancer {
+	t.Helper()
+	b := &balancer{pending: map[string]bool{}, failures: map[string]int{}}
+	var bootstraps, brokers []string
+	for _, n := range daemons.Nodes {
+		_, bootstrap, _ := net.SplitHostPort(n.Bootstrap)
+		broker, _, _ := strings.Cut(lab.Flag(n.Args, "--broker-ports"), "-")
+		bootstraps, brokers = append(bootstraps, bootstrap), append(brokers, broker)
+	}
+	for _, ports := range [][]string{bootstraps, brokers} {
+		for _, port := range ports {
+			listener, err := net.Listen("tcp", net.JoinHostPort(balancerHost, port))
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = listener.Close() })
+			go func() {
+				for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+					go b.serve(client.(*net.TCPConn), ports[int(b.next.Add(1))%len(ports)])
+				}
+			}()
+		}
+	}
+	b.bootstrap = net.JoinHostPort(balancerHost, bootstraps[0])
+	return b
+}
+
+// failNext makes the next Produce request of a producer fail.
+func (b *balancer) failNext(producer string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pending[producer] = true
+}
+
+func (b *balancer) failed(producer string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.failures[producer]
+}
+
+// producerName finds the producer in the value of an uncompressed record.
+var producerName = regexp.MustCompile(`<([-a-z0-9./]+)>`)
+
+// fails reports whether a request is to fail, and if so whether it is an idempotent producer's.
+func (b *balancer) fails(frame []byte) (fails, deduplicated bool) {
+	if kmsg.Key(binary.BigEndian.Uint16(frame[4:])) != kmsg.Produce {
+		return false, false
+	}
+	name := producerName.FindSubmatch(frame)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if name == nil || !b.pending[string(name[1])] {
+		return false, false
+	}
+	delete(b.pending, string(name[1]))
+	b.failures[string(name[1])]++
+	return true, strings.Contains(string(name[1]), idempotent)
+}
+
+// serve relays a connection until a request fails, which closes it after the earlier responses. An idempotent producer loses the
+// response, so its retry is a duplicate. A plain one loses the request: Kafka itself would store its retry twice.
+func (b *balancer) serve(client *net.TCPConn, port string) {
+	defer client.Close()
+	daemon, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
+	if err != nil {
+		return
+	}
+	defer daemon.Close()
+	delivers := make(chan bool, 1024) // for each forwarded request: whether the client gets the response
+	go func() {
+		defer close(delivers)
+		for frame := readFrame(client); frame != nil; frame = readFrame(client) {
+			fails, deduplicated := b.fails(frame)
+			if !fails || deduplicated {
+				_, _ = daemon.Write(frame)
+				delivers <- !fails
+			}
+			if fails {
+				return
+			}
+		}
+	}()
+	for deliver := range delivers {
+		frame := readFrame(daemon)
+		if frame == nil {
+			return
+		}
+		if deliver {
+			_, _ = client.Write(frame)
+		}
+	}
+	// A close with unread requests would reset the connection, and could discard responses.
+	_ = client.CloseWrite()
+	_ = client.SetReadDeadline(time.Now().Add(lab.Timeout))
+	_, _ = io.Copy(io.Discard, client)
+}
+
+// readFrame returns the next frame with its length prefix; nil at the end of the connection.
+func readFrame(r io.Reader) []byte {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return nil
+	}
+	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	if _, err := io.ReadFull(r, frame[4:]); err != nil {
+		return nil
+	}
+	return frame
+}

@@ -1,0 +1,262 @@
+package producers
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go")
+
+// The client ids of members and producers.
+const (
+	early = "early" // its producers begin before the split
+	late  = "late"  // and these after it
+)
+
+const (
+	partitions = 3
+	burst      = 20 // records
+	burstPause = time.Second
+	maxAhead   = 10 * burst // records of a producer that are not stored yet
+)
+
+// A rig is one broker, three daemons behind a balancer, and the producers.
+type rig struct {
+	t         *testing.T
+	daemons   *lab.Cluster
+	balancer  *balancer
+	direct    *kgo.Client
+	producers []*producer
+	stop      chan struct{} // closed to end the input of the producers
+
+	mu     sync.Mutex
+	stored map[string][]*kgo.Record // by producer
+}
+
+type producer struct {
+	name, control string // see judge
+	done          chan struct{}
+	sent          int   // valid once done is closed
+	err           error // likewise
+}
+
+func (p *producer) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func startRig(t *testing.T) *rig {
+	t.Helper()
+	kafka, err := realkafka.Start(t.Context(), realkafka.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
+	createTopic(t, kafka.Bootstrap(), partitions)
+	r := &rig{t: t, stop: make(chan struct{}), stored: map[string][]*kgo.Record{}}
+	r.daemons = lab.StartForTest(t, lab.Options{Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{
+		lab.NoInitialDelay, "--lanes-groups=" + groupName, "--advertise-host=" + balancerHost,
+	}})
+	r.balancer = startBalancer(t, r.daemons)
+	r.direct = newClient(t, kafka.Bootstrap(), "judge", kgo.ConsumeTopics(topic), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
+	go func() {
+		for t.Context().Err() == nil {
+			records := r.direct.PollFetches(t.Context()).Records()
+			r.mu.Lock()
+			for _, record := range records {
+				name, _ := parseValue(record.Value)
+				r.stored[name] = append(r.stored[name], record)
+			}
+			r.mu.Unlock()
+		}
+	}()
+	return r
+}
+
+func (r *rig) storedOf(producer string) []*kgo.Record {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stored[producer]
+}
+
+// start runs a library in each of its modes.
+func (r *rig) start(l library, clientID string) {
+	for _, mode := range l.modes {
+		p := &producer{name: l.name + "/" + mode + "/" + clientID, done: make(chan struct{})}
+		p.control = strings.TrimSuffix(l.name, memberSuffix) + "/" + mode + "/" + early
+		r.producers = append(r.producers, p)
+		lines, input := io.Pipe()
+		go func() {
+			defer close(p.done)
+			var feeding sync.WaitGroup
+			feeding.Go(func() { p.sent = r.feed(p.name, input) })
+			p.err = l.produce(r.t.Context(), &job{bootstrap: r.balancer.bootstrap, clientID: clientID, mode: mode, lines: lines})
+			_ = lines.Close()
+			feeding.Wait()
+		}()
+	}
+}
+
+// feed writes records in bursts, so that requests have several numbers of one partition. It returns how many.
+func (r *rig) feed(producer string, input io.WriteCloser) (sent int) {
+	defer input.Close()
+	for pace := time.Tick(burstPause); ; {
+		var lines []byte
+		for end := min(sent+burst, len(r.storedOf(producer))+maxAhead); sent < end; sent++ {
+			key, value := recordOf(producer, sent)
+			lines = fmt.Appendf(lines, "%s:%s\n", key, value)
+		}
+		if _, err := input.Write(lines); err != nil {
+			return sent
+		}
+		select {
+		case <-pace:
+		case <-r.stop:
+			return sent
+		case <-r.t.Context().Done():
+			return sent
+		}
+	}
+}
+
+// awaitProgress waits until each producer has stored a further record of each key, and has failed so often.
+func (r *rig) awaitProgress(failures int) {
+	r.t.Helper()
+	before := map[*producer]int{}
+	for _, p := range r.producers {
+		before[p] = len(r.storedOf(p.name))
+	}
+	lab.Await(r.t, func(a *lab.Attempt) {
+		for _, p := range r.producers {
+			if p.ended() {
+				require.FailNow(r.t, "a producer has ended", "%s: %v", p.name, p.err)
+			}
+			assert.GreaterOrEqual(a, len(r.storedOf(p.name)), before[p]+keys, p.name)
+			assert.Equal(a, failures, r.balancer.failed(p.name), p.name)
+		}
+	})
+}
+
+// memberSuffix ends the name of a library whose producer is the client of a member.
+const memberSuffix = "-member"
+
+func TestProducersWithTheClientIDOfAMember(t *testing.T) {
+	selected := regexp.MustCompile(*libraryNames)
+	libraries := slices.DeleteFunc(installLibraries(t), func(l library) bool { return !selected.MatchString(l.name) && l.name != "franz-go" })
+	r := startRig(t)
+	g, begunAt := newGroup(t, r.daemons, r.balancer.bootstrap), time.Now()
+	resize := func(size int) {
+		t.Helper()
+		g.resize(size, late)
+		lab.Await(t, func(a *lab.Attempt) {
+			lanes := g.lanes(a)
+			require.Equal(a, size, lanes.Members)
+			require.Equal(a, size > partitions, lanes.Split > 0, "%+v", lanes)
+			require.Equal(a, size, g.working(), "%+v", lanes)
+		})
+		t.Logf("after %v: %+v", time.Since(begunAt).Round(time.Second), g.lanes(t))
+	}
+
+	for _, l := range libraries {
+		r.start(l, early)
+	}
+	r.awaitProgress(0)
+	g.resize(1, early)
+	resize(5)
+	require.Contains(t, strings.Join(g.lanes(t).Notes, "\n"), "client.id", "the reason why one member has no lane")
+
+	for _, l := range libraries {
+		r.start(l, late)
+	}
+	consumer := g.members[1].Client
+	r.start(library{"franz-go" + memberSuffix, []string{idempotent}, func(ctx context.Context, j *job) error { return produceWith(ctx, consumer, j) }}, late)
+	r.awaitProgress(0)
+	shown := shownBy(t, r.daemons, late)
+	require.Greater(t, shown[0], 100)
+
+	for round, size := range []int{9, 2, 6, 3} {
+		for _, p := range r.producers {
+			r.balancer.failNext(p.name)
+		}
+		if round == 2 {
+			leader, err := r.daemons.Leader(t.Context())
+			require.NoError(t, err)
+			require.NoError(t, r.daemons.Transfer(t.Context(), r.daemons.Others(leader)[0]))
+		}
+		resize(size)
+		r.awaitProgress(round + 1)
+		require.Equal(t, slices.Repeat(shown[:1], 3), shownBy(t, r.daemons, late))
+		require.Equal(t, slices.Repeat([]int{partitions}, 3), shownBy(t, r.daemons, early))
+	}
+	r.refusesTransactions(libraries)
+
+	close(r.stop)
+	for _, p := range r.producers {
+		lab.Until(t, p.ended, p.name+" ends")
+	}
+	total := r.awaitLogEnds()
+	for _, p := range r.producers {
+		stored := r.storedOf(p.name)
+		ids := map[int64]bool{}
+		for _, record := range stored {
+			ids[record.ProducerID] = true
+		}
+		t.Logf("%-36s %5d records, %d forced retries, %2d producer ids", p.name, len(stored), r.balancer.failed(p.name), len(ids))
+		assert.NoError(t, p.err, p.name)
+		assert.NoError(t, judge(stored, r.storedOf(p.control), p.sent), p.name)
+		highest := slices.Max(slices.Collect(maps.Keys(ids)))
+		assert.Equal(t, strings.Contains(p.name, idempotent), highest >= 0, "%s is idempotent", p.name)
+		assert.Equal(t, strings.HasSuffix(p.name, idempotent+"/"+late), highest >= 1<<62, "%s has written to lane numbers", p.name)
+	}
+	lab.Await(t, func(a *lab.Attempt) { require.Equal(a, total, g.distinctRead(), "records that the group has read") })
+	for _, n := range r.daemons.Nodes {
+		assert.Contains(t, n.Log.String(), "a producer is shown the lanes of a topic", "each daemon has translated requests")
+	}
+}
+
+// refusesTransactions checks that a transactional producer that is shown lanes fails, and learns why.
+func (r *rig) refusesTransactions(libraries []library) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), lab.Timeout)
+	defer cancel()
+	key, value := recordOf(transactional, 0)
+	for _, l := range libraries {
+		if l.name == "java-4.4" || l.name == "franz-go" {
+			err := l.produce(ctx, &job{bootstrap: r.balancer.bootstrap, clientID: late, mode: transactional, lines: strings.NewReader(key + ":" + value + "\n")})
+			assert.ErrorContains(r.t, err, "give it a client.id", l.name)
+		}
+	}
+}
+
+// awaitLogEnds waits until all records of the topic are in stored, and returns their number.
+func (r *rig) awaitLogEnds() (total int) {
+	ends, err := kadm.NewClient(r.direct).ListEndOffsets(r.t.Context(), topic)
+	require.NoError(r.t, err)
+	require.NoError(r.t, ends.Error())
+	ends.Each(func(o kadm.ListedOffset) { total += int(o.Offset) })
+	lab.Await(r.t, func(a *lab.Attempt) {
+		read := 0
+		for _, p := range r.producers {
+			read += len(r.storedOf(p.name))
+		}
+		require.Equal(a, total, read)
+	})
+	return total
+}
