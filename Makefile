@@ -97,6 +97,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
+	$(MAKE) interop-lane-producers
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
@@ -130,6 +131,12 @@ interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kaf
 .PHONY: interop-share
 interop-share: ## kafka: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
+
+.PHONY: interop-lane-producers
+interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade
+	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
+	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/producers/testdata/produce.py
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./producers
 
 .PHONY: interop-streams
 interop-streams: ## kafka: unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
