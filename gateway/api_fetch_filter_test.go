@@ -143,7 +143,7 @@ func TestAFilteredFetchFailsAsAtTheBroker(t *testing.T) {
 
 func TestAFilteredFetchMovesToTheClientsRack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		s := rackStand(t)
+		s := rackStand(t, nil)
 		slot := keyrange.Slot(nil, 0)
 		partitions := []krframe.FilterPartition{{Ranges: []keyrange.Range{{Lo: slot, Hi: slot}}}}
 		rack, _ := krframe.FitRack(&krframe.Filter{Rack: "b", Topics: []krframe.FilterTopic{{Topic: "orders", Partitions: partitions}}})

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"time"
 	"unique"
 
@@ -87,16 +88,8 @@ func (f *cachedFetch) planLanes() {
 	if f.lanes.count == 0 {
 		return
 	}
-	u, guard := f.upstream, f.upstream.srv.cfg.Truncations
-	for _, patience := range [...]time.Duration{0, withheldWait} { // the checks of all logs run at once
-		var last fetch.Log
-		for p := range f.eachLane {
-			if p.Bucket.Log != last {
-				last = p.Bucket.Log
-				guard.Prepare(last, p.LeaderEpoch, patience)
-			}
-		}
-	}
+	u := f.upstream
+	f.admitLanes()
 	reader, client, tables, now := &u.fetch.lanes, u.sender(f.clientID), u.srv.laneTables(), time.Now().UnixMilli()
 	f.lanes.maxRecords = reader.pace.Limit(f.arrived)
 	sharing := f.lanes.count
@@ -105,7 +98,7 @@ func (f *cachedFetch) planLanes() {
 	}
 	for p, l := range f.eachLane {
 		l.End, l.MaxRecords = cache.NoEnd, max(pace.MinRecords, (f.lanes.maxRecords+sharing-1)/sharing)
-		if l.admitted = guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: client, Number: p.Partition}, p.Offset); !l.admitted {
+		if !l.admitted {
 			l.End = 0
 		} else if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held {
 			l.End = offset
@@ -117,6 +110,55 @@ func (f *cachedFetch) planLanes() {
 	}
 }
 
+// admitLanes decides which lanes may get records: those whose positions no truncation has made void.
+func (f *cachedFetch) admitLanes() {
+	srv := f.upstream.srv
+	guard := srv.cfg.Truncations
+	for _, patience := range [...]time.Duration{0, withheldWait} { // the checks of all logs run at once
+		var last fetch.Log
+		for p := range f.eachLane {
+			if p.Bucket.Log != last {
+				last = p.Bucket.Log
+				guard.Prepare(last, p.LeaderEpoch, patience)
+			}
+		}
+	}
+	admits := func(p *cache.Part, offset int64) bool {
+		return guard.Admits(p.Bucket.Log, p.LeaderEpoch, truncation.Reader{Client: f.upstream.sender(f.clientID), Number: p.Partition}, offset)
+	}
+	// A lane that is granted again may begin beyond the truncation, because the coordinator has advanced it up to its next record. A
+	// position that skips no record of the new log is as good as one at the truncation.
+	var doubtful map[fetch.Log][]int
+	for i := range f.parts {
+		if p, l := &f.parts[i], f.cached[i].lane; l != nil {
+			if l.admitted = admits(p, p.Offset); !l.admitted {
+				if doubtful == nil {
+					doubtful = map[fetch.Log][]int{}
+				}
+				doubtful[p.Bucket.Log] = append(doubtful[p.Bucket.Log], i)
+			}
+		}
+	}
+	if doubtful == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(srv.ctx, metadataWait)
+	defer cancel()
+	for log, parts := range doubtful {
+		end, truncated := guard.TruncatedTo(log, f.parts[parts[0]].LeaderEpoch)
+		searches := make([]cache.Pending, len(parts))
+		for j, i := range parts {
+			searches[j] = cache.Pending{Range: f.parts[i].Ranges[0], From: end}
+		}
+		if !truncated || srv.cache.FindPending(ctx, log, searches, withheldWait) != codeNone {
+			continue
+		}
+		for j, i := range parts {
+			f.cached[i].lane.admitted = searches[j].Next.Offset >= f.parts[i].Offset && admits(&f.parts[i], end)
+		}
+	}
+}
+
 // until returns the end of the wait for a fetch with a deadline.
 func (p *lanePlan) until(deadline time.Time) time.Time {
 	if soon := time.Now().Add(withheldWait); p.withheld && soon.Before(deadline) {
@@ -125,8 +167,8 @@ func (p *lanePlan) until(deadline time.Time) time.Time {
 	return deadline
 }
 
-// lanesOutdated reports whether the fetch must be planned again: during the wait, a lane's leader epoch has changed, or a hold has begun
-// that its result exceeds.
+// lanesOutdated reports whether the fetch must be planned again: during the wait, a lane's leader epoch has changed, its topic has grown
+// over it, or a hold has begun that its result exceeds.
 func (f *cachedFetch) lanesOutdated() bool {
 	if f.lanes.count == 0 {
 		return false
@@ -140,7 +182,13 @@ func (f *cachedFetch) lanesOutdated() bool {
 			}
 			p.Code = codeNotLeader // the client has sent no epoch
 		}
-		if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held && p.Size > 0 && p.Reached() > offset {
+		if p.Size == 0 {
+			continue
+		}
+		if _, partitions, _ := u.srv.dir.metadata.LookupName(p.Topic); p.Partition < partitions {
+			return true
+		}
+		if offset, held := tables.ByID(p.Bucket.TopicID).HeldAt(client, p.Bucket.Partition, now); held && p.Reached() > offset {
 			return true
 		}
 	}

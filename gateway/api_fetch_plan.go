@@ -51,7 +51,7 @@ func (f *cachedFetch) resolveTopics() (names []string) {
 			t = f.filteredTopic(p.Topic.Value())
 		}
 		if t.view == nil {
-			t.lanes = requestedTable(tables, p.Topic.Value().Name, p.Topic.Value().ID)
+			t.lanes = tableOf(tables, p.Topic.Value().Name, p.Topic.Value().ID)
 		}
 		if f.topics[p.Topic] = t; t.name != "" {
 			names = append(names, t.name)

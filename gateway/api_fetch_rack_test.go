@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/gateway"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 )
 
 // rackStand has a view of one partition that broker 0 leads, with one record for each virtual partition. Brokers 0 to 3 and their daemons
 // are in the racks a to d. Broker 2 is out of sync, and the daemon of broker 3 is in another rack than its broker.
-func rackStand(t *testing.T) *stand {
-	s := newStand(t, 4, localFunc(echo), nil, kfake.SeedTopics(1, "orders"))
+func rackStand(t *testing.T, edit func(*gateway.Config)) *stand {
+	s := newStand(t, 4, localFunc(echo), edit, kfake.SeedTopics(1, "orders"))
 	require.NoError(t, s.cluster.MoveTopicPartition("orders", 0, 0))
 	direct := s.direct()
 	require.NoError(t, direct.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr())
@@ -50,7 +51,7 @@ func fetchInRack(rack string, offset int64) *kmsg.FetchRequest {
 func TestPreferredReadReplica(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		s := rackStand(t)
+		s := rackStand(t, nil)
 		began := time.Now()
 		p := dialRaw(t, s.port(0)).ask(1, fetchInRack("b", 0)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		require.Zero(t, p.ErrorCode)
@@ -82,7 +83,7 @@ func TestPreferredReadReplica(t *testing.T) {
 func TestRedirectsToAReplicaEnd(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		c := dialRaw(t, rackStand(t).port(0))
+		c := dialRaw(t, rackStand(t, nil).port(0))
 		fetch := func(offset int64) kmsg.FetchResponseTopicPartition {
 			return c.ask(1, fetchInRack("b", offset)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		}

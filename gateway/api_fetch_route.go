@@ -162,7 +162,7 @@ func (u *upstream) namesCached(req *kmsg.FetchRequest) bool {
 		if len(t.Partitions) > 0 && viewOf(views, session.Topic{Name: t.Topic, ID: t.TopicID}) != nil {
 			return true
 		}
-		table := requestedTable(tables, t.Topic, t.TopicID)
+		table := tableOf(tables, t.Topic, t.TopicID)
 		for j := 0; table != nil && j < len(t.Partitions); j++ {
 			if _, ok := u.resolveNumber(table, t.Partitions[j].Partition); ok {
 				return true
@@ -183,7 +183,7 @@ func (u *upstream) hasCached(s *session.Session) bool {
 			if viewOf(views, topic) != nil {
 				return true
 			}
-			table = requestedTable(tables, topic.Name, topic.ID)
+			table = tableOf(tables, topic.Name, topic.ID)
 		}
 		if _, ok := u.resolveNumber(table, p.Request.Partition); ok {
 			return true

@@ -29,14 +29,6 @@ type laneNumber struct {
 	blank   bool
 }
 
-// requestedTable returns the table of a topic that a request names, by id if it has no name; nil if there is none.
-func requestedTable(tables *lane.Tables, name string, id [16]byte) *lane.Table {
-	if name == "" {
-		return tables.ByID(id)
-	}
-	return tables.ByName(name)
-}
-
 // resolveNumber looks a partition number up in a table, which may be nil. ok is false if the broker has to respond: for a real partition,
 // for a number that no client was shown, and if the table's topic is deleted.
 func (u *upstream) resolveNumber(t *lane.Table, number int32) (n laneNumber, ok bool) {

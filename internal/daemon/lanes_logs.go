@@ -25,9 +25,12 @@ func (l laneSource) Backlog(ctx context.Context, b *event.Backlog) {
 		return
 	}
 	log := logOfLanes(&b.GroupPartition)
-	if b.Code = image.Code(l.p.source.CheckRead(ctx, log)); b.Code != image.None || len(b.Ranges) == 0 {
+	bounds := l.p.source.CheckRead(ctx, log)
+	if b.Code = image.Code(bounds.Code); b.Code != image.None || len(b.Ranges) == 0 {
 		return
 	}
+	// Lanes are advanced up to here without a fetch. And the daemon that has served them may die with its broker.
+	l.p.truncations.Note(log, bounds.Epoch, bounds.High)
 	searches := make([]cache.Pending, len(b.Ranges))
 	for i, r := range b.Ranges {
 		searches[i] = cache.Pending{Range: r.Range, From: r.From}

@@ -37,8 +37,9 @@ type Pace struct {
 	records int // 0: it had none, or has been measured
 	cut     bool
 
+	before int   // records of the response that was measured last
 	recent times // of the last responses
-	least  times // of the last ones that no smaller response could have been much faster than
+	least  times // of the last ones that were too small to be shrunk
 }
 
 // times are the times that responses took to consume, oldest first.
@@ -51,14 +52,14 @@ func (t *times) add(d time.Duration) {
 	*t = append(*t, d)
 }
 
-func (t *times) median() time.Duration {
+func (t *times) upperQuartile() time.Duration {
 	if len(*t) == 0 {
 		return 0
 	}
 	var sorted [samples]time.Duration
 	n := copy(sorted[:], *t)
 	slices.Sort(sorted[:n])
-	return sorted[(n-1)/2]
+	return sorted[n*3/4]
 }
 
 // Sent notes a response with so many records. cut says that the limit has kept further ones out.
@@ -76,21 +77,27 @@ func (p *Pace) Limit(now time.Time) int {
 	}
 	took := now.Sub(p.sent)
 	p.recent.add(took)
-	if p.records <= firstRecords || took < p.least.median()/2 {
+	if took < p.least.upperQuartile()/4 {
+		p.least = p.least[:0] // they were slow for their records, then
+	}
+	if max(p.records, p.before) <= firstRecords {
 		p.least.add(took)
 	}
 	// An application may spend seconds on each poll, however small, as one does that flushes to a database. Smaller responses would
 	// only starve it, so that overhead is tolerated.
-	overhead := min(max(slices.Min(p.recent), p.least.median()), maxOverhead)
+	overhead := min(p.least.upperQuartile(), maxOverhead)
 	switch tolerated := max(slow, overhead+overhead/2); {
 	case took > tolerated:
-		p.limit = max(MinRecords, int(float64(p.records)*float64(tolerated)/float64(took)/2))
+		// A client that prefetches has worked on the response before the last.
+		fitting := float64(max(p.records, p.before)) * float64(tolerated) / float64(took)
+		p.limit = max(MinRecords, min(p.limit, int(fitting/2)))
 	case !p.cut: // the response says nothing about a larger one
 	case slices.Max(p.recent) < instant:
 		p.limit = min(4*p.limit, maxRecords)
-	case took < max(slow/2, overhead+overhead/4):
+	case p.records > 3*p.before/2: // a client that prefetches has yet to show its time for this size
+	case took < slow/2, took < overhead+overhead/4, len(p.recent) == samples && took < slices.Min(p.recent)*5/4: // or is it all overhead?
 		p.limit = min(2*p.limit, maxRecords)
 	}
-	p.records = 0
+	p.before, p.records = p.records, 0
 	return p.limit
 }

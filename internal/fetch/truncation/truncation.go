@@ -226,7 +226,17 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 	return true
 }
 
-// Note records that a reader has reached an offset under a leader epoch, before the response is sent.
+// TruncatedTo returns the offset at or below which the readers of a log must fetch to be admitted again; false if there is none.
+func (g *Guard) TruncatedTo(log fetch.Log, epoch int32) (offset int64, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if s := g.logs[log]; s != nil && s.checked >= epoch && s.cut != nil {
+		return s.cut.end, true
+	}
+	return 0, false
+}
+
+// Note records that a reader has reached an offset under a leader epoch, or may be given it, before it learns that.
 func (g *Guard) Note(log fetch.Log, epoch int32, offset int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,15 +9,16 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 )
 
-// CheckRead returns 0 if the daemon's user may read a partition, and otherwise Kafka's code. Only Fetch needs READ, so it fetches at the
-// end of the log.
-func (s *Source) CheckRead(ctx context.Context, log fetch.Log) (code int16) {
+// CheckRead returns the high watermark and the leader epoch of a partition if the daemon's user may read it, and otherwise Kafka's code.
+// Only Fetch needs READ, so it fetches at the end of the log.
+func (s *Source) CheckRead(ctx context.Context, log fetch.Log) cache.FetchResponse {
 	r := s.Bounds(ctx, cache.BoundsRequest{Log: log})
-	if r.Code == 0 {
-		r = s.FetchFromLeader(ctx, cache.FetchRequest{Log: log, Offset: r.High, MaxBytes: 1})
+	if r.Code != 0 {
+		return r
 	}
-	if r.Code == kerr.OffsetOutOfRange.Code { // brokers check ACLs first
-		return 0
+	code := s.FetchFromLeader(ctx, cache.FetchRequest{Log: log, Offset: r.High, MaxBytes: 1}).Code
+	if code != 0 && code != kerr.OffsetOutOfRange.Code { // brokers check ACLs first
+		return failure(code)
 	}
-	return r.Code
+	return r
 }

@@ -1,0 +1,224 @@
+package cache
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// laneOf returns the lane of depth 8 with an index.
+func laneOf(i int) keyrange.Range {
+	return keyrange.Range{Lo: uint32(i) << 24, Hi: uint32(i+1)<<24 - 1}
+}
+
+// laneKeys returns n keys of a lane.
+func laneKeys(lane, n int) (keys []string) {
+	for i := 0; len(keys) < n; i++ {
+		if key := fmt.Sprint("key", i); laneOf(lane).Has(keyrange.Slot([]byte(key), 0)) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// writeLanes writes n batches, each with a record for each of the lanes.
+func (r *rig) writeLanes(n int, lanes ...int) {
+	var keys []string
+	for _, lane := range lanes {
+		keys = append(keys, laneKeys(lane, 1)...)
+	}
+	for range n {
+		r.write(keys...)
+	}
+}
+
+func (r *rig) realLog() fetch.Log { return r.view.Bucket(0).Log }
+
+func (r *rig) lanePart(lane int, offset int64) Part {
+	return Part{
+		Partition: int32(100 + lane), Bucket: fetch.Bucket{Log: r.realLog()}, Ranges: []keyrange.Range{laneOf(lane)},
+		Lane: &Lane{End: NoEnd, MaxRecords: math.MaxInt}, Offset: offset, LeaderEpoch: -1, MaxBytes: 1 << 20,
+	}
+}
+
+func (r *rig) fetchLanes(marker Marker, parts ...Part) []response {
+	return r.request(Request{Parts: parts, Marker: marker, MaxLaneRecords: math.MaxInt}, maxWait)
+}
+
+func TestALaneHasTheMarkerOfItsClient(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(2, 1, 2)
+		got := r.fetchLanes(NoMarker, r.lanePart(1, 0))[0]
+		require.Equal(r.t, []any{[]int64{0, 2}, int64(3)}, []any{got.offsets, got.next})
+		got = r.fetchLanes(EmptyBatch, r.lanePart(1, 0))[0]
+		require.Equal(r.t, []any{[]int64{0, 2}, int64(4), []byte(nil)}, []any{got.offsets, got.next, got.controlKey})
+		got = r.fetchLanes(EmptyBatch, r.lanePart(3, 0))[0]
+		require.EqualValues(r.t, 4, got.next)
+		require.Less(r.t, got.took, maxWait, "a quiet lane that is behind does not wait for records")
+	})
+}
+
+func TestALaneIsNeverOutOfRange(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(10, 1, 2)
+		r.trim(15)
+		got := r.fetchLanes(NoMarker, r.lanePart(1, 3))[0]
+		require.Equal(r.t, []any{int16(0), []int64{16, 18}}, []any{got.Code, got.offsets}, "below the log start")
+
+		got = r.fetchLanes(EmptyBatch, r.lanePart(1, 50))[0]
+		require.Equal(r.t, []any{int16(0), 0, int64(20), true}, []any{got.Code, got.Size, got.High, got.took >= maxWait}, "beyond the end")
+
+		r.elect(16) // the daemon still takes 20 for the end
+		got = r.fetchLanes(EmptyBatch, r.lanePart(1, 20))[0]
+		require.Equal(r.t, []any{int16(0), 0}, []any{got.Code, got.Size}, "truncated")
+	})
+}
+
+func TestALaneEndsWithinABatch(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		mine, other := laneKeys(1, 1)[0], laneKeys(2, 1)[0]
+		r.write(mine, mine, other, other, mine, mine)
+		for _, c := range []struct {
+			from, end int64
+			records   int
+			offsets   []int64
+			next      int64
+			cut       bool
+		}{
+			{0, 1, 9, []int64{0}, 1, false},
+			{0, 3, 9, []int64{0, 1}, 3, false},
+			{2, 4, 9, nil, 4, false},
+			{4, 4, 9, nil, 4, false},
+			{5, 0, 9, nil, 5, false},
+			{0, NoEnd, 3, []int64{0, 1, 4}, 5, true},
+			{0, NoEnd, 4, []int64{0, 1, 4, 5}, 6, false},
+		} {
+			part := r.lanePart(1, c.from)
+			part.Lane = &Lane{End: c.end, MaxRecords: c.records}
+			got := r.fetchLanes(EmptyBatch, part)[0]
+			require.Equal(r.t, []any{c.offsets, c.next, c.cut}, []any{got.offsets, got.next, got.Cut}, "%+v", c)
+		}
+	})
+}
+
+func TestLanesShareTheirRecordsInTurn(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(10, 1, 2, 3)
+		parts := []Part{r.lanePart(1, 0), r.lanePart(2, 0), r.lanePart(3, 0)}
+		for i, turn := range []uint64{7, 5, 0} {
+			parts[i].Turn, parts[i].Lane.MaxRecords = turn, 4
+		}
+		got := r.request(Request{Parts: parts, MaxLaneRecords: 6, MinBytes: 1 << 20}, maxWait)
+		require.Equal(r.t, [][]int64{nil, {1, 4}, {2, 5, 8, 11}}, [][]int64{got[0].offsets, got[1].offsets, got[2].offsets})
+		require.Less(r.t, got[0].took, maxWait, "a response that is cut short does not wait for fetch.min.bytes")
+	})
+}
+
+// A client without markers repeats its offset. The log behind it is many times the cache, and is read once.
+func TestAQuietLaneIsSearchedOnce(t *testing.T) {
+	run(t, 1<<20, func(r *rig) {
+		r.valueBytes = 10_000
+		r.writeLanes(400, 2)
+		r.writeLanes(1, 1)
+		var got response
+		for fetches := 0; got.offsets == nil; fetches++ {
+			require.Less(r.t, fetches, 1000)
+			ctx, began := r.t.Context(), time.Now()
+			f := r.cache.Begin(Request{Parts: []Part{r.lanePart(1, 0)}, MinBytes: 1, MaxBytes: 1 << 20, MaxLaneRecords: 1})
+			f.Await(ctx, began.Add(5*roundTrip-readWait))
+			if f.HasRecords() {
+				got.offsets = []int64{f.Parts[0].Reached() - 1}
+			}
+			f.Release()
+		}
+		require.Equal(r.t, []int64{400}, got.offsets)
+		require.Less(r.t, r.cache.Stats().Read, r.size()*3/2)
+	})
+}
+
+// A worker gets such a batch from the broker instead.
+func TestALaneGetsALargeBatch(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.valueBytes = split.ScratchBytes / 2
+		r.writeLanes(1, 2, 2, 1)
+		require.Equal(r.t, []int64{2}, r.fetchLanes(NoMarker, r.lanePart(1, 0))[0].offsets)
+	})
+}
+
+func (r *rig) findPending(from int64, lanes ...int) []Pending {
+	searches := make([]Pending, len(lanes))
+	for i, lane := range lanes {
+		searches[i] = Pending{Range: laneOf(lane), From: from}
+	}
+	require.Zero(r.t, r.cache.FindPending(r.t.Context(), r.realLog(), searches, time.Second))
+	return searches
+}
+
+func TestFindPending(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		found := func(from int64, lane int) []any {
+			p := r.findPending(from, lane)[0]
+			return []any{int(p.Next.Offset), int(p.Next.LeaderEpoch), p.Found, p.ManyKeys}
+		}
+		require.Equal(r.t, []any{0, -1, false, false}, found(0, 1), "an empty log")
+		r.writeLanes(2, 1, 2)
+		r.elect(4)
+		r.write(laneKeys(2, 2)[1])
+		require.Equal(r.t, []any{0, -1, true, false}, found(0, 1))
+		require.Equal(r.t, []any{2, 0, true, false}, found(1, 1))
+		require.Equal(r.t, []any{5, 1, false, false}, found(3, 1))
+		require.Equal(r.t, []any{1, 0, true, true}, found(0, 2))
+		require.Equal(r.t, []any{9, -1, false, false}, found(9, 1), "beyond the end")
+
+		r.writeLanes(1, 1)
+		require.Equal(r.t, []any{5, 1, true, false}, found(3, 1), "the end is requested anew")
+
+		r.elect(4)
+		r.writeLanes(3, 1)
+		require.Equal(r.t, int64(4), r.findPending(3, 1)[0].Next.Offset, "the old log had no record there")
+
+		r.trim(6)
+		time.Sleep(MaxStale)
+		require.Equal(r.t, int64(6), r.findPending(0, 1)[0].Next.Offset, "nobody can get deleted records")
+	})
+}
+
+func TestFindPendingIsBoundedAndGoesOn(t *testing.T) {
+	run(t, 1<<20, func(r *rig) {
+		r.valueBytes = 10_000
+		r.writeLanes(400, 0)
+		r.writeLanes(1, 1)
+		lanes := make([]int, 256)
+		for i := range lanes {
+			lanes[i] = i
+		}
+		var got []Pending
+		calls := 0
+		for before := int64(0); got == nil || !got[1].Found; calls++ {
+			got = r.findPending(0, lanes...)
+			require.Greater(r.t, got[1].Next.Offset, before)
+			before = got[1].Next.Offset
+		}
+		require.Greater(r.t, calls, 1)
+		require.Equal(r.t, []any{true, int64(0), int64(400)}, []any{got[0].Found, got[0].Next.Offset, got[1].Next.Offset})
+		require.Equal(r.t, []any{false, int64(401)}, []any{got[255].Found, got[255].Next.Offset})
+		read := r.cache.Stats().Read
+		require.Less(r.t, read, r.size()*5/4)
+		require.Equal(r.t, got, r.findPending(0, lanes...))
+		require.Equal(r.t, read, r.cache.Stats().Read, "the record of lane 0 has left the cache, and is remembered")
+	})
+}
+
+func TestFindPendingReportsErrors(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.change(func() { r.code = codeTopicDenied })
+		require.Equal(r.t, codeTopicDenied, r.cache.FindPending(r.t.Context(), r.realLog(), []Pending{{Range: laneOf(1)}}, time.Second))
+	})
+}

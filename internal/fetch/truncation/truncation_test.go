@@ -1,0 +1,130 @@
+package truncation
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+)
+
+var (
+	orders     = fetch.Log{Topic: "orders"}
+	one, other = Reader{Number: 100}, Reader{Number: 101}
+)
+
+// cluster is two daemons beside a partition.
+type cluster struct {
+	a, b *Guard
+
+	mu   sync.Mutex
+	ends map[int32]int64 // by leader epoch; for a missing one the leader cannot be reached
+}
+
+func (c *cluster) end(epoch int32, offset int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ends[epoch] = offset
+}
+
+func run(t *testing.T, test func(*testing.T, *cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{ends: map[int32]int64{}}
+		cfg := Config{
+			EpochEnd: func(_ context.Context, _ fetch.Log, epoch int32) cache.EpochEnd {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				if end, ok := c.ends[epoch]; ok {
+					return cache.EpochEnd{End: end}
+				}
+				return cache.EpochEnd{Code: 6}
+			},
+			ServedAnywhere: func(_ context.Context, log fetch.Log, epoch int32) int64 {
+				return max(c.a.Served(log, epoch), c.b.Served(log, epoch))
+			},
+			Log: zap.NewNop(),
+		}
+		c.a, c.b = New(cfg), New(cfg)
+		defer c.a.Close()
+		defer c.b.Close()
+		require.True(t, admits(c.a, 0, one, 0))
+		c.a.Note(orders, 0, 100)
+		test(t, c)
+	})
+}
+
+func admits(g *Guard, epoch int32, r Reader, offset int64) bool {
+	g.Prepare(orders, epoch, time.Second)
+	return g.Admits(orders, epoch, r, offset)
+}
+
+func TestACleanElectionWithholdsNothing(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.end(0, 100)
+		began := time.Now()
+		require.True(t, admits(c.a, 1, one, 100))
+		c.a.Note(orders, 1, 150)
+		require.True(t, admits(c.b, 1, one, 150), "it has moved to the other daemon")
+		require.Zero(t, time.Since(began))
+		require.EqualValues(t, 100, c.a.Served(orders, 0))
+	})
+}
+
+func TestReadersBeyondATruncationWaitAtEveryDaemon(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.end(0, 40)
+		for _, g := range []*Guard{c.a, c.b} {
+			require.False(t, admits(g, 1, one, 100))
+			require.False(t, admits(g, 1, one, 41))
+			require.True(t, admits(g, 1, one, 40))
+			require.True(t, admits(g, 1, one, 70), "it has gone back")
+			require.False(t, admits(g, 1, other, 70))
+			require.True(t, admits(g, 1, other, 101), "nobody got that far in the old log")
+		}
+		time.Sleep(WithholdFor)
+		require.True(t, admits(c.a, 1, other, 70))
+	})
+}
+
+func TestNothingIsAdmittedBeforeTheCheck(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		require.False(t, admits(c.a, 1, one, 0))
+		c.end(0, 100)
+		time.Sleep(retryPause)
+		require.True(t, admits(c.a, 1, one, 0))
+	})
+}
+
+func TestATruncationSomeEpochsAgo(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.end(0, 40)
+		c.end(2, 500)
+		require.False(t, admits(c.a, 3, one, 100))
+	})
+}
+
+func TestASecondTruncation(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.end(0, 40)
+		require.True(t, admits(c.a, 1, one, 40))
+		c.a.Note(orders, 1, 90)
+		c.end(1, 60)
+		require.False(t, admits(c.a, 2, one, 90))
+		require.False(t, admits(c.a, 2, other, 50), "it has not gone back after the first")
+	})
+}
+
+func TestServedOffsetsOutlastAnOutageButNotTheirCheck(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		time.Sleep(2 * servedKept)
+		require.EqualValues(t, 100, c.a.Served(orders, 0))
+		time.Sleep(servedKept)
+		require.Zero(t, c.a.Served(orders, 0))
+	})
+}
