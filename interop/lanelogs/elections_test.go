@@ -1,0 +1,86 @@
+package lanelogs
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// An election moves the members to another of the three daemons. The test kills a shared broker, so it does not run in parallel.
+func TestElections(t *testing.T) {
+	r := startRig(t, setup{cluster: true, replicas: []int32{2, 3}})
+	r.split(2, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "sarama"}, {client: "kafkajs"}})
+
+	t.Log("clean elections repeat nothing")
+	var log []*kgo.Record
+	for _, replicas := range [][]int32{{3, 2}, {2, 3}} {
+		log = append(log, r.write("clean", spread, 20)...)
+		r.elect(kadm.ElectPreferredReplica, replicas, 2)
+		log = append(log, r.write("clean", spread, 20)...)
+		for _, g := range r.groups {
+			assert.Zero(t, r.expectIn(g, log), "repeats of %s", g.name)
+		}
+	}
+	r.requireLanes()
+
+	t.Log("after an unclean election the log regrows past the members before any daemon looks")
+	require.NoError(t, kafka.Broker(3).Stop(t.Context()))
+	r.awaitLeader(2, 1)
+	truncatedTo := r.end
+	r.expect(r.write("lost", spread, 5))
+	r.awaitLowWatermark()
+	kafka.Broker(2).Kill()
+	require.NoError(t, kafka.Broker(3).Start(t.Context()))
+	r.awaitLeader(-1, 0)
+	r.forget()
+	producer := r.producer(kgo.DisableIdempotentWrite())
+	for _, n := range r.daemons.Nodes {
+		require.NoError(t, n.Hang())
+	}
+	r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
+	regrown := r.produce(producer, recordsOf(0, "new", spread, 10))
+	require.Equal(t, truncatedTo, regrown[0].Offset, "the log was not truncated")
+	for _, n := range r.daemons.Nodes {
+		require.NoError(t, n.Wake())
+	}
+	r.expect(regrown)
+	r.expect(slices.Concat(regrown, r.write("new", spread, 2)))
+	r.awaitLowWatermark()
+	require.NoError(t, kafka.Broker(2).Start(t.Context()))
+}
+
+// elect makes the first of the replicas the leader.
+func (r *rig) elect(how kadm.ElectLeadersHow, replicas []int32, inSync int) {
+	r.t.Helper()
+	r.await("the election", func(c *assert.CollectT) {
+		if how == kadm.ElectPreferredReplica {
+			_, err := r.admin.AlterPartitionAssignments(r.t.Context(), kadm.AlterPartitionAssignmentsReq{r.topic: {0: replicas}})
+			require.NoError(c, err)
+		}
+		req := kmsg.ElectLeadersRequest{ElectionType: int8(how), TimeoutMillis: 5000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: r.topic, Partitions: []int32{0}}}}
+		_, err := req.RequestWith(r.t.Context(), r.direct.Broker(1))
+		require.NoError(c, err)
+		r.requireLeader(c, replicas[0], inSync)
+	})
+}
+
+func (r *rig) awaitLeader(leader int32, inSync int) {
+	r.t.Helper()
+	r.await("the leader", func(c *assert.CollectT) { r.requireLeader(c, leader, inSync) })
+}
+
+// requireLeader asks broker 1, which always runs. Without a leader, the in-sync replicas do not count.
+func (r *rig) requireLeader(c require.TestingT, leader int32, inSync int) {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.topic}}}
+	resp, err := req.RequestWith(r.t.Context(), r.direct.Broker(1))
+	require.NoError(c, err)
+	p := resp.Topics[0].Partitions[0]
+	if require.Equal(c, leader, p.Leader); leader >= 0 {
+		require.Len(c, p.ISR, inSync)
+	}
+}

@@ -1,0 +1,264 @@
+package lanelogs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/member"
+	"github.com/coordinatord/coordinatord/interop/suite"
+)
+
+// installed has the drivers of package suite by name. Each is installed when a test first needs it.
+var installed = func() map[string]func() (*suite.Client, error) {
+	drivers := make(map[string]func() (*suite.Client, error))
+	for _, c := range suite.Clients() {
+		drivers[c.Name] = sync.OnceValues(func() (*suite.Client, error) { return c, suite.Install(context.Background(), []*suite.Client{c}) })
+	}
+	return drivers
+}()
+
+// driver is a client of package suite with its options.
+type driver struct {
+	client, variant string
+	args, env       []string
+}
+
+// group is a group whose members all use one driver.
+type group struct {
+	driver
+	name    string
+	members []*realkafka.Process
+	started int // members so far
+
+	mu       sync.Mutex
+	received []delivery // in the order in which the members have printed them
+}
+
+// delivery is a record that a member has handed to its application.
+type delivery struct {
+	record
+	member int
+	number int32
+}
+
+// record identifies a record: no test writes a key to two partitions.
+type record struct {
+	key    string
+	offset int64
+}
+
+func identify(records []*kgo.Record) map[record]bool {
+	set := make(map[record]bool, len(records))
+	for _, r := range records {
+		set[record{string(r.Key), r.Offset}] = true
+	}
+	return set
+}
+
+// lineWriter adds the records that a member prints to its group.
+type lineWriter struct {
+	group  *group
+	member int
+	rest   []byte
+}
+
+func (w *lineWriter) Write(p []byte) (int, error) {
+	w.group.mu.Lock()
+	defer w.group.mu.Unlock()
+	for w.rest = append(w.rest, p...); ; {
+		text, rest, whole := bytes.Cut(w.rest, []byte("\n"))
+		if !whole {
+			return len(p), nil
+		}
+		var line member.Line
+		if w.rest = rest; json.Unmarshal(text, &line) == nil && line.Event == "record" {
+			d := delivery{record{"(null)", line.Offset}, w.member, line.Partition}
+			if line.Key != nil {
+				d.key = *line.Key
+			}
+			w.group.received = append(w.group.received, d)
+		}
+	}
+}
+
+func (g *group) deliveries() []delivery {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.received)
+}
+
+// split starts a group with lanes for each driver, and returns once all members read lanes. options are those of `lanes enable`.
+func (r *rig) split(members int, drivers []driver, options ...string) {
+	r.t.Helper()
+	for _, d := range drivers {
+		g := &group{driver: d, name: fmt.Sprint(d.client, "-", len(r.groups))}
+		r.groups = append(r.groups, g)
+		r.lanes(append([]string{"enable", g.name}, options...)...)
+		r.join(g, members)
+	}
+	r.awaitLanes(firstLane)
+}
+
+// join starts further members.
+func (r *rig) join(g *group, members int) {
+	r.t.Helper()
+	installedClient, err := installed[g.client]()
+	require.NoError(r.t, err)
+	c := *installedClient
+	c.Variant = g.variant
+	for range members {
+		g.started++
+		name, stderr := fmt.Sprint(g.name, "-", g.started), new(bytes.Buffer)
+		cmd := c.Command(r.daemons.Bootstrap(), r.topic, g.name, name, "")
+		at := len(cmd.Args)
+		if g.client == "kcat" {
+			at-- // before the topic
+		}
+		cmd.Args, cmd.Env = slices.Insert(cmd.Args, at, g.args...), append(cmd.Env, g.env...)
+		cmd.Stdout, cmd.Stderr = &lineWriter{group: g, member: g.started}, stderr
+		process, err := realkafka.StartProcess(cmd)
+		require.NoError(r.t, err)
+		g.members = append(g.members, process)
+		r.t.Cleanup(func() {
+			if process.Kill(); r.t.Failed() {
+				r.t.Logf("the end of the standard error of %s:\n%s", name, stderr.Bytes()[max(0, stderr.Len()-1500):])
+			}
+		})
+	}
+}
+
+// joinInProcess starts the group g with two members of franz-go.
+func (r *rig) joinInProcess(options ...kgo.Opt) *group {
+	g, ctx := &group{name: "g"}, r.t.Context()
+	r.groups = append(r.groups, g)
+	var polling sync.WaitGroup
+	for i := range 2 {
+		client := newClient(r.t, r.daemons.Bootstrap(), append(options, kgo.ClientID(fmt.Sprint("member-", i)), kgo.ConsumerGroup(g.name),
+			kgo.ConsumeTopics(r.topic), kgo.HeartbeatInterval(interval), kgo.AutoCommitInterval(interval), kgo.FetchMaxWait(interval))...)
+		polling.Go(func() {
+			for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
+				assert.NoError(r.t, fetches.Err())
+				g.mu.Lock()
+				for _, got := range fetches.Records() {
+					g.received = append(g.received, delivery{record{string(got.Key), got.Offset}, i, got.Partition})
+				}
+				g.mu.Unlock()
+			}
+		})
+	}
+	r.t.Cleanup(polling.Wait)
+	return g
+}
+
+func (g *group) hasHadLanes() bool {
+	return slices.ContainsFunc(g.deliveries(), func(d delivery) bool { return d.number >= firstLane })
+}
+
+// leave stops members of each group, in an orderly way.
+func (r *rig) leave(members int) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	var stopping sync.WaitGroup
+	for _, g := range r.groups {
+		for _, process := range g.members[:members] {
+			stopping.Go(func() { assert.NoError(r.t, process.Stop(ctx), g.name) })
+		}
+		g.members = g.members[members:]
+	}
+	stopping.Wait()
+}
+
+// awaitLanes writes records until each member has had one by a number from first on, and forgets them once they are all committed.
+func (r *rig) awaitLanes(first int32) {
+	r.t.Helper()
+	r.probe("each member reads a lane", func(g *group) bool {
+		readers := map[int]bool{}
+		for _, d := range g.deliveries() {
+			if d.number >= first {
+				readers[d.member] = true
+			}
+		}
+		return len(readers) == len(g.members)
+	})
+}
+
+// probe writes records until a condition holds for all groups, and forgets them once they are all committed.
+func (r *rig) probe(event string, holds func(*group) bool) {
+	r.t.Helper()
+	r.await(event, func(c *assert.CollectT) {
+		r.write("probe", spread, 1)
+		for _, g := range r.groups {
+			assert.True(c, holds(g), g.name)
+		}
+	})
+	r.awaitLowWatermark()
+	r.forget()
+}
+
+func (r *rig) forget() {
+	for _, g := range r.groups {
+		g.mu.Lock()
+		g.received = nil
+		g.mu.Unlock()
+	}
+}
+
+// expect is expectIn for all groups.
+func (r *rig) expect(records []*kgo.Record) {
+	r.t.Helper()
+	for _, g := range r.groups {
+		r.expectIn(g, records)
+	}
+}
+
+// expectIn waits until a group has had the records, and checks that it has had each key in order, and no other record of these keys. It
+// returns how many came more than once.
+func (r *rig) expectIn(g *group, records []*kgo.Record) (repeats int) {
+	r.t.Helper()
+	r.await(g.name+" has all records", func(c *assert.CollectT) {
+		missing := identify(records)
+		for _, d := range g.deliveries() {
+			delete(missing, d.record)
+		}
+		for example := range missing {
+			require.Fail(c, fmt.Sprintf("%d of %d records are missing, such as %+v", len(missing), len(records), example))
+		}
+	})
+	expected, seen, last := identify(records), map[record]bool{}, map[string]int64{}
+	for r := range expected {
+		last[r.key] = -1
+	}
+	for _, d := range g.deliveries() {
+		switch before, ours := last[d.key]; {
+		case !ours:
+			require.Regexp(r.t, `^[a-z]+\d+-\d+$`, d.key, "%s has handed a marker to its application", g.name)
+		case seen[d.record]:
+			repeats++
+		default:
+			require.True(r.t, expected[d.record], "%s has had %+v, which is not in the log", g.name, d)
+			require.Greater(r.t, d.offset, before, "%s has had %+v out of order", g.name, d)
+			seen[d.record], last[d.key] = true, d.offset
+		}
+	}
+	return repeats
+}
+
+// requireLanes checks that all records since forget came by lanes, so that a test cannot pass with whole partitions.
+func (r *rig) requireLanes() {
+	r.t.Helper()
+	for _, g := range r.groups {
+		for _, d := range g.deliveries() {
+			require.GreaterOrEqual(r.t, d.number, int32(firstLane), "%s has had %+v by no lane", g.name, d)
+		}
+	}
+}
