@@ -31,7 +31,7 @@ const (
 	lz4BlockSize    = 64 << 10
 )
 
-// lz4Acceleration is the step of the search for a match. At 4 a block is up to 4 % larger than with the library's default, which merging
+// lz4Acceleration is the step of the search for a match. At 4 a block is up to 5 % larger than with the library's default, which merging
 // makes up for, and takes a third to four fifths of the time. Larger steps lose more bytes than time.
 const lz4Acceleration = 4
 
