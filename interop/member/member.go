@@ -30,12 +30,15 @@ const (
 	MaxPoll       = 100 // Records.
 )
 
+// DefaultID as [Args.Member] leaves the client id at its library's default.
+const DefaultID = "default"
+
 // Args are the arguments of a driver.
 type Args struct {
 	Bootstrap []string
 	Topic     string
 	Group     string
-	Member    string // Becomes the client.id.
+	Member    string // Becomes the client.id, unless it is DefaultID.
 	Instance  string // group.instance.id; empty for a dynamic member.
 	Variant   string // What the driver does otherwise; empty by default.
 	Isolation string // isolation.level; empty: what the client does by itself.

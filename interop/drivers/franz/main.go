@@ -22,7 +22,6 @@ func main() { member.Run(run) }
 func run(ctx context.Context, a member.Args) error {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Bootstrap...),
-		kgo.ClientID(a.Member),
 		kgo.ConsumerGroup(a.Group),
 		kgo.ConsumeTopics(a.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -34,6 +33,9 @@ func run(ctx context.Context, a member.Args) error {
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Assigned(m[a.Topic]) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Revoked(m[a.Topic]) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { member.Revoked(m[a.Topic]) }),
+	}
+	if a.Member != member.DefaultID {
+		opts = append(opts, kgo.ClientID(a.Member))
 	}
 	if l := a.Login; l != nil {
 		opts = append(opts, kgo.DialTLSConfig(l.TLS))

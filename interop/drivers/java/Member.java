@@ -22,13 +22,17 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 public final class Member {
   private static volatile boolean stop;
   private static volatile boolean closed;
+  /** The offsets of printed records whose commit was not acknowledged yet. */
+  private static final Map<TopicPartition, OffsetAndMetadata> UNCOMMITTED = new HashMap<>();
 
   public static void main(String[] argv) throws Exception {
     Lines.Args a = Lines.parse(argv);
     Properties c = new Properties();
     c.put(ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG, a.bootstrap);
     c.put(ConsumerConfig.GROUP_ID_CONFIG, a.group);
-    c.put(ConsumerConfig.CLIENT_ID_CONFIG, a.member);
+    if (!a.member.equals("default")) {
+      c.put(ConsumerConfig.CLIENT_ID_CONFIG, a.member);
+    }
     c.put(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "earliest");
     c.put(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, "false");
     if (a.variant.equals("consumer")) {
@@ -74,6 +78,13 @@ public final class Member {
       ConsumerRebalanceListener listener = new ConsumerRebalanceListener() {
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> p) {
+          commit(consumer);
+          onPartitionsLost(p);
+        }
+
+        @Override
+        public void onPartitionsLost(Collection<TopicPartition> p) {
+          UNCOMMITTED.keySet().removeAll(p);
           Lines.revoked(numbers(p));
         }
 
@@ -107,22 +118,28 @@ public final class Member {
 
   private static void poll(KafkaConsumer<String, String> consumer) {
     ConsumerRecords<String, String> records = consumer.poll(Duration.ofMillis(200));
-    Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
     for (ConsumerRecord<String, String> r : records) {
       Lines.record(r.topic(), r.partition(), r.offset(), r.key());
-      offsets.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));
+      UNCOMMITTED.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));
     }
+    commit(consumer);
+  }
+
+  private static void commit(KafkaConsumer<String, String> consumer) {
+    Map<TopicPartition, OffsetAndMetadata> offsets = Map.copyOf(UNCOMMITTED);
     if (offsets.isEmpty()) {
       return;
     }
     try {
       consumer.commitSync(offsets);
     } catch (WakeupException e) {
-      throw e;
+      commit(consumer); // There is one wakeup, at SIGTERM.
+      return;
     } catch (KafkaException e) {
       System.err.println("commit: " + e);
       return;
     }
+    UNCOMMITTED.clear();
     Map<Integer, Long> done = new HashMap<>();
     offsets.forEach((tp, o) -> done.put(tp.partition(), o.offset()));
     Lines.committed(done);

@@ -22,7 +22,9 @@ func main() { member.Run(run) }
 
 func run(ctx context.Context, a member.Args) error {
 	dialer := *kafka.DefaultDialer
-	dialer.ClientID = a.Member
+	if a.Member != member.DefaultID {
+		dialer.ClientID = a.Member
+	}
 	if l := a.Login; l != nil {
 		dialer.TLS, dialer.SASLMechanism = l.TLS, plain.Mechanism{Username: l.User, Password: l.Password}
 	}

@@ -34,7 +34,7 @@ const login = ca ? { ssl: { ca: [fs.readFileSync(ca, 'utf8')] }, sasl: { mechani
 
 const kafka = new Kafka({
   ...login,
-  clientId: a.member,
+  clientId: a.member === 'default' ? undefined : a.member,
   brokers: a.bootstrap.split(','),
   logLevel: logLevel.WARN,
   logCreator: () => entry => console.error(entry.namespace, entry.log.message, entry.log.error ?? ''),

@@ -23,7 +23,6 @@ async def run(a):
     config = dict(
         bootstrap_servers=a.bootstrap.split(","),
         group_id=a.group,
-        client_id=a.member,
         auto_offset_reset="latest" if a.variant == "defaults" else "earliest",
         isolation_level=a.isolation,
         enable_auto_commit=False,
@@ -34,6 +33,8 @@ async def run(a):
     if login := member.login():
         config.update(security_protocol="SASL_SSL", ssl_context=ssl.create_default_context(cafile=login.ca), sasl_mechanism="PLAIN",
                       sasl_plain_username=login.user, sasl_plain_password=login.password)
+    if a.member != member.DEFAULT_ID:
+        config["client_id"] = a.member
     if a.instance:
         config["group_instance_id"] = a.instance
     consumer = aiokafka.AIOKafkaConsumer(**config)

@@ -16,7 +16,6 @@ def main():
     config = {
         "bootstrap.servers": a.bootstrap,
         "group.id": a.group,
-        "client.id": a.member,
         "auto.offset.reset": "earliest",
         "enable.auto.commit": False,
         "error_cb": lambda e: member.problem("client", e),
@@ -30,6 +29,8 @@ def main():
     if login and login.user:
         config.update({"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN",
                        "sasl.username": login.user, "sasl.password": login.password})
+    if a.member != member.DEFAULT_ID:
+        config["client.id"] = a.member
     if a.instance:
         config["group.instance.id"] = a.instance
     if a.variant == "cooperative":

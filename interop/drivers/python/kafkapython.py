@@ -21,7 +21,6 @@ def main():
     config = dict(
         bootstrap_servers=a.bootstrap.split(","),
         group_id=a.group,
-        client_id=a.member,
         auto_offset_reset="earliest",
         isolation_level=a.isolation,
         enable_auto_commit=False,
@@ -37,6 +36,8 @@ def main():
         # On any broker, the heartbeat thread can take the answer to a login that the main thread is waiting for. The wait
         # ends only at the request timeout, by default after five minutes. The timeout must exceed the session.
         config["request_timeout_ms"] = member.session_ms(a) + 4000
+    if a.member != member.DEFAULT_ID:
+        config["client_id"] = a.member
     if a.instance:
         config["group_instance_id"] = a.instance
     consumer = kafka.KafkaConsumer(**config)

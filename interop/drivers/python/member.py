@@ -12,6 +12,7 @@ import typing
 HEARTBEAT_MS = 500
 REBALANCE_MS = 10000
 MAX_POLL = 100
+DEFAULT_ID = "default"  # as --member: the library's default client id
 
 
 class Stop:

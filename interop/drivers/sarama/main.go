@@ -21,7 +21,9 @@ func run(ctx context.Context, a member.Args) error {
 	if a.Variant == "0.11" {
 		c.Version = sarama.V0_11_0_0
 	}
-	c.ClientID = a.Member
+	if a.Member != member.DefaultID {
+		c.ClientID = a.Member
+	}
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Interval = member.CommitEvery
 	c.Consumer.Group.Session.Timeout = a.Session()
