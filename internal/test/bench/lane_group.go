@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+)
+
+// maxPollRecords is the default of the Java consumer.
+const maxPollRecords = 500
+
+// laneDaemon starts a daemon on which every group has lanes.
+func laneDaemon(ctx context.Context, e *env) (*lab.Daemon, error) {
+	return e.daemon(ctx, "--lanes-groups", ".*")
+}
+
+// plainGroup is a group of franz-go consumers with the default client id, assignor, heartbeats and fetch sizes. Each handles one record
+// at a time, and commits after each poll. The group has the name of its topic.
+type plainGroup struct {
+	addr, topic string
+	handle      func(ctx context.Context, member int, r *kgo.Record) error
+	read        reading
+
+	life    context.Context // of the members
+	end     context.CancelCauseFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	holds   []int // how many partition numbers each member has
+	changed time.Time
+}
+
+func newPlainGroup(ctx context.Context, addr, topic string, handle func(context.Context, int, *kgo.Record) error) *plainGroup {
+	g := &plainGroup{addr: addr, topic: topic, handle: handle}
+	g.life, g.end = context.WithCancelCause(ctx)
+	return g
+}
+
+// add starts n members. They are numbered from 0.
+func (g *plainGroup) add(n int) error {
+	for range n {
+		g.mu.Lock()
+		member := len(g.holds)
+		g.holds = append(g.holds, 0)
+		g.mu.Unlock()
+		count := func(sign int) func(context.Context, *kgo.Client, map[string][]int32) {
+			return func(_ context.Context, _ *kgo.Client, numbers map[string][]int32) {
+				g.mu.Lock()
+				defer g.mu.Unlock()
+				if n := len(numbers[g.topic]); n > 0 {
+					g.holds[member] += sign * n
+					g.changed = time.Now()
+				}
+			}
+		}
+		client, err := kgo.NewClient(kgo.SeedBrokers(g.addr), kgo.ConsumerGroup(g.topic), kgo.ConsumeTopics(g.topic),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(&g.read),
+			kgo.OnPartitionsAssigned(count(1)), kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)))
+		if err != nil {
+			return err
+		}
+		g.running.Go(func() {
+			defer client.CloseAllowingRebalance()
+			g.end(g.consume(member, client))
+		})
+	}
+	return nil
+}
+
+func (g *plainGroup) consume(member int, client *kgo.Client) error {
+	for {
+		fetches := client.PollRecords(g.life, maxPollRecords)
+		if err := errors.Join(g.life.Err(), fetches.Err()); err != nil {
+			return fmt.Errorf("member %d: %w", member, err)
+		}
+		for _, r := range fetches.Records() {
+			if err := errors.Join(g.life.Err(), g.handle(g.life, member, r)); err != nil {
+				return err
+			}
+		}
+		// A refused commit shows as repeated records.
+		_ = client.CommitUncommittedOffsets(g.life)
+		client.AllowRebalance()
+	}
+}
+
+// settle waits until every member has a partition or a lane, and no assignment has changed for the time calm.
+func (g *plainGroup) settle(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	for {
+		g.mu.Lock()
+		holds, since := fmt.Sprint(g.holds), time.Since(g.changed)
+		all := true
+		for _, n := range g.holds {
+			all = all && n > 0
+		}
+		g.mu.Unlock()
+		if all && since >= calm {
+			return nil
+		}
+		if err := errors.Join(context.Cause(g.life), pause(ctx)); err != nil {
+			return fmt.Errorf("the group has not settled; its members hold %s partition numbers: %w", holds, err)
+		}
+	}
+}
+
+// close stops the members, and returns the error that ended them earlier, if any.
+func (g *plainGroup) close() error {
+	err := context.Cause(g.life)
+	g.end(nil)
+	g.running.Wait()
+	return err
+}
+
+// produceSteadily writes one record a second for each of the keys "key-0", "key-1" and so on, evenly spread, until ctx ends. It calls
+// sent, unless nil, before each. keys must be a multiple of 20.
+func produceSteadily(ctx context.Context, addr, topic string, keys int, sent func(key string)) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID("bench-producer"), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	const ticks = 20
+	tick := time.NewTicker(time.Second / ticks)
+	defer tick.Stop()
+	for n := 0; ; <-tick.C {
+		var records []*kgo.Record
+		for range keys / ticks {
+			key := fmt.Sprint("key-", n%keys)
+			n++
+			if sent != nil {
+				sent(key)
+			}
+			records = append(records, &kgo.Record{Key: []byte(key)})
+		}
+		if err := client.ProduceSync(ctx, records...).FirstErr(); ctx.Err() != nil {
+			return nil //nolint:nilerr // It was told to end.
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// laneSide is a group that is measured, on lanes or on Kafka.
+type laneSide struct{ addr, topic string }
+
+// laneSides creates a topic of one partition for the daemon, and one with a partition for each member for Kafka.
+func laneSides(ctx context.Context, e *env, d *lab.Daemon, members int) (sides [2]laneSide, err error) {
+	topic, err := e.speedTopic(ctx)
+	if err != nil {
+		return sides, err
+	}
+	sides = [2]laneSide{{d.Bootstrap, topic}, {e.kafka, topic + "-wide"}}
+	return sides, e.topic(ctx, sides[1].topic, members)
+}
