@@ -14,8 +14,15 @@ import (
 // A tally counts kills, and the hits among them: kills while a transaction with staged offsets was held before EndTxn.
 type tally struct{ planned, kills, hits int }
 
+// A span says which staged offsets count.
+type span func(httpapi.StagedOffset) bool
+
+func anySpan(httpapi.StagedOffset) bool          { return true }
+func ofLanes(s httpapi.StagedOffset) bool        { return s.Ranges > 0 }
+func wholePartition(s httpapi.StagedOffset) bool { return s.Ranges == 0 }
+
 // hold waits for a transaction whose offsets the leader lists as staged. The caller releases it.
-func (g *rig) hold(ctx context.Context, offers <-chan transaction) (transaction, error) {
+func (g *rig) hold(ctx context.Context, offers <-chan transaction, wanted span) (transaction, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
@@ -24,7 +31,7 @@ func (g *rig) hold(ctx context.Context, offers <-chan transaction) (transaction,
 			return transaction{}, fmt.Errorf("no transaction stages offsets: %w", ctx.Err())
 		case txn := <-offers:
 			staged, err := g.staged(ctx, txn.group)
-			if err == nil && slices.ContainsFunc(staged, func(s httpapi.StagedOffset) bool { return s.TransactionalID == txn.id }) {
+			if err == nil && slices.ContainsFunc(staged, func(s httpapi.StagedOffset) bool { return s.TransactionalID == txn.id && wanted(s) }) {
 				return txn, nil
 			}
 			txn.release() // The commit was refused, or the leader has just been killed.
@@ -32,12 +39,16 @@ func (g *rig) hold(ctx context.Context, offers <-chan transaction) (transaction,
 	}
 }
 
-// killMembers starts the row's members, then kills and replaces them.
+// killMembers starts the row's members, then kills and replaces them. With lanes each kill waits until the partition is split.
 func (r *row) killMembers(ctx context.Context, random *rand.Rand) (err error) {
 	for i, name := range []string{"static", "dynamic"} {
 		if r.members[i], err = r.start(name); err != nil {
 			return err
 		}
+	}
+	wanted := anySpan
+	if r.input == lanes {
+		wanted = ofLanes
 	}
 	for n := range r.planned {
 		slot := 0
@@ -46,10 +57,10 @@ func (r *row) killMembers(ctx context.Context, random *rand.Rand) (err error) {
 		}
 		victim := r.members[slot]
 		// One transaction passes first, so that a wrong starting offset shows in the output.
-		txn, err := r.hold(ctx, victim.offers)
+		txn, err := r.hold(ctx, victim.offers, wanted)
 		if err == nil {
 			txn.release()
-			txn, err = r.hold(ctx, victim.offers)
+			txn, err = r.hold(ctx, victim.offers, wanted)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", victim.name, err)
@@ -71,6 +82,25 @@ func (r *row) killMembers(ctx context.Context, random *rand.Rand) (err error) {
 			return err
 		}
 	}
+	if r.input == lanes {
+		return r.merge(ctx)
+	}
+	return nil
+}
+
+// merge kills the dynamic member for good, and waits until the other one stages an offset for the whole partition.
+func (r *row) merge(ctx context.Context) error {
+	if _, err := r.hold(ctx, r.members[1].offers, ofLanes); err != nil {
+		return fmt.Errorf("%s: %w", r.members[1].name, err)
+	}
+	r.members[1].kill()
+	r.kills++
+	r.hits++
+	txn, err := r.hold(ctx, r.members[0].offers, wholePartition)
+	if err != nil {
+		return fmt.Errorf("the lanes are not merged: %w", err)
+	}
+	txn.release()
 	return nil
 }
 
@@ -93,7 +123,7 @@ func (g *rig) killServers(ctx context.Context, count *tally, clientKills int, ch
 		}); err != nil {
 			return err
 		}
-		txn, err := g.hold(ctx, g.offers)
+		txn, err := g.hold(ctx, g.offers, anySpan)
 		if err != nil {
 			return err
 		}

@@ -25,8 +25,9 @@ import (
 )
 
 const (
-	topic      = "topic" // the input of all rows
+	topic      = "topic" // the input of the rows without lanes
 	view       = "view"  // of topic
+	lanes      = "lanes" // the same records in one partition, which the two members of a row share
 	partitions = 2       // of topic and of each output
 	keyCount   = 32
 	feedEvery  = 750 * time.Millisecond
@@ -78,10 +79,14 @@ func startRig(t *testing.T, brokers int) *rig {
 	g.direct, err = g.client()
 	require.NoError(t, err)
 	t.Cleanup(g.direct.Close)
-	g.createTopic(t.Context(), topic)
+	g.createTopic(t.Context(), topic, partitions)
+	g.createTopic(t.Context(), lanes, 1)
 	g.daemons = lab.StartForTest(t, lab.Options{
 		Bin: bin, Dir: filepath.Join(dir, "daemons"), Kafka: g.kafka.Bootstrap(), FirstBroker: 1,
-		Args: []string{"--group.initial.rebalance.delay.ms=0", "--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version},
+		Args: []string{
+			"--group.initial.rebalance.delay.ms=0", "--group.keyrange.rebalance.pause.ms=500", "--transaction-version=" + *version,
+			"--lanes-groups=.*-on-" + lanes,
+		},
 	})
 	require.NoError(t, await(t.Context(), func(ctx context.Context) error {
 		out, err := exec.CommandContext(ctx, bin, "views", "create", view, "--of", topic, "--factor", "2", "--bootstrap", g.daemons.Addrs()[0]).CombinedOutput()
@@ -99,7 +104,7 @@ func (g *rig) client(options ...kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 }
 
-func (g *rig) createTopic(ctx context.Context, name string) {
+func (g *rig) createTopic(ctx context.Context, name string, partitions int32) {
 	admin := kadm.NewClient(g.direct)
 	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
 	_, err := admin.CreateTopic(ctx, partitions, int16(len(g.kafka.Brokers())), nil, name)
@@ -121,7 +126,9 @@ func (g *rig) feed(ctx context.Context, stop *atomic.Bool) (int, error) {
 		last := stop.Load()
 		var records []*kgo.Record
 		for _, key := range g.keys {
-			records = append(records, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(strconv.Itoa(round))})
+			for _, input := range []string{topic, lanes} {
+				records = append(records, &kgo.Record{Topic: input, Key: []byte(key), Value: []byte(strconv.Itoa(round))})
+			}
 		}
 		if err := g.direct.ProduceSync(ctx, records...).FirstErr(); err != nil || last {
 			return round, err

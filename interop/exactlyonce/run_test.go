@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 
 var (
 	kills   = flag.Int("kills", 200, "kill at least this many clients, daemons and brokers in all; ignored with -short")
+	only    = flag.String("rows", "", "a regular expression of the rows to run, such as lanes or java-on-view")
 	seed    = flag.Uint64("seed", 1, "seed of the delays of kills")
 	version = flag.String("transaction-version", "1", "the daemons' --transaction-version")
 	keep    = flag.Bool("keep", false, "keep the logs and data of a run that passes")
@@ -28,8 +30,9 @@ var (
 type library struct {
 	name       string
 	program    []string
-	perMille   int      // of all kills, for each of its rows; a JVM is slow to start and gets few
-	inputs     []string // one row for each; with -short only for the first
+	weight     int      // of each of its rows in the kills of clients; a JVM is slow to start and gets few
+	inputs     []string // one row for each
+	short      int      // how many of the inputs have a row with -short
 	shortKills int
 }
 
@@ -47,30 +50,41 @@ func libraries(t *testing.T) []library {
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", golang, "../drivers/transform").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return []library{
-		{"java", append(java, "plain"), 45, []string{topic, view}, 1},
-		{"streams", append(java, "streams"), 30, []string{view, topic}, 1},
-		{"franz-go", []string{golang, "franz-go"}, 150, []string{view, topic}, 3},
-		{"librdkafka", []string{python, script}, 135, []string{topic, view}, 3},
-		{"worker", []string{golang, "worker"}, 150, []string{topic}, 3}, // A range group cannot read views.
+		{"java", append(java, "plain"), 45, []string{topic, view, lanes}, 1, 1},
+		{"streams", append(java, "streams"), 30, []string{view, topic}, 1, 1},
+		{"franz-go", []string{golang, "franz-go"}, 150, []string{view, lanes, topic}, 2, 3},
+		{"librdkafka", []string{python, script}, 135, []string{topic, view, lanes}, 1, 3},
+		{"worker", []string{golang, "worker"}, 150, []string{topic}, 1, 3}, // A range group cannot read views.
 	}
 }
 
 // share returns a share of all kills, rounded up.
 func share(perMille int) int { return (*kills*perMille + 999) / 1000 }
 
-func (g *rig) rows(ctx context.Context, libraries []library) (rows []*row) {
+// rows returns the selected rows, which share 87 % of the kills.
+func (g *rig) rows(ctx context.Context, libraries []library, selected *regexp.Regexp) (rows []*row) {
+	var weights []int
+	total := 0
 	for _, l := range libraries {
-		inputs, planned := l.inputs, share(l.perMille)
-		if testing.Short() {
-			inputs, planned = l.inputs[:1], l.shortKills
+		inputs := l.inputs
+		if testing.Short() && *only == "" {
+			inputs = inputs[:l.short]
 		}
 		for _, input := range inputs {
 			r := &row{
-				rig: g, tally: tally{planned: planned}, name: l.name + "-on-" + input, input: input, program: l.program,
+				rig: g, tally: tally{planned: l.shortKills}, name: l.name + "-on-" + input, input: input, program: l.program,
 				judge: newJudge(g.keys, l.name == "streams"), drained: make(chan struct{}),
 			}
-			g.createTopic(ctx, r.name)
-			rows = append(rows, r)
+			if selected.MatchString(r.name) {
+				g.createTopic(ctx, r.name, partitions)
+				rows, weights, total = append(rows, r), append(weights, l.weight), total+l.weight
+			}
+		}
+	}
+	require.NotEmpty(g.t, rows, "-rows matches no row")
+	if !testing.Short() {
+		for i, r := range rows {
+			r.planned = (share(870)*weights[i] + total - 1) / total
 		}
 	}
 	return rows
@@ -78,6 +92,8 @@ func (g *rig) rows(ctx context.Context, libraries []library) (rows []*row) {
 
 func TestExactlyOnceUnderKills(t *testing.T) {
 	require.Positive(t, *kills, "-kills")
+	selected, err := regexp.Compile(*only)
+	require.NoError(t, err, "-rows")
 	size, daemons, brokers := 3, tally{planned: share(115)}, tally{planned: share(15)}
 	if testing.Short() {
 		size, daemons, brokers = 1, tally{planned: 2}, tally{}
@@ -87,7 +103,7 @@ func TestExactlyOnceUnderKills(t *testing.T) {
 	ctx, fail := context.WithCancelCause(t.Context())
 	defer fail(nil)
 	g.fail = fail
-	rows := g.rows(ctx, drivers)
+	rows := g.rows(ctx, drivers, selected)
 
 	var (
 		feeder, killers     sync.WaitGroup
