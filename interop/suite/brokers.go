@@ -15,6 +15,11 @@ import (
 // Brokers is a daemon beside a Kafka of three brokers, which others use too, one after another. What dies is a broker.
 type Brokers struct {
 	*Daemon
+	*replicas
+}
+
+// replicas are the brokers of one topic.
+type replicas struct {
 	cluster *realkafka.Cluster
 	client  *kgo.Client // of Kafka itself
 	topic   string
@@ -23,20 +28,33 @@ type Brokers struct {
 
 // StartBrokers starts the daemon with a data directory and a log in dir.
 func StartBrokers(ctx context.Context, bin, dir string, kafka *realkafka.Cluster) (*Brokers, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(kafka.Bootstrap(), ",")...), kgo.MetadataMinAge(100*time.Millisecond))
+	r, err := newReplicas(kafka, topicOf(dir), kgo.SeedBrokers(strings.Split(kafka.Bootstrap(), ",")...))
 	if err != nil {
 		return nil, err
 	}
 	daemon, err := StartDaemon(ctx, bin, dir, kafka)
 	if err != nil {
-		client.Close()
-		return nil, err
+		return nil, errors.Join(err, r.close())
 	}
-	return &Brokers{Daemon: daemon, cluster: kafka, client: client, topic: topicOf(dir)}, nil
+	return &Brokers{daemon, r}, nil
 }
 
 // Crash kills the broker that leads the first partition, and returns once another one leads it.
-func (b *Brokers) Crash(ctx context.Context, _ string) error {
+func (b *Brokers) Crash(ctx context.Context, _ string) error { return b.killLeader(ctx) }
+
+// Mend starts the broker that Crash has killed, and returns once it has all that the others have.
+func (b *Brokers) Mend(ctx context.Context) error { return b.restart(ctx) }
+
+// Close ends the daemon with SIGTERM and says whether it exits 0.
+func (b *Brokers) Close() error { return errors.Join(b.close(), b.Daemon.Close()) }
+
+// newReplicas takes the options of a client of Kafka itself.
+func newReplicas(kafka *realkafka.Cluster, topic string, options ...kgo.Opt) (*replicas, error) {
+	client, err := kgo.NewClient(append(options, kgo.MetadataMinAge(100*time.Millisecond))...)
+	return &replicas{cluster: kafka, client: client, topic: topic}, err
+}
+
+func (b *replicas) killLeader(ctx context.Context) error {
 	partitions, err := b.partitions(ctx)
 	if err != nil {
 		return err
@@ -49,8 +67,7 @@ func (b *Brokers) Crash(ctx context.Context, _ string) error {
 	})
 }
 
-// Mend starts the broker that Crash has killed, and returns once it has all that the others have.
-func (b *Brokers) Mend(ctx context.Context) error {
+func (b *replicas) restart(ctx context.Context) error {
 	if err := b.dead.Start(ctx); err != nil {
 		return err
 	}
@@ -61,7 +78,7 @@ func (b *Brokers) Mend(ctx context.Context) error {
 }
 
 // Move gives each partition to another leader, and returns once it leads.
-func (b *Brokers) Move(ctx context.Context) error {
+func (b *replicas) Move(ctx context.Context) error {
 	partitions, err := b.partitions(ctx)
 	if err != nil {
 		return err
@@ -96,7 +113,7 @@ func (b *Brokers) Move(ctx context.Context) error {
 }
 
 // each is nil when all partitions have a leader, and ok is true of them.
-func (b *Brokers) each(ctx context.Context, ok func(kadm.PartitionDetail) bool) error {
+func (b *replicas) each(ctx context.Context, ok func(kadm.PartitionDetail) bool) error {
 	partitions, err := b.partitions(ctx)
 	for _, p := range partitions {
 		if p.Leader < 0 || !ok(p) {
@@ -106,7 +123,7 @@ func (b *Brokers) each(ctx context.Context, ok func(kadm.PartitionDetail) bool) 
 	return err
 }
 
-func (b *Brokers) partitions(ctx context.Context) ([]kadm.PartitionDetail, error) {
+func (b *replicas) partitions(ctx context.Context) ([]kadm.PartitionDetail, error) {
 	topics, err := kadm.NewClient(b.client).ListTopics(ctx, b.topic)
 	if err == nil {
 		err = topics.Error()
@@ -117,14 +134,13 @@ func (b *Brokers) partitions(ctx context.Context) ([]kadm.PartitionDetail, error
 	return topics[b.topic].Partitions.Sorted(), nil
 }
 
-// Close ends the daemon with SIGTERM and says whether it exits 0. A broker that is dead still, as something has failed, is started for the next one.
-func (b *Brokers) Close() error {
+// close starts a broker that is still dead after a failure, for the next scenario.
+func (b *replicas) close() error {
 	defer b.client.Close()
-	var err error
-	if b.dead != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
-		defer cancel()
-		err = b.Mend(ctx)
+	if b.dead == nil {
+		return nil
 	}
-	return errors.Join(err, b.Daemon.Close())
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	return b.restart(ctx)
 }

@@ -61,6 +61,7 @@ type Client struct {
 	handler time.Duration // How long a range member handles a record.
 	args    []string      // Added to those of the contract.
 	login   *login        // nil: PLAINTEXT
+	unnamed bool          // Members keep the library's default client id.
 }
 
 // Clients are all clients of the suite, by name.
@@ -168,6 +169,9 @@ func (c *Client) through(t Target) *Client {
 
 // Command is the command that runs the client as a member of a group.
 func (c *Client) Command(bootstrap, topic, group, name, instance string) *exec.Cmd {
+	if c.unnamed {
+		name = member.DefaultID
+	}
 	var cmd *exec.Cmd
 	switch {
 	case c.example:
@@ -178,8 +182,11 @@ func (c *Client) Command(bootstrap, topic, group, name, instance string) *exec.C
 		args := []string{
 			"-b", bootstrap, "-G", group, "-u", "-E",
 			"-f", `{"event":"record","topic":"%t","partition":%p,"offset":%o,"keylen":%K,"key":"%k"}\n`,
-			"-X", "client.id=" + name, "-X", "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=100",
+			"-X", "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=100",
 			"-X", "heartbeat.interval.ms=500",
+		}
+		if !c.unnamed {
+			args = append(args, "-X", "client.id="+name)
 		}
 		if instance != "" {
 			args = append(args, "-X", "group.instance.id="+instance, "-X", "session.timeout.ms=30000")

@@ -131,10 +131,24 @@ func (f *feeder) close() {
 // key is the key of the nth record of a partition, nil for one in 50. A key is
 // in one partition only, as with every keyed topic.
 func (f *feeder) key(partition int32, n int64) []byte {
-	if n%50 == 49 {
+	if keylessPartition(n) == partition {
 		return nil
 	}
 	return fmt.Appendf(nil, "k%d-%d", partition, n%f.keys)
+}
+
+// keylessPartition is the partition whose record at an offset has no key, if the topic has that partition.
+func keylessPartition(offset int64) int32 { return int32(49 - offset%50) }
+
+// partitionOf is the real partition of a record of a feeder; -1 if no feeder writes such a key.
+func partitionOf(key *string, offset int64) (partition int32) {
+	if key == nil {
+		return keylessPartition(offset)
+	}
+	if _, err := fmt.Sscanf(*key, "k%d-", &partition); err != nil {
+		return -1
+	}
+	return partition
 }
 
 // content is the key of each record by partition and offset, nil for none.

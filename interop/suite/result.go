@@ -39,10 +39,28 @@ const (
 	WithClassic Kind = "with-classic"
 	// WithRange: members of the consumer protocol and range members in one group, which is converted both ways.
 	WithRange Kind = "with-range"
+	// Lanes1: eight plain members on one partition get lanes once the group is switched on; they leave and die until one is left.
+	Lanes1 Kind = "lanes-1"
+	// Lanes3 is the same on three partitions, switched on before the second member joins.
+	Lanes3 Kind = "lanes-3"
+	// LanesSecure is Lanes1 with three daemons, three brokers, SASL_SSL and ACLs; the leading daemon and a broker die too.
+	LanesSecure Kind = "lanes-secure"
+	// LanesJoined: static members subscribe to two topics by a regex; one restarts, Kafka's tool describes them, and lanes are switched off.
+	LanesJoined Kind = "lanes-joined"
+	// LanesMirror: a split group dies, and continues directly on Kafka from the mirrored offsets.
+	LanesMirror Kind = "lanes-mirror"
+	// LanesExport is the same with groups export.
+	LanesExport Kind = "lanes-export"
 )
 
 // Kinds are all scenarios.
-var Kinds = []Kind{Dynamic, Static, Range, Mixed, WithClassic, WithRange, Example, View1x8, View3x4, ViewMoves, Pattern, Secure}
+var Kinds = []Kind{
+	Dynamic, Static, Range, Mixed, WithClassic, WithRange, Example, View1x8, View3x4, ViewMoves, Pattern, Secure,
+	Lanes1, Lanes3, LanesSecure, LanesJoined, LanesMirror, LanesExport,
+}
+
+// OfLanes is whether the group is switched to lanes.
+func (k Kind) OfLanes() bool { return strings.HasPrefix(string(k), "lanes-") }
 
 // OnKafka is whether Kafka can play the scenario as a control.
 func (k Kind) OnKafka() bool { return k == Dynamic || k == Static || k == WithClassic }
@@ -67,6 +85,14 @@ func (k Kind) Steps() []string {
 		return []string{"fill", "rights", "refused", "join", "renew", "crash", "drain", "end", "resume", "records", "offsets"}
 	case ViewMoves:
 		return []string{"fill", "join", "move", "crash", "drain", "end", "resume", "records", "offsets"}
+	case Lanes1, Lanes3:
+		return []string{"fill", "join", "split", "leave", "kill", "merge", "drain", "records"}
+	case LanesSecure:
+		return []string{"fill", "rights", "join", "split", "daemon", "broker", "leave", "kill", "merge", "drain", "records"}
+	case LanesJoined:
+		return []string{"fill", "join", "split", "pairs", "restart", "describe", "disable", "drain", "records"}
+	case LanesMirror, LanesExport:
+		return []string{"fill", "join", "split", "kill", "offsets", "kafka", "drain", "records"}
 	case Dynamic, Range, View1x8, View3x4:
 	}
 	return []string{"fill", "join", "leave", "kill", "rejoin", "crash", "drain", "end", "resume", "records", "offsets"}

@@ -44,8 +44,8 @@ type SecureKafka struct {
 	authority *testca.Authority
 }
 
-// StartSecureKafka starts one broker with its certificate in dir.
-func StartSecureKafka(ctx context.Context, dir string) (*SecureKafka, error) {
+// StartSecureKafka starts brokers with their certificate in dir.
+func StartSecureKafka(ctx context.Context, dir string, brokers int) (*SecureKafka, error) {
 	a, err := newAuthority(dir)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func StartSecureKafka(ctx context.Context, dir string) (*SecureKafka, error) {
 		users[u] = loginOf(a, u).password
 	}
 	cluster, err := realkafka.Start(ctx, realkafka.Options{
-		Heap: "768m", Keystore: files.Both, SASL: &realkafka.SASL{Users: users},
+		Brokers: brokers, Heap: "768m", Keystore: files.Both, SASL: &realkafka.SASL{Users: users},
 		Properties: map[string]string{
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users":           "User:" + owner + ";User:ANONYMOUS", // Brokers do not log in to one another.
@@ -80,13 +80,20 @@ func newAuthority(dir string) (*testca.Authority, error) {
 
 // Guarded is a daemon with TLS beside a SecureKafka that others use too. Its certificates are not those of Kafka's authority.
 type Guarded struct {
-	*Daemon
+	Target
 	authority *testca.Authority
 	behind    *SecureKafka
 }
 
 // StartGuarded starts the daemon with a data directory and a log in dir.
 func StartGuarded(ctx context.Context, bin, dir string, kafka *SecureKafka) (*Guarded, error) {
+	return guard(dir, kafka, func(flags []string) (Target, error) {
+		return startDaemon(ctx, bin, dir, kafka.Encrypted(), kafka.Brokers()[0].ID, flags...)
+	})
+}
+
+// guard issues a certificate, and calls start with the flags of a daemon that uses it and logs in to Kafka.
+func guard(dir string, kafka *SecureKafka, start func(flags []string) (Target, error)) (*Guarded, error) {
 	a, err := newAuthority(dir + "-tls") // The daemon's directory is emptied.
 	if err != nil {
 		return nil, err
@@ -100,9 +107,10 @@ func StartGuarded(ctx context.Context, bin, dir string, kafka *SecureKafka) (*Gu
 	if err := os.WriteFile(password, []byte(l.password), 0o600); err != nil {
 		return nil, err
 	}
-	d, err := startDaemon(ctx, bin, dir, kafka.Encrypted(), kafka.Brokers()[0].ID,
+	d, err := start([]string{
 		"--tls-cert", files.Cert, "--tls-key", files.Key, "--kafka-security-protocol", "SASL_SSL", "--kafka-tls-ca", l.ca,
-		"--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", l.user, "--kafka-sasl-password-file", password)
+		"--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", l.user, "--kafka-sasl-password-file", password,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +120,8 @@ func StartGuarded(ctx context.Context, bin, dir string, kafka *SecureKafka) (*Gu
 func (s *Guarded) member() *login { return loginOf(s.authority, reader) }
 
 func (s *Guarded) options() []kgo.Opt { return options(s.authority, owner) }
+
+func (s *Guarded) kafkaOptions() []kgo.Opt { return options(s.behind.authority, owner) }
 
 // Grant lets members read a topic in a group; or, for clients with topics of their own, do everything to topics and groups whose names begin
 // with that of the topic. It returns once Kafka applies the ACLs, and fails if other users can read.

@@ -43,9 +43,10 @@ func reach(t Target) (through, beside []kgo.Opt) {
 	if s, ok := t.(encrypted); ok {
 		through = s.options()
 	}
-	if s, ok := t.(*Guarded); ok {
-		beside = options(s.behind.authority, owner)
+	if s, ok := t.(interface{ kafkaOptions() []kgo.Opt }); ok {
+		beside = s.kafkaOptions()
 	}
+	through = append(through, kgo.ClientID("interop-suite")) // With the default, it would be shown the lanes of franz-go's members.
 	return append(through, kgo.SeedBrokers(strings.Split(t.Bootstrap(), ",")...)), append(beside, kgo.SeedBrokers(strings.Split(t.Kafka(), ",")...))
 }
 

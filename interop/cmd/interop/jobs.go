@@ -79,6 +79,7 @@ func jobs(clients, ranged []*suite.Client, o options) (out []*job) {
 				}
 			}
 		case suite.WithClassic, suite.WithRange: // see consumerJobs
+		case suite.Lanes1, suite.Lanes3, suite.LanesSecure, suite.LanesJoined, suite.LanesMirror, suite.LanesExport: // see laneJobs
 		case suite.Dynamic, suite.Static:
 			for _, c := range clients {
 				if kind == suite.Dynamic || c.Static {
@@ -134,6 +135,40 @@ func consumerJobs(consumers []*suite.Client, o options) (out []*job) {
 	return out
 }
 
+// laneJobs are the scenarios of lanes. The name "lanes" in --scenarios selects the rows of a run without that flag. A scenario's own
+// name selects it for every client that can play it.
+func laneJobs(clients []*suite.Client, o options) (out []*job) {
+	named := strings.Split(o.kinds, ",")
+	usual := o.kinds == "" || slices.Contains(named, "lanes")
+	for _, row := range []struct {
+		kind        suite.Kind
+		on          place
+		full, quick string // names of clients
+	}{
+		{suite.LanesSecure, onCluster, "java-4.4 confluent-kafka franz-go", ""},
+		{suite.LanesJoined, onDaemon, "java-4.4", ""},
+		{suite.Lanes1, onDaemon, "java-4.4-cooperative java-4.4-consumer kcat confluent-kafka-cooperative kafka-python kafkajs franz-go sarama", "franz-go"},
+		{
+			suite.Lanes3, onDaemon,
+			"java-4.4 java-3.9 confluent-kafka confluent-kafka-consumer aiokafka franz-go-eager franz-go-consumer sarama-0.11 kafka-go", "confluent-kafka",
+		},
+		{suite.LanesMirror, onDaemon, "franz-go", ""},
+		{suite.LanesExport, onDaemon, "confluent-kafka", ""},
+	} {
+		names := row.full
+		if o.quick {
+			names = row.quick
+		}
+		for _, c := range clients {
+			wanted := usual && slices.Contains(strings.Fields(names), c.Name) || slices.Contains(named, string(row.kind)) && c.Plays(row.kind)
+			if wanted && !o.direct && strings.Contains(o.on, string(row.on)) {
+				out = append(out, &job{name: c.Name, clients: []*suite.Client{c}, kind: row.kind, on: row.on, pair: &suite.Pair{}})
+			}
+		}
+	}
+	return out
+}
+
 // clientsOf are the clients that the jobs need, each once.
 func clientsOf(all []*job) (out []*suite.Client) {
 	for _, j := range all {
@@ -151,10 +186,8 @@ func (o options) places(kind suite.Kind, client string) (out []place) {
 	if !o.direct && strings.Contains(o.on, string(onDaemon)) {
 		out = append(out, onDaemon)
 	}
-	switch kind {
-	case suite.ViewMoves, suite.Pattern, suite.Secure:
+	if kind == suite.ViewMoves || kind == suite.Pattern || kind == suite.Secure {
 		return out // What is tried does not depend on how many daemons there are.
-	case suite.Dynamic, suite.Static, suite.Range, suite.Mixed, suite.WithClassic, suite.WithRange, suite.Example, suite.View1x8, suite.View3x4:
 	}
 	if !o.direct && strings.Contains(o.on, string(onCluster)) && kind != suite.Example && // which has a daemon with a Kafka in it
 		(!o.quick || kind == suite.Dynamic && among(suite.Few(), client)) {

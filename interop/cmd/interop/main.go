@@ -44,7 +44,7 @@ func main() {
 	flag.BoolVar(&o.control, "control", true, "run the control too (not with --quick, unless it is given)")
 	flag.StringVar(&o.on, "on", "daemon,cluster", "what the clients go through: one daemon, a cluster of three, or both; with --quick few go through a cluster")
 	flag.StringVar(&o.clients, "clients", ".", "a regular expression of the clients to run; consumer: those with the consumer protocol")
-	flag.StringVar(&o.kinds, "scenarios", "", "the scenarios to run, of dynamic,static,range,mixed,with-classic,with-range,example,view-1x8,view-3x4,view-moves,pattern,secure; default all, with --quick all but static")
+	flag.StringVar(&o.kinds, "scenarios", "", "the scenarios to run, of dynamic,static,range,mixed,with-classic,with-range,example,view-1x8,view-3x4,view-moves,pattern,secure,lanes-1,lanes-3,lanes-secure,lanes-joined,lanes-mirror,lanes-export; lanes: the usual rows of those six; default all, with --quick all but static")
 	flag.BoolVar(&o.tools, "tools", true, "compare Kafka's command line tools too")
 	flag.IntVar(&o.parallel, "parallel", 3, "how many scenarios run at once; more than two cores can start in time make members late")
 	flag.IntVar(&o.brokers, "brokers", 0, "how many brokers are behind the daemons; default 3, with --quick 1")
@@ -87,7 +87,8 @@ func run(ctx context.Context, o options) (bad int, err error) {
 	unwanted := func(c *suite.Client) bool { return !wanted.MatchString(c.Name) }
 	clients = slices.DeleteFunc(clients, unwanted)
 	ranged := slices.DeleteFunc(suite.RangeMembers(), unwanted)
-	all := append(jobs(clients, ranged, o), consumerJobs(slices.DeleteFunc(suite.Consumers(), unwanted), o)...)
+	consumers := slices.DeleteFunc(suite.Consumers(), unwanted)
+	all := slices.Concat(jobs(clients, ranged, o), consumerJobs(consumers, o), laneJobs(slices.Concat(clients, consumers), o))
 	needed := clientsOf(all)
 	begin := time.Now()
 	if _, err := realkafka.Install(ctx); err != nil {
@@ -114,7 +115,7 @@ func run(ctx context.Context, o options) (bad int, err error) {
 			}
 		}()
 	}
-	r := &runner{options: o}
+	r := &runner{options: o, secure: map[int]*suite.SecureKafka{}}
 	if err := r.prepare(ctx); err != nil {
 		return 0, errors.Join(err, r.close())
 	}

@@ -21,8 +21,8 @@ type runner struct {
 	kafka *realkafka.Cluster // Behind the daemons.
 
 	mu     sync.Mutex
-	secure *suite.SecureKafka // Behind those with TLS; nil: none was needed yet.
-	mortal *realkafka.Cluster // For scenarios that kill brokers; nil: none was needed yet.
+	secure map[int]*suite.SecureKafka // Behind those with TLS, by the number of brokers.
+	mortal *realkafka.Cluster         // For scenarios that kill brokers; nil: none was needed yet.
 }
 
 // prepare builds the daemon and starts the Kafka behind it.
@@ -47,13 +47,17 @@ func (r *runner) prepare(ctx context.Context) error {
 }
 
 // secured is the Kafka behind daemons with TLS, started when the first of them needs it.
-func (r *runner) secured(ctx context.Context) (kafka *suite.SecureKafka, err error) {
+func (r *runner) secured(ctx context.Context, brokers int) (*suite.SecureKafka, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.secure == nil {
-		r.secure, err = suite.StartSecureKafka(ctx, filepath.Join(r.logs, "secure-kafka"))
+	if r.secure[brokers] == nil {
+		kafka, err := suite.StartSecureKafka(ctx, filepath.Join(r.logs, fmt.Sprint("secure-kafka-", brokers)), brokers)
+		if err != nil {
+			return nil, err
+		}
+		r.secure[brokers] = kafka
 	}
-	return r.secure, err
+	return r.secure[brokers], nil
 }
 
 // dying is the Kafka whose brokers die. It starts at first use.
@@ -71,8 +75,8 @@ func (r *runner) close() error {
 	if r.kafka != nil {
 		errs = append(errs, r.kafka.Close())
 	}
-	if r.secure != nil {
-		errs = append(errs, r.secure.Close())
+	for _, kafka := range r.secure {
+		errs = append(errs, kafka.Close())
 	}
 	if r.mortal != nil {
 		errs = append(errs, r.mortal.Close())
@@ -87,12 +91,12 @@ func (r *runner) play(ctx context.Context, all []*job) ([]suite.Pair, error) {
 	queue := make(chan *job)
 	var single, others []*job
 	for _, j := range all {
-		switch j.kind { //nolint:exhaustive // Two kinds are special.
+		switch j.kind { //nolint:exhaustive // Three kinds are special.
 		case suite.Example: // It measures speed, so nothing runs beside it.
 			if err := r.one(ctx, j); err != nil {
 				return nil, fmt.Errorf("%s %s: %w", j.name, j.kind, err)
 			}
-		case suite.ViewMoves:
+		case suite.ViewMoves, suite.LanesSecure:
 			single = append(single, j)
 		default:
 			others = append(others, j)
@@ -184,6 +188,9 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 	if j.kind == suite.Example {
 		return suite.RunExample(ctx, r.binary, dir, j.clients[0], j.clients[1])
 	}
+	if j.kind.OfLanes() {
+		return r.playLanes(ctx, j, dir)
+	}
 	ranged := j.kind == suite.Range || j.kind == suite.Mixed || j.kind == suite.WithRange
 	var flags []string
 	if ranged {
@@ -208,7 +215,7 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 			}
 		case suite.Secure:
 			var kafka *suite.SecureKafka
-			if kafka, err = r.secured(ctx); err == nil {
+			if kafka, err = r.secured(ctx, 1); err == nil {
 				target, err = suite.StartGuarded(ctx, r.binary, dir, kafka)
 			}
 		default:
@@ -229,6 +236,24 @@ func (r *runner) play1(ctx context.Context, j *job, on place, try int) (result *
 		return suite.RunView(ctx, j.clients[0], target, j.kind, dir)
 	}
 	return suite.Run(ctx, j.clients[0], target, j.kind, dir)
+}
+
+// playLanes plays a scenario of lanes.
+func (r *runner) playLanes(ctx context.Context, j *job, dir string) (result *suite.Result, err error) {
+	var target suite.Target
+	if j.kind == suite.LanesSecure {
+		var kafka *suite.SecureKafka
+		if kafka, err = r.secured(ctx, 3); err == nil {
+			target, err = suite.StartSecureCluster(ctx, r.binary, dir, kafka, suite.LaneFlags(j.kind)...)
+		}
+	} else {
+		target, err = suite.StartDaemon(ctx, r.binary, dir, r.kafka, suite.LaneFlags(j.kind)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, target.Close()) }()
+	return suite.RunLanes(ctx, r.binary, j.clients[0], target, j.kind, dir)
 }
 
 // compareTools compares Kafka's command line tools on a Kafka of their own, so that
