@@ -150,7 +150,7 @@ func laneJobs(clients []*suite.Client, o options) (out []*job) {
 		{suite.Lanes1, onDaemon, "java-4.4-cooperative java-4.4-consumer kcat confluent-kafka-cooperative kafka-python kafkajs franz-go sarama", "franz-go"},
 		{
 			suite.Lanes3, onDaemon,
-			"java-4.4 java-3.9 confluent-kafka confluent-kafka-consumer aiokafka franz-go-eager franz-go-consumer sarama-0.11 kafka-go", "confluent-kafka",
+			"java-4.4 java-3.9 confluent-kafka confluent-kafka-consumer aiokafka franz-go-eager franz-go-consumer sarama-0.11 kafka-go", "franz-go-consumer",
 		},
 		{suite.LanesMirror, onDaemon, "franz-go", ""},
 		{suite.LanesExport, onDaemon, "confluent-kafka", ""},
