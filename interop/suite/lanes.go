@@ -151,9 +151,17 @@ func (s *laneGroup) change(ctx context.Context, step string, do func(context.Con
 	})
 }
 
-// awaitWork waits until everything that is in the topics now is committed, and each member has had records since the last rebalance.
+// awaitWork waits until each member has had records since the last rebalance, and records that came after the call are committed in
+// all lanes.
 func (s *laneGroup) awaitWork(ctx context.Context) error {
 	mark := s.journal.mark()
+	allBusy := func(context.Context) error {
+		entries, _ := s.journal.since(mark)
+		return busy(sinceRebalance(entries), slices.Sorted(maps.Keys(s.members)))
+	}
+	if err := s.await(ctx, allBusy); err != nil {
+		return err
+	}
 	for _, f := range s.feeders {
 		var ends map[int32]int64
 		if err := s.await(ctx, func(ctx context.Context) (err error) {
@@ -167,10 +175,7 @@ func (s *laneGroup) awaitWork(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.await(ctx, func(context.Context) error {
-		entries, _ := s.journal.since(mark)
-		return busy(sinceRebalance(entries), slices.Sorted(maps.Keys(s.members)))
-	})
+	return s.await(ctx, allBusy)
 }
 
 // awaitWhole waits until the members read all partitions under their real numbers.
