@@ -106,6 +106,10 @@ ifneq ($(INTEROP),quick)
 	cd interop && $(GO) run ./differential/cmd/differential selftest
 endif
 
+.PHONY: interop-lanes
+interop-lanes: ## kafka: every plain client on lanes, from 1 to 8 members and back; ACLs, joined topics, the way back to Kafka (part of make interop; INTEROP=quick: two rows)
+	cd interop && INTEROP=$(INTEROP) $(GO) run ./cmd/interop --scenarios lanes --brokers 1 --tools=false
+
 .PHONY: interop-worker
 interop-worker: ## kafka: exactly-once workers in Go and Python on a real Apache Kafka, cut off and killed (INTEROP=quick: two scenarios); filtered fetch; Python's types
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
@@ -121,8 +125,8 @@ worker-releases: ## kafka: workers of the last release against this daemon, and 
 
 .PHONY: exactly-once
 exactly-once: KILLS = 200
-exactly-once: ## kafka: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, 13 kills)
-	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS))
+exactly-once: ## kafka: transactions of five client libraries on a real Apache Kafka, under KILLS (200) kills of clients, daemons and brokers (INTEROP=quick: one broker, few kills; ROWS=lanes: only some groups)
+	cd interop/exactlyonce && $(GO) test -vet=off -count=1 -v -timeout 2h $(if $(filter quick,$(INTEROP)),-short,-kills $(KILLS)) -rows '$(ROWS)'
 
 .PHONY: interop-franz
 interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kafka and through the daemon (RECORDS=500000)
