@@ -121,11 +121,7 @@ so records that faster lanes have processed come again. The command says so.`,
 			if c.output == formatJSON {
 				return a.printJSON(g)
 			}
-			repeats := "The merge repeats no record."
-			if g.Repeated > 0 {
-				repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated), "record"))
-			}
-			_, err = fmt.Fprintf(a.stdout, "Lanes are off for %s, and its partitions are whole.\n%s\n", printable(g.Group), repeats)
+			_, err = fmt.Fprint(a.stdout, disabledText(&g))
 			return err
 		}),
 	}
@@ -135,10 +131,23 @@ so records that faster lanes have processed come again. The command says so.`,
 	return cmd
 }
 
-// awaitWhole polls a group whose lanes were switched off, until it has no split partition or ctx ends.
+func disabledText(g *laneconfig.Group) string {
+	state, repeats := "its partitions are whole", "The merge repeats no record."
+	switch {
+	case g.Split > 0:
+		state = "its next member gets whole partitions"
+		repeats = "They resume at their slowest lane: records that other lanes have processed will be delivered again."
+	case g.Repeated > 0:
+		repeats = fmt.Sprintf("Its lanes were not level: up to %s will be delivered again.", plural(int(g.Repeated), "record"))
+	}
+	return fmt.Sprintf("Lanes are off for %s, and %s.\n%s\n", printable(g.Group), state, repeats)
+}
+
+// awaitWhole polls a group whose lanes were switched off, until it has no split partition or ctx ends. A group without members is not
+// waited for: its next member ends the split.
 func (c *laneClient) awaitWhole(ctx context.Context, g laneconfig.Group) (laneconfig.Group, error) {
 	var lastErr error
-	for g.Split > 0 && g.Mode == lane.Off.String() {
+	for g.Split > 0 && g.Members > 0 && g.Mode == lane.Off.String() {
 		select {
 		case <-ctx.Done():
 			return g, errors.Join(fmt.Errorf("lanes are off for %s, but it still has %s split after --timeout %s; the merge goes on, and groups describe shows who holds a lane",

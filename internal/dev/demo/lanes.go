@@ -97,6 +97,9 @@ func (s *laneShow) scaleTo(ctx context.Context, n int) error {
 	if err := s.topUp(ctx, n); err != nil {
 		return err
 	}
+	if err := watchFor(ctx, s.cfg.Sizes.Moved/4); err != nil { // for the last lanes to change hands
+		return err
+	}
 	from := s.rangeTrace.tally()
 	if err := watchFor(ctx, s.cfg.Sizes.Moved); err != nil {
 		return err
