@@ -136,6 +136,9 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, t *image.OffsetTopic
 	if at < len(c.Ends) {
 		p.End = c.Ends[at]
 	}
+	if p.End == image.EndUnknown && g.lanes != nil && mb.plain {
+		p.End = max(from.Offset, 0) // as in a classic group, a slow broker does not fail a commit: its records would come again
+	}
 	if at < len(c.Ranges) && c.Ranges[at].Lane {
 		if !mb.plain {
 			return image.UnknownTopicOrPartition, ""

@@ -131,7 +131,10 @@ func (w *watch) endSoon(now time.Duration) int64 {
 
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
-		m.revoking = g.heldLongEnough(m) || g.Now >= m.since+2*holdMost
+		late := g.Now >= m.since+2*holdMost
+		if m.revoking = g.heldLongEnough(m) && g.caughtUp(col) || late && col.mustMerge != ""; late && !m.revoking {
+			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
+		}
 		return
 	}
 	if g.holdsLanes(m.keys) {

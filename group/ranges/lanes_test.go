@@ -300,3 +300,15 @@ func TestASlowKeyIsIsolated(t *testing.T) {
 	require.Equal(t, 4, w.working())
 	require.Zero(t, w.finish())
 }
+
+func TestASilentBrokerFailsNoCommitAndBeginsNoMerge(t *testing.T) {
+	w := splitWorld(t, 2)
+	w.keep(1)
+	w.end, w.OnLookups = image.EndUnknown, func(event.LaneLookups) {}
+	w.run(8 * time.Second)
+	joins := w.joins
+	w.run(30 * time.Second)
+	require.Equal(t, joins, w.joins)
+	require.Len(t, w.consumers[0].positions, 2)
+	require.Equal(t, 1, slices.Max(w.processed))
+}

@@ -34,7 +34,8 @@ type laneWorld struct {
 	consumers []*plainConsumer
 	producers []lane.Client
 	denied    bool
-	slowKey   int // takes two seconds; -1: none
+	slowKey   int   // takes two seconds; -1: none
+	end       int64 // the log end offset that comes with a commit
 	epochEnd  int64
 	served    int64
 	joins     int
@@ -57,7 +58,7 @@ func newLaneWorld(t *testing.T) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
-	w := &laneWorld{rangeWorld: newRangeWorld(t, cfg, 1), rate: 5, slowKey: -1}
+	w := &laneWorld{rangeWorld: newRangeWorld(t, cfg, 1), rate: 5, slowKey: -1, end: 1 << 40}
 	w.logOf("t", 0)[1] = 0
 	w.OnLookups = func(l event.LaneLookups) { w.lookups = append(w.lookups, l) }
 	w.setMode(lane.On)
@@ -278,7 +279,7 @@ func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
 			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: -1}}
 			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
 		}
-		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, 1<<40)
+		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, w.end)
 	}
 	w.do(ev)
 	r := w.replies[ev.Req].(*event.CommitResult)
