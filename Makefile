@@ -136,6 +136,10 @@ interop-franz: ## kafka: franz-go's own transactional tests on a real Apache Kaf
 interop-share: ## kafka: share groups and their tools through three daemons beside three real brokers; one of each is killed
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
+.PHONY: interop-lane-logs
+interop-lane-logs: ## kafka: groups of real clients on lanes whose logs change: retention, elections, compaction, transactions, growth, a missing ACL
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 30m ./lanelogs
+
 .PHONY: interop-lane-producers
 interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade
 	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }

@@ -11,9 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An election moves the members to another of the three daemons. The test kills a shared broker, so it does not run in parallel.
+// An election moves the members to another of the three daemons. Broker 1 has no replica, and always runs.
 func TestElections(t *testing.T) {
-	r := startRig(t, setup{cluster: true, replicas: []int32{2, 3}})
+	kafka, err := startKafka(t.Context(), 3)
+	require.NoError(t, err)
+	t.Cleanup(func() { kafka.Close() })
+	r := startRig(t, setup{kafka: kafka, cluster: true, replicas: []int32{2, 3}})
 	r.split(2, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "sarama"}, {client: "kafkajs"}})
 
 	t.Log("clean elections repeat nothing")
@@ -51,7 +54,6 @@ func TestElections(t *testing.T) {
 	r.expect(regrown)
 	r.expect(slices.Concat(regrown, r.write("new", spread, 2)))
 	r.awaitLowWatermark()
-	require.NoError(t, kafka.Broker(2).Start(t.Context()))
 }
 
 // elect makes the first of the replicas the leader.

@@ -85,7 +85,7 @@ func TestCompaction(t *testing.T) {
 // readLog reads partition 0 at Kafka itself.
 func (r *rig) readLog() (records []*kgo.Record) {
 	r.t.Helper()
-	client := newClient(r.t, kafka.Broker(1).Addr, kgo.ConsumeTopics(r.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client := newClient(r.t, r.kafka.Broker(1).Addr, kgo.ConsumeTopics(r.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer client.Close()
 	for len(records) == 0 || records[len(records)-1].Offset < r.end-1 {
 		fetches := client.PollFetches(r.t.Context())

@@ -35,8 +35,8 @@ const (
 var (
 	binary = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
 
-	kafka  *realkafka.Cluster // three brokers, shared by all tests; broker 1 always runs
-	topics atomic.Int32       // created so far
+	sharedKafka func() (*realkafka.Cluster, error) // one broker, started by the first test that needs it
+	topics      atomic.Int32                       // created so far
 )
 
 func TestMain(m *testing.M) {
@@ -53,12 +53,24 @@ func run(m *testing.M) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	var building sync.WaitGroup
-	var buildErr error
 	if *binary == "" {
-		building.Go(func() { *binary, buildErr = lab.Build(context.Background(), dir) })
+		if *binary, err = lab.Build(context.Background(), dir); err != nil {
+			return err
+		}
 	}
-	kafka, err = realkafka.Start(context.Background(), realkafka.Options{Brokers: 3, Heap: "512m", Properties: map[string]string{
+	var started *realkafka.Cluster
+	sharedKafka = sync.OnceValues(func() (_ *realkafka.Cluster, err error) {
+		started, err = startKafka(context.Background(), 1)
+		return started, err
+	})
+	if m.Run(); started != nil {
+		return started.Close()
+	}
+	return nil
+}
+
+func startKafka(ctx context.Context, brokers int) (*realkafka.Cluster, error) {
+	return realkafka.Start(ctx, realkafka.Options{Brokers: brokers, Heap: "512m", Properties: map[string]string{
 		"offsets.topic.num.partitions":         "1",
 		"transaction.state.log.num.partitions": "1",
 		"auto.create.topics.enable":            "false",
@@ -68,19 +80,12 @@ func run(m *testing.M) error {
 		"log.cleaner.dedupe.buffer.size":       "4194304",
 		"log.index.size.max.bytes":             "65536",
 	}})
-	if building.Wait(); err != nil {
-		return err
-	}
-	defer kafka.Close()
-	if buildErr == nil {
-		m.Run()
-	}
-	return buildErr
 }
 
 // A rig is a topic of one partition, daemons of its own, and groups with lanes.
 type rig struct {
 	t       *testing.T
+	kafka   *realkafka.Cluster
 	daemons *lab.Cluster
 	direct  *kgo.Client // of Kafka itself
 	admin   *kadm.Client
@@ -91,19 +96,25 @@ type rig struct {
 
 // setup describes a rig; the zero value is valid.
 type setup struct {
-	cluster  bool    // three daemons
-	replicas []int32 // default: broker 1
+	kafka    *realkafka.Cluster // instead of the shared one
+	cluster  bool               // three daemons
+	replicas []int32            // default: broker 1
 	configs  map[string]string
 }
 
 func startRig(t *testing.T, s setup) *rig {
 	t.Helper()
-	r := &rig{t: t, topic: fmt.Sprint("t", topics.Add(1))}
+	r := &rig{t: t, kafka: s.kafka, topic: fmt.Sprint("t", topics.Add(1))}
+	if r.kafka == nil {
+		var err error
+		r.kafka, err = sharedKafka()
+		require.NoError(t, err)
+	}
 	r.direct = r.producer(kgo.DisableIdempotentWrite())
 	r.admin = kadm.NewClient(r.direct)
 	r.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
 	r.createTopic(s)
-	o := lab.Options{Mode: lab.Single, Bin: *binary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{lab.NoInitialDelay}}
+	o := lab.Options{Mode: lab.Single, Bin: *binary, Kafka: r.kafka.Bootstrap(), FirstBroker: 1, Args: []string{lab.NoInitialDelay}}
 	if s.cluster {
 		o.Mode = lab.Replicated
 	}
@@ -113,7 +124,7 @@ func startRig(t *testing.T, s setup) *rig {
 
 func (r *rig) producer(options ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	return newClient(r.t, kafka.Broker(1).Addr,
+	return newClient(r.t, r.kafka.Broker(1).Addr,
 		append(options, kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 }
 
