@@ -1,10 +1,10 @@
 package ranges
 
 import (
-	"github.com/coordinatord/coordinatord/assignment"
 	"strconv"
 	"time"
 
+	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
