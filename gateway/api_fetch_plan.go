@@ -82,12 +82,13 @@ func (f *cachedFetch) plan() error {
 		}
 		c := cachedPartition{Partition: p}
 		n, isLane := f.upstream.resolveNumber(t.lanes, r.Partition)
-		if t.view != nil {
+		switch {
+		case t.view != nil:
 			f.viewPart(&part, t, denied[t.name])
-		} else if isLane {
+		case isLane:
 			f.upstream.noteLaneFetch(t.lanes, f.clientID, r.Partition)
 			c.lane = f.lanePart(&part, n, denied[n.log.Topic])
-		} else if !f.filteredPart(&part, t, denied[t.name], now) {
+		case !f.filteredPart(&part, t, denied[t.name], now):
 			if p.Topic != lastDirect {
 				topic := p.Topic.Value()
 				f.direct, lastDirect = append(f.direct, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}), p.Topic

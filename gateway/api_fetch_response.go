@@ -18,11 +18,12 @@ func (f *cachedFetch) report() {
 	now, full, filtered := time.Now(), !session.Incremental(f.req), 0
 	for i := range f.parts {
 		p, c := &f.parts[i], &f.cached[i]
-		if c.preferredReplica >= 0 {
+		switch {
+		case c.preferredReplica >= 0:
 			f.reportRedirect(p, now)
-		} else if p.Blank {
+		case p.Blank:
 			reportBlank(p)
-		} else if p.Omit {
+		case p.Omit:
 			continue
 		}
 		changed := c.Report(session.Result{

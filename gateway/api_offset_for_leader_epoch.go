@@ -28,12 +28,12 @@ func (u *upstream) inspectOffsetForLeaderEpoch(h wire.Header, body []byte) (wire
 		return wire.Verdict{Pass: true}, nil
 	}
 	switch brokerResp, err := u.roundTrip(h.ClientID, epochRequest(*req, targets)); {
+	case err == nil:
+		takeEpochs(targets, brokerResp, codeUnknownTopic)
 	case errors.Is(err, errLostLogin):
 		return wire.Verdict{}, err
-	case err != nil:
-		return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 	default:
-		takeEpochs(targets, brokerResp, codeUnknownTopic)
+		return wire.Verdict{Resp: notLeaderOffsetForLeaderEpoch(req)}, nil
 	}
 	for _, t := range targets {
 		if t.kind == laneTarget && needsLeader(t.result.ErrorCode) {
