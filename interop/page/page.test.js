@@ -170,6 +170,29 @@ describe("the page", () => {
     await page.screenshot({ path: join(bin, "screenshots", "ranges-moved.png"), caret: "initial" });
   });
 
+  test("draws lanes, and says why a member gets none", async () => {
+    for (const group of ["shipping", "mixed"]) await run("coordinatord", "lanes", "enable", group, "--bootstrap", target.bootstrap);
+    for (const group of ["shipping", "mixed"]) await runClient("commit", "orders", "0", group);
+    // The producer of orders has franz-go's default client id.
+    const consumers = [1, 2, 3].flatMap((n) => [startClient("consume", "orders", "shipping", `shipping-${n}`), startClient("consume", "orders", "mixed", "kgo")]);
+    await link("Groups").click();
+    await sees("tr", /shippingStablelanes 3/);
+    await openGroup("shipping");
+    await sees(".tiles", /Lanes\d+in \d partition/);
+    await sees("[aria-label=Lanes] .owner", /^1\d\d/);
+    for (const n of [1, 2, 3]) await sees("tr", new RegExp(`shipping-${n}.*orders: \\S+ \\(lanes? 1\\d\\d`));
+    await find("customer-7");
+    await sees(".answer", /Ownershipping-\d.*Lane1\d\d/);
+    await page.locator("summary", { hasText: "lanes" }).first().press("Enter");
+    await sees("details tr", /^00000000.*lane 1\d\d/);
+    await inspectPaused("lanes");
+    await openGroup("mixed");
+    await sees(".notice", /Lanes:.*client\.id/);
+    await sees("tr", /kgo.*client\.id/);
+    await inspectPaused("lanes-collision");
+    for (const consumer of consumers) consumer.kill();
+  });
+
   test("shows any name as text, and any offset with all its digits", async () => {
     const markup = `"><img src=x onerror=alert(1)>`;
     const names = ["<script>alert(1)</script>", "a/b?c=d&e#f%2F+ g", ".", "..", "__proto__", "注文 🛒", "w".repeat(2000)];
