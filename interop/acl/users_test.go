@@ -41,6 +41,7 @@ var users = []user{
 	{name: "reader", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationRead, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},
 	{name: "describer", rules: []rule{transacts, {group, own, literal, kmsg.ACLOperationDescribe, false, ""}, {topic, orders, literal, kmsg.ACLOperationDescribe, false, ""}}},
 	{name: "deleter", rules: []rule{{group, own, literal, kmsg.ACLOperationDelete, false, ""}, {topic, orders, literal, kmsg.ACLOperationRead, false, ""}}},
+	{name: "configurer", rules: []rule{{group, own, literal, kmsg.ACLOperationAlterConfigs, false, ""}}},
 	{name: "prefixed", rules: []rule{transacts, {group, "g-o", prefix, kmsg.ACLOperationAll, false, ""}, {topic, "t-", prefix, kmsg.ACLOperationRead, false, ""}}},
 	{name: "barred", rules: []rule{
 		{group, "*", literal, kmsg.ACLOperationAll, false, ""},
