@@ -100,7 +100,7 @@ func TestLanesExplainACollision(t *testing.T) {
 	require.Contains(t, metrics, "\ncoordinatord_lane_groups_limited 1\n")
 }
 
-// The commands that copy or reset offsets see real partitions only, and the stored state can be inspected.
+// The commands that copy or reset offsets see real partitions only, and the stored state can be recovered and inspected.
 func TestOffsetsOfASplitGroup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -132,6 +132,8 @@ func TestOffsetsOfASplitGroup(t *testing.T) {
 	require.Equal(t, exported, offsets(d.Bootstrap))
 
 	require.Zero(t, d.terminate())
+	r = runCommand(t, nil, "cluster", "recover", "--data-dir", dir, "--voters", "1@127.0.0.1:1", "--accept-data-loss")
+	require.Equal(t, exitOK, r.code, r.stderr)
 	r = runCommand(t, nil, "inspect", "--data-dir", dir)
 	require.Regexp(t, `(?m)^g +no-merge$`, r.stdout, r.stderr)
 	require.Regexp(t, `(?m)^orders +\w{32} +\d+ +100 +[1-9]\d* +\d+$`, r.stdout)
