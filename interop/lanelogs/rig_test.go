@@ -125,7 +125,8 @@ func startRig(t *testing.T, s setup) *rig {
 func (r *rig) producer(options ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
 	return newClient(r.t, r.kafka.Broker(1).Addr,
-		append(options, kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+		append(options, kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProducerBatchCompression(kgo.GzipCompression()))...) // kafkajs has no other codec
 }
 
 func newClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {

@@ -222,3 +222,16 @@ func TestFindPendingReportsErrors(t *testing.T) {
 		require.Equal(r.t, codeTopicDenied, r.cache.FindPending(r.t.Context(), r.realLog(), []Pending{{Range: laneOf(1)}}, time.Second))
 	})
 }
+
+// The lock is released between a search's scan and its read, and a fetch may bring the records meanwhile.
+func TestFindPendingDoesNotLoadCachedRecords(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.writeLanes(1, 1)
+		r.fetchLanes(NoMarker, r.lanePart(1, 0))
+		for _, l := range r.cache.logs {
+			s := pendingSearch{log: l, bounds: l.bounds}
+			require.True(r.t, s.load(r.t.Context(), 0))
+		}
+		require.Len(r.t, r.cache.logs, 1)
+	})
+}

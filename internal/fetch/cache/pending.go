@@ -174,11 +174,12 @@ func (l *logCache) manyKeys(r keyrange.Range, from int64, readAfter time.Time) b
 func (s *pendingSearch) load(ctx context.Context, offset int64) bool {
 	l, signal := s.log, make(chan struct{}, 1)
 	l.mu.Lock()
-	if !s.current() {
+	now := time.Now()
+	if !s.current() || l.buckets[0].find(offset, l.readAfter(now)) != nil { // they have arrived since the scan
 		l.mu.Unlock()
-		return false
+		return s.code == 0
 	}
-	t := l.load(0, offset, s.began, time.Now())
+	t := l.load(0, offset, s.began, now)
 	code := t.await(signal)
 	l.mu.Unlock()
 	if code == 0 {
