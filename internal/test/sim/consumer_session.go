@@ -54,9 +54,15 @@ func (m *consumer) assign(r event.JoinResult) []image.Assignment {
 		if t == nil {
 			continue
 		}
+		var subscribers []int
+		for i, mb := range members {
+			if topics, _ := subscribed(mb.Metadata); slices.Contains(topics, t.name) {
+				subscribers = append(subscribers, i)
+			}
+		}
 		numbers := make([][]int32, len(members))
-		for n := range m.known[t] {
-			to := (first + int(n)) % len(members)
+		for n := int32(0); n < m.known[t] && len(subscribers) > 0; n++ {
+			to := subscribers[(first+int(n))%len(subscribers)]
 			if owner, owned := owners[name{t.name, n}]; !owned || owner == to { // else it is given up first
 				numbers[to] = append(numbers[to], n)
 			}

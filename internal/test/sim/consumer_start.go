@@ -18,6 +18,7 @@ const (
 	TraitMap                           // commits a map of all offsets that it ever had
 	TraitStalls                        // reads Metadata only before it joins, as sarama's eager protocol does
 	TraitAnonymous                     // names no member in its transactions
+	TraitOneTopic                      // subscribes to one of the topics only
 	allTraits        = 1<<iota - 1
 )
 
@@ -43,6 +44,9 @@ func (l *laneWorld) startConsumer(from int, seed uint64) {
 		}
 		if !p.eager {
 			m.traits &^= TraitStalls
+		}
+		if m.has(TraitOneTopic) && !w.ended {
+			m.topics = []string{m.topics[d.below(len(m.topics))]}
 		}
 		if m.has(TraitMap) {
 			m.traits |= TraitRecordsOnly

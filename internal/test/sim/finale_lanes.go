@@ -21,6 +21,11 @@ func (l *laneWorld) finale(last func()) {
 	for _, p := range w.live {
 		p.hang = 0
 	}
+	for _, m := range w.judgedConsumers() { // shares compare only among members of the same topics
+		if len(m.topics) < w.ep.Setting.Topics {
+			w.soon(w.now, m.awake(m.leave))
+		}
+	}
 	l.balance(func() {
 		w.stats.add(GroupBalanced)
 		l.shrink()
@@ -87,7 +92,7 @@ func (l *laneWorld) unbalanced() string {
 			owners += len(m.workers)
 		}
 	}
-	if owners > l.w.ep.Setting.MaxOwners {
+	if owners > l.w.ep.Setting.MaxOwners || l.w.ep.Setting.MaxRanges < 4*owners {
 		return ""
 	}
 	workers := owners > len(members)
@@ -97,6 +102,9 @@ func (l *laneWorld) unbalanced() string {
 		share := m.share()
 		if share == 0 && !outsiders && (!workers || split) {
 			return m.String() + " has no work"
+		}
+		if m.eager && split && !workers && !m.coPartitioned() {
+			return m.String() + " holds different parts of joined topics"
 		}
 		total, most = total+share, max(most, share)
 	}
@@ -120,6 +128,20 @@ func (m *consumer) share() (share float64) {
 		}
 	}
 	return share
+}
+
+// coPartitioned tells whether the consumer holds the same slots of all topics that have the same partition count.
+func (m *consumer) coPartitioned() bool {
+	for _, h := range m.held {
+		for _, t := range m.w.kafka.topics {
+			if len(t.parts) == len(h.topic.parts) && h.means.part != nil && !slices.ContainsFunc(m.held, func(o *numbered) bool {
+				return o.means == meaning{t.parts[h.means.part.number], h.means.slots}
+			}) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // shrink lets members leave until there are no more than the smallest topic has partitions.

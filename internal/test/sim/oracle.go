@@ -79,6 +79,7 @@ type partView struct {
 	firstCommit time.Duration // 0: there was none
 	lanes       int
 	mustMerge   bool // since it was last split, lanes were switched off or had no member to hold them
+	mayMerge    bool // likewise, the mode was not no-merge
 }
 
 // at returns what the image says of a slot that is no key's yet.

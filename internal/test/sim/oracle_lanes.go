@@ -55,11 +55,15 @@ func (l *laneWorld) followPartition(p *partition) {
 		lanes = len(v.image.Lanes.Starts)
 	}
 	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders())
-	switch v.mustMerge = v.mustMerge || mustMerge; {
+	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
+	switch {
 	case v.lanes == 0 && lanes > 0:
-		v.mustMerge = mustMerge
+		v.mustMerge, v.mayMerge = mustMerge, l.mode() != lane.NoMerge
 		w.stats.add(PartitionSplit)
 	case v.lanes > 0 && lanes == 0:
+		if !v.mustMerge && !v.mayMerge && w.oracle.active && v.image != nil && !l.hasWorkers() {
+			w.fail("merged: %s is whole again, and the mode is %s", p, l.mode())
+		}
 		w.stats.add(PartitionMerged)
 	case lanes > v.lanes:
 		w.stats.add(LaneHalved)

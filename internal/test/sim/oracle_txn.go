@@ -50,6 +50,8 @@ func (o *oracle) published(t *transaction) {
 		switch first := rec.publisher; {
 		case first == nil:
 			o.w.stats.add(RecordPublished)
+		case o.w.lanes != nil && o.w.ep.Setting.Lanes.Traits&TraitAnonymous != 0 && o.w.lanes.faultsEnd > 0: // nothing fences such a member
+			o.w.stats.add(ExplainedRepeat)
 		case rec.repeatable || o.w.unknowable(first) || t.misnamed:
 			o.w.stats.add(ExplainedRepeat)
 		default:

@@ -28,7 +28,7 @@ func sum(all ...weights) (total weights) {
 }
 
 // careful are the traits of consumers that repeat nothing unless something goes wrong.
-const careful = TraitStatic | TraitRecordsOnly | TraitNoEpochs | TraitStalls
+const careful = TraitStatic | TraitRecordsOnly | TraitNoEpochs | TraitStalls | TraitOneTopic
 
 // laneProfiles are the worlds of lanes.
 var laneProfiles = []profile{
@@ -53,6 +53,17 @@ var laneProfiles = []profile{
 	{name: "truncation", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpDiverge: 30, OpCrash: 10, OpPause: 5}), shape: func(_ dice, s *Setting) {
 		s.Lanes.Traits &^= TraitMap | TraitLate // their offsets from before a truncation would skip records in Kafka, too
 	}},
+	{name: "upheaval", pace: 500 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{
+		OpLeave: 30, OpDiverge: 20, OpSwitch: 12, OpRetain: 10, OpGrow: 3, OpRecreate: 3, OpAdmin: 10, OpClock: 5, OpProduce: 2, OpCutDaemon: 5,
+	}), shape: func(d dice, s *Setting) {
+		s.Lanes.Traits &^= TraitMap | TraitLate
+		if d.chance(200) {
+			s.MaxRanges, s.MaxSteps = 6, 6
+		}
+	}},
+	{name: "subscriptions", pace: 900 * time.Millisecond, weights: sum(comeAndGo, weights{OpLeave: 25, OpCrash: 10, OpLead: 5, OpGrow: 3}), shape: func(_ dice, s *Setting) {
+		s.Topics = 2
+	}},
 	{name: "slow key", pace: 1500 * time.Millisecond, weights: sum(comeAndGo, weights{OpSlowKey: 20, OpLead: 4}), shape: func(_ dice, s *Setting) {
 		s.Topics, s.Rate = 1, 400*time.Millisecond
 	}},
@@ -60,8 +71,8 @@ var laneProfiles = []profile{
 		s.Transactional, s.CrashesInTxn = 1000, 20*d.below(2)
 		s.Lanes.Traits &^= TraitAnonymous
 	}},
-	{name: "anonymous", pace: 1200 * time.Millisecond, weights: comeAndGo, shape: func(_ dice, s *Setting) {
-		s.Transactional, s.Lanes.Traits = 1000, careful|TraitAnonymous // nothing fences such a member, so nothing goes wrong here
+	{name: "anonymous", pace: 1200 * time.Millisecond, weights: sum(comeAndGo, weights{OpPause: 2, OpCrash: 1, OpLead: 1}), shape: func(_ dice, s *Setting) {
+		s.Transactional, s.Lanes.Traits = 1000, careful|TraitAnonymous
 	}},
 }
 
