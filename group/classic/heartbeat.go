@@ -42,6 +42,10 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.EnqueueHeartbeat(h)
 		return true
 	}
+	if g.Image != nil && g.Image.Ranges != nil { // a range group has removed the member, and then become classic: the member may join again
+		g.RefuseHeartbeat(h, kind.HeartbeatError(image.UnknownMemberID, "Member %s is not a member of group %s.", h.MemberID, g.Name))
+		return true
+	}
 	g.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s is not a consumer group.", g.Name))
 	return true
 }

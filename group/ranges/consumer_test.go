@@ -54,6 +54,19 @@ func TestAConsumerProtocolMemberGivesAWorkerAPartitionAndGetsItBack(t *testing.T
 	require.Equal(t, image.None, a.Commit(2, 0))
 }
 
+// GROUP_ID_NOT_FOUND, the response of a classic group, is fatal to clients.
+func TestARemovedConsumerProtocolMemberCanJoinAgainAfterTheRangeGroupHasEnded(t *testing.T) {
+	w, _ := consumerGroup(t, nil)
+	worker := w.worker("w")
+	worker.rejoin()
+	w.do(event.Leave{Req: w.Request("remove"), Group: w.group, Members: []event.LeaveMember{{MemberID: "a"}}})
+	worker.leave()
+	require.Empty(t, w.image().Members)
+	req := w.Request("heartbeat")
+	w.do(&event.ConsumerHeartbeat{Req: req, Version: 1, Group: w.group, MemberID: "a", Epoch: 2, RebalanceTimeout: -1})
+	require.Equal(t, image.UnknownMemberID, w.replies[req].(*event.ConsumerHeartbeatResult).Code)
+}
+
 func TestAStaticConsumerProtocolMemberIsReplacedOnlyAfterItHasLeft(t *testing.T) {
 	w, a := consumerGroup(t, new("i"))
 	w.worker("w").rejoin()
