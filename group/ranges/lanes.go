@@ -118,6 +118,9 @@ func needsLanes(g *kind.Group, subscribers []subscriber, enabled bool) (needs, c
 	if !enabled {
 		return false, true
 	}
+	if hasSplit(g.Image) { // the next member may subscribe to that topic
+		return true, true
+	}
 	cohorts, complete := cohortsOf(g.Durable, subscribers)
 	return slices.ContainsFunc(cohorts, func(c *cohort) bool { return c.crowded }), complete
 }
@@ -127,6 +130,11 @@ func isSplit(im *image.Group, table *lane.Table) bool {
 	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, func(pi *image.PartitionImage) bool {
 		return pi.Lanes != nil && pi.ID == table.ID
 	})
+}
+
+// hasSplit reports whether a group, which may be nil, has split any partition.
+func hasSplit(im *image.Group) bool {
+	return im != nil && im.Ranges != nil && slices.ContainsFunc(im.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil })
 }
 
 func (g *Group) subscribers() []subscriber {
@@ -197,12 +205,8 @@ func (g *Group) ConvertForLanes() (why string) {
 // ResumesLanes reports whether the first member of an empty group has to convert it: the group has left a partition split, and whole it would
 // start at its lowest lane.
 func ResumesLanes(g *kind.Group, topics []string) bool {
-	im := g.Image
-	return !g.Busy && im != nil && im.Ranges != nil && len(im.Members) == 0 && g.State == kind.StateEmpty && g.LaneMode(g.Name).Enabled() &&
-		slices.ContainsFunc(topics, func(name string) bool {
-			table := g.Durable.LaneTable(name)
-			return table != nil && isSplit(im, table)
-		})
+	return !g.Busy && g.Image != nil && len(g.Image.Members) == 0 && g.State == kind.StateEmpty && hasSplit(g.Image) && g.LaneMode(g.Name).Enabled() &&
+		viewAmong(&g.Config, topics) == ""
 }
 
 // AwaitConversion parks the first heartbeat of a member for which [ResumesLanes] holds.
@@ -227,7 +231,7 @@ func (g *Group) LanesChanged() {
 // updateLaneState creates or drops the state of lanes, before the target is computed.
 func (g *Group) updateLaneState() {
 	mode := g.LaneMode(g.Name)
-	uses := mode.Enabled() || slices.ContainsFunc(g.Image.Ranges.Partitions, func(pi *image.PartitionImage) bool { return pi.Lanes != nil })
+	uses := mode.Enabled() || hasSplit(g.Image)
 	if !uses && g.Durable.LaneChanges() > 0 && slices.ContainsFunc(g.Members, func(mb *member) bool { return mb.plain }) {
 		uses, _ = needsLanes(g.Group, g.subscribers(), false)
 	}

@@ -209,6 +209,25 @@ func TestAGroupThatStopsWithUnevenLanesResumesWithoutARepeat(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+// A classic leader would give a later member the split partition whole, from its lowest lane.
+func TestAGroupResumesItsLanesAlsoForAMemberOfAnotherTopic(t *testing.T) {
+	w := splitWorld(t, 4)
+	w.consumers[1].busyUntil = w.Now.Add(time.Minute)
+	w.run(5 * time.Second)
+	w.keep(0)
+	w.topic("u", 2, 1)
+	w.do(event.Join{
+		Req: w.Request("join"), Version: 3, Group: w.group, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
+		ProtocolType: "consumer", FreshID: "u", Subscription: &event.Subscription{Topics: []string{"u"}},
+		Protocols: []image.Protocol{{Name: "range", Metadata: grouptest.Subscription(0, "u")}},
+	})
+	w.run(5 * time.Second)
+	require.True(t, w.image().IsRange())
+	w.add(1)
+	w.run(30 * time.Second)
+	require.Zero(t, w.finish())
+}
+
 func TestAGroupWithItsOwnAssignorIsRefused(t *testing.T) {
 	w := newLaneWorld(t)
 	w.setMode(lane.Default)
