@@ -183,6 +183,9 @@ func (g *Group) composeBegin(c *composer, in *joining) (why string, ready bool) 
 		if forLanes && !current {
 			return "topic " + t.key.topic + " is not known yet", false
 		}
+		if forLanes && t.key.partition >= of.Partitions { // a new partition, or a lane of the topic before it was recreated
+			return "partition " + partText(t.key) + " is not known yet", false
+		}
 		if current && !forLanes {
 			c.g.notePartitionCount(of, im)
 		}

@@ -228,6 +228,19 @@ func TestAGroupResumesItsLanesAlsoForAMemberOfAnotherTopic(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+func TestNumbersOfADeletedTopicsLanesBecomeNoPartitions(t *testing.T) {
+	w := newLaneWorld(t)
+	w.add(2)
+	for _, c := range w.consumers {
+		c.count, c.busyUntil = 128, w.Now.Add(5*time.Second) // from before the topic was recreated
+	}
+	w.run(5 * time.Second)
+	w.consumers[0].join()
+	w.run(10 * time.Second)
+	require.Len(t, w.image().Ranges.Partitions, 1)
+	require.Equal(t, 2, w.working(), w.picture())
+}
+
 func TestAGroupWithItsOwnAssignorIsRefused(t *testing.T) {
 	w := newLaneWorld(t)
 	w.setMode(lane.Default)
