@@ -201,6 +201,11 @@ func (s *consumerSession) refused(code image.Code) {
 		if m.gen, s.assigned = event.EpochJoin, nil; m.stand != leaving {
 			m.stand = joining
 		}
+	case image.GroupIDNotFound: // as in Kafka, if classic members have taken the group over
+		if m.w.ep.Setting.Lanes.KIP848 == 1000 && m.gen != event.EpochJoin {
+			m.w.fail("fatal answer: %s is told %s", m, code)
+		}
+		m.end()
 	case image.FencedInstanceID, image.UnreleasedInstanceID:
 		m.end()
 	}
