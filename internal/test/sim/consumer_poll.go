@@ -234,13 +234,19 @@ func (m *consumer) counts() []int32 {
 	return counts
 }
 
+// forgotten tells whether the consumer drops a number of a deleted topic by itself. A classic member knows a lane by the topic's name only, and
+// keeps it.
+func (h *numbered) forgotten() bool { return h.topic.gone && (h.of.beats != nil || !h.means.isLane()) }
+
 // revokeOthers marks the numbers that an assignment leaves out as revoked, and reports whether there are any.
 func (m *consumer) revokeOthers(assigned []image.PartitionSet) (some bool) {
 	for _, h := range m.held {
-		h.revoked = h.revoked || h.topic.gone || !slices.ContainsFunc(assigned, func(s image.PartitionSet) bool {
+		h.revoked = h.revoked || h.forgotten() || !slices.ContainsFunc(assigned, func(s image.PartitionSet) bool {
 			return s.Topic == h.topic.name && slices.Contains(s.Partitions, h.number)
 		})
-		some = some || h.revoked
+		if some = some || h.revoked; h.topic.gone && !h.revoked {
+			m.w.lanes.checkKept(h)
+		}
 	}
 	return some
 }
@@ -251,7 +257,7 @@ func (m *consumer) take(assigned []image.PartitionSet) bool {
 	for _, s := range assigned {
 		t := m.w.kafka.byName(s.Topic)
 		for _, n := range s.Partitions {
-			if t == nil || slices.ContainsFunc(m.held, func(h *numbered) bool { return h.topic == t && h.number == n }) {
+			if t == nil || slices.ContainsFunc(m.held, func(h *numbered) bool { return h.topic.name == t.name && h.number == n && !h.forgotten() }) {
 				continue
 			}
 			h := &numbered{of: m, topic: t, number: n, means: resolve(m.w.lanes.tables, t, n), next: -1, done: position(-1, -1), told: -1}
@@ -269,7 +275,7 @@ func (m *consumer) take(assigned []image.PartitionSet) bool {
 func (m *consumer) giveUp(all bool) {
 	m.final = false
 	m.held = slices.DeleteFunc(m.held, func(h *numbered) bool {
-		if h.revoked = h.revoked || all || h.topic.gone; h.revoked && h.done.Offset >= 0 && m.has(TraitLate|TraitMap) {
+		if h.revoked = h.revoked || all || h.forgotten(); h.revoked && h.done.Offset >= 0 && m.has(TraitLate|TraitMap) {
 			m.former = slices.DeleteFunc(m.former, h.sameNumber)
 			m.former = append(m.former, h)
 		}

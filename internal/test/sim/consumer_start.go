@@ -22,42 +22,54 @@ const (
 	allTraits        = 1<<iota - 1
 )
 
-// startConsumer starts a consumer at the first free seat. Its kind follows from the seed and the setting.
+// startConsumer starts a consumer at the first free seat.
 func (l *laneWorld) startConsumer(from int, seed uint64) {
-	w, s, d := l.w, &l.w.ep.Setting.Lanes, newDice(seed, 5)
-	for i := range w.seats {
-		seat := (from + i) % len(w.seats)
-		if w.seats[seat] != nil {
-			continue
+	for i := range l.w.seats {
+		if seat := (from + i) % len(l.w.seats); l.w.seats[seat] == nil {
+			l.seatConsumer(seat, seed, 0)
+			return
 		}
-		p := newProcess(w, seat)
-		m := &consumer{
-			process: p, traits: Trait(d.below(allTraits+1)&d.below(allTraits+1)) & s.Traits, topics: w.topicNames(), maxPoll: 1 + d.below(3),
-			daemon: &l.daemons[d.below(len(l.daemons))], known: make(map[*topic]int32),
-		}
-		p.member, p.plain, p.eager, p.client = m, true, d.chance(s.Eager), l.client(p.number)
-		if seat >= len(w.seats)-s.Neighbours {
-			p.group = neighbourName
-		}
-		if d.chance(s.KIP848) {
-			p.eager, p.beats = false, &consumerSession{m: m}
-		}
-		if !p.eager {
-			m.traits &^= TraitStalls
-		}
-		if m.has(TraitOneTopic) && !w.ended {
-			m.topics = []string{m.topics[d.below(len(m.topics))]}
-		}
-		if m.has(TraitMap) {
-			m.traits |= TraitRecordsOnly
-		}
-		if m.has(TraitStatic) {
-			p.instance = new(fmt.Sprintf("i%d", seat))
-		}
-		w.enlist(p)
-		p.start()
-		return
 	}
+}
+
+// startTwin starts a second process of a static consumer, while the first still runs.
+func (l *laneWorld) startTwin(op Op) {
+	if old := l.w.seats[op.Who%len(l.w.seats)]; old != nil && old.plain && old.instance != nil {
+		l.fault(0)
+		l.seatConsumer(old.seat, uint64(op.At), TraitStatic)
+	}
+}
+
+// seatConsumer starts a consumer that has at least some traits. The rest of its kind follows from the seed and the setting.
+func (l *laneWorld) seatConsumer(seat int, seed uint64, traits Trait) {
+	w, s, d := l.w, &l.w.ep.Setting.Lanes, newDice(seed, 5)
+	p, often := newProcess(w, seat), Trait(d.below(allTraits+1))
+	m := &consumer{
+		process: p, traits: traits | often&Trait(d.below(allTraits+1))&s.Traits, topics: w.topicNames(), maxPoll: 1 + d.below(3),
+		daemon: &l.daemons[d.below(len(l.daemons))], known: make(map[*topic]int32),
+	}
+	p.member, p.plain, p.eager, p.client = m, true, d.chance(s.Eager), l.client(p.number)
+	if seat >= len(w.seats)-s.Neighbours {
+		p.group = neighbourName
+	}
+	if d.chance(s.KIP848) {
+		p.eager, p.beats = false, &consumerSession{m: m}
+	}
+	if !p.eager {
+		m.traits &^= TraitStalls
+	}
+	if m.has(TraitOneTopic) && !w.ended {
+		m.topics = []string{m.topics[d.below(len(m.topics))]}
+	}
+	if m.has(TraitMap) {
+		m.traits |= TraitRecordsOnly
+	}
+	if m.has(TraitStatic) {
+		p.instance = new(fmt.Sprintf("i%d", seat))
+	}
+	w.twins(p)
+	w.enlist(p)
+	p.start()
 }
 
 // consumers returns the live consumers of both groups.

@@ -41,6 +41,7 @@ type laneWorld struct {
 
 	faultsEnd time.Duration // until then a fault may have effects
 	cutEnd    time.Duration // until then a daemon that was unreachable may have effects
+	deniedTo  time.Duration // until then the daemon's user may not read
 	classicAt time.Duration // when the group was last seen as no range group
 	movedAt   time.Duration // of the last rebalance
 	moved     string        // what that was
@@ -93,6 +94,8 @@ func (l *laneWorld) do(op Op) {
 		d.cutTo = max(d.cutTo, w.now+time.Duration(op.Arg)*time.Millisecond)
 		l.cutEnd = max(l.cutEnd, d.cutTo+w.ep.Setting.Session)
 		w.stats.add(DaemonCut)
+	case OpDeny:
+		l.deniedTo = max(l.deniedTo, w.now+time.Duration(op.Arg)*time.Millisecond)
 	case OpSlowKey:
 		if t := w.kafka.topics[0]; t != nil {
 			p := t.parts[int(op.Arg2)%len(t.parts)]

@@ -83,6 +83,10 @@ func (l *laneWorld) backlog(b event.Backlog) event.Backlog {
 	if p, b.Code = l.find(b.GroupPartition); p == nil {
 		return b
 	}
+	if l.w.now < l.deniedTo {
+		b.Code = image.TopicAuthorizationFailed
+		return b
+	}
 	for i := range b.Ranges {
 		r := &b.Ranges[i]
 		next, bound := max(r.From, p.start), p.end()

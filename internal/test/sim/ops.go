@@ -57,7 +57,7 @@ func (w *world) do(op Op) {
 		w.heal()
 	case OpClock:
 		w.wallClockError = ms
-	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar:
+	case OpStartConsumer, OpSwitch, OpProduce, OpCutDaemon, OpSlowKey, OpElect, OpDiverge, OpGrowFar, OpDeny:
 		w.lanes.do(op)
 	case opKinds:
 	}

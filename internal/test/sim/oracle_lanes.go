@@ -54,7 +54,7 @@ func (l *laneWorld) followPartition(p *partition) {
 	if p.split() {
 		lanes = len(v.image.Lanes.Starts)
 	}
-	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders())
+	mustMerge := (lanes > 0 || v.lanes > 0) && (!l.mode().Enabled() || l.onlyOutsiders() || l.deniedTo > 0 && w.now < l.deniedTo+noticeChange)
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:
@@ -158,6 +158,19 @@ func (l *laneWorld) checkAssigned(h *numbered) {
 	}
 }
 
+// checkKept judges an assignment that lets a consumer keep the number of a deleted topic's lane, and with it its position.
+func (l *laneWorld) checkKept(h *numbered) {
+	w, t := l.w, l.w.kafka.byName(h.topic.name)
+	if t == nil || !h.of.judged() || w.oracle.excused(h.of.process) != "" {
+		return
+	}
+	if now := resolve(l.tables, t, h.number); now.part != nil && now.part.view.image != nil {
+		if _, owner := now.part.view.image.Owners.At(now.slots.Lo); w.oracle.holders[owner.Worker].member == h.of.id {
+			w.fail("meaning: %s holds number %d of a deleted topic, and is granted it as %s of the new one", h.of, h.number, now)
+		}
+	}
+}
+
 // stalled judges a consumer that reads Metadata only before it joins, and has not known a number since some time. If it has inherited the
 // number, it must soon be told to join again.
 func (l *laneWorld) stalled(h *numbered, since time.Duration) {
@@ -229,12 +242,12 @@ type lostLog struct {
 	owed     bool // the partition was split, so the records that take these offsets must be handled
 }
 
-// noticeTruncation bounds the time that the coordinator takes to notice a truncation, with elections and failed lookups.
-const noticeTruncation = 30 * time.Second
+// noticeChange bounds the time that the coordinator takes to notice a change in Kafka, with elections and failed lookups.
+const noticeChange = 30 * time.Second
 
 // explains tells whether a truncation explains the repeat of a record that was handled at some time.
 func (l *lostLog) explains(offset int64, handled time.Duration) bool {
-	return l.at > 0 && offset >= l.from && handled < l.at+noticeTruncation
+	return l.at > 0 && offset >= l.from && handled < l.at+noticeChange
 }
 
 // diverge truncates a log that is written to at once. Readers may pass the records that take the lost offsets until the coordinator

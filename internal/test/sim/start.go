@@ -24,6 +24,10 @@ const (
 )
 
 func (w *world) doStart(op Op) {
+	if op.Kind == OpTwin && w.lanes != nil {
+		w.lanes.startTwin(op)
+		return
+	}
 	seat := -1
 	for i := range w.seats {
 		at := (op.Who + i) % len(w.seats)

@@ -261,7 +261,7 @@ func detail(d dice, s *Setting, op *Op) {
 		op.Arg = int64(d.below(1 << 30))
 	case OpSwitch:
 		op.Arg = int64([]lane.Mode{lane.On, lane.On, lane.On, lane.NoMerge, lane.Off, lane.Off, lane.Default}[d.below(7)])
-	case OpCalm, OpCutDaemon:
+	case OpCalm, OpCutDaemon, OpDeny:
 		op.Arg = ms(time.Second, 5*time.Second)
 	case OpClock:
 		op.Arg = int64(d.below(3)-1) * time.Hour.Milliseconds()

@@ -14,7 +14,7 @@ type weights = [opKinds]int
 // Operations that several worlds of lanes have.
 var (
 	comeAndGo    = weights{OpStartConsumer: 100, OpLeave: 55, OpBurst: 10, OpRestart: 8, OpElect: 8}
-	memberFaults = weights{OpCrash: 16, OpPause: 10, OpReset: 14, OpIsolate: 5, OpHang: 8, OpRewind: 14, OpRejoin: 5}
+	memberFaults = weights{OpCrash: 16, OpPause: 10, OpReset: 14, OpIsolate: 5, OpHang: 8, OpRewind: 14, OpRejoin: 5, OpTwin: 8}
 	leaderFaults = weights{OpLead: 14, OpLose: 12, OpDoubt: 12, OpStale: 3}
 )
 
@@ -38,7 +38,7 @@ var laneProfiles = []profile{
 	{name: "merges", pace: 2 * time.Second, weights: sum(comeAndGo, leaderFaults, weights{OpLeave: 45, OpCrash: 20, OpBurst: 30}), shape: func(d dice, s *Setting) {
 		s.Seats, s.Busy = s.Partitions+1+d.below(2), true
 	}},
-	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40})},
+	{name: "switch", pace: 700 * time.Millisecond, weights: sum(comeAndGo, memberFaults, leaderFaults, weights{OpSwitch: 40, OpDeny: 5})},
 	{name: "scope", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpProduce: 10, OpCrash: 10}), shape: func(d dice, s *Setting) {
 		s.Lanes.Clients = 3 + d.below(10)
 	}},
@@ -69,6 +69,12 @@ var laneProfiles = []profile{
 	}},
 	{name: "transactions", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{OpCrash: 8, OpPause: 8, OpReset: 8, OpSwitch: 4}), shape: func(d dice, s *Setting) {
 		s.Transactional, s.CrashesInTxn = 1000, 20*d.below(2)
+		s.Lanes.Traits &^= TraitAnonymous
+	}},
+	{name: "transactions of workers", pace: 900 * time.Millisecond, weights: sum(comeAndGo, leaderFaults, weights{
+		OpStartRange: 30, OpLeave: 20, OpCrash: 8, OpGrow: 3, OpRetain: 5,
+	}), shape: func(_ dice, s *Setting) {
+		s.Transactional = 1000
 		s.Lanes.Traits &^= TraitAnonymous
 	}},
 	{name: "anonymous", pace: 1200 * time.Millisecond, weights: sum(comeAndGo, weights{OpPause: 2, OpCrash: 1, OpLead: 1}), shape: func(_ dice, s *Setting) {
