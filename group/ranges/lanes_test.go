@@ -313,6 +313,26 @@ func TestATruncationIsFoundAfterTheLogHasRegrown(t *testing.T) {
 	w.finish()
 }
 
+// An offset without a leader epoch is no evidence of a truncation, so the verified log must include it.
+func TestASplitVerifiesTheLogUpToTheCommittedOffset(t *testing.T) {
+	w := newLaneWorld(t)
+	w.epochs["t-0"] = 1
+	w.add(1)
+	w.run(2 * time.Second)
+	split := false
+	w.OnReply = func(replied func(event.Reply)) func(event.Reply) {
+		return func(r event.Reply) {
+			if replied(r); !split && w.image().IsRange() && w.part(0).Lanes != nil {
+				split = true
+				require.GreaterOrEqual(t, w.part(0).Lanes.Verified.Offset, w.part(0).Frontier.LowWatermark().Offset)
+			}
+		}
+	}(w.OnReply)
+	w.add(1)
+	w.run(8 * time.Second)
+	require.True(t, split)
+}
+
 func TestASlowKeyIsIsolated(t *testing.T) {
 	w := splitWorld(t, 4)
 	w.rate, w.slowKey = 20, 7 // each key once a second

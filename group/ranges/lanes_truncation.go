@@ -41,10 +41,24 @@ func (g *Group) logVerified(key partKey, pi *image.PartitionImage) bool {
 // like any other: its member may not have validated it yet.
 func (g *Group) verifiedAtSplit(key partKey, pi *image.PartitionImage) keyrange.Position {
 	l := g.logs[key]
-	if low := pi.Frontier.LowWatermark(); low.LeaderEpoch >= 0 && low.LeaderEpoch < l.epoch {
+	if low := pi.Frontier.LowWatermark(); low.LeaderEpoch >= 0 && (low.LeaderEpoch < l.epoch || low.Offset > l.end) {
 		return low
 	}
 	return keyrange.Position{Offset: l.end, LeaderEpoch: l.epoch}
+}
+
+// awaitsLogEnd reports whether the split of a released partition waits for a newer log end offset, and asks for it. Its last commit has no
+// leader epoch and lies beyond the known end, so nothing would show that a truncation has removed the records in between.
+func (g *Group) awaitsLogEnd(key partKey, pi *image.PartitionImage) bool {
+	w, low := g.lanes.watches[key], pi.Frontier.LowWatermark()
+	if pi.Lanes != nil || pi.Owners.Len() > 0 || low.LeaderEpoch >= 0 || low.Offset <= g.logs[key].end {
+		return false
+	}
+	if w.endAskedFor != low.Offset {
+		w.endAskedFor, w.endAwaited = low.Offset, true
+		g.listOffset(key, event.AskLatest)
+	}
+	return w.endAwaited
 }
 
 // verifyLog takes the check of a split partition's leader epochs a step further.

@@ -34,6 +34,9 @@ type watch struct {
 	validFrom time.Duration // lookups from before this time, and grants until then, could describe a truncated log
 	advanced  map[keyrange.Range]advance
 	epochCheck
+
+	endAskedFor int64 // the committed offset for which [Group.awaitsLogEnd] last asked
+	endAwaited  bool
 }
 
 // endSample says that the log had reached an offset at a time. Records' own timestamps are the producer's, and prove nothing.
@@ -174,6 +177,7 @@ func (g *Group) laneLogListed(key partKey, pi *image.PartitionImage, l *logEnds,
 	if !isEnd {
 		return
 	}
+	w.endAwaited = false
 	if len(w.ends) >= maxEndSamples { // older records are dated more coarsely
 		for i := range maxEndSamples / 4 {
 			w.ends[i] = w.ends[2*i]
