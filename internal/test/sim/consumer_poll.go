@@ -365,7 +365,7 @@ func (m *consumer) rewind(by int64) {
 	for _, h := range m.held {
 		if p := h.means.part; h.next >= 0 && !h.revoked && h.epoch == p.epoch() && h.next <= p.end() && max(h.next-by, p.start) < h.next {
 			h.next = max(h.next-by, p.start)
-			h.done = p.position(h.next)
+			h.done, h.stored = p.position(h.next), min(h.stored, h.next)
 			m.w.stats.add(Rewind)
 			if m.judged() {
 				h.means.forget(h.next)

@@ -21,8 +21,9 @@ func (l *laneWorld) finale(last func()) {
 	for _, p := range w.live {
 		p.hang = 0
 	}
-	for _, m := range w.judgedConsumers() { // shares compare only among members of the same topics
-		if len(m.topics) < w.ep.Setting.Topics {
+	for _, m := range w.judgedConsumers() {
+		// Shares compare only among members of the same topics. Without lanes, a range group answers a map of offsets with a rebalance.
+		if len(m.topics) < w.ep.Setting.Topics || m.has(TraitMap) && l.hasWorkers() && !l.modes[groupName].Enabled() {
 			w.soon(w.now, m.awake(m.leave))
 		}
 	}
@@ -130,12 +131,12 @@ func (m *consumer) share() (share float64) {
 	return share
 }
 
-// coPartitioned tells whether the consumer holds the same slots of all topics that have the same partition count.
+// coPartitioned tells whether each number of the consumer has its like in all other topics that have the same partition count.
 func (m *consumer) coPartitioned() bool {
 	for _, h := range m.held {
 		for _, t := range m.w.kafka.topics {
 			if len(t.parts) == len(h.topic.parts) && h.means.part != nil && !slices.ContainsFunc(m.held, func(o *numbered) bool {
-				return o.means == meaning{t.parts[h.means.part.number], h.means.slots}
+				return o.means.overlaps(meaning{t.parts[h.means.part.number], h.means.slots})
 			}) {
 				return false
 			}
@@ -151,9 +152,9 @@ func (l *laneWorld) shrink() {
 		stay = min(stay, len(t.parts))
 	}
 	stay = 1 + l.dice.below(stay)
-	for _, p := range l.w.seats {
+	for _, p := range l.w.live {
 		switch {
-		case p == nil || !p.judged():
+		case !p.alive || !p.judged():
 		case p.plain && !p.unfit && stay > 0:
 			stay--
 		default:
