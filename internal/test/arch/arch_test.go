@@ -99,7 +99,7 @@ var allowed = map[string][]string{
 	"internal/dev/demo":                 {"group", "internal/daemon", "internal/httpapi", "internal/dev/oracle", "keyrange", "worker", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
 	"internal/test/groupsim":            {"assignment", "group", "group/event", "group/image", "internal/codec/consumerproto", "keyrange"},
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
-	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/plant", "keyrange"},
+	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/lane", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
 	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/daemon", "internal/dev/demo", "internal/httpapi", "internal/kafka", "internal/view/streams", "internal/fetch/summary", "internal/view", "internal/coordinator/migrate", "internal/cluster/peer", "internal/daemon/setting", "raftstore", "wire/krframe", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
 }

@@ -16,7 +16,7 @@ import (
 var kinds = []string{"group/classic", "group/consumer", "group/ranges"}
 
 // judges are test harnesses that check each kind by its own rules. The daemon does not link them.
-var judges = []string{"group/internal/grouptest", "internal/test/groupsim"}
+var judges = []string{"group/internal/grouptest", "internal/test/groupsim", "internal/test/sim"}
 
 const door = "group/kinds.go"
 

@@ -47,7 +47,9 @@ func (w *world) populate() {
 		return
 	}
 	if w.lanes != nil {
-		w.lanes.startConsumer(i, uint64(w.now))
+		if !slices.ContainsFunc(w.judgedConsumers(), func(m *consumer) bool { return m.stand != leaving }) { // a twin may have taken its seat
+			w.lanes.startConsumer(i, uint64(w.now))
+		}
 		return
 	}
 	kind := OpStartRange

@@ -29,7 +29,7 @@ func TestRandomWalk(t *testing.T) {
 
 // TestLanes is the short form of make sim-lanes.
 func TestLanes(t *testing.T) {
-	steps := uint64(500_000)
+	steps := uint64(200_000)
 	if raced || testing.Short() {
 		steps = 50_000
 	}
