@@ -43,7 +43,11 @@ func (l *laneWorld) balance(then func()) {
 			l.balance(then)
 		case l.halved && len(members) > 1:
 			l.halved = false
-			members[0].leave()
+			for i, m := range members {
+				if i == 0 || m.has(TraitMap) { // an old offset of its map sets a lane back, so it is late by its commits
+					m.leave()
+				}
+			}
 			l.balance(then)
 		default:
 			then()
