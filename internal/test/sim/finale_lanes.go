@@ -113,10 +113,19 @@ func (l *laneWorld) unbalanced() string {
 		}
 		total, most = total+share, max(most, share)
 	}
-	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && split && !workers && !outsiders && !l.halved {
+	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !l.halved {
 		return fmt.Sprintf("a member has %.3f partitions, and the mean of %d members is %.3f", most, len(members), mean)
 	}
 	return ""
+}
+
+// crowded tells whether a member would be idle without lanes. Otherwise no partition is split, and shares are as even as in Kafka.
+func (l *laneWorld) crowded(members []*consumer) bool {
+	most, total := 0, 0
+	for _, t := range l.w.kafka.topics {
+		most, total = max(most, len(t.parts)), total+len(t.parts)
+	}
+	return len(members) > total || len(members) > most && slices.ContainsFunc(members, func(m *consumer) bool { return m.eager })
 }
 
 // outsider tells whether a consumer may be outside the scope, or shown only some of the lanes.
