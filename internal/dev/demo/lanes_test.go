@@ -2,7 +2,6 @@ package demo
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,6 +32,6 @@ func TestLanesDemoFails(t *testing.T) {
 		require.True(t, r.OK())
 		spoil(&r)
 		require.False(t, r.OK(), name)
-		require.True(t, strings.Contains(r.String(), "FAILED"), name)
+		require.Contains(t, r.String(), "FAILED", name)
 	}
 }
