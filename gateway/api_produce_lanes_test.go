@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -301,7 +302,7 @@ func TestOldMessageFormatsOnlyChangeTheirPartition(t *testing.T) {
 		s := newScopeStand(t, 1, 3)
 		message := (&kmsg.MessageV1{Magic: 1, Value: []byte(strings.Repeat("\x10", 80))}).AppendTo(nil)
 		binary.BigEndian.PutUint32(message[8:], uint32(len(message)-12))
-		messages := append(message, message...)
+		messages := slices.Repeat(message, 2)
 		var got kmsg.ProduceRequestTopicPartition
 		s.cluster.ControlKey(int16(kmsg.Produce), func(msg kmsg.Request) (kmsg.Response, error, bool) {
 			got = msg.(*kmsg.ProduceRequest).Topics[0].Partitions[0]
