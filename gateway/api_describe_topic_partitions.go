@@ -70,7 +70,7 @@ func (u *upstream) changesDescription(clientID string, req *kmsg.DescribeTopicPa
 		return t != nil && (t.CountOf(u.sender(clientID)) > 0 || u.srv.topicOfTable(t).partitions > t.First)
 	}
 	if len(req.Topics) == 0 {
-		return slices.ContainsFunc(slices.Collect(tables.All()), changes)
+		return tables.Any(changes)
 	}
 	return slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool {
 		return views.Named(t.Topic) != nil || changes(tables.ByName(t.Topic))

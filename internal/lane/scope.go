@@ -1,27 +1,20 @@
 package lane
 
-import "iter"
-
-// All returns the tables in any order.
-func (ts *Tables) All() iter.Seq[*Table] {
-	return func(yield func(*Table) bool) {
-		if ts == nil {
-			return
-		}
-		for _, t := range ts.byID {
-			if !yield(t) {
-				return
-			}
-		}
+// Any reports whether f holds for a table.
+func (ts *Tables) Any(f func(*Table) bool) bool {
+	if ts == nil {
+		return false
 	}
-}
-
-// HasViewer reports whether a client is in the scope of any table.
-func (ts *Tables) HasViewer(c Client) bool {
-	for t := range ts.All() {
-		if t.CountOf(c) > 0 {
+	// The order is not seen: only the result is returned.
+	for _, t := range ts.byID {
+		if f(t) {
 			return true
 		}
 	}
 	return false
+}
+
+// HasViewer reports whether a client is in the scope of any table.
+func (ts *Tables) HasViewer(c Client) bool {
+	return ts.Any(func(t *Table) bool { return t.CountOf(c) > 0 })
 }
