@@ -52,7 +52,7 @@ func libraries(t *testing.T) []library {
 	return []library{
 		{"java", append(java, "plain"), 45, []string{topic, view, lanes}, 1, 1},
 		{"streams", append(java, "streams"), 30, []string{view, topic}, 1, 1},
-		{"franz-go", []string{golang, "franz-go"}, 150, []string{view, lanes, topic}, 1, 3},
+		{"franz-go", []string{golang, "franz-go"}, 150, []string{view, lanes, topic}, 2, 3},
 		{"librdkafka", []string{python, script}, 135, []string{topic, view, lanes}, 1, 3},
 		{"worker", []string{golang, "worker"}, 150, []string{topic}, 1, 3}, // A range group cannot read views.
 	}
