@@ -21,7 +21,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-var libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go")
+var (
+	libraryNames = flag.String("libraries", "", "a regular expression for the libraries that produce besides franz-go")
+	daemonBinary = flag.String("binary", "", "the daemon; default: built from the source")
+)
 
 // The client ids of members and producers.
 const (
@@ -72,7 +75,7 @@ func startRig(t *testing.T) *rig {
 	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
 	createTopic(t, kafka.Bootstrap(), partitions)
 	r := &rig{t: t, stop: make(chan struct{}), stored: map[string][]*kgo.Record{}}
-	r.daemons = lab.StartForTest(t, lab.Options{Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{
+	r.daemons = lab.StartForTest(t, lab.Options{Bin: *daemonBinary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{
 		lab.NoInitialDelay, "--lanes-groups=" + groupName, "--advertise-host=" + balancerHost,
 	}})
 	r.balancer = startBalancer(t, r.daemons)
@@ -212,8 +215,10 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 	for _, p := range r.producers {
 		lab.Until(t, p.ended, p.name+" ends")
 	}
-	total := r.awaitLogEnds()
+	r.awaitLogEnds()
+	total := 0
 	for _, p := range r.producers {
+		total += p.sent
 		stored := r.storedOf(p.name)
 		ids := map[int64]bool{}
 		for _, record := range stored {
@@ -238,15 +243,17 @@ func (r *rig) refusesTransactions(libraries []library) {
 	defer cancel()
 	key, value := recordOf(transactional, 0)
 	for _, l := range libraries {
-		if l.name == "java-4.4" || l.name == "franz-go" {
+		// franz-go does not pass the message of a response on.
+		if want, ok := map[string]string{"java-4.4": "give it a client.id", "franz-go": "INVALID_RECORD"}[l.name]; ok {
 			err := l.produce(ctx, &job{bootstrap: r.balancer.bootstrap, clientID: late, mode: transactional, lines: strings.NewReader(key + ":" + value + "\n")})
-			assert.ErrorContains(r.t, err, "give it a client.id", l.name)
+			assert.ErrorContains(r.t, err, want, l.name)
 		}
 	}
 }
 
-// awaitLogEnds waits until all records of the topic are in stored, and returns their number.
-func (r *rig) awaitLogEnds() (total int) {
+// awaitLogEnds waits until all records of the topic are in stored.
+func (r *rig) awaitLogEnds() {
+	total := 0
 	ends, err := kadm.NewClient(r.direct).ListEndOffsets(r.t.Context(), topic)
 	require.NoError(r.t, err)
 	require.NoError(r.t, ends.Error())
@@ -258,5 +265,4 @@ func (r *rig) awaitLogEnds() (total int) {
 		}
 		require.Equal(a, total, read)
 	})
-	return total
 }
