@@ -60,4 +60,7 @@ async def aio() -> None:
         await asyncio.gather(*results)
 
 
-{"confluent-kafka": confluent, "kafka-python": kafka_python, "aiokafka": lambda: asyncio.run(aio())}[LIBRARY]()
+if LIBRARY == "aiokafka":
+    asyncio.run(aio())
+else:
+    {"confluent-kafka": confluent, "kafka-python": kafka_python}[LIBRARY]()
