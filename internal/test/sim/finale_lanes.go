@@ -177,8 +177,8 @@ func (l *laneWorld) shrink() {
 }
 
 func (l *laneWorld) unmerged() string {
-	// Lanes are level only by chance unless their members commit before they give them up.
-	if l.mode() == lane.NoMerge || slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate) }) {
+	// Lanes are level only by chance unless their members commit before they give them up, and commit no old offset of a map.
+	if l.mode() == lane.NoMerge || slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate | TraitMap) }) {
 		return ""
 	}
 	return l.stillSplit()
