@@ -151,7 +151,9 @@ func (l *laneWorld) checkAssigned(h *numbered) {
 	}
 	for _, other := range w.judgedConsumers() {
 		for _, o := range other.held {
-			if o.means.overlaps(h.means) && !o.outOfStep() {
+			// A delayed join gives up what its member has got since. The member learns of that from this very assignment.
+			learns := other == m && o.revoked && m.explainedAt > 0 && l.lately(m.explainedAt)
+			if o.means.overlaps(h.means) && !o.outOfStep() && !learns {
 				w.fail("two owners: %s is assigned %s as number %d while %s holds %s as number %d", m, h.means, h.number, other, o.means, o.number)
 			}
 		}
