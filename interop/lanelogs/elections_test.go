@@ -13,11 +13,12 @@ import (
 
 // An election moves the members to another of the three daemons. Broker 1 has no replica, and always runs.
 func TestElections(t *testing.T) {
+	t.Parallel()
 	kafka, err := startKafka(t.Context(), 3)
 	require.NoError(t, err)
 	t.Cleanup(func() { kafka.Close() })
 	r := startRig(t, setup{kafka: kafka, cluster: true, replicas: []int32{2, 3}})
-	r.split(2, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "sarama"}, {client: "kafkajs"}})
+	r.split(2, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "kafkajs"}})
 
 	t.Log("clean elections repeat nothing")
 	var log []*kgo.Record

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"sync"
 
@@ -100,11 +101,15 @@ func (g *group) deliveries() []delivery {
 func (r *rig) split(members int, drivers []driver, options ...string) {
 	r.t.Helper()
 	for _, d := range drivers {
+		if !regexp.MustCompile(*clients).MatchString(d.client) {
+			continue
+		}
 		g := &group{driver: d, name: fmt.Sprint(d.client, "-", len(r.groups))}
 		r.groups = append(r.groups, g)
 		r.lanes(append([]string{"enable", g.name}, options...)...)
 		r.join(g, members)
 	}
+	require.NotEmpty(r.t, r.groups, "-clients leaves this test no client")
 	r.awaitLanes(firstLane)
 }
 
@@ -146,7 +151,7 @@ func (r *rig) joinInProcess(options ...kgo.Opt) *group {
 			kgo.ConsumeTopics(r.topic), kgo.HeartbeatInterval(interval), kgo.AutoCommitInterval(interval), kgo.FetchMaxWait(interval))...)
 		polling.Go(func() {
 			for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
-				assert.NoError(r.t, fetches.Err())
+				fetches.EachError(func(_ string, number int32, err error) { r.t.Errorf("member %d, partition %d: %v", i, number, err) })
 				g.mu.Lock()
 				for _, got := range fetches.Records() {
 					g.received = append(g.received, delivery{record{string(got.Key), got.Offset}, i, got.Partition})

@@ -100,14 +100,16 @@ func TestAbortedTransactions(t *testing.T) {
 	r := startRig(t, setup{})
 	readCommitted := []string{"--isolation", "read_committed"}
 	r.split(2, []driver{{client: "franz-go"}, {client: "java-4.4", args: readCommitted}, {client: "kafkajs"}, {client: "kcat"}})
-	uncommitted, committed := r.groups[0], r.groups[1:]
+	committed := slices.DeleteFunc(slices.Clone(r.groups), func(g *group) bool { return g.client == "franz-go" })
 	producer := r.producer(kgo.TransactionalID(r.topic), kgo.TransactionTimeout(5*patience))
 	var all, visible []*kgo.Record
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
 		require.NoError(t, producer.BeginTransaction())
 		within, beside := r.produce(producer, recordsOf(0, "k", spread, 2)), r.write("k", spread, 1)
 		all = slices.Concat(all, within, beside)
-		r.expectIn(uncommitted, all)
+		if len(committed) < len(r.groups) {
+			r.expectIn(r.groups[0], all)
+		}
 		for _, g := range committed {
 			if visible != nil {
 				r.expectIn(g, visible) // and nothing from the open transaction on

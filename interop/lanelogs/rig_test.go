@@ -33,7 +33,8 @@ const (
 )
 
 var (
-	binary = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
+	binary  = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
+	clients = flag.String("clients", "", "a regular expression: only these clients get a group, which spares a small machine")
 
 	sharedKafka func() (*realkafka.Cluster, error) // one broker, started by the first test that needs it
 	topics      atomic.Int32                       // created so far

@@ -86,7 +86,8 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 	g := r.joinInProcess(login)
 	log := r.write("k", spread, 2)
 	r.await("the reason is shown", func(c *assert.CollectT) {
-		out, err := exec.CommandContext(t.Context(), *binary, "lanes", "list", "--daemon", r.daemons.Nodes[0].HTTP).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), *binary, "lanes", "list", "--bootstrap", r.daemons.Bootstrap(),
+			"--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=app", "--kafka-sasl-password=app").CombinedOutput()
 		require.NoError(c, err, "%s", out)
 		require.Contains(c, string(out), "READ")
 	})
