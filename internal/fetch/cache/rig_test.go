@@ -91,8 +91,16 @@ func (m *model) answer() FetchResponse {
 	return FetchResponse{Code: m.code, Epoch: m.epoch, High: m.end, LastStable: m.end, LogStart: m.start}
 }
 
+// settle lets the test finish the steps that it takes at this instant, so that the broker never sees half of them. Time in a bubble passes
+// only once the test blocks.
+func settle() { time.Sleep(time.Nanosecond) }
+
+// travel delays a response, and ends on a whole microsecond again.
+func travel(d time.Duration) { time.Sleep(time.Until(time.Now().Truncate(time.Microsecond).Add(d))) }
+
 func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
-	defer time.Sleep(roundTrip)
+	settle()
+	defer travel(roundTrip)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.reads[q.Offset]++
@@ -106,6 +114,7 @@ func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 		case <-ctx.Done():
 			waits = false
 		}
+		settle()
 		m.mu.Lock()
 	}
 	a := m.answer()
@@ -124,8 +133,9 @@ func (m *model) Fetch(ctx context.Context, q FetchRequest) FetchResponse {
 }
 
 func (m *model) Bounds(_ context.Context, q BoundsRequest) FetchResponse {
+	settle()
 	m.mu.Lock()
-	defer time.Sleep(max(roundTrip, m.probeTakes))
+	defer travel(max(roundTrip, m.probeTakes))
 	defer m.mu.Unlock()
 	m.probes++
 	a := m.answer()
