@@ -59,8 +59,10 @@ func (p *process) trace(r Run) {
 	}
 }
 
-// die ends the tracing. It takes trace's lock, since a run that was logged after the death would never end.
+// die cuts the process off for good and only then ends the tracing, or it could commit records that the log lacks. It takes trace's lock,
+// since a run that was logged after the death would never end.
 func (p *process) die() {
+	p.net.sever()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dead = true
@@ -132,7 +134,6 @@ func TestEverythingAtOnce(t *testing.T) {
 		case "kill":
 			alive = append(alive[:i], alive[i+1:]...)
 			p.die()
-			p.net.set(true)
 			close(p.crash)
 		case "cut":
 			p.net.set(true)

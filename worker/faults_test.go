@@ -253,15 +253,16 @@ func TestAStaticMemberRestartsInPlace(t *testing.T) {
 
 // cable is a network that can be cut.
 type cable struct {
-	mu    sync.Mutex
-	cut   bool
-	conns []net.Conn
+	mu      sync.Mutex
+	cut     bool
+	severed bool // cut for good
+	conns   []net.Conn
 }
 
 func (c *cable) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cut {
+	if c.cut || c.severed {
 		return nil, errors.New("the cable is cut")
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
@@ -281,6 +282,13 @@ func (c *cable) set(cut bool) {
 		}
 		c.conns = nil
 	}
+}
+
+func (c *cable) sever() {
+	c.mu.Lock()
+	c.severed = true
+	c.mu.Unlock()
+	c.set(true)
 }
 
 func TestAProcessThatIsCutOffFencesItself(t *testing.T) {
