@@ -141,7 +141,7 @@ func produceSteadily(ctx context.Context, addr, topic string, keys int, sent fun
 			records = append(records, &kgo.Record{Key: []byte(key)})
 		}
 		if err := client.ProduceSync(ctx, records...).FirstErr(); ctx.Err() != nil {
-			return nil //nolint:nilerr // It was told to end.
+			return nil // it was told to end
 		} else if err != nil {
 			return err
 		}
