@@ -57,7 +57,7 @@ type RangeBacklog struct {
 	// Next is a result: the range has no record from From up to Next.Offset, which is at least From. Its leader epoch is that of the
 	// batch before it, or -1.
 	Next keyrange.Position
-	// Pending is a result: the range has a record at Next.Offset. If it is false, the search has reached the last stable offset, or its
+	// Pending is a result: the range has a record at Next.Offset. If it is false, the search has reached the high watermark, or its
 	// bound.
 	Pending bool
 	// ManyKeys is a result: the first pending records, as far as they were sampled, have more than one slot.
