@@ -47,7 +47,7 @@ func (s *laneGroup) restartStatic(ctx context.Context) error {
 	}
 	entries, _ := s.journal.since(0)
 	if was, is := lastAssigned(entries, "C"), lastAssigned(entries, "C2"); !slices.Equal(was, is) || moves(entries, "C2") != 1 {
-		return fmt.Errorf("C had the numbers %v; after its restart and %d changes it has %v", was, moves(entries, "C2"), is)
+		return fmt.Errorf("member C had the numbers %v; after its restart and %d changes it has %v", was, moves(entries, "C2"), is)
 	}
 	for name := range s.members {
 		if name != "C2" && moves(entries[mark:], name) > 0 {
