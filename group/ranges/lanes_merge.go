@@ -182,14 +182,19 @@ func (g *Group) heldLongEnough(m *merge) bool {
 	return reached && g.Now >= m.heldAt+holdLeast || g.Now >= m.heldAt+holdMost
 }
 
+// verifiedUpTo reports whether the log is known to have reached an offset in the verified leader epoch.
+func (g *Group) verifiedUpTo(key partKey, pi *image.PartitionImage, offset int64) bool {
+	return g.logVerified(key, pi) && g.logs[key].end >= offset
+}
+
 // isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It sends the lookup if that is
 // not known.
 func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level bool) {
 	pi, w := g.partitionOf(key), g.lanes.watchOf(key)
-	if !g.logVerified(key, pi) {
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	if !g.verifiedUpTo(key, pi, high.Offset) {
 		return false, false
 	}
-	high, _ := pi.Frontier.High(keyrange.Whole())
 	level = true
 	for r := range pi.Cut() {
 		low, _ := pi.Frontier.Low(r)
@@ -216,7 +221,7 @@ func (g *Group) completeMerge(m *merge, col *column) {
 		}
 		pi := g.partitionOf(key)
 		high, _ := pi.Frontier.High(keyrange.Whole())
-		if high.LeaderEpoch < 0 && g.logVerified(key, pi) {
+		if high.LeaderEpoch < 0 && g.verifiedUpTo(key, pi, high.Offset) {
 			high.LeaderEpoch = pi.Lanes.Verified.LeaderEpoch // from now on the member detects a truncation
 		}
 		least := high.Offset

@@ -364,3 +364,23 @@ func TestASilentBrokerFailsNoCommitAndBeginsNoMerge(t *testing.T) {
 	require.Len(t, w.consumers[0].positions, 2)
 	require.Equal(t, 1, slices.Max(w.processed))
 }
+
+// A merged offset gets the verified leader epoch. Beyond that epoch's known end, the member would take a clean election for a truncation.
+func TestAMergeWaitsUntilTheLogEndCoversItsOffset(t *testing.T) {
+	w := splitWorld(t, 2)
+	w.setMode(lane.NoMerge)
+	w.keep(1)
+	w.run(3 * time.Second)
+	w.silent = true
+	w.run(time.Second)
+	w.consumers[0].commit()
+	w.consumers[0].join()
+	w.setMode(lane.On)
+	w.run(time.Second)
+	require.NotNil(t, w.part(0).Lanes)
+
+	w.silent = false
+	w.run(20 * time.Second)
+	w.requireWhole()
+	require.Zero(t, w.finish())
+}
