@@ -68,6 +68,8 @@ var allowed = map[string][]string{
 	"internal/fetch/session":            {},
 	"internal/lane":                     {"keyrange"},
 	"internal/lane/laneconfig":          {"internal/lane"},
+	"internal/streams/tasks":            {},
+	"internal/streams/topology":         {"internal/streams/tasks"},
 	"internal/fetch/split":              {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":              {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/plant", "keyrange", "wire/krframe"},
@@ -110,6 +112,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
+	"internal/streams/tasks", "internal/streams/topology",
 	"internal/lane", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
