@@ -35,6 +35,9 @@ const (
 // ConsumerConfig holds the settings of the consumer protocol (KIP-848).
 type ConsumerConfig = kind.ConsumerConfig
 
+// StreamsConfig holds the settings of streams groups (KIP-1071).
+type StreamsConfig = kind.StreamsConfig
+
 // LaneConfig holds the settings of lanes.
 type LaneConfig = kind.LaneConfig
 

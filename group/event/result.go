@@ -128,6 +128,7 @@ type DescribedGroup struct {
 	Lanes        *LaneDescription     // set if lanes are on, or a partition is split; likewise
 	Staged       []image.Staged       // offsets of undecided transactions; likewise
 	Consumer     *ConsumerDescription // set for a consumer group, which DescribeGroups must not show to clients
+	Streams      *StreamsDescription  // set for a streams group, likewise
 }
 
 // DescribeResult answers [Describe], in the request's order.

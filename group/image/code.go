@@ -40,6 +40,7 @@ const (
 	StaleMemberEpoch          Code = 113
 	TransactionAbortable      Code = 120
 	InvalidRegularExpression  Code = 128
+	StreamsInvalidTopology    Code = 130
 )
 
 // String returns Kafka's name of the code.
@@ -111,6 +112,8 @@ func (c Code) String() string {
 		return "STALE_MEMBER_EPOCH"
 	case InvalidRegularExpression:
 		return "INVALID_REGULAR_EXPRESSION"
+	case StreamsInvalidTopology:
+		return "STREAMS_INVALID_TOPOLOGY"
 	default:
 		return "code " + strconv.Itoa(int(c))
 	}

@@ -79,7 +79,7 @@ func (p *Profile) Equal(o *Profile) bool {
 }
 
 // sameList takes constant time for a list that was not replaced, as in nearly every heartbeat.
-func sameList[T comparable](a, b []T) bool {
+func sameList[S ~[]T, T comparable](a, b S) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
@@ -115,10 +115,13 @@ func (m *ConsumerMember) Reconciled(targetEpoch int32) bool {
 
 // Equal compares two states of one member.
 func (m *ConsumerMember) Equal(o *ConsumerMember) bool {
-	a, b := &m.Member, &o.Member
 	return m.Epoch == o.Epoch && m.Previous == o.Previous && m.Profile.Equal(&o.Profile) &&
-		sameList(m.Target, o.Target) && sameList(m.Assigned, o.Assigned) && sameList(m.Revoking, o.Revoking) &&
-		a.Client == b.Client && a.SessionTimeout == b.SessionTimeout && a.RebalanceTimeout == b.RebalanceTimeout &&
+		sameList(m.Target, o.Target) && sameList(m.Assigned, o.Assigned) && sameList(m.Revoking, o.Revoking) && m.Member.sameAs(&o.Member)
+}
+
+// sameAs compares two states of one member, without their assignments.
+func (a *MemberImage) sameAs(b *MemberImage) bool {
+	return a.Client == b.Client && a.SessionTimeout == b.SessionTimeout && a.RebalanceTimeout == b.RebalanceTimeout &&
 		(a.InstanceID == nil) == (b.InstanceID == nil) && (a.InstanceID == nil || *a.InstanceID == *b.InstanceID) &&
 		EqualProtocols(a.Protocols, b.Protocols)
 }

@@ -53,6 +53,7 @@ type Config struct {
 	LogCheck        time.Duration   // group.keyrange.log.check.ms, default 30000: how often log start and end offsets are looked up
 
 	Consumer ConsumerConfig
+	Streams  StreamsConfig
 	Lanes    LaneConfig
 
 	// IsView reports whether a topic is a view, whose partitions have no key ranges; nil: none is. It must not block.
@@ -91,5 +92,6 @@ func DefaultConfig() Config {
 		RebalancePause:         3 * time.Second,
 		LogCheck:               30 * time.Second,
 		Consumer:               defaultConsumerConfig(),
+		Streams:                defaultStreamsConfig(),
 	}
 }

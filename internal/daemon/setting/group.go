@@ -106,7 +106,7 @@ func Group(g *group.Config) []Setting {
 			LaneScope, either(&g.Lanes.AnyHost, "client-and-host", "client-id"),
 			"which clients are shown a member's lanes: client-and-host (those with its client id and address), or client-id if a client's address varies",
 		},
-	}, consumer(&g.Consumer)...)
+	}, append(consumer(&g.Consumer), streams(&g.Streams)...)...)
 }
 
 func consumer(c *group.ConsumerConfig) []Setting {
@@ -156,6 +156,9 @@ func CheckGroup(g *group.Config) (keys []string, err error) {
 	case g.Consumer.HeartbeatInterval >= g.Consumer.SessionTimeout:
 		return []string{"group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"},
 			fmt.Errorf("a heartbeat every %d ms cannot keep a session of %d ms", g.Consumer.HeartbeatInterval.Milliseconds(), g.Consumer.SessionTimeout.Milliseconds())
+	case g.Streams.HeartbeatInterval >= g.Streams.SessionTimeout:
+		return []string{"group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms"},
+			fmt.Errorf("a heartbeat every %d ms cannot keep a session of %d ms", g.Streams.HeartbeatInterval.Milliseconds(), g.Streams.SessionTimeout.Milliseconds())
 	case g.MaxOwners > g.MaxRanges:
 		return []string{"group.keyrange.max.owners.per.partition", "group.keyrange.max.ranges"},
 			fmt.Errorf("%d workers do not fit into %d ranges", g.MaxOwners, g.MaxRanges)
