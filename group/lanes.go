@@ -69,13 +69,12 @@ func (m *Machine) lanesChanged(name string) {
 
 // considerLanes converts a stable classic group or a consumer group that has lanes switched on, if it needs them.
 func (m *Machine) considerLanes(g *loadedGroup) {
-	cfg := &m.reign.Config.Lanes
-	if _, converted := g.Kind.(laneKind); cfg.Ready == nil || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
+	if _, converted := g.Kind.(laneKind); m.reign.Config.Lanes.Ready == nil || converted || g.Busy || g.successor != nil || g.Image == nil || len(g.Image.Members) == 0 ||
 		g.State == kind.StatePreparing || g.State == kind.StateCompleting || m.reign.Now < g.lanesRetryAt {
 		return
 	}
 	if !m.reign.LaneMode(g.Name).Enabled() {
-		if m.image.LaneMode(g.Name) == lane.Default && cfg.Groups != nil && cfg.Groups(g.Name) {
+		if m.LanesOn(g.Name) {
 			m.reconsiderLanes(g) // an older daemon has yet to be upgraded
 		}
 		return
@@ -131,14 +130,14 @@ func (m *Machine) laneKindOf(name string) laneKind {
 func (m *Machine) listLanes(l event.ListLanes) {
 	names := m.image.SwitchedGroups()
 	for _, im := range m.image.Groups() {
-		if m.describeLanes(im.Name) != nil {
-			names = append(names, im.Name)
-		}
+		names = append(names, im.Name)
 	}
 	slices.Sort(names)
 	var r event.ListLanesResult
 	for _, name := range slices.Compact(names) {
-		r.Groups = append(r.Groups, *m.describeLanes(name))
+		if d := m.describeLanes(name); d != nil {
+			r.Groups = append(r.Groups, *d)
+		}
 	}
 	m.reign.Reply(l.Req, r)
 }

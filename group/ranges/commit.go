@@ -158,8 +158,8 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, t *image.OffsetTopic
 	if g.MetadataTooLarge(from.Metadata) {
 		return image.OffsetMetadataTooLarge, ""
 	}
-	if key := g.commitKey(t, from.Partition); g.lanes != nil && mb.plain && !g.holdsWhole(mb, key) {
-		g.laneCommit(mb, key, keyrange.CommitRange{Range: keyrange.Whole()}, p)
+	if g.lanes != nil && mb.plain && !g.holdsWhole(mb, g.commitKey(t, from.Partition)) {
+		g.laneCommit(mb, g.commitKey(t, from.Partition), keyrange.CommitRange{Range: keyrange.Whole()}, p)
 		return image.None, ""
 	}
 	// The commit must not cover ranges that an in-flight SyncGroup grants, although they may be granted by the time it is applied.

@@ -116,7 +116,7 @@ func (g *Group) grantsOf(id string) (assigned, revoking image.Grants) {
 
 // holdsWhole reports whether a plain member holds a partition in the image.
 func (g *Group) holdsWhole(mb *member, key partKey) bool {
-	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+	pi := g.partitionOf(key)
 	return pi != nil && pi.Lanes == nil && holds(pi, mb.workers[0].Number)
 }
 

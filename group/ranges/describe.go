@@ -293,7 +293,7 @@ func (g *Group) Fetched(topics []event.FetchedTopic, progress bool) {
 			if !progress {
 				continue
 			}
-			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil && !g.Image.Uncommitted(pi) {
+			if pi := g.partitionOf(key); pi != nil && !g.Image.Uncommitted(pi) {
 				d := g.describePartition(pi)
 				p.Progress, p.Workers = &d, workersOf(g.Image, pi)
 			}

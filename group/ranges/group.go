@@ -152,3 +152,8 @@ func (g *Group) timerDue() {
 	}
 	g.Proceed()
 }
+
+// partitionOf returns the image of a partition, or nil.
+func (g *Group) partitionOf(key partKey) *image.PartitionImage {
+	return g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+}

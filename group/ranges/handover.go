@@ -135,7 +135,7 @@ func (g *Group) untilOf(key partKey, pi *image.PartitionImage) int64 {
 func (g *Group) endHandovers() {
 	for _, key := range sortedKeys(g.handovers) {
 		h := g.handovers[key]
-		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		pi := g.partitionOf(key)
 		if g.Now < h.since+g.Config.AlignTimeout {
 			continue
 		}

@@ -41,7 +41,7 @@ const (
 // noteLoads records a member's load report for a partition, which may be empty. A slot that is hot in all reports for hotAfter, and in
 // at least two, gets a range of its own at its owner's next SyncGroup, so that its neighbours can move to other workers.
 func (g *Group) noteLoads(mb *member, key partKey, loads []keyrange.SlotLoad) {
-	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+	pi := g.partitionOf(key)
 	if g.Config.HotSlotPerMille <= 0 || pi == nil || g.laned(key, pi) {
 		return
 	}
@@ -227,7 +227,7 @@ func withSlot(pieces []assignment.Piece, slot uint32, w keyrange.Worker) []assig
 // scheduleCarves marks the members that must sync so that a hot slot gets a range of its own.
 func (g *Group) scheduleCarves() {
 	for key, slots := range g.carves { // the order is not seen
-		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		pi := g.partitionOf(key)
 		slots = slices.DeleteFunc(slots, func(slot uint32) bool {
 			if pi == nil || pi.Owners.Len()+2 > g.Config.MaxRanges {
 				return true

@@ -23,7 +23,7 @@ func (g *Group) idleReason(mb *member) string {
 		}
 		can = true
 		if slices.ContainsFunc(g.target.pieces[i], func(p assignment.Piece) bool { return g.workers[p.Worker] == mb }) {
-			if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil && pi.Owners.Len() > 0 {
+			if pi := g.partitionOf(key); pi != nil && pi.Owners.Len() > 0 {
 				return "waits until " + partText(key) + " is given back"
 			}
 			return "gets " + partText(key) + " when it has joined again"

@@ -87,10 +87,6 @@ func (l *laneState) note(text string) {
 	}
 }
 
-func (g *Group) partitionOf(key partKey) *image.PartitionImage {
-	return g.Image.Ranges.Partition(key.topic, key.id, key.partition)
-}
-
 func (g *Group) hasLanes(key partKey) bool {
 	pi := g.partitionOf(key)
 	return pi != nil && pi.Lanes != nil

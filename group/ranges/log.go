@@ -47,7 +47,7 @@ func (g *Group) outdated(pi *image.PartitionImage) bool {
 
 // logListed handles a ListOffsets result for a partition that has a frontier, and queues the resulting changes.
 func (g *Group) logListed(key partKey, a *event.ListedOffset) {
-	pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+	pi := g.partitionOf(key)
 	if pi == nil && g.starts[key] == nil {
 		return
 	}
@@ -139,7 +139,7 @@ func (g *Group) awaitsLogStart(mb *member) bool {
 		if g.wholeFor(g.target.pieces[i]) != mb {
 			continue
 		}
-		if pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition); pi != nil && pi.Owners.Len() == 0 {
+		if pi := g.partitionOf(key); pi != nil && pi.Owners.Len() == 0 {
 			waits = g.wantLogStart(key) || waits
 		}
 	}

@@ -63,7 +63,7 @@ func (g *Group) pinHot(p *plan) {
 	}
 	yields := g.yielding(g.Image)
 	for i, key := range p.parts {
-		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		pi := g.partitionOf(key)
 		if pi == nil || len(p.pieces[i]) == 0 {
 			continue
 		}
@@ -89,7 +89,7 @@ func (g *Group) divide(in *assignment.Input) [][]assignment.Piece {
 // takesFromLiveWorker reports whether a plan revokes from a live worker a range that is not draining yet.
 func (g *Group) takesFromLiveWorker(p *plan) bool {
 	for i, key := range p.parts {
-		pi := g.Image.Ranges.Partition(key.topic, key.id, key.partition)
+		pi := g.partitionOf(key)
 		if pi == nil {
 			continue
 		}
