@@ -33,7 +33,7 @@ func (g *Group) divideClass(c *class) {
 	}
 	awaited := lane.Divide(&in)
 	for i, col := range c.columns {
-		col.pieces = in.Columns[i].Pieces
+		col.pieces = b.substitute(col, in.Columns[i].Pieces)
 		if !slices.ContainsFunc(col.keys, g.hasLanes) {
 			continue
 		}
@@ -74,11 +74,18 @@ type budget struct {
 	class *class
 	next  map[string]int32 // by topic
 	lanes map[*column]int
+	// covers has the halves that can get no number, and the finer lanes with numbers that stand in for each.
+	covers map[columnRange][]keyrange.Range
+}
+
+type columnRange struct {
+	col *column
+	r   keyrange.Range
 }
 
 // newBudget counts the present pieces of a class. Splits of the last target that no longer fit are called off.
 func (g *Group) newBudget(c *class) *budget {
-	b := &budget{g: g, class: c, next: make(map[string]int32), lanes: make(map[*column]int)}
+	b := &budget{g: g, class: c, next: make(map[string]int32), lanes: make(map[*column]int), covers: make(map[columnRange][]keyrange.Range)}
 	for _, name := range c.laneTopics {
 		b.next[name] = g.Tables.Of(name).Next()
 	}
@@ -130,6 +137,8 @@ func (b *budget) split(col *column, r keyrange.Range) bool {
 	case topic == "":
 		b.lanes[col]++
 		return true
+	case b.reuse(col, r):
+		return true
 	case b.class.limitOf(topic) < lane.MaxNumbers:
 		l.note("topic " + topic + " is not split further: a member's client also produces to it, and must keep its partition count; " +
 			"give the consumers a client.id of their own")
@@ -137,4 +146,51 @@ func (b *budget) split(col *column, r keyrange.Range) bool {
 		l.note("topic " + topic + " is not split further: it has used its " + strconv.Itoa(lane.MaxNumbers) + " partition numbers")
 	}
 	return false
+}
+
+// reuse splits a piece into lanes that have numbers from an earlier split. Only granted lanes are numbered, so its halves may have none.
+func (b *budget) reuse(col *column, r keyrange.Range) bool {
+	low, high := lane.Halves(r)
+	lows, highs := b.cover(col, low), b.cover(col, high)
+	lanes := b.lanes[col] + len(lows) + len(highs) - max(1, len(b.covers[columnRange{col, r}]))
+	if lows == nil || highs == nil || lanes > b.g.maxLanes() {
+		return false
+	}
+	b.lanes[col], b.covers[columnRange{col, low}], b.covers[columnRange{col, high}] = lanes, lows, highs
+	return true
+}
+
+// cover returns the coarsest lanes that make up a range and have usable numbers in all topics of a column; nil if there are none.
+func (b *budget) cover(col *column, r keyrange.Range) []keyrange.Range {
+	if !slices.ContainsFunc(col.keys, func(key partKey) bool {
+		n, ok := b.g.Tables.Of(key.topic).Number(lane.Lane{Partition: key.partition, Range: r})
+		return !ok || n >= b.class.limitOf(key.topic)
+	}) {
+		return []keyrange.Range{r}
+	}
+	if depth, _ := lane.Depth(r); depth >= lane.MaxDepth {
+		return nil
+	}
+	low, high := lane.Halves(r)
+	if lows := b.cover(col, low); lows != nil {
+		if highs := b.cover(col, high); highs != nil {
+			return append(lows, highs...)
+		}
+	}
+	return nil
+}
+
+// substitute replaces the pieces that [budget.reuse] has made by their lanes.
+func (b *budget) substitute(col *column, pieces []lane.Piece) []lane.Piece {
+	out := make([]lane.Piece, 0, len(pieces))
+	for _, p := range pieces {
+		cover := b.covers[columnRange{col, p.Range}]
+		if cover == nil {
+			out = append(out, p)
+		}
+		for _, r := range cover {
+			out = append(out, lane.Piece{Range: r, Owner: p.Owner})
+		}
+	}
+	return out
 }

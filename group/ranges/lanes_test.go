@@ -149,6 +149,22 @@ func TestALateProducerKeepsItsCount(t *testing.T) {
 	require.Zero(t, w.finish())
 }
 
+func TestALateProducersGroupIsSplitAgainIntoItsOldLanes(t *testing.T) {
+	w := splitWorld(t, 8) // the halves and quarters of the partition get no numbers
+	w.producers = []lane.Client{{ID: "c1", Host: "/h"}}
+	w.add(12)
+	w.run(20 * time.Second)
+	w.keep(1)
+	w.run(30 * time.Second)
+	w.requireWhole()
+
+	w.add(3)
+	w.run(20 * time.Second)
+	require.EqualValues(t, 128, w.table().CountOf(w.producers[0]))
+	require.Equal(t, 4, w.working())
+	require.Zero(t, w.finish())
+}
+
 func TestNothingIsSplitUnlessTheDaemonMayRead(t *testing.T) {
 	w := newLaneWorld(t)
 	w.denied = true
