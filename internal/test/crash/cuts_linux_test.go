@@ -92,9 +92,8 @@ func startGated(t *testing.T) (*lab.Cluster, *gate, *lab.Node) {
 
 func requireReplaced(t *testing.T, c *lab.Cluster, victim *lab.Node, broker int32) {
 	t.Helper()
+	ctx := t.Context()
 	eventually(t, "another daemon is advertised, and leads", func(t *assert.CollectT) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
 		n, err := c.Advertised(ctx, broker)
 		require.NoError(t, err)
 		require.NotEqual(t, victim.ID, n.ID)
