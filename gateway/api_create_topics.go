@@ -56,7 +56,7 @@ func (u *upstream) viewCreateTopics(h wire.Header, body []byte) (wire.Verdict, e
 }
 
 func isViewConfig(c kmsg.CreateTopicsRequestTopicConfig) bool {
-	return slices.Contains([]string{view.ConfigOf, view.ConfigFactor, view.ConfigFailOnDataLoss, view.ConfigUpdate}, c.Name)
+	return slices.Contains([]string{view.ConfigOf, view.ConfigFactor, view.ConfigFailOnDataLoss, view.ConfigListed, view.ConfigUpdate}, c.Name)
 }
 
 func declaresView(t *kmsg.CreateTopicsRequestTopic) bool {
@@ -196,6 +196,11 @@ func declaredView(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*viewC
 		case view.ConfigFailOnDataLoss:
 			var refused *refusal
 			if v.FailOnDataLoss, refused = boolSetting(c); refused != nil {
+				return nil, refused
+			}
+		case view.ConfigListed:
+			var refused *refusal
+			if v.Listed, refused = boolSetting(c); refused != nil {
 				return nil, refused
 			}
 		default:

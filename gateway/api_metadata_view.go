@@ -12,8 +12,8 @@ import (
 )
 
 // viewMetadata handles a Metadata request that names a view. It requests the source topic under the client's login, and derives the
-// view's partitions from the topic's. Only Kafka's own tools see views in a list of all topics: a consumer that subscribes to a pattern
-// would read a topic twice.
+// view's partitions from the topic's. Unless a view is listed, only Kafka's own tools see it in a list of all topics: a consumer that
+// subscribes to a pattern would read a topic twice.
 func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error) {
 	msg, err := wire.Decode(h.Key, h.Version, body)
 	if err != nil {
@@ -55,11 +55,11 @@ func (u *upstream) viewMetadata(h wire.Header, body []byte) (wire.Verdict, error
 const toolClient = "adminclient-"
 
 // listTopics handles a request for all topics. Real topics with a view's name are left out: a client would take their ids and sizes for
-// those of the views. For Kafka's tools the views are listed, marked as internal, so that programs which use the same admin client to
-// select topics by pattern skip them.
+// those of the views. Listed views are added for every client. Kafka's tools get the others too, marked as internal, so that programs
+// which use the same admin client to select topics by pattern skip them.
 func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views *view.Image) (wire.Verdict, error) {
 	tool := strings.HasPrefix(clientID, toolClient)
-	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return u.srv.dir.metadata.HasStray(&v) }) {
+	if !tool && !slices.ContainsFunc(views.Views, func(v view.View) bool { return v.Listed || u.srv.dir.metadata.HasStray(&v) }) {
 		return wire.Verdict{Pass: true}, nil
 	}
 	resp, err := u.metadata(clientID, req)
@@ -70,9 +70,9 @@ func (u *upstream) listTopics(clientID string, req *kmsg.MetadataRequest, views 
 	var topics []kmsg.MetadataResponseTopic
 	for i := range views.Views {
 		// Without its topic in the list, the client may not see the view.
-		if v := &views.Views[i]; tool && findTopic(resp, &v.Topic, [16]byte{}) != nil {
+		if v := &views.Views[i]; (tool || v.Listed) && findTopic(resp, &v.Topic, [16]byte{}) != nil {
 			t := u.srv.dir.viewTopic(v, resp)
-			t.IsInternal = true
+			t.IsInternal = !v.Listed
 			topics = append(topics, t)
 		}
 	}

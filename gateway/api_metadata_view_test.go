@@ -98,6 +98,31 @@ func TestPatternsDoNotMeetViews(t *testing.T) {
 	})
 }
 
+func TestListedViewsAreInEveryListOfTopics(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newStand(t, 1, localFunc(echo), nil, kfake.SeedTopics(1, "orders"))
+		s.show("orders.x16", "orders", 1, 16)
+		listed := *s.show("orders.x2", "orders", 1, 2)
+		listed.Listed = true
+		orphan := view.View{Name: "ghost.x2", ID: [16]byte{1}, Topic: "ghost", Partitions: 1, Factor: 2, Listed: true}
+		s.dir.SetViews(s.dir.Views().With(listed).With(orphan))
+
+		c := dialRaw(t, s.port(0))
+		for version := int16(1); version <= 13; version++ {
+			all := newMetadata()
+			all.Version, all.Topics = version, nil
+			resp := c.ask(int32(version), all).(*kmsg.MetadataResponse)
+			require.Len(t, resp.Topics, 2)
+			require.Equal(t, "orders.x2", *resp.Topics[1].Topic)
+			require.Len(t, resp.Topics[1].Partitions, 2)
+			require.False(t, resp.Topics[1].IsInternal)
+		}
+		topics, err := kadm.NewClient(s.client(kgo.ClientID("adminclient-1"))).ListTopics(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, []string{"orders", "orders.x2"}, topics.Names())
+	})
+}
+
 func TestOffsetsOfAViewAreThoseOfItsTopic(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newStand(t, 1, localFunc(echo), nil, kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "other"))

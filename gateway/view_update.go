@@ -39,9 +39,11 @@ func declaredUpdate(t *kmsg.CreateTopicsRequestTopic, existing *view.View) (*vie
 			c.renumber, refused = boolSetting(setting)
 		case view.ConfigFailOnDataLoss:
 			c.FailOnDataLoss, refused = boolSetting(setting)
+		case view.ConfigListed:
+			c.Listed, refused = boolSetting(setting)
 		default:
-			refused = refusef(kerr.InvalidConfig, "%s takes only %s and %s: a view keeps its topic and its factor",
-				view.ConfigUpdate, view.ConfigRenumber, view.ConfigFailOnDataLoss)
+			refused = refusef(kerr.InvalidConfig, "%s takes only %s, %s and %s: a view keeps its topic and its factor",
+				view.ConfigUpdate, view.ConfigRenumber, view.ConfigFailOnDataLoss, view.ConfigListed)
 		}
 		if refused != nil {
 			return nil, refused

@@ -77,12 +77,13 @@ type inspectView struct {
 
 	Layout         string `json:"layout"`
 	FailOnDataLoss bool   `json:"fail_on_data_loss"`
+	Listed         bool   `json:"listed"`
 }
 
 func inspectedViews(im *view.Image) []inspectView {
 	var out []inspectView
 	for _, v := range im.Views {
-		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.RealPartitions(), v.Factor, v.Layout(), v.FailOnDataLoss})
+		out = append(out, inspectView{v.Name, fmt.Sprintf("%x", v.ID), v.Topic, fmt.Sprintf("%x", v.TopicID), v.RealPartitions(), v.Factor, v.Layout(), v.FailOnDataLoss, v.Listed})
 	}
 	return out
 }
@@ -98,14 +99,17 @@ func viewsText(im *view.Image) string {
 		if v.FailOnDataLoss {
 			list[i] += "+fail-on-data-loss"
 		}
+		if v.Listed {
+			list[i] += "+listed"
+		}
 	}
 	return fmt.Sprintf("Views sequence=%d views=%s", im.Sequence, strings.Join(list, ","))
 }
 
 func (a *app) printInspectedViews(list []inspectView) error {
-	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR", "LAYOUT", "FAIL-ON-DATA-LOSS"}}
+	t := table{heading: []string{"VIEW", "ID", "TOPIC", "TOPIC-ID", "PARTITIONS", "FACTOR", "LAYOUT", "FAIL-ON-DATA-LOSS", "LISTED"}}
 	for _, v := range list {
-		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor, v.Layout, v.FailOnDataLoss)
+		t.add(v.View, v.ID, v.Topic, v.TopicID, v.Partitions, v.Factor, v.Layout, v.FailOnDataLoss, v.Listed)
 	}
 	return a.printTable(&t)
 }

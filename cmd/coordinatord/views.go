@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,17 +56,25 @@ type viewResult struct {
 	Topic      string `json:"topic"`
 	Factor     int32  `json:"factor"`
 	Partitions int32  `json:"partitions"`
+	Listed     bool   `json:"listed"`
 }
 
 func (a *app) viewsCreateCommand() *cobra.Command {
 	var c clientFlags
 	var topic string
 	var factor int32
-	var failOnDataLoss bool
 	cmd := &cobra.Command{
 		Use:   "create VIEW --of TOPIC --factor N",
 		Short: "Create a view with N times as many partitions as its topic",
-		Args:  oneView,
+		Long: `Creates a view: the topic's records under another name, in N times as many
+partitions. Nothing is added in Kafka.
+
+Clients find a view by its name, but not in the list of all topics. Some need it
+there, such as Quix Streams, user interfaces and lag exporters: add --listed.
+Check pattern subscriptions first, also those of MirrorMaker and of sinks. A
+pattern such as orders.* matches the listed view orders.x8 beside its topic, and
+reads every record twice.`,
+		Args: oneView,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			switch {
 			case topic == "":
@@ -75,7 +84,7 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
-			return a.createView(ctx, &c, args[0], topic, factor, failOnDataLoss)
+			return a.createView(ctx, &c, args[0], topic, factor, changedViewSettings(cmd))
 		}),
 	}
 	cmd.Flags().StringVar(&topic, "of", "", "the topic that the view shows")
@@ -83,12 +92,12 @@ func (a *app) viewsCreateCommand() *cobra.Command {
 	for _, name := range []string{"of", "factor"} {
 		_ = cmd.Flags().SetAnnotation(name, commandLineOnly, []string{"yes"})
 	}
-	registerFailOnDataLoss(cmd, &failOnDataLoss)
+	registerViewSettings(cmd)
 	c.kafkaFlags(cmd)
 	return cmd
 }
 
-func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string, factor int32, failOnDataLoss bool) error {
+func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string, factor int32, settings map[string]*string) error {
 	client, err := c.client()
 	if err != nil {
 		return err
@@ -96,10 +105,8 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	admin.SetTimeoutMillis(int32(c.timeout.Milliseconds()))
-	settings := map[string]*string{view.ConfigOf: &topic, view.ConfigFactor: new(strconv.Itoa(int(factor)))}
-	if failOnDataLoss {
-		settings[view.ConfigFailOnDataLoss] = new("true")
-	}
+	maps.DeleteFunc(settings, func(_ string, value *string) bool { return *value == "false" }) // the default, and v0.2.0 refuses any setting
+	settings[view.ConfigOf], settings[view.ConfigFactor] = &topic, new(strconv.Itoa(int(factor)))
 	created, err := admin.CreateTopic(ctx, -1, -1, settings, name)
 	if err != nil {
 		return fmt.Errorf("cannot create the view %s: %w", printable(name), c.topicError(created.ErrMessage, err))
@@ -108,7 +115,7 @@ func (a *app) createView(ctx context.Context, c *clientFlags, name, topic string
 		_, _ = fmt.Fprintln(a.stderr, "Warning:", kafka.AutoCreateWarning)
 	}
 	if c.output == formatJSON {
-		return a.printJSON(viewResult{name, topic, factor, created.NumPartitions})
+		return a.printJSON(viewResult{name, topic, factor, created.NumPartitions, settings[view.ConfigListed] != nil})
 	}
 	_, err = fmt.Fprintf(a.stdout, "%s shows %s with %d partitions.\n", printable(name), printable(topic), created.NumPartitions)
 	return err
@@ -145,7 +152,11 @@ func (a *app) viewsListCommand() *cobra.Command {
 			}
 			t := table{heading: []string{"VIEW", "TOPIC", "FACTOR", "PARTITIONS", "SERVES"}}
 			for _, v := range list.Views {
-				t.add(v.View, v.Topic, v.Factor, v.Partitions, cmp.Or(v.Problem, prefixed("yes, but ", strings.Join(v.Warnings, "; ")), "yes"))
+				serves := "yes"
+				if v.Listed {
+					serves = "yes, listed"
+				}
+				t.add(v.View, v.Topic, v.Factor, v.Partitions, cmp.Or(v.Problem, prefixed(serves+", but ", strings.Join(v.Warnings, "; ")), serves))
 			}
 			return a.printTable(&t)
 		}),
@@ -200,6 +211,9 @@ func describeView(v *httpapi.View) string {
 	}
 	if v.FailOnDataLoss {
 		lines = append(lines, "fails on data loss: a consumer below the log start offset gets OFFSET_OUT_OF_RANGE unless it is known that none of its records were deleted")
+	}
+	if v.Listed {
+		lines = append(lines, "listed: every client sees it in the list of topics, and "+patternRisk)
 	}
 	for _, warning := range v.Warnings {
 		lines = append(lines, prefixed("warning: ", warning))

@@ -23,7 +23,7 @@ func TestViewsCommands(t *testing.T) {
 	views := d.views
 	require.Equal(t, result{stdout: "orders.x8 shows orders with 24 partitions.\n"}, views("create", "orders.x8", "--of", "orders", "--factor", "8"))
 	r := views("create", "orders.x2", "--of", "orders", "--factor", "2", "--fail-on-data-loss", "--output", "json")
-	require.JSONEq(t, `{"view":"orders.x2","topic":"orders","factor":2,"partitions":6}`, r.stdout, r.stderr)
+	require.JSONEq(t, `{"view":"orders.x2","topic":"orders","factor":2,"partitions":6,"listed":false}`, r.stdout, r.stderr)
 
 	produce(t, d.Bootstrap, "orders", 0, 10)
 	consumeGroup(t, d.Bootstrap, "g", "orders.x8", 10)
@@ -74,7 +74,7 @@ func TestViewsCommands(t *testing.T) {
 	}
 	d.Kill()
 	r = runCommand(t, nil, "inspect", "--data-dir", d.Dir)
-	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +true$`, r.stdout, r.stderr)
+	require.Regexp(t, `(?m)^orders.x2 .* 3 +2 +3x2 +true +false$`, r.stdout, r.stderr)
 }
 
 // TestViewsUpdate: a view whose topic has grown is renumbered without a loss; of a topic that was created anew groups

@@ -11,13 +11,34 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// failOnDataLossFlag names the flag of views create and views update.
-const failOnDataLossFlag = "fail-on-data-loss"
+// viewSettings are the boolean flags that views create and views update share.
+var viewSettings = []struct{ flag, config, usage string }{
+	{
+		"fail-on-data-loss", view.ConfigFailOnDataLoss,
+		"return OFFSET_OUT_OF_RANGE below the log start offset even if it is unknown whether the consumer has missed records",
+	},
+	{"listed", view.ConfigListed, "show the view in every client's list of topics; " + patternRisk},
+}
 
-func registerFailOnDataLoss(cmd *cobra.Command, value *bool) {
-	cmd.Flags().BoolVar(value, failOnDataLossFlag, false,
-		"return OFFSET_OUT_OF_RANGE below the log start offset even if it is unknown whether the consumer has missed records")
-	_ = cmd.Flags().SetAnnotation(failOnDataLossFlag, commandLineOnly, []string{"yes"})
+// patternRisk is the consequence of listing a view.
+const patternRisk = "a pattern subscription that matches both the view and its topic reads every record twice"
+
+func registerViewSettings(cmd *cobra.Command) {
+	for _, s := range viewSettings {
+		cmd.Flags().Bool(s.flag, false, s.usage)
+		_ = cmd.Flags().SetAnnotation(s.flag, commandLineOnly, []string{"yes"})
+	}
+}
+
+// changedViewSettings returns the topic configs for the [viewSettings] that are on the command line.
+func changedViewSettings(cmd *cobra.Command) map[string]*string {
+	configs := map[string]*string{}
+	for _, s := range viewSettings {
+		if f := cmd.Flags().Lookup(s.flag); f.Changed {
+			configs[s.config] = new(f.Value.String())
+		}
+	}
+	return configs
 }
 
 // ownOffsetsRisk is the consequence of renumbering a view's partitions under the same name.
@@ -31,12 +52,12 @@ type updatedView struct {
 
 func (a *app) viewsUpdateCommand() *cobra.Command {
 	var c clientFlags
-	var renumber, failOnDataLoss bool
+	var renumber bool
 	cmd := &cobra.Command{
 		Use:   "update VIEW",
 		Short: "Change a view's settings, bind it to a recreated topic, or renumber it",
 		Long: `A view grows with its topic by itself, and needs no update for that. Its
-settings can be changed while it is read.
+settings can be changed while it is read; --listed=false switches one off.
 
 A view stops when its topic is deleted and recreated. Stop its consumers, update
 it, and start them again: they start like groups without committed offsets.
@@ -51,17 +72,15 @@ give those a new view of another name instead.`,
 		RunE: a.body(func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
+			settings := changedViewSettings(cmd)
 			// A daemon of v0.2.0 would always renumber. It refuses the second setting, which prevents that.
-			settings := map[string]*string{view.ConfigUpdate: new("true"), view.ConfigRenumber: new(strconv.FormatBool(renumber))}
-			if cmd.Flags().Changed(failOnDataLossFlag) {
-				settings[view.ConfigFailOnDataLoss] = new(strconv.FormatBool(failOnDataLoss))
-			}
+			settings[view.ConfigUpdate], settings[view.ConfigRenumber] = new("true"), new(strconv.FormatBool(renumber))
 			return a.updateView(ctx, &c, args[0], settings)
 		}),
 	}
 	cmd.Flags().BoolVar(&renumber, "renumber", false, "renumber the partitions after the topic has grown; readers that keep their own offsets then skip records")
 	_ = cmd.Flags().SetAnnotation("renumber", commandLineOnly, []string{"yes"})
-	registerFailOnDataLoss(cmd, &failOnDataLoss)
+	registerViewSettings(cmd)
 	c.kafkaFlags(cmd)
 	return cmd
 }

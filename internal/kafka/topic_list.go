@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TopicList has the sorted names of all topics that the daemon's user may describe, without views. It never changes.
+// TopicList has the sorted names of all topics that the daemon's user may describe, and of their listed views. It never changes.
 type TopicList struct{ Names []string }
 
 // topicLister keeps the list current while any group subscribes by regex.
@@ -49,6 +49,14 @@ func (d *Directory) listTopics(ctx context.Context, _ bool) error {
 	for i := range resp.Topics {
 		if name := resp.Topics[i].Topic; name != nil && LegalTopic(*name) && views.Named(*name) == nil {
 			names = append(names, *name)
+		}
+	}
+	slices.Sort(names)
+	topics := names
+	for i := range views.Views {
+		v := &views.Views[i]
+		if _, exists := slices.BinarySearch(topics, v.Topic); exists && v.Listed {
+			names = append(names, v.Name)
 		}
 	}
 	slices.Sort(names)

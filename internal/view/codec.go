@@ -22,8 +22,9 @@ const (
 // The flags of a view in such a record.
 const (
 	flagFailOnDataLoss = 1 << iota
+	flagListed
 
-	knownFlags = flagFailOnDataLoss
+	knownFlags = flagFailOnDataLoss | flagListed
 )
 
 // IsRecord reports whether a record, of any format, is a record of views.
@@ -41,7 +42,7 @@ func ConcernsGroups(record []byte) bool {
 // setting.
 func (im *Image) Extended() bool {
 	return im.Update != nil && im.Update.Growths != nil ||
-		slices.ContainsFunc(im.Views, func(v View) bool { return v.Growths != nil || v.FailOnDataLoss })
+		slices.ContainsFunc(im.Views, func(v View) bool { return v.Growths != nil || v.HasSettings() })
 }
 
 // Append appends the encoding of an image of the views to dst; the same bytes are its record and its value in the materialised copy.
@@ -85,6 +86,9 @@ func appendView(dst []byte, v *View, extended bool) []byte {
 	flags := uint64(0)
 	if v.FailOnDataLoss {
 		flags |= flagFailOnDataLoss
+	}
+	if v.Listed {
+		flags |= flagListed
 	}
 	return appendGrowths(binary.AppendUvarint(dst, flags), v.Growths)
 }
@@ -168,7 +172,7 @@ func readView(r *codec.Reader, v *View, extended bool) {
 	if flags&^knownFlags != 0 {
 		r.Fail(fmt.Errorf("%w: a view with the flags %#x", codec.ErrFormat, flags))
 	}
-	v.FailOnDataLoss = flags&flagFailOnDataLoss != 0
+	v.FailOnDataLoss, v.Listed = flags&flagFailOnDataLoss != 0, flags&flagListed != 0
 	readGrowths(r, v)
 }
 

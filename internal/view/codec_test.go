@@ -49,12 +49,21 @@ func renumberedSample() *view.Image {
 	return im
 }
 
+// listedSample has a listed view, and one with both settings.
+func listedSample() *view.Image {
+	im := viewsSample()
+	im.Views[0].Listed = true
+	im.Views[1].Listed, im.Views[1].FailOnDataLoss = true, true
+	return im
+}
+
 // TestGoldenViews: as TestGoldenRecords.
 func TestGoldenViews(t *testing.T) {
 	goldenViews(t, "two", viewsSample())
 	goldenViews(t, "updated", updatedSample())
 	goldenViews(t, "grown", grownSample())
 	goldenViews(t, "renumbered", renumberedSample())
+	goldenViews(t, "listed", listedSample())
 }
 
 func TestOnlyGrowthAndSettingsNeedTheNewKind(t *testing.T) {
@@ -68,6 +77,7 @@ func TestOnlyGrowthAndSettingsNeedTheNewKind(t *testing.T) {
 		{viewsSample(), codec.KindViews, false},
 		{updatedSample(), codec.KindViewsUpdated, true},
 		{set, codec.KindViewsExtended, false},
+		{listedSample().Without("orders.x9"), codec.KindViewsExtended, false},
 		{grownSample(), codec.KindViewsExtended, true},
 		{renumberedSample(), codec.KindViewsExtended, true},
 		{grownSample().Without("orders.x9"), codec.KindViewsExtended, false},
@@ -106,7 +116,7 @@ func TestAGrowthConcernsGroups(t *testing.T) {
 // TestUnknownSettingsAreNotPassedOver: a later release has written them.
 func TestUnknownSettingsAreNotPassedOver(t *testing.T) {
 	b := view.Append(nil, grownSample().Without("orders.x8"))
-	b[len(b)-2] |= 2 // the flags of the last view
+	b[len(b)-2] |= 4 // the flags of the last view
 	_, err := view.Decode(b)
 	require.ErrorIs(t, err, codec.ErrFormat)
 }

@@ -24,7 +24,12 @@ type View struct {
 	// FailOnDataLoss answers a fetch below the log start with OFFSET_OUT_OF_RANGE unless the deleted offsets are known to have had no
 	// record of the virtual partition. Otherwise only a known loss is an error.
 	FailOnDataLoss bool `json:",omitempty"`
+	// Listed puts the view into every client's list of all topics, where pattern subscriptions match it.
+	Listed bool `json:",omitempty"`
 }
+
+// HasSettings reports whether a setting of the view differs from its default. v0.2.0 knows no settings.
+func (v *View) HasSettings() bool { return v.FailOnDataLoss || v.Listed }
 
 // Bounds of a view.
 const (
@@ -41,6 +46,8 @@ const (
 	ConfigFactor = "view.factor" // how many times as many partitions
 	// ConfigFailOnDataLoss is "true" or "false": see [View.FailOnDataLoss].
 	ConfigFailOnDataLoss = "view.fail.on.data.loss"
+	// ConfigListed is "true" or "false": see [View.Listed].
+	ConfigListed = "view.listed"
 	// ConfigUpdate says that a view of the name exists, and is to be changed.
 	ConfigUpdate = "view.update"
 	// ConfigRenumber is used together with ConfigUpdate. If it is "true", a view whose topic has grown is renumbered as if it were new.

@@ -90,7 +90,7 @@ func (r *Registry) pass(ctx context.Context, c Change) error {
 		return r.Decide(ctx, c)
 	}
 	// A leader of v0.2.0 would ignore the unknown fields of the change, and report success.
-	if v := cmp.Or(c.Create, c.Update); c.Amend != nil || v != nil && v.FailOnDataLoss {
+	if v := cmp.Or(c.Create, c.Update); c.Amend != nil || v != nil && v.HasSettings() {
 		if err := r.mayExtend(r.Image()); err != nil {
 			return err
 		}

@@ -319,8 +319,14 @@ func TestGrowthAndSettingsWaitForAllDaemons(t *testing.T) {
 		require.NoError(t, r.Update(t.Context(), *v, make([]int64, 3)), "there is nothing to do")
 		set, other := *v, orders("w")
 		set.FailOnDataLoss, other.FailOnDataLoss = true, true
+		listed, otherListed := *v, orders("w")
+		listed.Listed, otherListed.Listed, otherListed.ID = true, true, newID()
 		r.cfg.Pass = func(context.Context, Change) error { return nil }
 		for _, err := range []error{
+			r.Update(t.Context(), listed, nil),
+			r.Create(t.Context(), otherListed),
+			r.Decide(t.Context(), Change{Create: &otherListed}),
+			r.Decide(t.Context(), Change{Amend: &Amendment{Name: "v", Listed: new(true)}, ID: v.ID}),
 			r.Grow(t.Context(), v, make([]int64, 4)),
 			r.Update(t.Context(), set, nil),
 			r.Create(t.Context(), other),

@@ -13,6 +13,7 @@ type Amendment struct {
 	// Starts has an entry for each partition of the topic: the log start of those that the view does not show yet.
 	Starts         []int64 `json:"starts"`
 	FailOnDataLoss *bool   `json:"fail_on_data_loss,omitempty"` // nil: unchanged
+	Listed         *bool   `json:"listed,omitempty"`            // nil: unchanged
 }
 
 // Update changes a view to v, and returns once every reachable daemon has the change. starts has the log start of each partition of the
@@ -32,7 +33,11 @@ func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) erro
 	a := &Amendment{Name: v.Name, Starts: starts}
 	if v.FailOnDataLoss != before.FailOnDataLoss {
 		a.FailOnDataLoss = &v.FailOnDataLoss
-	} else if v.ID == before.ID && len(starts) <= int(before.RealPartitions()) {
+	}
+	if v.Listed != before.Listed {
+		a.Listed = &v.Listed
+	}
+	if a.FailOnDataLoss == nil && a.Listed == nil && v.ID == before.ID && len(starts) <= int(before.RealPartitions()) {
 		return nil
 	}
 	return r.pass(ctx, Change{Amend: a, ID: v.ID})
@@ -59,8 +64,11 @@ func amend(im *view.Image, id [16]byte, a *Amendment) (*view.Image, error) {
 	if a.FailOnDataLoss != nil {
 		v.FailOnDataLoss = *a.FailOnDataLoss
 	}
+	if a.Listed != nil {
+		v.Listed = *a.Listed
+	}
 	grown := v.Size() > before.Size()
-	if !grown && v.FailOnDataLoss == before.FailOnDataLoss {
+	if !grown && v.FailOnDataLoss == before.FailOnDataLoss && v.Listed == before.Listed {
 		return im, nil
 	}
 	next := im.With(v)
