@@ -9,15 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // An election moves the members to another of the three daemons. Broker 1 has no replica, and always runs.
 func TestElections(t *testing.T) {
 	t.Parallel()
-	kafka, err := startKafka(t.Context(), 3)
-	require.NoError(t, err)
-	t.Cleanup(func() { kafka.Close() })
-	r := startRig(t, setup{kafka: kafka, cluster: true, replicas: []int32{2, 3}})
+	kafka := testbed.StartKafka(t, kafkaOptions(3))
+	r := startRig(t, testbed.Options{Kafka: kafka, Daemons: 3, Topic: testbed.Topic{Replicas: []int32{2, 3}}})
 	r.split(2, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "kafkajs"}})
 
 	t.Log("clean elections repeat nothing")
@@ -35,21 +35,21 @@ func TestElections(t *testing.T) {
 	t.Log("after an unclean election the log regrows past the members before any daemon looks")
 	require.NoError(t, kafka.Broker(3).Stop(t.Context()))
 	r.awaitLeader(2, 1)
-	truncatedTo := r.end
+	truncatedTo := r.End
 	r.expect(r.write("lost", spread, 5))
 	r.awaitLowWatermark()
 	kafka.Broker(2).Kill()
 	require.NoError(t, kafka.Broker(3).Start(t.Context()))
 	r.awaitLeader(-1, 0)
 	r.forget()
-	producer := r.producer(kgo.DisableIdempotentWrite())
-	for _, n := range r.daemons.Nodes {
+	producer := r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...)
+	for _, n := range r.Daemons.Nodes {
 		require.NoError(t, n.Hang())
 	}
 	r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
-	regrown := r.produce(producer, recordsOf(0, "new", spread, 10))
+	regrown := r.Produce(producer, recordsOf(0, "new", spread, 10))
 	require.Equal(t, truncatedTo, regrown[0].Offset, "the log was not truncated")
-	for _, n := range r.daemons.Nodes {
+	for _, n := range r.Daemons.Nodes {
 		require.NoError(t, n.Wake())
 	}
 	r.expect(regrown)
@@ -59,28 +59,28 @@ func TestElections(t *testing.T) {
 
 // elect makes the first of the replicas the leader.
 func (r *rig) elect(how kadm.ElectLeadersHow, replicas []int32, inSync int) {
-	r.t.Helper()
-	r.await("the election", func(c *assert.CollectT) {
+	r.T.Helper()
+	r.Await("the election", func(c *assert.CollectT) {
 		if how == kadm.ElectPreferredReplica {
-			_, err := r.admin.AlterPartitionAssignments(r.t.Context(), kadm.AlterPartitionAssignmentsReq{r.topic: {0: replicas}})
+			_, err := r.Admin().AlterPartitionAssignments(r.T.Context(), kadm.AlterPartitionAssignmentsReq{r.Topic: {0: replicas}})
 			require.NoError(c, err)
 		}
-		req := kmsg.ElectLeadersRequest{ElectionType: int8(how), TimeoutMillis: 5000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: r.topic, Partitions: []int32{0}}}}
-		_, err := req.RequestWith(r.t.Context(), r.direct.Broker(1))
+		req := kmsg.ElectLeadersRequest{ElectionType: int8(how), TimeoutMillis: 5000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: r.Topic, Partitions: []int32{0}}}}
+		_, err := req.RequestWith(r.T.Context(), r.Direct.Broker(1))
 		require.NoError(c, err)
 		r.requireLeader(c, replicas[0], inSync)
 	})
 }
 
 func (r *rig) awaitLeader(leader int32, inSync int) {
-	r.t.Helper()
-	r.await("the leader", func(c *assert.CollectT) { r.requireLeader(c, leader, inSync) })
+	r.T.Helper()
+	r.Await("the leader", func(c *assert.CollectT) { r.requireLeader(c, leader, inSync) })
 }
 
 // requireLeader asks broker 1, which always runs. Without a leader, the in-sync replicas do not count.
 func (r *rig) requireLeader(c require.TestingT, leader int32, inSync int) {
-	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.topic}}}
-	resp, err := req.RequestWith(r.t.Context(), r.direct.Broker(1))
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
+	resp, err := req.RequestWith(r.T.Context(), r.Direct.Broker(1))
 	require.NoError(c, err)
 	p := resp.Topics[0].Partitions[0]
 	if require.Equal(c, leader, p.Leader); leader >= 0 {

@@ -1,7 +1,6 @@
 package lanelogs
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,13 +8,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/member"
 	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // installed has the drivers of package suite by name. Each is installed when a test first needs it.
@@ -37,7 +36,7 @@ type driver struct {
 type group struct {
 	driver
 	name    string
-	members []*realkafka.Process
+	members []*testbed.Process
 	started int // members so far
 
 	mu       sync.Mutex
@@ -65,30 +64,19 @@ func identify(records []*kgo.Record) map[record]bool {
 	return set
 }
 
-// lineWriter adds the records that a member prints to its group.
-type lineWriter struct {
-	group  *group
-	member int
-	rest   []byte
-}
-
-func (w *lineWriter) Write(p []byte) (int, error) {
-	w.group.mu.Lock()
-	defer w.group.mu.Unlock()
-	for w.rest = append(w.rest, p...); ; {
-		text, rest, whole := bytes.Cut(w.rest, []byte("\n"))
-		if !whole {
-			return len(p), nil
-		}
-		var line member.Line
-		if w.rest = rest; json.Unmarshal(text, &line) == nil && line.Event == "record" {
-			d := delivery{record{"(null)", line.Offset}, w.member, line.Partition}
-			if line.Key != nil {
-				d.key = *line.Key
-			}
-			w.group.received = append(w.group.received, d)
-		}
+// receive adds a line that a member has printed, if it is a record.
+func (g *group) receive(from int, text []byte) {
+	var line member.Line
+	if json.Unmarshal(text, &line) != nil || line.Event != "record" {
+		return
 	}
+	d := delivery{record{"(null)", line.Offset}, from, line.Partition}
+	if line.Key != nil {
+		d.key = *line.Key
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.received = append(g.received, d)
 }
 
 func (g *group) deliveries() []delivery {
@@ -99,7 +87,7 @@ func (g *group) deliveries() []delivery {
 
 // split starts a group with lanes for each driver, and returns once all members read lanes. options are those of `lanes enable`.
 func (r *rig) split(members int, drivers []driver, options ...string) {
-	r.t.Helper()
+	r.T.Helper()
 	for _, d := range drivers {
 		if !regexp.MustCompile(*clients).MatchString(d.client) {
 			continue
@@ -109,49 +97,42 @@ func (r *rig) split(members int, drivers []driver, options ...string) {
 		r.lanes(append([]string{"enable", g.name}, options...)...)
 		r.join(g, members)
 	}
-	require.NotEmpty(r.t, r.groups, "-clients leaves this test no client")
+	require.NotEmpty(r.T, r.groups, "-clients leaves this test no client")
 	r.awaitLanes(firstLane)
 }
 
 // join starts further members.
 func (r *rig) join(g *group, members int) {
-	r.t.Helper()
+	r.T.Helper()
 	installedClient, err := installed[g.client]()
-	require.NoError(r.t, err)
+	require.NoError(r.T, err)
 	c := *installedClient
 	c.Variant = g.variant
 	for range members {
 		g.started++
-		name, stderr := fmt.Sprint(g.name, "-", g.started), new(bytes.Buffer)
-		cmd := c.Command(r.daemons.Bootstrap(), r.topic, g.name, name, "")
+		name, number := fmt.Sprint(g.name, "-", g.started), g.started
+		cmd := c.Command(r.Daemons.Bootstrap(), r.Topic, g.name, name, "")
 		at := len(cmd.Args)
 		if g.client == "kcat" {
 			at-- // before the topic
 		}
 		cmd.Args, cmd.Env = slices.Insert(cmd.Args, at, g.args...), append(cmd.Env, g.env...)
-		cmd.Stdout, cmd.Stderr = &lineWriter{group: g, member: g.started}, stderr
-		process, err := realkafka.StartProcess(cmd)
-		require.NoError(r.t, err)
-		g.members = append(g.members, process)
-		r.t.Cleanup(func() {
-			if process.Kill(); r.t.Failed() {
-				r.t.Logf("the end of the standard error of %s:\n%s", name, stderr.Bytes()[max(0, stderr.Len()-1500):])
-			}
-		})
+		cmd.Stdout = testbed.Lines(func(line []byte) { g.receive(number, line) })
+		g.members = append(g.members, testbed.StartProcess(r.T, name, cmd))
 	}
 }
 
 // joinInProcess starts the group g with two members of franz-go.
 func (r *rig) joinInProcess(options ...kgo.Opt) *group {
-	g, ctx := &group{name: "g"}, r.t.Context()
+	g, ctx := &group{name: "g"}, r.T.Context()
 	r.groups = append(r.groups, g)
 	var polling sync.WaitGroup
 	for i := range 2 {
-		client := newClient(r.t, r.daemons.Bootstrap(), append(options, kgo.ClientID(fmt.Sprint("member-", i)), kgo.ConsumerGroup(g.name),
-			kgo.ConsumeTopics(r.topic), kgo.HeartbeatInterval(interval), kgo.AutoCommitInterval(interval), kgo.FetchMaxWait(interval))...)
+		client := testbed.NewClient(r.T, r.Daemons.Bootstrap(), append(options, kgo.ClientID(fmt.Sprint("member-", i)), kgo.ConsumerGroup(g.name),
+			kgo.ConsumeTopics(r.Topic), kgo.HeartbeatInterval(testbed.Interval), kgo.AutoCommitInterval(testbed.Interval), kgo.FetchMaxWait(testbed.Interval))...)
 		polling.Go(func() {
 			for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
-				fetches.EachError(func(_ string, number int32, err error) { r.t.Errorf("member %d, partition %d: %v", i, number, err) })
+				fetches.EachError(func(_ string, number int32, err error) { r.T.Errorf("member %d, partition %d: %v", i, number, err) })
 				g.mu.Lock()
 				for _, got := range fetches.Records() {
 					g.received = append(g.received, delivery{record{string(got.Key), got.Offset}, i, got.Partition})
@@ -160,7 +141,7 @@ func (r *rig) joinInProcess(options ...kgo.Opt) *group {
 			}
 		})
 	}
-	r.t.Cleanup(polling.Wait)
+	r.T.Cleanup(polling.Wait)
 	return g
 }
 
@@ -170,13 +151,13 @@ func (g *group) hasHadLanes() bool {
 
 // leave stops members of each group, in an orderly way.
 func (r *rig) leave(members int) {
-	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	r.T.Helper()
+	ctx, cancel := context.WithTimeout(r.T.Context(), testbed.Patience)
 	defer cancel()
 	var stopping sync.WaitGroup
 	for _, g := range r.groups {
 		for _, process := range g.members[:members] {
-			stopping.Go(func() { assert.NoError(r.t, process.Stop(ctx), g.name) })
+			stopping.Go(func() { assert.NoError(r.T, process.Stop(ctx), g.name) })
 		}
 		g.members = g.members[members:]
 	}
@@ -185,7 +166,7 @@ func (r *rig) leave(members int) {
 
 // awaitLanes writes records until each member has had one by a number from first on, and forgets them once they are all committed.
 func (r *rig) awaitLanes(first int32) {
-	r.t.Helper()
+	r.T.Helper()
 	r.probe("each member reads a lane", func(g *group) bool {
 		readers := map[int]bool{}
 		for _, d := range g.deliveries() {
@@ -199,8 +180,8 @@ func (r *rig) awaitLanes(first int32) {
 
 // probe writes records until a condition holds for all groups, and forgets them once they are all committed.
 func (r *rig) probe(event string, holds func(*group) bool) {
-	r.t.Helper()
-	r.await(event, func(c *assert.CollectT) {
+	r.T.Helper()
+	r.Await(event, func(c *assert.CollectT) {
 		r.write("probe", spread, 1)
 		for _, g := range r.groups {
 			assert.True(c, holds(g), g.name)
@@ -220,7 +201,7 @@ func (r *rig) forget() {
 
 // expect is expectIn for all groups.
 func (r *rig) expect(records []*kgo.Record) {
-	r.t.Helper()
+	r.T.Helper()
 	for _, g := range r.groups {
 		r.expectIn(g, records)
 	}
@@ -229,8 +210,8 @@ func (r *rig) expect(records []*kgo.Record) {
 // expectIn waits until a group has had the records, and checks that it has had each key in order, and no other record of these keys. It
 // returns how many came more than once.
 func (r *rig) expectIn(g *group, records []*kgo.Record) (repeats int) {
-	r.t.Helper()
-	r.await(g.name+" has all records", func(c *assert.CollectT) {
+	r.T.Helper()
+	r.Await(g.name+" has all records", func(c *assert.CollectT) {
 		missing := identify(records)
 		for _, d := range g.deliveries() {
 			delete(missing, d.record)
@@ -246,12 +227,12 @@ func (r *rig) expectIn(g *group, records []*kgo.Record) (repeats int) {
 	for _, d := range g.deliveries() {
 		switch before, ours := last[d.key]; {
 		case !ours:
-			require.Regexp(r.t, `^[a-z]+\d+-\d+$`, d.key, "%s has handed a marker to its application", g.name)
+			require.Regexp(r.T, `^[a-z]+\d+-\d+$`, d.key, "%s has handed a marker to its application", g.name)
 		case seen[d.record]:
 			repeats++
 		default:
-			require.True(r.t, expected[d.record], "%s has had %+v, which is not in the log", g.name, d)
-			require.Greater(r.t, d.offset, before, "%s has had %+v out of order", g.name, d)
+			require.True(r.T, expected[d.record], "%s has had %+v, which is not in the log", g.name, d)
+			require.Greater(r.T, d.offset, before, "%s has had %+v out of order", g.name, d)
 			seen[d.record], last[d.key] = true, d.offset
 		}
 	}
@@ -260,10 +241,10 @@ func (r *rig) expectIn(g *group, records []*kgo.Record) (repeats int) {
 
 // requireLanes checks that all records since forget came by lanes, so that a test cannot pass with whole partitions.
 func (r *rig) requireLanes() {
-	r.t.Helper()
+	r.T.Helper()
 	for _, g := range r.groups {
 		for _, d := range g.deliveries() {
-			require.GreaterOrEqual(r.t, d.number, int32(firstLane), "%s has had %+v by no lane", g.name, d)
+			require.GreaterOrEqual(r.T, d.number, int32(firstLane), "%s has had %+v by no lane", g.name, d)
 		}
 	}
 }

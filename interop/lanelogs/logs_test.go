@@ -7,15 +7,16 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // All lanes but one fall quiet. The clients would go to the log end after OFFSET_OUT_OF_RANGE; kafkajs takes no markers, so its positions
 // stay behind.
 func TestQuietLanes(t *testing.T) {
 	t.Parallel()
-	r := startRig(t, setup{})
+	r := startRig(t, testbed.Options{})
 	r.split(2, []driver{
 		{client: "java-4.4", env: []string{"INTEROP_SETTINGS=auto.offset.reset=latest"}},
 		{client: "kcat", args: []string{"-X", "auto.offset.reset=latest"}},
@@ -25,10 +26,10 @@ func TestQuietLanes(t *testing.T) {
 
 	t.Log("retention passes them, and they get records while the daemon that has read the log is down")
 	r.expect(r.write("busy", 1, 300))
-	r.deleteRecords()
-	require.NoError(t, r.daemons.Stop())
+	r.DeleteRecords(r.End)
+	require.NoError(t, r.Daemons.Stop())
 	late := r.write("late", spread, 3)
-	require.NoError(t, r.daemons.Start(t.Context()))
+	require.NoError(t, r.Daemons.Start(t.Context()))
 	r.expect(late)
 	r.requireLanes()
 
@@ -38,7 +39,7 @@ func TestQuietLanes(t *testing.T) {
 	r.requireLanes()
 
 	t.Log("so the whole partition goes on within the log")
-	r.deleteRecords()
+	r.DeleteRecords(r.End)
 	r.leave(2)
 	whole := r.write("whole", spread, 3)
 	for _, g := range r.groups {
@@ -47,33 +48,23 @@ func TestQuietLanes(t *testing.T) {
 	r.expect(whole)
 }
 
-// deleteRecords moves the log start to the end, as retention does.
-func (r *rig) deleteRecords() {
-	r.t.Helper()
-	var offsets kadm.Offsets
-	offsets.AddOffset(r.topic, 0, r.end, -1)
-	deleted, err := r.admin.DeleteRecords(r.t.Context(), offsets)
-	require.NoError(r.t, err)
-	require.NoError(r.t, deleted.Error())
-}
-
 func TestCompaction(t *testing.T) {
 	t.Parallel()
-	r := startRig(t, setup{configs: map[string]string{"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}})
+	r := startRig(t, testbed.Options{Topic: testbed.Topic{Configs: map[string]string{"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}}})
 	r.split(2, []driver{{client: "franz-go"}, {client: "kcat"}, {client: "kafka-go"}, {client: "sarama"}}, "--no-merge")
 	r.leave(2)
-	require.NoError(t, r.daemons.Stop()) // its cache may serve erased records for a minute
+	require.NoError(t, r.Daemons.Stop()) // its cache may serve erased records for a minute
 
 	kept := r.write("once", spread, 1)
 	for range 5 {
 		r.write("often", spread, 5)
 	}
 	kept = append(kept, r.write("often", spread, 1)...)
-	r.await("the log is compacted", func(c *assert.CollectT) {
+	r.Await("the log is compacted", func(c *assert.CollectT) {
 		r.write("roll", 1, 1)
 		require.Len(c, slices.DeleteFunc(r.readLog(), func(r *kgo.Record) bool { return !strings.HasPrefix(string(r.Key), "often") }), spread)
 	})
-	require.NoError(t, r.daemons.Start(t.Context()))
+	require.NoError(t, r.Daemons.Start(t.Context()))
 	for _, g := range r.groups {
 		r.join(g, 2)
 	}
@@ -84,12 +75,12 @@ func TestCompaction(t *testing.T) {
 
 // readLog reads partition 0 at Kafka itself.
 func (r *rig) readLog() (records []*kgo.Record) {
-	r.t.Helper()
-	client := newClient(r.t, r.kafka.Broker(1).Addr, kgo.ConsumeTopics(r.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	r.T.Helper()
+	client := testbed.NewClient(r.T, r.Kafka.Broker(1).Addr, kgo.ConsumeTopics(r.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer client.Close()
-	for len(records) == 0 || records[len(records)-1].Offset < r.end-1 {
-		fetches := client.PollFetches(r.t.Context())
-		require.NoError(r.t, fetches.Err())
+	for len(records) == 0 || records[len(records)-1].Offset < r.End-1 {
+		fetches := client.PollFetches(r.T.Context())
+		require.NoError(r.T, fetches.Err())
 		records = append(records, fetches.Records()...)
 	}
 	return records
@@ -97,15 +88,15 @@ func (r *rig) readLog() (records []*kgo.Record) {
 
 func TestAbortedTransactions(t *testing.T) {
 	t.Parallel()
-	r := startRig(t, setup{})
+	r := startRig(t, testbed.Options{})
 	readCommitted := []string{"--isolation", "read_committed"}
 	r.split(2, []driver{{client: "franz-go"}, {client: "java-4.4", args: readCommitted}, {client: "kafkajs"}, {client: "kcat"}})
 	committed := slices.DeleteFunc(slices.Clone(r.groups), func(g *group) bool { return g.client == "franz-go" })
-	producer := r.producer(kgo.TransactionalID(r.topic), kgo.TransactionTimeout(5*patience))
+	producer := r.Producer(append(producerOptions, kgo.TransactionalID(r.Topic), kgo.TransactionTimeout(5*testbed.Patience))...)
 	var all, visible []*kgo.Record
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
 		require.NoError(t, producer.BeginTransaction())
-		within, beside := r.produce(producer, recordsOf(0, "k", spread, 2)), r.write("k", spread, 1)
+		within, beside := r.Produce(producer, recordsOf(0, "k", spread, 2)), r.write("k", spread, 1)
 		all = slices.Concat(all, within, beside)
 		if len(committed) < len(r.groups) {
 			r.expectIn(r.groups[0], all)

@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 func TestATopicGrows(t *testing.T) {
 	t.Parallel()
-	r := startRig(t, setup{})
+	r := startRig(t, testbed.Options{})
 	r.split(3, []driver{{client: "java-4.4"}, {client: "franz-go"}, {client: "kcat"}, {client: "sarama"}})
 	var log []*kgo.Record
 	for _, step := range []struct {
@@ -27,13 +29,13 @@ func TestATopicGrows(t *testing.T) {
 	} {
 		t.Logf("to %d partitions", step.count)
 		log = append(log, r.write("k", spread, 5)...)
-		grown, err := r.admin.UpdatePartitions(t.Context(), step.count, r.topic)
+		grown, err := r.Admin().UpdatePartitions(t.Context(), step.count, r.Topic)
 		require.NoError(t, err)
 		require.NoError(t, grown.Error())
-		r.awaitPartitions(step.count)
-		producer := r.producer(kgo.DisableIdempotentWrite())
+		r.AwaitPartitions(r.Admin(), r.Topic, step.count)
+		producer := r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...)
 		for _, partition := range step.written {
-			log = append(log, r.produce(producer, recordsOf(partition, "k", spread, 3))...)
+			log = append(log, r.Produce(producer, recordsOf(partition, "k", spread, 3))...)
 		}
 		r.expect(log)
 	}
@@ -42,13 +44,13 @@ func TestATopicGrows(t *testing.T) {
 // The new log is longer than the old one, so a position that outlived its topic would skip records.
 func TestATopicIsRecreated(t *testing.T) {
 	t.Parallel()
-	r := startRig(t, setup{})
+	r := startRig(t, testbed.Options{})
 	r.split(2, []driver{{client: "java-4.4"}, {client: "kcat"}, {client: "sarama"}})
-	rounds := int(r.end)/spread + 2
-	_, err := r.admin.DeleteTopic(t.Context(), r.topic)
+	rounds := int(r.End)/spread + 2
+	_, err := r.Admin().DeleteTopic(t.Context(), r.Topic)
 	require.NoError(t, err)
-	r.createTopic(setup{})
-	r.direct = r.producer(kgo.DisableIdempotentWrite()) // franz-go keeps a topic's id
+	r.CreateTopic(r.Topic, testbed.Topic{})
+	r.Direct = r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...) // franz-go keeps a topic's id
 	r.expect(r.write("new", spread, rounds))
 	r.forget()
 	r.awaitLanes(firstLane)
@@ -68,25 +70,24 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { secured.Close() })
 	login := kgo.SASL(plain.Auth{User: "app", Pass: "app"}.AsMechanism())
-	r := &rig{t: t, topic: "t"}
-	r.direct = newClient(t, secured.Bootstrap(), login, kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1), kgo.DisableIdempotentWrite())
-	r.admin = kadm.NewClient(r.direct)
-	r.createTopic(setup{})
+	r := &rig{Bed: &testbed.Bed{T: t, Topic: "t"}}
+	r.Direct = testbed.NewClient(t, secured.Bootstrap(), login, kgo.DefaultProduceTopic(r.Topic), kgo.UnknownTopicRetries(-1), kgo.DisableIdempotentWrite())
+	r.CreateTopic(r.Topic, testbed.Topic{})
 	allow := func(operation kadm.ACLOperation) {
-		created, err := r.admin.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:daemon").Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+		created, err := r.Admin().CreateACLs(t.Context(), kadm.NewACLs().Allow("User:daemon").Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
 		require.NoError(t, err)
 		require.NoError(t, created[0].Err)
 	}
 	allow(kadm.OpDescribe)
-	r.daemons = lab.StartForTest(t, lab.Options{Mode: lab.Single, Bin: *binary, Kafka: secured.Bootstrap(), FirstBroker: 1, Args: []string{
+	r.Daemons = lab.StartForTest(t, lab.Options{Mode: lab.Single, Bin: testbed.Binary(), Kafka: secured.Bootstrap(), FirstBroker: 1, Args: []string{
 		lab.NoInitialDelay, "--lanes-groups=g", "--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN",
 		"--kafka-sasl-username=daemon", "--kafka-sasl-password=daemon",
 	}})
 
 	g := r.joinInProcess(login)
 	log := r.write("k", spread, 2)
-	r.await("the reason is shown", func(c *assert.CollectT) {
-		out, err := exec.CommandContext(t.Context(), *binary, "lanes", "list", "--bootstrap", r.daemons.Bootstrap(),
+	r.Await("the reason is shown", func(c *assert.CollectT) {
+		out, err := exec.CommandContext(t.Context(), testbed.Binary(), "lanes", "list", "--bootstrap", r.Daemons.Bootstrap(),
 			"--kafka-security-protocol=SASL_PLAINTEXT", "--kafka-sasl-mechanism=PLAIN", "--kafka-sasl-username=app", "--kafka-sasl-password=app").CombinedOutput()
 		require.NoError(c, err, "%s", out)
 		require.Contains(c, string(out), "READ")
@@ -96,7 +97,7 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 	require.False(t, g.hasHadLanes())
 
 	allow(kadm.OpRead)
-	r.await("the partition is split", func(c *assert.CollectT) {
+	r.Await("the partition is split", func(c *assert.CollectT) {
 		log = append(log, r.write("k", spread, 1)...)
 		require.True(c, g.hasHadLanes())
 	})
@@ -106,10 +107,10 @@ func TestNothingIsSplitWithoutRead(t *testing.T) {
 // The Kafka of `coordinatord dev` serves the leader's lookups too.
 func TestQuietLanesOfDev(t *testing.T) {
 	t.Parallel()
-	r := &rig{t: t, topic: "t"}
-	r.daemons = lab.StartForTest(t, lab.Options{Mode: lab.Dev, Bin: *binary, Args: []string{lab.NoInitialDelay, "--lanes-groups=g"}})
-	r.direct = newClient(t, r.daemons.Bootstrap(), kgo.DefaultProduceTopic(r.topic))
-	_, err := kadm.NewClient(r.direct).CreateTopic(t.Context(), 1, 1, nil, r.topic)
+	r := &rig{Bed: &testbed.Bed{T: t, Topic: "t"}}
+	r.Daemons = lab.StartForTest(t, lab.Options{Mode: lab.Dev, Bin: testbed.Binary(), Args: []string{lab.NoInitialDelay, "--lanes-groups=g"}})
+	r.Direct = testbed.NewClient(t, r.Daemons.Bootstrap(), kgo.DefaultProduceTopic(r.Topic))
+	_, err := kadm.NewClient(r.Direct).CreateTopic(t.Context(), 1, 1, nil, r.Topic)
 	require.NoError(t, err)
 	r.joinInProcess()
 	r.probe("the partition is split", (*group).hasHadLanes)

@@ -12,30 +12,32 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // A broker loses the unflushed tail of its log, as after a power failure; an unclean election does the same. The test kills the shared
 // broker, so it does not run in parallel.
 func TestTruncatedLog(t *testing.T) {
 	r := startRig(t, setup{factor: 2})
-	segment := filepath.Join(kafka.Dir(), "1", "data", r.topic+"-0", "00000000000000000000.log")
+	segment := filepath.Join(r.Kafka.Dir(), "1", "data", r.Topic+"-0", "00000000000000000000.log")
 	kept := r.write(50, 10)
 	flushed, err := os.Stat(segment)
 	require.NoError(t, err)
 	vanished := r.write(50, 10)
 	java := r.join("java-4.4", "")
 	r.awaitRecords(slices.Concat(kept, vanished), java)
-	admin := r.admin()
+	admin := r.DaemonAdmin()
 	r.awaitNoLag(admin, java.name)
 
-	broker := kafka.Broker(1)
+	broker := r.Kafka.Broker(1)
 	broker.Kill()
 	require.NoError(t, os.Truncate(segment, flushed.Size()))
 	require.NoError(t, broker.Start(t.Context()))
 	before := len(java.keys())
 
 	shorter := r.write(20, 10)
-	require.EqualValues(t, 70, r.end, "the log was not truncated")
+	require.EqualValues(t, 70, r.End, "the log was not truncated")
 	r.awaitRecords(shorter, java)
 	longer := r.write(80, 10)
 	r.awaitRecords(longer, java)
@@ -56,13 +58,13 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	early := slices.Concat(r.write(10, 10, 0), r.write(10, 10, 1))
 	r.awaitRecords(early, readers...)
 	highWatermark := r.fetcher()
-	r.await("the log end is confirmed", func(c *assert.CollectT) { require.Equal(c, r.end, highWatermark(c)) })
+	r.Await("the log end is confirmed", func(c *assert.CollectT) { require.Equal(c, r.End, highWatermark(c)) })
 
-	broker := kafka.Broker(1)
+	broker := r.Kafka.Broker(1)
 	require.NoError(t, broker.Pause())
 	defer broker.Resume()
 	for range 3 { // each takes a second, and the readers fetch as often
-		r.await("an unconfirmed response", func(c *assert.CollectT) { require.EqualValues(c, -1, highWatermark(c)) })
+		r.Await("an unconfirmed response", func(c *assert.CollectT) { require.EqualValues(c, -1, highWatermark(c)) })
 	}
 	require.NoError(t, broker.Resume())
 
@@ -75,14 +77,14 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 
 // fetcher returns a function that fetches partition 0 at the log end, and returns the high watermark of a response without an error.
 func (r *rig) fetcher() func(require.TestingT) int64 {
-	client := newClient(r.t, r.daemons.Bootstrap())
-	listed, err := kadm.NewClient(client).ListTopics(r.t.Context(), r.view)
-	require.NoError(r.t, err)
+	client := testbed.NewClient(r.T, r.Daemons.Bootstrap())
+	listed, err := kadm.NewClient(client).ListTopics(r.T.Context(), r.view)
+	require.NoError(r.T, err)
 	return func(t require.TestingT) int64 {
 		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		p.FetchOffset, p.PartitionMaxBytes = r.end, 1<<20
+		p.FetchOffset, p.PartitionMaxBytes = r.End, 1<<20
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: r.view, TopicID: listed[r.view].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(r.t.Context(), client.Broker(1))
+		resp, err := req.RequestWith(r.T.Context(), client.Broker(1))
 		require.NoError(t, err)
 		require.Len(t, resp.Topics, 1)
 		require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
@@ -100,11 +102,11 @@ func TestDeletedRecordsAreNotServed(t *testing.T) {
 	require.Equal(t, keys[10:], readAt10())
 	r.kcat("-p", "0", "-o", "end") // keeps the cache in use
 
-	r.deleteRecords(60)
+	r.DeleteRecords(60)
 	lab.Pause(t.Context(), cache.MaxStale)
 	assert.Equal(t, keys[60:], readAt10())
 
-	r.deleteRecords(100)
+	r.DeleteRecords(100)
 	lab.Pause(t.Context(), cache.MaxStale)
 	assert.Empty(t, readAt10())
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // The daemon merges the records of successive batches and compresses them again. Each client must still see them as the topic has them.
@@ -57,7 +59,7 @@ func TestMergedBatchesKeepTheirRecords(t *testing.T) {
 // writeMixed writes small batches of each codec from three producers, of which one has transactions: first with the producers' times,
 // which lie far apart, and then with the broker's.
 func (r *rig) writeMixed() {
-	rng, ctx, began := rand.New(rand.NewPCG(1, 1)), r.t.Context(), time.Now()
+	rng, ctx, began := rand.New(rand.NewPCG(1, 1)), r.T.Context(), time.Now()
 	r.configure("retention.ms", "-1")
 	for _, timestamps := range []string{"CreateTime", "LogAppendTime"} {
 		r.configure("message.timestamp.type", timestamps)
@@ -65,7 +67,7 @@ func (r *rig) writeMixed() {
 			kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(), kgo.NoCompression(),
 		} {
 			producer := func(option kgo.Opt) *kgo.Client {
-				return newClient(r.t, kafka.Bootstrap(), option, kgo.DefaultProduceTopic(r.topic), kgo.ProducerBatchCompression(codec))
+				return testbed.NewClient(r.T, r.Kafka.Bootstrap(), option, kgo.DefaultProduceTopic(r.Topic), kgo.ProducerBatchCompression(codec))
 			}
 			plain := []*kgo.Client{producer(kgo.DisableIdempotentWrite()), producer(kgo.ClientID("idempotent"))}
 			for batch := range 12 {
@@ -73,13 +75,13 @@ func (r *rig) writeMixed() {
 				if batch == 9 {
 					records[5].Value = []byte(strings.Repeat("large", 60_000))
 				}
-				require.NoError(r.t, plain[batch%2].ProduceSync(ctx, records...).FirstErr())
+				require.NoError(r.T, plain[batch%2].ProduceSync(ctx, records...).FirstErr())
 			}
-			transactional := producer(kgo.TransactionalID(r.topic))
+			transactional := producer(kgo.TransactionalID(r.Topic))
 			for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
-				require.NoError(r.t, transactional.BeginTransaction())
-				require.NoError(r.t, transactional.ProduceSync(ctx, mixedRecords(rng, began)...).FirstErr())
-				require.NoError(r.t, transactional.EndTransaction(ctx, end))
+				require.NoError(r.T, transactional.BeginTransaction())
+				require.NoError(r.T, transactional.ProduceSync(ctx, mixedRecords(rng, began)...).FirstErr())
+				require.NoError(r.T, transactional.EndTransaction(ctx, end))
 			}
 		}
 	}
@@ -109,11 +111,11 @@ func mixedRecords(rng *rand.Rand, before time.Time) (records []*kgo.Record) {
 
 // configure changes a setting of the topic.
 func (r *rig) configure(name, value string) {
-	admin := kadm.NewClient(r.direct)
-	_, err := admin.AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, r.topic)
-	require.NoError(r.t, err)
-	r.await("the broker has "+name, func(c *assert.CollectT) {
-		described, err := admin.DescribeTopicConfigs(r.t.Context(), r.topic)
+	admin := kadm.NewClient(r.Direct)
+	_, err := admin.AlterTopicConfigs(r.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, r.Topic)
+	require.NoError(r.T, err)
+	r.Await("the broker has "+name, func(c *assert.CollectT) {
+		described, err := admin.DescribeTopicConfigs(r.T.Context(), r.Topic)
 		require.NoError(c, err)
 		require.True(c, slices.ContainsFunc(described[0].Configs, func(s kadm.Config) bool { return s.Key == name && s.MaybeValue() == value }))
 	})
@@ -121,12 +123,12 @@ func (r *rig) configure(name, value string) {
 
 // readTopic reads the topic at Kafka itself, up to the last record of write.
 func (r *rig) readTopic(level kgo.IsolationLevel) (records []*kgo.Record) {
-	client := newClient(r.t, kafka.Bootstrap(), kgo.ConsumeTopics(r.topic), kgo.FetchIsolationLevel(level))
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	client := testbed.NewClient(r.T, r.Kafka.Bootstrap(), kgo.ConsumeTopics(r.Topic), kgo.FetchIsolationLevel(level))
+	ctx, cancel := context.WithTimeout(r.T.Context(), testbed.Patience)
 	defer cancel()
-	for len(records) == 0 || records[len(records)-1].Offset < r.end-1 {
+	for len(records) == 0 || records[len(records)-1].Offset < r.End-1 {
 		fetches := client.PollFetches(ctx)
-		require.NoError(r.t, fetches.Err())
+		require.NoError(r.T, fetches.Err())
 		records = append(records, fetches.Records()...)
 	}
 	return records
@@ -160,8 +162,8 @@ func keyOf(r *kgo.Record) string {
 // requireRecords waits for a reader, and requires that it has had each record once, in its virtual partition and in order.
 func (r *rig) requireRecords(t *testing.T, rd *reader, records []*kgo.Record, describe func(*kgo.Record) string) {
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
-		require.GreaterOrEqual(c, strings.Count(rd.stdout.String(), `"record"`), len(records), rd.stderr.String())
-	}, patience, interval)
+		require.GreaterOrEqual(c, strings.Count(rd.stdout.String(), `"record"`), len(records), rd.process.Stderr.String())
+	}, testbed.Patience, testbed.Interval)
 	want, got := make([][]string, r.size), make([][]string, r.size)
 	for _, record := range records {
 		p := int(record.Offset) % r.size
@@ -192,26 +194,26 @@ func (rd *reader) print(partition int32, offset int64, text string) {
 
 func (r *rig) franzContent(offset int64) *reader {
 	rd := &reader{rig: r}
-	client := newClient(r.t, r.daemons.Bootstrap(), kgo.ConsumeTopics(r.view), kgo.ConsumeResetOffset(kgo.NewOffset().At(offset)))
+	client := testbed.NewClient(r.T, r.Daemons.Bootstrap(), kgo.ConsumeTopics(r.view), kgo.ConsumeResetOffset(kgo.NewOffset().At(offset)))
 	go func(ctx context.Context) {
 		for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
-			fetches.EachError(func(_ string, _ int32, err error) { fmt.Fprintln(&rd.stderr, err) })
+			fetches.EachError(func(_ string, _ int32, err error) { fmt.Fprintln(&rd.process.Stderr, err) })
 			fetches.EachRecord(func(record *kgo.Record) { rd.print(record.Partition, record.Offset, content(record)) })
 		}
-	}(r.t.Context())
+	}(r.T.Context())
 	return rd
 }
 
 func (r *rig) saramaContent(offset int64) *reader {
 	rd, cfg := &reader{rig: r}, sarama.NewConfig()
 	cfg.Version, cfg.Consumer.IsolationLevel = sarama.V3_6_0_0, sarama.ReadCommitted
-	consumer, err := sarama.NewConsumer(r.daemons.Addrs(), cfg)
-	require.NoError(r.t, err)
-	r.t.Cleanup(func() { consumer.Close() })
+	consumer, err := sarama.NewConsumer(r.Daemons.Addrs(), cfg)
+	require.NoError(r.T, err)
+	r.T.Cleanup(func() { consumer.Close() })
 	for p := range int32(r.size) {
 		partition, err := consumer.ConsumePartition(r.view, p, offset)
-		require.NoError(r.t, err)
-		r.t.Cleanup(partition.AsyncClose)
+		require.NoError(r.T, err)
+		r.T.Cleanup(partition.AsyncClose)
 		go func() {
 			for m := range partition.Messages() {
 				record := &kgo.Record{Key: m.Key, Value: m.Value, Timestamp: m.Timestamp}
@@ -228,14 +230,14 @@ func (r *rig) saramaContent(offset int64) *reader {
 func (r *rig) kafkaGoContent(offset int64) *reader {
 	rd := &reader{rig: r}
 	for p := range r.size {
-		client := kafkago.NewReader(kafkago.ReaderConfig{Brokers: r.daemons.Addrs(), Topic: r.view, Partition: p, MaxWait: time.Second})
-		require.NoError(r.t, client.SetOffset(offset))
-		r.t.Cleanup(func() { client.Close() })
+		client := kafkago.NewReader(kafkago.ReaderConfig{Brokers: r.Daemons.Addrs(), Topic: r.view, Partition: p, MaxWait: time.Second})
+		require.NoError(r.T, client.SetOffset(offset))
+		r.T.Cleanup(func() { client.Close() })
 		go func(ctx context.Context) {
 			for {
 				m, err := client.ReadMessage(ctx)
 				if err != nil {
-					fmt.Fprintln(&rd.stderr, err)
+					fmt.Fprintln(&rd.process.Stderr, err)
 					return
 				}
 				record := &kgo.Record{Key: m.Key, Value: m.Value}
@@ -244,7 +246,7 @@ func (r *rig) kafkaGoContent(offset int64) *reader {
 				}
 				rd.print(int32(p), m.Offset, withoutTime(record))
 			}
-		}(r.t.Context())
+		}(r.T.Context())
 	}
 	return rd
 }

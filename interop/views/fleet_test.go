@@ -11,15 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-)
 
-func startKafka(t *testing.T, o realkafka.Options) *realkafka.Cluster {
-	t.Helper()
-	own, err := realkafka.Start(t.Context(), o)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = own.Close() })
-	return own
-}
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
 
 // Three brokers in three racks, and a daemon in each. Every partition has a replica in each rack, and its leader in one of them.
 func TestNoRecordCrossesRacks(t *testing.T) {
@@ -30,12 +24,12 @@ func TestNoRecordCrossesRacks(t *testing.T) {
 		otherRack = `coordinatord_kafka_fetched_bytes_total{rack="other"}`
 	)
 	racks := []string{"a", "b", "c"}
-	own := startKafka(t, realkafka.Options{Brokers: 3, Racks: racks, Heap: "512m"})
+	own := testbed.StartKafka(t, realkafka.Options{Brokers: 3, Racks: racks, Heap: "512m"})
 	r := startRig(t, setup{factor: 4, partitions: 3, kafka: own, racks: []string{"b", "c", "a"}}) // not in the brokers' order
-	daemons := map[string]*lab.Node{"b": r.daemons.Nodes[0], "c": r.daemons.Nodes[1], "a": r.daemons.Nodes[2]}
-	r.await("each broker is advertised in its rack", func(c *assert.CollectT) {
+	daemons := map[string]*lab.Node{"b": r.Daemons.Nodes[0], "c": r.Daemons.Nodes[1], "a": r.Daemons.Nodes[2]}
+	r.Await("each broker is advertised in its rack", func(c *assert.CollectT) {
 		for i, rack := range racks {
-			n, err := r.daemons.Advertised(t.Context(), int32(i+1))
+			n, err := r.Daemons.Advertised(t.Context(), int32(i+1))
 			require.NoError(c, err)
 			require.Equal(c, daemons[rack].ID, n.ID)
 		}
@@ -54,10 +48,10 @@ func TestNoRecordCrossesRacks(t *testing.T) {
 		"a": func() (func([]*kgo.Record), func()) { return process(r.java(make([]int64, r.size), "client.rack=a")) },
 		"b": func() (func([]*kgo.Record), func()) { return process(r.kcat("-o", "beginning", "-X", "client.rack=b")) },
 		"c": func() (func([]*kgo.Record), func()) {
-			client := newClient(t, r.daemons.Bootstrap(), kgo.ConsumeTopics(r.view), kgo.Rack("c"))
+			client := testbed.NewClient(t, r.Daemons.Bootstrap(), kgo.ConsumeTopics(r.view), kgo.Rack("c"))
 			var keys []string
 			return func(records []*kgo.Record) {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), testbed.Patience)
 				defer cancel()
 				for len(without(keysOf(records), keys)) > 0 {
 					fetches := client.PollFetches(ctx)
@@ -89,7 +83,7 @@ func TestNoRecordCrossesRacks(t *testing.T) {
 			}
 			assert.Zero(t, metric(other, otherRack), "the daemon in rack %s reads in another rack", other)
 		}
-		r.await("the consumer's fetches have ended", func(c *assert.CollectT) {
+		r.Await("the consumer's fetches have ended", func(c *assert.CollectT) {
 			open, err := daemons[rack].Metric(t.Context(), "coordinatord_fetch_sessions")
 			require.NoError(c, err)
 			require.Zero(c, open)
@@ -101,11 +95,11 @@ func TestNoRecordCrossesRacks(t *testing.T) {
 func TestConnectionLimit(t *testing.T) {
 	t.Parallel()
 	const partitions, limit = 150, 40
-	own := startKafka(t, realkafka.Options{Properties: map[string]string{"max.connections.per.ip": strconv.Itoa(limit)}})
+	own := testbed.StartKafka(t, realkafka.Options{Properties: map[string]string{"max.connections.per.ip": strconv.Itoa(limit)}})
 	r := startRig(t, setup{factor: 2, partitions: partitions, kafka: own})
 	wider := *r
-	wider.view = r.topic + ".x3"
-	r.views("create", wider.view, "--of", r.topic, "--factor", "3")
+	wider.view = r.Topic + ".x3"
+	r.views("create", wider.view, "--of", r.Topic, "--factor", "3")
 	records := r.write(2000, 100)
 	var readers []*reader
 	for _, of := range []*rig{r, &wider} {
@@ -115,11 +109,11 @@ func TestConnectionLimit(t *testing.T) {
 	}
 	r.awaitRecords(records, readers...)
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testbed.Patience)
 	defer cancel()
 	for i := range 3 {
-		producer := newClient(t, r.daemons.Bootstrap())
-		record := &kgo.Record{Topic: r.topic, Key: fmt.Append(nil, "through the daemon ", i)}
+		producer := testbed.NewClient(t, r.Daemons.Bootstrap())
+		record := &kgo.Record{Topic: r.Topic, Key: fmt.Append(nil, "through the daemon ", i)}
 		require.NoError(t, producer.ProduceSync(ctx, record).FirstErr())
 		producer.Close()
 		r.awaitRecords([]*kgo.Record{record}, readers...)

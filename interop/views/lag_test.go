@@ -11,7 +11,7 @@ import (
 func TestLagOfPartitionsWithoutRecords(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, setup{factor: 8})
-	kcat, admin := r.join("kcat", ""), r.admin()
+	kcat, admin := r.join("kcat", ""), r.DaemonAdmin()
 	for range 2 { // the second time the partitions have offsets
 		r.awaitRecords(r.write(300, 10, 3), kcat)
 		r.awaitNoLag(admin, kcat.name)
@@ -21,15 +21,15 @@ func TestLagOfPartitionsWithoutRecords(t *testing.T) {
 func TestLagOfAClientThatRepeatsItsCommit(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, setup{factor: 8})
-	admin := r.admin()
+	admin := r.DaemonAdmin()
 	aiokafka := r.joinWithDefaults(admin, "aiokafka")
 	r.awaitRecords(slices.Concat(r.write(400, 10), r.write(400, 10, 0)), aiokafka)
 	r.awaitNoLag(admin, aiokafka.name)
 	for range 20 {
 		before := len(aiokafka.lines("committed"))
-		r.await("a commit", func(c *assert.CollectT) { require.Greater(c, len(aiokafka.lines("committed")), before) })
+		r.Await("a commit", func(c *assert.CollectT) { require.Greater(c, len(aiokafka.lines("committed")), before) })
 		require.Zero(t, r.lag(t, admin, aiokafka.name))
 	}
 	commits := aiokafka.lines("committed")
-	require.Less(t, commits[len(commits)-1].Offsets[1], r.end, "the client itself has moved on, so the test shows nothing")
+	require.Less(t, commits[len(commits)-1].Offsets[1], r.End, "the client itself has moved on, so the test shows nothing")
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 // Consumers of a view and of key ranges read a backlog of three times the smallest cache at different speeds, and the daemon is killed
@@ -44,9 +46,9 @@ func TestConsumersOutOfStep(t *testing.T) {
 			advance(1, 1, 1, 1, 1, 1)
 			advance(100, 50, 20, 5, 90, 10)
 			advance(100, 70, 60, 30, 90, 40)
-			assert.Equal(t, spill, r.metric("coordinatord_view_spill_written_bytes_total") > 0)
-			r.daemons.Kill()
-			require.NoError(t, r.daemons.Start(t.Context()))
+			assert.Equal(t, spill, r.Metric("coordinatord_view_spill_written_bytes_total") > 0)
+			r.Daemons.Kill()
+			require.NoError(t, r.Daemons.Start(t.Context()))
 			advance(100, 100, 100, 100, 100, 100)
 		})
 	}
@@ -58,14 +60,14 @@ func TestFilteredFetchOfARecreatedTopic(t *testing.T) {
 	r, half := startRig(t, setup{factor: 2}), keyrange.Range{Hi: 1<<31 - 1}
 	old := r.filtering(r.writeRandom(1, 200, 100), half)
 	old.readTo(len(old.want)) // it goes on fetching
-	admin := kadm.NewClient(r.direct)
-	_, err := admin.DeleteTopic(t.Context(), r.topic)
+	admin := kadm.NewClient(r.Direct)
+	_, err := admin.DeleteTopic(t.Context(), r.Topic)
 	require.NoError(t, err)
-	r.await("the topic is created again", func(c *assert.CollectT) {
-		_, err := admin.CreateTopic(t.Context(), 1, 1, nil, r.topic)
+	r.Await("the topic is created again", func(c *assert.CollectT) {
+		_, err := admin.CreateTopic(t.Context(), 1, 1, nil, r.Topic)
 		require.NoError(c, err)
 	})
-	r.direct = newClient(t, kafka.Bootstrap(), kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1))
+	r.Direct = testbed.NewClient(t, r.Kafka.Bootstrap(), kgo.DefaultProduceTopic(r.Topic), kgo.UnknownTopicRetries(-1))
 	records := r.writeRandom(2, 300, 100)
 	lab.Pause(t.Context(), cache.MaxStale)
 	for _, options := range [][]kgo.Opt{{byName}, nil} {
@@ -84,7 +86,7 @@ func (r *rig) writeRandom(seed byte, n, valueBytes int) (records []*kgo.Record) 
 		records = append(records, &kgo.Record{Key: fmt.Append(nil, "k", i), Value: make([]byte, valueBytes)})
 		rng.Read(records[i].Value)
 	}
-	require.NoError(r.t, r.direct.ProduceSync(r.t.Context(), records...).FirstErr())
+	require.NoError(r.T, r.Direct.ProduceSync(r.T.Context(), records...).FirstErr())
 	return records
 }
 
@@ -99,8 +101,8 @@ type stepper struct {
 }
 
 func (r *rig) stepper(topic string, partition int32, all []*kgo.Record, own func(*kgo.Record) bool, options ...kgo.Opt) *stepper {
-	s := &stepper{t: r.t, own: own, strict: topic == r.view}
-	s.client = newClient(r.t, r.daemons.Bootstrap(), append(options, kgo.FetchMaxPartitionBytes(200_000),
+	s := &stepper{t: r.T, own: own, strict: topic == r.view}
+	s.client = testbed.NewClient(r.T, r.Daemons.Bootstrap(), append(options, kgo.FetchMaxPartitionBytes(200_000),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(0)}}))...)
 	for _, record := range all {
 		if own(record) {
@@ -113,16 +115,16 @@ func (r *rig) stepper(topic string, partition int32, all []*kgo.Record, own func
 // filtering returns a consumer of a key range of the topic's partition 0.
 func (r *rig) filtering(all []*kgo.Record, slots keyrange.Range, options ...kgo.Opt) *stepper {
 	rack, _ := krframe.FitRack(&krframe.Filter{Topics: []krframe.FilterTopic{
-		{Topic: r.topic, Partitions: []krframe.FilterPartition{{Ranges: []keyrange.Range{slots}}}},
+		{Topic: r.Topic, Partitions: []krframe.FilterPartition{{Ranges: []keyrange.Range{slots}}}},
 	}})
 	own := func(record *kgo.Record) bool { return slots.Has(keyrange.Slot(record.Key, record.Offset)) }
-	return r.stepper(r.topic, 0, all, own, append(options, kgo.Rack(rack))...)
+	return r.stepper(r.Topic, 0, all, own, append(options, kgo.Rack(rack))...)
 }
 
 // readTo reads until the consumer has had so many of its records.
 func (s *stepper) readTo(count int) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testbed.Patience)
 	defer cancel()
 	for s.read < count {
 		fetches := s.client.PollRecords(ctx, count-s.read)

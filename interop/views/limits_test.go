@@ -19,7 +19,7 @@ func TestFetchMaxBytes(t *testing.T) {
 	keys := keysOf(r.write(16, 600_000))
 	kcat := r.kcat("-o", "beginning", "-e", "-X", "fetch.max.bytes=1000000", "-X", "receive.message.max.bytes=1100000")
 	assert.ElementsMatch(t, keys, kcat.all())
-	assert.NotContains(t, kcat.stderr.String(), "Invalid response size")
+	assert.NotContains(t, kcat.process.Stderr.String(), "Invalid response size")
 }
 
 // The virtual partition has a backlog of 2.5 MB, but less than fetch.min.bytes in each read from Kafka.
@@ -30,7 +30,7 @@ func TestFetchMinBytesOfABacklog(t *testing.T) {
 	begin := time.Now()
 	kcat := r.kcat("-p", "0", "-o", "beginning", "-X", "fetch.min.bytes=900000",
 		"-X", fmt.Sprint("fetch.wait.max.ms=", fetchWait.Milliseconds()), "-X", fmt.Sprint("socket.timeout.ms=", 2*fetchWait.Milliseconds()))
-	r.await("1,500 records are read", func(c *assert.CollectT) { require.GreaterOrEqual(c, len(kcat.keys()), 1500) })
+	r.Await("1,500 records are read", func(c *assert.CollectT) { require.GreaterOrEqual(c, len(kcat.keys()), 1500) })
 	assert.Less(t, time.Since(begin), fetchWait/2)
 }
 
@@ -41,7 +41,7 @@ func TestGapAtTheEndCostsNoWait(t *testing.T) {
 	r.write(1, 10, 0)
 	r.write(100, 10, 1)
 	java := r.java([]int64{1}, fmt.Sprint("fetch.max.wait.ms=", fetchWait.Milliseconds()), fmt.Sprint("request.timeout.ms=", 2*fetchWait.Milliseconds()))
-	begin, end := r.awaitPosition(0, 1, java), r.awaitPosition(0, r.end, java)
+	begin, end := r.awaitPosition(0, 1, java), r.awaitPosition(0, r.End, java)
 	assert.Less(t, end.Sub(begin), fetchWait/2)
 }
 
@@ -55,12 +55,12 @@ func TestReadAheadEndsWithItsReader(t *testing.T) {
 	}
 	require.Len(t, r.kcat("-o", "beginning", "-c", "10").all(), 10)
 
-	left := r.metric(readBytes)
-	for read := int64(-1); read != r.metric(readBytes); lab.Pause(t.Context(), 3*time.Second) {
-		read = r.metric(readBytes)
+	left := r.Metric(readBytes)
+	for read := int64(-1); read != r.Metric(readBytes); lab.Pause(t.Context(), 3*time.Second) {
+		read = r.Metric(readBytes)
 		// The reads that the last fetch has begun still end.
 		require.LessOrEqual(t, read-left, int64(limit), "bytes read without a client")
 	}
-	assert.LessOrEqual(t, r.metric("coordinatord_view_cache_bytes"), int64(limit))
-	t.Logf("read %d bytes until the client left, and %d afterwards", left, r.metric(readBytes)-left)
+	assert.LessOrEqual(t, r.Metric("coordinatord_view_cache_bytes"), int64(limit))
+	t.Logf("read %d bytes until the client left, and %d afterwards", left, r.Metric(readBytes)-left)
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
 const renamed = "client.software.name=my-service"
@@ -33,13 +35,13 @@ func TestRenamedClientsFollowTheEnd(t *testing.T) {
 			plainFranz := r.franz(isolation, false)
 			for range 15 {
 				records = append(records, r.write(1, 10, 0)...)
-				r.awaitPosition(1, r.end, readers...)
+				r.awaitPosition(1, r.End, readers...)
 			}
 			records = append(records, r.write(10, 10, 1)...)
 			for _, rd := range append(readers, plainFranz) {
 				r.awaitRecords(records, rd)
 				assert.Empty(t, without(rd.keys(), keysOf(records)), "%s has handed a marker to its application", rd.name)
-				assert.NotContains(t, rd.stderr.String(), "consume:", rd.name)
+				assert.NotContains(t, rd.process.Stderr.String(), "consume:", rd.name)
 			}
 		})
 	}
@@ -54,10 +56,10 @@ func (r *rig) franz(isolation string, keepControl bool) *reader {
 	if keepControl {
 		options = append(options, kgo.KeepControlRecords())
 	}
-	rd, client := &reader{rig: r, name: "franz-go"}, newClient(r.t, r.daemons.Bootstrap(), options...)
+	rd, client := &reader{rig: r, name: "franz-go"}, testbed.NewClient(r.T, r.Daemons.Bootstrap(), options...)
 	go func(ctx context.Context) {
 		for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
-			fetches.EachError(func(_ string, _ int32, err error) { fmt.Fprintln(&rd.stderr, "consume:", err) })
+			fetches.EachError(func(_ string, _ int32, err error) { fmt.Fprintln(&rd.process.Stderr, "consume:", err) })
 			for record := range fetches.RecordsAll() {
 				if keepControl && record.Attrs.IsControl() {
 					fmt.Fprintf(&rd.stdout, `{"event":"position","partition":%d,"offset":%d}`+"\n", record.Partition, record.Offset+1)
@@ -66,6 +68,6 @@ func (r *rig) franz(isolation string, keepControl bool) *reader {
 				}
 			}
 		}
-	}(r.t.Context())
+	}(r.T.Context())
 	return rd
 }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,48 +18,22 @@ import (
 
 	"github.com/coordinatord/coordinatord/interop/member"
 	"github.com/coordinatord/coordinatord/interop/suite"
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
-
-// output collects what a process prints.
-type output struct {
-	mu   sync.Mutex
-	text []byte
-}
-
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.text = append(o.text, p...)
-	return len(p), nil
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return string(o.text)
-}
 
 // A reader is a client that prints the lines of package member, and "position" lines with a partition and an offset.
 type reader struct {
-	rig            *rig
-	name           string // also that of its group, if it has one
-	process        *realkafka.Process
-	stdout, stderr output
+	rig     *rig
+	name    string // also that of its group, if it has one
+	process *testbed.Process
+	stdout  testbed.Output
 }
 
 func (r *rig) start(name string, cmd *exec.Cmd) *reader {
-	r.t.Helper()
+	r.T.Helper()
 	rd := &reader{rig: r, name: name}
-	cmd.Stdout, cmd.Stderr = &rd.stdout, &rd.stderr
-	var err error
-	rd.process, err = realkafka.StartProcess(cmd)
-	require.NoError(r.t, err)
-	r.t.Cleanup(func() {
-		if rd.process.Kill(); r.t.Failed() {
-			text := rd.stderr.String()
-			r.t.Logf("the end of the standard error of %s:\n%s", name, text[max(0, len(text)-2000):])
-		}
-	})
+	cmd.Stdout = &rd.stdout
+	rd.process = testbed.StartProcess(r.T, name, cmd)
 	return rd
 }
 
@@ -75,13 +48,13 @@ var installed = func() map[string]func() (*suite.Client, error) {
 
 // join starts a driver as the only member of a new group.
 func (r *rig) join(client, variant string, args ...string) *reader {
-	r.t.Helper()
+	r.T.Helper()
 	driver, err := installed[client]()
-	require.NoError(r.t, err)
+	require.NoError(r.T, err)
 	group := groupOf(client, args)
 	c := *driver
 	c.Variant = variant
-	cmd := c.Command(r.daemons.Bootstrap(), r.view, group, group, "")
+	cmd := c.Command(r.Daemons.Bootstrap(), r.view, group, group, "")
 	cmd.Args = slices.Insert(cmd.Args, insertAt(cmd), args...)
 	return r.start(group, cmd)
 }
@@ -100,31 +73,31 @@ func insertAt(cmd *exec.Cmd) int {
 
 // joinWithDefaults starts a member that begins at offset 0, and goes to the log end after an offset out of range if its client does so by default.
 func (r *rig) joinWithDefaults(admin *kadm.Client, client string, args ...string) *reader {
-	r.t.Helper()
+	r.T.Helper()
 	var offsets kadm.Offsets
 	for p := range int32(r.size) {
 		offsets.AddOffset(r.view, p, 0, -1)
 	}
-	r.await("the group has offsets", func(c *assert.CollectT) {
-		require.NoError(c, admin.CommitAllOffsets(r.t.Context(), groupOf(client, args), offsets))
+	r.Await("the group has offsets", func(c *assert.CollectT) {
+		require.NoError(c, admin.CommitAllOffsets(r.T.Context(), groupOf(client, args), offsets))
 	})
 	return r.join(client, "defaults", args...)
 }
 
 // java starts a Java consumer without a group, at an offset for each partition. An offset out of range ends it.
 func (r *rig) java(offsets []int64, settings ...string) *reader {
-	r.t.Helper()
-	program, err := suite.Java(r.t.Context(), "interop/views/testdata/Assigned.java")
-	require.NoError(r.t, err)
+	r.T.Helper()
+	program, err := suite.Java(r.T.Context(), "interop/views/testdata/Assigned.java")
+	require.NoError(r.T, err)
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(offsets), "[]"), " ", ",")
-	return r.start("java", exec.Command(program[0], slices.Concat(program[1:], []string{r.view, list, "bootstrap.servers=" + r.daemons.Bootstrap()}, settings)...))
+	return r.start("java", exec.Command(program[0], slices.Concat(program[1:], []string{r.view, list, "bootstrap.servers=" + r.Daemons.Bootstrap()}, settings)...))
 }
 
 // kcat starts kcat as a consumer without a group.
 func (r *rig) kcat(args ...string) *reader {
-	r.t.Helper()
+	r.T.Helper()
 	return r.start("kcat", exec.Command("kcat", append([]string{
-		"-C", "-u", "-b", r.daemons.Bootstrap(), "-t", r.view, "-f", `{"event":"record","partition":%p,"offset":%o,"key":"%k"}\n`,
+		"-C", "-u", "-b", r.Daemons.Bootstrap(), "-t", r.view, "-f", `{"event":"record","partition":%p,"offset":%o,"key":"%k"}\n`,
 	}, args...)...))
 }
 
@@ -168,8 +141,8 @@ func without(keys, others []string) []string {
 
 // awaitRecords waits until each reader has had all the records.
 func (r *rig) awaitRecords(records []*kgo.Record, readers ...*reader) {
-	r.t.Helper()
-	r.await("the records are read", func(c *assert.CollectT) {
+	r.T.Helper()
+	r.Await("the records are read", func(c *assert.CollectT) {
 		for _, rd := range readers {
 			if missing := without(keysOf(records), rd.keys()); len(missing) > 0 {
 				c.Errorf("%s lacks %d of %d records", rd.name, len(missing), len(records))
@@ -180,8 +153,8 @@ func (r *rig) awaitRecords(records []*kgo.Record, readers ...*reader) {
 
 // awaitPosition waits until each reader has printed a position, and returns when the last one did, by its clock.
 func (r *rig) awaitPosition(partition int32, offset int64, readers ...*reader) (at time.Time) {
-	r.t.Helper()
-	r.await(fmt.Sprintf("offset %d of partition %d is reached", offset, partition), func(c *assert.CollectT) {
+	r.T.Helper()
+	r.Await(fmt.Sprintf("offset %d of partition %d is reached", offset, partition), func(c *assert.CollectT) {
 		for _, rd := range readers {
 			lines := rd.lines("position")
 			if i := slices.IndexFunc(lines, func(l member.Line) bool { return l.Partition == partition && l.Offset == offset }); i >= 0 {
@@ -196,20 +169,20 @@ func (r *rig) awaitPosition(partition int32, offset int64, readers ...*reader) (
 
 // wait waits until the reader has ended by itself, and returns how.
 func (rd *reader) wait() error {
-	rd.rig.t.Helper()
-	ctx, cancel := context.WithTimeout(rd.rig.t.Context(), patience)
+	rd.rig.T.Helper()
+	ctx, cancel := context.WithTimeout(rd.rig.T.Context(), testbed.Patience)
 	defer cancel()
 	select {
 	case <-rd.process.Done():
 	case <-ctx.Done():
-		require.FailNow(rd.rig.t, rd.name+" does not end", "it has read %d records", len(rd.keys()))
+		require.FailNow(rd.rig.T, rd.name+" does not end", "it has read %d records", len(rd.keys()))
 	}
 	return rd.process.Err()
 }
 
 // all waits until the reader has ended with status 0, and returns its keys.
 func (rd *reader) all() []string {
-	rd.rig.t.Helper()
-	require.NoError(rd.rig.t, rd.wait())
+	rd.rig.T.Helper()
+	require.NoError(rd.rig.T, rd.wait())
 	return rd.keys()
 }

@@ -26,35 +26,35 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 		"fail-on-data-loss": {
 			setup{factor: 8, viewArgs: []string{"--fail-on-data-loss"}}, "read_committed", [][]string{{"aiokafka", "--isolation", "read_committed"}},
 		},
-		"failover": {setup{factor: 8, cluster: true}, "read_committed", [][]string{{"kafkajs"}}},
+		"failover": {setup{factor: 8, daemons: 3}, "read_committed", [][]string{{"kafkajs"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := startRig(t, c.setup)
-			admin := r.admin()
+			admin := r.DaemonAdmin()
 			var readers []*reader
 			for _, client := range c.clients {
 				readers = append(readers, r.joinWithDefaults(admin, client[0], client[1:]...))
 			}
 			early := slices.Concat(r.write(400, 10), r.write(400, 10, 0))
 			r.awaitRecords(early, readers...)
-			if c.cluster {
+			if c.daemons > 1 {
 				// A killed daemon replicates nothing more. Summaries go out every two seconds, and offsets advance after five at the earliest.
 				r.awaitAdvance(admin)
 			}
-			r.deleteRecords(r.end)
+			r.DeleteRecords(r.End)
 
 			var late []*kgo.Record
-			if c.cluster {
-				node, err := r.daemons.Advertised(t.Context(), 1)
+			if c.daemons > 1 {
+				node, err := r.Daemons.Advertised(t.Context(), 1)
 				require.NoError(t, err)
 				require.NoError(t, node.Hang())
 				late = r.write(400, 10)
 				node.Kill()
 			} else {
-				require.NoError(t, r.daemons.Stop())
+				require.NoError(t, r.Daemons.Stop())
 				late = r.write(400, 10)
-				require.NoError(t, r.daemons.Start(t.Context()))
+				require.NoError(t, r.Daemons.Start(t.Context()))
 			}
 
 			checkpoint := make([]int64, r.size)
@@ -67,21 +67,21 @@ func TestRetentionPassesSilentPartitions(t *testing.T) {
 			for _, rd := range readers {
 				assert.Empty(t, without(rd.keys(), keysOf(slices.Concat(early, late))), "%s has handed a marker to its application", rd.name)
 			}
-			assert.Zero(t, r.metric(unverifiedGaps))
+			assert.Zero(t, r.Metric(unverifiedGaps))
 		})
 	}
 }
 
 // awaitAdvance commits an offset in the gap at the end of the silent partition 1, and waits until the leader has advanced it.
 func (r *rig) awaitAdvance(admin *kadm.Client) {
-	r.t.Helper()
+	r.T.Helper()
 	var offsets kadm.Offsets
-	offsets.AddOffset(r.view, 1, r.end-1, -1)
-	require.NoError(r.t, admin.CommitAllOffsets(r.t.Context(), "idle", offsets))
-	r.await("the offset is advanced", func(c *assert.CollectT) {
-		committed, err := admin.FetchOffsets(r.t.Context(), "idle")
+	offsets.AddOffset(r.view, 1, r.End-1, -1)
+	require.NoError(r.T, admin.CommitAllOffsets(r.T.Context(), "idle", offsets))
+	r.Await("the offset is advanced", func(c *assert.CollectT) {
+		committed, err := admin.FetchOffsets(r.T.Context(), "idle")
 		require.NoError(c, err)
-		require.Equal(c, r.end, committed[r.view][1].At)
+		require.Equal(c, r.End, committed[r.view][1].At)
 	})
 }
 
@@ -92,41 +92,41 @@ func TestUnreadDeletedRecordsAreAnError(t *testing.T) {
 	r.write(10, 10, 1)
 	read := r.write(10, 10, 0)
 	require.Equal(t, keysOf(read), r.kcat("-p", "0", "-o", "0", "-e").all())
-	r.deleteRecords(r.end)
-	require.NoError(t, r.daemons.Stop())
+	r.DeleteRecords(r.End)
+	require.NoError(t, r.Daemons.Stop())
 	late := r.write(10, 10, 1)
-	require.NoError(t, r.daemons.Start(t.Context()))
+	require.NoError(t, r.Daemons.Start(t.Context()))
 
 	r.strictKcat("1", "9").requireOutOfRange()
 	assert.Equal(t, keysOf(late), r.strictKcat("1", "10").all(), "the reader that has had the last record")
-	assert.Zero(t, r.metric(unverifiedGaps))
+	assert.Zero(t, r.Metric(unverifiedGaps))
 }
 
 func TestRecordsThatNoDaemonHasRead(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, setup{factor: 2})
 	r.write(20, 10)
-	r.deleteRecords(r.end)
+	r.DeleteRecords(r.End)
 	late := r.write(10, 10, 1)
 
 	assert.Equal(t, keysOf(late), r.strictKcat("1", "5").all())
-	assert.EqualValues(t, 1, r.metric(unverifiedGaps))
-	assert.Equal(t, 1, strings.Count(r.daemons.Nodes[0].Log.String(), "goes on at the log start"), "lines in the log")
+	assert.EqualValues(t, 1, r.Metric(unverifiedGaps))
+	assert.Equal(t, 1, strings.Count(r.Daemons.Nodes[0].Log.String(), "goes on at the log start"), "lines in the log")
 
 	r.views("update", r.view, "--fail-on-data-loss")
 	r.strictKcat("1", "5").requireOutOfRange()
-	assert.EqualValues(t, 1, r.metric(unverifiedGaps))
+	assert.EqualValues(t, 1, r.Metric(unverifiedGaps))
 }
 
 // strictKcat reads a partition from an offset to its end, and fails at an offset out of range.
 func (r *rig) strictKcat(partition, offset string) *reader {
-	r.t.Helper()
+	r.T.Helper()
 	return r.kcat("-p", partition, "-o", offset, "-e", "-X", "auto.offset.reset=error")
 }
 
 func (rd *reader) requireOutOfRange() {
-	rd.rig.t.Helper()
-	require.Error(rd.rig.t, rd.wait())
-	require.Contains(rd.rig.t, rd.stderr.String(), "Offset out of range")
-	require.Empty(rd.rig.t, rd.keys())
+	rd.rig.T.Helper()
+	require.Error(rd.rig.T, rd.wait())
+	require.Contains(rd.rig.T, rd.process.Stderr.String(), "Offset out of range")
+	require.Empty(rd.rig.T, rd.keys())
 }

@@ -1,90 +1,38 @@
 package views
 
 import (
-	"cmp"
-	"context"
-	"flag"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
 )
 
-const (
-	patience = 2 * time.Minute // for any one event, on a busy machine
-	interval = 200 * time.Millisecond
-
-	unverifiedGaps = "coordinatord_view_unverified_gaps_total"
-)
-
-var (
-	binary = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
-
-	kafka  *realkafka.Cluster // shared by all tests
-	topics atomic.Int32       // created so far
-)
+const unverifiedGaps = "coordinatord_view_unverified_gaps_total"
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := run(m); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
+	testbed.Main(m, realkafka.Options{Properties: testbed.Properties(nil)})
 }
 
-func run(m *testing.M) error {
-	dir, err := os.MkdirTemp("", "interop-views-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	var building sync.WaitGroup
-	var buildErr error
-	if *binary == "" {
-		building.Go(func() { *binary, buildErr = lab.Build(context.Background(), dir) })
-	}
-	kafka, err = realkafka.Start(context.Background(), realkafka.Options{Properties: map[string]string{
-		"offsets.topic.num.partitions": "1",
-		"auto.create.topics.enable":    "false",
-	}})
-	if building.Wait(); err != nil {
-		return err
-	}
-	defer kafka.Close()
-	if buildErr == nil {
-		m.Run()
-	}
-	return buildErr
-}
-
-// A rig is a topic of the shared Kafka, daemons of its own, and a view of the topic.
+// A rig is a test bed with a view of its topic.
 type rig struct {
-	t           *testing.T
-	daemons     *lab.Cluster
-	direct      *kgo.Client // of Kafka itself
-	topic, view string
-	size        int   // of the view, in partitions
-	end         int64 // of the topic's partition 0
-	keys        int   // tried so far
+	*testbed.Bed
+	view string
+	size int // of the view, in partitions
+	keys int // tried so far
 }
 
 // setup describes a rig; the zero value of each field but factor is a default.
 type setup struct {
 	factor, partitions int
-	cluster            bool // three daemons
+	daemons            int
 	daemonArgs         []string
 	viewArgs           []string
 	kafka              *realkafka.Cluster // instead of the shared one; the topic has a replica on each broker
@@ -93,60 +41,19 @@ type setup struct {
 
 func startRig(t *testing.T, s setup) *rig {
 	t.Helper()
-	partitions, kafka := max(s.partitions, 1), cmp.Or(s.kafka, kafka)
-	r := &rig{t: t, topic: fmt.Sprint("t", topics.Add(1)), size: partitions * s.factor}
-	r.view = fmt.Sprintf("%s.x%d", r.topic, s.factor)
-	r.direct = newClient(t, kafka.Bootstrap(), kgo.DefaultProduceTopic(r.topic), kgo.UnknownTopicRetries(-1),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(700_000), kgo.DisableIdempotentWrite())
-	admin := kadm.NewClient(r.direct)
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
-	_, err := admin.CreateTopic(t.Context(), int32(partitions), int16(len(kafka.Brokers())), nil, r.topic)
-	require.NoError(t, err)
-	r.await("the topic has leaders", func(c *assert.CollectT) {
-		ends, err := admin.ListEndOffsets(t.Context(), r.topic)
-		require.NoError(c, err)
-		require.NoError(c, ends.Error())
-	})
-	o := lab.Options{Mode: lab.Single, Bin: *binary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: append(s.daemonArgs, lab.NoInitialDelay)}
-	if s.cluster {
-		o.Mode = lab.Replicated
-	}
-	if s.racks != nil {
-		o.Mode, o.Nodes, o.Stopped = lab.Replicated, len(s.racks), true
-	}
-	r.daemons = lab.StartForTest(t, o)
-	if s.racks != nil {
-		for i, n := range r.daemons.Nodes {
-			n.SetArgs(append(n.Args, "--rack", s.racks[i]))
-		}
-		require.NoError(t, r.daemons.Start(t.Context()))
-	}
-	if s.cluster {
-		_, err = r.daemons.Advertised(t.Context(), 1)
-		require.NoError(t, err)
-	}
-	r.views(append([]string{"create", r.view, "--of", r.topic, "--factor", strconv.Itoa(s.factor)}, s.viewArgs...)...)
+	r := &rig{size: max(s.partitions, 1) * s.factor, Bed: testbed.Start(t, testbed.Options{
+		Kafka: s.kafka, Topic: testbed.Topic{Partitions: int32(s.partitions)}, Daemons: s.daemons, Args: s.daemonArgs, Racks: s.racks,
+		Producer: []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(700_000)},
+	})}
+	r.view = fmt.Sprintf("%s.x%d", r.Topic, s.factor)
+	r.views(append([]string{"create", r.view, "--of", r.Topic, "--factor", strconv.Itoa(s.factor)}, s.viewArgs...)...)
 	return r
-}
-
-func newClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(time.Second))...)
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return client
-}
-
-func (r *rig) await(event string, condition func(*assert.CollectT)) {
-	r.t.Helper()
-	require.EventuallyWithT(r.t, condition, patience, interval, event)
 }
 
 // views runs a subcommand of `coordinatord views`.
 func (r *rig) views(args ...string) {
-	r.t.Helper()
-	out, err := exec.CommandContext(r.t.Context(), *binary, slices.Concat([]string{"views"}, args, []string{"--bootstrap", r.daemons.Bootstrap()})...).CombinedOutput()
-	require.NoError(r.t, err, "%s", out)
+	r.T.Helper()
+	r.Command(r.T, append([]string{"views"}, args...)...)
 }
 
 // partitionOf returns the partition that a key would have in a real topic of the view's size.
@@ -156,49 +63,20 @@ func (r *rig) partitionOf(key []byte) int {
 
 // write produces n records to Kafka itself, for the given virtual partitions or for any. Each has a key of its own.
 func (r *rig) write(n, valueBytes int, partitions ...int) (records []*kgo.Record) {
-	r.t.Helper()
+	r.T.Helper()
 	for value := make([]byte, valueBytes); len(records) < n; r.keys++ {
 		if key := fmt.Append(nil, "k", r.keys); partitions == nil || slices.Contains(partitions, r.partitionOf(key)) {
 			records = append(records, &kgo.Record{Key: key, Value: value})
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
-	defer cancel()
-	require.NoError(r.t, r.direct.ProduceSync(ctx, records...).FirstErr())
-	r.end = records[n-1].Offset + 1
-	return records
+	return r.Produce(r.Direct, records)
 }
-
-// deleteRecords moves the log start, as retention does.
-func (r *rig) deleteRecords(below int64) {
-	r.t.Helper()
-	var offsets kadm.Offsets
-	offsets.AddOffset(r.topic, 0, below, -1)
-	deleted, err := kadm.NewClient(r.direct).DeleteRecords(r.t.Context(), offsets)
-	require.NoError(r.t, err)
-	require.NoError(r.t, deleted.Error())
-}
-
-// metric returns the sum of a metric over the daemons that run.
-func (r *rig) metric(name string) (sum int64) {
-	r.t.Helper()
-	for _, n := range r.daemons.Nodes {
-		if n.Running() {
-			value, err := n.Metric(r.t.Context(), name)
-			require.NoError(r.t, err)
-			sum += int64(value)
-		}
-	}
-	return sum
-}
-
-func (r *rig) admin() *kadm.Client { return kadm.NewClient(newClient(r.t, r.daemons.Bootstrap())) }
 
 // lag returns a group's lag as KEDA's Kafka scaler computes it with offsetResetPolicy earliest: a partition without an offset counts whole.
 func (r *rig) lag(t require.TestingT, admin *kadm.Client, group string) (lag int64) {
-	committed, err := admin.FetchOffsets(r.t.Context(), group)
+	committed, err := admin.FetchOffsets(r.T.Context(), group)
 	require.NoError(t, err)
-	ends, err := admin.ListEndOffsets(r.t.Context(), r.view)
+	ends, err := admin.ListEndOffsets(r.T.Context(), r.view)
 	require.NoError(t, err)
 	require.NoError(t, ends.Error())
 	require.Len(t, ends[r.view], r.size)
@@ -209,6 +87,6 @@ func (r *rig) lag(t require.TestingT, admin *kadm.Client, group string) (lag int
 }
 
 func (r *rig) awaitNoLag(admin *kadm.Client, group string) {
-	r.t.Helper()
-	r.await("the lag of "+group+" is 0", func(c *assert.CollectT) { require.Zero(c, r.lag(c, admin, group)) })
+	r.T.Helper()
+	r.Await("the lag of "+group+" is 0", func(c *assert.CollectT) { require.Zero(c, r.lag(c, admin, group)) })
 }

@@ -1,0 +1,188 @@
+package testbed
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// Patience bounds the wait for any one event, on a busy machine.
+	Patience = 2 * time.Minute
+	// Interval is the pause between two looks at a condition.
+	Interval = 200 * time.Millisecond
+)
+
+var topics atomic.Int32 // created so far
+
+// A Bed is a topic, and daemons beside its Kafka. They end with the test.
+type Bed struct {
+	T       *testing.T
+	Kafka   *realkafka.Cluster
+	Daemons *lab.Cluster
+	Direct  *kgo.Client // of Kafka itself; it produces to Topic
+	Topic   string
+	End     int64 // behind the last record that Produce has written
+}
+
+// Options describes a bed; the zero value is valid.
+type Options struct {
+	Kafka    *realkafka.Cluster // instead of the shared one
+	Topic    Topic
+	Producer []kgo.Opt // of Bed.Direct
+	Daemons  int       // more than one are a cluster
+	Args     []string  // of each daemon
+	Racks    []string  // a cluster with one daemon in each
+}
+
+// Topic describes a topic; the zero value is one partition with a replica on each broker.
+type Topic struct {
+	Partitions int32
+	Replicas   []int32 // the brokers of the only partition
+	Configs    map[string]string
+}
+
+// Start creates a topic and starts daemons.
+func Start(t *testing.T, o Options) *Bed {
+	t.Helper()
+	b := &Bed{T: t, Kafka: o.Kafka, Topic: fmt.Sprint("t", topics.Add(1))}
+	if b.Kafka == nil {
+		var err error
+		b.Kafka, err = sharedKafka()
+		require.NoError(t, err)
+	}
+	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
+	b.CreateTopic(b.Topic, o.Topic)
+
+	daemons := lab.Options{Mode: lab.Single, Bin: Binary(), Kafka: b.Kafka.Bootstrap(), FirstBroker: 1, Args: append(slices.Clone(o.Args), lab.NoInitialDelay), Stopped: true}
+	if n := max(o.Daemons, len(o.Racks)); n > 1 {
+		daemons.Mode, daemons.Nodes = lab.Replicated, n
+	}
+	b.Daemons = lab.StartForTest(t, daemons)
+	for i, rack := range o.Racks {
+		n := b.Daemons.Nodes[i]
+		n.SetArgs(append(n.Args, "--rack", rack))
+	}
+	require.NoError(t, b.Daemons.Start(t.Context()))
+	if o.Daemons > 1 {
+		_, err := b.Daemons.Advertised(t.Context(), 1)
+		require.NoError(t, err)
+	}
+	return b
+}
+
+// NewClient returns a client that ends with the test.
+func NewClient(t *testing.T, bootstrap string, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(slices.Concat(options, []kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(Interval)})...)
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+// Producer returns a client of Kafka itself that produces to the topic. It bootstraps from broker 1, which no test stops for good.
+func (b *Bed) Producer(options ...kgo.Opt) *kgo.Client {
+	b.T.Helper()
+	return NewClient(b.T, b.Kafka.Broker(1).Addr, append([]kgo.Opt{kgo.DefaultProduceTopic(b.Topic), kgo.UnknownTopicRetries(-1)}, options...)...)
+}
+
+// Admin returns an admin client of Kafka itself.
+func (b *Bed) Admin() *kadm.Client {
+	admin := kadm.NewClient(b.Direct)
+	admin.SetTimeoutMillis(int32(Patience.Milliseconds()))
+	return admin
+}
+
+// DaemonAdmin returns a new admin client of the daemons.
+func (b *Bed) DaemonAdmin() *kadm.Client {
+	return kadm.NewClient(NewClient(b.T, b.Daemons.Bootstrap()))
+}
+
+// Await repeats a condition until it holds, and fails the test after [Patience].
+func (b *Bed) Await(event string, condition func(*assert.CollectT)) {
+	b.T.Helper()
+	require.EventuallyWithT(b.T, condition, Patience, Interval, event)
+}
+
+// CreateTopic creates a topic at Kafka, and waits for its leaders.
+func (b *Bed) CreateTopic(name string, spec Topic) {
+	b.T.Helper()
+	partitions := max(spec.Partitions, 1)
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1} // realkafka's default: each broker
+	if spec.Replicas != nil {
+		topic.NumPartitions, topic.ReplicaAssignment = -1, []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: spec.Replicas}}
+	}
+	for name, value := range spec.Configs {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	req := kmsg.CreateTopicsRequest{TimeoutMillis: int32(Patience.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	resp, err := req.RequestWith(b.T.Context(), b.Direct)
+	require.NoError(b.T, err)
+	require.NoError(b.T, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	b.AwaitPartitions(b.Admin(), name, int(partitions))
+}
+
+// AwaitPartitions waits until a client sees n partitions of a topic or a view, all with a leader.
+func (b *Bed) AwaitPartitions(admin *kadm.Client, topic string, n int) {
+	b.T.Helper()
+	b.Await("the partitions have leaders", func(c *assert.CollectT) {
+		ends, err := admin.ListEndOffsets(b.T.Context(), topic)
+		require.NoError(c, err)
+		require.NoError(c, ends.Error())
+		require.Len(c, ends[topic], n)
+	})
+}
+
+// Command runs a command of the daemon's binary against the daemons. A failure is reported to t.
+func (b *Bed) Command(t require.TestingT, args ...string) {
+	b.T.Helper()
+	out, err := exec.CommandContext(b.T.Context(), Binary(), slices.Concat(args, []string{"--bootstrap", b.Daemons.Bootstrap()})...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+// Produce writes records with a client, and returns them with their offsets.
+func (b *Bed) Produce(client *kgo.Client, records []*kgo.Record) []*kgo.Record {
+	b.T.Helper()
+	ctx, cancel := context.WithTimeout(b.T.Context(), Patience)
+	defer cancel()
+	require.NoError(b.T, client.ProduceSync(ctx, records...).FirstErr())
+	b.End = records[len(records)-1].Offset + 1
+	return records
+}
+
+// DeleteRecords moves the log start of partition 0, as retention does.
+func (b *Bed) DeleteRecords(below int64) {
+	b.T.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset(b.Topic, 0, below, -1)
+	deleted, err := b.Admin().DeleteRecords(b.T.Context(), offsets)
+	require.NoError(b.T, err)
+	require.NoError(b.T, deleted.Error())
+}
+
+// Metric returns the sum of a metric over the daemons that run.
+func (b *Bed) Metric(name string) (sum int64) {
+	b.T.Helper()
+	for _, n := range b.Daemons.Nodes {
+		if n.Running() {
+			value, err := n.Metric(b.T.Context(), name)
+			require.NoError(b.T, err)
+			sum += int64(value)
+		}
+	}
+	return sum
+}

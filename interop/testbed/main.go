@@ -1,0 +1,77 @@
+// Package testbed is what the tests of views, lanes and engines share: one Kafka for a package, and for each test a topic and daemons
+// of its own.
+package testbed
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"sync"
+	"testing"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	binary = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
+
+	sharedKafka func() (*realkafka.Cluster, error)
+)
+
+// Main runs the tests of a package. The options are those of the shared Kafka, which the first test that needs it starts.
+func Main(m *testing.M, kafka realkafka.Options) {
+	flag.Parse()
+	if err := run(m, kafka); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(m *testing.M, kafka realkafka.Options) error {
+	dir, err := os.MkdirTemp("", "interop-testbed-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if *binary == "" {
+		if *binary, err = lab.Build(context.Background(), dir); err != nil {
+			return err
+		}
+	}
+	var started *realkafka.Cluster
+	sharedKafka = sync.OnceValues(func() (_ *realkafka.Cluster, err error) {
+		started, err = realkafka.Start(context.Background(), kafka)
+		return started, err
+	})
+	if m.Run(); started != nil {
+		return started.Close()
+	}
+	return nil
+}
+
+// Binary returns the path of the daemon under test.
+func Binary() string { return *binary }
+
+// Properties returns the settings of a broker with small internal topics that creates no topic by itself, and further ones.
+func Properties(further map[string]string) map[string]string {
+	properties := map[string]string{
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
+		"auto.create.topics.enable":            "false",
+	}
+	maps.Copy(properties, further)
+	return properties
+}
+
+// StartKafka starts a Kafka that ends with the test.
+func StartKafka(t *testing.T, o realkafka.Options) *realkafka.Cluster {
+	t.Helper()
+	kafka, err := realkafka.Start(t.Context(), o)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = kafka.Close() })
+	return kafka
+}
