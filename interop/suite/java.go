@@ -38,6 +38,15 @@ func (i installer) compile(ctx context.Context, name, class string, sources ...s
 // Java compiles a program against the jars of Kafka and returns the command
 // that runs it. Its source is a path within the repository.
 func Java(ctx context.Context, source string) ([]string, error) {
+	libs, err := realkafka.Install(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return JavaWith(ctx, libs, source)
+}
+
+// JavaWith is [Java] for the jars of a directory. The first source has the main class.
+func JavaWith(ctx context.Context, libs string, sources ...string) ([]string, error) {
 	root, err := realkafka.RepoDir()
 	if err != nil {
 		return nil, err
@@ -46,12 +55,12 @@ func Java(ctx context.Context, source string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	libs, err := realkafka.Install(ctx)
-	if err != nil {
-		return nil, err
+	var paths []string
+	for _, s := range sources {
+		paths = append(paths, filepath.Join(root, s))
 	}
-	class := strings.TrimSuffix(filepath.Base(source), ".java")
-	return javac(ctx, libs, filepath.Join(cache, "interop", "programs", class), class, filepath.Join(root, source))
+	class := strings.TrimSuffix(filepath.Base(sources[0]), ".java")
+	return javac(ctx, libs, filepath.Join(cache, "interop", "programs", class), class, paths...)
 }
 
 func javac(ctx context.Context, libs, classes, class string, sources ...string) ([]string, error) {
@@ -64,7 +73,7 @@ func javac(ctx context.Context, libs, classes, class string, sources ...string) 
 		stamp.Write(text)
 	}
 	err := realkafka.Once(ctx, classes, stamp.String(), func() error {
-		return run(exec.CommandContext(ctx, "javac", append([]string{"-nowarn", "-d", classes, "-cp", libs + "/*"}, sources...)...))
+		return run(exec.CommandContext(ctx, "javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-proc:none", "-nowarn", "-d", classes, "-cp", libs + "/*"}, sources...)...))
 	})
 	// The serial collector and one compiler: the suite starts many of these
 	// on few cores.

@@ -11,6 +11,12 @@ import (
 // Venv returns the interpreter of a Python environment with the clients of interop/drivers/python/requirements.txt. The first call
 // installs them.
 func Venv(ctx context.Context) (string, error) {
+	return InstallPython(ctx, "interop/python", "interop/drivers/python/requirements.txt")
+}
+
+// InstallPython returns the interpreter of the Python environment .cache/<name>/venv. It is made again when the file of requirements, a
+// path within the repository, changes.
+func InstallPython(ctx context.Context, name, requirements string) (string, error) {
 	root, err := RepoDir()
 	if err != nil {
 		return "", err
@@ -19,12 +25,12 @@ func Venv(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	list := filepath.Join(root, "interop", "drivers", "python", "requirements.txt")
+	list := filepath.Join(root, requirements)
 	text, err := os.ReadFile(list)
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "interop", "python")
+	dir := filepath.Join(cache, name)
 	venv := filepath.Join(dir, "venv")
 	return filepath.Join(venv, "bin", "python"), Once(ctx, dir, string(text), func() error {
 		for _, cmd := range []*exec.Cmd{
