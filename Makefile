@@ -98,6 +98,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	$(MAKE) interop-lane-logs
+	$(MAKE) interop-lane-producers
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker

@@ -2,6 +2,7 @@ package producers
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"net"
 	"regexp"
@@ -16,8 +17,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// balancerHost is the host that the daemons advertise. They listen on 127.0.0.1.
+// balancerHost is the host that the daemons advertise.
 const balancerHost = "127.0.0.2"
+
+// shareAddress gives all daemons the same ports, each on a loopback address of its own, as daemons behind one load balancer must have.
+// With different ports they would list aliases, and a client that finds another daemon at an alias closes all its connections (KIP-1242).
+func shareAddress(daemons *lab.Cluster) {
+	_, port, _ := net.SplitHostPort(daemons.Nodes[0].Bootstrap)
+	brokerPorts := lab.Flag(daemons.Nodes[0].Args, "--broker-ports")
+	for i, n := range daemons.Nodes {
+		n.SetArgs(lab.WithFlags(n.Args, "--listen", fmt.Sprintf("127.0.0.%d:%s", 11+i, port), "--broker-ports", brokerPorts, "--advertise-host", balancerHost))
+	}
+}
 
 // A balancer gives each new connection to the next daemon, and forces producers to retry.
 type balancer struct {
@@ -32,25 +43,20 @@ type balancer struct {
 func startBalancer(t *testing.T, daemons *lab.Cluster) *balancer {
 	t.Helper()
 	b := &balancer{pending: map[string]bool{}, failures: map[string]int{}}
-	var bootstraps, brokers []string
-	for _, n := range daemons.Nodes {
-		_, bootstrap, _ := net.SplitHostPort(n.Bootstrap)
-		broker, _, _ := strings.Cut(lab.Flag(n.Args, "--broker-ports"), "-")
-		bootstraps, brokers = append(bootstraps, bootstrap), append(brokers, broker)
+	_, bootstrap, _ := net.SplitHostPort(daemons.Nodes[0].Bootstrap)
+	broker, _, _ := strings.Cut(lab.Flag(daemons.Nodes[0].Args, "--broker-ports"), "-")
+	for _, port := range []string{bootstrap, broker} {
+		listener, err := net.Listen("tcp", net.JoinHostPort(balancerHost, port))
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = listener.Close() })
+		go func() {
+			for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+				host, _, _ := net.SplitHostPort(daemons.Nodes[int(b.next.Add(1))%len(daemons.Nodes)].Bootstrap)
+				go b.serve(client.(*net.TCPConn), net.JoinHostPort(host, port))
+			}
+		}()
 	}
-	for _, ports := range [][]string{bootstraps, brokers} {
-		for _, port := range ports {
-			listener, err := net.Listen("tcp", net.JoinHostPort(balancerHost, port))
-			require.NoError(t, err)
-			t.Cleanup(func() { _ = listener.Close() })
-			go func() {
-				for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
-					go b.serve(client.(*net.TCPConn), ports[int(b.next.Add(1))%len(ports)])
-				}
-			}()
-		}
-	}
-	b.bootstrap = net.JoinHostPort(balancerHost, bootstraps[0])
+	b.bootstrap = net.JoinHostPort(balancerHost, bootstrap)
 	return b
 }
 
@@ -88,9 +94,9 @@ func (b *balancer) fails(frame []byte) (fails, deduplicated bool) {
 
 // serve relays a connection until a request fails, which closes it after the earlier responses. An idempotent producer loses the
 // response, so its retry is a duplicate. A plain one loses the request: Kafka itself would store its retry twice.
-func (b *balancer) serve(client *net.TCPConn, port string) {
+func (b *balancer) serve(client *net.TCPConn, address string) {
 	defer client.Close()
-	daemon, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
+	daemon, err := net.Dial("tcp", address)
 	if err != nil {
 		return
 	}

@@ -75,9 +75,11 @@ func startRig(t *testing.T) *rig {
 	t.Cleanup(func() { require.NoError(t, kafka.Close()) })
 	createTopic(t, kafka.Bootstrap(), partitions)
 	r := &rig{t: t, stop: make(chan struct{}), stored: map[string][]*kgo.Record{}}
-	r.daemons = lab.StartForTest(t, lab.Options{Bin: *daemonBinary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Args: []string{
-		lab.NoInitialDelay, "--lanes-groups=" + groupName, "--advertise-host=" + balancerHost,
+	r.daemons = lab.StartForTest(t, lab.Options{Bin: *daemonBinary, Kafka: kafka.Bootstrap(), FirstBroker: 1, Stopped: true, Args: []string{
+		lab.NoInitialDelay, "--lanes-groups=" + groupName,
 	}})
+	shareAddress(r.daemons)
+	require.NoError(t, r.daemons.Start(t.Context()))
 	r.balancer = startBalancer(t, r.daemons)
 	r.direct = newClient(t, kafka.Bootstrap(), "judge", kgo.ConsumeTopics(topic), kgo.FetchMinBytes(1<<20), kgo.FetchMaxWait(250*time.Millisecond))
 	go func() {
