@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -25,6 +26,8 @@ type clientFlags struct {
 	timeout   time.Duration
 	output    format
 	security  daemonFlags // only the TLS and SASL settings are used
+
+	bootstrapFlag string // the flag that sets bootstrap, for error messages; "": --bootstrap
 }
 
 // httpFlags registers the flags of a command that uses the daemon's HTTP API.
@@ -74,16 +77,16 @@ func (c *clientFlags) get(ctx context.Context, path string, v any) error {
 
 // explain returns the cause of a failed request. A connection error gets the address and the flag to check.
 func (c *clientFlags) explain(err error) error {
-	addr := strings.Join(c.bootstrap, ",")
+	addr := "--" + cmp.Or(c.bootstrapFlag, bootstrapFlag) + " " + strings.Join(c.bootstrap, ",")
 	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-		return fmt.Errorf("cannot connect to --bootstrap %s: %w", addr, dial)
+		return fmt.Errorf("cannot connect to %s: %w", addr, dial)
 	}
 	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](firstShardError(err)); ok {
 		// Only the error's text distinguishes a missing SASL login from a TLS mismatch.
 		if strings.Contains(closed.Error(), "SASL") {
-			return fmt.Errorf("the port at --bootstrap %s requires a SASL login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and its credentials", addr)
+			return fmt.Errorf("the port at %s requires a SASL login: set --kafka-security-protocol to SASL_PLAINTEXT or SASL_SSL, with --kafka-sasl-mechanism and its credentials", addr)
 		}
-		return fmt.Errorf("the port at --bootstrap %s closed the connection at once: check that --kafka-security-protocol matches its use of TLS", addr)
+		return fmt.Errorf("the port at %s closed the connection at once: check that --kafka-security-protocol matches its use of TLS", addr)
 	}
 	return rootCause(err)
 }
@@ -113,7 +116,7 @@ func (c *clientFlags) client() (*kgo.Client, error) {
 	}
 	client, err := kgo.NewClient(append(opts, auth...)...)
 	if err != nil {
-		return nil, fmt.Errorf("--bootstrap: %w", err)
+		return nil, fmt.Errorf("--%s: %w", cmp.Or(c.bootstrapFlag, bootstrapFlag), err)
 	}
 	return client, nil
 }

@@ -19,7 +19,7 @@ var commandGroups = []struct {
 }{
 	{"Run:", []string{"serve", "dev", "demo"}},
 	{"Manage:", []string{"groups", "lanes", "views", "cluster", "convert-log"}},
-	{"Diagnose:", []string{"status", "whois", "check", "inspect"}},
+	{"Diagnose:", []string{"status", "whois", "check", "estimate", "inspect"}},
 }
 
 // flagSection has the flags that match names and no earlier section.
@@ -52,6 +52,8 @@ var examples = []string{
 	"status --daemon host-1:9192",
 	"status --short",
 	"check --kafka-brokers kafka-1:9092 --advertise-host host-1",
+	"estimate --topic orders --kafka-brokers kafka-1:9092",
+	"estimate --topic orders --kafka-brokers kafka-1:9092 --consumers 12",
 	"whois --group billing --topic orders --key customer-7",
 	"inspect --data-dir data --group billing",
 	"convert-log --data-dir data --to segments",

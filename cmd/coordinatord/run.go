@@ -112,7 +112,7 @@ key). A flag wins over the environment, the environment over the file.`,
 	root.PersistentFlags().String(configFlag, "", "YAML file with settings: flag names are the keys")
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(
-		a.serveCommand(), a.devCommand(), a.demoCommand(), a.checkCommand(),
+		a.serveCommand(), a.devCommand(), a.demoCommand(), a.checkCommand(), a.estimateCommand(),
 		a.statusCommand(), a.groupsCommand(), a.lanesCommand(), a.viewsCommand(), a.whoisCommand(), a.clusterCommand(), a.inspectCommand(),
 		a.convertLogCommand(), a.versionCommand(),
 	)

@@ -51,7 +51,7 @@ type carriersRun struct {
 // RunCarriers produces all flights through the daemon to a topic of six partitions, keyed by carrier. Six plain consumers
 // read it, and then 24 workers in six processes that share its partitions by key ranges, two of which are killed. It writes
 // what it sees to report. The error says what fell short: every record is handled, those of each carrier in order, whois
-// knows every carrier, and the workers are faster than the plain consumers.
+// knows every carrier, and the workers are faster than the plain consumers, by about as much as coordinatord estimate predicts.
 func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io.Writer) (err error) {
 	flights, err := Flights(ctx)
 	if err != nil {
@@ -80,6 +80,10 @@ func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io
 	if err := r.produce(ctx, flights); err != nil {
 		return err
 	}
+	predicted, err := r.predict(ctx, bin, cluster.Bootstrap())
+	if err != nil {
+		return err
+	}
 	plain, err := r.consume(ctx, worker, "plain", []string{"--plain"}, nil)
 	if err != nil {
 		return err
@@ -93,7 +97,7 @@ func RunCarriers(ctx context.Context, bin, dir string, worker *Client, report io
 	if speedUp < carriersSpeedUp {
 		return fmt.Errorf("key ranges are %.2f times as fast as plain consumers, less than %.1f", speedUp, carriersSpeedUp)
 	}
-	return nil
+	return r.checkPrediction(predicted, speedUp)
 }
 
 func (r *carriersRun) say(format string, args ...any) {

@@ -70,6 +70,7 @@ var allowed = map[string][]string{
 	"internal/lane/laneconfig":          {"internal/lane"},
 	"internal/streams/tasks":            {},
 	"internal/streams/topology":         {"internal/streams/tasks"},
+	"internal/estimate":                 {"assignment", "group", "internal/await", "internal/fetch", "internal/lane", "internal/view", "keyrange"},
 	"internal/fetch/split":              {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":              {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/plant", "keyrange", "wire/krframe"},
@@ -103,7 +104,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
 	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/lane", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
-	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/codec/consumerproto", "internal/daemon", "internal/dev/demo", "internal/httpapi", "internal/kafka", "internal/view/streams", "internal/fetch/summary", "internal/view", "internal/coordinator/migrate", "internal/cluster/peer", "internal/daemon/setting", "raftstore", "wire/krframe", "internal/dev", "internal/dev/fakekafka", "internal/lane", "internal/lane/laneconfig"},
+	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/codec/consumerproto", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.

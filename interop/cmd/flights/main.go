@@ -4,7 +4,7 @@
 // by carrier, and compares workers that share partitions by key ranges with
 // plain consumers, while two processes are killed. It exits 1 unless every
 // group saw every record, each carrier's in order, and has committed all of
-// them, and the workers are faster.
+// them, and the workers are faster, as coordinatord estimate has predicted.
 package main
 
 import (

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/estimate"
+	"github.com/coordinatord/coordinatord/internal/kafka"
+)
+
+// maxSampleRecords bounds the memory of an estimate, which is up to 400 bytes for each different key.
+const maxSampleRecords = 10_000_000
+
+func (a *app) estimateCommand() *cobra.Command {
+	c := clientFlags{bootstrapFlag: "kafka-brokers", security: *newDaemonFlags(), output: formatText}
+	var topic string
+	var consumers []int
+	var limits estimate.Limits
+	cmd := &cobra.Command{
+		Use:   "estimate --topic TOPIC --kafka-brokers host:port,...",
+		Short: "Predict what more consumers would gain on a topic's keys",
+		Long: `Reads a sample of a topic's newest records, and divides their keys among
+consumers as lanes, a view and workers would. Shows the speed-ups, the heaviest
+keys, and the factor for a view. Every record is taken to cost the same.
+
+It connects to Kafka itself and needs no daemon. It needs only READ on the
+topic, joins no group, and writes nothing. The output shows keys.`,
+		Args: cobra.NoArgs,
+		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case topic == "":
+				return usagef("--topic is needed")
+			case !kafka.LegalTopic(topic):
+				return usagef("--topic: %q is not a valid topic name", topic)
+			case len(c.bootstrap) == 0:
+				return usagef("--kafka-brokers is needed: host:port of a broker")
+			case limits.Records < 1 || limits.Records > maxSampleRecords:
+				return usagef("--sample-records must be from 1 to %d", maxSampleRecords)
+			case limits.Bytes < 1 || limits.Bytes > 1<<40:
+				return usagef("--sample-bytes must be from 1 to %d", int64(1<<40))
+			case slices.ContainsFunc(consumers, func(n int) bool { return n < 1 || n > estimate.MaxConsumers }):
+				return usagef("--consumers must be from 1 to %d", estimate.MaxConsumers)
+			}
+			sample, err := a.readSample(cmd.Context(), &c, topic, limits)
+			if err != nil {
+				return err
+			}
+			report := sample.Report(consumers)
+			if c.output == formatJSON {
+				return a.printJSON(report)
+			}
+			return a.printEstimate(report)
+		}),
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&topic, "topic", "", "the topic to sample")
+	fs.IntSliceVar(&consumers, "consumers", nil, "group sizes to estimate; the factor is recommended for the largest (default 2,4,...,64)")
+	for _, name := range []string{"topic", "consumers"} {
+		_ = fs.SetAnnotation(name, commandLineOnly, []string{"yes"})
+	}
+	fs.Int64Var(&limits.Records, "sample-records", 500_000, "how many records to read, over all partitions")
+	fs.Int64Var(&limits.Bytes, "sample-bytes", 256<<20, "how many bytes to read at most, but at least one batch of each partition")
+	fs.Var(&hostsValue{&c.bootstrap}, c.bootstrapFlag, "the Kafka cluster: host:port,... (required)")
+	c.security.registerSecurity(cmd)
+	fs.DurationVar(&c.timeout, "timeout", 2*time.Minute, "time limit for reading the sample")
+	registerOutput(cmd, &c.output)
+	return cmd
+}
+
+func (a *app) readSample(ctx context.Context, c *clientFlags, topic string, limits estimate.Limits) (*estimate.Sample, error) {
+	client, err := c.client()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	line := progressLine{w: a.stderr, topic: topic, redraw: isTerminal(a.stderr), printedAt: time.Now()}
+	sample, err := estimate.Read(ctx, client, topic, limits, func(p estimate.Progress) { line.update(p, time.Now()) })
+	line.clear()
+	switch {
+	case err == nil:
+		return sample, nil
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return nil, fmt.Errorf("there is no topic %s", topic)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return nil, fmt.Errorf("cannot sample %s: this user needs READ on the topic", topic)
+	case errors.Is(err, context.DeadlineExceeded) && line.progress.Bytes > 0:
+		return nil, fmt.Errorf("cannot sample %s within --timeout %s (%d %% read): raise it, or lower --sample-records: %w", topic, c.timeout, line.percent(), err)
+	case line.started || errors.Is(err, estimate.ErrNoRecords):
+		return nil, fmt.Errorf("cannot sample %s: %w", topic, err)
+	}
+	return nil, fmt.Errorf("cannot sample %s: %w", topic, c.explain(err))
+}
+
+// progressLine shows how far a sample has been read. A terminal gets one line that is redrawn; a log gets a line every five seconds.
+type progressLine struct {
+	w      io.Writer
+	topic  string
+	redraw bool
+
+	started   bool
+	progress  estimate.Progress
+	printedAt time.Time
+}
+
+const eraseLine = "\r\x1b[K"
+
+func (l *progressLine) percent() int { return int(100 * l.progress.Done) }
+
+func (l *progressLine) update(p estimate.Progress, now time.Time) {
+	before, after, interval := "", "\n", 5*time.Second
+	if l.redraw {
+		before, after, interval = eraseLine, "", 100*time.Millisecond
+	}
+	first := !l.started
+	if l.started, l.progress = true, p; now.Sub(l.printedAt) >= interval || first && l.redraw {
+		l.printedAt = now
+		_, _ = fmt.Fprintf(l.w, "%sSampling %s: %d %%, %d records, %s%s", before, l.topic, l.percent(), p.Records, byteSize(p.Bytes), after)
+	}
+}
+
+func (l *progressLine) clear() {
+	if l.redraw && l.started {
+		_, _ = io.WriteString(l.w, eraseLine)
+	}
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/estimate"
+)
+
+// barWidth is the length of the longest bar, in characters. The table then fits into 80 columns.
+const barWidth = 28
+
+func (a *app) printEstimate(r *estimate.Report) error {
+	extent := "all that it has"
+	if r.SampledOffsets < r.RetainedOffsets {
+		extent = "from the newest of " + strconv.FormatInt(r.RetainedOffsets, 10) + " offsets"
+	}
+	if _, err := fmt.Fprintf(a.stdout, "%s has %s. Sampled %s (%s), %s.\nThey have %s, and %d (%s) have a null key.\n\nSpeed-up against one consumer:\n",
+		r.Topic, plural(r.Partitions, "partition"), plural(int(r.SampledRecords), "record"), byteSize(r.SampledBytes), extent,
+		plural(r.Keys, "different key"), r.NullKeys, percentage(r.NullKeyShare)); err != nil {
+		return err
+	}
+	if err := a.printTable(speedUpTable(r)); err != nil {
+		return err
+	}
+	if len(r.HeaviestKeys) > 0 {
+		if _, err := fmt.Fprint(a.stdout, "\nHeaviest keys:\n"); err != nil {
+			return err
+		}
+		if err := a.printTable(keyTable(r.HeaviestKeys)); err != nil {
+			return err
+		}
+	}
+	lines := conclusions(r)
+	for _, note := range r.Notes {
+		lines = append(lines, "Note: "+note)
+	}
+	_, err := fmt.Fprintf(a.stdout, "\n%s\n", strings.Join(lines, "\n"))
+	return err
+}
+
+func speedUpTable(r *estimate.Report) *table {
+	view := "VIEW"
+	if r.Factor > 0 {
+		view = fmt.Sprintf("VIEW-X%d", r.Factor)
+	}
+	t := &table{heading: []string{"CONSUMERS", "TODAY", "LANES", view, "WORKERS", "LIMIT", "█ today ▒ lanes · limit"}}
+	longest := r.SpeedUps[len(r.SpeedUps)-1].Limit
+	length := func(speedUp float64) int { return max(1, int(math.Round(barWidth*speedUp/longest))) }
+	for _, s := range r.SpeedUps {
+		today := length(s.Plain)
+		lanes := max(today, length(s.Lanes))
+		bar := strings.Repeat("█", today) + strings.Repeat("▒", lanes-today) + strings.Repeat("·", max(0, length(s.Limit)-lanes))
+		inView := ""
+		if r.Factor > 0 {
+			inView = times(s.View)
+		}
+		t.add(s.Consumers, times(s.Plain), times(s.Lanes), inView, times(s.Workers), times(s.Limit), bar)
+	}
+	return t
+}
+
+func keyTable(keys []estimate.Key) *table {
+	t := &table{heading: []string{"SHARE", "RECORDS", "PARTITION", "KEY"}}
+	for _, k := range keys {
+		text := `"` + k.Text + `"`
+		if k.Truncated {
+			text += fmt.Sprintf("... (%d bytes)", k.Bytes)
+		}
+		partition := strconv.Itoa(int(k.Partitions[0]))
+		if more := len(k.Partitions) - 1; more > 0 {
+			partition += fmt.Sprintf(" and %d more", more)
+		}
+		t.add(percentage(k.Share), k.Records, partition, text)
+	}
+	return t
+}
+
+// conclusions says what follows for the largest group of a report.
+func conclusions(r *estimate.Report) (lines []string) {
+	s := r.SpeedUps[len(r.SpeedUps)-1]
+	if s.Limit < float64(s.Consumers) && len(r.HeaviestKeys) > 0 {
+		lines = append(lines, fmt.Sprintf("The heaviest key limits the speed-up to %s, with any number of consumers.", times(s.Limit)))
+	}
+	lines = append(lines, fmt.Sprintf("With %s, against today: lanes are %s times as fast, and workers %s times.",
+		plural(s.Consumers, "consumer"), times(s.Lanes/s.Plain), times(s.Workers/s.Plain)))
+	if r.Factor == 0 {
+		return append(lines, "No factor is recommended: a view would gain less than 10 %.")
+	}
+	return append(lines,
+		fmt.Sprintf("The recommended factor of a view is %d, which is %s times as fast:", r.Factor, times(s.View/s.Plain)),
+		fmt.Sprintf("  coordinatord views create %[1]s.x%[2]d --of %[1]s --factor %[2]d", r.Topic, r.Factor))
+}
+
+func times(speedUp float64) string { return strconv.FormatFloat(speedUp, 'f', 1, 64) }
+
+func percentage(share float64) string {
+	if share > 0 && share < 0.00005 {
+		return "<0.01 %"
+	}
+	return strconv.FormatFloat(100*share, 'f', 2, 64) + " %"
+}
+
+func byteSize(n int64) string {
+	if n < 1<<20 {
+		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
+	}
+	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
+}
