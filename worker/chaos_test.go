@@ -69,6 +69,32 @@ func (p *process) die() {
 	p.log.died(p.name)
 }
 
+// chaosSession is short, so that sessions expire. A process fences itself a tenth of it earlier.
+const chaosSession = time.Second
+
+// watchPauses returns a function that reports whether this process has stood still for at least least, somewhere between two times.
+func watchPauses(t *testing.T, least time.Duration) func(from, to time.Time) bool {
+	var mu sync.Mutex
+	var pauses [][2]time.Time
+	go func() {
+		for last := time.Now(); t.Context().Err() == nil; {
+			<-time.After(least / 10)
+			now := time.Now()
+			if now.Sub(last) >= least {
+				mu.Lock()
+				pauses = append(pauses, [2]time.Time{last, now})
+				mu.Unlock()
+			}
+			last = now
+		}
+	}()
+	return func(from, to time.Time) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.ContainsFunc(pauses, func(p [2]time.Time) bool { return p[0].Before(to) && p[1].After(from) })
+	}
+}
+
 var chaosSeed = flag.Uint64("chaos-seed", 1, "seed of the faults of TestEverythingAtOnce")
 
 func TestEverythingAtOnce(t *testing.T) {
@@ -77,7 +103,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	t.Logf("seed %d", seed)
 	dice := rand.New(rand.NewPCG(seed, 1))
 	d := newDev(t, "t:3", "--group.keyrange.hot.slot.permille", "0")
-	log := newRuns()
+	log, paused := newRuns(), watchPauses(t, chaosSession/10)
 	var alive []*process
 	born := 0
 	begin := func() {
@@ -86,7 +112,7 @@ func TestEverythingAtOnce(t *testing.T) {
 		cfg := d.config("g", log)
 		cfg.Workers = Workers(p.name, 1+dice.IntN(3))
 		cfg.Concurrency, cfg.Handler, cfg.Trace = 1+dice.IntN(4), p.handle, p.trace
-		cfg.SessionTimeout, cfg.CommitInterval = time.Second, 100*time.Millisecond
+		cfg.SessionTimeout, cfg.CommitInterval = chaosSession, 100*time.Millisecond
 		cfg.MaxRecords, cfg.MaxRecordsPerKey = 60+dice.IntN(200), 2+dice.IntN(20)
 		cfg.Backoff = func(int) time.Duration { return 10 * time.Millisecond }
 		cfg.Options = []kgo.Opt{kgo.Dialer(p.net.dial)}
@@ -159,7 +185,7 @@ func TestEverythingAtOnce(t *testing.T) {
 		d.committed("g", "t", int32(i), next[i])
 	}
 	again := log.noGap(t, all)
-	log.apart(t)
+	log.apart(t, paused)
 	t.Logf("%d records, %d handled again, %v", total, again, counts)
 }
 
@@ -176,8 +202,9 @@ type death struct {
 	at      int
 }
 
-// apart checks that no two handlers of one key ran at the same time, other than those of the dead.
-func (r *runs) apart(t *testing.T) {
+// apart checks that no two handlers of one key ran at the same time, other than those of the dead. A process that is paused in a handler
+// cannot fence itself in time, so its handler may overlap that of a later lease.
+func (r *runs) apart(t *testing.T, paused func(from, to time.Time) bool) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,7 +226,7 @@ func (r *runs) apart(t *testing.T) {
 			}
 			continue
 		}
-		if o, ok := running[k]; ok {
+		if o, ok := running[k]; ok && (o.Lease == x.Lease || !paused(o.Start, x.Start)) {
 			require.Failf(t, "two handlers of one key", "%s: %d begins at %s (lease %d) while %d runs at %s (lease %d)", k, x.Offset, x.Worker, x.Lease, o.Offset, o.Worker, o.Lease)
 		}
 		running[k] = x
