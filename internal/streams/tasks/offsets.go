@@ -1,12 +1,18 @@
 package tasks
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Offset is an entry of a heartbeat's TaskOffsets or TaskEndOffsets: a sum over the task's changelogs.
 type Offset struct {
 	Task ID
 	Sum  int64
 }
+
+// known is false for the largest value, by which the client says that it does not know the sum.
+func (o Offset) known() bool { return o.Sum >= 0 && o.Sum != math.MaxInt64 }
 
 // Offsets has at most one entry for each task, in the order of [ID.Compare].
 type Offsets []Offset
@@ -22,27 +28,11 @@ func NewOffsets(entries []Offset) (offsets Offsets, duplicate ID, ok bool) {
 	return entries, ID{}, true
 }
 
-// Of returns the sum of a task, and false if there is none.
+// Of returns the sum of a task, and false if there is none or it is unknown.
 func (o Offsets) Of(id ID) (int64, bool) {
 	i, ok := slices.BinarySearchFunc(o, id, func(e Offset, id ID) int { return e.Task.Compare(id) })
-	if !ok {
+	if !ok || !o[i].known() {
 		return 0, false
 	}
 	return o[i].Sum, true
-}
-
-// Progress is a member's last report of its state stores. A list in a heartbeat replaces the earlier one; null keeps it.
-type Progress struct {
-	Offsets    Offsets // how far the member has restored each task
-	EndOffsets Offsets // where the changelogs end, as far as the member knows
-}
-
-// Lag returns how many records of a task's changelogs the member has yet to restore, and false if it has not reported both sums.
-func (p Progress) Lag(id ID) (int64, bool) {
-	offset, ok := p.Offsets.Of(id)
-	end, endOK := p.EndOffsets.Of(id)
-	if !ok || !endOK || offset < 0 || end < 0 {
-		return 0, false
-	}
-	return max(end-offset, 0), true
 }

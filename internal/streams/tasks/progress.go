@@ -1,0 +1,96 @@
+package tasks
+
+import (
+	"slices"
+	"time"
+)
+
+// Patience is how long a warm-up whose member reports no lag may fail to come closer to the end before its task moves regardless.
+//
+// The client learns the end of a changelog only from a fetch that returns records, and reports only what has changed. So it reports no lag
+// for a task with an empty changelog, or one that it had restored before, or to a new leader. Older clients report nothing.
+const Patience = 10 * time.Second
+
+// Progress is the volatile knowledge of a member's state stores. A list in a heartbeat replaces the earlier one; null keeps it.
+type Progress struct {
+	Offsets    Offsets // how far its process has restored each task; without the member's running active tasks
+	EndOffsets Offsets // where the changelogs end, for the tasks that the member is restoring
+
+	watches []watch // in the order of the tasks
+}
+
+// watch follows a warm-up whose member reports no lag.
+type watch struct {
+	task     ID
+	endKnown bool
+	least    int64 // the least distance to the end so far; to offset 0 while the end is unknown
+	since    time.Time
+	stalled  bool
+}
+
+// Lag returns how many records of a task's changelogs the member has yet to restore, and false if it has not reported both sums.
+func (p *Progress) Lag(id ID) (int64, bool) {
+	offset, ok := p.Offsets.Of(id)
+	end, endOK := p.EndOffsets.Of(id)
+	if !ok || !endOK {
+		return 0, false
+	}
+	return max(end-offset, 0), true
+}
+
+// Observe notes the progress of the member's warm-ups, for [Patience]. Call it at each heartbeat, with the tasks that the member is assigned
+// and with [Config.Ends].
+func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
+	before := p.watches
+	p.watches = nil
+	// The client restores its active tasks first.
+	if len(held[Warmup]) == 0 || slices.ContainsFunc(p.EndOffsets, func(o Offset) bool { return held[Active].Has(o.Task) }) {
+		return
+	}
+	for _, id := range held[Warmup] {
+		if _, ok := p.Lag(id); ok {
+			continue
+		}
+		offset, _ := p.Offsets.Of(id)
+		end, endKnown := ends.Of(id)
+		w := watch{task: id, endKnown: endKnown, least: end - offset, since: now}
+		if old := watchOf(before, id); old != nil && old.endKnown == endKnown && old.least <= w.least {
+			w.least, w.since, w.stalled = old.least, old.since, now.Sub(old.since) >= Patience
+		}
+		p.watches = append(p.watches, w)
+	}
+}
+
+func watchOf(watches []watch, id ID) *watch {
+	if i, ok := slices.BinarySearchFunc(watches, id, func(w watch, id ID) int { return w.task.Compare(id) }); ok {
+		return &watches[i]
+	}
+	return nil
+}
+
+// Lag returns how many records of a task's changelogs the member has yet to restore, and false if that is unknown. It prefers the member's
+// own report to ends, which are [Config.Ends], because both sums of a report are from the same moment.
+func (m *Member) Lag(id ID, ends Offsets) (int64, bool) {
+	if lag, ok := m.Progress.Lag(id); ok {
+		if _, held := m.Held.RoleOf(id); held { // else the report may be old
+			return lag, true
+		}
+	}
+	end, ok := ends.Of(id)
+	offset, _ := m.Progress.Offsets.Of(id)
+	return max(end-offset, 0), ok
+}
+
+// ready reports whether the member's process could take a task over without a long restoration, or whether waiting for that is in vain.
+func (m *Member) ready(id ID, cfg *Config) bool {
+	if lag, ok := m.Lag(id, cfg.Ends); ok && lag <= cfg.AcceptableLag {
+		return true
+	}
+	w := watchOf(m.Progress.watches, id)
+	return w != nil && w.stalled && m.Held[Warmup].Has(id)
+}
+
+// WarmedUp reports whether a warm-up of the member's target is done. If so, [Assign] ends that warm-up.
+func WarmedUp(m *Member, cfg Config) bool {
+	return !m.Away && slices.ContainsFunc(m.Target[Warmup], func(id ID) bool { return m.ready(id, &cfg) })
+}
