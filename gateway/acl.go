@@ -77,6 +77,8 @@ func (u *upstream) allowedByCache(msg kmsg.Request) bool {
 		return u.mayRead(acl.Group, r.Group, now)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		return len(r.SubscribedTopicNames) == 0 && u.mayRead(acl.Group, r.Group, now)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return r.Topology == nil && u.mayRead(acl.Group, r.Group, now)
 	case *kmsg.OffsetCommitRequest:
 		return u.commits(r, now)
 	case *wire.OffsetCommit:

@@ -80,6 +80,8 @@ func sample(key int16) kmsg.Request {
 		r.Groups = []string{group}
 	case *kmsg.ConsumerGroupDescribeRequest:
 		r.Groups = []string{group}
+	case *kmsg.StreamsGroupDescribeRequest:
+		r.Groups = []string{group}
 	case *kmsg.DeleteGroupsRequest:
 		r.Groups = []string{group}
 	}

@@ -39,6 +39,17 @@ var addressFields = map[string]string{
 	"29 Resources.ACLs.Host":       "no broker", // The client host that an ACL is about.
 	"31 Results.MatchingACLs.Host": "no broker",
 
+	// Where an instance of Kafka Streams serves interactive queries, and where its connection comes from.
+	"88 EndpointInformationEpoch":                   "own",
+	"88 PartitionsByUserEndpoint":                   "own",
+	"88 PartitionsByUserEndpoint.UserEndpoint":      "own",
+	"88 PartitionsByUserEndpoint.UserEndpoint.Host": "own",
+	"88 PartitionsByUserEndpoint.UserEndpoint.Port": "own",
+	"89 Groups.Members.UserEndpoint":                "own",
+	"89 Groups.Members.UserEndpoint.Host":           "own",
+	"89 Groups.Members.UserEndpoint.Port":           "own",
+	"89 Groups.Members.ClientHost":                  "own",
+
 	"77 Groups.Members.ClientHost": "no broker",
 	"78 NodeEndpoints":             "rewritten",
 	"78 NodeEndpoints.Host":        "rewritten",

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -19,28 +18,11 @@ import (
 // regex: the gateway learns it from the response to a heartbeat with a note.
 
 const (
-	keyConsumerHeartbeat = int16(kmsg.ConsumerGroupHeartbeat)
-	keyConsumerDescribe  = int16(kmsg.ConsumerGroupDescribe)
-
 	// noteInterval is the longest time between two notes of a member, which may have changed its regex over another connection.
 	noteInterval = time.Minute
 	// maxSubscribers bounds the members that are remembered for one connection. A client has one.
 	maxSubscribers = 10_000
 )
-
-func isConsumerKey(key int16) bool { return key == keyConsumerHeartbeat || key == keyConsumerDescribe }
-
-func (d *Directory) offersConsumerProtocol() bool {
-	return d.cfg.ConsumerProtocol != nil && d.cfg.ConsumerProtocol()
-}
-
-// checkOffered refuses the APIs of the consumer protocol while they are hidden. A connection that has a member is not checked again.
-func (u *upstream) checkOffered(key int16) error {
-	if !isConsumerKey(key) || len(u.subscribers) > 0 || u.srv.dir.offersConsumerProtocol() {
-		return nil
-	}
-	return fmt.Errorf("api key %d is not served until every daemon knows the consumer protocol and Kafka has topic ids", key)
-}
 
 type memberKey struct{ group, member string }
 

@@ -44,15 +44,12 @@ func (u *upstream) mergeDeleteGroups(r *wire.Request, msg kmsg.Response) error {
 
 // redirectDeletions sets NOT_COORDINATOR for the groups that another broker coordinates, so that the client retries there.
 func (u *upstream) redirectDeletions(clientID string, groups deletions) error {
-	if !u.traits.Load().retriesDeleteGroups || u.broker < 0 || len(u.srv.dir.metadata.Table().IDs()) < 2 {
+	if !u.traits.Load().retriesDeleteGroups {
 		return nil
 	}
-	found, err := u.kafkaCoordinators(clientID, slices.Sorted(maps.Keys(groups)))
-	for name, g := range groups {
-		if c, ok := found[name]; ok && c.id != u.broker {
-			u.redirect(name)
-			g.ErrorCode = kerr.NotCoordinator.Code
-		}
+	redirected, err := u.redirectElsewhere(clientID, slices.Sorted(maps.Keys(groups)))
+	for _, name := range redirected {
+		groups[name].ErrorCode = kerr.NotCoordinator.Code
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,20 +36,25 @@ func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 }
 
 // mergeListGroups adds the share and streams groups of the port's broker. An error of the broker fails the request only if it filters
-// for these types alone.
+// for share groups alone. A streams group that has moved to the daemon is listed once, as the daemon's.
 func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
 	types := kafkaGroupTypes
 	if len(req.TypesFilter) > 0 {
 		types = slices.DeleteFunc(slices.Clone(req.TypesFilter), func(name string) bool { return !isKafkaGroupType(name) })
 	}
-	onlyKafkaTypes := len(types) == len(req.TypesFilter)
-	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyKafkaTypes {
+	onlyShare := len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(name string) bool { return !strings.EqualFold(name, typeShare) })
+	if len(types) == 0 || resp.ErrorCode != codeNone && !onlyShare {
 		return nil
 	}
 	groups, code, err := u.listKafkaGroups(r.ClientID, types, req.StatesFilter)
-	if onlyKafkaTypes {
+	if onlyShare {
 		resp.ErrorCode = code
+	}
+	if own := u.srv.dir.cfg.HasStreamsGroup; own != nil {
+		groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool {
+			return strings.EqualFold(g.GroupType, typeStreams) && own(g.Group)
+		})
 	}
 	for i := range groups {
 		u.redirect(groups[i].Group) // tools go on to describe or delete these groups, and not all retry

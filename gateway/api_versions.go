@@ -117,9 +117,9 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
-	transactionVersion, consumerProtocol := d.transactionLevel(), d.offersConsumerProtocol()
+	transactionVersion, consumerProtocol, streamsProtocol := d.transactionLevel(), d.offersConsumerProtocol(), d.offersStreamsProtocol()
 	for _, own := range wire.OwnKeys() {
-		if isConsumerKey(own.Key) && !consumerProtocol {
+		if isConsumerKey(own.Key) && !consumerProtocol || isStreamsKey(own.Key) && !streamsProtocol {
 			continue
 		}
 		if own.Key == keyTxnOffsetCommit {
@@ -135,7 +135,10 @@ func (d *Directory) clientVersions(version int16, fromBroker *kmsg.ApiVersionsRe
 	if version >= 3 {
 		d.setFeatures(resp, fromBroker, max(transactionVersion, 1)) // only TxnOffsetCommit involves the daemon, so transactions are always offered
 		if consumerProtocol {
-			addGroupVersion(resp)
+			addOwnFeature(resp, featureGroup)
+		}
+		if streamsProtocol {
+			addOwnFeature(resp, featureStreams)
 		}
 	}
 	return resp

@@ -13,11 +13,13 @@ const (
 	featureKeyRange = "keyrange.version"
 
 	featureTransaction = "transaction.version"
+	featureGroup       = "group.version"
+	featureStreams     = "streams.version"
 )
 
-// hidesFeature reports whether a feature of the brokers is left out. The daemon has a group.version of its own.
+// hidesFeature reports whether a feature of the brokers is left out. The daemon has a group.version and a streams.version of its own.
 func (d *Directory) hidesFeature(name string) bool {
-	return name == "group.version" || name == "streams.version" || name == "share.version" && !d.passesShareGroups()
+	return name == featureGroup || name == featureStreams || name == "share.version" && !d.passesShareGroups()
 }
 
 // setFeatures puts the features into a response: the levels that all known brokers support, and the finalized levels with the highest
@@ -88,9 +90,8 @@ next:
 	return out
 }
 
-// addGroupVersion shows the feature of the consumer protocol. Kafka's own level does not matter, since the daemon serves these groups.
-func addGroupVersion(resp *kmsg.ApiVersionsResponse) {
-	const name = "group.version"
+// addOwnFeature shows the feature of a group protocol at level 1. Kafka's own level does not matter, since the daemon serves these groups.
+func addOwnFeature(resp *kmsg.ApiVersionsResponse, name string) {
 	resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: 1, MaxVersionLevel: 1})
 	if resp.Version >= 4 { // older versions cannot have a lowest level of 0
 		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: name, MaxVersion: 1})

@@ -52,6 +52,7 @@ func kafka44(version int16) *kmsg.ApiVersionsResponse {
 		{78, 1, 2},
 		{88, 0, 1},
 		{92, 0, 0},
+		{93, 0, 0},
 		{250, 0, 3},
 	} {
 		key := kmsg.NewApiVersionsResponseApiKey()
@@ -102,6 +103,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		d.cfg.LeaderHints = false
 		d.cfg.TransactionVersion = func() int16 { return 2 }
 		d.cfg.ConsumerProtocol = func() bool { return true }
+		d.cfg.StreamsProtocol = func() bool { return true }
 		resp := edit(t, d, kafka44(version), 1)
 		keys := keysOf(resp)
 		require.Len(t, keys, len(resp.ApiKeys), "no key twice")
@@ -123,7 +125,7 @@ func TestAPIVersionsKeys(t *testing.T) {
 		} {
 			require.Equal(t, want, keys[key], "key %d", key)
 		}
-		for _, key := range []int16{27, 76, 78, 88, 92, 250} {
+		for _, key := range []int16{27, 76, 78, 92, 93, 250} {
 			require.NotContains(t, keys, key)
 		}
 		if version >= 1 {

@@ -98,6 +98,8 @@ func init() {
 		kmsg.ListGroups:   {maxVersion: 5, merge: (*upstream).mergeListGroups, brokerLocal: true},
 		kmsg.DeleteGroups: {maxVersion: 3, merge: (*upstream).mergeDeleteGroups, brokerLocal: true},
 
+		kmsg.StreamsGroupDescribe: {maxVersion: 1, merge: (*upstream).mergeStreamsDescribe, brokerLocal: true},
+
 		kmsg.ShareGroupHeartbeat:       {maxVersion: 1, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
 		kmsg.AlterShareGroupOffsets:    {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},
 		kmsg.DeleteShareGroupOffsets:   {maxVersion: 0, share: true, inspectIf: always, inspect: (*upstream).inspectShareGroup, editIf: always, edit: (*upstream).noteMisdirected},

@@ -208,6 +208,8 @@ func isGateway(resp *kmsg.ApiVersionsResponse) bool {
 	delete(own, keyTxnOffsetCommit)   // its versions depend on the settings of all daemons
 	delete(own, keyConsumerHeartbeat) // hidden during an upgrade
 	delete(own, keyConsumerDescribe)
+	delete(own, keyStreamsHeartbeat)
+	delete(own, keyStreamsDescribe)
 	return len(own) == 0
 }
 

@@ -60,6 +60,10 @@ type DirectoryConfig struct {
 	// ConsumerProtocol reports whether the APIs of the consumer protocol (KIP-848) and group.version are offered now; nil: never. It is
 	// called from any goroutine.
 	ConsumerProtocol func() bool
+	// StreamsProtocol is the same for the APIs of streams groups (KIP-1071) and streams.version.
+	StreamsProtocol func() bool
+	// HasStreamsGroup reports whether the daemon has a streams group of this name; nil: it has none. It is called from any goroutine.
+	HasStreamsGroup func(name string) bool
 	// Security is for the daemon's own client.
 	Security Security
 	// Encrypted tells [Check] that the daemon's own ports use TLS.

@@ -11,9 +11,14 @@ import (
 
 const listByType = 5 // the first version of ListGroups with types
 
-// kafkaGroupTypes are the types of group that only Kafka coordinates. Kafka's groups of other types are neither listed nor deleted:
-// they are mirrors of the daemon's groups, or belong to clients that do not use the daemon.
-var kafkaGroupTypes = []string{"share", "streams"}
+const (
+	typeShare   = "share"
+	typeStreams = "streams"
+)
+
+// kafkaGroupTypes are the types of Kafka's own groups that clients see beside the daemon's. Kafka's groups of other types are neither
+// listed nor deleted: they are mirrors of the daemon's groups, or belong to clients that do not use the daemon.
+var kafkaGroupTypes = []string{typeShare, typeStreams}
 
 func isKafkaGroupType(name string) bool {
 	return slices.Contains(kafkaGroupTypes, strings.ToLower(name))
@@ -21,6 +26,9 @@ func isKafkaGroupType(name string) bool {
 
 // Permit implements wire.AuthorizingUpstream. Kafka's groups are merged into a response last, since Kafka has authorized them itself.
 func (u *upstream) Permit(req *wire.Request) (wire.Permission, error) {
+	if msg, ok := req.Msg.(*kmsg.StreamsGroupHeartbeatRequest); ok {
+		return u.permitStreamsHeartbeat(req, msg)
+	}
 	p, err := u.authorize(req)
 	if err != nil || p.Resp != nil {
 		return p, err

@@ -13,6 +13,21 @@ const findBatched = 4 // the first version of FindCoordinator with several keys
 
 func (u *upstream) redirect(group string) { u.srv.dir.metadata.Redirects().Add(group, time.Now()) }
 
+// redirectElsewhere redirects and returns those groups whose coordinator in Kafka is another broker than the port's.
+func (u *upstream) redirectElsewhere(clientID string, groups []string) (redirected []string, err error) {
+	if u.broker < 0 || len(u.srv.dir.metadata.Table().IDs()) < 2 {
+		return nil, nil
+	}
+	found, err := u.kafkaCoordinators(clientID, groups)
+	for _, name := range groups {
+		if c, ok := found[name]; ok && c.id != u.broker {
+			u.redirect(name)
+			redirected = append(redirected, name)
+		}
+	}
+	return redirected, err
+}
+
 // followRedirects names Kafka's coordinator for the redirected groups of a lookup. Where Kafka names none, resp stays as it is,
 // because the daemon may have a group of the same name.
 func (u *upstream) followRedirects(clientID string, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {

@@ -38,7 +38,7 @@ type stand struct {
 	ports   gateway.Ports
 	access  []kgo.Opt // what a client of the cluster needs
 
-	shareGroups atomic.Bool
+	shareGroups, streamsGroups atomic.Bool
 }
 
 var inBubble = gateway.InBubble
@@ -60,7 +60,7 @@ func newStandAt(t testing.TB, seeds []string, n int, local wire.Local, edit func
 	first := freePorts(t, n+1)
 	s := &stand{t: t, ports: gateway.Ports{Host: "127.0.0.1", First: first + 1, Last: first + int32(n)}}
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
-	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load}
+	dirCfg := gateway.DirectoryConfig{Seeds: seeds, Ports: s.ports, ShareGroups: s.shareGroups.Load, StreamsProtocol: s.streamsGroups.Load}
 	if len(security) > 0 {
 		dirCfg.Security = security[0]
 	}

@@ -63,6 +63,7 @@ type upstream struct {
 	loginLostAt time.Time             // when the connection with the client's login was found closed; zero: it is open
 
 	subscribers map[memberKey]*subscriber // members that speak the consumer protocol here
+	streams     streamsConn
 
 	traits  atomic.Pointer[clientTraits] // never nil
 	lookup  coordinatorLookup

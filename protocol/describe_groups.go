@@ -61,7 +61,7 @@ func (d *describeGroups) Answer(res event.Result) kmsg.Response {
 }
 
 func (d *describeGroups) group(g *event.DescribedGroup) kmsg.DescribeGroupsResponseGroup {
-	if g.Consumer != nil { // this API knows classic groups only
+	if g.Consumer != nil || g.Streams != nil { // this API knows classic groups only
 		g = &event.DescribedGroup{Group: g.Group, State: "Dead", Message: "Group " + g.Group + " is not a classic group."}
 		if d.version >= describeGroupsMessage {
 			g.Code = image.GroupIDNotFound

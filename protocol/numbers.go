@@ -9,8 +9,8 @@ import (
 // Limits on the entities that one request may name, where each costs far more memory in the response and in building it than in the
 // request. Kafka has no such limits.
 const (
-	maxGroups     = 100_000   // in DescribeGroups, ConsumerGroupDescribe, DeleteGroups and OffsetFetch
-	maxPartitions = 1_000_000 // in ConsumerGroupHeartbeat and in OffsetFetch, over all groups; each topic adds one to the count
+	maxGroups     = 100_000   // in DescribeGroups, ConsumerGroupDescribe, StreamsGroupDescribe, DeleteGroups and OffsetFetch
+	maxPartitions = 1_000_000 // in the heartbeats of keys 68 and 88 and in OffsetFetch, over all groups; each topic adds one to the count
 )
 
 // checkLimits rejects a request that exceeds these limits.
@@ -25,6 +25,15 @@ func checkLimits(msg kmsg.Request) error {
 		partitions = len(m.SubscribedTopicNames)
 		for i := range m.Topics {
 			partitions += 1 + len(m.Topics[i].Partitions)
+		}
+	case *kmsg.StreamsGroupDescribeRequest:
+		groups = len(m.Groups)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		partitions = len(m.TaskOffsets) + len(m.TaskEndOffsets)
+		for _, role := range [...][]kmsg.TaskIDs{m.ActiveTasks, m.StandbyTasks, m.WarmupTasks} {
+			for i := range role {
+				partitions += 1 + len(role[i].Partitions)
+			}
 		}
 	case *kmsg.DeleteGroupsRequest:
 		groups = len(m.Groups)

@@ -50,6 +50,10 @@ func New(msg kmsg.Request, client image.Client, freshID func() string) (Request,
 		return newConsumerHeartbeat(m, client, freshID), nil
 	case *kmsg.ConsumerGroupDescribeRequest:
 		return newConsumerDescribe(m), nil
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return newStreamsHeartbeat(m, client), nil
+	case *kmsg.StreamsGroupDescribeRequest:
+		return newStreamsDescribe(m), nil
 	case *kmsg.OffsetFetchRequest:
 		return newOffsetFetch(m), nil
 	case *kmsg.JoinGroupRequest:

@@ -15,10 +15,11 @@ var errNull = errors.New("null where the protocol has none")
 type kind uint8
 
 const (
-	fixed kind = iota // size bytes
-	text              // string, nullable or not: kmsg tells these apart itself
-	data              // bytes, not nullable
-	list              // array of of
+	fixed    kind = iota // size bytes
+	text                 // string, nullable or not: kmsg tells these apart itself
+	data                 // bytes, not nullable
+	list                 // array of of
+	optional             // a structure of of that may be null
 )
 
 // field is one field of a request in the order of the bytes, in the versions since to until.
@@ -43,9 +44,19 @@ func arr(since int16, of ...field) field {
 	return field{kind: list, since: since, until: always, nullable: never, of: of}
 }
 
+func opt(of ...field) field { return field{kind: optional, until: always, of: of} }
+
 func (f field) to(version int16) field { f.until = version; return f }
 
 func (f field) nullFrom(version int16) field { f.nullable = version; return f }
+
+// The structures that StreamsGroupHeartbeat has several times.
+var (
+	taskIDs     = arr(0, str(0), arr(0, fix(4, 0))).nullFrom(0)
+	taskOffsets = arr(0, str(0), fix(12, 0)).nullFrom(0)
+	topicInfos  = arr(0, str(0), fix(6, 0), arr(0, str(0), str(0)))
+	indexes     = arr(0, fix(2, 0))
+)
 
 // layouts holds the own requests that have arrays, as Kafka's message definitions give them.
 var layouts = map[int16][]field{
@@ -79,6 +90,12 @@ var layouts = map[int16][]field{
 		arr(0, fix(16, 0), arr(0, fix(4, 0))).nullFrom(0),
 	},
 	int16(kmsg.ConsumerGroupDescribe): {arr(0, str(0)), fix(1, 0)},
+	int16(kmsg.StreamsGroupHeartbeat): {
+		str(0), str(0), fix(8, 0), str(0), str(0), fix(4, 0),
+		opt(fix(4, 0), arr(0, str(0), arr(0, str(0)), arr(0, str(0)), topicInfos, arr(0, str(0)), topicInfos, arr(0, indexes, indexes, indexes))),
+		taskIDs, taskIDs, taskIDs, str(0), opt(str(0), fix(2, 0)), arr(0, str(0), str(0)).nullFrom(0), taskOffsets, taskOffsets, fix(1, 0),
+	},
+	int16(kmsg.StreamsGroupDescribe): {arr(0, str(0)), fix(1, 0), fix(1, 1)},
 }
 
 // checkNulls rejects a request with a null in a non-nullable field. kmsg has already decoded body into msg without an error.
@@ -139,6 +156,10 @@ func (w *walker) field(f *field) {
 		}
 	case data:
 		w.span(w.length(never))
+	case optional:
+		if marker := w.span(1); marker != nil && int8(marker[0]) != -1 {
+			w.structure(f.of)
+		}
 	case list:
 		// An element has a byte at least: the bytes bound the loop, not the length.
 		for n := w.length(f.nullable); n > 0 && !w.short && !w.null; n-- {

@@ -74,6 +74,8 @@ func hasList(t reflect.Type) bool {
 // TestNullsAreRefused: what Kafka 4.4 closes the connection on, and the nulls next to it that it takes.
 func TestNullsAreRefused(t *testing.T) {
 	const null, minusTwo, minusSeven = "\xff\xff\xff\xff", "\xff\xff\xff\xfe", "\xff\xff\xff\xf9"
+	const streamsHead = "\x02g\x02m\x00\x00\x00\x01" + null + "\x00\x00" + null // StreamsGroupHeartbeat before its topology
+	const streamsTail = "\x00\x00\x00\x00\xff\x00\x00\x00\x00\x00"
 	for _, c := range []struct {
 		what         string
 		key, version int16
@@ -107,6 +109,10 @@ func TestNullsAreRefused(t *testing.T) {
 		{"types", 16, 5, "\x01\x00\x00", true},
 		{"topics to delete", 47, 0, "\x00\x01g" + null, true},
 		{"keys", 10, 4, "\x00\x00\x00", true},
+		{"streams groups", 89, 0, "\x00\x00\x00", true},
+		{"no topology, no tasks", 88, 0, streamsHead + "\xff" + streamsTail, false},
+		{"no sub-topologies", 88, 0, streamsHead + "\x01\x00\x00\x00\x00\x01\x00" + streamsTail, false},
+		{"sub-topologies", 88, 0, streamsHead + "\x01\x00\x00\x00\x00\x00\x00" + streamsTail, true},
 		{"overlong lengths", 15, 5, "\x81\x80\x00\x00\x00", false},
 		{"a tag twice", 15, 5, "\x01\x00\x02\x01\x01x\x01\x01x", false},
 		{"bytes behind the end", 15, 0, "\x00\x00\x00\x00more", false},

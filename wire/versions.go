@@ -34,6 +34,8 @@ var own = [...]Range{
 	{Key: 47, Min: 0, Max: 0}, // OffsetDelete
 	{Key: 68, Min: 0, Max: 1}, // ConsumerGroupHeartbeat; the gateway may hide it
 	{Key: 69, Min: 0, Max: 1}, // ConsumerGroupDescribe; likewise
+	{Key: 88, Min: 0, Max: 1}, // StreamsGroupHeartbeat; likewise
+	{Key: 89, Min: 0, Max: 1}, // StreamsGroupDescribe; likewise
 }
 
 // hidden lists the keys that no client of ours may use.
@@ -44,7 +46,7 @@ var hidden = [...]int16{
 	56, 58, 62, 63, 67, // AlterPartition, Envelope, broker registration, heartbeat, AllocateProducerIds
 	64, 70, 73, 80, 81, 82, 94, // registration and voters of controllers
 	83, 84, 85, 86, 87, // state of share groups, brokers among themselves
-	88, 89, 93, // streams groups (KIP-1071); see ADR 25
+	93, // StreamsGroupTopologyDescriptionUpdate: sent only if a heartbeat's response asks for it, which none does
 }
 
 const (
@@ -145,7 +147,7 @@ func PassedVersions(key int16, leaderHints bool) Range {
 }
 
 // pipelined reports whether a local request is dispatched without waiting for the responses to earlier ones. A ConsumerGroupHeartbeat
-// by which a member gives up partitions is not: the commits before it must be stored first.
+// by which a member gives up partitions is not: the commits before it must be stored first. Nor is any StreamsGroupHeartbeat.
 func (e *entry) pipelined() bool {
 	if h, ok := e.req.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		return h.MemberEpoch > 0 && h.Topics == nil && h.SubscribedTopicNames == nil && h.SubscribedTopicRegex == nil

@@ -51,6 +51,10 @@ func groupsOf(msg kmsg.Request) (groups []string, use Use) {
 		if m.MemberEpoch == event.EpochJoin {
 			return []string{m.Group}, ToConsume
 		}
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		if m.MemberEpoch == event.EpochJoin {
+			return []string{m.Group}, ToConsume
+		}
 	case *kmsg.OffsetDeleteRequest:
 		return []string{m.Group}, ToDelete
 	case *kmsg.DeleteGroupsRequest:

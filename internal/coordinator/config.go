@@ -33,6 +33,8 @@ type Config struct {
 	// GroupConfig returns the values that Kafka's group configs set for a group, or nil. It may block only with fresh. nil: no group
 	// has any.
 	GroupConfig func(group string, fresh bool) *event.GroupConfig
+	// StreamsConfig is the same for a streams group, but returns nil only while the values are not known.
+	StreamsConfig func(group string, fresh bool) *event.StreamsConfig
 
 	// Lanes serves the lookups of lanes. It is required if Group.Lanes.Ready is set.
 	Lanes LaneSource
@@ -64,6 +66,10 @@ func (c *Config) setDefaults() {
 	}
 	if c.Gated == nil {
 		c.Gated = func() bool { return false }
+	}
+	if c.StreamsConfig == nil {
+		unset := event.UnsetStreamsConfig()
+		c.StreamsConfig = func(string, bool) *event.StreamsConfig { return &unset }
 	}
 	if c.Owner == nil {
 		c.Owner = func(string) (int32, bool) { return 0, false }

@@ -21,12 +21,15 @@ func (l *Loop) prepareHeartbeat(r *Request, h *protocol.ConsumerHeartbeat) {
 // endsMember reports whether a response terminates a consumer, or revokes its partitions, because of the group's state. Such a
 // response is held until leadership is verified: a deposed leader knows nothing of newer groups, members and epochs.
 func endsMember(key int16, code image.Code) bool {
-	if key != int16(kmsg.ConsumerGroupHeartbeat) {
+	streams := key == int16(kmsg.StreamsGroupHeartbeat)
+	if key != int16(kmsg.ConsumerGroupHeartbeat) && !streams {
 		return false
 	}
 	switch code { //nolint:exhaustive // other codes are retriable, or do not depend on the group.
 	case image.GroupIDNotFound, image.UnknownMemberID, image.FencedMemberEpoch, image.FencedInstanceID, image.UnreleasedInstanceID, image.GroupMaxSizeReached:
 		return true
+	case image.InvalidRequest: // another topology than the group's, or a task that it does not have
+		return streams
 	}
 	return false
 }

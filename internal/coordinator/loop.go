@@ -30,6 +30,7 @@ type Loop struct {
 	resolver *resolver.Resolver
 	txns     transactions
 	isRange  func(group string) bool // bound once, so that a commit does not allocate it
+	unready  sync.Map                // the names of the streams groups whose last response had NotReady
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

@@ -39,6 +39,8 @@ func (l *Loop) Serve(c Call) {
 		}
 	case *protocol.ConsumerHeartbeat:
 		l.prepareHeartbeat(r, q)
+	case *protocol.StreamsHeartbeat:
+		l.prepareStreamsHeartbeat(r, q)
 	case protocol.Questioner:
 		r.Read = r.Key == int16(kmsg.OffsetFetch)
 		if !l.resolve(r, q) {
@@ -46,7 +48,7 @@ func (l *Loop) Serve(c Call) {
 			return
 		}
 	default:
-		r.Read = r.Key == int16(kmsg.DescribeGroups) || r.Key == int16(kmsg.ConsumerGroupDescribe)
+		r.Read = r.Key == int16(kmsg.DescribeGroups) || r.Key == int16(kmsg.ConsumerGroupDescribe) || r.Key == int16(kmsg.StreamsGroupDescribe)
 	}
 	if !l.admit(r, c.Msg) {
 		return

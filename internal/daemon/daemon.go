@@ -92,6 +92,7 @@ type process struct {
 	txnLevel atomic.Int32 // the transaction.version that all daemons last had in common
 
 	consumers     atomic.Bool // the consumer protocol was offered at the last check
+	streams       atomic.Bool // likewise for the streams protocol
 	announcements sync.Once   // see awaitAnnouncements
 
 	leads  atomic.Bool
@@ -219,6 +220,8 @@ func (p *process) startDirectory() error {
 		Refresh:            p.cfg.KafkaRefresh,
 		TransactionVersion: p.transactionVersion,
 		ConsumerProtocol:   p.consumerProtocol,
+		StreamsProtocol:    p.streamsProtocol,
+		HasStreamsGroup:    p.hasStreamsGroup,
 		OnChange: func() {
 			select {
 			case p.metadataChanged <- struct{}{}:

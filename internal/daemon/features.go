@@ -41,6 +41,8 @@ const (
 	featureRacks feature = "feature.racks"
 	// featureLanes: the records of lanes. The daemon serves lane numbers and responds to surveys.
 	featureLanes feature = "feature.lanes"
+	// featureStreams: the requests and records of streams groups (KIP-1071).
+	featureStreams feature = "feature.streams-protocol"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -53,7 +55,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate, featureRacks, featureLanes,
+		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))

@@ -29,6 +29,8 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 	groups.IsView = func(topic string) bool { return p.directory.Views().Named(topic) != nil }
 	groups.Lanes.Ready = func() bool { return p.allSupport(featureLanes) }
 	groups.Lanes.Groups = p.laneGroups.match
+	groups.Streams.Ready = func() bool { return p.allSupport(featureStreams) }
+	groups.Streams.Layout = p.viewLayout
 	bridge := p.newBridge(registry)
 	loop := coordinator.New(coordinator.Config{
 		Group:   groups,
@@ -45,6 +47,7 @@ func (p *process) openStore(ctx context.Context, registry *registry, clusterID s
 		TransactionVersion: p.transactionVersion,
 		Gated:              func() bool { return p.allSupport(featureGate) },
 		GroupConfig:        p.directory.GroupConfig,
+		StreamsConfig:      p.directory.StreamsConfig,
 	})
 	p.loop.Store(loop)
 	p.migration.mirror = bridge.Mirror(loop)

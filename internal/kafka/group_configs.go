@@ -22,12 +22,22 @@ import (
 // groupConfigMaxAge is the age up to which a cached group config is fresh.
 const groupConfigMaxAge = 50 * time.Millisecond
 
-// The group configs that apply to consumer groups.
+// The group configs that consumer groups and streams groups both have, each behind the prefix of its type.
 const (
-	configSession    = "consumer.session.timeout.ms"
-	configHeartbeat  = "consumer.heartbeat.interval.ms"
-	configAssignment = "consumer.assignment.interval.ms"
+	configSession    = "session.timeout.ms"
+	configHeartbeat  = "heartbeat.interval.ms"
+	configAssignment = "assignment.interval.ms"
+
+	prefixConsumer = "consumer."
+	prefixStreams  = "streams."
 )
+
+// groupConfigNames are the configs that are requested. A broker leaves out those that it does not know.
+var groupConfigNames = []string{
+	prefixConsumer + configSession, prefixConsumer + configHeartbeat, prefixConsumer + configAssignment,
+	prefixStreams + configSession, prefixStreams + configHeartbeat, prefixStreams + configAssignment,
+	configInitialDelay, configTaskOffsets, configStandbys, configWarmups, configAcceptableLag, configRackTags,
+}
 
 const (
 	groupsPerRequest = 1000
@@ -48,7 +58,8 @@ type groupConfigs struct {
 
 type groupConfig struct {
 	value        atomic.Pointer[event.GroupConfig]
-	used, wanted atomic.Bool // since the last round: the config was read; it is to be requested
+	streams      atomic.Pointer[event.StreamsConfig] // nil until Kafka has responded
+	used, wanted atomic.Bool                         // since the last round: the config was read; it is to be requested
 	read, denied LastTime
 	usedAt       time.Time // only rounds touch it
 }
@@ -56,6 +67,14 @@ type groupConfig struct {
 // GroupConfig returns the values that Kafka's group configs set for a group; nil: none, or not known yet. The result must not be
 // changed. With fresh it waits for Kafka, at most a second; otherwise it never blocks.
 func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
+	if c := d.useGroupConfig(group, fresh); c != nil {
+		return c.value.Load()
+	}
+	return nil
+}
+
+// useGroupConfig returns a group's entry in the cache; nil for a name that cannot have configs.
+func (d *Directory) useGroupConfig(group string, fresh bool) *groupConfig {
 	entry, known := d.configs.groups.Load(group)
 	if !known {
 		if len(group) > math.MaxInt16 || !utf8.ValidString(group) {
@@ -71,7 +90,12 @@ func (d *Directory) GroupConfig(group string, fresh bool) *event.GroupConfig {
 		c.wanted.Store(true)
 		d.configs.request(fresh)
 	}
-	return c.value.Load()
+	return c
+}
+
+// hasGroupConfigs reports whether the brokers have group configs. They came with this version, in Kafka 4.0.
+func (d *Directory) hasGroupConfigs() bool {
+	return d.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), -1) >= 1
 }
 
 // GroupConfigsAltered schedules a refresh of all group configs.
@@ -84,7 +108,6 @@ func (d *Directory) GroupConfigsAltered() {
 
 // due returns the groups whose configs are to be requested, and evicts those that are no longer used.
 func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsRequestResource) {
-	keys := []string{configSession, configHeartbeat, configAssignment}
 	for name, entry := range g.groups.Range {
 		c := entry.(*groupConfig)
 		if c.used.Swap(false) {
@@ -93,7 +116,7 @@ func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsR
 		if now.Sub(c.usedAt) > pollIdle {
 			g.groups.Delete(name)
 		} else if (c.wanted.Swap(false) || all) && !c.denied.Within(deniedPause, now) {
-			due = append(due, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name.(string), ConfigNames: keys})
+			due = append(due, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name.(string), ConfigNames: groupConfigNames})
 		}
 	}
 	return due
@@ -102,7 +125,7 @@ func (g *groupConfigs) due(all bool, now time.Time) (due []kmsg.DescribeConfigsR
 func (d *Directory) readGroupConfigs(ctx context.Context, regular bool) error {
 	now := time.Now()
 	due := d.configs.due(d.configs.altered.Swap(false) || regular, now)
-	if len(due) == 0 || d.MaxVersion(int16(kmsg.ConsumerGroupHeartbeat), -1) < 1 { // group configs came with that version, in Kafka 4.0
+	if len(due) == 0 || !d.hasGroupConfigs() {
 		return nil
 	}
 	for piece := range slices.Chunk(due, groupsPerRequest) {
@@ -124,33 +147,56 @@ func (d *Directory) storeGroupConfig(c *groupConfig, r *kmsg.DescribeConfigsResp
 	c.read.Set(now)
 	switch r.ErrorCode {
 	case 0:
-		c.value.Store(groupConfigOf(r.Configs))
+		set := ownConfigsOf(r.Configs)
+		c.value.Store(consumerConfigOf(set))
+		c.streams.Store(streamsConfigOf(set))
 	case kerr.GroupAuthorizationFailed.Code:
 		c.denied.Set(now)
+		c.streams.CompareAndSwap(nil, &unsetStreamsConfig)
 		if d.logDue(errConfigsDenied) {
 			d.log.Warn("the configs of a group are ignored: the daemon's own user needs the operation DESCRIBE_CONFIGS on groups", zap.String("group", r.ResourceName))
 		}
 	}
 }
 
-// groupConfigOf takes the values that are set for the group itself. The daemon's settings replace the broker's defaults.
-func groupConfigOf(configs []kmsg.DescribeConfigsResponseResourceConfig) (set *event.GroupConfig) {
-	c := &event.GroupConfig{SessionTimeout: -1, HeartbeatInterval: -1, AssignmentInterval: -1}
+func consumerConfigOf(set ownConfigs) *event.GroupConfig {
+	if c := set.intervals(prefixConsumer); c != unsetStreamsConfig.GroupConfig {
+		return &c
+	}
+	return nil
+}
+
+func ownConfigsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) ownConfigs {
+	set := ownConfigs{}
 	for i := range configs {
-		entry := &configs[i]
-		if entry.Source != kmsg.ConfigSourceGroupConfig || entry.Value == nil {
-			continue
-		}
-		ms, err := strconv.ParseInt(strings.TrimSpace(*entry.Value), 10, 32)
-		switch value := time.Duration(ms) * time.Millisecond; {
-		case err != nil:
-		case entry.Name == configSession && ms > 0:
-			c.SessionTimeout, set = value, c
-		case entry.Name == configHeartbeat && ms > 0:
-			c.HeartbeatInterval, set = value, c
-		case entry.Name == configAssignment:
-			c.AssignmentInterval, set = value, c
+		if entry := &configs[i]; entry.Source == kmsg.ConfigSourceGroupConfig && entry.Value != nil {
+			set[entry.Name] = *entry.Value
 		}
 	}
 	return set
+}
+
+// ownConfigs are the values that are set for a group itself, by name. The daemon's settings replace the broker's defaults.
+type ownConfigs map[string]string
+
+// number returns -1 unless the config is an integer of this many bits, and at least least.
+func (c ownConfigs) number(name string, least int64, bits int) int64 {
+	if n, err := strconv.ParseInt(strings.TrimSpace(c[name]), 10, bits); err == nil && n >= least {
+		return n
+	}
+	return -1
+}
+
+func (c ownConfigs) millis(name string, least int64) time.Duration {
+	if ms := c.number(name, least, 32); ms >= 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return -1
+}
+
+// intervals returns the configs that both protocols have, each under its own prefix.
+func (c ownConfigs) intervals(prefix string) event.GroupConfig {
+	return event.GroupConfig{
+		SessionTimeout: c.millis(prefix+configSession, 1), HeartbeatInterval: c.millis(prefix+configHeartbeat, 1), AssignmentInterval: c.millis(prefix+configAssignment, 0),
+	}
 }

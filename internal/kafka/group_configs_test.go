@@ -27,9 +27,9 @@ func TestGroupConfigsOutlastErrorsButNotTheirUse(t *testing.T) {
 	entry, _ := d.configs.groups.Load("g")
 	for _, answer := range []kmsg.DescribeConfigsResponseResource{
 		{Configs: []kmsg.DescribeConfigsResponseResourceConfig{
-			{Name: configSession, Value: new("50000"), Source: kmsg.ConfigSourceGroupConfig},
-			{Name: configHeartbeat, Value: new("5000"), Source: kmsg.ConfigSourceDefaultConfig},
-			{Name: configAssignment, Value: new("0"), Source: kmsg.ConfigSourceGroupConfig},
+			{Name: prefixConsumer + configSession, Value: new("50000"), Source: kmsg.ConfigSourceGroupConfig},
+			{Name: prefixConsumer + configHeartbeat, Value: new("5000"), Source: kmsg.ConfigSourceDefaultConfig},
+			{Name: prefixConsumer + configAssignment, Value: new("0"), Source: kmsg.ConfigSourceGroupConfig},
 		}},
 		{ErrorCode: kerr.GroupAuthorizationFailed.Code},
 	} {

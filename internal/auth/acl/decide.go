@@ -60,6 +60,10 @@ func Decide(req kmsg.Request, authorizer Authorizer) (Decision, error) {
 		return d.consumerHeartbeat(r)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		return d.consumerDescribe(r)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return d.streamsHeartbeat(r)
+	case *kmsg.StreamsGroupDescribeRequest:
+		return d.streamsDescribe(r)
 	case *kmsg.OffsetCommitRequest:
 		return d.offsetCommit(r)
 	case *kmsg.TxnOffsetCommitRequest:

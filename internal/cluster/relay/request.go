@@ -39,8 +39,11 @@ func (q *request) parks() bool { return parks(q.client.Msg.Key()) }
 
 // moves reports whether refusing the request sends its member to another daemon without loss.
 func (q *request) moves() bool {
-	if h, ok := q.client.Msg.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+	switch h := q.client.Msg.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
 		return h.MemberEpoch >= 0 // a member that leaves does not try again
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return h.MemberEpoch >= 0
 	}
 	return q.parks() || q.client.Msg.Key() == int16(kmsg.Heartbeat)
 }
@@ -49,10 +52,11 @@ func parks(key int16) bool { return key == int16(kmsg.JoinGroup) || key == int16
 
 // repeatable reports whether the request may be sent to the next leader although the last one may have served it. A commit may not: it
 // could undo a later commit of another member. Nor may a ConsumerGroupHeartbeat: its epoch may have passed, or its response may have had
-// an assignment. After NOT_COORDINATOR clients send a full heartbeat, which recovers both.
+// an assignment. After NOT_COORDINATOR clients send a full heartbeat, which recovers both. The same holds for a
+// StreamsGroupHeartbeat, whose client then reports its tasks.
 func (q *request) repeatable() bool {
 	switch kmsg.Key(q.client.Msg.Key()) { //nolint:exhaustive // everything else is not.
-	case kmsg.Heartbeat, kmsg.SyncGroup, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ListGroups:
+	case kmsg.Heartbeat, kmsg.SyncGroup, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.StreamsGroupDescribe, kmsg.ListGroups:
 		return true
 	case kmsg.JoinGroup:
 		j, ok := q.client.Msg.(*kmsg.JoinGroupRequest)

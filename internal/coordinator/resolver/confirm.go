@@ -222,6 +222,22 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 	return true
 }
 
+// ConfirmTopics refreshes topics, those that do not exist too, and returns those that the image has to learn. ok is false unless Kafka
+// has just answered for all of them.
+func (r *Resolver) ConfirmTopics(names []string) (changed []Topic, ok bool) {
+	if len(names) == 0 {
+		return nil, true
+	}
+	if !r.cfg.Groups.Leading() || r.health.failed.Within(ShortBackoff, r.cfg.Clock.Now()) || r.refreshTopics(r.cfg.MetadataTimeout, names, nil) != nil {
+		return nil, false
+	}
+	q := protocol.Question{Topics: make([]protocol.TopicRef, len(names))}
+	for i, name := range names {
+		q.Topics[i].Name = name
+	}
+	return r.changedTopics(&q), true
+}
+
 // ConfirmGroup refreshes the topics in which a group has offsets, if Kafka responds.
 func (r *Resolver) ConfirmGroup(name string) {
 	r.confirmHeld(r.cfg.Groups.HeldBy([]string{name}), nil, nil)

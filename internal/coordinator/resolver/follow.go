@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// followTopics polls the topics that range and consumer groups subscribe to, because such groups have no leading member that would
+// followTopics polls the topics that range, consumer and streams groups use, because such groups have no leading member that would
 // watch them. The state machine learns of a new, grown or recreated topic within TopicFollow, also without commits.
 func (r *Resolver) followTopics() {
 	f := follower{unknown: make(map[string]struct{})}

@@ -1,0 +1,49 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// mergeStreamsDescribe has Kafka describe the groups that the daemon does not have. The daemon's response stands unless Kafka describes a
+// group, or another broker is its coordinator.
+func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) error {
+	resp := msg.(*kmsg.StreamsGroupDescribeResponse)
+	missing := map[string]*kmsg.StreamsGroupDescribeResponseGroup{}
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code {
+			missing[g.Group] = g
+		}
+	}
+	versions := u.srv.dir.metadata.Versions(u.broker)
+	served := versions != nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == keyStreamsDescribe })
+	if len(missing) == 0 || !served {
+		return nil
+	}
+	req := *r.Msg.(*kmsg.StreamsGroupDescribeRequest)
+	req.Version, req.Groups = min(req.Version, u.srv.dir.metadata.MaxVersion(keyStreamsDescribe, u.broker)), slices.Sorted(maps.Keys(missing))
+	brokerResp, err := u.tryRoundTrip(r.ClientID, &req, brokerReadTimeout)
+	if brokerResp == nil {
+		return err
+	}
+	var elsewhere []string
+	for _, described := range brokerResp.(*kmsg.StreamsGroupDescribeResponse).Groups {
+		switch g := missing[described.Group]; {
+		case g == nil:
+		case described.ErrorCode == codeNone, described.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+			*g = described
+		case described.ErrorCode == kerr.NotCoordinator.Code:
+			elsewhere = append(elsewhere, described.Group)
+		}
+	}
+	redirected, err := u.redirectElsewhere(r.ClientID, elsewhere)
+	for _, name := range redirected {
+		missing[name].ErrorCode, missing[name].ErrorMessage = kerr.NotCoordinator.Code, nil
+	}
+	return err
+}

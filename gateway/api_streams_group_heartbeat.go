@@ -1,0 +1,130 @@
+package gateway
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+	"github.com/coordinatord/coordinatord/wire"
+)
+
+// The internal topics of a streams group are created with the rights of the member whose heartbeat finds them missing. So the coordinator
+// names them in a note of its response, and the gateway creates them on the member's own broker connection.
+
+const (
+	// createTimeoutMillis is the time that Kafka's controller gets to create internal topics. The heartbeat's response waits for it.
+	createTimeoutMillis = 5000
+	// minCreatePause is the least time between two attempts of a connection, also when its member's heartbeats are more frequent.
+	minCreatePause = time.Second
+)
+
+// streamsConn is a connection's state of streams groups.
+type streamsConn struct {
+	hasMember bool // a heartbeat has succeeded
+
+	// The last attempt to create internal topics. It is not repeated before retryAt.
+	attempted []string
+	failure   string // the end of the status detail; "": none
+	retryAt   time.Time
+}
+
+// permitStreamsHeartbeat checks the topic names of a join, and authorizes the request.
+func (u *upstream) permitStreamsHeartbeat(req *wire.Request, msg *kmsg.StreamsGroupHeartbeatRequest) (wire.Permission, error) {
+	var refusal *topology.Refusal
+	if msg.Topology != nil {
+		refusal = streamsproto.Topology(msg.Topology).CheckNames()
+	}
+	authorized := req
+	if refusal != nil { // Kafka reports it after it has authorized the group, and before it authorizes the topics
+		authorized = &wire.Request{Msg: &kmsg.StreamsGroupHeartbeatRequest{Version: msg.Version, Group: msg.Group}, ClientID: req.ClientID}
+	}
+	if p, err := u.authorize(authorized); err != nil || p.Resp != nil {
+		return p, err
+	}
+	if refusal != nil {
+		return wire.Permission{Resp: streamsproto.Refusal(msg.Version, refusal.Code, refusal.Message)}, nil
+	}
+	return wire.Permission{Finish: func(resp kmsg.Response) (kmsg.Response, error) {
+		return resp, u.finishStreamsHeartbeat(req.ClientID, resp.(*kmsg.StreamsGroupHeartbeatResponse))
+	}}, nil
+}
+
+// finishStreamsHeartbeat creates the topics of the coordinator's note, and adds the reason for a failure to the status. A failure is never
+// an error code, which would be fatal to the application.
+func (u *upstream) finishStreamsHeartbeat(clientID string, resp *kmsg.StreamsGroupHeartbeatResponse) (err error) {
+	c := &u.streams
+	c.hasMember = c.hasMember || resp.ErrorCode == codeNone
+	missing := streamsproto.TakeMissing(resp)
+	if missing == nil {
+		c.attempted = nil
+		return nil
+	}
+	names := make([]string, len(missing))
+	for i := range missing {
+		names[i] = missing[i].Topic
+	}
+	if !slices.Equal(names, c.attempted) || !time.Now().Before(c.retryAt) {
+		if c.failure, err = u.createInternalTopics(clientID, missing); err != nil {
+			return err
+		}
+		c.attempted = names
+		c.retryAt = time.Now().Add(max(2*time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, minCreatePause))
+	}
+	for i := range resp.Status {
+		if s := &resp.Status[i]; s.StatusCode == int8(topology.MissingInternalTopics) {
+			s.StatusDetail += c.failure
+		}
+	}
+	return nil
+}
+
+// createInternalTopics returns the text that Kafka appends to the status after a failure, or "". As in Kafka, no topic is created unless
+// the client may create all of them.
+func (u *upstream) createInternalTopics(clientID string, topics []kmsg.CreateTopicsRequestTopic) (failure string, err error) {
+	const unreachable = "; Creation failed: Kafka cannot be reached."
+	version, err := u.srv.dir.maxForwardedVersion(int16(kmsg.CreateTopics), u.broker)
+	if err != nil {
+		return unreachable, nil //nolint:nilerr // The next heartbeat tries again.
+	}
+	req := &kmsg.CreateTopicsRequest{Version: version, Topics: topics, TimeoutMillis: createTimeoutMillis}
+	var denied, failed []string
+	for _, req.ValidateOnly = range []bool{true, false} {
+		resp, err := u.tryRoundTrip(clientID, req, brokerWriteTimeout)
+		if resp == nil {
+			return unreachable, err
+		}
+		if denied, failed = creationFailures(resp.(*kmsg.CreateTopicsResponse)); denied != nil {
+			return "; Unauthorized to CREATE on topics " + streamsproto.Shorten(strings.Join(denied, ", ")) + ".", nil
+		}
+	}
+	if failed != nil {
+		return "; Creation failed: " + streamsproto.Shorten(strings.Join(failed, ", ")) + ".", nil
+	}
+	return "", nil
+}
+
+// creationFailures returns the topics that the client may not create, and the other failures with their reasons.
+func creationFailures(resp *kmsg.CreateTopicsResponse) (denied, failed []string) {
+	for i := range resp.Topics {
+		switch t := &resp.Topics[i]; t.ErrorCode {
+		case codeNone, kerr.TopicAlreadyExists.Code: // another member was faster
+		case kerr.TopicAuthorizationFailed.Code:
+			denied = append(denied, t.Topic)
+		default:
+			reason := errorText(t.ErrorCode)
+			if t.ErrorMessage != nil && *t.ErrorMessage != "" {
+				reason = *t.ErrorMessage
+			}
+			failed = append(failed, fmt.Sprintf("%s (%s)", t.Topic, reason))
+		}
+	}
+	slices.Sort(denied)
+	slices.Sort(failed)
+	return denied, failed
+}

@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The APIs of consumer groups (KIP-848) and of streams groups (KIP-1071) are hidden until every daemon knows them.
+
+const (
+	keyConsumerHeartbeat = int16(kmsg.ConsumerGroupHeartbeat)
+	keyConsumerDescribe  = int16(kmsg.ConsumerGroupDescribe)
+	keyStreamsHeartbeat  = int16(kmsg.StreamsGroupHeartbeat)
+	keyStreamsDescribe   = int16(kmsg.StreamsGroupDescribe)
+)
+
+func isConsumerKey(key int16) bool { return key == keyConsumerHeartbeat || key == keyConsumerDescribe }
+
+func isStreamsKey(key int16) bool { return key == keyStreamsHeartbeat || key == keyStreamsDescribe }
+
+func (d *Directory) offersConsumerProtocol() bool {
+	return d.cfg.ConsumerProtocol != nil && d.cfg.ConsumerProtocol()
+}
+
+func (d *Directory) offersStreamsProtocol() bool {
+	return d.cfg.StreamsProtocol != nil && d.cfg.StreamsProtocol()
+}
+
+// checkOffered refuses the APIs of a protocol while they are hidden. A connection that has a member is not checked again.
+func (u *upstream) checkOffered(key int16) error {
+	var protocol string
+	switch {
+	case isConsumerKey(key) && len(u.subscribers) == 0 && !u.srv.dir.offersConsumerProtocol():
+		protocol = "consumer"
+	case isStreamsKey(key) && !u.streams.hasMember && !u.srv.dir.offersStreamsProtocol():
+		protocol = "streams"
+	default:
+		return nil
+	}
+	return fmt.Errorf("api key %d is not served until every daemon knows the %s protocol and Kafka has topic ids", key, protocol)
+}

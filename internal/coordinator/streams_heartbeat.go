@@ -1,0 +1,69 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/protocol"
+)
+
+// prepareStreamsHeartbeat gives a StreamsGroupHeartbeat its group's configs and its topics. A status about the topics can stop the
+// application, so it needs a fresh response of Kafka. Only joins, and the heartbeats of a group that is not ready, wait for one.
+func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat) {
+	name := h.Group()
+	g, known := l.core.assigned.get(name)
+	if name == "" || !known && !h.Joins() {
+		return
+	}
+	h.Configure(l.cfg.StreamsConfig(name, h.Joins()))
+	if h.Leaves() {
+		return
+	}
+	r.Request = &streamsHeartbeat{h, l}
+	if _, unready := l.unready.Load(name); !unready && !h.Joins() {
+		return
+	}
+	topics := slices.Concat(g.topics, h.Topics())
+	slices.Sort(topics)
+	var confirmed bool
+	if r.Seen, confirmed = l.resolver.ConfirmTopics(slices.Compact(topics)); confirmed {
+		h.Confirm()
+	}
+}
+
+// streamsHeartbeat notes from its result whether the group is ready.
+type streamsHeartbeat struct {
+	*protocol.StreamsHeartbeat
+	loop *Loop
+}
+
+// Answer implements protocol.Request.
+func (h *streamsHeartbeat) Answer(res event.Result) kmsg.Response {
+	if r := res.(*event.StreamsHeartbeatResult); r.Code == image.None {
+		h.loop.noteReadiness(h.Group(), !r.NotReady)
+	}
+	return h.StreamsHeartbeat.Answer(res)
+}
+
+func (l *Loop) noteReadiness(group string, ready bool) {
+	switch _, listed := l.unready.Load(group); {
+	case ready && listed:
+		l.unready.Delete(group)
+	case !ready && !listed:
+		for name := range l.unready.Range { // groups that have ended before they were ready
+			if g, _ := l.core.assigned.get(name.(string)); len(g.topics) == 0 {
+				l.unready.Delete(name)
+			}
+		}
+		l.unready.Store(group, nil)
+	}
+}
+
+// IsStreamsGroup reports whether this node's image has a streams group of this name. It does not block, and works on followers too.
+func (l *Loop) IsStreamsGroup(name string) bool {
+	g, ok := l.core.assigned.get(name)
+	return ok && !g.isRange
+}

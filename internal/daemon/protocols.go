@@ -1,0 +1,55 @@
+package daemon
+
+import (
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+)
+
+// metadataTopicIDs is the first version of Metadata with topic ids (Kafka 2.8). The consumer protocol assigns partitions by topic id, and
+// streams groups detect a recreated topic by it.
+const metadataTopicIDs = 10
+
+// consumerProtocol reports whether Kafka and every daemon are ready for the consumer protocol.
+func (p *process) consumerProtocol() bool {
+	return p.offersProtocol("consumer", featureConsumer, &p.consumers)
+}
+
+// streamsProtocol reports whether Kafka and every daemon are ready for streams groups.
+func (p *process) streamsProtocol() bool {
+	return streamsServed && p.offersProtocol("streams", featureStreams, &p.streams)
+}
+
+// offersProtocol keeps its result in offered, and logs a change.
+func (p *process) offersProtocol(name string, f feature, offered *atomic.Bool) bool {
+	if v := p.directory.MaxVersion(int16(kmsg.Metadata), -1); v > 0 && v < metadataTopicIDs {
+		return false
+	}
+	if !p.cfg.clustered() {
+		return true
+	}
+	p.awaitAnnouncements()
+	all := p.support(f).offers(offered.Load())
+	if offered.Swap(all) != all {
+		p.log.Info("the availability of the "+name+" protocol has changed", zap.Bool("offered", all))
+	}
+	return all
+}
+
+// hasStreamsGroup reports whether this node's copy of the state has a streams group.
+func (p *process) hasStreamsGroup(name string) bool {
+	loop := p.loop.Load()
+	return loop != nil && loop.IsStreamsGroup(name)
+}
+
+// viewLayout returns the layout of a view, and "" for any other topic.
+func (p *process) viewLayout(topic string) string {
+	if v := p.directory.Views().Named(topic); v != nil {
+		return v.Layout()
+	}
+	return ""
+}
+
+// streamsServed is false until the state machine answers the requests of streams groups.
+const streamsServed = false
