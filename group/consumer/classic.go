@@ -16,15 +16,15 @@ import (
 
 // Join handles a JoinGroup (key 11). It returns false for a range member, which needs a range group.
 func (g *Group) Join(j *event.Join) bool {
-	g.refresh()
+	g.CatchUp()
 	switch {
 	case j.OffersRanges():
 		return false
-	case g.mustQueue():
+	case g.MustQueue():
 		g.EnqueueJoin(j)
 	case len(g.Members) == 0:
-		g.makeClassicFor(j)
-	case !g.hasCapacity(j.MemberID, j.InstanceID):
+		g.MakeClassicFor(j)
+	case !g.HasCapacity(g.Config.Consumer.MaxSize, j.MemberID, j.InstanceID):
 		g.RefuseJoin(j, image.GroupMaxSizeReached, "")
 	case !g.supports(j):
 		g.RefuseJoin(j, image.InconsistentGroupProtocol, "")
@@ -60,17 +60,17 @@ func (g *Group) admit(j *event.Join) {
 	}
 	to.Assignor = before.Assignor // a replacement alone is no reason for a rebalance
 	mb := g.update(&before, &to, func() kind.Owned { return kind.OwnedByName(j.Subscription.Owned) })
-	g.Timers.Disarm(&mb.rebalanceEnd)
-	g.demand(mb, actionSync)
+	g.Timers.Disarm(&mb.RebalanceEnd)
+	g.Demand(&mb.EpochMember, actionSync)
 	protocolType := consumerproto.Type
-	g.respond(nil, j.Req, *j, event.JoinResult{
+	g.Respond(nil, j.Req, *j, event.JoinResult{
 		Generation: mb.state.Epoch, ProtocolType: &protocolType, ProtocolName: &mb.Protocols[0].Name, MemberID: id,
 	})
 }
 
 // findClassic returns the classic member that sends a request in its generation.
 func (g *Group) findClassic(id string, instance *string, generation int32) (*member, image.Code) {
-	g.refresh()
+	g.CatchUp()
 	switch mb, code := g.Find(id, instance); {
 	case code != image.None:
 		return nil, code
@@ -91,22 +91,26 @@ func (g *Group) Sync(s *event.Sync) {
 	switch {
 	case code != image.None:
 		g.NoticeFenced(code, s.Generation, s.MemberID, "sync")
-	case mb.action != actionSync && mb.OffersInstead(s.ProtocolName, mb.Protocols[0].Name):
+	case mb.Action != actionSync && mb.OffersInstead(s.ProtocolName, mb.Protocols[0].Name):
 		result.Code = image.RebalanceInProgress
-		g.demand(mb, actionJoin)
+		g.Demand(&mb.EpochMember, actionJoin)
 	case s.ProtocolType != nil && *s.ProtocolType != consumerproto.Type, s.ProtocolName != nil && *s.ProtocolName != mb.Protocols[0].Name:
 		result.Code = image.InconsistentGroupProtocol
 	case mb.state.Epoch < g.TargetEpoch && len(mb.state.Revoking) == 0:
 		result.Code = image.RebalanceInProgress
-		g.demand(mb, actionJoin)
+		g.Demand(&mb.EpochMember, actionJoin)
 	default:
 		result = event.SyncResult{ProtocolType: s.ProtocolType, ProtocolName: s.ProtocolName, Assignment: mb.state.ClassicAssignment(mb.state.Assigned)}
 		g.Renew(&mb.Member)
-		if mb.action == actionSync {
-			g.Timers.Disarm(&mb.rebalanceEnd)
+		if mb.Action == actionSync {
+			g.Timers.Disarm(&mb.RebalanceEnd)
 		}
 	}
-	g.respond(mb, s.Req, *s, result)
+	var about *kind.EpochMember
+	if mb != nil {
+		about = &mb.EpochMember
+	}
+	g.Respond(about, s.Req, *s, result)
 }
 
 // Heartbeat answers key 12.
@@ -121,21 +125,21 @@ func (g *Group) Heartbeat(memberID string, instance *string, generation int32) i
 		g.bumpEpoch("")
 		g.retarget()
 		if !g.Busy && g.downgradeTo() != "" { // the member for which the group was converted never joined
-			g.next.memberLeft = true
-			g.next.changes++
+			g.MemberLeft = true
+			g.MarkChanged()
 		}
 		g.Proceed()
 	}
 	if !g.mustRejoin(mb) {
 		return image.None
 	}
-	g.demand(mb, actionJoin)
+	g.Demand(&mb.EpochMember, actionJoin)
 	return image.RebalanceInProgress
 }
 
 func (g *Group) mustRejoin(mb *member) bool {
 	m := &mb.state
-	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.rebalanceEnd.Armed() && mb.action == actionJoin {
+	if m.Epoch < g.TargetEpoch || len(m.Revoking) > 0 || mb.RebalanceEnd.Armed() && mb.Action == actionJoin {
 		return true
 	}
 	return !plant.NoRejoinHint && !m.Reconciled(g.TargetEpoch) && slices.ContainsFunc(m.Target, func(p image.Grant) bool {
@@ -145,7 +149,7 @@ func (g *Group) mustRejoin(mb *member) bool {
 
 // Leave handles a LeaveGroup (key 13), by which an operator removes members of either protocol.
 func (g *Group) Leave(l *event.Leave) {
-	g.refresh()
+	g.CatchUp()
 	result, before := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}, len(g.Members)
 	for i, lm := range l.Members {
 		mb, code := g.Find(lm.MemberID, lm.InstanceID)
@@ -153,14 +157,14 @@ func (g *Group) Leave(l *event.Leave) {
 			mb, code = static, image.None
 		}
 		if code == image.None {
-			g.leave(mb, event.MemberLeft, kind.Reason(lm.Reason))
+			g.Dismiss(mb, event.MemberLeft, kind.Reason(lm.Reason))
 		}
 		result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: code}
 	}
 	if len(g.Members) < before {
 		g.afterLeaves()
 	}
-	g.respond(nil, l.Req, *l, result)
+	g.Respond(nil, l.Req, *l, result)
 }
 
 // Vouch renews the session of a member whose join waits for a conversion.

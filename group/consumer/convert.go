@@ -126,17 +126,3 @@ func (g *Group) downgradeTo() string {
 	}
 	return g.protocolCounts.Vote(len(g.Members), func(i int) []image.Protocol { return g.Members[i].Protocols })
 }
-
-// makeClassicFor handles a JoinGroup to an empty group, which becomes a classic group and keeps its offsets.
-func (g *Group) makeClassicFor(j *event.Join) {
-	switch {
-	case g.Busy || g.next.changes > 0:
-		g.Proceed()
-		g.EnqueueJoin(j)
-	case j.MemberID != "":
-		g.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
-	default:
-		r := &image.GroupMeta{Group: g.Name, Sequence: g.sequence + 1, Phase: image.PhaseEmpty, StateTime: g.Wall}
-		g.ConvertFor(r, *j)
-	}
-}

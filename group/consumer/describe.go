@@ -37,7 +37,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 		}
 		d.Members, d.Consumer.Members = append(d.Members, common), append(d.Consumer.Members, own)
 	}
-	d.State = stateOf(c.ConsumerEpochs, len(c.Members), reconciling).String()
+	d.State = kind.StateByEpochs(c.ConsumerEpochs, len(c.Members), reconciling).String()
 }
 
 // existing leaves out the partitions of deleted topics.

@@ -11,20 +11,20 @@ import (
 
 // ConsumerHeartbeat handles a ConsumerGroupHeartbeat (key 68). A heartbeat that changes no state is answered at once, without a record.
 func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
-	if g.mustQueue() {
+	if g.MustQueue() {
 		g.EnqueueHeartbeat(h)
 		return true
 	}
-	g.refresh()
+	g.CatchUp()
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
 		g.NoticeRefusal(h, refusal)
-		g.respond(nil, h.Req, h, refusal)
+		g.Respond(nil, h.Req, h, refusal)
 		return true
 	}
 	switch h.Epoch {
 	case event.EpochLeave:
-		g.leave(mb, event.MemberLeft, kind.Reason(""))
+		g.Dismiss(mb, event.MemberLeft, kind.Reason(""))
 		g.afterLeaves()
 	case event.EpochAway:
 		away := mb.state
@@ -34,13 +34,13 @@ func (g *Group) ConsumerHeartbeat(h *event.ConsumerHeartbeat) bool {
 		g.joinOrRenew(h, mb)
 		return true
 	}
-	g.respond(nil, h.Req, h, &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
+	g.Respond(nil, h.Req, h, &event.ConsumerHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
 	return true
 }
 
 // check returns the refusal of a heartbeat, in Kafka's order, or nil. The member may be nil.
 func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHeartbeatResult {
-	if h.Epoch >= 0 && !g.hasCapacity(h.MemberID, h.InstanceID) {
+	if h.Epoch >= 0 && !g.HasCapacity(g.Config.Consumer.MaxSize, h.MemberID, h.InstanceID) {
 		return kind.GroupFull(g.Config.Consumer.MaxSize)
 	}
 	sender := kind.Sender{Known: mb != nil && !mb.state.Classic()}
@@ -60,7 +60,7 @@ func (g *Group) check(h *event.ConsumerHeartbeat, mb *member) *event.ConsumerHea
 
 // joinOrRenew handles the heartbeat of a joining member, for which mb may be nil, or of a current member.
 func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
-	changes := g.next.changes
+	changes := g.Changes()
 	var before image.ConsumerMember
 	if h.Epoch == event.EpochJoin {
 		before = g.predecessor(h.MemberID, h.InstanceID, "")
@@ -75,12 +75,13 @@ func (g *Group) joinOrRenew(h *event.ConsumerHeartbeat, mb *member) {
 	result := &event.ConsumerHeartbeatResult{
 		MemberID: mb.ID, Epoch: mb.state.Epoch, Regex: mb.state.Regex, Interval: g.HeartbeatInterval(h, !mb.state.Reconciled(g.Epoch)),
 	}
-	changed := g.next.changes != changes
-	if mb.resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.state.Assigned) {
-		result.Assignment, mb.resend = kind.ByTopicID(mb.state.Assigned), false
+	changed := g.Changes() != changes
+	if mb.Resend || h.Full() || plant.ShortAssignment || changed && !slices.Equal(before.Assigned, mb.state.Assigned) {
+		result.Assignment, mb.Resend = kind.ByTopicID(mb.state.Assigned), false
 	}
+	about := &mb.EpochMember
 	if changed {
-		mb = nil // a description that follows the response shows the new group epoch
+		about = nil // a description that follows the response shows the new group epoch
 	}
-	g.respond(mb, h.Req, h, result)
+	g.Respond(about, h.Req, h, result)
 }

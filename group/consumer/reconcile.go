@@ -21,7 +21,7 @@ func (g *Group) update(before, to *image.ConsumerMember, report func() kind.Owne
 	if reason != "" || !mb.state.Reconciled(g.TargetEpoch) || g.TargetEpoch != g.Epoch && slices.ContainsFunc(mb.state.Assigned, g.deleted) {
 		next := g.reconcile(mb, report())
 		if !next.Classic() && len(mb.state.Revoking) > 0 && next.Revoking.Find(mb.state.Revoking[0].Topic, mb.state.Revoking[0].Partition) == nil {
-			g.Timers.Disarm(&mb.rebalanceEnd) // a further revocation gets a timeout of its own
+			g.Timers.Disarm(&mb.RebalanceEnd) // a further revocation gets a timeout of its own
 		}
 		g.put(&next)
 	}

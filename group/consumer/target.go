@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/assignment"
-	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/keyrange"
@@ -18,33 +17,28 @@ func (g *Group) bumpEpoch(reason string) {
 			reason = why
 		}
 	}
-	because(g.next.memberLeft, "a member has left")
+	because(g.MemberLeft, "a member has left")
 	assignor := kind.AssignorUniform
 	if g.votes[kind.AssignorRange] > g.votes[kind.AssignorUniform] {
 		assignor = kind.AssignorRange
 	}
 	because(assignor != g.assignor, "the assignor has changed")
-	if changes := g.Durable.TopicChanges() + 1; changes != g.topicChanges {
+	if g.TopicsDue() {
 		hash := g.Durable.TopicsHash(g.topics())
 		because(hash != g.TopicsHash, "a topic has changed")
-		g.TopicsHash, g.topicChanges = hash, changes
+		g.TopicsHash = hash
 	}
-	if reason == "" {
-		return
+	if reason != "" {
+		g.assignor = assignor
+		g.RaiseEpoch(reason)
 	}
-	if g.TargetEpoch == g.Epoch && len(g.Members) > 0 {
-		g.notice(event.RebalanceStarted, "", reason)
-	}
-	g.assignor, g.next.memberLeft = assignor, false
-	g.Epoch++
-	g.next.changes++
 }
 
 func (g *Group) topics() []string { return slices.Sorted(maps.Keys(g.subscribers)) }
 
 // retarget computes the targets for the group epoch, unless the assignment interval has yet to pass.
 func (g *Group) retarget() {
-	if g.TargetEpoch == g.Epoch || g.targetAt >= 0 && g.Now < g.targetAt+g.GroupConfig(g.config).AssignmentInterval {
+	if !g.TargetDue(g.GroupConfig(g.config).AssignmentInterval) {
 		return
 	}
 	assign := assignment.Uniform
@@ -61,12 +55,10 @@ func (g *Group) retarget() {
 	for i, mb := range g.Members {
 		if !slices.Equal(mb.state.Target, targets[i]) {
 			mb.state.Target = targets[i]
-			g.markDirty(mb)
+			g.MarkDirty(mb)
 		}
 	}
-	g.TargetEpoch, g.targetAt, g.reconciling = g.Epoch, g.Now, len(g.Members)
-	g.next.changes++
-	g.notice(event.AssignmentStored, "", "")
+	g.TargetComputed()
 }
 
 // assignorInput numbers the members from 1 in the order of the roster. The former targets count as held, which makes the assignment sticky.

@@ -1,6 +1,11 @@
 package image
 
-import "github.com/coordinatord/coordinatord/internal/plant"
+import (
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
+)
 
 // Consumer returns a member of a consumer group, or nil. It is valid until the next record is applied.
 func (im *Group) Consumer(id string) *ConsumerMember {
@@ -31,22 +36,48 @@ func (m *ConsumerMember) heldSince(epoch int32, topic string, partition int32) b
 // since (KIP-1251).
 func (im *Group) GuardConsumer(d *Guard, topics []OffsetTopic) Code {
 	m := im.Consumer(d.MemberID)
-	switch {
-	case m == nil:
+	if m == nil {
 		return UnknownMemberID
-	case m.Away || d.Generation > m.Epoch:
+	}
+	if m.Away || !epochPasses(d.Generation, m.Epoch, topics, m.heldSince) {
 		return m.stale()
-	case d.Generation == m.Epoch:
-		return None
+	}
+	return None
+}
+
+// epochPasses reports whether a commit has the member's epoch, or an older one since which the member has held all its partitions.
+func epochPasses(sent, current int32, topics []OffsetTopic, heldSince func(epoch int32, topic string, partition int32) bool) bool {
+	if sent >= current {
+		return sent == current
 	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if !m.heldSince(d.Generation, t.Name, p.Partition) {
-				return m.stale()
+			if !heldSince(sent, t.Name, p.Partition) {
+				return false
 			}
 		}
 	}
-	return None
+	return true
+}
+
+// GuardByEpoch checks a commit of a member of a group whose members have epochs of their own.
+func (im *Group) GuardByEpoch(d *Guard, topics []OffsetTopic) Code {
+	return im.GuardConsumer(d, topics)
+}
+
+// KeepHeldIDs sets the topic ids of a commit that has passed [Group.GuardByEpoch] to the ids in the member's assignment. A member that
+// still holds a deleted topic commits by name, and the next owner would otherwise skip that many records of the recreated topic.
+func (im *Group) KeepHeldIDs(d *Guard, topics []OffsetTopic) {
+	m := im.Consumer(d.MemberID)
+	for i := range topics {
+		t := &topics[i]
+		for _, held := range [...]Grants{m.Assigned, m.Revoking} {
+			at, ok := slices.BinarySearchFunc(held, t.Name, func(p Grant, name string) int { return strings.Compare(p.Topic, name) })
+			if ok && held[at].ID != (TopicID{}) {
+				t.ID = held[at].ID
+			}
+		}
+	}
 }
 
 // guardOffsets checks a commit to a group that may be nil, and is not a range group.

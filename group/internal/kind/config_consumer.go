@@ -1,6 +1,10 @@
 package kind
 
-import "time"
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+)
 
 // MigrationPolicy says which conversions between classic and consumer groups are made while members are present.
 type MigrationPolicy string
@@ -35,4 +39,24 @@ func defaultConsumerConfig() ConsumerConfig {
 		RebalanceInterval:  200 * time.Millisecond,
 		StaticRejoin:       true,
 	}
+}
+
+// Complete fills the values that a group's own configs, which may be nil, leave unset.
+func Complete(own *event.GroupConfig, usual event.GroupConfig) event.GroupConfig {
+	if own == nil {
+		return usual
+	}
+	return event.GroupConfig{
+		SessionTimeout:     Or(own.SessionTimeout, usual.SessionTimeout),
+		HeartbeatInterval:  Or(own.HeartbeatInterval, usual.HeartbeatInterval),
+		AssignmentInterval: Or(own.AssignmentInterval, usual.AssignmentInterval),
+	}
+}
+
+// Or returns the value of a group config, or the daemon's setting if that value is negative.
+func Or[T ~int | ~int64](set, usual T) T {
+	if set < 0 {
+		return usual
+	}
+	return set
 }

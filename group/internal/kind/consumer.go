@@ -1,7 +1,6 @@
 package kind
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ const (
 
 // HeartbeatError is a refusal of a ConsumerGroupHeartbeat, with a formatted message.
 func HeartbeatError(code image.Code, format string, args ...any) *event.ConsumerHeartbeatResult {
-	return &event.ConsumerHeartbeatResult{Code: code, Message: fmt.Sprintf(format, args...)}
+	return Refusef(code, format, args...).forConsumer()
 }
 
 // RefuseHeartbeat answers a ConsumerGroupHeartbeat with an error and reports it.
@@ -32,18 +31,24 @@ func (r *Reign) RefuseHeartbeat(h *event.ConsumerHeartbeat, refusal *event.Consu
 
 // NoticeRefusal reports a refused ConsumerGroupHeartbeat.
 func (r *Reign) NoticeRefusal(h *event.ConsumerHeartbeat, refusal *event.ConsumerHeartbeatResult) {
-	what := event.RequestRefused
-	if refusal.Code == image.FencedMemberEpoch || refusal.Code == image.FencedInstanceID {
-		what = event.MemberFenced
+	r.ReportRefusal(identityOf(h), Refusal{refusal.Code, refusal.Message})
+}
+
+func identityOf(h *event.ConsumerHeartbeat) Identity {
+	return Identity{h.Group, h.MemberID, h.InstanceID, h.Epoch}
+}
+
+// forConsumer returns the response for a refusal, or nil for nil.
+func (r *Refusal) forConsumer() *event.ConsumerHeartbeatResult {
+	if r == nil {
+		return nil
 	}
-	r.Notice(event.Notice{
-		Kind: what, Group: h.Group, Generation: h.Epoch, Member: h.MemberID, Reason: "heartbeat: " + refusal.Code.String() + ": " + refusal.Message,
-	})
+	return &event.ConsumerHeartbeatResult{Code: r.Code, Message: r.Message}
 }
 
 // GroupFull refuses a member because the group has its maximum size.
 func GroupFull(maxSize int) *event.ConsumerHeartbeatResult {
-	return HeartbeatError(image.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", maxSize)
+	return Full("consumer", maxSize).forConsumer()
 }
 
 // BadRegex refuses a heartbeat whose regex does not compile; nil for any other.
@@ -54,49 +59,22 @@ func BadRegex(h *event.ConsumerHeartbeat) *event.ConsumerHeartbeatResult {
 	return &event.ConsumerHeartbeatResult{Code: image.InvalidRegularExpression, Message: h.RegexBad}
 }
 
-// Sender is the result of looking up the member id and instance id of a heartbeat.
-type Sender struct {
-	Known       bool   // the member id is that of a consumer-protocol member
-	Owner       string // the member that has the instance id; "": none
-	Replaceable bool   // Owner is away, or a classic member
-}
-
 // CheckSender returns the refusal of a heartbeat whose ids do not fit the group, or nil.
 func (r *Reign) CheckSender(h *event.ConsumerHeartbeat, s Sender) *event.ConsumerHeartbeatResult {
-	switch {
-	case h.Epoch == event.EpochJoin:
-		if s.Owner == "" || s.Replaceable || s.Owner == h.MemberID && r.Config.Consumer.StaticRejoin {
-			return nil
-		}
-		return HeartbeatError(image.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", h.MemberID, *h.InstanceID, s.Owner)
-	case h.InstanceID != nil && s.Owner == "":
-		return HeartbeatError(image.UnknownMemberID, "Instance id %s is unknown.", *h.InstanceID)
-	case h.InstanceID != nil && s.Owner != h.MemberID:
-		return HeartbeatError(image.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", h.MemberID, *h.InstanceID, s.Owner)
-	case !s.Known:
-		return HeartbeatError(image.UnknownMemberID, "Member %s is not a member of group %s.", h.MemberID, h.Group)
-	}
-	return nil
+	return s.Check(identityOf(h), r.Config.Consumer.StaticRejoin).forConsumer()
 }
 
 // CheckEpoch returns the refusal of a heartbeat with a positive epoch that is not the member's, or nil. The previous epoch is accepted if
 // the member owns only assigned partitions: the response with the new epoch was lost.
 func CheckEpoch(h *event.ConsumerHeartbeat, m *image.ConsumerMember) *event.ConsumerHeartbeatResult {
-	epoch, than := m.Epoch, "smaller"
+	epoch := m.Epoch
 	if m.Away {
 		epoch = event.EpochAway
 	}
-	switch {
-	case h.Epoch == epoch:
-		return nil
-	case h.Epoch > epoch:
-		than = "greater"
-	case (h.Epoch == m.Previous || m.Previous == image.AnyEpoch) && h.Owned != nil && OwnedByID(h.Owned).Within(m.Assigned):
+	if h.Epoch == epoch || h.Epoch < epoch && (h.Epoch == m.Previous || m.Previous == image.AnyEpoch) && h.Owned != nil && OwnedByID(h.Owned).Within(m.Assigned) {
 		return nil
 	}
-	return HeartbeatError(image.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group "+
-		"coordinator (%d). The member must abandon all its partitions and rejoin.", than, h.Epoch, epoch)
+	return Fenced("consumer", h.Epoch, epoch).forConsumer()
 }
 
 // Owned is the set of partitions that a member reports, by topic id or by name. Nil: the request has no report.
@@ -230,27 +208,18 @@ func amend(field, with *string) (changed bool) {
 
 // GroupConfig completes a group's own configs, which may be nil, with the daemon's settings.
 func (r *Reign) GroupConfig(own *event.GroupConfig) event.GroupConfig {
-	if own == nil {
-		own = &event.GroupConfig{SessionTimeout: -1, HeartbeatInterval: -1, AssignmentInterval: -1}
-	}
-	or := func(set, usual time.Duration) time.Duration {
-		if set < 0 {
-			return usual
-		}
-		return set
-	}
 	c := &r.Config.Consumer
-	return event.GroupConfig{
-		SessionTimeout:     or(own.SessionTimeout, c.SessionTimeout),
-		HeartbeatInterval:  or(own.HeartbeatInterval, c.HeartbeatInterval),
-		AssignmentInterval: or(own.AssignmentInterval, c.AssignmentInterval),
-	}
+	return Complete(own, event.GroupConfig{SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval})
 }
 
 // HeartbeatInterval returns when a member is to send its next heartbeat: sooner if a rebalance waits for it.
 func (r *Reign) HeartbeatInterval(h *event.ConsumerHeartbeat, rebalancing bool) time.Duration {
-	usual := r.GroupConfig(h.Config).HeartbeatInterval
-	if short := r.Config.Consumer.RebalanceInterval; rebalancing && short > 0 {
+	return Interval(r.GroupConfig(h.Config).HeartbeatInterval, r.Config.Consumer.RebalanceInterval, rebalancing)
+}
+
+// Interval returns the heartbeat interval of a member: the short one, unless that is 0, while a rebalance waits for it.
+func Interval(usual, short time.Duration, rebalancing bool) time.Duration {
+	if rebalancing && short > 0 {
 		return min(short, usual)
 	}
 	return usual

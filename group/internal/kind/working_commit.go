@@ -1,0 +1,43 @@
+package kind
+
+import (
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Commits are checked against the image, not the working copy: clients know committed state only. They renew no session.
+
+// CommitByEpoch handles an OffsetCommit (key 8). classic says that the sender is a classic member, which may use any version.
+func (g *Group) CommitByEpoch(c *event.Commit, classic bool) {
+	if len(g.Image.Members) == 0 {
+		g.CommitWithoutMembers(g.Image, c)
+		return
+	}
+	c.Expand()
+	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
+	code := g.Image.GuardByEpoch(&guard, c.Topics)
+	if code != image.UnknownMemberID && c.Version < 9 && !classic {
+		code = image.UnsupportedVersion
+	}
+	if code != image.None {
+		g.Reply(c.Req, CommitResult(code))
+		return
+	}
+	g.Image.KeepHeldIDs(&guard, c.Topics)
+	g.CommitOffsets(g.Name, c, guard)
+}
+
+// StageByEpoch handles a TxnOffsetCommit (key 28).
+func (g *Group) StageByEpoch(c *event.TxnCommit) {
+	if len(g.Image.Members) == 0 || c.Anonymous() {
+		g.StageWithoutMembers(g.Image, c)
+		return
+	}
+	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
+	if code := g.Image.GuardByEpoch(&guard, c.Topics); code != image.None {
+		g.Reply(c.Req, CommitResult(code))
+		return
+	}
+	g.Image.KeepHeldIDs(&guard, c.Topics)
+	g.StageOffsets(c, guard)
+}
