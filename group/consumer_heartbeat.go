@@ -18,18 +18,17 @@ func (m *Machine) consumerHeartbeat(h *event.ConsumerHeartbeat) {
 	if h.MemberID == "" && h.Epoch == event.EpochJoin {
 		h.MemberID = h.FreshID
 	}
-	if len(m.upserting) == 0 || !m.awaitTopics(h) {
+	if len(m.upserting) == 0 || !m.awaitTopics(h, sender{h.Group, h.MemberID}, topicsOf(h)) {
 		m.deliverHeartbeat(h)
 	}
 }
 
-// redispatch handles a request that a group has deferred. A heartbeat does not wait for a topic again, or later ones would overtake it.
-func (m *Machine) redispatch(ev event.Event) {
-	if h, ok := ev.(*event.ConsumerHeartbeat); ok {
-		m.deliverHeartbeat(h)
-	} else {
-		m.dispatch(ev)
+// topicsOf returns the topics that a heartbeat names or matches.
+func topicsOf(h *event.ConsumerHeartbeat) []string {
+	if h.Match == nil {
+		return h.Topics
 	}
+	return slices.Concat(h.Topics, h.Match.Topics)
 }
 
 func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
@@ -49,43 +48,6 @@ func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
 		g.upgradeFor(h)
 	}
 	m.unloadIfIdle(g)
-}
-
-type sender struct{ group, member string }
-
-// awaitTopics parks a heartbeat while a TopicUpsert of one of its topics is pending, so that the first response has partitions. Later
-// heartbeats of the member wait behind it.
-func (m *Machine) awaitTopics(h *event.ConsumerHeartbeat) bool {
-	from, topics := sender{h.Group, h.MemberID}, h.Topics
-	if name, ok := m.awaited[from]; ok {
-		topics = []string{name}
-	} else if h.Match != nil {
-		topics = slices.Concat(topics, h.Match.Topics)
-	}
-	for _, name := range topics {
-		if waiting, ok := m.upserting[name]; ok {
-			m.upserting[name], m.awaited[from] = append(waiting, h), name
-			m.reign.Parked++
-			return true
-		}
-	}
-	return false
-}
-
-// upserted resumes the heartbeats that waited for a topic, or refuses them if code is not None.
-func (m *Machine) upserted(name string, code image.Code) {
-	waiting := m.upserting[name]
-	delete(m.upserting, name)
-	for _, h := range waiting {
-		delete(m.awaited, sender{h.Group, h.MemberID})
-	}
-	for _, h := range waiting {
-		if m.reign.Parked--; code == image.None {
-			m.consumerHeartbeat(h)
-		} else {
-			m.reign.Fail(h, code)
-		}
-	}
 }
 
 // checkHeartbeat validates a request without regard to its group, and returns the error response or nil. Order and messages are Kafka's.

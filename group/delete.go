@@ -7,7 +7,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // deleteCall is a DeleteGroups request whose groups are decided one by one.
@@ -66,7 +65,7 @@ func (m *Machine) deleteOffsets(d *event.DeleteOffsets) {
 	}
 	var inUse image.Subscribed
 	if m.stateOf(im) != kind.StateEmpty {
-		if m.protocolTypeOf(im) != consumerproto.Type {
+		if !image.Consumes(m.protocolTypeOf(im)) {
 			m.reign.Reply(d.Req, event.DeleteOffsetsResult{Code: image.NonEmptyGroup})
 			return
 		}

@@ -25,20 +25,20 @@ func (m *Machine) describe(names []string, version int16) event.DescribeResult {
 	return r
 }
 
-// describeConsumers answers ConsumerGroupDescribe (key 69).
-func (m *Machine) describeConsumers(d *event.DescribeConsumers) {
-	r := m.describe(d.Groups, reportsMissing)
+// describeType answers ConsumerGroupDescribe (key 69) or StreamsGroupDescribe (key 89), each of which knows one group type.
+func (m *Machine) describeType(req event.ReqID, names []string, groupType string, hasType func(*event.DescribedGroup) bool) {
+	r := m.describe(names, reportsMissing)
 	for i, g := range r.Groups {
 		switch {
 		case g.Group == "":
 			r.Groups[i] = event.DescribedGroup{Code: image.InvalidGroupID}
 		case g.Code != image.None:
 			r.Groups[i].State = ""
-		case g.Consumer == nil:
-			r.Groups[i] = event.DescribedGroup{Group: g.Group, Code: image.GroupIDNotFound, Message: "Group " + g.Group + " is not a consumer group."}
+		case !hasType(&r.Groups[i]):
+			r.Groups[i] = event.DescribedGroup{Group: g.Group, Code: image.GroupIDNotFound, Message: "Group " + g.Group + " is not a " + groupType + " group."}
 		}
 	}
-	m.reign.Reply(d.Req, r)
+	m.reign.Reply(req, r)
 }
 
 // reportsMissing is the version of DescribeGroups from which a missing group is an error (KIP-1043).

@@ -6,7 +6,6 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // sweepStep is how many groups one tick checks, so that a sweep never blocks the loop.
@@ -47,7 +46,7 @@ func (m *Machine) expired(im *image.Group) (out []image.PartitionSet, count int,
 	case state == kind.StateEmpty && im.ProtocolType == "": // a consumer with manual assignment, or an admin
 	case state == kind.StateEmpty:
 		since = im.StateTime
-	case state == kind.StateStable && im.ProtocolType == consumerproto.Type:
+	case state == kind.StateStable && image.Consumes(im.ProtocolType):
 		if topicsInUse = im.Subscribed(); topicsInUse.Unknown {
 			return nil, 0, 0
 		}

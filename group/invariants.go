@@ -20,6 +20,7 @@ import (
 //	    that ends.
 //	I12 Deadline heap: deadlines form a heap, and no deadline is ordered later than it is due.
 //	I18 Single owner: in a consumer group no partition is assigned to, or being revoked by, two members.
+//	I21 Single task: in a streams group no task is active at two members, and none is assigned twice within a process.
 
 // mustHold panics when an invariant is broken. A check reads the whole image, so a large one is not checked each time.
 func (m *Machine) mustHold() {

@@ -10,6 +10,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/group/ranges"
+	"github.com/coordinatord/coordinatord/group/streams"
 )
 
 // This file loads and unloads groups, and converts them between kinds. No other file of the package names the kinds.
@@ -33,6 +34,7 @@ const (
 	classicKind kindID = iota
 	rangeKind
 	consumerKind
+	streamsKind
 )
 
 // kindOf returns the kind of an image, which may be nil.
@@ -42,6 +44,8 @@ func kindOf(im *image.Group) kindID {
 		return rangeKind
 	case im.IsConsumer():
 		return consumerKind
+	case im.IsStreams():
+		return streamsKind
 	}
 	return classicKind
 }
@@ -53,6 +57,8 @@ func newKind(g *kind.Group) kind.Kind {
 		return ranges.New(g)
 	case consumerKind:
 		return consumer.New(g)
+	case streamsKind:
+		return streams.New(g)
 	case classicKind:
 	}
 	return classic.New(g)
@@ -103,12 +109,17 @@ func (g *loadedGroup) convertFor(j *event.Join) {
 }
 
 // unfitForLanes returns why the present members of a group cannot hold lanes; "" if they can.
-func unfitForLanes(g *kind.Group) string { return ranges.Unfit(g) }
+func unfitForLanes(g *kind.Group) string {
+	if g.Image.IsStreams() {
+		return "it is a streams group, whose tasks own whole partitions; give the application a view (coordinatord views create)"
+	}
+	return ranges.Unfit(g)
+}
 
 // convertForLanes proposes the conversion of a group that has lanes switched on, if it needs them, or returns why that is impossible. again
 // says that the outcome is open: a topic is not known yet, or the proposal may fail.
 func (g *loadedGroup) convertForLanes() (why string, again bool) {
-	if why = ranges.Unfit(&g.Group); why != "" {
+	if why = unfitForLanes(&g.Group); why != "" {
 		return why, false
 	}
 	wants, complete := ranges.WantsLanes(&g.Group)
@@ -122,11 +133,7 @@ func (g *loadedGroup) convertForLanes() (why string, again bool) {
 
 // resumeLanesFor handles the first heartbeat to an empty group that has left a partition split.
 func (g *loadedGroup) resumeLanesFor(h *event.ConsumerHeartbeat) bool {
-	topics := h.Topics
-	if h.Match != nil {
-		topics = slices.Concat(topics, h.Match.Topics)
-	}
-	if h.Epoch != event.EpochJoin || g.successor != nil || !ranges.ResumesLanes(&g.Group, topics) {
+	if h.Epoch != event.EpochJoin || g.successor != nil || g.Image.IsStreams() || !ranges.ResumesLanes(&g.Group, topicsOf(h)) {
 		return false
 	}
 	successor := ranges.New(&g.Group)
@@ -152,6 +159,22 @@ func (m *Machine) laneTopicGrown(t *image.Topic) {
 // upgradeFor handles a heartbeat that needs a consumer group.
 func (g *loadedGroup) upgradeFor(h *event.ConsumerHeartbeat) { consumer.Upgrade(&g.Group, h) }
 
+// checkStreamsHeartbeat validates a request without regard to its group, and returns its refusal or nil.
+func checkStreamsHeartbeat(h *event.StreamsHeartbeat) *kind.Refusal { return streams.CheckRequest(h) }
+
+// streamsHeartbeat passes a heartbeat to a streams group, or converts the group for it.
+func (g *loadedGroup) streamsHeartbeat(h *event.StreamsHeartbeat) {
+	s, ok := g.Kind.(*streams.Group)
+	switch {
+	case g.successor != nil && g.State == kind.StateEmpty && h.Epoch == event.EpochJoin: // a range member was first
+		g.Fail(h, image.CoordinatorLoadInProgress)
+	case ok:
+		s.StreamsHeartbeat(h)
+	default:
+		streams.Convert(&g.Group, h)
+	}
+}
+
 // eachKind calls f for the loaded kind and for its successor.
 func (g *loadedGroup) eachKind(f func(kind.Kind)) {
 	f(g.Kind)
@@ -166,7 +189,7 @@ func (m *Machine) reader(im *image.Group) kind.Kind {
 	if g := m.loaded[im.Name]; g != nil && !g.outdated() {
 		return g.Kind
 	}
-	if len(im.Members) == 0 && !im.IsConsumer() {
+	if len(im.Members) == 0 && !im.HasMemberEpochs() {
 		return nil
 	}
 	unloaded := m.reign.NewGroup(im.Name)
@@ -228,5 +251,7 @@ func markKind(listed *event.ListedGroup, im *image.Group) {
 	listed.Type, listed.IsRange = "classic", im.IsRange()
 	if im.IsConsumer() {
 		listed.Type = "consumer"
+	} else if im.IsStreams() {
+		listed.Type = image.StreamsProtocolType
 	}
 }

@@ -19,6 +19,10 @@ func (m *Machine) answerLoading(ev event.Event) {
 		m.reign.Reply(ev.Req, event.HeartbeatResult{Code: noGroup(ev.Group, image.None)})
 	case *event.ConsumerHeartbeat:
 		m.reign.Reply(ev.Req, cmp.Or(checkHeartbeat(ev), &event.ConsumerHeartbeatResult{Code: code}))
+	case *event.StreamsHeartbeat:
+		m.reign.Reply(ev.Req, cmp.Or(checkStreamsHeartbeat(ev), &kind.Refusal{Code: code}).ForStreams())
+	case event.DescribeStreams:
+		m.answerLoading(event.Describe{Req: ev.Req, Groups: ev.Groups})
 	case event.DescribeConsumers:
 		m.answerLoading(event.Describe{Req: ev.Req, Groups: ev.Groups})
 	case event.Join:

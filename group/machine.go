@@ -20,8 +20,8 @@ type Machine struct {
 	image        *image.State
 	reign        kind.Reign
 
-	upserting map[string][]*event.ConsumerHeartbeat // topics with a pending TopicUpsert, and the heartbeats that wait for it
-	awaited   map[sender]string                     // the topic for which the heartbeats of a member wait
+	upserting map[string][]awaiting // topics with a pending TopicUpsert, and the heartbeats that wait for it
+	awaited   map[sender]string     // the topic for which the heartbeats of a member wait
 	sweep     kind.Deadline
 	sweeps    []string // groups that the current sweep has yet to check
 	unchecked int      // steps since the invariants were last checked, under their build tag
@@ -29,7 +29,7 @@ type Machine struct {
 
 // New returns a machine with an empty image. It is not the leader until Lead.
 func New(cfg Config) *Machine {
-	m := &Machine{loaded: make(map[string]*loadedGroup), upserting: make(map[string][]*event.ConsumerHeartbeat), awaited: make(map[sender]string)}
+	m := &Machine{loaded: make(map[string]*loadedGroup), upserting: make(map[string][]awaiting), awaited: make(map[sender]string)}
 	m.image = image.New(func(name string, im *image.Group) {
 		if g := m.loaded[name]; g != nil {
 			g.Image = im
@@ -97,6 +97,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.committed(ev)
 	case *event.ConsumerHeartbeat:
 		m.consumerHeartbeat(ev)
+	case *event.StreamsHeartbeat:
+		m.streamsHeartbeat(ev)
 	case event.Heartbeat:
 		m.heartbeat(&ev)
 	case event.Committed:
@@ -116,7 +118,9 @@ func (m *Machine) dispatch(ev event.Event) {
 	case event.Describe:
 		m.reign.Reply(ev.Req, m.describe(ev.Groups, ev.Version))
 	case event.DescribeConsumers:
-		m.describeConsumers(&ev)
+		m.describeType(ev.Req, ev.Groups, "consumer", func(g *event.DescribedGroup) bool { return g.Consumer != nil })
+	case event.DescribeStreams:
+		m.describeType(ev.Req, ev.Groups, "streams", func(g *event.DescribedGroup) bool { return g.Streams != nil })
 	case event.List:
 		m.list(&ev)
 	case event.OffsetsListed:

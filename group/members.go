@@ -76,11 +76,7 @@ func (m *Machine) leave(l event.Leave) {
 		m.unloadIfIdle(g)
 		return
 	}
-	r := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
-	for i, lm := range l.Members {
-		r.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.UnknownMemberID}
-	}
-	m.reign.Reply(l.Req, r)
+	m.reign.RefuseLeave(&l)
 }
 
 // commit handles an OffsetCommit (key 8).

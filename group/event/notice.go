@@ -36,6 +36,13 @@ const (
 	StagedDropped       NoticeKind = "staged offsets dropped"
 	ConsumerGroupBegun  NoticeKind = "group speaks the consumer protocol"
 
+	StreamsGroupBegun     NoticeKind = "group uses the streams protocol"
+	TopologyReplaced      NoticeKind = "topology replaced"
+	TopologyNotReady      NoticeKind = "topology does not fit its topics"
+	InternalTopicsMissing NoticeKind = "internal topics missing"
+	TasksWillStall        NoticeKind = "tasks wait for partitions that do not exist"
+	ShutdownRequested     NoticeKind = "shutdown of the application requested"
+
 	RangeGroupBegun     NoticeKind = "group is shared" // the text is the value of a metric's label
 	RangeGroupEnded     NoticeKind = "group is classic again"
 	WorkerFenced        NoticeKind = "worker claimed by another member"

@@ -45,6 +45,8 @@ func (st *State) ApplyAt(index uint64, r Record) Outcome {
 		o = st.applyRangeUpdate(index, r)
 	case *ConsumerUpdate:
 		o = st.applyConsumerUpdate(r)
+	case *StreamsUpdate:
+		o = st.applyStreamsUpdate(r)
 	case *RangeCommit:
 		o = st.applyRangeCommit(r)
 	case *OffsetRest:
@@ -77,6 +79,7 @@ func (st *State) applyMeta(r *GroupMeta) Outcome {
 	if im.IsConsumer() || r.Generation != im.Generation {
 		im.Consumers = nil
 	}
+	im.Streams = nil
 	st.setMeta(im, r)
 	st.markDirty(im)
 	return Outcome{}
@@ -142,6 +145,9 @@ func (st *State) applyImage(r *GroupImage) {
 	}
 	if r.Consumers != nil {
 		st.restoreConsumers(im, r.Consumers)
+	}
+	if r.Streams != nil {
+		st.restoreStreams(im, r.Streams)
 	}
 	for i := range r.Staged {
 		st.addStaged(im, r.Staged[i].Clone())

@@ -42,6 +42,9 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneSwitch:
 		return append(codec.AppendString(append(dst, codec.Format, codec.KindLaneSwitch), r.Group), byte(r.Mode))
 	case *GroupImage:
+		if r.Streams != nil {
+			return appendStreamsImage(append(dst, codec.Format, codec.KindStreamsImage), r)
+		}
 		if r.Shared.isSplit() {
 			return appendSplitImage(append(dst, codec.Format, codec.KindSplitImage), r)
 		}
@@ -58,6 +61,8 @@ func AppendRecord(dst []byte, rec Record) []byte {
 		return appendGroupImage(append(dst, codec.Format, codec.KindGroupImage), r)
 	case *ConsumerUpdate:
 		return appendConsumerUpdate(append(dst, codec.Format, codec.KindConsumerUpdate), r)
+	case *StreamsUpdate:
+		return appendStreamsUpdate(append(dst, codec.Format, codec.KindStreamsUpdate), r)
 	case *RangeUpdate:
 		return appendRangeUpdate(append(dst, codec.Format, codec.KindRangeUpdate), r)
 	case *RangeCommit:
@@ -140,6 +145,10 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = readConsumerUpdate(&r)
 	case codec.KindConsumerImage:
 		rec = readConsumerImage(&r)
+	case codec.KindStreamsUpdate:
+		rec = readStreamsUpdate(&r)
+	case codec.KindStreamsImage:
+		rec = readStreamsImage(&r)
 	case codec.KindLaneTable:
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:

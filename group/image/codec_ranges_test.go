@@ -139,7 +139,7 @@ func toJSON(rec Record) any {
 
 func fromJSON(t *testing.T, kind string, raw []byte) Record {
 	t.Helper()
-	if kind != "SharedImage" && kind != "SplitImage" {
+	if kind != "SharedImage" && kind != "SplitImage" && kind != "StreamsSplitImage" {
 		rec := newOfKind(kind)
 		require.NotNil(t, rec, kind)
 		require.NoError(t, json.Unmarshal(raw, rec))

@@ -99,6 +99,7 @@ func samples() map[string]Record {
 	maps.Copy(all, txnSamples(id, all))
 	maps.Copy(all, consumerSamples(id, all))
 	maps.Copy(all, laneSamples(id, all))
+	maps.Copy(all, streamsSamples(id, all))
 	return all
 }
 
@@ -133,7 +134,9 @@ func newOfKind(kind string) Record {
 		return new(TxnEnd)
 	case "ConsumerUpdate":
 		return new(ConsumerUpdate)
-	case "GroupImage", "StagedImage", "ConsumerImage":
+	case "StreamsUpdate":
+		return new(StreamsUpdate)
+	case "GroupImage", "StagedImage", "ConsumerImage", "StreamsImage":
 		return new(GroupImage)
 	case "SharedUpdate":
 		return new(RangeUpdate)
@@ -150,6 +153,12 @@ func newOfKind(kind string) Record {
 }
 
 func kindOf(r Record) string {
+	if g, ok := r.(*GroupImage); ok && g.Streams != nil && g.Shared.isSplit() {
+		return "StreamsSplitImage"
+	}
+	if g, ok := r.(*GroupImage); ok && g.Streams != nil {
+		return "StreamsImage"
+	}
 	if g, ok := r.(*GroupImage); ok && g.Shared.isSplit() {
 		return "SplitImage"
 	}
@@ -201,7 +210,7 @@ func TestGoldenRecords(t *testing.T) {
 			seen[g.Kind] = true
 		})
 	}
-	require.Len(t, seen, 21, "a golden record of each kind")
+	require.Len(t, seen, 24, "a golden record of each kind")
 }
 
 // TestCommitIsSmall: the log holds little else than commits.

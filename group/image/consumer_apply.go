@@ -37,13 +37,19 @@ func (im *Group) ConsumerTopics() []string {
 	return TopicsOfConsumers(im.Consumers.Members)
 }
 
-// AssignedTopics returns the topics whose partitions the coordinator assigns in a group, and whether it does so by key ranges. ok is
-// false if the group's members assign them, or the group does not exist.
+// AssignedTopics returns the topics whose partitions the coordinator assigns in a group, and whether it does so by key ranges. For a streams
+// group with members these are all topics of its topology. ok is false if the group's members assign them, or the group does not exist.
 func (st *State) AssignedTopics(name string) (topics []string, byRanges, ok bool) {
 	if topics, isRange := st.RangeTopics(name); isRange {
 		return topics, true, true
 	}
 	im := st.groups[name]
+	if im.IsStreams() {
+		if len(im.Members) > 0 {
+			topics = im.Streams.Topology.Topics()
+		}
+		return topics, false, true
+	}
 	return im.ConsumerTopics(), false, im.IsConsumer()
 }
 
@@ -69,7 +75,7 @@ func (st *State) applyConsumerUpdate(r *ConsumerUpdate) Outcome {
 	if r.Begin {
 		im.beginConsumers()
 	}
-	im.removeConsumers(r.Removed)
+	im.Consumers.Members = removeMembers(im, im.Consumers.Members, r.Removed, func(m *ConsumerMember) string { return m.Member.MemberID })
 	im.putConsumers(r.Members)
 	st.members += len(im.Members) - before
 	im.Sequence, im.Generation, im.Consumers.ConsumerEpochs = r.Sequence, r.Epoch, r.ConsumerEpochs
@@ -85,7 +91,7 @@ func (im *Group) beginConsumers() {
 		im.Ranges.deactivate()
 	}
 	im.setMembers(nil)
-	im.Consumers, im.ProtocolType, im.Leader = &Consumers{Active: true}, consumerproto.Type, ""
+	im.Consumers, im.Streams, im.ProtocolType, im.Leader = &Consumers{Active: true}, nil, consumerproto.Type, ""
 }
 
 func (im *Group) endConsumers(rebalance bool) {
@@ -107,17 +113,17 @@ func (m *ConsumerMember) ClassicAssignment(list Grants) []byte {
 	return consumerproto.EncodeAssignmentFor(m.Member.Protocols[0].Metadata, list.Sets())
 }
 
-func (im *Group) removeConsumers(ids []string) {
+// removeMembers removes members from a group, and returns the list that is parallel to its members without them.
+func removeMembers[M any](im *Group, parallel []M, ids []string, idOf func(*M) string) []M {
 	if len(ids) == 0 {
-		return
+		return parallel
 	}
 	gone := make(map[string]bool, len(ids))
 	for _, id := range ids {
 		gone[id] = true
 	}
-	c := im.Consumers
-	c.Members = slices.DeleteFunc(c.Members, func(m ConsumerMember) bool { return gone[m.Member.MemberID] })
 	im.setMembers(slices.DeleteFunc(im.Members, func(m MemberImage) bool { return gone[m.MemberID] }))
+	return slices.DeleteFunc(parallel, func(m M) bool { return gone[idOf(&m)] })
 }
 
 // putConsumers adds or replaces members, and sets the phase by their number.

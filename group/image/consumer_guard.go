@@ -60,14 +60,24 @@ func epochPasses(sent, current int32, topics []OffsetTopic, heldSince func(epoch
 	return true
 }
 
-// GuardByEpoch checks a commit of a member of a group whose members have epochs of their own.
+// HasMemberEpochs reports whether the group, which may be nil, is a consumer group or a streams group.
+func (im *Group) HasMemberEpochs() bool { return im.IsConsumer() || im.IsStreams() }
+
+// GuardByEpoch checks a commit of a member of a consumer group or a streams group.
 func (im *Group) GuardByEpoch(d *Guard, topics []OffsetTopic) Code {
+	if im.IsStreams() {
+		return im.guardStreams(d, topics)
+	}
 	return im.GuardConsumer(d, topics)
 }
 
 // KeepHeldIDs sets the topic ids of a commit that has passed [Group.GuardByEpoch] to the ids in the member's assignment. A member that
 // still holds a deleted topic commits by name, and the next owner would otherwise skip that many records of the recreated topic.
 func (im *Group) KeepHeldIDs(d *Guard, topics []OffsetTopic) {
+	if im.IsStreams() {
+		im.Streams.keepInputIDs(d.Generation, topics)
+		return
+	}
 	m := im.Consumer(d.MemberID)
 	for i := range topics {
 		t := &topics[i]
@@ -82,8 +92,8 @@ func (im *Group) KeepHeldIDs(d *Guard, topics []OffsetTopic) {
 
 // guardOffsets checks a commit to a group that may be nil, and is not a range group.
 func (im *Group) guardOffsets(d *Guard, topics []OffsetTopic) Code {
-	if im.IsConsumer() && !d.Simple {
-		return im.GuardConsumer(d, topics)
+	if im.HasMemberEpochs() && !d.Simple {
+		return im.GuardByEpoch(d, topics)
 	}
 	return im.guard(d)
 }
@@ -101,13 +111,19 @@ func (r *RangeCommit) partitions() []OffsetTopic {
 	return topics
 }
 
-// GuardFetch checks the member that an OffsetFetch names. Only consumer groups check it; the group may be nil.
+// GuardFetch checks the member that an OffsetFetch names. Only consumer groups and streams groups check it; the group may be nil.
 func (im *Group) GuardFetch(memberID *string, epoch int32) Code {
-	if !im.IsConsumer() || memberID == nil && epoch < 0 {
+	if !im.HasMemberEpochs() || memberID == nil && epoch < 0 {
 		return None
 	}
 	if memberID == nil {
 		return UnknownServerError // as Kafka answers
+	}
+	if m := im.StreamsMember(*memberID); m != nil {
+		if m.Away || m.Epoch != epoch {
+			return StaleMemberEpoch
+		}
+		return None
 	}
 	switch m := im.Consumer(*memberID); {
 	case m == nil:

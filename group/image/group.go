@@ -5,7 +5,7 @@ import "slices"
 // Group is the replicated state of a group. Only records change it.
 type Group struct {
 	Name         string
-	Sequence     uint64 // the sequence number of the last GroupMeta, RangeUpdate or ConsumerUpdate
+	Sequence     uint64 // the sequence number of the last GroupMeta, RangeUpdate, ConsumerUpdate or StreamsUpdate
 	Phase        Phase
 	Generation   int32
 	ProtocolType string
@@ -16,6 +16,7 @@ type Group struct {
 	Topics       []*Offsets // sorted by name and id
 	Ranges       *Ranges    // nil: the group never was a range group
 	Consumers    *Consumers // nil: the group is not a consumer group
+	Streams      *Streams   // nil: the group is not a streams group
 	Staged       []Staged   // offsets of undecided transactions, in the order of the log; nil: none
 
 	index map[string]int // member id → index in Members; nil for a small group
@@ -119,7 +120,7 @@ func (im *Group) fill(r *GroupImage) {
 		})
 	}
 	r.Topics = topics
-	r.Shared, r.Staged, r.Consumers = im.Ranges.image(), im.Staged, im.Consumers
+	r.Shared, r.Staged, r.Consumers, r.Streams = im.Ranges.image(), im.Staged, im.Consumers, im.Streams
 }
 
 // Refusal returns the error code for a member that is no longer in the image: FencedInstanceID if it was replaced, else UnknownMemberID.

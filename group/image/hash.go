@@ -54,6 +54,9 @@ func (h hasher) group(r *GroupImage) {
 	if r.Consumers != nil {
 		h.bytes(appendConsumers(nil, r.Consumers))
 	}
+	if r.Streams != nil {
+		h.bytes(appendStreams(nil, r.Streams))
+	}
 	if r.Staged != nil {
 		h.bytes(appendStaged(nil, r.Staged))
 	}

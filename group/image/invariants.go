@@ -10,7 +10,7 @@ import (
 //	I1  Group index: a group is found under its name, and at its index in State.order.
 //	I2  Counters: the counts of members and offsets equal the sums over the groups.
 //	I3  Members and phase: a group has members if and only if its phase is not PhaseEmpty; their ids differ; its leader is one of them, but a
-//	    range group or consumer group has none.
+//	    range group, consumer group or streams group has none.
 //	I4  Offsets: they are sorted by topic and id, none is counted twice, and each topic knows how many groups hold it.
 //	I13 Low watermark: partitions with a frontier are sorted, and each has an offset among the group's: the low watermark, or -1
 //	    before the first commit.
@@ -21,6 +21,7 @@ import (
 //	I16 Staged offsets: the staging list has each group with staged offsets once, and no other. No list of staged offsets is empty.
 //	I17 Consumer members: a consumer group is not a range group, and has the state of each of its members.
 //	I19 Cut: the lanes of a split partition cover each slot once.
+//	I20 Streams members: a streams group is of no other kind, and has a topology and the state of each of its members.
 
 // mustHold panics when an invariant is broken. A check reads the whole state, so a large one is not checked each time.
 func (st *State) mustHold() {
@@ -103,7 +104,11 @@ func (im *Group) check() error {
 			return fmt.Errorf("invariant I3 (members and phase): member %q is duplicated or indexed wrongly", im.Members[i].MemberID)
 		}
 	}
-	if im.IsConsumer() {
+	if im.IsStreams() {
+		if err := im.checkStreams(); err != nil {
+			return err
+		}
+	} else if im.IsConsumer() {
 		if err := im.checkConsumers(); err != nil {
 			return err
 		}

@@ -66,7 +66,7 @@ func (im *Group) beginRanges(r *RangeUpdate) {
 	s.active, s.Generation = true, max(s.Generation, im.Generation)
 	s.Members, s.Holders = nil, make(map[keyrange.Worker]Holder, len(r.Members))
 	im.setMembers(nil)
-	im.Consumers = nil
+	im.Consumers, im.Streams = nil, nil
 	im.Phase, im.Protocol, im.Leader, im.StateTime = PhaseStable, RangeProtocol, "", r.Time
 	if r.ProtocolType != "" {
 		im.ProtocolType = keepString(im.ProtocolType, r.ProtocolType)

@@ -110,6 +110,7 @@ type GroupImage struct {
 	Staged []Staged    // pending transactional offsets
 
 	Consumers *Consumers // nil: the group is not a consumer group
+	Streams   *Streams   // nil: the group is not a streams group
 }
 
 // Outcome is the result of applying a record. For a record with partitions, Partitions is nil when all have the code Code.

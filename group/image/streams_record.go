@@ -65,10 +65,15 @@ func (m *StreamsMember) Reconciled(targetEpoch int32) bool {
 	return !m.Away && m.Epoch == targetEpoch && m.Revoking.Len() == 0 && sameRoles(&m.Assigned, &m.Target)
 }
 
+// SameAssigned reports whether two states of one member have the same current assignment.
+func (m *StreamsMember) SameAssigned(o *StreamsMember) bool {
+	return sameRoles(&m.Assigned, &o.Assigned)
+}
+
 // Equal compares two states of one member.
 func (m *StreamsMember) Equal(o *StreamsMember) bool {
 	return m.Epoch == o.Epoch && m.Previous == o.Previous && m.StreamsProfile.Equal(&o.StreamsProfile) && sameList(m.Since, o.Since) &&
-		sameRoles(&m.Target, &o.Target) && sameRoles(&m.Assigned, &o.Assigned) && sameRoles(&m.Revoking, &o.Revoking) && m.Member.sameAs(&o.Member)
+		sameRoles(&m.Target, &o.Target) && m.SameAssigned(o) && sameRoles(&m.Revoking, &o.Revoking) && m.Member.sameAs(&o.Member)
 }
 
 func sameRoles(a, b *tasks.Roles) bool { return slices.EqualFunc(a[:], b[:], sameList[tasks.Set]) }

@@ -25,12 +25,24 @@ func (s Subscribed) Has(topic string) bool {
 // Topics returns a new list of the topics, sorted; none if they are unknown.
 func (s Subscribed) Topics() []string { return slices.Sorted(maps.Keys(s.topics)) }
 
-// Subscribed reads the topics from the members' metadata as they were when the generation began.
+// Consumes reports whether the members of a group of this protocol type subscribe to topics, as those of Kafka Connect do not.
+func Consumes(protocolType string) bool {
+	return protocolType == consumerproto.Type || protocolType == StreamsProtocolType
+}
+
+// Subscribed reads the topics from the members' metadata as they were when the generation began. The members of a streams group subscribe
+// to the source and repartition topics of its topology.
 func (im *Group) Subscribed() Subscribed {
-	if im.ProtocolType != consumerproto.Type {
+	if !Consumes(im.ProtocolType) {
 		return Subscribed{}
 	}
 	s := Subscribed{topics: make(map[string]struct{})}
+	if im.IsStreams() && len(im.Members) > 0 {
+		for _, topic := range im.Streams.Topology.Inputs() {
+			s.topics[topic] = struct{}{}
+		}
+		return s
+	}
 	if im.IsConsumer() {
 		for _, topic := range im.ConsumerTopics() {
 			s.topics[topic] = struct{}{}

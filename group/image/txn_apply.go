@@ -60,8 +60,8 @@ func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
 		return im.Ranges.guard(d)
 	case d.Simple:
 		return nil, None
-	case im.IsConsumer():
-		return nil, im.GuardConsumer(d, c.partitions())
+	case im.HasMemberEpochs():
+		return nil, im.GuardByEpoch(d, c.partitions())
 	}
 	return nil, im.guard(d)
 }

@@ -37,6 +37,9 @@ const (
 	KindLaneTable  = 25 // the partition numbers and the scope of a topic's lanes
 	KindLaneSwitch = 26 // the lane mode of a group
 	KindSplitImage = 27 // a GroupImage with a partition that is split into lanes
+
+	KindStreamsUpdate = 28 // changes a KIP-1071 streams group
+	KindStreamsImage  = 29 // a GroupImage of such a group
 )
 
 // ErrFormat means that a record was written by a newer release.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 )
 
 // CommittedOffset is a group's offset of a partition.
@@ -69,7 +68,7 @@ func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 				continue
 			}
 			// Consumers that assign themselves may read a part only, and the rest is not their lag.
-			whole := im.ProtocolType == consumerproto.Type && (len(im.Members) == 0 || im.Subscribed().Has(t.Name))
+			whole := image.Consumes(im.ProtocolType) && (len(im.Members) == 0 || im.Subscribed().Has(t.Name))
 			for partition := range t.Partitions {
 				o, ok := offsets.Get(partition)
 				if !ok && !whole {

@@ -9,7 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 )
 
-// assignedGroups are the groups whose partitions the coordinator assigns (range groups and consumer groups) or may soon (lanes), with their subscribed
+// assignedGroups are the groups whose partitions the coordinator assigns (range, consumer and streams groups) or may soon (lanes), with their subscribed
 // topics. The loop writes them. The connections read them to decide how to parse a request before it reaches the loop. A reader may
 // lag slightly, which is safe: the state machine validates each request against its own image.
 type assignedGroups struct {
@@ -79,6 +79,8 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 	case *image.RangeUpdate:
 		name = r.Group
 	case *image.ConsumerUpdate:
+		name = r.Group
+	case *image.StreamsUpdate:
 		name = r.Group
 	case *image.GroupMeta:
 		if name = r.Group; !s.has(name) && !m.LanesOn(name) {

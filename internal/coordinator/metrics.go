@@ -48,7 +48,7 @@ type rangeMetrics struct {
 }
 
 const (
-	maxKey   = 70  // above every key of our own
+	maxKey   = 90  // above every key of our own
 	codeBase = 1   // UNKNOWN_SERVER_ERROR is -1
 	maxCode  = 140 // above every code of our own
 )

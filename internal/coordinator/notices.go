@@ -34,6 +34,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	for _, k := range []event.NoticeKind{
 		event.RequestRefused, event.CommitStale, event.MemberFenced, event.MemberIDIssued, event.MemberIDExpired,
 		event.WorkerFenced, event.ResetPoliciesDiffer, event.SlotIsHot, event.LanesWithheld, event.LanesUnassigned,
+		event.TopologyNotReady, event.InternalTopicsMissing, event.TasksWillStall,
 	} {
 		n.limits[k] = new(limit)
 	}
@@ -46,7 +47,8 @@ func level(k event.NoticeKind) zapcore.Level {
 		return zapcore.DebugLevel
 	case event.MemberExpired, event.MemberFenced, event.CommitStale, event.TopicOffsetsDropped,
 		event.WorkerFenced, event.RangesStolen, event.DrainLate, event.HandOverTimedOut, event.RecordsGone, event.LogTruncated,
-		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned:
+		event.ResetPoliciesDiffer, event.StagedDropped, event.LanesWithheld, event.LanesRepeat, event.LanesUnassigned,
+		event.TopologyNotReady, event.TasksWillStall, event.ShutdownRequested:
 		return zapcore.WarnLevel
 	default:
 		return zapcore.InfoLevel

@@ -14,6 +14,8 @@ func resultCode(res event.Result) image.Code {
 		return r.Code
 	case *event.ConsumerHeartbeatResult:
 		return r.Code
+	case *event.StreamsHeartbeatResult:
+		return r.Code
 	case event.JoinResult:
 		return r.Code
 	case event.SyncResult:

@@ -3,7 +3,7 @@
 //
 // The group packages export several of these names by embedding, so the names cannot change. In standard terms:
 //
-//	kind                    group type: classic, consumer (KIP-848) or range
+//	kind                    group type: classic, consumer (KIP-848), streams (KIP-1071) or range
 //	image                   the committed, replicated state
 //	Reign                   the state of the Raft leader during one term
 //	Begin, Retire, Resign   activate, deactivate, leadership lost

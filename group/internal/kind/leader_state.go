@@ -32,7 +32,7 @@ func (r *Reign) Reply(req event.ReqID, result event.Result) {
 	r.Effects.Replies = append(r.Effects.Replies, event.Reply{Req: req, Result: result})
 }
 
-// Fail answers a Join, Sync, Leave or ConsumerHeartbeat with a bare error, and reports nothing.
+// Fail answers a Join, Sync, Leave, ConsumerHeartbeat or StreamsHeartbeat with a bare error, and reports nothing.
 func (r *Reign) Fail(request event.Event, code image.Code) {
 	switch ev := request.(type) {
 	case event.Join:
@@ -43,6 +43,8 @@ func (r *Reign) Fail(request event.Event, code image.Code) {
 		r.Reply(ev.Req, event.LeaveResult{Code: code})
 	case *event.ConsumerHeartbeat:
 		r.Reply(ev.Req, &event.ConsumerHeartbeatResult{Code: code})
+	case *event.StreamsHeartbeat:
+		r.Reply(ev.Req, &event.StreamsHeartbeatResult{Code: code})
 	}
 }
 
@@ -65,6 +67,15 @@ func (r *Reign) RefuseJoin(j *event.Join, code image.Code, memberID string) {
 		r.Notice(event.Notice{Kind: event.RequestRefused, Group: j.Group, Member: memberID, Reason: "join: " + code.String()})
 	}
 	r.Reply(j.Req, RefusedJoin(code, memberID))
+}
+
+// RefuseLeave answers a LeaveGroup that names no member of a classic protocol.
+func (r *Reign) RefuseLeave(l *event.Leave) {
+	result := event.LeaveResult{Members: make([]event.LeaveMemberResult, len(l.Members))}
+	for i, lm := range l.Members {
+		result.Members[i] = event.LeaveMemberResult{MemberID: lm.MemberID, InstanceID: lm.InstanceID, Code: image.UnknownMemberID}
+	}
+	r.Reply(l.Req, result)
 }
 
 // RefusedJoin is the response to a JoinGroup that failed.

@@ -19,12 +19,13 @@ const (
 	StatePreparing
 	StateCompleting
 	StateStable
-	StateAssigning   // consumer groups only: the target assignment is older than the group epoch
-	StateReconciling // consumer groups only: a member has not reached its target assignment
+	StateAssigning   // consumer and streams groups only: the target assignment is older than the group epoch
+	StateReconciling // consumer and streams groups only: a member has not reached its target assignment
+	StateNotReady    // streams groups only: the topology does not fit its topics
 )
 
 // StateCount is the number of states.
-const StateCount = int(StateReconciling) + 1
+const StateCount = int(StateNotReady) + 1
 
 // StateDead is the state that DescribeGroups reports for a missing group.
 const StateDead = "Dead"
@@ -44,6 +45,8 @@ func (s State) String() string {
 		return "Assigning"
 	case StateReconciling:
 		return "Reconciling"
+	case StateNotReady:
+		return "NotReady"
 	default:
 		return "Unknown"
 	}
@@ -58,7 +61,7 @@ func (s State) MayFollow(before State) bool {
 		return before == StateEmpty || before == StateCompleting || before == StateStable
 	case StateStable:
 		return before == StateCompleting
-	case StateAssigning, StateReconciling: // consumer groups only
+	case StateAssigning, StateReconciling, StateNotReady: // not states of classic groups
 	}
 	return false
 }

@@ -19,7 +19,7 @@ const module = "github.com/coordinatord/coordinatord"
 var allowed = map[string][]string{
 	"keyrange":                          {},
 	"assignment":                        {"keyrange"},
-	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "internal/codec/consumerproto", "internal/lane", "internal/plant", "keyrange"},
+	"group":                             {"group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams", "internal/lane", "internal/plant", "keyrange"},
 	"group/classic":                     {"group/event", "group/image", "group/internal/build", "group/internal/kind", "internal/codec/consumerproto", "internal/lane", "internal/plant"},
 	"group/event":                       {"group/image", "internal/lane", "internal/streams/tasks", "internal/streams/topology", "keyrange"},
 	"group/image":                       {"group/internal/build", "internal/codec", "internal/codec/consumerproto", "internal/lane", "internal/plant", "internal/streams/tasks", "internal/streams/topology", "internal/view", "keyrange"},
@@ -44,7 +44,7 @@ var allowed = map[string][]string{
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "keyrange", "wire", "wire/krframe"},
-	"internal/coordinator":              {"group", "group/event", "group/image", "internal/codec/consumerproto", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/lane", "internal/plant", "protocol", "raftstore"},
+	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/lane", "internal/plant", "protocol", "raftstore"},
 	"internal/httpapi":                  {"internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":             {},
 	"internal/daemon/setting":           {"group", "wire/krframe"},
@@ -72,6 +72,7 @@ var allowed = map[string][]string{
 	"internal/streams/topology":         {"internal/streams/tasks"},
 	"internal/estimate":                 {"assignment", "group", "internal/await", "internal/fetch", "internal/lane", "internal/view", "keyrange"},
 	"internal/codec/streamsproto":       {"internal/streams/topology"},
+	"group/streams":                     {"group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/streams/tasks", "internal/streams/topology"},
 	"internal/fetch/split":              {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
 	"internal/fetch/cache":              {"internal/await", "internal/fetch", "internal/fetch/split", "internal/fetch/summary", "internal/plant", "keyrange", "wire/krframe"},
@@ -113,7 +114,7 @@ const everywhere = "internal/plant"
 
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
-	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges",
+	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams",
 	"internal/streams/tasks", "internal/streams/topology",
 	"internal/lane", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }

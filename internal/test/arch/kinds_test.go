@@ -13,7 +13,7 @@ import (
 )
 
 // kinds are the packages that each decide for one kind of group.
-var kinds = []string{"group/classic", "group/consumer", "group/ranges"}
+var kinds = []string{"group/classic", "group/consumer", "group/ranges", "group/streams"}
 
 // judges are test harnesses that check each kind by its own rules. The daemon does not link them.
 var judges = []string{"group/internal/grouptest", "internal/test/groupsim", "internal/test/sim"}
@@ -49,7 +49,7 @@ func knowsKinds(name, file, source string) string {
 			return "imports " + k
 		}
 	}
-	asks := strings.Contains(source, ".IsRange()") || strings.Contains(source, ".IsConsumer()")
+	asks := strings.Contains(source, ".IsRange()") || strings.Contains(source, ".IsConsumer()") || strings.Contains(source, ".IsStreams()")
 	if asks && name != "group/image" && !slices.Contains(kinds, name) && !slices.Contains(judges, name) {
 		return "asks which kind a group is"
 	}

@@ -1,0 +1,75 @@
+package streams
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/internal/streams/tasks"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+// updateEndpoints builds the list for interactive queries, and raises its epoch if it has changed.
+//
+// A client counts a topic's partitions from this list, so every task has to be in it: under the member that runs or revokes it, or else
+// under the one that awaits it. While the tasks of a member that has left have no target, the list stays as it is.
+func (g *Group) updateEndpoints() {
+	if g.endpoints != nil && (!g.endpointsStale || g.orphans) {
+		return
+	}
+	g.endpoints, g.endpointsStale = []event.EndpointPartitions{}, false
+	hash := uint64(0)
+	if g.withEndpoint > 0 {
+		g.endpoints = g.listEndpoints()
+		h := fnv.New64a()
+		_, _ = fmt.Fprint(h, g.endpoints) // a hash never fails
+		hash = h.Sum64()
+	}
+	if hash != g.state.EndpointsHash {
+		g.state.EndpointsHash = hash
+		g.state.EndpointEpoch++
+		g.MarkChanged()
+	}
+}
+
+func (g *Group) listEndpoints() (list []event.EndpointPartitions) {
+	inputs := inputsOf(g.topology)
+	for _, mb := range g.Members {
+		m := &mb.state
+		if m.Endpoint == nil {
+			continue
+		}
+		active := m.ActiveTasks().Union(m.Target[tasks.Active].Filter(func(id tasks.ID) bool { return g.owners[id] == nil }))
+		standby := m.Assigned[tasks.Standby].Union(m.Assigned[tasks.Warmup]).Minus(active)
+		list = append(list, event.EndpointPartitions{Endpoint: *m.Endpoint, Active: g.partitionsOf(active, inputs), Standby: g.partitionsOf(standby, inputs)})
+	}
+	return list
+}
+
+// inputsOf returns the topics that each sub-topology reads.
+func inputsOf(t *topology.Topology) map[string][]string {
+	inputs := make(map[string][]string, len(t.Subtopologies))
+	for i := range t.Subtopologies {
+		inputs[t.Subtopologies[i].ID] = t.Subtopologies[i].Inputs()
+	}
+	return inputs
+}
+
+// partitionsOf returns the existing partitions that tasks read, by topic.
+func (g *Group) partitionsOf(set tasks.Set, inputs map[string][]string) (topics []event.TopicPartitions) {
+	for subtopology, partitions := range set.BySubtopology() {
+		for _, name := range inputs[subtopology] {
+			t := g.Durable.Topic(name)
+			if !t.Exists() {
+				continue
+			}
+			if n, _ := slices.BinarySearch(partitions, t.Partitions); n > 0 {
+				topics = append(topics, event.TopicPartitions{Topic: name, Partitions: partitions[:n]})
+			}
+		}
+	}
+	slices.SortStableFunc(topics, func(a, b event.TopicPartitions) int { return strings.Compare(a.Topic, b.Topic) })
+	return topics
+}

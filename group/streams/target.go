@@ -1,0 +1,110 @@
+package streams
+
+import (
+	"math"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/streams/tasks"
+)
+
+// complete fills the values that a group's own configs, which may be nil, leave unset.
+func complete(own *event.StreamsConfig, c *kind.StreamsConfig) event.StreamsConfig {
+	to := event.UnsetStreamsConfig()
+	if own != nil {
+		to = *own
+	}
+	to.GroupConfig = kind.Complete(&to.GroupConfig,
+		event.GroupConfig{SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval})
+	to.InitialDelay, to.TaskOffsetInterval = kind.Or(to.InitialDelay, c.InitialDelay), kind.Or(to.TaskOffsetInterval, c.TaskOffsetInterval)
+	to.Standbys, to.Warmups = kind.Or(to.Standbys, c.Standbys), kind.Or(to.Warmups, c.Warmups)
+	to.AcceptableLag = kind.Or(to.AcceptableLag, int64(c.AcceptableLag))
+	return to
+}
+
+func settingsOf(c event.StreamsConfig) image.StreamsSettings {
+	return image.StreamsSettings{
+		Standbys: int32(min(c.Standbys, math.MaxInt32)), Warmups: int32(min(c.Warmups, math.MaxInt32)), AcceptableLag: c.AcceptableLag, RackTags: c.RackTags,
+	}
+}
+
+// timing returns the group's configs. Those on which assignment depends are read from the stored settings instead.
+func (g *Group) timing() event.StreamsConfig { return complete(g.config, &g.Config.Streams) }
+
+// bumpEpoch raises the group epoch, once, if the caller has a reason or the topics or the settings have changed.
+func (g *Group) bumpEpoch(reason string, confirmed bool) {
+	because := func(changed bool, why string) {
+		if changed && reason == "" {
+			reason = why
+		}
+	}
+	because(g.MemberLeft, "a member has left")
+	because(g.acceptTopics(confirmed), "a topic has changed")
+	if g.config != nil {
+		settings := settingsOf(g.timing())
+		because(!settings.Equal(&g.state.Settings), "a group config has changed")
+		g.state.Settings = settings
+	}
+	if reason != "" {
+		g.RaiseEpoch(reason)
+	}
+}
+
+// retarget computes the targets for the group epoch, unless a delay has yet to pass or a change of topics awaits confirmation.
+func (g *Group) retarget() {
+	if g.delay.Armed() || !g.TargetDue(g.timing().AssignmentInterval) || g.resolve().hash != g.TopicsHash {
+		return
+	}
+	targets := make([]tasks.Roles, len(g.Members))
+	if r := g.resolve(); r.ready() {
+		members := make([]tasks.Member, len(g.Members))
+		for i, mb := range g.Members {
+			members[i] = mb.forAssignor()
+		}
+		targets = tasks.Assign(r.plan.Subtopologies, members, g.assignorConfig())
+	}
+	for i, mb := range g.Members {
+		if !mb.state.Target.Equal(targets[i]) {
+			mb.state.Target = targets[i]
+			g.MarkDirty(mb)
+		}
+	}
+	g.orphans, g.endpointsStale = false, true
+	g.TargetComputed()
+}
+
+func (mb *member) forAssignor() tasks.Member {
+	m := &mb.state
+	return tasks.Member{Process: m.Process, Target: m.Target, Held: m.Held(), Progress: mb.progress, Away: m.Away}
+}
+
+func (g *Group) assignorConfig() tasks.Config {
+	s := &g.state.Settings
+	return tasks.Config{Standbys: int(s.Standbys), Warmups: int(s.Warmups), AcceptableLag: s.AcceptableLag}
+}
+
+// noteProgress stores the task offsets of a checked heartbeat, and reports whether the targets have to be computed again for them.
+func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
+	if h.Epoch == event.EpochJoin {
+		mb.progress, mb.heard = tasks.Progress{}, true
+	}
+	if h.Offsets == nil && h.EndOffsets == nil {
+		return false
+	}
+	if h.Offsets != nil {
+		mb.progress.Offsets, mb.heard = h.Offsets, true
+	}
+	if h.EndOffsets != nil {
+		mb.progress.EndOffsets = h.EndOffsets
+	}
+	m := mb.forAssignor()
+	return g.TargetEpoch == g.Epoch && tasks.WarmedUp(&m, g.assignorConfig())
+}
+
+// lacksProgress reports whether a new leader has to ask a member for its task offsets. A client reports them when they change, so
+// a warm-up task that has caught up before the election would wait for ever.
+func (g *Group) lacksProgress(mb *member, h *event.StreamsHeartbeat) bool {
+	has := &mb.state.Assigned
+	return !mb.heard && h.Offsets == nil && g.state.Settings.Warmups > 0 && len(has[tasks.Standby])+len(has[tasks.Warmup]) > 0
+}
