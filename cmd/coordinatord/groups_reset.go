@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 )
 
 // resetFlags are the flags of groups reset-offsets.
@@ -120,12 +122,13 @@ type resetReport struct {
 }
 
 func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Command, group string) error {
-	admin, err := f.admin()
+	client, err := f.client()
 	if err != nil {
 		return err
 	}
-	defer admin.Close()
-	if err := f.refuseMembers(ctx, admin, group); err != nil {
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	if err := f.refuseMembers(ctx, client, group); err != nil {
 		return err
 	}
 	current, err := admin.FetchOffsets(ctx, group)
@@ -166,27 +169,17 @@ func (a *app) resetOffsets(ctx context.Context, f *resetFlags, cmd *cobra.Comman
 }
 
 // refuseMembers returns an error for a group that has members.
-func (c *clientFlags) refuseMembers(ctx context.Context, admin *kadm.Client, group string) error {
-	described, err := admin.DescribeGroups(ctx, group)
-	if err != nil {
+func (c *clientFlags) refuseMembers(ctx context.Context, client *kgo.Client, group string) error {
+	g, err := groupinfo.Describe(ctx, client, group)
+	switch _, refused := errors.AsType[*kerr.Error](err); {
+	case refused:
+		return fmt.Errorf("cannot describe group %s: %s", printable(group), groupError(err))
+	case err != nil:
 		return fmt.Errorf("cannot describe group %s: %w", printable(group), c.explain(err))
+	case g.InUse():
+		return fmt.Errorf("group %s has %s (%s): stop its members first, or their next commit would undo the change", printable(group), plural(g.Members, "member"), g.State)
 	}
-	g := described[group]
-	members := len(g.Members)
-	if strings.Contains(g.ErrMessage, "not a classic group") {
-		consumers, err := admin.DescribeConsumerGroups(ctx, group)
-		found := consumers[group]
-		g.State, g.Err, members = found.State, cmp.Or(err, found.Err), len(found.Members)
-	}
-	switch {
-	case errors.Is(g.Err, kerr.GroupIDNotFound):
-		return nil // offsets can be set before the first member joins
-	case g.Err != nil:
-		return fmt.Errorf("cannot describe group %s: %s", printable(group), groupError(g.Err))
-	case g.State != "Empty" && g.State != "Dead":
-		return fmt.Errorf("group %s has %s (%s): stop its members first, or their next commit would undo the change", printable(group), plural(members, "member"), g.State)
-	}
-	return nil
+	return nil // offsets can be set before the first member joins
 }
 
 // partitions resolves --topic and --all-topics.

@@ -120,7 +120,7 @@ func (a *app) moveGroup(ctx context.Context, f *moveFlags) error {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	if err := f.refuseMembers(ctx, admin, f.group); err != nil {
+	if err := f.refuseMembers(ctx, client, f.group); err != nil {
 		return err
 	}
 	committed, err := f.stableOffsets(ctx, client)

@@ -38,6 +38,7 @@ type applicationReport struct {
 	Topics      []applicationTopic `json:"topics,omitempty"`
 	Skipped     []string           `json:"skipped_topics,omitempty"`
 	Misplaced   int64              `json:"misplaced_records,omitempty"`
+	ByTopology  bool               `json:"by_topology,omitempty"` // topics and sizes are those of the stored topology
 }
 
 type raisedRetention struct {
@@ -151,7 +152,7 @@ func (f *moveFlags) moveApplication(ctx context.Context, inputs []input, committ
 			}
 		}
 	}
-	report = applicationReport{f.application, make([]applicationTopic, len(plan.Topics)), plan.Skipped, plan.Misplaced}
+	report = applicationReport{f.application, make([]applicationTopic, len(plan.Topics)), plan.Skipped, plan.Misplaced, plan.ByTopology}
 	for i, t := range plan.Topics {
 		report.Topics[i] = applicationTopic{Name: t.Name, Copy: t.Copy, Partitions: t.Partitions, Records: t.Records, Kind: t.Kind}
 		if t.CopyRetention != t.Retention {
@@ -175,6 +176,10 @@ func (a *app) printApplication(f *moveFlags, before, after string, report applic
 		return err
 	}
 	for _, name := range report.Skipped {
+		if report.ByTopology {
+			fmt.Fprintf(&text, "%s is skipped: it is not in the application's topology.\n", printable(name))
+			continue
+		}
 		fmt.Fprintf(&text, "%s is skipped: it seems to belong to another application whose id has the same prefix. If it does not, name its store with --store.\n", printable(name))
 	}
 	if report.Misplaced > 0 {

@@ -13,19 +13,18 @@ import (
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
-// A classifier decides the kind of each internal topic. Kafka holds no topology, so it relies on names, placement and keys.
+// A classifier decides the kind of each internal topic. It relies on names, placement and keys, and on the topology if there is one.
 type classifier struct {
 	*Move
 	client  *kgo.Client
-	sizes   map[int32]int32
 	topics  []Topic
 	samples map[string]*sample // by topic or view
 }
 
 // classify sets kind, size and retention of each copy, and leaves the records that the application has read out of the extents of
 // repartition topics.
-func (m *Move) classify(ctx context.Context, client *kgo.Client, sizes map[int32]int32, topics []Topic, now time.Time) error {
-	c := classifier{m, client, sizes, topics, map[string]*sample{}}
+func (m *Move) classify(ctx context.Context, client *kgo.Client, topics []Topic, now time.Time) error {
+	c := classifier{m, client, topics, map[string]*sample{}}
 	var objections []string
 	for i := range topics {
 		t := &topics[i]
@@ -51,7 +50,7 @@ func (m *Move) classify(ctx context.Context, client *kgo.Client, sizes map[int32
 			continue
 		}
 		if t.Partitions = t.before(); t.Kind != Keep {
-			t.Partitions = sizes[t.before()]
+			t.Partitions = t.size
 		}
 		t.unread = s.records
 		t.outliveRestore(s.partitions, now)
@@ -82,10 +81,10 @@ func (c *classifier) namesake(t *Topic) *Topic {
 	return nil
 }
 
-// repartitions returns the repartition topics with the size of t.
+// repartitions returns the repartition topics that the tasks of t may read.
 func (c *classifier) repartitions(t *Topic) (all []*Topic) {
 	for i := range c.topics {
-		if other := &c.topics[i]; other.repartition && other.before() == t.before() {
+		if other := &c.topics[i]; other.repartition && other.before() == t.before() && other.subtopology == t.subtopology {
 			all = append(all, other)
 		}
 	}
@@ -94,15 +93,15 @@ func (c *classifier) repartitions(t *Topic) (all []*Topic) {
 
 // sources returns samples of the topics that the tasks of a store may read; none if the store needs no evidence.
 func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, err error) {
-	if t.repartition || c.sizes[t.before()] == 0 || c.declared(t) != "" {
+	if t.repartition || t.size == 0 || c.declared(t) != "" {
 		return nil, nil
 	}
 	var sources []*view.View
-	if namesake := c.namesake(t); namesake != nil {
+	if namesake := c.namesake(t); namesake != nil && t.subtopology == nil {
 		sources = append(sources, view.Whole(namesake.Name, namesake.before()))
 	} else {
 		for _, in := range c.Inputs {
-			if slices.Contains(sizesOf(in.From), t.before()) {
+			if slices.Contains(sizesOf(in.From), t.before()) && (t.subtopology == nil || slices.Contains(t.subtopology.Sources, in.From.Name)) {
 				sources = append(sources, in.From)
 			}
 		}
@@ -124,7 +123,7 @@ func (c *classifier) sources(ctx context.Context, t *Topic) (samples []*sample, 
 func (c *classifier) kind(t *Topic, s *survey, samples []*sample) (Kind, error) {
 	declared := c.declared(t)
 	switch {
-	case declared == Keep, c.sizes[t.before()] == 0:
+	case declared == Keep, t.size == 0:
 		return Keep, nil
 	case !t.repartition && generated(t.stem) && unsupported(t.stem) != "":
 		return "", fmt.Errorf("the store %s cannot be divided by key: it is %s", t.stem, unsupported(t.stem))
@@ -153,7 +152,7 @@ func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, er
 		return "", needsFlag(t, "its headers are those of "+suppressBuffer+", which cannot be moved")
 	}
 	// A store of the Processor API can have any key, also that of a topic which its own tasks do not read.
-	tasksKnown := c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
+	tasksKnown := t.subtopology != nil || c.namesake(t) != nil || generated(t.stem) || len(c.repartitions(t)) == 0
 	regular := !slices.ContainsFunc(samples, func(s *sample) bool { return s.irregular })
 	var proven []Kind
 	for _, kind := range keyedKinds {
@@ -190,6 +189,10 @@ func (c *classifier) storeKind(t *Topic, s *survey, samples []*sample) (Kind, er
 
 // needsFlag returns the error that tells the operator to declare a topic's kind.
 func needsFlag(t *Topic, reason string) error {
+	if t.repartition && t.subtopology != nil { // the topology has its size
+		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: it may come from repartition(), which can have a partitioner of its own. "+
+			"If it has the default partitioner, add --repartition %[1]s=resize. With another partitioner it cannot be resized", t.stem)
+	}
 	if t.repartition {
 		return fmt.Errorf("cannot tell how the repartition topic %s is partitioned: %s. If it follows the input's size and has the default partitioner, "+
 			"add --repartition %[1]s=resize; if its size is fixed (withNumberOfPartitions), --repartition %[1]s=keep. With another partitioner it cannot be resized", t.stem, reason)

@@ -74,7 +74,7 @@ func (p *Plan) Copy(ctx context.Context, client *kgo.Client) (err error) {
 // unchanged fails if the application has run since the plan was made: the copy would not fit the offsets.
 func (p *Plan) unchanged(ctx context.Context, client *kgo.Client) error {
 	admin := kadm.NewClient(client)
-	if _, err := idle(ctx, admin, p.from, p.to); err != nil {
+	if _, _, err := idle(ctx, client, p.from, p.to); err != nil {
 		return err
 	}
 	for i := range p.Topics {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -29,6 +31,8 @@ type Move struct {
 	AcceptExpired bool
 	// AcceptMisplaced moves from a view that has grown although records will reach another task than the state of their key.
 	AcceptMisplaced bool
+
+	topology *topology.Topology // as the daemon has stored it; nil: the application uses the classic protocol
 }
 
 // Input is a topic or view that the application has read, and its replacement. Both have a name and the same topic.
@@ -50,7 +54,9 @@ type Topic struct {
 
 	stem        string // the store or operation
 	repartition bool
-	leftOver    bool // an unfinished earlier copy exists
+	subtopology *topology.Subtopology // whose tasks have the store or read the topic; nil: not known
+	size        int32                 // of the copy if its records are divided by key; 0: the move does not concern the topic
+	leftOver    bool                  // an unfinished earlier copy exists
 	replicas    int16
 	settings    settings
 	extents     []extent // to be copied, by partition
@@ -66,7 +72,10 @@ type Plan struct {
 	// Misplaced counts the records that [Move.AcceptMisplaced] has accepted.
 	Misplaced int64
 	// Skipped are topics whose names fit both this application and another one with a longer id. They are not copied unless declared.
+	// With ByTopology they are the topics with such names that the topology lacks.
 	Skipped []string
+	// ByTopology says that the plan follows the topology that the daemon has stored.
+	ByTopology bool
 
 	from, to string
 }
@@ -74,33 +83,42 @@ type Plan struct {
 // Prepare reads the application's internal topics and part of its input, and writes nothing. It fails unless each entry is known, or
 // declared, to go to the task that will get the records of its key. One error names all topics that need a declaration.
 func Prepare(ctx context.Context, client *kgo.Client, m Move) (*Plan, error) {
-	admin := kadm.NewClient(client)
-	m.Committed = maps.Clone(m.Committed) // offsets of deleted topics are dropped
-	unfinished, err := idle(ctx, admin, m.From, m.To)
+	stored, unfinished, err := idle(ctx, client, m.From, m.To)
 	if err != nil {
 		return nil, err
 	}
-	sizes, err := m.sizes()
-	if err != nil {
+	return m.plan(ctx, client, stored, unfinished)
+}
+
+func (m *Move) plan(ctx context.Context, client *kgo.Client, stored *topology.Topology, unfinished bool) (*Plan, error) {
+	admin := kadm.NewClient(client)
+	m.Committed = maps.Clone(m.Committed) // offsets of deleted topics are dropped
+	for _, in := range m.Inputs {
+		if len(in.To.Growths) > 0 {
+			return nil, fmt.Errorf("the topic has grown under %s, where a key's records are no longer in one partition: create a new view, and move to that", in.To.Name)
+		}
+	}
+	if err := m.useTopology(stored); err != nil {
 		return nil, err
 	}
 	topics, skipped, err := m.topics(ctx, client, unfinished)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(topics, func(t Topic) bool { return sizes[t.before()] != 0 }) {
-		return nil, fmt.Errorf("none of its changelogs has as many partitions as its input (%s has %d)", topics[0].Name, topics[0].before())
+	size := m.sizeByCounts
+	if m.topology != nil {
+		size = m.sizeByTopology
 	}
-	if err := m.refuseStaying(ctx, admin, sizes, topics); err != nil {
+	if err := size(ctx, admin, topics); err != nil {
 		return nil, err
 	}
 	if err := configure(ctx, admin, topics); err != nil {
 		return nil, err
 	}
-	if err := m.classify(ctx, client, sizes, topics, time.Now()); err != nil {
+	if err := m.classify(ctx, client, topics, time.Now()); err != nil {
 		return nil, err
 	}
-	p := &Plan{Topics: topics, Skipped: skipped, from: m.From, to: m.To}
+	p := &Plan{Topics: topics, Skipped: skipped, ByTopology: m.topology != nil, from: m.From, to: m.To}
 	if err := m.offsets(ctx, client, p); err != nil {
 		return nil, err
 	}
@@ -115,14 +133,26 @@ func sizesOf(v *view.View) (sizes []int32) {
 	return append(sizes, v.Size())
 }
 
+// sizeByCounts sizes the topics of an application whose topology is not known: a topic follows the input that has as many partitions.
+func (m *Move) sizeByCounts(ctx context.Context, admin *kadm.Client, topics []Topic) error {
+	sizes, err := m.sizes()
+	if err != nil {
+		return err
+	}
+	for i := range topics {
+		topics[i].size = sizes[topics[i].before()]
+	}
+	if !slices.ContainsFunc(topics, func(t Topic) bool { return t.size != 0 }) {
+		return fmt.Errorf("none of its changelogs has as many partitions as its input (%s has %d)", topics[0].Name, topics[0].before())
+	}
+	return m.refuseStaying(ctx, admin, sizes, topics)
+}
+
 // sizes maps the partition counts of the old inputs to the counts of the new inputs. Internal topics keep the count that they were created
 // with, so the earlier counts of a view that has grown are included.
 func (m *Move) sizes() (map[int32]int32, error) {
 	sizes := map[int32]int32{}
 	for _, in := range m.Inputs {
-		if len(in.To.Growths) > 0 {
-			return nil, fmt.Errorf("the topic has grown under %s, where a key's records are no longer in one partition: create a new view, and move to that", in.To.Name)
-		}
 		for _, before := range sizesOf(in.From) {
 			if other, ok := sizes[before]; ok && other != in.To.Size() {
 				return nil, fmt.Errorf("the application's changelogs of %d partitions cannot get both %d and %d: use views of one size", before, other, in.To.Size())
@@ -140,24 +170,33 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot list the topics: %w", unwrapShards(err))
 	}
-	others, err := applications(ctx, admin, m.From+"-")
-	if err != nil {
+	var others []string
+	var internals map[string]Topic
+	if m.topology != nil {
+		internals = m.internals()
+	} else if others, err = applications(ctx, admin, m.From+"-"); err != nil {
 		return nil, nil, err
 	}
 	for _, d := range details.Sorted() {
-		ofNewID := strings.HasPrefix(m.To, m.From+"-") && internal(d.Topic, m.To)
+		t, inTopology := internals[d.Topic]
+		ofNewID := !inTopology && strings.HasPrefix(m.To, m.From+"-") && internal(d.Topic, m.To)
 		if ofNewID && !unfinished {
 			return nil, nil, exists(d.Topic) // the name does not show which application owns the topic
 		}
-		if ofNewID || !internal(d.Topic, m.From) {
+		if ofNewID || !inTopology && !internal(d.Topic, m.From) {
 			continue
 		}
-		t := Topic{Name: d.Topic, Copy: m.rename(d.Topic), replicas: int16(d.Partitions.NumReplicas())}
-		if t.stem, t.repartition = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition); !t.repartition {
+		t.Name, t.Copy, t.replicas = d.Topic, m.rename(d.Topic), int16(d.Partitions.NumReplicas())
+		var bySuffix bool
+		if t.stem, bySuffix = strings.CutSuffix(strings.TrimPrefix(t.Name, m.From+"-"), repartition); !bySuffix {
 			t.stem = strings.TrimSuffix(t.stem, changelog)
 		}
-		own := m.declared(&t) != "" || len(m.Committed[t.Name]) > 0
-		if !own && slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) }) {
+		own := inTopology
+		if m.topology == nil {
+			t.repartition = bySuffix
+			own = m.declared(&t) != "" || len(m.Committed[t.Name]) > 0 || !slices.ContainsFunc(others, func(id string) bool { return internal(t.Name, id) })
+		}
+		if !own {
 			skipped = append(skipped, t.Name)
 			continue
 		}
@@ -174,8 +213,8 @@ func (m *Move) topics(ctx context.Context, client *kgo.Client, unfinished bool) 
 	}
 	for suffix, declared := range map[string]map[string]Kind{changelog: m.Stores, repartition: m.Repartitions} {
 		for _, stem := range slices.Sorted(maps.Keys(declared)) {
-			if name := m.From + "-" + stem + suffix; find(topics, name) == nil {
-				return nil, nil, fmt.Errorf("a flag names %q, but the application has no topic %q", stem, name)
+			if !slices.ContainsFunc(topics, func(t Topic) bool { return t.stem == stem && t.repartition == (suffix == repartition) }) {
+				return nil, nil, fmt.Errorf("a flag names %q, but the application has no topic %q", stem, m.From+"-"+stem+suffix)
 			}
 		}
 	}
@@ -223,17 +262,26 @@ func (m *Move) refuseStaying(ctx context.Context, admin *kadm.Client, sizes map[
 	return nil
 }
 
-// idle makes sure that neither id is in use. It reports whether the new id holds an unfinished copy.
-func idle(ctx context.Context, admin *kadm.Client, from, to string) (unfinished bool, err error) {
-	described, err := admin.DescribeGroups(ctx, from, to)
-	if err != nil {
-		return false, fmt.Errorf("cannot describe the groups: %w", unwrapShards(err))
-	}
-	for _, g := range described.Sorted() {
-		if len(g.Members) > 0 {
-			return false, fmt.Errorf("the application %s is running: stop all its instances, and wait until their sessions have ended", g.Group)
+// idle makes sure that neither id is in use. It returns the stored topology of the old id, if it has one, and reports whether the new id
+// holds an unfinished copy.
+func idle(ctx context.Context, client *kgo.Client, from, to string) (stored *topology.Topology, unfinished bool, err error) {
+	for _, id := range []string{from, to} {
+		g, err := groupinfo.Describe(ctx, client, id)
+		switch {
+		case err != nil:
+			return nil, false, fmt.Errorf("cannot describe the group %s: %w", id, unwrapShards(err))
+		case g.Members > 0:
+			return nil, false, fmt.Errorf("the application %s is running: stop all its instances, and wait until their sessions have ended", id)
+		case id == from:
+			stored = g.Topology
 		}
 	}
+	unfinished, err = holdsUnfinished(ctx, kadm.NewClient(client), to)
+	return stored, unfinished, err
+}
+
+// holdsUnfinished reports whether an id holds an unfinished copy. It fails if the id has other offsets.
+func holdsUnfinished(ctx context.Context, admin *kadm.Client, to string) (unfinished bool, err error) {
 	offsets, err := admin.FetchOffsets(ctx, to)
 	if err == nil {
 		err = offsets.Error()

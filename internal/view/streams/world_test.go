@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -27,6 +28,7 @@ type world struct {
 	kafka  *kfake.Cluster
 	client *kgo.Client
 	admin  *kadm.Client
+	stored *topology.Topology // as a daemon would have it; the fake has no streams groups
 }
 
 func newWorld(t *testing.T) *world {
@@ -39,7 +41,7 @@ func newWorld(t *testing.T) *world {
 		kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerLinger(0))
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return &world{t, kafka, client, kadm.NewClient(client)}
+	return &world{t, kafka, client, kadm.NewClient(client), nil}
 }
 
 // topic creates a topic with a cleanup policy, and further settings as NAME=VALUE.
@@ -100,6 +102,10 @@ func (w *world) prepare(m Move) (*Plan, *kgo.Client, error) {
 	client, err := kgo.NewClient(w.client.Opts()...) // which remembers no topics
 	require.NoError(w.t, err)
 	w.t.Cleanup(client.Close)
+	if w.stored != nil {
+		plan, err := m.plan(w.t.Context(), client, w.stored, false)
+		return plan, client, err
+	}
 	plan, err := Prepare(w.t.Context(), client, m)
 	return plan, client, err
 }

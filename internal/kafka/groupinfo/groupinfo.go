@@ -1,0 +1,62 @@
+// Package groupinfo describes a group of any type to the operator's commands, through Kafka's APIs. Each type has its own API, and the
+// others report such a group as missing.
+package groupinfo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
+	"github.com/coordinatord/coordinatord/internal/streams/topology"
+)
+
+// Group is a described group. The zero value stands for one that does not exist.
+type Group struct {
+	State    string
+	Members  int
+	Topology *topology.Topology // nil unless it is a streams group of the daemon
+}
+
+// InUse reports whether the group has members, or is about to.
+func (g Group) InUse() bool { return g.State != "" && g.State != "Empty" && g.State != "Dead" }
+
+// Describe returns a classic, consumer or streams group. An error for the group itself is a [*kerr.Error].
+func Describe(ctx context.Context, client *kgo.Client, name string) (Group, error) {
+	admin := kadm.NewClient(client)
+	classic, err := admin.DescribeGroups(ctx, name)
+	g := Group{State: classic[name].State, Members: len(classic[name].Members)}
+	if err = cmp.Or(err, classic[name].Err); strings.Contains(classic[name].ErrMessage, "not a classic group") {
+		var consumer kadm.DescribedConsumerGroups
+		consumer, err = admin.DescribeConsumerGroups(ctx, name)
+		g = Group{State: consumer[name].State, Members: len(consumer[name].Members)}
+		if err = cmp.Or(err, consumer[name].Err); errors.Is(err, kerr.GroupIDNotFound) {
+			g, err = describeStreams(ctx, client, name)
+		}
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return Group{}, nil
+	}
+	return g, err
+}
+
+// describeStreams asks any broker: kgo does not route this request, and every port of the daemon serves it.
+func describeStreams(ctx context.Context, client *kgo.Client, name string) (Group, error) {
+	req := &kmsg.StreamsGroupDescribeRequest{Groups: []string{name}}
+	streamsproto.RequestStored(req)
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return Group{}, err
+	}
+	if len(resp.Groups) != 1 {
+		return Group{}, errors.New("the response to StreamsGroupDescribe omits the group")
+	}
+	g := &resp.Groups[0]
+	return Group{State: g.State, Members: len(g.Members), Topology: streamsproto.Stored(g)}, kerr.ErrorForCode(g.ErrorCode)
+}
