@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 )
 
@@ -72,6 +73,8 @@ func (a *app) groupsListCommand() *cobra.Command {
 					assigns = "lanes"
 				case g.Shared:
 					assigns = "key-ranges"
+				case g.Type == image.StreamsProtocolType:
+					assigns = "tasks"
 				case g.ProtocolType != "" && g.ProtocolType != "consumer":
 					assigns = "" // Kafka Connect and others assign other resources
 				}
@@ -125,14 +128,18 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 		about = " (at least: some log end offsets are unknown)"
 	}
 	generation, protocol := "generation", "protocol"
-	if g.Consumer != nil {
+	if g.Consumer != nil || g.Streams != nil {
 		generation, protocol = "epoch", "assignor"
 	}
 	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n", printable(g.Group), g.State,
 		generation, g.Generation, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
 		return err
 	}
-	if t := memberTable(g); len(t.rows) > 0 {
+	if g.Streams != nil {
+		if err := a.printStreamsMembers(g); err != nil {
+			return err
+		}
+	} else if t := memberTable(g); len(t.rows) > 0 {
 		if err := a.printTable(t); err != nil {
 			return err
 		}
@@ -168,17 +175,20 @@ func memberTable(g *httpapi.Group) *table {
 		if m.MemberID == g.Leader {
 			id += " (leader)"
 		}
-		heard := timeText(&m.LastHeard)
-		if m.Silent {
-			heard = "silent since " + heard
-		}
-		row := []any{id, m.InstanceID, m.ClientID, m.Host, heard, strings.Join(parts, " ")}
+		row := []any{id, m.InstanceID, m.ClientID, m.Host, heardText(m), strings.Join(parts, " ")}
 		if c := m.Consumer; c != nil {
 			row = append(row, strings.Join(partitionWords(c.Target), " "), c.Epoch, c.Protocol)
 		}
 		t.add(row...)
 	}
 	return t
+}
+
+func heardText(m *httpapi.Member) string {
+	if m.Silent {
+		return "silent since " + timeText(&m.LastHeard)
+	}
+	return timeText(&m.LastHeard)
 }
 
 func partitionWords(topics []httpapi.TopicPartition) (words []string) {

@@ -70,6 +70,7 @@ func groupJSON(d *coordinator.Description, ends logEnds) httpapi.Group {
 	for i := range d.Members {
 		g.Members = append(g.Members, memberJSON(d, i))
 	}
+	addStreams(&g, d.Streams)
 	if d.Consumer != nil {
 		g.Consumer = &httpapi.ConsumerGroup{AssignmentEpoch: d.Consumer.AssignmentEpoch}
 	}
@@ -119,6 +120,9 @@ func partitionsJSON(topics []event.TopicPartitions) []httpapi.TopicPartition {
 
 // assignmentJSON lists the partitions that a member holds, whole or in part. It is empty for protocols other than the consumer's.
 func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.TopicPartition) {
+	if d.Streams != nil {
+		return streamsAssignmentJSON(d.Streams, member)
+	}
 	if d.Consumer != nil {
 		return partitionsJSON(d.Consumer.Members[member].Assignment)
 	}

@@ -114,7 +114,8 @@ type Group struct {
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
 
-	Consumer *ConsumerGroup `json:"consumer,omitempty"` // absent: its type is classic
+	Consumer *ConsumerGroup `json:"consumer,omitempty"` // absent: its type is not consumer
+	Streams  *StreamsGroup  `json:"streams,omitempty"`  // absent: its type is not streams
 
 	Lanes *laneconfig.Group `json:"lanes,omitempty"` // absent: lanes are off, and no partition is split
 }
@@ -146,6 +147,7 @@ type Member struct {
 	Reason     string           `json:"reason,omitempty"` // why a member of a range group has no assignment
 
 	Consumer *ConsumerMember `json:"consumer,omitempty"`
+	Streams  *StreamsMember  `json:"streams,omitempty"`
 }
 
 // TopicPartition is the partitions of one topic that a member was assigned.
