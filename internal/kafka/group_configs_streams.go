@@ -23,10 +23,15 @@ var unsetStreamsConfig = event.UnsetStreamsConfig()
 // standby tasks must not fall to the default because Kafka is away.
 func (d *Directory) StreamsConfig(group string, fresh bool) *event.StreamsConfig {
 	c := d.useGroupConfig(group, fresh)
-	if c == nil || d.Versions(-1) != nil && !d.hasGroupConfigs() {
+	if c == nil {
 		return &unsetStreamsConfig
 	}
-	return c.streams.Load()
+	value := c.streams.Load()
+	if value == nil && d.Versions(-1) != nil && !d.hasGroupConfigs() {
+		c.streams.CompareAndSwap(nil, &unsetStreamsConfig)
+		return &unsetStreamsConfig
+	}
+	return value
 }
 
 func streamsConfigOf(set ownConfigs) *event.StreamsConfig {
