@@ -90,8 +90,10 @@ func (h *StreamsHeartbeat) Topics() []string {
 // Configure sets the group's configs; nil: they are not known.
 func (h *StreamsHeartbeat) Configure(c *event.StreamsConfig) { h.ev.Config = c }
 
-// Confirm sets [event.StreamsHeartbeat.Confirmed].
-func (h *StreamsHeartbeat) Confirm() { h.ev.Confirmed = true }
+// Confirm sets [event.StreamsHeartbeat.Confirmed], with the partition counts that Kafka has answered.
+func (h *StreamsHeartbeat) Confirm(partitions map[string]int32) {
+	h.ev.Confirmed, h.ev.Partitions = true, partitions
+}
 
 // Event implements [Request].
 func (h *StreamsHeartbeat) Event(id event.ReqID) event.Event {

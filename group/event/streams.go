@@ -54,6 +54,9 @@ type StreamsHeartbeat struct {
 	// Confirmed says that Kafka has just answered for all topics of the topology, and that the TopicSeen events for those that differ
 	// from the image precede this event. Without it a topology that does not fit its topics gets no status, and members keep their tasks.
 	Confirmed bool
+	// Partitions has that answer: the partition count of each topic, 0 if it does not exist. The machine clears Confirmed unless its image
+	// has the same counts.
+	Partitions map[string]int32
 }
 
 // Report sets Owned and Lists as a client does that reports its tasks.
@@ -110,7 +113,7 @@ type StreamsHeartbeatResult struct {
 
 	// The rest is not part of Kafka's response.
 
-	// NotReady says that the topology does not fit the topics of the image, or that a setback awaits confirmation. The group's next
+	// NotReady says that the topology does not fit the topics of the image. The group's next
 	// heartbeats should be Confirmed.
 	NotReady bool
 	// Missing has the internal topics to be created, beside the status MissingInternalTopics.
@@ -131,6 +134,7 @@ type StreamsDescription struct {
 	Plan            *topology.Plan     // the topology resolved against the topics of the image; nil if it cannot be
 	Statuses        []StreamsStatus    // those of the whole group
 	Settings        image.StreamsSettings
+	Ends            tasks.Offsets            // the sums of the changelogs' log end offsets; known while there are warm-up tasks
 	Members         []DescribedStreamsMember // parallel to DescribedGroup.Members
 }
 
@@ -141,8 +145,14 @@ type DescribedStreamsMember struct {
 	Assigned tasks.Roles // without the tasks that it has yet to revoke
 	Revoking tasks.Roles
 	Target   tasks.Roles
-	// Progress is its last report to this leader. [tasks.Progress.Lag] says how far a warm-up task is.
+	// Progress is its last report to this leader.
 	Progress tasks.Progress
+}
+
+// Lag returns how many records of a standby or warm-up task the member with this index has yet to restore, and false if that is unknown.
+func (d *StreamsDescription) Lag(member int, id tasks.ID) (int64, bool) {
+	m := &d.Members[member]
+	return (&tasks.Member{Held: m.Assigned, Progress: m.Progress}).Lag(id, d.Ends)
 }
 
 func (*StreamsHeartbeat) event()        {}

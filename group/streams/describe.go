@@ -13,7 +13,7 @@ func (g *Group) Describe(d *event.DescribedGroup) {
 	s, reconciling := g.Image.Streams, 0
 	resolved := resolveTopology(g.Reign, s.Topology)
 	d.Protocol = g.Image.Protocol
-	d.Streams = &event.StreamsDescription{AssignmentEpoch: s.TargetEpoch, Topology: s.Topology, Plan: resolved.plan, Settings: s.Settings}
+	d.Streams = &event.StreamsDescription{AssignmentEpoch: s.TargetEpoch, Topology: s.Topology, Plan: resolved.plan, Settings: s.Settings, Ends: g.recentEnds()}
 	if len(s.Members) > 0 { // the topics of an empty group are not followed
 		d.Streams.Statuses = groupStatuses(resolved.plan, s.ShutdownBy)
 	}

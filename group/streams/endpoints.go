@@ -61,11 +61,7 @@ func inputsOf(t *topology.Topology) map[string][]string {
 func (g *Group) partitionsOf(set tasks.Set, inputs map[string][]string) (topics []event.TopicPartitions) {
 	for subtopology, partitions := range set.BySubtopology() {
 		for _, name := range inputs[subtopology] {
-			t := g.Durable.Topic(name)
-			if !t.Exists() {
-				continue
-			}
-			if n, _ := slices.BinarySearch(partitions, t.Partitions); n > 0 {
+			if n, _ := slices.BinarySearch(partitions, partitionCount(g.Reign, name)); n > 0 {
 				topics = append(topics, event.TopicPartitions{Topic: name, Partitions: partitions[:n]})
 			}
 		}

@@ -31,6 +31,7 @@ type Group struct {
 
 	config *event.StreamsConfig // from the last heartbeat that had one
 	delay  kind.Deadline        // the end of the initial rebalance delay
+	ends   changelogEnds
 
 	endpoints      []event.EndpointPartitions // the list of state.EndpointEpoch; nil: not built yet
 	endpointsStale bool                       // the list may have changed

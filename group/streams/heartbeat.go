@@ -32,6 +32,11 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 	}
 	if g.CatchUp(); h.Confirmed {
 		g.RecheckTopics() // the layout of a view is not part of the image
+		topics := g.topics
+		if h.Topology != nil && len(g.Members) == 0 {
+			topics = h.Topology.Topics()
+		}
+		h.Confirmed = g.agrees(topics, h.Partitions)
 	}
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
@@ -86,7 +91,7 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 	}
 	mb = g.put(&to)
 	if g.noteProgress(mb, h) && reason == "" {
-		reason = "a warm-up task of " + h.MemberID + " has caught up"
+		reason = "a warm-up task of " + h.MemberID + " is done"
 	}
 	g.noteShutdown(h)
 	g.bumpEpoch(reason, h.Confirmed || first) // an empty group has no tasks to lose
@@ -100,6 +105,9 @@ func (g *Group) joinOrRenew(h *event.StreamsHeartbeat, mb *member) {
 	}
 	g.Renew(&mb.Member)
 	g.updateEndpoints()
+	if len(mb.state.Target[tasks.Warmup]) > 0 {
+		g.askForEnds()
+	}
 
 	result := g.result(h, mb, &before)
 	about := &mb.EpochMember
@@ -139,7 +147,7 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	if len(m.Assigned[tasks.Warmup]) > 0 {
 		r.TaskOffsetInterval = min(r.TaskOffsetInterval, warmupOffsetInterval)
 	}
-	eager := !m.Reconciled(g.Epoch)
+	eager := !m.Reconciled(g.Epoch) || len(m.Assigned[tasks.Warmup]) > 0
 	if r.NotReady {
 		eager = g.Now < g.unreadySince+eagerFor
 	}

@@ -25,13 +25,17 @@ func layoutOf(r *kind.Reign, topic string) string {
 	return ""
 }
 
+// partitionCount returns 0 for a topic that does not exist.
+func partitionCount(r *kind.Reign, topic string) int32 {
+	if t := r.Durable.Topic(topic); t.Exists() {
+		return t.Partitions
+	}
+	return 0
+}
+
 func resolveTopology(r *kind.Reign, t *topology.Topology) *resolution {
 	plan, refusal := t.Resolve(func(name string) topology.Topic {
-		found := topology.Topic{Layout: layoutOf(r, name)}
-		if known := r.Durable.Topic(name); known.Exists() {
-			found.Partitions = known.Partitions
-		}
-		return found
+		return topology.Topic{Partitions: partitionCount(r, name), Layout: layoutOf(r, name)}
 	})
 	return &resolution{plan: plan, refusal: refusal}
 }
@@ -54,6 +58,17 @@ func (g *Group) resolve() *resolution {
 		g.resolved.hash, g.endpointsStale = hash, true
 	}
 	return g.resolved
+}
+
+// agrees reports whether the image has the partition counts that Kafka has answered. It may not: the record of a topic can fail, or be
+// overtaken by an older one.
+func (g *Group) agrees(topics []string, counts map[string]int32) bool {
+	for _, name := range topics {
+		if count, ok := counts[name]; !ok || count != partitionCount(g.Reign, name) {
+			return false
+		}
+	}
+	return true
 }
 
 // acceptTopics makes the present topics those of the next group epoch, and reports whether they have changed. The image learns of

@@ -81,30 +81,5 @@ func (mb *member) forAssignor() tasks.Member {
 
 func (g *Group) assignorConfig() tasks.Config {
 	s := &g.state.Settings
-	return tasks.Config{Standbys: int(s.Standbys), Warmups: int(s.Warmups), AcceptableLag: s.AcceptableLag}
-}
-
-// noteProgress stores the task offsets of a checked heartbeat, and reports whether the targets have to be computed again for them.
-func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
-	if h.Epoch == event.EpochJoin {
-		mb.progress, mb.heard = tasks.Progress{}, true
-	}
-	if h.Offsets == nil && h.EndOffsets == nil {
-		return false
-	}
-	if h.Offsets != nil {
-		mb.progress.Offsets, mb.heard = h.Offsets, true
-	}
-	if h.EndOffsets != nil {
-		mb.progress.EndOffsets = h.EndOffsets
-	}
-	m := mb.forAssignor()
-	return g.TargetEpoch == g.Epoch && tasks.WarmedUp(&m, g.assignorConfig())
-}
-
-// lacksProgress reports whether a new leader has to ask a member for its task offsets. A client reports them when they change, so
-// a warm-up task that has caught up before the election would wait for ever.
-func (g *Group) lacksProgress(mb *member, h *event.StreamsHeartbeat) bool {
-	has := &mb.state.Assigned
-	return !mb.heard && h.Offsets == nil && g.state.Settings.Warmups > 0 && len(has[tasks.Standby])+len(has[tasks.Warmup]) > 0
+	return tasks.Config{Standbys: int(s.Standbys), Warmups: int(s.Warmups), AcceptableLag: s.AcceptableLag, Ends: g.recentEnds()}
 }

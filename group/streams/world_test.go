@@ -2,6 +2,7 @@ package streams_test
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,11 +28,13 @@ type world struct {
 	config  *event.StreamsConfig // sent with each heartbeat
 	away    bool                 // Kafka confirms nothing
 	layouts map[string]string
+	counts  map[string]int32 // of Kafka's topics
 }
 
 func newWorld(t *testing.T, change ...func(*group.Config)) *world {
 	t.Helper()
 	w := &world{t: t, replies: make(map[event.ReqID]event.Result), config: new(event.UnsetStreamsConfig()), layouts: make(map[string]string)}
+	w.counts = map[string]int32{"u": 0, "v": 0, "r": 0, "d": 0}
 	cfg := group.DefaultConfig()
 	cfg.InitialRebalanceDelay, cfg.Streams.InitialDelay, cfg.Streams.AssignmentInterval, cfg.Streams.Warmups = 0, 0, 0, 0
 	cfg.Assign, cfg.Streams.Layout = assignment.Uniform, func(name string) string { return w.layouts[name] }
@@ -53,6 +56,7 @@ func newWorld(t *testing.T, change ...func(*group.Config)) *world {
 }
 
 func (w *world) topic(name string, id byte, partitions int32) {
+	w.counts[name] = partitions
 	w.Step(event.TopicSeen{Name: name, ID: image.TopicID{15: id}, Partitions: partitions})
 }
 
@@ -163,7 +167,7 @@ func (c *thread) send(fields ...field) event.ReqID {
 	c.w.t.Helper()
 	h := &event.StreamsHeartbeat{
 		Req: c.w.Request(c.id), Version: 1, Group: "g", MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, EndpointEpoch: c.endpointEpoch,
-		RebalanceTimeout: -1, Lists: event.NoLists(), Config: c.w.config, Confirmed: !c.w.away,
+		RebalanceTimeout: -1, Lists: event.NoLists(), Config: c.w.config, Confirmed: !c.w.away, Partitions: maps.Clone(c.w.counts),
 	}
 	if c.w.away {
 		h.Config = nil

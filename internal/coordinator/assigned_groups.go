@@ -21,8 +21,9 @@ type assignedGroups struct {
 }
 
 type assignedGroup struct {
-	topics  []string
-	isRange bool
+	topics    []string
+	isRange   bool
+	isStreams bool
 }
 
 func newAssignedGroups() *assignedGroups {
@@ -86,6 +87,10 @@ func (s *assignedGroups) applied(m *group.Machine, rec image.Record) {
 		if name = r.Group; !s.has(name) && !m.LanesOn(name) {
 			return
 		}
+	case *image.OffsetDelete: // it may drop an empty group
+		if name = r.Group; !r.DropEmpty || !s.has(name) {
+			return
+		}
 	case *image.LaneSwitch:
 		name = r.Group
 	case *image.GroupDelete:
@@ -116,7 +121,7 @@ func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 	if im := m.Image().Group(name); !ok && im != nil && len(im.Members) > 0 && m.LanesOn(name) {
 		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes
 	}
-	return assignedGroup{topics, byRanges}, ok
+	return assignedGroup{topics, byRanges, ok && m.Image().Group(name).Streams != nil}, ok
 }
 
 func (s *assignedGroups) signalChange() {

@@ -28,9 +28,9 @@ func (l *Loop) prepareStreamsHeartbeat(r *Request, h *protocol.StreamsHeartbeat)
 	}
 	topics := slices.Concat(g.topics, h.Topics())
 	slices.Sort(topics)
-	var confirmed bool
-	if r.Seen, confirmed = l.resolver.ConfirmTopics(slices.Compact(topics)); confirmed {
-		h.Confirm()
+	var partitions map[string]int32
+	if r.Seen, partitions = l.resolver.ConfirmTopics(slices.Compact(topics)); partitions != nil {
+		h.Confirm(partitions)
 	}
 }
 
@@ -64,6 +64,6 @@ func (l *Loop) noteReadiness(group string, ready bool) {
 
 // IsStreamsGroup reports whether this node's image has a streams group of this name. It does not block, and works on followers too.
 func (l *Loop) IsStreamsGroup(name string) bool {
-	g, ok := l.core.assigned.get(name)
-	return ok && !g.isRange
+	g, _ := l.core.assigned.get(name)
+	return g.isStreams
 }

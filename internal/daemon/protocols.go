@@ -18,7 +18,7 @@ func (p *process) consumerProtocol() bool {
 
 // streamsProtocol reports whether Kafka and every daemon are ready for streams groups.
 func (p *process) streamsProtocol() bool {
-	return streamsServed && p.offersProtocol("streams", featureStreams, &p.streams)
+	return p.offersProtocol("streams", featureStreams, &p.streams)
 }
 
 // offersProtocol keeps its result in offered, and logs a change.
@@ -50,6 +50,3 @@ func (p *process) viewLayout(topic string) string {
 	}
 	return ""
 }
-
-// streamsServed is false until the state machine answers the requests of streams groups.
-const streamsServed = false

@@ -222,20 +222,22 @@ func (r *Resolver) confirm(q *protocol.Question) bool {
 	return true
 }
 
-// ConfirmTopics refreshes topics, those that do not exist too, and returns those that the image has to learn. ok is false unless Kafka
-// has just answered for all of them.
-func (r *Resolver) ConfirmTopics(names []string) (changed []Topic, ok bool) {
+// ConfirmTopics refreshes topics, those that do not exist too, and returns those that the image has to learn, and the partition count of
+// each. The counts are nil unless Kafka has just answered for all topics.
+func (r *Resolver) ConfirmTopics(names []string) (changed []Topic, partitions map[string]int32) {
 	if len(names) == 0 {
-		return nil, true
+		return nil, map[string]int32{}
 	}
 	if !r.cfg.Groups.Leading() || r.health.failed.Within(ShortBackoff, r.cfg.Clock.Now()) || r.refreshTopics(r.cfg.MetadataTimeout, names, nil) != nil {
-		return nil, false
+		return nil, nil
 	}
+	partitions = make(map[string]int32, len(names))
 	q := protocol.Question{Topics: make([]protocol.TopicRef, len(names))}
 	for i, name := range names {
-		q.Topics[i].Name = name
+		t, _ := r.metadata.ByName(name)
+		q.Topics[i].Name, partitions[name] = name, t.Partitions
 	}
-	return r.changedTopics(&q), true
+	return r.changedTopics(&q), partitions
 }
 
 // ConfirmGroup refreshes the topics in which a group has offsets, if Kafka responds.
