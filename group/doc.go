@@ -5,7 +5,7 @@
 // every node, in log order, is total and deterministic, and reads only the record and the image.
 //
 // A parked request is one whose response is delayed until a rebalance or a proposal completes: a delayed operation, in Kafka's terms. A
-// kind is a group type: classic, consumer or range.
+// kind is a group type: classic, consumer, streams or range.
 //
 // The package has no goroutine, channel, clock, randomness or I/O, and does not depend on the iteration order of a map. Time and fresh ids
 // are inputs; waiting requests are [event.ReqID] values; timers are deadlines ([Machine.NextDeadline]).
@@ -13,6 +13,7 @@
 //	group                 the machine: dispatch, requests common to all kinds of group, and conversion between kinds
 //	group/classic         one kind: Kafka's classic protocol
 //	group/consumer        one kind: the consumer protocol (KIP-848)
+//	group/streams         one kind: the streams protocol (KIP-1071)
 //	group/ranges          one kind: range groups
 //	group/internal/kind   the interface Kind, the leader's state, deadlines, pending proposals
 //	group/event           events, results, notices

@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
 // Image returns the replicated state of the machine.
@@ -42,15 +43,21 @@ func (m *Machine) protocolTypeOf(im *image.Group) string {
 type Stats struct {
 	Groups, Members, Offsets, Parked int
 	GroupsByState                    map[string]int
+	TasksByRole                      [len(tasks.AllRoles)]int // assigned in streams groups
 }
 
 // Stats returns the counts; its cost does not grow with the number of offsets.
 func (m *Machine) Stats() Stats {
 	var states [kind.StateCount]int
+	s := Stats{Parked: m.reign.Parked, GroupsByState: make(map[string]int, kind.StateCount)}
 	for _, im := range m.image.Groups() {
 		states[m.stateOf(im)]++
+		for i := 0; im.Streams != nil && i < len(im.Streams.Members); i++ {
+			for role, set := range im.Streams.Members[i].Assigned {
+				s.TasksByRole[role] += len(set)
+			}
+		}
 	}
-	s := Stats{Parked: m.reign.Parked, GroupsByState: make(map[string]int, kind.StateCount)}
 	s.Groups, s.Members, s.Offsets = m.image.Size()
 	for i, n := range states {
 		s.GroupsByState[kind.State(i).String()] = n

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -118,6 +119,7 @@ type inspectMember struct {
 	SessionTimeoutMs   int32  `json:"session_timeout_ms"`
 	RebalanceTimeoutMs int32  `json:"rebalance_timeout_ms"`
 	AssignmentBytes    int    `json:"assignment_bytes"`
+	Tasks              string `json:"tasks,omitempty"` // in a streams group
 }
 
 type inspectOffset struct {
@@ -263,15 +265,19 @@ var stateNames = map[image.Phase]string{
 }
 
 func inspectedState(g *image.GroupImage) string {
+	var epochs image.ConsumerEpochs
+	reconciling := false
 	if c := g.Consumers; c != nil && c.Active {
-		for i := range c.Members {
-			if c.TargetEpoch < c.Epoch {
-				return "Assigning"
-			}
-			if !c.Members[i].Reconciled(c.TargetEpoch) {
-				return "Reconciling"
-			}
-		}
+		epochs, reconciling = c.ConsumerEpochs, slices.ContainsFunc(c.Members, func(m image.ConsumerMember) bool { return !m.Reconciled(c.TargetEpoch) })
+	}
+	if s := g.Streams; s != nil { // NotReady is not stored
+		epochs, reconciling = s.ConsumerEpochs, slices.ContainsFunc(s.Members, func(m image.StreamsMember) bool { return !m.Reconciled(s.TargetEpoch) })
+	}
+	switch {
+	case len(g.Meta.Members) > 0 && epochs.TargetEpoch < epochs.Epoch:
+		return "Assigning"
+	case reconciling:
+		return "Reconciling"
 	}
 	return stateNames[g.Meta.Phase]
 }
@@ -282,13 +288,16 @@ func inspectedGroup(g *image.GroupImage) inspectGroup {
 		ProtocolType: g.Meta.ProtocolType, Protocol: g.Meta.Protocol, Leader: g.Meta.Leader, Since: millisText(g.Meta.StateTime),
 		Members: []inspectMember{}, Offsets: []inspectOffset{}, Shared: inspectedRangeGroup(g), Staged: daemon.StagedJSON(g.Staged),
 	}
-	for _, m := range g.Meta.Members {
+	for i, m := range g.Meta.Members {
 		member := inspectMember{
 			MemberID: m.MemberID, ClientID: m.Client.ID, Host: m.Client.Host,
 			SessionTimeoutMs: m.SessionTimeout, RebalanceTimeoutMs: m.RebalanceTimeout, AssignmentBytes: len(m.Assignment),
 		}
 		if m.InstanceID != nil {
 			member.InstanceID = *m.InstanceID
+		}
+		if g.Streams != nil && i < len(g.Streams.Members) {
+			member.Tasks = g.Streams.Members[i].Assigned.String()
 		}
 		out.Members = append(out.Members, member)
 	}
@@ -369,6 +378,9 @@ func recordText(rec image.Record) string {
 	case *image.ConsumerUpdate:
 		return fmt.Sprintf("ConsumerUpdate group=%q sequence=%d epoch=%d target=%d begin=%t end=%t members=%d removed=%d",
 			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.End, len(r.Members), len(r.Removed))
+	case *image.StreamsUpdate:
+		return fmt.Sprintf("StreamsUpdate group=%q sequence=%d epoch=%d target=%d begin=%t topology=%t members=%d removed=%d",
+			r.Group, r.Sequence, r.Epoch, r.TargetEpoch, r.Begin, r.Topology != nil, len(r.Members), len(r.Removed))
 	case *image.LaneSwitch:
 		return fmt.Sprintf("LaneSwitch group=%q mode=%s", r.Group, r.Mode)
 	case *image.LaneTable:

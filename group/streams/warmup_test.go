@@ -33,6 +33,7 @@ func (w *world) answer(asks *[]event.Ask, end int64) {
 
 func TestATaskStaysUntilItsWarmUpHasCaughtUp(t *testing.T) {
 	w, a, b, _ := warming(t)
+	require.Equal(t, [...]int{2, 0, 1}, w.Replica.Stats().TasksByRole)
 	require.Equal(t, time.Second, b.last.TaskOffsetInterval)
 	b.beat("e=3", runs("w1"), restored(1, 89_999, 100_000))
 	lag, known := w.describe().Streams.Lag(1, tasks.ID{Subtopology: "0", Partition: 1})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
 // Metrics are the coordinator's Prometheus metrics. None has a label per group: there may be a hundred thousand of them.
@@ -27,6 +28,7 @@ type Metrics struct {
 	endsFailed   prometheus.Counter
 
 	groups     *prometheus.GaugeVec
+	tasks      *prometheus.GaugeVec
 	members    prometheus.Gauge
 	offsets    prometheus.Gauge
 	parked     prometheus.Gauge
@@ -84,6 +86,9 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		groups: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "coordinatord_groups", Help: "Groups, by state.",
 		}, []string{"state"}),
+		tasks: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "coordinatord_streams_tasks", Help: "Tasks that are assigned in streams groups, by role.",
+		}, []string{"role"}),
 		members:   gauge("group_members", "Members of all groups."),
 		offsets:   gauge("group_offsets", "Committed offsets of all groups."),
 		parked:    gauge("parked_requests", "JoinGroup and SyncGroup requests that wait for other members."),
@@ -110,7 +115,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	for _, code := range []image.Code{image.RebalanceInProgress, image.IllegalGeneration, image.OffsetOutOfRange, image.CoordinatorLoadInProgress} {
 		m.refused.WithLabelValues(strconv.Itoa(int(code))) // exported from the start, so that rate() works
 	}
-	reg.MustRegister(m.requests, m.proposal, m.inputs, m.rounds, m.lag, m.notices, m.topicsFailed, m.endsFailed, m.groups, m.members, m.offsets,
+	reg.MustRegister(m.requests, m.proposal, m.inputs, m.rounds, m.lag, m.notices, m.topicsFailed, m.endsFailed, m.groups, m.tasks, m.members, m.offsets,
 		m.parked, m.waiting, m.proposals, m.leading, m.refused,
 		m.ranges.groups, m.ranges.workers, m.ranges.partitions, m.ranges.drains, m.ranges.drainAge, m.ranges.lowAge,
 		m.ranges.mostSteps, m.ranges.mostRanges, m.ranges.widestSpread)
@@ -163,6 +168,9 @@ func (m *Metrics) gauges(s group.Stats, waiting, proposals int, leading bool) {
 	for state, n := range s.GroupsByState {
 		m.lastStates = append(m.lastStates, state)
 		m.groups.WithLabelValues(state).Set(float64(n))
+	}
+	for role, n := range s.TasksByRole {
+		m.tasks.WithLabelValues(tasks.Role(role).String()).Set(float64(n))
 	}
 	m.lag.Set(m.maxLag.Seconds())
 	m.maxLag = 0

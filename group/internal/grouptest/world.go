@@ -126,7 +126,7 @@ func (w *World) Apply(r image.Record) image.Outcome {
 	return o
 }
 
-// noteGeneration demands that no generation of a group begins twice, until the group is deleted or becomes a consumer group.
+// noteGeneration demands that no generation of a group begins twice, until the group is deleted or becomes a consumer or streams group.
 func (w *World) noteGeneration(r image.Record, o image.Outcome) {
 	w.T.Helper()
 	if meta, ok := r.(*image.GroupMeta); ok && !o.Stale && meta.Phase == image.PhaseCompleting {
@@ -136,7 +136,7 @@ func (w *World) noteGeneration(r image.Record, o image.Outcome) {
 		w.handed[meta.Group] = meta.Generation
 	}
 	for name := range w.handed {
-		if w.Leader.Image().Group(name) == nil || w.Leader.Image().Group(name).IsConsumer() {
+		if w.Leader.Image().Group(name) == nil || w.Leader.Image().Group(name).HasMemberEpochs() {
 			delete(w.handed, name)
 		}
 	}
