@@ -155,6 +155,12 @@ interop-streams: ## kafka: unmodified Kafka Streams on views of a real Apache Ka
 interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(VIEWS_QUICK)') ./views
 
+.PHONY: interop-engines
+interop-engines: ## kafka: Flink, Spark, Connect, Spring Kafka, Quix Streams and MirrorMaker 2 on views and lanes of a real Apache Kafka, in one table (ROWS=regexp: some rows, such as flink/growth)
+	test -x .venv/bin/mypy || { python3 -m venv .venv && .venv/bin/pip install -q mypy==2.5.0; }
+	.venv/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports interop/engines/testdata/python
+	cd interop/engines && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 1h -rows '$(ROWS)'
+
 .PHONY: release
 release: ## release: reproducible archives, Debian packages, SBOMs and checksums in dist/ (VERSION=v1.2.3, PLATFORMS=linux/amd64)
 	@CGO_ENABLED=0 $(GO) run -trimpath ./deploy/release -version '$(VERSION)' -platforms '$(PLATFORMS)'
@@ -324,5 +330,6 @@ ci: ## everyday: what CI runs
 	$(MAKE) sim-selftest
 	$(MAKE) chaos KILLS=10 TARGET=0
 	$(MAKE) interop INTEROP=quick
+	$(MAKE) interop-engines ROWS=flink/retention-latest
 	$(MAKE) bench-conditions
 	$(MAKE) cuts ROWS='leader-peers|leader-kafka' TARGET=0

@@ -1,0 +1,69 @@
+package engines
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/coordinatord/coordinatord/interop/testbed"
+)
+
+// The listeners refuse every record of the key k0, and each of k1 once. auto.offset.reset keeps its default, latest, so a lane or a
+// virtual partition that is assigned without an offset would lose records.
+var spring = engine{"spring", driverOf("Spring"), []scenario{
+	{"lanes", func(r *row) { springOnLanes(r, "retries=blocking", exactlyOnce) }},
+	{"lanes-retry-topics", func(r *row) { springOnLanes(r, "retries=topics", exactlyOnce) }},
+	{"lanes-kill", func(r *row) { springOnLanes(r, "retries=blocking", atLeastOnce) }},
+	{"view", springOnView},
+}}
+
+// An instance with three consumers joins one with a single consumer, and leaves again. With atLeastOnce the daemon is killed in between.
+func springOnLanes(r *row, retries string, g guarantee) {
+	r.onLanes(r.job)
+	r.CreateTopic(r.Topic+"-retry", testbed.Topic{})
+	args := []string{retries, "dead-letters=" + r.deadLetters()}
+	r.call("start", append(args, "instance=first")...)
+	r.awaitNoLag(r.job) // Spring commits the position at which a new group starts.
+	if retries == "retries=topics" {
+		r.awaitEnd(r.job, r.Topic+"-retry") // Its consumers are members of the same group.
+	}
+	stop := r.flow()
+	r.awaitProgress()
+	r.call("start", append(args, "instance=second", "spring.kafka.listener.concurrency=3")...)
+	r.awaitLanes(4)
+	if g == atLeastOnce {
+		r.crashDaemon()
+	}
+	r.awaitDelivery("a record of a lane is retried", func(d delivery) bool { return d.key == "k1" })
+	r.awaitProgress()
+	r.call("stop", "instance=second")
+	r.awaitMerge()
+	stop()
+	r.finishSpring(g, 5)
+}
+
+// The application moves from the topic to a view, and keeps its dead-letter topic.
+func springOnView(r *row) {
+	r.onTopic()
+	args := []string{"instance=first", "retries=blocking", "dead-letters=" + r.deadLetters()}
+	r.call("start", args...)
+	r.awaitNoLag(r.job)
+	r.write(5)
+	r.awaitAll()
+	r.call("stop", args...)
+	r.write(15)
+	r.input = r.createView()
+	r.Command(r.t, "views", "move", "--group", r.job, "--to", r.input)
+	r.call("start", append(args, fmt.Sprint("spring.kafka.listener.concurrency=", factor))...)
+	r.finishSpring(exactlyOnce, factor)
+}
+
+func (r *row) finishSpring(g guarantee, partitions int) {
+	r.t.Helper()
+	r.awaitAll()
+	r.awaitNoLag(r.job)
+	r.call("stop", "instance=first")
+	r.judge(g, partitions)
+	assert.False(r.t, slices.ContainsFunc(r.ledger.since(0), func(d delivery) bool { return d.diverted != (d.key == "k0") }), "the dead letters are the records of k0")
+}
