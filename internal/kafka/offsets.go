@@ -118,6 +118,20 @@ type offsetBatch struct {
 	done      chan struct{}                    // closed when the responses are final
 }
 
+// wait returns nil once the responses are final, even if ctx has ended while the caller waited for another broker.
+func (b *offsetBatch) wait(ctx context.Context) error {
+	select {
+	case <-b.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-b.done:
+		return nil
+	default:
+		return ctx.Err()
+	}
+}
+
 func (a *offsetBatcher) init(d *Directory) {
 	a.d = d
 	a.queues = make(map[int32]*offsetQueue)
@@ -157,12 +171,7 @@ func (a *offsetBatcher) list(ctx context.Context, requests []OffsetRequest, out 
 	for _, p := range byLeader {
 		err := errClosed
 		if p.batch != nil {
-			select {
-			case <-p.batch.done:
-				err = nil
-			case <-ctx.Done():
-				err = ctx.Err()
-			}
+			err = p.batch.wait(ctx)
 		}
 		for _, i := range p.which {
 			if err != nil {

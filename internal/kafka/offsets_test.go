@@ -145,6 +145,12 @@ func TestListOffsetsOfASilentBroker(t *testing.T) {
 		mixed := d.ListOffsets(short, []OffsetRequest{{Topic: "a", Partition: 1, At: AtLatest}, {Topic: "a", Partition: 0, At: AtLatest}})
 		require.ErrorIs(t, mixed[0].Err, context.DeadlineExceeded)
 		require.NoError(t, d.ListOffsets(ctx, []OffsetRequest{{Topic: "a", Partition: 0, At: AtLatest}})[0].Err)
+		for range 20 { // the brokers are awaited in any order
+			short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+			mixed = d.ListOffsets(short, []OffsetRequest{{Topic: "a", Partition: 1, At: AtLatest}, {Topic: "a", Partition: 0, At: AtLatest}})
+			cancel()
+			require.NoError(t, mixed[1].Err, "the response of the other broker is lost")
+		}
 		require.EqualValues(t, 1, requested.Load())
 		close(release)
 		running.Wait()
