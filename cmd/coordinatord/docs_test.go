@@ -62,12 +62,16 @@ func TestReferencePages(t *testing.T) {
 	}
 
 	files := certificates(t) // some metrics are there with TLS only
-	d := startDev(t, "--topics", "t:1", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"),
+	d := startDev(t, "--topics", "t:1", "--lag-interval", "100ms", "--tls-mode", "optional", "--tls-cert", lab.Flag(files, "--peer-tls-cert"),
 		"--tls-key", lab.Flag(files, "--peer-tls-key"))
 	// A metric with labels appears with its first use.
 	produce(t, d.Bootstrap, "t", 0, 1)
 	consumeGroup(t, d.Bootstrap, "g", "t", 1)
-	_, metrics := d.get("/metrics")
+	var metrics string
+	lab.Await(t, func(a *lab.Attempt) {
+		_, metrics = d.get("/metrics")
+		require.Contains(a, metrics, "coordinatord_group_lag_seconds")
+	})
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (coordinatord_\w+)`).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(metricsPage, "`"+m[1]) {
 			t.Errorf("%s is not described", m[1])
@@ -80,7 +84,7 @@ func TestReferencePages(t *testing.T) {
 	}
 	for path, query := range map[string]string{
 		"/livez": "", "/readyz": "", "/metrics": "", "/v1/cluster": "", "/v1/kafka": "", "/v1/views": "", "/v1/lanes": "", "/v1/groups": "", "/v1/groups/{group}": "",
-		"/v1/groups/{group}/key": "?topic=t&key=k",
+		"/v1/groups/{group}/key": "?topic=t&key=k", "/v1/groups/{group}/lag": "", "/v1/views/{view}": "",
 	} {
 		status, _ := d.get(strings.ReplaceAll(path, "{group}", "g") + query)
 		require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, status)

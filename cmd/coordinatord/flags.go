@@ -78,6 +78,8 @@ func (d *daemonFlags) register(cmd *cobra.Command) {
 	fs.BoolVar(&c.Migration.Adopt, "adopt-offsets", false, "start a group that is new to the daemon at its committed offsets in Kafka")
 	fs.BoolVar(&c.Migration.Mirror, "mirror-offsets", false, "copy committed offsets and deletions to Kafka's own groups")
 	fs.DurationVar(&c.Migration.Interval, "mirror-interval", c.Migration.Interval, "how often changed offsets are copied to Kafka, at least 10ms")
+	fs.DurationVar(&c.LagInterval, "lag-interval", c.LagInterval, "how often the leader measures the lag of all groups, at least 100ms; 0 measures a group only when it is requested")
+	fs.IntVar(&c.LagMaxGauges, "lag-max-gauges", c.LagMaxGauges, "most pairs of group and topic that have lag gauges in /metrics")
 	fs.DurationVar(&c.StopTimeout, "stop-timeout", c.StopTimeout, "time limit of a graceful shutdown: for requests in flight and, in a cluster, for clients to move to other daemons")
 
 	fs.Var(setting.Millis(&c.ConnectionsMaxIdle, 0), "connections.max.idle.ms", "close a client's connection after this many milliseconds without a request")

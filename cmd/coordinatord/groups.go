@@ -52,7 +52,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 	var c clientFlags
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the groups",
+		Short: "List the groups, with their lag",
 		Args:  cobra.NoArgs,
 		RunE: a.body(func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
@@ -64,7 +64,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 			if c.output == formatJSON {
 				return a.printJSON(list)
 			}
-			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS"}}
+			t := table{heading: []string{"GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "ASSIGNS", "LAG-RECORDS", "LAG-TIME"}}
 			lanes := c.groupsWithLanes(ctx)
 			for _, g := range list.Groups {
 				assigns := "partitions"
@@ -78,7 +78,7 @@ func (a *app) groupsListCommand() *cobra.Command {
 				case g.ProtocolType != "" && g.ProtocolType != "consumer":
 					assigns = "" // Kafka Connect and others assign other resources
 				}
-				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns)
+				t.add(g.Group, g.State, g.Type, g.ProtocolType, assigns, recordsText(&g.RecordLag), ageText(&g.RecordLag))
 			}
 			return a.printTable(&t)
 		}),
@@ -131,8 +131,8 @@ func (a *app) printGroup(g *httpapi.Group, verbose bool) error {
 	if g.Consumer != nil || g.Streams != nil {
 		generation, protocol = "epoch", "assignor"
 	}
-	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n", printable(g.Group), g.State,
-		generation, g.Generation, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about); err != nil {
+	if _, err := fmt.Fprintf(a.stdout, "group %s: %s, %s %d, %s, %s %s, lag %d%s\n%s", printable(g.Group), g.State,
+		generation, g.Generation, plural(len(g.Members), "member"), protocol, cmp.Or(printable(g.Protocol), "none"), g.Lag, about, recordLagLine(&g.RecordLag)); err != nil {
 		return err
 	}
 	if g.Streams != nil {
@@ -207,16 +207,17 @@ func offsetTable(g *httpapi.Group) *table {
 	type row struct {
 		at     partition
 		cells  [3]string // offset, log end, lag
+		lag    httpapi.RecordLag
 		owners []string
 	}
 	rows := make(map[partition]row)
 	for _, o := range g.Offsets {
 		at := partition{o.Topic, o.Partition}
-		rows[at] = row{at: at, cells: [3]string{strconv.FormatInt(o.Offset, 10), optional(o.LogEnd), optional(o.Lag)}}
+		rows[at] = row{at: at, cells: [3]string{strconv.FormatInt(o.Offset, 10), optional(o.LogEnd), optional(o.Lag)}, lag: o.RecordLag}
 	}
 	for _, u := range g.Uncommitted {
 		at := partition{u.Topic, u.Partition}
-		rows[at] = row{at: at, cells: [3]string{"", optional(u.LogEnd), optional(u.Lag)}}
+		rows[at] = row{at: at, cells: [3]string{"", optional(u.LogEnd), optional(u.Lag)}, lag: u.RecordLag}
 	}
 	for _, m := range g.Members {
 		for _, t := range m.Assignment {
@@ -231,13 +232,13 @@ func offsetTable(g *httpapi.Group) *table {
 	sorted := slices.SortedFunc(maps.Values(rows), func(a, b row) int {
 		return cmp.Or(cmp.Compare(a.at.topic, b.at.topic), cmp.Compare(a.at.id, b.at.id))
 	})
-	t := &table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "LOG-END", "LAG", "MEMBER"}}
+	t := &table{heading: []string{"TOPIC", "PARTITION", "OFFSET", "LOG-END", "LAG", "MEMBER", "LAG-RECORDS", "LAG-TIME"}}
 	for _, r := range sorted {
 		owners := strings.Join(r.owners, " ")
 		if g.Lanes != nil && len(r.owners) > 1 { // the table of lanes names them
 			owners = plural(len(r.owners), "member")
 		}
-		t.add(r.at.topic, r.at.id, r.cells[0], r.cells[1], r.cells[2], owners)
+		t.add(r.at.topic, r.at.id, r.cells[0], r.cells[1], r.cells[2], owners, recordsText(&r.lag), ageText(&r.lag))
 	}
 	return t
 }

@@ -38,7 +38,7 @@ func (a *app) printLanes(g *httpapi.Group, verbose bool) error {
 
 // laneTable has a row for each range. Whole partitions and the ranges of workers have no lane number.
 func laneTable(s *httpapi.RangeGroup) *table {
-	t := &table{heading: []string{"TOPIC", "PARTITION", "LANE", "SLOTS", "OWNER", "STATE", "OFFSET", "DELAY", "REASON"}}
+	t := &table{heading: []string{"TOPIC", "PARTITION", "LANE", "SLOTS", "OWNER", "STATE", "OFFSET", "DELAY", "LAG-RECORDS", "LAG-TIME", "REASON"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		for j := range p.Ranges {
@@ -50,7 +50,8 @@ func laneTable(s *httpapi.RangeGroup) *table {
 			if r.Offset >= 0 {
 				offset = strconv.FormatInt(r.Offset, 10)
 			}
-			t.add(p.Topic, p.Partition, number, slots(r), cmp.Or(r.Worker, r.MemberID), r.State, offset, delay, waitReason(r))
+			t.add(p.Topic, p.Partition, number, slots(r), cmp.Or(r.Worker, r.MemberID), r.State, offset, delay,
+				recordsText(&r.RecordLag), ageText(&r.RecordLag), waitReason(r))
 		}
 	}
 	return t

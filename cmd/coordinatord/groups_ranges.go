@@ -34,20 +34,21 @@ func (a *app) printRanges(s *httpapi.RangeGroup, verbose bool) error {
 
 // workerTable has a row for each partition of each worker; one that holds nothing has a row without a partition.
 func workerTable(s *httpapi.RangeGroup) *table {
-	t := &table{heading: []string{"WORKER", "WEIGHT", "MEMBER", "TOPIC", "PARTITION", "OFFSET", "LAG"}}
+	t := &table{heading: []string{"WORKER", "WEIGHT", "MEMBER", "TOPIC", "PARTITION", "OFFSET", "LAG", "LAG-RECORDS", "LAG-TIME"}}
 	for _, w := range s.Workers {
 		idle := true
 		for i := range s.Partitions {
 			p := &s.Partitions[i]
 			for _, o := range p.Workers {
 				if o.Worker == w.Worker && o.MemberID == w.MemberID {
-					t.add(workerName(w.Worker, w.Plain), w.Weight, w.MemberID, p.Topic, p.Partition, o.Offset, optional(o.Lag))
+					t.add(workerName(w.Worker, w.Plain), w.Weight, w.MemberID, p.Topic, p.Partition, o.Offset, optional(o.Lag),
+						recordsText(&o.RecordLag), ageText(&o.RecordLag))
 					idle = false
 				}
 			}
 		}
 		if idle {
-			t.add(workerName(w.Worker, w.Plain), w.Weight, w.MemberID, "", "", "", "")
+			t.add(workerName(w.Worker, w.Plain), w.Weight, w.MemberID, "", "", "", "", "", "")
 		}
 	}
 	return t
@@ -71,12 +72,13 @@ func frontierTable(s *httpapi.RangeGroup) *table {
 }
 
 func rangeTable(s *httpapi.RangeGroup) *table {
-	t := &table{heading: []string{"TOPIC", "PARTITION", "SLOTS", "WORKER", "LEASE", "STATE", "SINCE", "OFFSET", "REASON"}}
+	t := &table{heading: []string{"TOPIC", "PARTITION", "SLOTS", "WORKER", "LEASE", "STATE", "SINCE", "OFFSET", "REASON", "LAG-RECORDS", "LAG-TIME"}}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		for j := range p.Ranges {
 			r := &p.Ranges[j]
-			t.add(p.Topic, p.Partition, slots(r), workerName(r.Worker, r.Plain), lease(r.Lease), r.State, timeText(r.Since), r.Offset, waitReason(r))
+			t.add(p.Topic, p.Partition, slots(r), workerName(r.Worker, r.Plain), lease(r.Lease), r.State, timeText(r.Since), r.Offset,
+				waitReason(r), recordsText(&r.RecordLag), ageText(&r.RecordLag))
 		}
 	}
 	return t

@@ -15,14 +15,14 @@ func TestOffsetTable(t *testing.T) {
 	table := offsetTable(&httpapi.Group{
 		Members: []httpapi.Member{{MemberID: "m", Assignment: []httpapi.TopicPartition{{Topic: "b", Partitions: []int32{10, 2}}}}},
 		Offsets: []httpapi.Offset{
-			{Topic: "b", Partition: 10, Offset: 5, LogEnd: &end, Lag: &lag},
-			{Topic: "a", Partition: 0, Offset: 7},
+			{Topic: "b", Partition: 10, Offset: 5, LogEnd: &end, Lag: &lag, RecordLag: httpapi.RecordLag{LagRecords: new(int64(3)), LagSeconds: new(2.0)}},
+			{Topic: "a", Partition: 0, Offset: 7, RecordLag: httpapi.RecordLag{LagError: "no leader"}},
 		},
 	})
 	require.Equal(t, [][]string{
-		{"a", "0", "7", "?", "?", "-"},
-		{"b", "2", "-", "-", "-", "m"},
-		{"b", "10", "5", "9", "4", "m"},
+		{"a", "0", "7", "?", "?", "-", "?", "?"},
+		{"b", "2", "-", "-", "-", "m", "-", "-"},
+		{"b", "10", "5", "9", "4", "m", "3", "2s"},
 	}, table.rows)
 }
 

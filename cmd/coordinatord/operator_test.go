@@ -85,7 +85,7 @@ func TestOperatorCommands(t *testing.T) {
 	t.Run("list", func(t *testing.T) {
 		r := runCommand(t, nil, "groups", "list", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
-		require.Regexp(t, `(?m)^g +Empty +classic +- +partitions$`, r.stdout)
+		require.Regexp(t, `(?m)^g +Empty +classic +- +partitions `, r.stdout)
 	})
 	t.Run("describe", func(t *testing.T) {
 		r := runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP)

@@ -151,8 +151,8 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 		r = runCommand(t, nil, "groups", "describe", "g", "--verbose", "--http", d.HTTP)
 		require.Equal(t, exitOK, r.code, r.stderr)
 		require.Contains(t, r.stdout, "2 workers, each partition read 2.00 times")
-		require.Regexp(t, `(?m)^a +100 +\S+ +t +0 +40 +60$`, r.stdout)
-		require.Regexp(t, `(?m)^b +100 +\S+ +t +0 +50 +50$`, r.stdout)
+		require.Regexp(t, `(?m)^a +100 +\S+ +t +0 +40 +60 +\d+ +\S+s$`, r.stdout)
+		require.Regexp(t, `(?m)^b +100 +\S+ +t +0 +50 +50 +\d+ +\S+s$`, r.stdout)
 		require.Regexp(t, `(?m)^t +0 +40 +50 +100 +60 +\S+ +2 +2$`, r.stdout)
 		require.Regexp(t, `(?m)^t +0 +00000000-7fffffff +[ab] +\d+ +owned +`, r.stdout)
 		r = runCommand(t, nil, "groups", "describe", "g", "--http", d.HTTP, "--output", "json")
@@ -195,7 +195,7 @@ func TestRangeMembersShareAPartition(t *testing.T) {
 		require.Contains(t, r.stderr, "there is no partition 1 of topic t, which has 1")
 	})
 	t.Run("list", func(t *testing.T) {
-		require.Regexp(t, `(?m)^g +\w+ +classic +consumer +key-ranges$`, runCommand(t, nil, "groups", "list", "--http", d.HTTP).stdout)
+		require.Regexp(t, `(?m)^g +\w+ +classic +consumer +key-ranges `, runCommand(t, nil, "groups", "list", "--http", d.HTTP).stdout)
 		require.Contains(t, runCommand(t, nil, "groups", "list", "--http", d.HTTP, "--output", "json").stdout, `"shared": true`)
 	})
 

@@ -44,6 +44,9 @@ type Config struct {
 
 	Migration Migration
 
+	LagInterval  time.Duration // --lag-interval, at least 100 ms; 0: lag is measured on request only
+	LagMaxGauges int           // --lag-max-gauges: pairs of group and topic
+
 	GroupAuthorization gateway.RightsMode // --group-authorization: kafka, log or off
 	AuthorizationCache time.Duration      // --authorization-cache, at most an hour; 0 checks with Kafka each time
 
@@ -126,6 +129,8 @@ func DefaultConfig() Config {
 		Raft:                  RaftTuning{HeartbeatTimeout: 500 * time.Millisecond, SnapshotInterval: 10 * time.Second, SnapshotThreshold: 20_000, WriteBehind: time.Second},
 		KafkaRefresh:          30 * time.Second,
 		Migration:             Migration{Interval: time.Second},
+		LagInterval:           5 * time.Second,
+		LagMaxGauges:          1000,
 		HTTP:                  "127.0.0.1:9191",
 		TLS:                   ClientTLS{Mode: "required", MinVersion: "1.2", ClientAuth: "none", ClientPrincipal: principalLogin, MappingRules: principal.Default},
 		Security:              Security{Protocol: "PLAINTEXT"},

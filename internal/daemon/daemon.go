@@ -23,6 +23,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
+	"github.com/coordinatord/coordinatord/internal/lag"
 	views "github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 	"github.com/coordinatord/coordinatord/wire/krframe"
@@ -79,6 +80,7 @@ type process struct {
 	views            *views.Registry
 	source           *source.Source
 	cache            *cache.Cache
+	lag              *lag.Monitor
 	truncations      *truncation.Guard
 	spill            *cache.Spill // nil: none
 	summaries        summaries
@@ -163,6 +165,8 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.openCache(registry); err != nil {
 		return err
 	}
+	p.openLag()
+	registry.MustRegister(lagCollector{p.lastLag, p.cfg.LagMaxGauges})
 	p.registerCuts(registry)
 	p.enter(waitingForKafka)
 	clusterID, reachable, err := p.findKafka(ctx)
@@ -183,6 +187,7 @@ func (p *process) start(ctx context.Context) error {
 		p.workers.Go(p.watchSilent)
 	}
 	p.workers.Go(p.advanceOffsets)
+	p.workers.Go(func() { p.lag.Run(p.ctx) })
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(p.growViews)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -14,6 +15,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/lag"
 )
 
 // logEndTimeout bounds how long a group's description waits for log end offsets. Without them it shows no lag.
@@ -25,8 +27,13 @@ func (p *process) EachGroup(ctx context.Context, visit func(httpapi.GroupSummary
 	if loop == nil {
 		return fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
 	}
+	round := p.lastLag()
 	err := loop.EachGroup(ctx, func(g event.ListedGroup) {
-		visit(httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange})
+		summary := httpapi.GroupSummary{Group: g.Group, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, Shared: g.IsRange}
+		if measured := round.Group(g.Group); measured != nil {
+			summary.RecordLag = lagJSON(&measured.Amount, measured.Time)
+		}
+		visit(summary)
 	})
 	if err != nil {
 		return unavailable(err)
@@ -42,8 +49,13 @@ func (p *process) Group(ctx context.Context, name string) (httpapi.Group, bool, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
+	var measured lag.GroupLag
+	var measuring sync.WaitGroup
+	measuring.Go(func() { measured = p.measure(ctx, &d) })
 	g := groupJSON(&d, p.logEnds(ctx, &d))
 	p.addUncommitted(ctx, &g)
+	measuring.Wait()
+	addRecordLag(&g, &measured, p.lastLag().History(name))
 	return g, true, nil
 }
 

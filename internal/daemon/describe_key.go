@@ -50,7 +50,7 @@ func (p *process) Key(ctx context.Context, q httpapi.KeyQuery) (httpapi.Key, err
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
 	if end := p.directory.ListOffsets(ctx, []kafka.OffsetRequest{endOf(q.Topic, id, k.Partition)})[0]; end.Err == nil {
-		k.LogEnd, k.Lag = known(end.Offset), lag(end.Offset, k.Frontier)
+		k.LogEnd, k.Lag = known(end.Offset), offsetLag(end.Offset, k.Frontier)
 	}
 	return k, nil
 }

@@ -51,7 +51,7 @@ func readers(workers []httpapi.WorkerOffset) int {
 func partitionJSON(p *event.DescribedPartition) httpapi.RangePartition {
 	out := httpapi.RangePartition{
 		Topic: p.Topic, Partition: p.Partition, LowWatermark: p.Low.Offset, High: p.High.Offset, LowSince: instant(p.LowSince),
-		LogStart: known(p.LogStart), LogEnd: known(p.LogEnd), Lag: lag(p.LogEnd, p.Low.Offset),
+		LogStart: known(p.LogStart), LogEnd: known(p.LogEnd), Lag: offsetLag(p.LogEnd, p.Low.Offset),
 		Frontier: make([]httpapi.Step, len(p.Steps)), Ranges: make([]httpapi.Range, len(p.Ranges)), Workers: []httpapi.WorkerOffset{},
 	}
 	for i, s := range p.Steps {
@@ -74,7 +74,7 @@ func partitionJSON(p *event.DescribedPartition) httpapi.RangePartition {
 		}
 		w := &out.Workers[n]
 		w.Offset = min(w.Offset, offset)
-		w.Lag = lag(p.LogEnd, w.Offset)
+		w.Lag = offsetLag(p.LogEnd, w.Offset)
 	}
 	return out
 }
@@ -108,7 +108,7 @@ func known(n int64) *int64 {
 	return &n
 }
 
-func lag(end, offset int64) *int64 {
+func offsetLag(end, offset int64) *int64 {
 	if end < 0 || offset < 0 {
 		return nil
 	}

@@ -319,5 +319,5 @@ func (c *Config) validateLimits() error {
 	case c.StopTimeout < 0:
 		return bad("it must not be negative", "stop-timeout")
 	}
-	return nil
+	return c.validateLag()
 }

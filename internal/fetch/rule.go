@@ -11,11 +11,22 @@ type Rule struct{ Partitions, Factor int32 }
 //
 // The whole hash of Kafka's default partitioner decides, and not only its remainder by Factor, which would leave buckets empty where
 // the two numbers have a common divisor.
-func (r Rule) Bucket(key []byte, offset int64) int32 {
-	if key == nil {
+func (r Rule) Bucket(key []byte, offset int64) int32 { return r.BucketOfHash(KeyHash(key), offset) }
+
+// BucketOfHash is [Rule.Bucket] for a key of which only the [KeyHash] was kept.
+func (r Rule) BucketOfHash(hash int32, offset int64) int32 {
+	if hash < 0 {
 		return int32(offset % int64(r.Factor))
 	}
-	return int32(int64(murmur2(key)&0x7fffffff) % (int64(r.Partitions) * int64(r.Factor)) / int64(r.Partitions))
+	return int32(int64(hash) % (int64(r.Partitions) * int64(r.Factor)) / int64(r.Partitions))
+}
+
+// KeyHash returns all of a key that any rule needs; -1 for the null key.
+func KeyHash(key []byte) int32 {
+	if key == nil {
+		return -1
+	}
+	return int32(murmur2(key) & 0x7fffffff)
 }
 
 // murmur2 is the hash of Kafka's default partitioner.

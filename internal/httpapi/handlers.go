@@ -108,13 +108,18 @@ func (h *handlers) key(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	k, err := h.src.Key(ctx, q)
+	h.respond(w, r, k, err)
+}
+
+// respond writes the result of a [Source], or its error.
+func (h *handlers) respond(w http.ResponseWriter, r *http.Request, result any, err error) {
 	switch {
 	case errors.Is(err, ErrNotFound):
 		write(w, http.StatusNotFound, Problem{err.Error()})
 	case err != nil:
 		h.fail(w, r, err)
 	default:
-		write(w, http.StatusOK, k)
+		write(w, http.StatusOK, result)
 	}
 }
 

@@ -23,8 +23,8 @@ func GroupPath(name string) string {
 	return groupPrefix + url.PathEscape(name)
 }
 
-// groupRoutes serves /v1/groups/{group} and /v1/groups/{group}/key. A wildcard of [http.ServeMux] would not match the name "/".
-func groupRoutes(group, key http.Handler) http.HandlerFunc {
+// groupRoutes serves /v1/groups/{group} and the paths below it. A wildcard of [http.ServeMux] would not match the name "/".
+func groupRoutes(group http.HandlerFunc, below map[string]http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		escaped, rest, deeper := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), groupPrefix), "/")
 		name, err := url.PathUnescape(escaped)
@@ -33,12 +33,12 @@ func groupRoutes(group, key http.Handler) http.HandlerFunc {
 		}
 		r.SetPathValue("group", name)
 		switch {
-		case err != nil || deeper && rest != "key":
+		case err != nil || deeper && below[rest] == nil:
 			noRoute(w, r)
 		case deeper:
-			key.ServeHTTP(w, r)
+			onlyGet(below[rest]).ServeHTTP(w, r)
 		default:
-			group.ServeHTTP(w, r)
+			onlyGet(group).ServeHTTP(w, r)
 		}
 	}
 }

@@ -33,6 +33,7 @@ type RangePartition struct {
 	Frontier     []Step         `json:"frontier"`
 	Ranges       []Range        `json:"ranges"`
 	Workers      []WorkerOffset `json:"workers"` // those that hold a range of it
+	RecordLag
 }
 
 // Step is the offset up to which the slots from Lo to the next step are processed.
@@ -59,6 +60,8 @@ type Range struct {
 
 	Lane    int32 `json:"lane,omitempty"`     // the partition number that its member sees; absent: the range is no lane
 	DelayMs int64 `json:"delay_ms,omitempty"` // of a lane: the age of its oldest unprocessed record at its member's last commit
+
+	RecordLag
 }
 
 // WorkerOffset is a worker's progress in a partition: all of its ranges there are processed up to the offset.
@@ -67,6 +70,7 @@ type WorkerOffset struct {
 	MemberID string `json:"member_id"`
 	Offset   int64  `json:"offset"`
 	Lag      *int64 `json:"lag,omitempty"`
+	RecordLag
 }
 
 // KeyQuery is a request for the owner of a key.

@@ -52,6 +52,10 @@ type Source interface {
 	Lanes(ctx context.Context) (laneconfig.Groups, error)
 	// Key finds a key's owner. An error that wraps ErrNotFound names the missing group, topic or partition.
 	Key(ctx context.Context, q KeyQuery) (Key, error)
+	// GroupLag returns a group's lag in a topic, or in all for "". An error that wraps ErrNotFound names the missing group or topic.
+	GroupLag(ctx context.Context, group, topic string) (GroupLag, error)
+	// ViewUsage returns an error that wraps ErrNotFound if there is no such view.
+	ViewUsage(ctx context.Context, name string) (ViewUsage, error)
 }
 
 // Options configures the server beyond its JSON endpoints.
@@ -131,9 +135,10 @@ func Handler(src Source, opts Options, log *zap.Logger) http.Handler {
 	get("/v1/cluster", http.HandlerFunc(h.cluster))
 	get("/v1/kafka", http.HandlerFunc(h.kafka))
 	get("/v1/views", http.HandlerFunc(h.views))
+	get("/v1/views/{view}", http.HandlerFunc(h.viewUsage))
 	get("/v1/lanes", http.HandlerFunc(h.lanes))
 	get("/v1/groups", http.HandlerFunc(h.groups))
-	mux.Handle(groupPrefix, groupRoutes(onlyGet(http.HandlerFunc(h.group)), onlyGet(http.HandlerFunc(h.key))))
+	mux.Handle(groupPrefix, groupRoutes(h.group, map[string]http.HandlerFunc{"key": h.key, "lag": h.groupLag}))
 	if opts.Addresses != nil {
 		get("/v1/addresses", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, opts.Addresses()) }))
 	}

@@ -93,6 +93,7 @@ type GroupSummary struct {
 	Type         string `json:"type"`  // Kafka's word: classic or consumer
 	ProtocolType string `json:"protocol_type"`
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
+	RecordLag           // at the last measurement of all groups
 }
 
 // Group is the response to GET /v1/groups/{group}.
@@ -110,6 +111,10 @@ type Group struct {
 	// Lag is the sum over the partitions of both lists whose lag is known; LagPartial says that some are not.
 	Lag        int64 `json:"lag"`
 	LagPartial bool  `json:"lag_partial"`
+
+	RecordLag
+	LagTopics  []TopicLag `json:"lag_topics,omitempty"`  // by name
+	LagHistory []LagPoint `json:"lag_history,omitempty"` // oldest first
 
 	Staged []StagedOffset `json:"staged,omitempty"` // oldest first
 	Shared *RangeGroup    `json:"shared,omitempty"` // absent: no member knows key ranges
@@ -165,6 +170,7 @@ type Offset struct {
 	Metadata    string `json:"metadata,omitempty"`
 	LogEnd      *int64 `json:"log_end,omitempty"` // absent: not known
 	Lag         *int64 `json:"lag,omitempty"`
+	RecordLag
 }
 
 // Uncommitted is a partition without a committed offset. Its lag counts from the log start.
@@ -173,6 +179,7 @@ type Uncommitted struct {
 	Partition int32  `json:"partition"`
 	LogEnd    *int64 `json:"log_end,omitempty"` // absent: not known
 	Lag       *int64 `json:"lag,omitempty"`
+	RecordLag
 }
 
 // Readiness is the response to GET /readyz.

@@ -35,3 +35,17 @@ func (s *Splitter) visitKeys(b batch, visit func(key []byte, offset, timestamp i
 	}
 	return nil
 }
+
+// EachRecord calls visit for each record of the chunk that [Splitter.Next] has decoded, with the timestamp that a consumer would see, in
+// Unix milliseconds. The key is nil for a null key, and valid only during the call.
+func (s *Splitter) EachRecord(visit func(key []byte, offset, timestamp int64)) {
+	for i := range s.entries {
+		e := &s.entries[i]
+		in, timestamp := &s.sources[e.source], e.timestamp
+		if in.header.attributes&logAppendTime != 0 {
+			timestamp = in.header.maxTime
+		}
+		r, _ := next(in.records[e.start:e.end]) // it was decoded before
+		visit(r.key, e.offset, timestamp)
+	}
+}

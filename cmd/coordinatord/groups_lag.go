@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+)
+
+// recordsText is the cell LAG-RECORDS: "~" marks an estimate, "?" a failed measurement, and it is empty if nothing was measured.
+func recordsText(l *httpapi.RecordLag) string {
+	switch {
+	case l.LagError != "":
+		return "?"
+	case l.LagRecords == nil:
+		return ""
+	}
+	return estimateMark(l) + strconv.FormatInt(*l.LagRecords, 10)
+}
+
+// ageText is the cell LAG-TIME, with the marks of [recordsText].
+func ageText(l *httpapi.RecordLag) string {
+	switch {
+	case l.LagError == "" && l.LagRecords == nil:
+		return ""
+	case l.LagSeconds == nil:
+		return "?"
+	}
+	age, unit := time.Duration(*l.LagSeconds*float64(time.Second)), time.Second
+	if age < time.Minute {
+		unit = 100 * time.Millisecond
+	}
+	return estimateMark(l) + age.Round(unit).String()
+}
+
+func estimateMark(l *httpapi.RecordLag) string {
+	if l.LagEstimated {
+		return "~"
+	}
+	return ""
+}
+
+// recordLagLine is the line below a group's heading; empty if nothing was measured.
+func recordLagLine(l *httpapi.RecordLag) string {
+	switch {
+	case l.LagError != "":
+		return fmt.Sprintf("unprocessed: unknown: %s\n", printable(l.LagError))
+	case l.LagRecords == nil:
+		return ""
+	}
+	line := "unprocessed: " + estimateMark(l) + plural(int(*l.LagRecords), "record")
+	if *l.LagRecords > 0 && l.LagSeconds != nil {
+		line += ", the oldest " + ageText(l) + " old"
+	}
+	if l.LagEstimated {
+		line += " (estimated)"
+	}
+	return line + "\n"
+}

@@ -1,0 +1,131 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/coordinator"
+	"github.com/coordinatord/coordinatord/internal/httpapi"
+	"github.com/coordinatord/coordinatord/internal/lag"
+)
+
+const minLagInterval = 100 * time.Millisecond
+
+func (c *Config) validateLag() error {
+	switch {
+	case c.LagInterval != 0 && c.LagInterval < minLagInterval:
+		return bad(fmt.Sprintf("it must be at least %v, or 0 for no measurements in the background", minLagInterval), "lag-interval")
+	case c.LagMaxGauges < 0:
+		return bad("it must not be negative", "lag-max-gauges")
+	}
+	return nil
+}
+
+// openLag makes the monitor of lag, before the loop exists. HTTP handlers may therefore use it once they find the loop.
+func (p *process) openLag() {
+	p.lag = &lag.Monitor{
+		Meter: lag.NewMeter(p.directory, p.source), Interval: p.cfg.LagInterval,
+		Groups: func(ctx context.Context) ([]lag.Group, error) { return p.progress(ctx) },
+	}
+}
+
+// progress returns the progress of the named groups that exist, or of all. Only the leader has it.
+func (p *process) progress(ctx context.Context, names ...string) ([]lag.Group, error) {
+	loop := p.loop.Load()
+	if loop == nil {
+		return nil, fmt.Errorf("the groups are %w: the daemon is starting", httpapi.ErrUnavailable)
+	}
+	var groups []lag.Group
+	if err := loop.ReadGroups(ctx, func(im *image.Group) { groups = append(groups, lag.GroupOf(im)) }, names...); err != nil {
+		return nil, unavailable(err)
+	}
+	return groups, nil
+}
+
+// lastLag returns the last measurement of all groups. It is empty unless this daemon leads.
+func (p *process) lastLag() *lag.Round {
+	if p.loop.Load() == nil || !p.leads.Load() {
+		return new(lag.Round)
+	}
+	return p.lag.Last()
+}
+
+// GroupLag implements httpapi.Source. It costs Kafka nothing if the last round has the group.
+func (p *process) GroupLag(ctx context.Context, group, topic string) (httpapi.GroupLag, error) {
+	g := p.lastLag().Group(group)
+	if g == nil {
+		groups, err := p.progress(ctx, group)
+		if err != nil {
+			return httpapi.GroupLag{}, err
+		}
+		if len(groups) == 0 {
+			return httpapi.GroupLag{}, fmt.Errorf("%w group %s", httpapi.ErrNotFound, group)
+		}
+		g = new(p.lag.Meter.Measure(ctx, groups[0]))
+	}
+	amount := &g.Amount
+	if t := g.Topic(topic); t != nil {
+		amount = &t.Amount
+	} else if topic != "" {
+		return httpapi.GroupLag{}, fmt.Errorf("%w topic %s that group %s subscribes to or has offsets of", httpapi.ErrNotFound, topic, group)
+	} else if len(g.Topics) == 0 {
+		return httpapi.GroupLag{}, fmt.Errorf("%w topic that group %s subscribes to or has offsets of", httpapi.ErrNotFound, group)
+	}
+	return httpapi.GroupLag{Group: group, Topic: topic, RecordLag: lagJSON(amount, g.Time), MeasuredAt: g.Time.UTC()}, nil
+}
+
+// ViewUsage implements httpapi.Source.
+func (p *process) ViewUsage(ctx context.Context, name string) (httpapi.ViewUsage, error) {
+	out := httpapi.ViewUsage{View: name}
+	if p.loop.Load() == nil || !p.leads.Load() {
+		return out, unavailable(coordinator.ErrNotLeading)
+	}
+	if p.directory.Views().Named(name) == nil {
+		return out, fmt.Errorf("%w view %s", httpapi.ErrNotFound, name)
+	}
+	for _, g := range p.lastLag().Ranked {
+		if t := g.Topic(name); t != nil {
+			if out.ReadersTotal++; len(out.Readers) < httpapi.MaxViewReaders {
+				out.Readers = append(out.Readers, httpapi.ViewReader{Group: g.Name, Members: g.Members, RecordLag: lagJSON(&t.Amount, g.Time)})
+			}
+		}
+	}
+	slices.SortFunc(out.Readers, func(a, b httpapi.ViewReader) int { return strings.Compare(a.Group, b.Group) })
+	// The records of a partition are the lag of a group that has processed none.
+	switch all := p.lag.Meter.Measure(ctx, lag.Group{Topics: []lag.Topic{{Name: name, Whole: true}}}); {
+	case all.Err != nil:
+		out.SpreadError = all.Err.Error()
+	case all.Unsampled || len(all.Topics) == 0:
+		out.SpreadError = "not all partitions of the topic have been sampled yet; the daemon's own user needs READ on it"
+	default:
+		out.Spread = &httpapi.ViewSpread{Estimated: all.Estimated}
+		for i := range all.Topics[0].Partitions {
+			out.Spread.Records = append(out.Spread.Records, all.Topics[0].Partitions[i].Records())
+		}
+	}
+	return out, nil
+}
+
+// lagJSON translates an amount that was measured at a time.
+func lagJSON(a *lag.Amount, at time.Time) httpapi.RecordLag {
+	if a.Err != nil {
+		return httpapi.RecordLag{LagError: a.Err.Error()}
+	}
+	out := httpapi.RecordLag{LagRecords: new(a.Records()), LagEstimated: a.Estimated}
+	if age, ok := a.Age(at); ok {
+		out.LagSeconds = seconds(age)
+	}
+	return out
+}
+
+// seconds returns a duration to the millisecond; nil for a negative one, which means unknown.
+func seconds(d time.Duration) *float64 {
+	if d < 0 {
+		return nil
+	}
+	return new(float64(d.Milliseconds()) / 1000)
+}

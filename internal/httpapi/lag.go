@@ -1,0 +1,111 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// RecordLag is lag in records and in seconds. The fields named lag are distances between offsets.
+type RecordLag struct {
+	LagRecords   *int64   `json:"lag_records,omitempty"`   // unprocessed records; absent: unknown
+	LagSeconds   *float64 `json:"lag_seconds,omitempty"`   // the age of the oldest one, 0 without any; absent: unknown
+	LagEstimated bool     `json:"lag_estimated,omitempty"` // they are not counted
+	LagError     string   `json:"lag_error,omitempty"`     // why the records are unknown, if a measurement has failed
+}
+
+// TopicLag is a group's lag in one topic or view.
+type TopicLag struct {
+	Topic string `json:"topic"`
+	RecordLag
+}
+
+// LagPoint is a group's lag at one time.
+type LagPoint struct {
+	Time    time.Time `json:"time"`
+	Records *int64    `json:"records,omitempty"` // absent: unknown
+	Seconds *float64  `json:"seconds,omitempty"`
+}
+
+// GroupLag is the response to GET /v1/groups/{group}/lag. It always has LagRecords.
+type GroupLag struct {
+	Group string `json:"group"`
+	Topic string `json:"topic,omitempty"` // absent: all of the group's topics
+	RecordLag
+	MeasuredAt time.Time `json:"measured_at"`
+}
+
+// MaxViewReaders bounds [ViewUsage.Readers].
+const MaxViewReaders = 100
+
+// ViewUsage is the response to GET /v1/views/{view}.
+type ViewUsage struct {
+	View         string       `json:"view"`
+	Readers      []ViewReader `json:"readers"` // by name
+	ReadersTotal int          `json:"readers_total"`
+	Spread       *ViewSpread  `json:"spread,omitempty"`
+	SpreadError  string       `json:"spread_error,omitempty"` // why Spread is absent
+}
+
+// ViewReader is a group with its lag in one view.
+type ViewReader struct {
+	Group   string `json:"group"`
+	Members int    `json:"members"`
+	RecordLag
+}
+
+// ViewSpread is how the records that a view's topic has now fall on the view's partitions.
+type ViewSpread struct {
+	Records   []int64 `json:"records"` // by virtual partition
+	Estimated bool    `json:"estimated"`
+}
+
+// groupLag serves autoscalers. They take any number for the truth, so unknown lag is an error status.
+func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
+	topic, err := lagQuery(r)
+	if err != nil {
+		write(w, http.StatusBadRequest, Problem{err.Error()})
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	lag, err := h.src.GroupLag(ctx, r.PathValue("group"), topic)
+	if err == nil && lag.LagRecords == nil {
+		h.refuse(w, r, fmt.Errorf("the lag is %w: %s", ErrUnavailable, lag.LagError))
+		return
+	}
+	h.respond(w, r, lag, err)
+}
+
+func lagQuery(r *http.Request) (topic string, err error) {
+	params, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return "", fmt.Errorf("cannot parse the query: %w", err)
+	}
+	for name, values := range params {
+		switch {
+		case name != "topic" && name != "group":
+			return "", fmt.Errorf("there is no parameter %s; there is topic", name)
+		case len(values) > 1:
+			return "", fmt.Errorf("%s is given twice", name)
+		case name == "group" && values[0] != r.PathValue("group"):
+			return "", errors.New("the path names another group; with the parameter group, the path is /v1/groups/-/lag")
+		case name == "topic" && values[0] == "":
+			return "", errors.New("topic is empty; leave it out for all topics")
+		}
+	}
+	return params.Get("topic"), nil
+}
+
+func (h *handlers) viewUsage(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	usage, err := h.src.ViewUsage(ctx, r.PathValue("view"))
+	if usage.Readers == nil {
+		usage.Readers = []ViewReader{}
+	}
+	h.respond(w, r, usage, err)
+}

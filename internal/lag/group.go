@@ -1,0 +1,98 @@
+package lag
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/coordinatord/coordinatord/group/image"
+)
+
+// Group is the progress of a group, as a [Meter] takes it.
+type Group struct {
+	Name    string
+	Members int
+	Topics  []Topic // by name
+}
+
+// Topic is the progress of a group in a topic or view.
+type Topic struct {
+	Name string
+	// Whole says that the group reads all partitions. Those without a position count from the log start.
+	Whole     bool
+	Positions []Position
+}
+
+// Position is the progress of a group in a partition.
+type Position struct {
+	ID        image.TopicID // zero: any topic of the name. A position under another id than the present one is ignored.
+	Partition int32
+	Steps     []Step // ascending, the first at slot 0
+}
+
+// Step says that the records of the slots from Lo to the next step are processed below Offset; -1: none is.
+type Step struct {
+	Lo     uint32
+	Offset int64
+}
+
+// GroupOf copies a group's progress from its replicated state.
+func GroupOf(im *image.Group) Group {
+	g := Group{Name: im.Name, Members: len(im.Members)}
+	for _, offsets := range im.Topics {
+		t := g.topic(offsets.Topic.Name)
+		offsets.Each(func(partition int32, o image.Offset) {
+			t.Positions = append(t.Positions, Position{offsets.ID, partition, stepsOf(im, offsets, partition, o.Offset)})
+		})
+	}
+	subscribed := im.Subscribed()
+	for _, name := range subscribed.Topics() {
+		g.topic(name)
+	}
+	for i := range g.Topics {
+		// Consumers that assign themselves may read a part only, and the rest is not their lag.
+		g.Topics[i].Whole = image.Consumes(im.ProtocolType) && (g.Members == 0 || subscribed.Has(g.Topics[i].Name))
+	}
+	return g
+}
+
+func stepsOf(im *image.Group, offsets *image.Offsets, partition int32, committed int64) (steps []Step) {
+	frontier := im.ActiveFrontier(offsets.Topic.Name, offsets.ID, partition)
+	if frontier == nil {
+		return []Step{{0, committed}}
+	}
+	for r, at := range frontier.All() {
+		steps = append(steps, Step{r.Lo, at.Offset})
+	}
+	return steps
+}
+
+// topic returns a topic of the group, and adds it if it is missing.
+func (g *Group) topic(name string) *Topic {
+	i, ok := slices.BinarySearchFunc(g.Topics, name, func(t Topic, name string) int { return cmp.Compare(t.Name, name) })
+	if !ok {
+		g.Topics = slices.Insert(g.Topics, i, Topic{Name: name})
+	}
+	return &g.Topics[i]
+}
+
+// Cut begins a step at a slot of a partition, so that [PartitionLag.Slots] can tell the slots before it from the others.
+func (g *Group) Cut(topic string, partition int32, slot uint32) {
+	t := find(g.Topics, topic, func(t *Topic) string { return t.Name })
+	for i := 0; t != nil && i < len(t.Positions); i++ {
+		if p := &t.Positions[i]; p.Partition == partition {
+			if at, ok := slices.BinarySearchFunc(p.Steps, slot, func(s Step, slot uint32) int { return cmp.Compare(s.Lo, slot) }); !ok {
+				p.Steps = slices.Insert(p.Steps, at, Step{slot, p.Steps[at-1].Offset})
+			}
+		}
+	}
+}
+
+// find returns the element with a key in a list that is sorted by it, or nil.
+func find[T any, K cmp.Ordered](sorted []T, key K, keyOf func(*T) K) *T {
+	i := sort.Search(len(sorted), func(i int) bool { return keyOf(&sorted[i]) >= key })
+	if i == len(sorted) || keyOf(&sorted[i]) != key {
+		return nil
+	}
+	return &sorted[i]
+}

@@ -1,0 +1,186 @@
+package lag
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/split"
+)
+
+const (
+	readBytes = 128 << 10 // of one read; the first batch comes whole
+	// readTimeout bounds all reads of a measurement. The next measurement goes on from their results.
+	readTimeout = 2 * time.Second
+	// Reads are sent in waves, since each result decides where to read next.
+	waveReads       = 16
+	minWaveLogReads = 4
+	// lateAge is how long a group must have stood before an offset for its log to be read before those of groups that keep up.
+	lateAge = 15 * time.Second
+	// After a read that Kafka has denied, or a batch that cannot be decoded. Brokers log every denial.
+	longBackoff  = time.Minute
+	shortBackoff = time.Second
+)
+
+// A budget refills at these rates, up to the bursts.
+const (
+	readsPerSecond = 10
+	bytesPerSecond = 1 << 20
+	burstReads     = 96
+	burstBytes     = 32 << 20
+)
+
+// budget is a token bucket of reads and bytes. The zero value is full.
+type budget struct {
+	reads, bytes float64 // spent, and not refilled yet
+	refilled     time.Time
+}
+
+// available returns how many reads may be sent.
+func (b *budget) available(now time.Time) int {
+	if elapsed := now.Sub(b.refilled).Seconds(); elapsed > 0 {
+		b.reads, b.bytes, b.refilled = max(0, b.reads-elapsed*readsPerSecond), max(0, b.bytes-elapsed*bytesPerSecond), now
+	}
+	return int(min(burstReads-b.reads, (burstBytes-b.bytes)/readBytes))
+}
+
+// logRead is one read of a wave.
+type logRead struct {
+	*logWork
+	offset   int64
+	response cache.FetchResponse
+}
+
+// read counts the parts of all logs, and reads samples until the results are good enough, or the time or the budget is spent.
+func (s *measurement) read(ctx context.Context, logs []*logWork) {
+	for _, w := range logs {
+		s.count(w)
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	var batches split.Splitter
+	for ctx.Err() == nil {
+		logs = slices.DeleteFunc(logs, func(w *logWork) bool { return len(w.wanted) == 0 })
+		wave := s.nextWave(logs)
+		if len(wave) == 0 {
+			return
+		}
+		var fetches sync.WaitGroup
+		for i := range wave { // all at once, so that the source can batch them
+			r := &wave[i]
+			fetches.Go(func() {
+				r.response = s.source.Fetch(ctx, cache.FetchRequest{Log: r.Log, Offset: r.offset, Committed: true, MaxBytes: readBytes})
+			})
+		}
+		fetches.Wait()
+		for i := range wave {
+			r := &wave[i]
+			s.store(r, decode(&batches, &r.response, r.offset, s.now))
+			if i == len(wave)-1 || wave[i+1].logWork != r.logWork {
+				s.count(r.logWork)
+			}
+		}
+	}
+}
+
+// count computes the lag of all groups in a log from the present samples.
+func (s *measurement) count(w *logWork) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Asking for the policy may cost a request, so a log without samples does not.
+	w.state.compacted = len(w.state.samples)+len(w.state.searches) > 0 && s.source.MayCompact(w.Log)
+	c := counter{log: w.state, bounds: w.bounds, now: s.now, gaps: make(map[int64]gap)}
+	for _, parts := range w.groups {
+		c.count(parts)
+	}
+	slices.SortFunc(c.wanted, func(a, b wanted) int {
+		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.offset, b.offset))
+	})
+	w.wanted = c.wanted
+}
+
+// nextWave takes the next reads out of the budget. Logs take turns, and the reads of one log are adjacent in the result.
+func (s *measurement) nextWave(logs []*logWork) (wave []logRead) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	room := min(waveReads, s.budget.available(now))
+	if room <= 0 {
+		return nil
+	}
+	turns := make(map[*logWork]time.Time, len(logs))
+	for _, w := range logs {
+		turns[w] = w.turn(s.now)
+	}
+	slices.SortFunc(logs, func(a, b *logWork) int { return turns[a].Compare(turns[b]) })
+	for _, w := range logs {
+		if len(wave) == room {
+			break
+		}
+		if now.Before(w.state.retryAt) || now.Before(s.deniedUntil[w.Topic]) {
+			w.wanted = nil
+			continue
+		}
+		wave = w.appendReads(wave, min(room-len(wave), max(minWaveLogReads, waveReads/len(logs))))
+		w.state.lastRead = now
+	}
+	s.budget.reads += float64(len(wave))
+	return wave
+}
+
+// turn orders the logs that wait for reads: the longest unread first, with a head start for those in which a group stands still. Offsets
+// describe a group that keeps up well enough, but only a read tells a stuck group from one that rests before a transaction marker.
+func (w *logWork) turn(now time.Time) time.Time {
+	const headStart = 10 * time.Minute
+	if first := w.wanted[0]; first.priority == priorityOldest {
+		if written := w.state.appendTime(first.offset, now); now.Sub(written) > lateAge {
+			return w.state.lastRead.Add(-headStart)
+		}
+	}
+	return w.state.lastRead
+}
+
+// appendReads appends the log's n most wanted reads, without those that another one is likely to cover.
+func (w *logWork) appendReads(wave []logRead, n int) []logRead {
+	before, reach := len(wave), w.state.offsetsPerRead()
+	for _, want := range w.wanted {
+		if len(wave) == before+n {
+			break
+		}
+		if !slices.ContainsFunc(wave[before:], func(r logRead) bool { return r.offset <= want.offset && want.offset < r.offset+reach }) {
+			wave = append(wave, logRead{logWork: w, offset: want.offset})
+		}
+	}
+	return wave
+}
+
+// store adds the result of a read to its log.
+func (s *measurement) store(r *logRead, fresh *sample) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l, now, size := r.state, time.Now(), float64(len(r.response.Records))
+	s.budget.bytes += size
+	switch {
+	case r.response.Code == kerr.TopicAuthorizationFailed.Code:
+		s.deniedUntil[r.Topic] = now.Add(longBackoff)
+	case r.response.Code != 0 || r.response.Epoch != l.epoch || size == 0:
+		l.retryAt = now.Add(shortBackoff)
+	case fresh.next == fresh.first:
+		l.retryAt = now.Add(longBackoff)
+	default:
+		l.bytesPerOffset = min(size, readBytes) / float64(fresh.next-fresh.first)
+		for _, parts := range r.groups { // before the sample is shortened
+			for _, p := range parts {
+				if from := max(p.from, r.start); from < r.end {
+					l.findOldest(searchKey{p.selection, from}, fresh, s.now)
+				}
+			}
+		}
+		l.store(fresh, s.sampleLimit)
+	}
+}
