@@ -92,6 +92,7 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
 	$(MAKE) interop-views
+	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
@@ -99,6 +100,7 @@ ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
 	$(MAKE) interop-lane-logs
 	$(MAKE) interop-lane-producers
+	$(MAKE) interop-autoscaling
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
@@ -140,6 +142,14 @@ interop-share: ## kafka: share groups and their tools through three daemons besi
 .PHONY: interop-lane-logs
 interop-lane-logs: ## kafka: groups of real clients on lanes whose logs change: retention, elections, compaction, transactions, growth, a missing ACL
 	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 30m ./lanelogs
+
+.PHONY: interop-lag
+interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-short -run TestLagOfEachKindOfGroup/skewed,-skip TestAutoscaling) ./lag
+
+.PHONY: interop-autoscaling
+interop-autoscaling: ## kafka: the ScaledObjects of deploy/keda take real consumers of one partition from 1 to 8 and back, with lanes and on a view
+	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m -run TestAutoscaling ./lag
 
 .PHONY: interop-lane-producers
 interop-lane-producers: ## kafka: producers of all libraries with the client id of a member with lanes, through three daemons, with forced retries; lanes wait for an upgrade

@@ -78,6 +78,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} took over from a leader that was alive. --raft-heartbeat-timeout is too short for this network or load."
 
+      - alert: CoordinatordGroupLagging
+        expr: max by (job, group, topic) (coordinatord_group_lag_seconds{group!~"console-consumer-.*"}) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A record of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for group {{ $labels.group }}. See coordinatord groups describe.
+
+      - alert: CoordinatordLagUnknown
+        expr: max by (job) (coordinatord_lag_unknown) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The lag of some groups is unknown, so their lag alerts are silent and their autoscalers stand still. See coordinatord groups list.
+
       - alert: CoordinatordKeyStuck
         expr: max by (job) (coordinatord_shared_low_watermark_age_seconds) > 900
         labels: {severity: warning}

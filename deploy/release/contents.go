@@ -33,6 +33,8 @@ var documents = map[string]string{
 	"README.md":                       "README.md",
 	"examples/alerts.yml":             "deploy/alerts.yml",
 	"examples/grafana-dashboard.json": "deploy/grafana-dashboard.json",
+	"examples/keda-lanes.yaml":        "deploy/keda/lanes.yaml",
+	"examples/keda-view.yaml":         "deploy/keda/view.yaml",
 	"examples/prometheus.yml":         "deploy/prometheus.yml",
 }
 

@@ -21,8 +21,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/coordinatord/coordinatord/internal/test/testca"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func loadCompose(t *testing.T) *types.Project {
@@ -50,7 +52,7 @@ func TestCompose(t *testing.T) {
 	img, p := buildImage(t), loadCompose(t)
 	names := daemons(p)
 	require.Len(t, names, 3)
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(3))
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	defer kafka.Close()
 	var replace []string
@@ -106,15 +108,23 @@ func TestCompose(t *testing.T) {
 			return check.Run() == nil
 		}, time.Minute, 100*time.Millisecond, name)
 	}
+	// The alert about lag needs a group. A member that subscribes is enough.
+	member, err := kgo.NewClient(kgo.SeedBrokers(own[names[0]][5]), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+	require.NoError(t, err)
+	defer member.Close()
 	var scraped []string
-	for _, name := range names {
-		resp, err := http.Get("http://" + own[name][3] + "/metrics")
-		require.NoError(t, err)
-		text, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		require.NoError(t, resp.Body.Close())
-		scraped = append(scraped, string(text))
-	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		scraped = nil
+		for _, name := range names {
+			resp, err := http.Get("http://" + own[name][3] + "/metrics")
+			require.NoError(c, err)
+			text, err := io.ReadAll(resp.Body)
+			require.NoError(c, err)
+			require.NoError(c, resp.Body.Close())
+			scraped = append(scraped, string(text))
+		}
+		require.Contains(c, strings.Join(scraped, ""), "coordinatord_group_lag_seconds{")
+	}, time.Minute, 200*time.Millisecond)
 	t.Run("alerts", func(t *testing.T) { checkAlerts(t, scraped) })
 }
 
