@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -14,12 +15,15 @@ import (
 // updateEndpoints builds the list for interactive queries, and raises its epoch if it has changed.
 //
 // A client counts a topic's partitions from this list, so every task has to be in it: under the member that runs or revokes it, or else
-// under the one that awaits it. While the tasks of a member that has left have no target, the list stays as it is.
+// under the one that awaits it. While some tasks have no target, as after a leave, the list stays as it is. A new leader then has none.
 func (g *Group) updateEndpoints() {
-	if g.endpoints != nil && (!g.endpointsStale || g.orphans) {
+	if !g.endpointsStale {
 		return
 	}
-	g.endpoints, g.endpointsStale = []event.EndpointPartitions{}, false
+	if g.endpointsStale = false; g.withEndpoint > 0 && g.hasOrphans() {
+		return
+	}
+	g.endpoints = []event.EndpointPartitions{}
 	hash := uint64(0)
 	if g.withEndpoint > 0 {
 		g.endpoints = g.listEndpoints()
@@ -34,6 +38,26 @@ func (g *Group) updateEndpoints() {
 	}
 }
 
+// hasOrphans reports whether some tasks, but not all, are neither active at a member nor in its target.
+func (g *Group) hasOrphans() bool {
+	listed, all := 0, 0
+	for _, mb := range g.Members {
+		listed += len(g.listedAsActive(&mb.state))
+	}
+	r := g.resolve()
+	if !r.ready() { // the number of tasks is unknown
+		return listed > 0 && g.TargetEpoch != g.Epoch
+	}
+	for _, s := range r.plan.Subtopologies {
+		all += int(s.Tasks)
+	}
+	return listed > 0 && listed < all
+}
+
+func (g *Group) listedAsActive(m *image.StreamsMember) tasks.Set {
+	return m.ActiveTasks().Union(m.Target[tasks.Active].Filter(func(id tasks.ID) bool { return g.owners[id] == nil }))
+}
+
 func (g *Group) listEndpoints() (list []event.EndpointPartitions) {
 	inputs := inputsOf(g.topology)
 	for _, mb := range g.Members {
@@ -41,7 +65,7 @@ func (g *Group) listEndpoints() (list []event.EndpointPartitions) {
 		if m.Endpoint == nil {
 			continue
 		}
-		active := m.ActiveTasks().Union(m.Target[tasks.Active].Filter(func(id tasks.ID) bool { return g.owners[id] == nil }))
+		active := g.listedAsActive(m)
 		standby := m.Assigned[tasks.Standby].Union(m.Assigned[tasks.Warmup]).Minus(active)
 		list = append(list, event.EndpointPartitions{Endpoint: *m.Endpoint, Active: g.partitionsOf(active, inputs), Standby: g.partitionsOf(standby, inputs)})
 	}

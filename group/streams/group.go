@@ -35,7 +35,6 @@ type Group struct {
 
 	endpoints      []event.EndpointPartitions // the list of state.EndpointEpoch; nil: not built yet
 	endpointsStale bool                       // the list may have changed
-	orphans        bool                       // the tasks of a member that has left have no target yet
 }
 
 type processTask struct {
@@ -71,7 +70,7 @@ func (g *Group) loadGroup() {
 	s := g.Image.Streams
 	g.state = s.StreamsState
 	g.setTopology(s.Topology)
-	g.newTopology, g.endpoints = false, nil
+	g.newTopology, g.endpoints, g.endpointsStale = false, nil, true
 }
 
 func (g *Group) publish() {

@@ -141,7 +141,9 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	if h.Epoch == event.EpochJoin || mb.Resend || !before.SameAssigned(m) || h.Owned != nil && !h.Owned.Equal(m.Assigned) {
 		r.Tasks, mb.Resend = new(m.Assigned), false
 	}
-	if h.EndpointEpoch != r.EndpointEpoch || h.Epoch == event.EpochJoin && len(g.endpoints) > 0 {
+	if g.endpoints == nil {
+		r.EndpointEpoch = h.EndpointEpoch // the client keeps its list, and gets the next one
+	} else if h.EndpointEpoch != r.EndpointEpoch || h.Epoch == event.EpochJoin && len(g.endpoints) > 0 {
 		r.Endpoints = g.endpoints
 	}
 	if len(m.Assigned[tasks.Warmup]) > 0 {

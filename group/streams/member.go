@@ -152,7 +152,7 @@ func changesAssignment(before, to *image.StreamsMember) bool {
 func (g *Group) afterLeaves() {
 	g.RaiseEpoch("a member has left")
 	g.SettleIfEmpty()
-	if g.orphans = len(g.Members) > 0; !g.orphans {
+	if len(g.Members) == 0 {
 		g.Timers.Disarm(&g.delay)
 	}
 	g.endShutdown()

@@ -70,7 +70,7 @@ func (g *Group) retarget() {
 			g.MarkDirty(mb)
 		}
 	}
-	g.orphans, g.endpointsStale = false, true
+	g.endpointsStale = true
 	g.TargetComputed()
 }
 
