@@ -126,8 +126,13 @@ func (c *client) sleep(d time.Duration) {
 
 func (c *client) backOff() { c.sleep(c.w.upTo(200 * time.Millisecond)) }
 
-// await returns the id for a request. If the connection breaks, the client hears lost, while the request may still be parked.
+// await returns the id for a request.
 func await[R event.Result](c *client, lost R, hear func(R)) event.ReqID {
+	return c.w.expect(listen(c, lost, hear))
+}
+
+// listen returns the way back for the answer to a request. If the connection breaks, the client hears lost, while the request may still be parked.
+func listen[R event.Result](c *client, lost R, hear func(R)) func(event.Result) {
 	c.turn++
 	c.waiting = true
 	deliver := func(within time.Duration, r R) {
@@ -143,11 +148,11 @@ func await[R event.Result](c *client, lost R, hear func(R)) event.ReqID {
 		deliver(300*time.Millisecond, lost)
 	}
 	c.unanswered++
-	return c.w.expect(func(r event.Result) {
+	return func(r event.Result) {
 		if c.unanswered--; !broken {
 			deliver(pick(c.w, 5*time.Millisecond, 100*time.Millisecond), r.(R))
 		}
-	})
+	}
 }
 
 func (c *client) send(request event.Event) {

@@ -52,6 +52,9 @@ func (w *world) take(fx event.Effects) {
 		if n.Kind == event.MemberExpired || n.Kind == event.RequestRefused {
 			w.log("leader", n)
 		}
+		if n.Kind == event.MemberExpired && w.app != nil {
+			w.app.checkExpiry(n)
+		}
 	}
 	for _, r := range fx.Replies {
 		answered := w.pending[r.Req]
@@ -68,7 +71,11 @@ func (w *world) take(fx event.Effects) {
 	if len(fx.Asks) > 0 {
 		listed := event.OffsetsListed{Group: groupName}
 		for _, ask := range fx.Asks {
-			listed.Answers = append(listed.Answers, event.ListedOffset{Ask: ask})
+			answer := event.ListedOffset{Ask: ask}
+			if w.app != nil {
+				answer = w.app.listOffset(ask)
+			}
+			listed.Answers = append(listed.Answers, answer)
 		}
 		w.inTerm(w.upTo(50*time.Millisecond), func() { w.step(listed) })
 	}
@@ -150,6 +157,9 @@ func (w *world) apply(e *entry) image.Outcome {
 	if outcome.Stale {
 		w.count("stale record")
 	}
+	if w.app != nil {
+		w.app.checkTargets()
+	}
 	if now := w.kind(); now != before {
 		w.count(before + " to " + now)
 		if w.faultRate > 0 { // conversions are where faults hurt most
@@ -185,6 +195,8 @@ func (w *world) kind() string {
 		return "empty"
 	case im.Protocol == image.RangeProtocol: // as DescribeGroups shows it
 		return "range"
+	case im.IsStreams():
+		return "streams"
 	case im.IsConsumer():
 		return "consumer"
 	}

@@ -8,6 +8,10 @@ import (
 
 // disturb does one thing that users, operators or machines do to a group.
 func (w *world) disturb() {
+	if w.app != nil {
+		w.app.disturb()
+		return
+	}
 	if len(w.clients) == 0 || w.chance(70-70*len(w.clients)/w.crowd) {
 		instance := ""
 		if !w.orderly {

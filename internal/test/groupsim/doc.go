@@ -1,5 +1,7 @@
-// Package groupsim is a seeded simulation of the consumer protocol (KIP-848). One group has consumer-protocol, classic and range
-// members that come and go, so that it is converted among all three kinds, while answers are lost, proposals fail and leaders change.
+// Package groupsim is a seeded simulation of the protocols with member epochs, in which answers are lost, proposals fail and leaders change.
 //
-// The oracle (oracle.go) judges by what the clients do and hear. Offsets and processing are the subject of package sim.
+// With [Consumers] (KIP-848), one group has consumer-protocol, classic and range members that come and go, so that it is converted among
+// all three kinds. With [Streams] (KIP-1071, the files streams_*.go), it has the threads of a Kafka Streams application.
+//
+// The oracles judge by what the clients do and hear. Offsets and processing are the subject of package sim.
 package groupsim

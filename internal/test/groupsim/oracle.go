@@ -11,6 +11,9 @@ import (
 
 // checkExclusive demands that no other live client consumes what c does.
 func (w *world) checkExclusive(c *client) {
+	if w.app != nil {
+		w.app.checkOneProtocol()
+	}
 	for _, other := range w.clients {
 		if other == c || other.excused || c.excused {
 			continue
@@ -37,7 +40,7 @@ func (w *world) checkCommit(c *client, request *event.Commit, r *event.CommitRes
 	for _, code := range append([]image.Code{r.Code}, r.Partitions...) {
 		switch {
 		case code == image.None:
-		case retriable(code), c.excused:
+		case retriable(code), c.excused, w.app != nil:
 			return
 		case !c.protocol.byEpoch() && (code == image.RebalanceInProgress || code == image.IllegalGeneration):
 			return // the classic protocol refuses commits across a rebalance
@@ -55,6 +58,7 @@ func (w *world) checkCommit(c *client, request *event.Commit, r *event.CommitRes
 func (w *world) checkRefusal(c *client, code image.Code) {
 	switch {
 	case c.excused:
+	case w.app != nil: // a classic client among stream threads, which may take the group at any time
 	case code == image.UnreleasedInstanceID && c.mayCollide:
 	case code == image.FencedMemberEpoch && c.failures > 1:
 		// KIP-848 makes up for one lost answer.
@@ -87,6 +91,11 @@ func (w *world) finale() {
 	for len(w.clients) > 0 {
 		w.clients[0].stop()
 	}
+	w.checkEmptied()
+}
+
+// checkEmptied demands that the members of clients that have stopped are removed.
+func (w *world) checkEmptied() {
 	w.run(settlingTime)
 	if s := w.leader.Stats(); len(w.pending) > 0 || s.Parked != 0 || s.Members != 0 {
 		w.violate("without clients, %d requests are not answered, %d count as parked, %d members stay", len(w.pending), s.Parked, s.Members)

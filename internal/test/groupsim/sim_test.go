@@ -8,16 +8,19 @@ import (
 )
 
 func TestAShortRunBreaksNoRuleAndCoversAllCases(t *testing.T) {
-	stats, violation := Run(0, 60_000)
-	require.NoError(t, violation)
-	require.Empty(t, stats.Rare())
+	for _, subject := range []Subject{Consumers, Streams} {
+		stats, violation := subject.Run(0, 60_000)
+		require.NoError(t, violation)
+		require.Empty(t, stats.Rare())
+	}
 }
 
 func TestAnEpisodeIsTheSameEachTime(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(6) {
+		subject := Subject(seed % 2)
 		var first, second strings.Builder
-		require.NoError(t, Play(seed, new(Stats), &first))
-		require.NoError(t, Play(seed, new(Stats), &second))
+		require.NoError(t, subject.Play(seed, new(Stats), &first))
+		require.NoError(t, subject.Play(seed, new(Stats), &second))
 		require.NotEmpty(t, first.String())
 		require.Equal(t, first.String(), second.String())
 	}
@@ -25,5 +28,5 @@ func TestAnEpisodeIsTheSameEachTime(t *testing.T) {
 
 // In this episode the leader frees the partitions of a recreated topic, and is replaced before their holder's next heartbeat.
 func TestAHolderOfARecreatedTopicIsToldAfterAnElection(t *testing.T) {
-	require.NoError(t, Play(1015192, new(Stats), new(strings.Builder)))
+	require.NoError(t, Consumers.Play(1015192, new(Stats), new(strings.Builder)))
 }

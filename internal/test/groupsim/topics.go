@@ -18,9 +18,9 @@ type topic struct {
 	former     []image.TopicID // of deleted topics of this name
 }
 
-func (w *world) createTopics() {
+func (w *world) createTopics(mostPartitions int32) {
 	for i, name := range []string{"a", "b", "c"} {
-		w.topics = append(w.topics, &topic{name: name, id: image.TopicID{1, byte(i)}, partitions: 1 + w.dice.Int32N(4)})
+		w.topics = append(w.topics, &topic{name: name, id: image.TopicID{1, byte(i)}, partitions: 1 + w.dice.Int32N(mostPartitions)})
 	}
 	w.watchTopics()
 }
@@ -29,18 +29,24 @@ func (w *world) topic(name string) *topic { return w.topics[name[0]-'a'] }
 
 // watchTopics tells the leader once a second where its image differs from Kafka.
 func (w *world) watchTopics() {
-	for _, t := range w.topics {
-		seen := w.leader.Image().Topic(t.name)
-		switch known := seen != nil && seen.Known; {
-		case t.partitions == 0 && seen.Exists():
-			w.step(event.TopicSeen{Name: t.name, ID: seen.ID})
-		case t.partitions == 0 && known && w.chance(10): // the offsets wait for a confirmation
-			w.step(event.TopicGone{Name: t.name, ID: seen.ID})
-		case t.partitions > 0 && (!known || seen.ID != t.id || seen.Partitions != t.partitions):
-			w.step(event.TopicSeen{Name: t.name, ID: t.id, Partitions: t.partitions})
+	if w.app == nil || !w.app.kafkaAway() {
+		for _, t := range w.topics {
+			w.syncTopic(t)
 		}
 	}
 	w.after(time.Second, w.watchTopics)
+}
+
+func (w *world) syncTopic(t *topic) {
+	seen := w.leader.Image().Topic(t.name)
+	switch known := seen != nil && seen.Known; {
+	case t.partitions == 0 && seen.Exists():
+		w.step(event.TopicSeen{Name: t.name, ID: seen.ID})
+	case t.partitions == 0 && known && w.chance(10): // the offsets wait for a confirmation
+		w.step(event.TopicGone{Name: t.name, ID: seen.ID})
+	case t.partitions > 0 && (!known || seen.ID != t.id || seen.Partitions != t.partitions):
+		w.step(event.TopicSeen{Name: t.name, ID: t.id, Partitions: t.partitions})
+	}
 }
 
 // changeTopic deletes and recreates only the last topic, since the oracle cannot judge all clients on such a one.

@@ -21,6 +21,7 @@ func (w *world) log(who string, what any) {
 var untraced = []string{
 	"Group", "Version", "Client", "SessionTimeout", "RebalanceTimeout", "ProtocolType", "ProtocolName", "Protocols", "FreshID", "Time",
 	"StateTime", "TopicsHash", "Metadata", "Interval", "Until", "Steps", "Position", "Weight", "Message",
+	"Topology", "Lists", "Config", "Endpoint", "Endpoints", "EndpointsHash", "TaskOffsetInterval", "AcceptableLag", "Inputs", "Missing",
 }
 
 // brief formats a value without its zero fields and raw bytes.

@@ -40,6 +40,7 @@ type world struct {
 	clients   []*client // running
 	started   int
 	statics   map[string]*client // the newest of each instance id
+	app       *application       // nil unless the subject is Streams
 
 	lastReq event.ReqID
 	pending map[event.ReqID]func(event.Result)
@@ -50,8 +51,17 @@ type action struct {
 	do func()
 }
 
+// Subject is the kind of group that is simulated.
+type Subject int
+
+// The subjects.
+const (
+	Consumers Subject = iota
+	Streams
+)
+
 // Play plays the episode of a seed, adds to stats, and returns the first violation. The trace may be nil.
-func Play(seed uint64, stats *Stats, trace io.Writer) (violation error) {
+func (s Subject) Play(seed uint64, stats *Stats, trace io.Writer) (violation error) {
 	w := &world{
 		dice: rand.New(rand.NewPCG(seed, 848)), stats: stats, trace: trace,
 		statics: make(map[string]*client), pending: make(map[event.ReqID]func(event.Result)),
@@ -61,13 +71,22 @@ func Play(seed uint64, stats *Stats, trace io.Writer) (violation error) {
 			violation = fmt.Errorf("episode %d at %v: panic: %v\n%s", seed, w.now, p, debug.Stack())
 		}
 	}()
-	w.setUp()
+	finale := w.finale
+	if s == Streams {
+		w.setUpStreams()
+		finale = w.app.finale
+	} else {
+		w.setUp()
+	}
 	pace := pick(w, 500*time.Millisecond, 1500*time.Millisecond, 5*time.Second)
+	if s == Streams { // a move by a warm-up takes several rebalances
+		pace *= 3
+	}
 	for range 10 + w.dice.IntN(100) {
 		w.disturb()
 		w.run(w.upTo(pick(w, 20*time.Millisecond, pace/4, pace)))
 	}
-	w.finale()
+	finale()
 	if w.broken != nil {
 		return fmt.Errorf("episode %d %w", seed, w.broken)
 	}
@@ -87,7 +106,7 @@ func (w *world) setUp() {
 		[]protocol{java, franz, keyRange}, []protocol{java, franz, eager, cooperative, keyRange},
 	)
 	w.boot()
-	w.createTopics()
+	w.createTopics(4)
 }
 
 // run lets time pass.

@@ -1,4 +1,4 @@
-// Command sim plays the simulation of the consumer protocol and says what came of it.
+// Command sim plays the simulation of the consumer protocol or of streams groups, and says what came of it.
 package main
 
 import (
@@ -15,18 +15,23 @@ func main() {
 	steps := flag.Uint64("steps", 1_000_000, "to be played at least")
 	episode := flag.Uint64("episode", 0, "play only this episode, and print its trace")
 	expect := flag.Bool("expect-violation", false, "succeed only if a rule is found broken: for planted faults")
+	streams := flag.Bool("streams", false, "simulate streams groups")
 	flag.Parse()
-	if err := run(*seed, *steps, *episode, *expect); err != nil {
+	subject, target := groupsim.Consumers, "sim-consumer"
+	if *streams {
+		subject, target = groupsim.Streams, "sim-streams"
+	}
+	if err := run(subject, target, *seed, *steps, *episode, *expect); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
 }
 
-func run(seed, steps, episode uint64, expect bool) error {
+func run(subject groupsim.Subject, target string, seed, steps, episode uint64, expect bool) error {
 	if episode != 0 {
-		return groupsim.Play(episode, new(groupsim.Stats), os.Stdout)
+		return subject.Play(episode, new(groupsim.Stats), os.Stdout)
 	}
-	stats, violation := groupsim.Run(seed, steps)
+	stats, violation := subject.Run(seed, steps)
 	switch {
 	case expect && violation == nil:
 		return errors.New("the planted fault was not found")
@@ -34,7 +39,7 @@ func run(seed, steps, episode uint64, expect bool) error {
 		fmt.Println("VIOLATION", violation)
 		return nil
 	case violation != nil:
-		return fmt.Errorf("VIOLATION %w\nsee its trace with: make sim-consumer EPISODE=<number>", violation)
+		return fmt.Errorf("VIOLATION %w\nsee its trace with: make %s EPISODE=<number>", violation, target)
 	}
 	stats.Write(os.Stdout)
 	fmt.Println("0 violations")
