@@ -15,6 +15,7 @@ DISRUPTIONS ?= 24
 PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_above_frontier merge_higher coarse_later_grant \
 	release_after_return delayed_omission older_marker plain_undone staged_lost deposed_marker end_txn_trusted end_txn_unheld start_ignored
 LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit
+STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 
 # Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
@@ -30,7 +31,7 @@ help: ## everyday: show this list
 
 # Packages of one goroutine, tests included (internal/test/arch checks it): there is no race to detect, and without the detector they
 # take a fifth of the time.
-SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/test/groupsim ./internal/auth/acl ./internal/lane ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
+SERIAL = ./assignment ./group ./group/consumer ./group/image ./group/internal/kind ./group/ranges ./group/streams ./internal/codec ./internal/codec/consumerproto ./internal/streams/tasks ./internal/streams/topology ./internal/test/groupsim ./internal/auth/acl ./internal/lane ./internal/fetch ./internal/fetch/split ./internal/fetch/summary ./internal/view ./internal/cluster/nodes ./internal/dev/oracle ./internal/test/sim ./keyrange ./protocol ./wire/krframe ./worker/internal/scheduler
 # These tests check a daemon that is built without the race detector, or read source files. The detector would only slow them down.
 BLACK_BOX = ./internal/test/abuse ./internal/test/arch ./internal/test/crash ./internal/test/linear
 TEST = $(GO) test -vet=off -shuffle=on -tags invariants -parallel 6 -timeout 20m
@@ -253,6 +254,7 @@ durability: ## faults: count the syncs of a serial client's commits (needs strac
 sim: ## faults: simulate range groups and transactions: SEED (1), STEPS (1000000, and a fifth more with transactions), each kind of event once in 1,000 steps; EPISODE plays one again
 	$(GO) run ./internal/test/sim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 	$(if $(EPISODE),,$(MAKE) sim-lanes sim-consumer)
+	$(if $(EPISODE),,$(MAKE) sim-streams STEPS=$$(($(STEPS) / 5)))
 
 .PHONY: sim-lanes
 sim-lanes: ## faults: simulate lanes (part of make sim): SEED (1), STEPS (1000000); EPISODE plays one again
@@ -262,8 +264,12 @@ sim-lanes: ## faults: simulate lanes (part of make sim): SEED (1), STEPS (100000
 sim-consumer: ## faults: simulate the consumer protocol and conversions of groups (part of make sim): SEED (1), STEPS (1000000); EPISODE prints the trace of one
 	$(GO) run ./internal/test/groupsim/cmd/sim -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
 
+.PHONY: sim-streams
+sim-streams: ## faults: simulate streams groups (make sim plays a fifth of the steps): SEED (1), STEPS (1000000); EPISODE prints the trace of one
+	$(GO) run ./internal/test/groupsim/cmd/sim -streams -seed $(SEED) -steps $(STEPS) $(if $(EPISODE),-episode $(EPISODE))
+
 .PHONY: sim-selftest
-sim-selftest: ## faults: plant faults in range groups, transactions, lanes, consumer groups and views, one after another: the simulation has to find each
+sim-selftest: ## faults: plant faults in range groups, transactions, lanes, consumer groups, streams groups and views, one after another: the simulation has to find each
 	@set -euo pipefail; for plant in $(PLANTS); do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/sim/cmd/sim -expect-violation -seed $(SEED) -steps 3000000; \
@@ -275,6 +281,10 @@ sim-selftest: ## faults: plant faults in range groups, transactions, lanes, cons
 	@set -euo pipefail; for plant in null_releases strict_epoch growth_unseen; do \
 		echo "== $$plant"; \
 		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -expect-violation -seed $(SEED); \
+	done
+	@set -euo pipefail; for plant in $(STREAMS_PLANTS); do \
+		echo "== $$plant"; \
+		$(GO) run -tags plant -ldflags "-X $$($(GO) list ./internal/plant).chosen=$$plant" ./internal/test/groupsim/cmd/sim -streams -expect-violation -seed $(SEED); \
 	done
 	$(MAKE) twin-selftest worker-selftest
 

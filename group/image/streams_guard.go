@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
@@ -24,7 +25,7 @@ func (im *Group) guardStreams(d *Guard, topics []OffsetTopic) Code {
 		return UnknownMemberID
 	case m.Away:
 		return StaleMemberEpoch
-	case d.Generation == m.Epoch:
+	case d.Generation == m.Epoch, plant.FormerOwnerCommit:
 		return None
 	}
 	active, readers := m.ActiveTasks(), im.Streams.Topology.Readers()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -20,7 +21,7 @@ func (g *Group) updateEndpoints() {
 	if !g.endpointsStale {
 		return
 	}
-	if g.endpointsStale = false; g.withEndpoint > 0 && g.hasOrphans() {
+	if g.endpointsStale = false; g.withEndpoint > 0 && g.hasOrphans() && !plant.OrphansUnlisted {
 		return
 	}
 	g.endpoints = []event.EndpointPartitions{}

@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/kind"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -36,7 +37,7 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 		if h.Topology != nil && len(g.Members) == 0 {
 			topics = h.Topology.Topics()
 		}
-		h.Confirmed = g.agrees(topics, h.Partitions)
+		h.Confirmed = g.agrees(topics, h.Partitions) || plant.StaleStatus
 	}
 	mb := g.ByID[h.MemberID]
 	if refusal := g.check(h, mb); refusal != nil {
@@ -138,7 +139,7 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 		EndpointEpoch: g.state.EndpointEpoch, NotReady: !resolved.ready(),
 	}
 	// Unlike Kafka, the lists are also sent whenever the member reports other tasks: it has missed a response.
-	if h.Epoch == event.EpochJoin || mb.Resend || !before.SameAssigned(m) || h.Owned != nil && !h.Owned.Equal(m.Assigned) {
+	if h.Epoch == event.EpochJoin || mb.Resend || !before.SameAssigned(m) || h.Owned != nil && !h.Owned.Equal(m.Assigned) && !plant.LostAssignment {
 		r.Tasks, mb.Resend = new(m.Assigned), false
 	}
 	if g.endpoints == nil {

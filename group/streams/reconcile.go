@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/plant"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
@@ -72,7 +73,10 @@ func (g *Group) free(mb *member, role tasks.Role, id tasks.ID, holds bool) bool 
 		others--
 	}
 	owner := g.owners[id]
-	return others == 0 && (role != tasks.Active || owner == nil || owner == mb)
+	if plant.UnrevokedTask && owner != nil && owner.state.Revoking[tasks.Active].Has(id) {
+		owner = nil
+	}
+	return (others == 0 || plant.TaskInProcessTwice) && (role != tasks.Active || owner == nil || owner == mb)
 }
 
 // setTasks replaces a member's tasks. New active tasks count as assigned in its present epoch.

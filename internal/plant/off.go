@@ -47,6 +47,18 @@ const (
 	StrictEpoch  = false // refuses an owner's commit in an older epoch, as before KIP-1251; interop/differential must find it too
 )
 
+// Faults of streams groups, which `make sim-selftest` must find.
+const (
+	ColdMove           = false // takes any warm-up that reports a lag for done
+	EndlessWarmup      = false // waits without limit for a warm-up that reports no lag
+	FormerOwnerCommit  = false // accepts a commit in any older epoch, whichever tasks the member has had since
+	LostAssignment     = false // never repeats an assignment whose response was lost, as Kafka
+	OrphansUnlisted    = false // lists the endpoints without the tasks of a member that has left
+	StaleStatus        = false // sends a fatal status by topics that Kafka has not confirmed
+	TaskInProcessTwice = false // assigns a task that another thread of the process still holds
+	UnrevokedTask      = false // assigns an active task that its former owner has yet to revoke
+)
+
 // Faults of views, which `make twin-selftest` must find.
 const (
 	ForgottenStretch = false // knows deleted offsets to be empty only while the daemon that read them remembers

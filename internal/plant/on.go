@@ -34,6 +34,15 @@ var (
 	NullReleases = named("null_releases")
 	StrictEpoch  = named("strict_epoch")
 
+	ColdMove           = named("cold_move")
+	EndlessWarmup      = named("endless_warmup")
+	FormerOwnerCommit  = named("former_owner_commit")
+	LostAssignment     = named("lost_assignment")
+	OrphansUnlisted    = named("orphans_unlisted")
+	StaleStatus        = named("stale_status")
+	TaskInProcessTwice = named("task_in_process_twice")
+	UnrevokedTask      = named("unrevoked_task")
+
 	ForgottenStretch = named("forgotten_stretch")
 	Renumbered       = named("renumbered")
 	StaleEnd         = named("stale_end")

@@ -3,6 +3,8 @@ package tasks
 import (
 	"slices"
 	"time"
+
+	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 // Patience is how long a warm-up whose member reports no lag may fail to come closer to the end before its task moves regardless.
@@ -55,7 +57,7 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 		end, endKnown := ends.Of(id)
 		w := watch{task: id, endKnown: endKnown, least: end - offset, since: now}
 		if old := watchOf(before, id); old != nil && old.endKnown == endKnown && old.least <= w.least {
-			w.least, w.since, w.stalled = old.least, old.since, now.Sub(old.since) >= Patience
+			w.least, w.since, w.stalled = old.least, old.since, now.Sub(old.since) >= Patience && !plant.EndlessWarmup
 		}
 		p.watches = append(p.watches, w)
 	}
@@ -83,7 +85,7 @@ func (m *Member) Lag(id ID, ends Offsets) (int64, bool) {
 
 // ready reports whether the member's process could take a task over without a long restoration, or whether waiting for that is in vain.
 func (m *Member) ready(id ID, cfg *Config) bool {
-	if lag, ok := m.Lag(id, cfg.Ends); ok && lag <= cfg.AcceptableLag {
+	if lag, ok := m.Lag(id, cfg.Ends); ok && (lag <= cfg.AcceptableLag || plant.ColdMove) {
 		return true
 	}
 	w := watchOf(m.Progress.watches, id)
