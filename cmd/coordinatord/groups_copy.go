@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/coordinator/migrate"
 	"github.com/coordinatord/coordinatord/internal/kafka"
+	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/coordinatord/coordinatord/wire/krframe"
 )
 
@@ -76,7 +76,7 @@ func (a *app) copyCommand(flag string, cmd *cobra.Command) *cobra.Command {
 	fs.StringVar(&f.protocol, flag+"-security-protocol", "", "Kafka's security protocol, if it differs from --kafka-security-protocol; the login is the same")
 	fs.StringVar(&f.ca, flag+"-tls-ca", "", "PEM file with the CA of Kafka's certificates, if it differs from --kafka-tls-ca")
 	fs.StringArrayVar(&f.groups, "group", nil, "a group, which must have no members; can be repeated")
-	fs.BoolVar(&f.all, "all-groups", false, "every consumer group that has offsets")
+	fs.BoolVar(&f.all, "all-groups", false, "every consumer group and streams group that has offsets")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show the changes without making them (the default)")
 	fs.BoolVar(&f.execute, "execute", false, "commit the offsets")
 	for _, name := range []string{flag, flag + "-security-protocol", flag + "-tls-ca", "group", "all-groups", "dry-run", "execute"} {
@@ -167,14 +167,9 @@ func (f *copyFlags) checkSides(ctx context.Context, daemon, brokers *kgo.Client)
 func (f *copyFlags) names(ctx context.Context, from migrate.Side) ([]string, error) {
 	names := f.groups
 	if f.all {
-		listed, err := kadm.NewClient(from.Client.Client).ListGroups(ctx)
-		if err != nil {
+		var err error
+		if names, err = groupinfo.Consuming(ctx, from.Client.Client); err != nil {
 			return nil, fmt.Errorf("cannot list the groups on %s: %w", from.Name, rootCause(err))
-		}
-		for name, g := range listed {
-			if g.ProtocolType == "" || g.ProtocolType == consumerproto.Type {
-				names = append(names, name)
-			}
 		}
 	}
 	slices.Sort(names)

@@ -202,10 +202,12 @@ func TestStreamsProtocolForOperators(t *testing.T) {
 	require.Contains(t, run(exitFailed, move...), "has 1 member (Stable)")
 	require.Contains(t, run(exitFailed, "groups", "export", "--to", kafka.addr, "--group", "g"), "has members on the daemon")
 	a.leave()
+	require.Regexp(t, `g +t +0 `, run(exitOK, "groups", "export", "--to", kafka.addr, "--all-groups"))
 
 	onView := newStreamThread(t, d.Bootstrap, "b", "t.x4")
 	onView.awaitStatus(topology.IncorrectlyPartitioned, "views move --streams")
 	require.Contains(t, run(exitOK, "groups", "describe", "g"), "INCORRECTLY_PARTITIONED_TOPICS: Existing topic g-counts-changelog has")
+	require.Len(t, getJSON[httpapi.Groups](d, "/v1/groups?state=NotReady").Groups, 1)
 	onView.leave()
 	var report relocationReport
 	require.NoError(t, json.Unmarshal([]byte(run(exitOK, append(move, "--store", "counts=key-value")...)), &report))

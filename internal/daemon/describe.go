@@ -132,9 +132,6 @@ func partitionsJSON(topics []event.TopicPartitions) []httpapi.TopicPartition {
 
 // assignmentJSON lists the partitions that a member holds, whole or in part. It is empty for protocols other than the consumer's.
 func assignmentJSON(d *coordinator.Description, member int) (out []httpapi.TopicPartition) {
-	if d.Streams != nil {
-		return streamsAssignmentJSON(d.Streams, member)
-	}
 	if d.Consumer != nil {
 		return partitionsJSON(d.Consumer.Members[member].Assignment)
 	}

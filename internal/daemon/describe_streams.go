@@ -1,9 +1,7 @@
 package daemon
 
 import (
-	"maps"
 	"net"
-	"slices"
 	"strconv"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -42,7 +40,7 @@ func addStreams(g *httpapi.Group, d *event.StreamsDescription) {
 		g.Streams.Subtopologies = append(g.Streams.Subtopologies, subtopologyJSON(&d.Topology.Subtopologies[i], d.Plan))
 	}
 	for i := range d.Members {
-		g.Members[i].Streams = streamsMemberJSON(&d.Members[i])
+		g.Members[i].Streams = streamsMemberJSON(d, i)
 	}
 }
 
@@ -64,7 +62,8 @@ func subtopologyJSON(s *topology.Subtopology, plan *topology.Plan) httpapi.Subto
 	return out
 }
 
-func streamsMemberJSON(m *event.DescribedStreamsMember) *httpapi.StreamsMember {
+func streamsMemberJSON(d *event.StreamsDescription, member int) *httpapi.StreamsMember {
+	m := &d.Members[member]
 	out := &httpapi.StreamsMember{Epoch: m.Epoch, ProcessID: m.Process, Rack: m.Rack, Tags: map[string]string{}, Tasks: []httpapi.Task{}}
 	if e := m.Endpoint; e != nil {
 		out.Endpoint = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
@@ -82,7 +81,7 @@ func streamsMemberJSON(m *event.DescribedStreamsMember) *httpapi.StreamsMember {
 				t.State = httpapi.TaskRevoking
 			}
 			if role != tasks.Active { // members do not keep the offsets of active tasks up to date
-				t.Offset, t.EndOffset, t.Lag = reported(m.Progress.Offsets.Of(id)), reported(m.Progress.EndOffsets.Of(id)), reported(m.Progress.Lag(id))
+				addProgress(&t, d, member, id)
 			}
 			out.Tasks = append(out.Tasks, t)
 		}
@@ -90,31 +89,13 @@ func streamsMemberJSON(m *event.DescribedStreamsMember) *httpapi.StreamsMember {
 	return out
 }
 
-func reported(n int64, ok bool) *int64 {
-	if !ok || n < 0 {
-		return nil
+// addProgress sets how far a member has restored a task. The lag is the one by which the assignor ends a warm-up.
+func addProgress(t *httpapi.Task, d *event.StreamsDescription, member int, id tasks.ID) {
+	offset, reported := d.Members[member].Progress.Offsets.Of(id)
+	offset = max(offset, 0)
+	if lag, ok := d.Lag(member, id); ok {
+		t.Offset, t.EndOffset, t.Lag = &offset, new(offset+lag), &lag
+	} else if reported {
+		t.Offset = &offset
 	}
-	return &n
-}
-
-// streamsAssignmentJSON lists the input partitions of a member's active tasks, with those that it has yet to revoke.
-func streamsAssignmentJSON(d *event.StreamsDescription, member int) (out []httpapi.TopicPartition) {
-	m, byTopic := &d.Members[member], map[string][]int32{}
-	for id, partitions := range m.Assigned[tasks.Active].Union(m.Revoking[tasks.Active]).BySubtopology() {
-		s := d.Topology.Subtopology(id)
-		if s == nil {
-			continue
-		}
-		for _, topic := range s.Inputs() {
-			for _, p := range partitions {
-				if d.Plan == nil || d.Plan.Partitions == nil || p < d.Plan.Partitions[topic] { // inputs can differ in size
-					byTopic[topic] = append(byTopic[topic], p)
-				}
-			}
-		}
-	}
-	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		out = append(out, httpapi.TopicPartition{Topic: topic, Partitions: byTopic[topic]})
-	}
-	return out
 }

@@ -62,8 +62,8 @@ type Task struct {
 	Partition   int32  `json:"partition"`
 	Role        string `json:"role"`
 	State       string `json:"state"`
-	// Offset and EndOffset are sums over the changelogs of a standby or warm-up task, as the member has last reported them. Each is
-	// absent if it has not.
+	// Offset and EndOffset are sums over the changelogs of a standby or warm-up task: how far the member has restored them, by its
+	// last report, and where they end. Each is absent while it is not known.
 	Offset    *int64 `json:"offset,omitempty"`
 	EndOffset *int64 `json:"end_offset,omitempty"`
 	Lag       *int64 `json:"lag,omitempty"`

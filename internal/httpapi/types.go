@@ -89,8 +89,8 @@ type GroupsPage struct {
 // GroupSummary is one group of the list.
 type GroupSummary struct {
 	Group        string `json:"group"`
-	State        string `json:"state"` // Kafka's word: Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable
-	Type         string `json:"type"`  // Kafka's word: classic or consumer
+	State        string `json:"state"` // Kafka's word: Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, NotReady, Stable
+	Type         string `json:"type"`  // Kafka's word: classic, consumer or streams
 	ProtocolType string `json:"protocol_type"`
 	Shared       bool   `json:"shared,omitempty"` // it is a range group
 	RecordLag           // at the last measurement of all groups

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/codec/consumerproto"
 	"github.com/coordinatord/coordinatord/internal/codec/streamsproto"
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
@@ -32,7 +34,7 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Group, erro
 	admin := kadm.NewClient(client)
 	classic, err := admin.DescribeGroups(ctx, name)
 	g := Group{State: classic[name].State, Members: len(classic[name].Members)}
-	if err = cmp.Or(err, classic[name].Err); strings.Contains(classic[name].ErrMessage, "not a classic group") {
+	if err = cmp.Or(err, classic[name].Err); ofOtherType(classic[name]) {
 		var consumer kadm.DescribedConsumerGroups
 		consumer, err = admin.DescribeConsumerGroups(ctx, name)
 		g = Group{State: consumer[name].State, Members: len(consumer[name].Members)}
@@ -44,6 +46,39 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Group, erro
 		return Group{}, nil
 	}
 	return g, err
+}
+
+// ofOtherType reports whether DescribeGroups has found a group that is not classic.
+func ofOtherType(g kadm.DescribedGroup) bool {
+	return strings.Contains(g.ErrMessage, "not a classic group")
+}
+
+// Consuming lists the groups that can have offsets of topics. Those that the daemon lists on Kafka's behalf are left out.
+func Consuming(ctx context.Context, client *kgo.Client) (names []string, err error) {
+	admin := kadm.NewClient(client)
+	listed, err := admin.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var streams []string
+	for _, g := range listed.Sorted() {
+		switch g.ProtocolType {
+		case "", consumerproto.Type:
+			names = append(names, g.Group)
+		case image.StreamsProtocolType:
+			streams = append(streams, g.Group)
+		}
+	}
+	if streams == nil {
+		return names, nil
+	}
+	described, err := admin.DescribeGroups(ctx, streams...)
+	for _, g := range described.Sorted() {
+		if ofOtherType(g) || !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			names = append(names, g.Group)
+		}
+	}
+	return names, err
 }
 
 // describeStreams asks any broker: kgo does not route this request, and every port of the daemon serves it.

@@ -73,7 +73,7 @@ var allowed = map[string][]string{
 	"internal/estimate":                 {"assignment", "group", "internal/await", "internal/fetch", "internal/lane", "internal/view", "keyrange"},
 	"internal/codec/streamsproto":       {"internal/streams/topology"},
 	"group/streams":                     {"group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "internal/streams/tasks", "internal/streams/topology"},
-	"internal/kafka/groupinfo":          {"internal/codec/streamsproto", "internal/streams/topology"},
+	"internal/kafka/groupinfo":          {"group/image", "internal/codec/consumerproto", "internal/codec/streamsproto", "internal/streams/topology"},
 	"internal/lag":                      {"group/image", "internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/split", "internal/kafka", "internal/view", "keyrange"},
 	"internal/fetch/split":              {"internal/fetch", "keyrange"},
 	"internal/fetch/summary":            {"internal/codec", "internal/fetch"},
@@ -108,7 +108,7 @@ var allowed = map[string][]string{
 	"internal/test/groupsim/cmd/sim":    {"internal/test/groupsim"},
 	"internal/test/sim":                 {"assignment", "group", "group/event", "group/image", "internal/coordinator/txn", "internal/lane", "internal/plant", "keyrange"},
 	"internal/test/sim/cmd/sim":         {"internal/test/sim"},
-	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/codec/consumerproto", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
+	"cmd/coordinatord":                  {"gateway", "group", "group/event", "group/image", "internal/auth/certs", "internal/cluster/admin", "internal/cluster/nodes", "internal/cluster/peer", "internal/coordinator/migrate", "internal/daemon", "internal/daemon/setting", "internal/dev", "internal/dev/demo", "internal/dev/fakekafka", "internal/estimate", "internal/fetch/summary", "internal/httpapi", "internal/kafka", "internal/kafka/groupinfo", "internal/lane", "internal/lane/laneconfig", "internal/view", "internal/view/streams", "raftstore", "wire/krframe"},
 }
 
 // everywhere is the one package that all may import. It holds only constants.
