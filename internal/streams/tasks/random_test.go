@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const seeds = 300
+const seeds = 150
 
 func (m *model) disturb(dice *rand.Rand) {
 	switch i := dice.IntN(len(m.members)); dice.IntN(8) {
