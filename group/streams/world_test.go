@@ -125,8 +125,9 @@ func (w *world) thread(id string) *thread {
 
 type field func(*event.StreamsHeartbeat)
 
-func epoch(e int32) field                { return func(h *event.StreamsHeartbeat) { h.Epoch = e } }
-func with(t *topology.Topology) field    { return func(h *event.StreamsHeartbeat) { h.Topology = t } }
+func epoch(e int32) field             { return func(h *event.StreamsHeartbeat) { h.Epoch = e } }
+func with(t *topology.Topology) field { return func(h *event.StreamsHeartbeat) { h.Topology = t } }
+
 func rack(name string) field             { return func(h *event.StreamsHeartbeat) { h.Rack = &name } }
 func shutdown(h *event.StreamsHeartbeat) { h.Shutdown = true }
 

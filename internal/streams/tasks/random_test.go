@@ -136,7 +136,8 @@ func TestAnyPreviousTargetsAndReportsGiveValidTargets(t *testing.T) {
 			member.Progress, member.Away = Progress{Offsets: offsets(), EndOffsets: offsets()}, dice.IntN(4) == 0
 		}
 		m.cfg.Ends = offsets()
-		require.Equal(t, Assign(m.subs, m.members, m.cfg), Assign(m.subs, m.members, m.cfg))
+		first := Assign(m.subs, m.members, m.cfg)
+		require.Equal(t, first, Assign(m.subs, m.members, m.cfg))
 		m.assign()
 	}
 }

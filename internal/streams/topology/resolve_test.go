@@ -130,7 +130,8 @@ func TestStatuses(t *testing.T) {
 		{stated, cluster{"a": 2, "d": 2}, 2, "Number of partitions [3] of repartition topic [r] doesn't match number of partitions [2] of the source topic."},
 		{
 			of(writes("a", "r", "s"), joins(nil, InternalTopic{Name: "r", Partitions: 3}, InternalTopic{Name: "s", Partitions: 5})),
-			cluster{"a": 1}, 2, unequal + "[{r=3, s=5}]",
+			cluster{"a": 1},
+			2, unequal + "[{r=3, s=5}]",
 		},
 		{stateful, cluster{"a": 7, "log": 6}, 2, "Existing topic log has different number of partitions: expected 7, found 6"},
 

@@ -141,13 +141,13 @@ func (a *application) stall(one *thread) {
 }
 
 func (a *application) changeTopic() {
-	switch t := a.topic(pick(a.world, a.topology.Topics()...)); {
+	switch t, roll := a.topic(pick(a.world, a.topology.Topics()...)), a.dice.IntN(100); {
 	case t.partitions == 0:
 		a.repair()
-	case a.chance(20):
+	case roll < 20:
 		a.count("topic deleted")
 		a.resize(t, 0)
-	case a.chance(20):
+	case roll < 40:
 		a.count("topic recreated")
 		n := pick(a.world, t.partitions, 1+a.dice.Int32N(4))
 		if a.resize(t, 0); a.chance(50) && !a.kafkaAway() {
