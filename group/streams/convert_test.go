@@ -11,6 +11,7 @@ import (
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/group/internal/grouptest"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 func (w *world) joinClassic() event.ReqID {
@@ -100,4 +101,30 @@ func TestAStreamsGroupGetsNoLanes(t *testing.T) {
 	refusal := ask[event.SetLanesResult](w, func(req event.ReqID) event.Event { return event.SetLanes{Req: req, Group: "g", Mode: lane.On} })
 	require.Equal(t, image.InvalidConfig, refusal.Code)
 	require.Contains(t, refusal.Message, "it is a streams group")
+}
+
+func TestAnEmptyGroupBecomesARangeGroupAndBack(t *testing.T) {
+	w := newWorld(t)
+	joinRanges := func() event.JoinResult {
+		return ask[event.JoinResult](w, func(req event.ReqID) event.Event {
+			return event.Join{
+				Req: req, Version: 3, Group: "g", FreshID: "x", SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, ProtocolType: "consumer",
+				Protocols:    []image.Protocol{{Name: image.RangeProtocol, Metadata: grouptest.Subscription(0, "t")}},
+				Subscription: &event.Subscription{Topics: []string{"t"}},
+				Range:        &event.RangeSubscription{Workers: []keyrange.DeclaredWorker{{ID: "w", Weight: 1}}},
+			}
+		})
+	}
+	a := w.thread("a").join("e=2 {a0 a1}")
+	w.commit("a", 2, 0, 1)
+	require.Equal(t, image.InconsistentGroupProtocol, joinRanges().Code)
+	a.leave()
+
+	worker := joinRanges()
+	require.Equal(t, image.None, worker.Code)
+	require.True(t, w.Leader.Image().Group("g").IsRange())
+	a.join("69 Group g is not a streams group.")
+	require.Equal(t, image.None, w.leaveClassic(worker.MemberID))
+	a.join("e=2 {a0 a1}")
+	require.Equal(t, int64(7), w.offset())
 }
