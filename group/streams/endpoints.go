@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -13,18 +14,24 @@ import (
 	"github.com/coordinatord/coordinatord/internal/streams/topology"
 )
 
+// In a rebalance each member changes the list, and each change is sent to all. So a group with manyEndpoints builds it once in endpointsPause.
+const (
+	manyEndpoints  = 64
+	endpointsPause = 500 * time.Millisecond
+)
+
 // updateEndpoints builds the list for interactive queries, and raises its epoch if it has changed.
 //
 // A client counts a topic's partitions from this list, so every task has to be in it: under the member that runs or revokes it, or else
 // under the one that awaits it. While some tasks have no target, as after a leave, the list stays as it is. A new leader then has none.
 func (g *Group) updateEndpoints() {
-	if !g.endpointsStale {
+	if !g.endpointsStale || g.endpoints != nil && g.withEndpoint >= manyEndpoints && g.Now < g.endpointsAt+endpointsPause {
 		return
 	}
 	if g.endpointsStale = false; g.withEndpoint > 0 && g.hasOrphans() && !plant.OrphansUnlisted {
 		return
 	}
-	g.endpoints = []event.EndpointPartitions{}
+	g.endpoints, g.endpointsAt = []event.EndpointPartitions{}, g.Now
 	hash := uint64(0)
 	if g.withEndpoint > 0 {
 		g.endpoints = g.listEndpoints()

@@ -74,3 +74,17 @@ func TestEndpointsAfterALeaveAndAnElection(t *testing.T) {
 	a.beat("e=6 {a0 a1}")
 	a.sees("x t[0 1]")
 }
+
+func TestALargeGroupCollectsChangesOfEndpoints(t *testing.T) {
+	w := newWorld(t)
+	a := w.thread("a").join("e=2 {a0 a1}", serves("x"))
+	for i := range 70 {
+		b := w.thread(fmt.Sprint(i))
+		b.send(b.joining, serves("y"))
+	}
+	a.hear(a.send())
+	require.Len(t, a.last.Endpoints, 63)
+	w.Advance(500 * time.Millisecond)
+	a.hear(a.send())
+	require.Len(t, a.last.Endpoints, 71)
+}

@@ -35,6 +35,7 @@ type Group struct {
 
 	endpoints      []event.EndpointPartitions // the list of state.EndpointEpoch; nil: not built yet
 	endpointsStale bool                       // the list may have changed
+	endpointsAt    time.Duration              // when it was built
 }
 
 type processTask struct {
