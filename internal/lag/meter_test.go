@@ -93,7 +93,7 @@ func TestALargeBacklogIsSampled(t *testing.T) {
 		key  func(offset int64) []byte
 	}{
 		{"even", evenKeys},
-		{"skewed", func(int64) []byte { return evenKeys(int64(zipf.Uint64())) }},
+		{"skewed", func(int64) []byte { return fmt.Append(nil, "k", zipf.Uint64()) }},
 		{"a burst of one key", func(offset int64) []byte {
 			if offset > n*0.31 && offset < n*0.52 {
 				return oneKey(0)

@@ -19,7 +19,7 @@ func startMonitor(t *testing.T, m *model, groups func(context.Context) ([]Group,
 	var turn sync.Mutex // orders the test's changes before the next round, for the race detector
 	monitor.Groups = func(ctx context.Context) ([]Group, error) {
 		turn.Lock()
-		turn.Unlock() //nolint:gocritic,staticcheck // see turn
+		turn.Unlock() //nolint:staticcheck // see turn
 		return groups(ctx)
 	}
 	turn.Lock()
