@@ -12,11 +12,11 @@ import (
 
 // A delivery is a record that has reached an application. The records of each key have the values 1, 2, 3 and so on.
 type delivery struct {
-	partition int32 // as the application saw it
+	partition int32 // of the input, as the application saw it; -1 for a record from a retry topic
 	key       string
 	number    int
 	count     int  // of the key's records in the application's state; 0 without state
-	diverted  bool // through a retry or dead-letter topic, which gives up the order
+	diverted  bool // to a dead-letter topic, which gives up the order
 }
 
 // parseDelivery parses "PARTITION KEY NUMBER [COUNT]". Other text gives a delivery that counts as wrong.
@@ -110,6 +110,7 @@ func (l *ledger) tally() (t tally) {
 	for key, n := range l.written {
 		t.records += n - l.skipped[key]
 	}
+	delete(partitions, -1)
 	t.lost, t.partitions = t.records-len(seen), len(partitions)
 	return t
 }

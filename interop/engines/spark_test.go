@@ -70,10 +70,10 @@ func sparkRetention(r *row) {
 	r.judge(exactlyOnce, factor)
 }
 
-// Retention deletes records that neither Spark nor the daemon has read. The query must fail, as on a topic, and once the loss is accepted
-// it gets all that is left.
+// Retention deletes records that neither Spark nor the daemon has read. The daemon goes on at the log start, but Spark compares that
+// with its own offset: the query must fail, as on a topic. Once the loss is accepted it gets all that is left.
 func sparkUnreadDeleted(r *row) {
-	r.onView("--fail-on-data-loss")
+	r.onView()
 	r.write(10)
 	r.call("stream")
 	r.judge(exactlyOnce, factor)

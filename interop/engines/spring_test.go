@@ -12,20 +12,23 @@ import (
 // The listeners refuse every record of the key k0, and each of k1 once. auto.offset.reset keeps its default, latest, so a lane or a
 // virtual partition that is assigned without an offset would lose records.
 var spring = engine{"spring", driverOf("Spring"), []scenario{
-	{"lanes", func(r *row) { springOnLanes(r, "retries=blocking", exactlyOnce) }},
-	{"lanes-retry-topics", func(r *row) { springOnLanes(r, "retries=topics", exactlyOnce) }},
-	{"lanes-kill", func(r *row) { springOnLanes(r, "retries=blocking", atLeastOnce) }},
+	{"lanes", func(r *row) { springOnLanes(r, exactlyOnce, "retries=blocking") }},
+	{"lanes-retry-topics", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics") }},
+	// The consumers of both topics are app-0, app-1 and so on, so all see the retry topic's lanes. With retries=topics, Spring would
+	// send retries to a lane's number, and its producer would wait for that partition for ever.
+	{"lanes-client-id", func(r *row) { springOnLanes(r, exactlyOnce, "retries=topics-by-key", "spring.kafka.client-id=app") }},
+	{"lanes-kill", func(r *row) { springOnLanes(r, atLeastOnce, "retries=blocking") }},
 	{"view", springOnView},
 }}
 
 // An instance with three consumers joins one with a single consumer, and leaves again. With atLeastOnce the daemon is killed in between.
-func springOnLanes(r *row, retries string, g guarantee) {
+func springOnLanes(r *row, g guarantee, properties ...string) {
 	r.onLanes(r.job)
 	r.CreateTopic(r.Topic+"-retry", testbed.Topic{})
-	args := []string{retries, "dead-letters=" + r.deadLetters()}
+	args := slices.Concat(properties, []string{"dead-letters=" + r.deadLetters()})
 	r.call("start", append(args, "instance=first")...)
 	r.awaitNoLag(r.job) // Spring commits the position at which a new group starts.
-	if retries == "retries=topics" {
+	if !slices.Contains(properties, "retries=blocking") {
 		r.awaitEnd(r.job, r.Topic+"-retry") // Its consumers are members of the same group.
 	}
 	stop := r.flow()

@@ -2,6 +2,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.springframework.beans.factory.annotation.Value;
@@ -9,12 +10,16 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
 import org.springframework.kafka.annotation.BackOff;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.annotation.RetryableTopic;
 import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.kafka.listener.DeadLetterPublishingRecoverer;
 import org.springframework.kafka.listener.DefaultErrorHandler;
+import org.springframework.kafka.retrytopic.DeadLetterPublishingRecovererFactory;
+import org.springframework.kafka.retrytopic.RetryTopicConfigurationSupport;
+import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.util.backoff.FixedBackOff;
 
 /** Instances of two Spring Boot applications. Each argument of "start" is a property. */
@@ -45,7 +50,13 @@ public final class Spring {
         "spring.kafka.consumer.fetch-max-wait", "100ms",
         "spring.main.banner-mode", "off",
         "logging.level.root", "warn"));
-    return new SpringApplicationBuilder(c.get("retries").equals("blocking") ? Blocking.class : RetryTopics.class).properties(properties).run();
+    Class<?>[] sources = switch (c.get("retries")) {
+      case "blocking" -> new Class<?>[] {Blocking.class};
+      case "topics" -> new Class<?>[] {RetryTopics.class};
+      case "topics-by-key" -> new Class<?>[] {RetryTopics.class, ByKey.class};
+      default -> throw new IllegalArgumentException(c.get("retries"));
+    };
+    return new SpringApplicationBuilder(sources).properties(properties).run();
   }
 
   /** The keys that fail are those of spring_test.go: k0 always, k1 at the first attempt of each record. */
@@ -53,7 +64,7 @@ public final class Spring {
     if (r.key().equals("k0") || r.key().equals("k1") && FAILED.add(job + " " + r.value())) {
       throw new Refused();
     }
-    Driver.deliver(job, r.partition() + " " + r.key() + " " + r.value());
+    Driver.deliver(job, (r.topic().endsWith("-retry") ? -1 : r.partition()) + " " + r.key() + " " + r.value());
   }
 
   private static final class Refused extends RuntimeException {
@@ -86,10 +97,20 @@ public final class Spring {
     @Value("${job}")
     String job;
 
-    @RetryableTopic(attempts = "2", backOff = @BackOff(delay = 10), autoStartDltHandler = "false", concurrency = "1")
+    @RetryableTopic(attempts = "2", backOff = @BackOff(delay = 10), autoStartDltHandler = "false")
     @KafkaListener(topics = "${topic}")
     void listen(ConsumerRecord<String, String> record) {
       handle(job, record);
+    }
+  }
+
+  /** Lets the producer choose the partitions of retries and dead letters. */
+  @Configuration
+  @EnableScheduling
+  public static class ByKey extends RetryTopicConfigurationSupport {
+    @Override
+    protected Consumer<DeadLetterPublishingRecovererFactory> configureDeadLetterPublishingContainerFactory() {
+      return factory -> factory.setPartitionResolver((record, topic) -> null);
     }
   }
 }
