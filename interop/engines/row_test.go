@@ -121,7 +121,8 @@ func (r *row) flow() (stop func()) {
 		for {
 			ctx, cancel := context.WithTimeout(context.Background(), testbed.Patience)
 			err := r.Direct.ProduceSync(ctx, r.rounds(1, keys)...).FirstErr()
-			if cancel(); !assert.NoError(r.t, err) {
+			if cancel(); err != nil {
+				r.t.Errorf("produce: %v", err)
 				return
 			}
 			select {
