@@ -20,6 +20,9 @@ const (
 	missingSourceInterval = 5 * time.Second
 	// eagerFor is how long the members of a group that is not ready get the short interval. Each of their heartbeats queries Kafka.
 	eagerFor = 10 * time.Second
+	// repeatAfter is when an assignment that the member has not acknowledged is sent once more. It may have gone to a request from a broken
+	// connection that arrived after its successor, and then the client has seen no error.
+	repeatAfter = 15 * time.Second
 	// warmupOffsetInterval is the longest task offset interval of a member with warm-up tasks.
 	warmupOffsetInterval = time.Second
 )
@@ -141,6 +144,14 @@ func (g *Group) result(h *event.StreamsHeartbeat, mb *member, before *image.Stre
 	// Unlike Kafka, the lists are also sent whenever the member reports other tasks: it has missed a response.
 	if h.Epoch == event.EpochJoin || mb.Resend || !before.SameAssigned(m) || h.Owned != nil && !h.Owned.Equal(m.Assigned) && !plant.LostAssignment {
 		r.Tasks, mb.Resend = new(m.Assigned), false
+	}
+	switch {
+	case h.Owned != nil && h.Owned.Equal(m.Assigned):
+		mb.repeatAt = 0
+	case before.Epoch > 0 && !before.SameAssigned(m):
+		mb.repeatAt = g.Now + repeatAfter
+	case mb.repeatAt > 0 && g.Now >= mb.repeatAt && !plant.LostAssignment:
+		r.Tasks, mb.repeatAt = new(m.Assigned), 0
 	}
 	if g.endpoints == nil {
 		r.EndpointEpoch = h.EndpointEpoch // the client keeps its list, and gets the next one

@@ -3,6 +3,7 @@ package streams
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -15,7 +16,8 @@ type member struct {
 	kind.EpochMember
 	state    image.StreamsMember
 	progress tasks.Progress
-	heard    bool // this leader has the member's task offsets, or has asked for them
+	repeatAt time.Duration // see repeatAfter; 0: no repetition is due
+	heard    bool          // this leader has the member's task offsets, or has asked for them
 }
 
 // add adds a member to the roster and the indexes, and arms its deadlines if they are not running.
