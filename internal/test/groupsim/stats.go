@@ -24,6 +24,7 @@ var consumerCases = []string{
 var streamsCases = []string{
 	"instance started", "instance closed", "instance crashed", "restart with state", "restart without state", "thread added", "thread removed",
 	"static leave", "stall", "stuck revocation", "zombie", "rejoin", "revocation", "lost answer", "lost request", "lost assignment",
+	"request after its successor",
 	"failed proposal", "late commit of a failed proposal", "delayed outcome", "election", "restart", "Kafka away",
 	"topic grown", "topic deleted", "topic recreated", "internal topic created", "stopped by a status", "shutdown request", "new topology", "new configs",
 	"classic client", "empty to classic", "empty to streams", "warm-up", "warm move", "move within a process", "role changed in place",

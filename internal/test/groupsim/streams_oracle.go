@@ -41,7 +41,9 @@ type threadRecord struct {
 	// overtaken has tasks that it was starting while it sent a report without them. To the coordinator that looks like their revocation.
 	overtaken   tasks.Roles
 	overtakenAt time.Duration
-	changes     int // of the tasks that it runs
+	requests    int
+	disorderAt  time.Duration // when a request arrived after its successor was sent
+	changes     int           // of the tasks that it runs
 }
 
 func newStreamsOracle() streamsOracle {
@@ -135,6 +137,8 @@ func (a *application) checkRefusal(t *thread, code image.Code) {
 	case code == image.UnreleasedInstanceID && t.mayCollide:
 	case code == image.InvalidRequest && joins && a.otherTopology(im, t):
 	case code == image.FencedMemberEpoch && t.failures > 0 && t.overtaken.Len() > 0:
+	case code == image.FencedMemberEpoch && t.disorderAt > 0 && a.now < max(t.disorderAt, t.stalledUntil)+5*time.Second:
+		// That request has raised the epoch, and the client does not know that it has to report. Kafka fences it too.
 	default:
 		a.violate("%s has kept all rules, and is answered %s", t.name, code)
 	}

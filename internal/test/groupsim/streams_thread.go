@@ -79,12 +79,18 @@ func (t *thread) heartbeat() {
 
 	sent, lost := a.now, &event.StreamsHeartbeatResult{Code: image.NotCoordinator}
 	answer := listen(t.client, lost, func(r *event.StreamsHeartbeatResult) { t.hear(r, sent) })
+	t.requests++
+	number := t.requests
 	// If the connection breaks meanwhile, the next request may overtake this one.
 	a.after(a.upTo(pick(a.world, time.Millisecond, time.Millisecond, 100*time.Millisecond)), func() {
 		if t.stopped || a.fault() && a.chance(30) {
 			a.count("lost request")
 			answer(lost)
 			return
+		}
+		if number < t.requests {
+			a.count("request after its successor")
+			t.disorderAt = a.now
 		}
 		a.resolve(h, joins || t.lookUp || a.chance(5))
 		h.Req = a.expect(func(r event.Result) {
