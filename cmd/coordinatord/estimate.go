@@ -94,6 +94,8 @@ func (a *app) readSample(ctx context.Context, c *clientFlags, topic string, limi
 		return nil, fmt.Errorf("cannot sample %s: this user needs READ on the topic", topic)
 	case errors.Is(err, context.DeadlineExceeded) && line.progress.Bytes > 0:
 		return nil, fmt.Errorf("cannot sample %s within --timeout %s (%d %% read): raise it, or lower --sample-records: %w", topic, c.timeout, line.percent(), err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, fmt.Errorf("cannot sample %s: no usable response from --kafka-brokers within --timeout %s: %w", topic, c.timeout, err)
 	case line.started || errors.Is(err, estimate.ErrNoRecords):
 		return nil, fmt.Errorf("cannot sample %s: %w", topic, err)
 	}
