@@ -36,6 +36,12 @@ async function openGroup(name) {
   await sees("h2", "Offsets");
 }
 
+/** Opens a group with fields of the daemon's response replaced, for states that would take minutes to reach. @param {string} name @param {object} fields */
+async function openEdited(name, fields) {
+  await page.route(`**/v1/groups/${name}`, async (route) => route.fulfill({ json: { ...await (await route.fetch()).json(), ...fields } }));
+  await openGroup(name);
+}
+
 /** @param {string} key */
 async function find(key) {
   await page.getByLabel("Who has this key?").fill(key);
@@ -83,17 +89,54 @@ describe("the page", () => {
     await inspect(page, "cluster");
   });
 
-  test("shows views, and why one does not serve", async () => {
+  test("shows views with their readers and their spread, and why one does not serve", async () => {
     await link("Views").click();
     await sees(".empty", "No views yet");
-    for (const topic of ["orders", "payments"]) {
-      await run("coordinatord", "views", "create", `${topic}.x8`, "--of", topic, "--factor", "8", "--bootstrap", target.bootstrap);
+    await Promise.all(["clicks", "retired"].map((topic) => runClient("topic", topic, "1")));
+    await runClient("fill", "clicks", "1000", "400");
+    for (const [topic, factor, ...flags] of [["orders", "8"], ["payments", "8", "--listed"], ["clicks", "512"], ["retired", "2"]]) {
+      await run("coordinatord", "views", "create", `${topic}.x${factor}`, "--of", topic, "--factor", factor, ...flags, "--bootstrap", target.bootstrap);
     }
-    await runClient("topic", "payments", "4");
+    await Promise.all([runClient("topic", "payments", "4"), runClient("delete", "retired"), runClient("commit", "orders.x8", "0", "backfill")]);
+    const reader = startClient("consume", "orders.x8", "analytics", "analytics");
     await page.reload();
-    await sees("tr", /orders.x8.*2 → 16serving/);
-    if (!quick) await sees("tr", /payments.x8.*not serving.*partitions/); // may take a metadata refresh
-    await inspect(page, "views");
+    /** @param {string} view */
+    const block = (view) => `[aria-label="${view}"]`;
+    await sees(block("orders.x8"), /serving.*2 → 16.*is the fullest, with 1\.\d × the mean/);
+    assert.equal(await page.locator(`${block("orders.x8")} .bar`).count(), 16);
+    await sees(`${block("orders.x8")} tr`, /^analytics1~?\d/);
+    await sees(`${block("orders.x8")} tr`, /^backfill0~?[1-9].* behind$/);
+    await sees(block("clicks.x512"), /1,000 in all.*limits the speed-up to 2\.5 of 512.*No group reads/);
+    const heights = await page.locator(`${block("clicks.x512")} .bar`).evaluateAll((bars) => bars.map((bar) => bar.getBoundingClientRect().height));
+    const [tallest, second] = heights.sort((a, b) => b - a);
+    assert(heights.length === 128 && tallest > 20 * second, "the hot key's bar stands out among many partitions");
+    await sees(block("payments.x8"), /listed.*has no records/);
+    if (!quick) { // these may take a metadata refresh
+      await sees(block("payments.x8"), /4 → 32.*has grown/);
+      await sees(block("retired.x2"), /not serving.*does not exist/);
+    }
+    await inspectPaused("views");
+    reader.kill();
+    await link("backfill").press("Enter");
+    await sees(".tiles", /^Lag~?[1-9][\d,]*records.* behind/);
+    await page.getByRole("img", { name: /^Records since .*: peak [1-9]/ }).waitFor();
+  });
+
+  test("marks estimated and unknown lag, and plots it with its gaps", async () => {
+    const records = Array.from({ length: 120 }, (_, i) => (i >= 30 && i < 40 ? undefined : Math.max(0, 48_000 - 1200 * Math.abs(i - 90))));
+    const history = records.map((n, i) => ({ time: new Date(Date.now() - 5000 * (119 - i)).toISOString(), records: n, seconds: n && n / 200 }));
+    await openEdited("billing", { lag_records: 13_200, lag_seconds: 66, lag_estimated: true, lag_history: history });
+    await sees(".tiles", "Lag~13,200records, estimated, 66 s behind");
+    await sees(".trend", "Recordspeak 48,000");
+    await sees(".trend", "Age of the oldestpeak 4 min");
+    const line = String(await page.locator(".trend .line").first().getAttribute("d"));
+    assert.equal(line.split("M").length - 1, 2, "the line is broken where the lag was unknown");
+    assert.match(line, / 7\d[.\d]*,0 /, "the peak is at three quarters of the time");
+    await inspectPaused("lag");
+    await openEdited("billing", { lag_records: undefined, lag_error: "Kafka does not answer", lag_history: undefined });
+    await sees(".tiles", "LagunknownKafka does not answer");
+    await sees(".empty", "No measurements yet");
+    await page.unrouteAll({ behavior: "wait" });
   });
 
   test("shows a classic group, and finds its keys", async () => {
@@ -126,6 +169,32 @@ describe("the page", () => {
     await sees(".badge", "Reconciling");
     if (!quick) await inspectPaused("consumer-group");
     second.kill();
+  });
+
+  test("shows the tasks of a streams group in every role and state", async () => {
+    /** @param {number} partition @param {string} role @param {object} more */
+    const task = (partition, role, more = {}) => ({ task: `0_${partition}`, subtopology: "0", partition, role, state: "assigned", ...more });
+    /** @param {string} id @param {object[]} tasks */
+    const thread = (id, tasks) => ({
+      member_id: id, client_id: `counts-${id}-StreamThread-1`, host: "/127.0.0.1", assignment: [], last_heard: new Date().toISOString(),
+      streams: { epoch: 4, process_id: `process-${id}`, endpoint: `${id}:8080`, tasks },
+    });
+    await openEdited("billing", {
+      streams: { acceptable_recovery_lag: 10_000, statuses: [{ name: "MISSING_INTERNAL_TOPICS", detail: "<b>counts-changelog</b> is missing." }] },
+      members: [
+        thread("a", [...[0, 1, 2, 5].map((n) => task(n, "active")), task(3, "active", { state: "revoking" }), task(4, "standby")]),
+        thread("b", [task(4, "active"), task(3, "active", { state: "pending" }), task(0, "warm-up", { offset: 20_000, end_offset: 80_000, lag: 60_000 }),
+          task(1, "warm-up", { offset: 79_000, end_offset: 80_000, lag: 1000 }), task(2, "warm-up")]),
+      ],
+    });
+    await sees(".notice", "MISSING_INTERNAL_TOPICS: <b>counts-changelog</b> is missing.");
+    await sees(".tiles", "Active tasks61 standby, 3 warm-ups");
+    await sees("[data-key=a] [data-label=Active]", /^0_0–0_2, 0_5 0_3 revoking$/);
+    await sees("[data-key=a] [data-label=Standby]", "0_4");
+    await sees("[data-key=b] [data-label=Warm-up]", /^0_0 25 %60,000 behind, takes over at 10,0000_1 98 %caught up0_2 no progress reported yet$/);
+    assert.equal(await page.getByLabel("Progress of 0_0").getAttribute("value"), "25");
+    await inspectPaused("streams-group");
+    await page.unrouteAll({ behavior: "wait" });
   });
 
   test("keeps typed text and focus while the data changes", async () => {

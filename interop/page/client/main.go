@@ -1,9 +1,11 @@
 // Command client is each of the Kafka clients that the browser tests look at. It ends with its standard input, and after 20 minutes at the latest.
 //
 //	client BOOTSTRAP topic NAME PARTITIONS             creates a topic, or grows it
+//	client BOOTSTRAP delete TOPIC                      deletes a topic
 //	client BOOTSTRAP commit TOPIC OFFSET GROUP...      commits for each group, with the group's name as metadata
 //	client BOOTSTRAP groups TOPIC PREFIX COUNT         commits offset 0 for the groups PREFIX00000, PREFIX00001, ...
 //	client BOOTSTRAP produce TOPIC                     produces 100 records a second
+//	client BOOTSTRAP fill TOPIC COUNT HOT              produces COUNT records, the first HOT of them with one key
 //	client BOOTSTRAP consume TOPIC GROUP NAME          is a plain consumer
 //	client BOOTSTRAP match REGEX GROUP                 subscribes by regex, with the consumer protocol
 //	client BOOTSTRAP work TOPIC GROUP NAME FAILING-KEY is a range member with three workers
@@ -59,10 +61,15 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 	switch {
 	case role == "topic" && len(args) == 1:
 		return createOrGrow(ctx, kadm.NewClient(client), topic, args[0])
+	case role == "delete":
+		_, err := kadm.NewClient(client).DeleteTopic(ctx, topic)
+		return err
 	case role == "commit" && len(args) > 1:
 		return commit(ctx, kadm.NewClient(client), topic, args[0], args[1:])
 	case role == "groups" && len(args) == 2:
 		return createGroups(brokers, topic, args[0], args[1])
+	case role == "fill" && len(args) == 2:
+		return fill(ctx, client, topic, args[0], args[1])
 	case role == "produce":
 		produce(ctx, client, topic)
 		return nil
@@ -153,6 +160,19 @@ func produce(ctx context.Context, client *kgo.Client, topic string) {
 			<-tick
 		}
 	}
+}
+
+func fill(ctx context.Context, client *kgo.Client, topic, count, hot string) error {
+	n, countErr := strconv.Atoi(count)
+	nHot, hotErr := strconv.Atoi(hot)
+	if err := errors.Join(countErr, hotErr); err != nil {
+		return err
+	}
+	records := make([]*kgo.Record, n)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "customer-%d", max(i, nHot-1))}
+	}
+	return client.ProduceSync(ctx, records...).FirstErr()
 }
 
 func consume(ctx context.Context, opts ...kgo.Opt) error {

@@ -1,7 +1,7 @@
 // The JSON API. Paths are relative, so that the page also works below a path of a reverse proxy.
 
 /** @import { Pace, Resource } from "./poll.js" */
-/** @import { Cluster, Group, GroupsPage, GroupSummary, Kafka, Key, Readiness, View } from "./types.js" */
+/** @import { Cluster, Group, GroupsPage, GroupSummary, Kafka, Key, Readiness, View, ViewUse } from "./types.js" */
 import { paces, watch, watchList } from "./poll.js";
 
 /** @returns {Resource<Readiness>} */
@@ -15,6 +15,9 @@ export const kafka = () => watch("v1/kafka", paces.health);
 
 /** @returns {Resource<{ views: View[] }>} */
 export const views = () => watch("v1/views", paces.list);
+
+/** @param {string} name @returns {Resource<ViewUse>} */
+export const viewUse = (name) => watch(`v1/views/${encodeURIComponent(name)}`, paces.list);
 
 /** @param {Record<string, string>} query @returns {Resource<{ groups: GroupSummary[], page: GroupsPage }>} */
 export const groups = (query) => watchList(`v1/groups?${new URLSearchParams(query)}`, paces.list);

@@ -3,8 +3,9 @@
 /** @import { Int64, KeyRange, Partition } from "./types.js" */
 import { colorOf } from "./colors.js";
 import { h } from "./dom.js";
-import { count, late, number, ownerName, partitionName, slots } from "./format.js";
-import { lagOf, stepsIn } from "./frontier.js";
+import { count, number, ownerName, partitionName, slots } from "./format.js";
+import { stepsIn } from "./frontier.js";
+import { lagAge, lagRecords } from "./lag.js";
 import { name } from "./widgets.js";
 
 const allSlots = 2 ** 32;
@@ -26,9 +27,9 @@ export function chart(partition, stuck, marked) {
     const steps = stepsIn(partition, range);
     const line = steps.map((step) => `${x(step.lo)},${y(step.offset)} ${x(step.hi + 1)},${y(step.offset)}`).join(" ");
     const held = stuck ? steps.filter((step) => step.offset === partition.low_watermark) : [];
-    const lag = `lag ${number(lagOf(partition, range))}`;
+    const lag = `lag ${lagRecords(range)}`;
     const title = [
-      range.lane && `lane ${range.lane}`, ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, late(range), range.reason,
+      range.lane && `lane ${range.lane}`, ownerName(range), `${slots(range)}, ${range.state}`, `frontier ${number(range.offset)}, ${lag}`, lagAge(range), range.reason,
     ].filter(Boolean).join("\n");
     return h(`div.range.${range.reason ? "waiting" : ""}`, { title, style: `${colorOf(range)}; flex-grow: ${(1e6 * width) / allSlots}` },
       h("div.plot", {},

@@ -8,9 +8,6 @@ export const number = (n) => (n === undefined || n < 0 ? "–" : digits.format(n
 /** @param {number} n @param {string} noun */
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
-/** @param {{ lag: Int64, lag_partial: boolean }} group */
-export const groupLag = ({ lag, lag_partial }) => (!lag_partial ? number(lag) : lag ? `≥ ${number(lag)}` : "unknown");
-
 /** @param {number} n */
 export const slot = (n) => n.toString(16).padStart(8, "0");
 
@@ -41,9 +38,6 @@ export function duration(ms) {
   if (s < 2 * 3600) return `${Math.floor(s / 60)} min`;
   return s < 2 * 86400 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
 }
-
-/** The delay of a lane, from one second on. @param {{ delay_ms?: Int64 }} range */
-export const late = ({ delay_ms = 0 }) => delay_ms >= 1000 && `${duration(Number(delay_ms))} late`;
 
 /** Writes [0, 1, 2, 5] as "0–2, 5". @param {number[]} numbers */
 export function runs(numbers) {

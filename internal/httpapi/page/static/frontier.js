@@ -1,6 +1,6 @@
 // What the page derives from a partition's frontier. Nothing here touches the document.
 
-/** @import { KeyRange, Partition, RangeGroup } from "./types.js" */
+/** @import { Partition, RangeGroup } from "./types.js" */
 import { partitionName } from "./format.js";
 
 /** Three times the default commit interval of plain consumers. */
@@ -31,9 +31,4 @@ function stuckFor(partition, before, now) {
 export function stuckTimes(group, previous, now) {
   const before = new Map(previous?.partitions.map((partition) => [partitionName(partition), partition]));
   return group.partitions.map((partition) => stuckFor(partition, before.get(partitionName(partition)), now));
-}
-
-/** @param {Partition} partition @param {KeyRange} range */
-export function lagOf({ log_end }, { offset }) {
-  return log_end === undefined || offset < 0 ? undefined : Math.max(0, Number(log_end) - Number(offset));
 }

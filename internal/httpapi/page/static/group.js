@@ -4,10 +4,12 @@
 import * as api from "./api.js";
 import { assignColors, ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { count, duration, groupLag, number, partitionName, runs } from "./format.js";
+import { count, duration, number, partitionName, runs } from "./format.js";
+import { lagCard, lagCell, lagTile } from "./lag.js";
 import { paces } from "./poll.js";
 import { rangesCard } from "./ranges.js";
 import { param } from "./route.js";
+import { statusNotices, tasksCard, tasksTile } from "./streams.js";
 import { foundKey, whoisCard } from "./whois.js";
 import { badge, card, choice, filterField, heading, loaded, name, notice, paged, stateBadge, table, tiles } from "./widgets.js";
 
@@ -20,6 +22,8 @@ export function groupScreen() {
     ...loaded(resource, (group) => [
       summary(group),
       ...(group.lanes?.notes ?? []).map((note) => notice("warn", "Lanes:", name(note))),
+      ...(group.streams ? [...statusNotices(group.streams), tasksCard(group, group.streams)] : []),
+      lagCard(group, time),
       whoisCard(topicsOf(group)),
       group.shared && rangesCard(group.lanes ? "Lanes" : "Key ranges", group.shared, previous?.shared, time, foundKey()?.data),
       membersCard(group, time),
@@ -30,6 +34,7 @@ export function groupScreen() {
 
 /** @param {Group | undefined} group */
 function kindBadge(group) {
+  if (group?.streams) return badge("info", "streams group");
   return group?.lanes ? badge("info", `lanes ${group.lanes.mode}`) : group?.shared && badge("info", "range group");
 }
 
@@ -44,10 +49,11 @@ function summary(group) {
   const { members, shared, lanes } = group;
   const silent = members.filter((member) => member.silent).length;
   return tiles([
-    ["Lag", groupLag(group), group.lag_partial ? "some log ends are unknown" : shared ? "from the low watermarks" : "in all partitions"],
-    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer ? "epoch" : "generation"} ${group.generation}`],
+    lagTile(group),
+    ["Members", number(members.length), silent ? badge("warn", `${silent} silent`) : `${group.consumer || group.streams ? "epoch" : "generation"} ${group.generation}`],
     lanes ? ["Lanes", number(lanes.lanes), lanes.lanes ? `in ${count(lanes.split_partitions, "partition")}` : "no partition is split"]
       : shared ? ["Workers", number(shared.workers.length), `read amplification ${shared.read_amplification}`]
+      : group.streams ? tasksTile(group)
       : [group.consumer ? "Assignor" : "Protocol", name(group.protocol || "–"), group.consumer ? "run by the coordinator" : "chosen by the members"],
     ["Partitions", number((shared?.partitions ?? partitionsOf(group)).length), `in ${count(topicsOf(group).length, "topic")}`],
   ]);
@@ -111,7 +117,7 @@ function partitionsOf(group) {
 function offsetsCard(group) {
   const rows = partitionsOf(group).sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
   /** @param {Offset} row */
-  const lag = (row) => Number(row.lag ?? 0);
+  const lag = (row) => Number(row.lag_records ?? 0);
   if (param("order") === "lag") rows.sort((a, b) => lag(b) - lag(a));
   const most = rows.reduce((max, row) => Math.max(max, lag(row)), 1);
   const tools = [choice("offsets", "order", [["", "By name"], ["lag", "By lag"]]), filterField("offsets")];
@@ -119,7 +125,7 @@ function offsetsCard(group) {
     ["Partition", (row) => [name(partitionName(row)), row.metadata && h("p.muted.clamp", {}, "metadata ", name(row.metadata))], "wide"],
     ["Committed", (row) => number(row.offset), "num"],
     ["Log end", (row) => number(row.log_end), "num"],
-    ["Lag", (row) => [number(row.lag), h("span.meter", { style: `--fill: ${(100 * lag(row)) / most}%` })], "num"],
+    ["Lag", (row) => lagCell(row, h("span.meter", { style: `--fill: ${(100 * lag(row)) / most}%` })), "num"],
     ["Read by", ({ readers }) => (readers.length === 1 ? name(readers[0]) : count(readers.length, "member"))],
   ])));
 }

@@ -4,9 +4,10 @@
 import * as api from "./api.js";
 import { kafkaTile, leaderTile } from "./cluster.js";
 import { h } from "./dom.js";
-import { groupLag, number } from "./format.js";
+import { number } from "./format.js";
 import { stuckTimes } from "./frontier.js";
 import { topicsOf } from "./group.js";
+import { lagCell } from "./lag.js";
 import { paces } from "./poll.js";
 import { groupLink, param } from "./route.js";
 import { badge, card, choice, empty, filterField, heading, loaded, name, pager, stateBadge, table, tiles } from "./widgets.js";
@@ -14,7 +15,7 @@ import { badge, card, choice, empty, filterField, heading, loaded, name, pager, 
 /** The states that each choice of the list stands for. */
 const phases = new Map([
   ["Stable", ["Stable"]],
-  ["Rebalancing", ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]],
+  ["Rebalancing", ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady"]],
   ["Empty", ["Empty"]],
 ]);
 const pageSize = 20;
@@ -71,7 +72,7 @@ function groupTable(page) {
     ["State", (row) => stateBadge(row.state)],
     ["Type", (row) => (row.detail?.lanes ? badge("info", "lanes") : row.shared || row.detail?.shared ? badge("info", "range") : row.type)],
     ["Members", ({ detail }) => [detail?.members.some((m) => m.silent) && badge("warn", "silent"), " ", number(detail?.members.length)], "num"],
-    ["Lag", ({ detail, stuck }) => [stuck && badge("bad", "stuck"), " ", detail ? groupLag(detail) : "–"], "num"],
+    ["Lag", (row) => [row.stuck && badge("bad", "stuck"), " ", ...lagCell(row.detail ?? row)], "num"],
     ["Topics", ({ detail }) => detail && topicList(topicsOf(detail)), "wide"],
   ]);
 }

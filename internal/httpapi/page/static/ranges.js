@@ -4,8 +4,9 @@
 import { chart, legend } from "./chart.js";
 import { ownerChip } from "./colors.js";
 import { h } from "./dom.js";
-import { count, duration, late, number, ownerName, partitionName, reason, slots } from "./format.js";
-import { lagOf, stepsIn, stuckTimes } from "./frontier.js";
+import { count, duration, number, ownerName, partitionName, reason, slots } from "./format.js";
+import { stepsIn, stuckTimes } from "./frontier.js";
+import { lagCell, lagRecords } from "./lag.js";
 import { badge, card, facts, filterField, name, notice, paged, table } from "./widgets.js";
 
 const partitionsPerPage = 6;
@@ -30,7 +31,7 @@ function partitionBlock({ id, partition, stuckMs, marked }) {
   return h("article.partition", { "data-key": id, "aria-label": id },
     h("header", {},
       h("h3", {}, name(id)),
-      facts({ "Low watermark": number(partition.low_watermark), "Log end": number(partition.log_end), Lag: number(partition.lag) })),
+      facts({ "Low watermark": number(partition.low_watermark), "Log end": number(partition.log_end), Lag: lagRecords(partition) })),
     chart(partition, stuckMs > 0, marked),
     stuckMs > 0 && stuckNotice(partition, stuckMs),
     waitingNotices(partition),
@@ -74,7 +75,7 @@ function rangeTable(partition, ranges, stuck) {
     ["Owner", (range) => [ownerChip(range), range.target && h("p.muted", {}, "next: ", name(range.target))]],
     ["Lease", (range) => String(range.lease ?? "–"), "num"],
     ["Frontier", (range) => number(range.offset), "num"],
-    ["Lag", (range) => [number(lagOf(partition, range)), late(range) && h("p.muted", {}, late(range))], "num"],
+    ["Lag", (range) => lagCell(range), "num"],
     ["State", (range) => [
       badge(range.reason ? "warn" : "good", range.state), " ", stuck && range.offset === partition.low_watermark && badge("bad", "stuck"),
       range.reason && h("p.muted", {}, name(reason(range.reason))),

@@ -7,11 +7,15 @@ export interface Readiness { ready: boolean; reasons: string[] }
 export interface Cluster { node_id: Int64; leader_id: Int64; term: Int64; nodes: ClusterNode[] }
 export interface ClusterNode { id: Int64; raft: string; bootstrap: string; voter: boolean; brokers?: number[]; draining?: boolean; data?: boolean; rack?: string }
 export interface Kafka { cluster_id: string; reachable: boolean; brokers: number[]; error?: string; problem?: string }
-export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; serves: boolean; problem?: string; warnings?: string[] }
-export interface GroupSummary { group: string; state: string; type: string; shared?: boolean }
+export interface View { view: string; topic: string; factor: number; partitions: number; topic_partitions: number; grown: boolean; listed: boolean; serves: boolean; problem?: string; warnings?: string[] }
+export interface ViewUse { view: string; readers: ({ group: string; members: number } & Lag)[]; readers_total: number; spread?: Spread; spread_error?: string }
+export interface Spread { records: Int64[]; estimated?: boolean }
+export interface Lag { lag_records?: Int64; lag_seconds?: number; lag_estimated?: boolean; lag_error?: string }
+export interface LagPoint { time: string; records?: Int64; seconds?: number }
+export interface GroupSummary extends Lag { group: string; state: string; type: string; shared?: boolean }
 export interface GroupsPage { offset: number; matching: number; total: number; states: Record<string, number>; next?: string; previous?: string }
 
-export interface Group {
+export interface Group extends Lag {
   group: string;
   state: string;
   protocol: string;
@@ -20,11 +24,11 @@ export interface Group {
   members: Member[];
   offsets: Offset[];
   uncommitted?: Omit<Offset, "offset">[];
-  lag: Int64;
-  lag_partial: boolean;
+  lag_history?: LagPoint[];
   shared?: RangeGroup;
   lanes?: Lanes;
   consumer?: { assignment_epoch: number };
+  streams?: StreamsGroup;
 }
 
 export interface Member {
@@ -37,14 +41,28 @@ export interface Member {
   silent: boolean;
   reason?: string;
   consumer?: { protocol: string; regex?: string; target: Member["assignment"] };
+  streams?: { epoch: number; process_id: string; endpoint?: string; tasks: Task[] };
 }
 
-export interface Offset { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64; lag?: Int64 }
+export interface StreamsGroup { statuses: { name: string; detail: string }[]; warnings?: string[]; acceptable_recovery_lag: Int64 }
+
+export interface Task {
+  task: string;
+  subtopology: string;
+  partition: number;
+  role: "active" | "standby" | "warm-up";
+  state: "assigned" | "revoking" | "pending";
+  offset?: Int64;
+  end_offset?: Int64;
+  lag?: Int64;
+}
+
+export interface Offset extends Lag { topic: string; partition: number; offset: Int64; metadata?: string; log_end?: Int64 }
 export interface Lanes { mode: string; split_partitions: number; lanes: number; notes?: string[] }
 export interface RangeGroup { workers: Owner[]; partitions: Partition[]; read_amplification: number }
 export interface Owner { worker?: string; member_id?: string }
 
-export interface Partition {
+export interface Partition extends Lag {
   topic: string;
   partition: number;
   low_watermark: Int64;
@@ -56,7 +74,7 @@ export interface Partition {
   ranges: KeyRange[];
 }
 
-export interface KeyRange extends Owner {
+export interface KeyRange extends Owner, Lag {
   lo: number;
   hi: number;
   lease?: Int64;
@@ -65,7 +83,6 @@ export interface KeyRange extends Owner {
   target?: string;
   reason?: string;
   lane?: number;
-  delay_ms?: Int64;
 }
 
 export interface Key {

@@ -57,7 +57,7 @@ function answer(key) {
       State: range.state,
       Lease: range.lease?.toString(),
       [key.shared ? "Frontier" : "Committed"]: number(key.frontier),
-      Lag: number(key.lag),
+      "Offsets behind": number(key.lag),
       "Seen at offset": key.found_at !== undefined && number(key.found_at),
       Reason: range.reason && name(reason(range.reason)),
     }),
