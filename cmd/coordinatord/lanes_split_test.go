@@ -35,7 +35,7 @@ func splitUnevenly(t *testing.T, d *node, flags ...string) (members []*kgo.Clien
 	fromOthers(10, 210)
 	// The members have the client id that the commands begin with.
 	members = []*kgo.Client{laneMember(t, d, "coordinatord-cli"), laneMember(t, d, "coordinatord-cli")}
-	d.awaitOutput("groups describe g", `^orders +0 +10 +210 +200 +2 members$`)
+	d.awaitOutput("groups describe g", `^orders +0 +10 +210 +200 +2 members +200 +\S+s$`)
 	lab.Await(t, func(a *lab.Attempt) {
 		fetches := members[0].PollFetches(testContext(t))
 		require.NoError(a, fetches.Err())
@@ -52,8 +52,8 @@ func TestLanesOfARunningGroup(t *testing.T) {
 	d := startDev(t, "--topics", "orders:1")
 	splitUnevenly(t, d)
 	d.awaitOutput("groups describe g", ` orders:0 orders:lanes=1\d\d`, `^lanes on: 1 partition split into \d+ lanes$`,
-		`^orders +0 +1\d\d +00000000-\w{8} +coordinatord-cli-\S+ +owned +\d+ +\S+s +-$`)
-	d.awaitOutput("groups list", `^g +Stable +classic +consumer +lanes$`)
+		`^orders +0 +1\d\d +00000000-\w{8} +coordinatord-cli-\S+ +owned +\d+ +\S+s +\d+ +\S+s +-$`)
+	d.awaitOutput("groups list", `^g +Stable +classic +consumer +lanes `)
 	d.awaitOutput("lanes list", `^g +on +command +2 +1 +\d+ +-$`)
 	d.awaitOutput("whois --group g --topic orders --key 42", `^partition +orders/0 `, `^lane +1\d\d `, `^owner +.*coordinatord-cli-`)
 	lab.Await(t, func(a *lab.Attempt) {
@@ -64,7 +64,7 @@ func TestLanesOfARunningGroup(t *testing.T) {
 
 	r := d.run("lanes", "disable", "g")
 	require.Regexp(t, `partitions are whole.\nIts lanes were not level: up to \d+ records will be delivered again.\n$`, r.stdout, r.stderr)
-	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+$`)
+	d.awaitOutput("groups describe g", `^orders +0 +\d+ +210 +\d+ +coordinatord-cli-\S+ +\d+ +\S+s$`)
 }
 
 func TestLanesDisableNeedsNoMember(t *testing.T) {

@@ -196,7 +196,7 @@ func (g *group) startConsumer(pollRecords int, work func()) *member {
 	client, err := kgo.NewClient(kgo.SeedBrokers(g.Daemons.Addrs()...), kgo.ClientID(g.name), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.topic),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(heartbeat),
 		kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(2*testbed.Patience), kgo.MetadataMinAge(heartbeat))
-	assert.NoError(g.T, err)
+	require.NoError(g.T, err)
 	return g.start(func(ctx context.Context, m *member) {
 		defer client.CloseAllowingRebalance()
 		for ctx.Err() == nil {
