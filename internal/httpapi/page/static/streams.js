@@ -53,7 +53,7 @@ function warmUp(task, { acceptable_recovery_lag }) {
   const { offset, end_offset, lag } = task;
   const known = offset !== undefined && end_offset !== undefined;
   const percent = known && end_offset > 0 ? Math.min(100, Math.floor((100 * Number(offset)) / Number(end_offset))) : 100;
-  const note = lag === undefined ? "no progress reported yet"
+  const note = lag === undefined ? (offset === undefined ? "no progress reported yet" : `at offset ${number(offset)}, the end is not known`)
     : lag <= acceptable_recovery_lag ? "caught up" : `${number(lag)} behind, takes over at ${number(acceptable_recovery_lag)}`;
   return h("div.warm-up", {},
     h("p", {}, name(task.task), " ", stateBadge(task), known && [h("progress", { max: 100, value: percent, "aria-label": `Progress of ${task.task}` }), `${percent} %`]),
