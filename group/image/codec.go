@@ -146,9 +146,9 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 	case codec.KindConsumerImage:
 		rec = readConsumerImage(&r)
 	case codec.KindStreamsUpdate:
-		rec = readStreamsUpdate(&r)
+		rec = withCopy(&r, readStreamsUpdate)
 	case codec.KindStreamsImage:
-		rec = readStreamsImage(&r)
+		rec = withCopy(&r, readStreamsImage)
 	case codec.KindLaneTable:
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:

@@ -227,6 +227,14 @@ func appendList[T any](dst []byte, list []T, element func([]byte, *T) []byte) []
 	return dst
 }
 
+// withCopy reads through a copy of the reader. [readList] makes its reader escape to the heap, which must not cost every commit an allocation.
+func withCopy[T any](r *reader, read func(*reader) T) T {
+	own := *r
+	value := read(&own)
+	*r = own
+	return value
+}
+
 // readList allocates only for the elements that are there, whatever the count says. An empty list is nil.
 func readList[T any](r *reader, element func(*reader) T) (list []T) {
 	for left := r.Count(1); left > 0 && r.Err == nil; left-- {
