@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -38,11 +40,13 @@ type balancer struct {
 	mu       sync.Mutex
 	pending  map[string]bool // by producer: its next request is to fail
 	failures map[string]int  // by producer
+	// accepted counts, by value, the successful Produce requests that had a record. A client can abandon such a request and send it again.
+	accepted map[string]int
 }
 
 func startBalancer(t *testing.T, daemons *lab.Cluster) *balancer {
 	t.Helper()
-	b := &balancer{pending: map[string]bool{}, failures: map[string]int{}}
+	b := &balancer{pending: map[string]bool{}, failures: map[string]int{}, accepted: map[string]int{}}
 	_, bootstrap, _ := net.SplitHostPort(daemons.Nodes[0].Bootstrap)
 	broker, _, _ := strings.Cut(lab.Flag(daemons.Nodes[0].Args, "--broker-ports"), "-")
 	for _, port := range []string{bootstrap, broker} {
@@ -74,7 +78,7 @@ func (b *balancer) failed(producer string) int {
 }
 
 // producerName finds the producer in the value of an uncompressed record.
-var producerName = regexp.MustCompile(`<([-a-z0-9./]+)>`)
+var producerName = regexp.MustCompile(`<([-a-z0-9./]+)>[0-9]+;`)
 
 // fails reports whether a request is to fail, and if so whether it is an idempotent producer's.
 func (b *balancer) fails(frame []byte) (fails, deduplicated bool) {
@@ -92,6 +96,42 @@ func (b *balancer) fails(frame []byte) (fails, deduplicated bool) {
 	return true, strings.Contains(string(name[1]), idempotent)
 }
 
+// noteAccepted counts the records of a Produce request, if its response has no error.
+func (b *balancer) noteAccepted(request, response []byte) {
+	if kmsg.Key(binary.BigEndian.Uint16(request[4:])) != kmsg.Produce {
+		return
+	}
+	resp, body := kmsg.ProduceResponse{Version: int16(binary.BigEndian.Uint16(request[6:]))}, response[8:]
+	if resp.IsFlexible() {
+		body = body[1:] // the header's tagged fields
+	}
+	if resp.ReadFrom(body) != nil || slices.ContainsFunc(resp.Topics, func(t kmsg.ProduceResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.ProduceResponseTopicPartition) bool { return p.ErrorCode != 0 })
+	}) {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, value := range producerName.FindAll(request, -1) {
+		b.accepted[string(value)]++
+	}
+}
+
+// withoutResent drops the copies of a record that a producer without idempotence has sent again although a daemon had accepted it.
+// Kafka itself stores those twice.
+func (b *balancer) withoutResent(stored []*kgo.Record) (out []*kgo.Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	copies := map[string]int{}
+	for _, r := range stored {
+		value := string(r.Value)
+		if copies[value]++; r.ProducerID >= 0 || copies[value] == 1 || copies[value] > b.accepted[value] {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
 // serve relays a connection until a request fails, which closes it after the earlier responses. An idempotent producer loses the
 // response, so its retry is a duplicate. A plain one loses the request: Kafka itself would store its retry twice.
 func (b *balancer) serve(client *net.TCPConn, address string) {
@@ -101,26 +141,30 @@ func (b *balancer) serve(client *net.TCPConn, address string) {
 		return
 	}
 	defer daemon.Close()
-	delivers := make(chan bool, 1024) // for each forwarded request: whether the client gets the response
+	type forwarded struct {
+		request []byte
+		deliver bool // the client gets the response
+	}
+	inFlight := make(chan forwarded, 1024)
 	go func() {
-		defer close(delivers)
+		defer close(inFlight)
 		for frame := readFrame(client); frame != nil; frame = readFrame(client) {
 			fails, deduplicated := b.fails(frame)
 			if !fails || deduplicated {
 				_, _ = daemon.Write(frame)
-				delivers <- !fails
+				inFlight <- forwarded{frame, !fails}
 			}
 			if fails {
 				return
 			}
 		}
 	}()
-	for deliver := range delivers {
+	for f := range inFlight {
 		frame := readFrame(daemon)
 		if frame == nil {
 			return
 		}
-		if deliver {
+		if b.noteAccepted(f.request, frame); f.deliver {
 			_, _ = client.Write(frame)
 		}
 	}

@@ -15,12 +15,12 @@ const keys = 47
 
 // recordOf returns record n of a producer.
 func recordOf(producer string, n int) (key, value string) {
-	return fmt.Sprint("key-", n%keys), fmt.Sprintf("<%s>%d", producer, n)
+	return fmt.Sprint("key-", n%keys), fmt.Sprintf("<%s>%d;", producer, n)
 }
 
 func parseValue(value []byte) (producer string, n int) {
 	producer, number, _ := strings.Cut(strings.TrimPrefix(string(value), "<"), ">")
-	n, _ = strconv.Atoi(number)
+	n, _ = strconv.Atoi(strings.TrimSuffix(number, ";"))
 	return producer, n
 }
 

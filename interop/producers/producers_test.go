@@ -221,12 +221,13 @@ func TestProducersWithTheClientIDOfAMember(t *testing.T) {
 	total := 0
 	for _, p := range r.producers {
 		total += p.sent
-		stored := r.storedOf(p.name)
+		stored := r.balancer.withoutResent(r.storedOf(p.name))
 		ids := map[int64]bool{}
 		for _, record := range stored {
 			ids[record.ProducerID] = true
 		}
-		t.Logf("%-36s %5d records, %d forced retries, %2d producer ids", p.name, len(stored), r.balancer.failed(p.name), len(ids))
+		t.Logf("%-36s %5d records, %d forced retries, %2d producer ids, %d resent by the client",
+			p.name, len(stored), r.balancer.failed(p.name), len(ids), len(r.storedOf(p.name))-len(stored))
 		assert.NoError(t, p.err, p.name)
 		assert.NoError(t, judge(stored, r.storedOf(p.control), p.sent), p.name)
 		highest := slices.Max(slices.Collect(maps.Keys(ids)))
