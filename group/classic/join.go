@@ -64,7 +64,7 @@ func (g *Group) belowMaxSize(id string) bool {
 		return mb != nil && mb.join != 0 || g.joins < g.Config.MaxSize
 	case kind.StateCompleting, kind.StateStable:
 		return mb != nil || len(g.Members) < g.Config.MaxSize
-	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling:
+	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
 	}
 	return true
 }
@@ -132,7 +132,7 @@ func (g *Group) rejoin(mb *member, j *event.Join) {
 		}
 		g.updateMember(mb, j)
 		g.prepare("member " + mb.ID + " joined again: " + kind.Reason(j.Reason))
-	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling:
+	case kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
 		g.RefuseJoin(j, image.UnknownMemberID, j.MemberID)
 	}
 }

@@ -50,7 +50,7 @@ func (g *Group) replaceStatic(mb *member, id string, j *event.Join) {
 		}, was)
 	case kind.StateCompleting:
 		g.prepare("static member " + mb.ID + " came back while assignments were awaited")
-	case kind.StatePreparing, kind.StateEmpty, kind.StateAssigning, kind.StateReconciling:
+	case kind.StatePreparing, kind.StateEmpty, kind.StateAssigning, kind.StateReconciling, kind.StateNotReady:
 		g.maybeComplete()
 	}
 }

@@ -104,15 +104,16 @@ func (im *Group) check() error {
 			return fmt.Errorf("invariant I3 (members and phase): member %q is duplicated or indexed wrongly", im.Members[i].MemberID)
 		}
 	}
-	if im.IsStreams() {
+	switch {
+	case im.IsStreams():
 		if err := im.checkStreams(); err != nil {
 			return err
 		}
-	} else if im.IsConsumer() {
+	case im.IsConsumer():
 		if err := im.checkConsumers(); err != nil {
 			return err
 		}
-	} else if len(im.Members) > 0 && !im.IsRange() && im.MemberIndex(im.Leader) < 0 {
+	case len(im.Members) > 0 && !im.IsRange() && im.MemberIndex(im.Leader) < 0:
 		return fmt.Errorf("invariant I3 (members and phase): the group leader %q is not a member", im.Leader)
 	}
 	for i, o := range im.Topics {

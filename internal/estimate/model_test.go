@@ -47,7 +47,7 @@ func TestEvenKeysScaleWithTheConsumers(t *testing.T) {
 	require.Len(t, r.SpeedUps, 6)
 	for i, s := range r.SpeedUps {
 		require.Equal(t, 2<<i, s.Consumers)
-		require.Equal(t, 1.0, s.Plain)
+		require.InDelta(t, 1, s.Plain, 1e-9)
 		require.InEpsilon(t, s.Consumers, s.View, 0.12)
 		require.InEpsilon(t, min(s.Consumers, 32), s.Lanes, 0.2, "32 members at most share a partition")
 		require.InEpsilon(t, min(s.Consumers, 32), s.Workers, 0.12)
@@ -80,7 +80,7 @@ func TestAHotKeyLimitsEveryDivision(t *testing.T) {
 	keys["hot"] = 2500
 	r := sampleOf(1, keys).Report([]int{16})
 	s := r.SpeedUps[0]
-	require.Equal(t, 4.0, s.Limit)
+	require.InDelta(t, 4, s.Limit, 1e-9)
 	require.InDelta(t, 4, s.Workers, 0.02, "the key's worker gets nothing else")
 	require.InEpsilon(t, 1/(0.25+0.75/16), s.Lanes, 0.05)
 	require.Equal(t, Key{Text: "hot", Bytes: 3, Partitions: []int32{0}, Records: 2500, Share: 0.25}, r.HeaviestKeys[0])
@@ -108,7 +108,7 @@ func TestAKeyInSeveralPartitionsIsNoLimit(t *testing.T) {
 		s.put(i%4, []byte("k"))
 	}
 	r := s.Report([]int{8})
-	require.Equal(t, 4.0, r.SpeedUps[0].Limit)
+	require.InDelta(t, 4, r.SpeedUps[0].Limit, 1e-9)
 	require.Equal(t, []Key{{Text: "k", Bytes: 1, Partitions: []int32{0, 1, 2, 3}, Records: 4000, Share: 1}}, r.HeaviestKeys)
 	require.Contains(t, r.Notes[0], "several partitions: 1.")
 }

@@ -94,7 +94,7 @@ func describeWithTopics[G any](d decider, remaining kmsg.Request, names *[]strin
 				*operations = allowedOps[name]
 			}
 		}
-		*groups.of(resp) = append(refused, described...)
+		*groups.of(resp) = slices.Concat(refused, described)
 		return resp, nil
 	}}, nil
 }
