@@ -24,6 +24,8 @@ const (
 
 	keyConsumerHeartbeat int16 = 68
 	keyConsumerDescribe  int16 = 69
+	keyStreamsHeartbeat  int16 = 88
+	keyStreamsDescribe   int16 = 89
 )
 
 // versions are the inclusive ranges that Apache Kafka 4.4.0 serves.
@@ -32,13 +34,14 @@ var versions = map[int16][2]int16{
 	keyHeartbeat: {0, 4}, keyLeaveGroup: {0, 5}, keySyncGroup: {0, 5}, keyDescribeGroups: {0, 6},
 	keyListGroups: {0, 5}, keyAPIVersions: {0, 5}, keyDeleteGroups: {0, 3}, keyOffsetDelete: {0, 0},
 	keyTxnOffsetCommit: {0, 6}, keyConsumerHeartbeat: {0, 1}, keyConsumerDescribe: {0, 1},
+	keyStreamsHeartbeat: {0, 1}, keyStreamsDescribe: {0, 1},
 }
 
 // apiOrder is the order of the table's columns.
 var apiOrder = []int16{
 	keyOffsetCommit, keyOffsetFetch, keyFindCoordinator, keyJoinGroup, keyHeartbeat, keyLeaveGroup, keySyncGroup,
 	keyDescribeGroups, keyListGroups, keyAPIVersions, keyTxnOffsetCommit, keyDeleteGroups, keyOffsetDelete,
-	keyConsumerHeartbeat, keyConsumerDescribe,
+	keyConsumerHeartbeat, keyConsumerDescribe, keyStreamsHeartbeat, keyStreamsDescribe,
 }
 
 var ownAPIs = func() map[int16]bool {
@@ -123,6 +126,12 @@ func codes(resp kmsg.Response) []int16 {
 	case *kmsg.ConsumerGroupHeartbeatResponse:
 		out = append(out, r.ErrorCode)
 	case *kmsg.ConsumerGroupDescribeResponse:
+		for _, g := range r.Groups {
+			out = append(out, g.ErrorCode)
+		}
+	case *streamsResponse:
+		out = append(out, r.ErrorCode)
+	case *kmsg.StreamsGroupDescribeResponse:
 		for _, g := range r.Groups {
 			out = append(out, g.ErrorCode)
 		}

@@ -6,7 +6,8 @@
 // within a time, something before or after its timer. It runs against both targets on its own, with group names of its
 // own, so that hundreds run at once; then the two recordings are compared step by step. Generated member ids are
 // numbered by order of appearance, group names lose their prefix, the coordinator's address is a word if it is the one
-// advertised; nothing else is smoothed over.
+// advertised. Of a member's tasks in a streams group the number is compared, and no task may have two owners. Nothing else is
+// smoothed over.
 //
 // A step may cite an entry of docs/divergences.md; both sides must then be exactly as that entry says. Where the
 // script states what the sequence expects, Kafka itself is held to it, so that a sequence that no longer exercises its

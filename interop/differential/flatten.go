@@ -158,6 +158,10 @@ func (n *normaliser) canonical(req kmsg.Request, resp kmsg.Response) {
 		n.canonicalBeat(r)
 	case *kmsg.ConsumerGroupDescribeResponse:
 		n.canonicalConsumers(r)
+	case *streamsResponse:
+		canonicalStreamsBeat(r)
+	case *kmsg.StreamsGroupDescribeResponse:
+		canonicalStreamsGroups(r)
 	case *kmsg.SyncGroupResponse:
 		r.MemberAssignment = sortedAssignment(r.MemberAssignment)
 	case *kmsg.JoinGroupResponse:

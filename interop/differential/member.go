@@ -14,8 +14,9 @@ type Group struct {
 	era era
 	// began is a moment just before the last request that started timers: the last join phase's end or syncs.
 	began time.Time
-	// session is the group config consumer.session.timeout.ms; 0 if it is not set.
+	// session is the session timeout of the group's configs; 0 if it is not set.
 	session time.Duration
+	threads []*thread // the members that the sequence has made for the streams protocol
 }
 
 // A Member is one consumer: a connection and what it knows of its membership. Its defaults are long timeouts, so that

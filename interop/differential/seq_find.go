@@ -105,8 +105,8 @@ func findSequences(add adder) {
 
 // hiddenSequences are those of the APIs that Kafka serves and the daemon does not yet.
 func hiddenSequences(add adder) {
-	for _, key := range []int16{88, 89} {
-		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.2", nil, func(s *Script) {
+	for _, key := range []int16{93} {
+		add(fmt.Sprintf("hidden/%s", apiName(key)), "1.2 S1.4", nil, func(s *Script) {
 			r := kmsg.NewPtrApiVersionsRequest()
 			r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 3, "differential", "1.0"
 			listed := "hidden"

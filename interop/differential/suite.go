@@ -36,6 +36,7 @@ func Suite() []Sequence {
 	}
 	stagedExpirySequences(inVersions(add(Sequence{Profile: Slow}), 4))
 	consumerSuite(add)
+	streamsSuite(add)
 	return out
 }
 
@@ -63,4 +64,24 @@ func consumerSuite(add func(Sequence) adder) {
 	for _, p := range []Profile{Plain, Fresh, Slow, Restart} {
 		policySequences(both(add(Sequence{Profile: p, Long: p == Restart})), migrationPolicies[p])
 	}
+}
+
+// streamsSuite adds the sequences of streams groups.
+func streamsSuite(add func(Sequence) adder) {
+	plain := add(Sequence{Profile: Plain})
+	both := func(a adder) consumerAdder {
+		return inStreamsEras(a, only(keyStreamsHeartbeat, keyStreamsDescribe), 9, 10)
+	}
+	for _, part := range []func(consumerAdder){
+		streamsCheckSequences, streamsAnswerSequences, topologySequences, partitionCountSequences, streamsReconcileSequences,
+		streamsAssignorSequences, streamsTimerSequences, staticThreadSequences, endpointSequences, streamsOffsetSequences, streamsAdminSequences,
+	} {
+		part(both(plain))
+	}
+	streamsTopicSequences(both(add(Sequence{Profile: Plain, Long: true})))
+	streamsOffsetVersionSequences(inStreamsEras(plain, only(keyOffsetCommit, keyOffsetFetch), eras(1, 10)...))
+	streamsTxnSequences(inVersions(add(Sequence{Profile: Fresh}), 0, 1, 2, 3, 4))
+	streamsTxnSequences(inVersions(plain, 5, 6))
+	streamsRestartSequences(both(add(Sequence{Profile: Restart, Long: true})))
+	streamsDefaultSequences(both(add(Sequence{Profile: Slow})))
 }

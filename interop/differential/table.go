@@ -29,7 +29,7 @@ func coverage(results []Result) map[cell]int {
 }
 
 // allRules are the rules in the order of their ids.
-func allRules() []rule { return slices.Concat(rules, cases, txnRules, consumerRules) }
+func allRules() []rule { return slices.Concat(rules, cases, txnRules, consumerRules, streamsRules) }
 
 // titles spells out the rules with the ids.
 func titles(ids []string) string {

@@ -26,7 +26,7 @@ const (
 	// Restart is like Plain; in the middle of its sequences both sides are stopped in order and started again.
 	Restart Profile = "restart"
 	// Slow has an initial rebalance delay and a frequent sweep of expired offsets. In it alone both sides keep
-	// their own defaults for the intervals of consumer groups.
+	// their own defaults for the intervals of consumer groups and streams groups, and for warm-ups.
 	Slow Profile = "slow"
 )
 
@@ -40,6 +40,7 @@ const (
 	consumerSession = 300000
 	maxMembers      = 4
 	maxConsumers    = 5
+	maxThreads      = 8
 	initialDelay    = 2 * time.Second
 	sweepEvery      = time.Second
 )
@@ -54,6 +55,7 @@ func (p Profile) Settings() map[string]string {
 		"offsets.retention.check.interval.ms": "600000",
 		"offsets.retention.minutes":           "10080",
 		"group.consumer.session.timeout.ms":   strconv.Itoa(consumerSession),
+		"group.streams.session.timeout.ms":    strconv.Itoa(consumerSession),
 		"group.consumer.migration.policy":     migrationPolicies[p],
 	}
 	if p == Slow {
@@ -65,6 +67,12 @@ func (p Profile) Settings() map[string]string {
 		s["group.consumer.max.size"] = strconv.Itoa(maxConsumers)
 		s["group.consumer.heartbeat.interval.ms"] = "5000"
 		s["group.consumer.assignment.interval.ms"] = "0"
+		s["group.streams.max.size"] = strconv.Itoa(maxThreads)
+		s["group.streams.heartbeat.interval.ms"] = "5000"
+		s["group.streams.task.offset.interval.ms"] = "60000"
+		s["group.streams.assignment.interval.ms"] = "0"
+		s["group.streams.initial.rebalance.delay.ms"] = "0"
+		s["group.streams.num.warmup.replicas"] = "0"
 	}
 	return s
 }
@@ -77,7 +85,8 @@ func (p Profile) flags() []string {
 		out = append(out, "--"+n+"="+settings[n])
 	}
 	if p != Slow {
-		out = append(out, "--group.consumer.rebalance.heartbeat.interval.ms=0", "--group.consumer.static.rejoin.enable=false")
+		out = append(out, "--group.consumer.rebalance.heartbeat.interval.ms=0", "--group.consumer.static.rejoin.enable=false",
+			"--group.streams.rebalance.heartbeat.interval.ms=0")
 	}
 	if p == Plain {
 		out = append(out, "--transaction-version=2")
@@ -114,16 +123,18 @@ type Target struct {
 func (t *Target) Addr() string { return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port))) }
 
 // topicPartitions are the topics that exist before the first sequence.
-var topicPartitions = map[string]int32{"orders": 4, "extra": 2}
+var topicPartitions = map[string]int32{"orders": 4, "extra": 2, "clicks": 6, "pair-changelog": 2}
 
 // startKafka starts the broker of a profile, with its topics.
 func startKafka(ctx context.Context, p Profile) (*realkafka.Cluster, *Target, error) {
 	props := p.Settings()
 	props["offsets.topic.num.partitions"] = strconv.Itoa(offsetsPartitions)
 	props["transaction.abort.timed.out.transaction.cleanup.interval.ms"] = "500"
-	props["group.consumer.min.heartbeat.interval.ms"] = "1000"
-	props["group.consumer.min.session.timeout.ms"] = "2000"
-	props["group.consumer.max.session.timeout.ms"] = strconv.Itoa(consumerSession)
+	for _, prefix := range []string{"group.consumer.", "group.streams."} {
+		props[prefix+"min.heartbeat.interval.ms"] = "1000"
+		props[prefix+"min.session.timeout.ms"] = "2000"
+		props[prefix+"max.session.timeout.ms"] = strconv.Itoa(consumerSession)
+	}
 	props["auto.create.topics.enable"] = "false"
 	props["transaction.state.log.num.partitions"] = "1"
 	props["connections.max.idle.ms"] = "600000"
