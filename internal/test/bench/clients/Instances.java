@@ -1,0 +1,172 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.processor.StandbyUpdateListener;
+import org.apache.kafka.streams.processor.StateRestoreListener;
+import org.apache.kafka.streams.processor.TaskId;
+import org.apache.kafka.streams.processor.api.ContextualProcessor;
+import org.apache.kafka.streams.processor.api.Record;
+import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.Stores;
+
+/**
+ * Instances of one application with group.protocol=streams, all in this process, so that no measurement includes the start of a JVM.
+ * Arguments: bootstrap servers, topic, application id, state directory, threads of an instance, milliseconds of work per record, and
+ * whether there is a store. Each line of input gets a line "answer FIGURE...":
+ *
+ * <ul>
+ *   <li>{@code add TASKS RATE} starts an instance that restores at most RATE records a second (0: no limit), and waits until it processes
+ *       TASKS tasks. Figures, in seconds: that wait, the longest pause of any task meanwhile, and the time spent restoring.
+ *   <li>{@code rate MILLIS}: records a second, during that time.
+ * </ul>
+ */
+public final class Instances {
+  private record Progress(int instance, Thread thread, long nanos) {}
+
+  private static final Object LOCK = new Object();
+  private static final Map<Integer, Progress> TASKS = new HashMap<>();
+  private static long processed;
+  private static long longestPause;
+  private static long restoring;
+
+  public static void main(String[] args) throws Exception {
+    BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    int instances = 0;
+    for (String line; (line = input.readLine()) != null;) {
+      String[] words = line.split(" ");
+      int number = Integer.parseInt(words[1]);
+      System.out.println("answer " + (words[0].equals("add") ? add(args, ++instances, number, Integer.parseInt(words[2])) : rate(number)));
+    }
+    Runtime.getRuntime().halt(0);
+  }
+
+  private static String add(String[] args, int instance, int tasks, int restoreRate) throws InterruptedException {
+    int threads = Integer.parseInt(args[4]);
+    Properties settings = new Properties();
+    settings.putAll(Map.of("bootstrap.servers", args[0], "application.id", args[2], "state.dir", args[3] + "/" + instance,
+        "group.protocol", "streams", "num.stream.threads", threads, "main.consumer.max.poll.records", 50));
+    KafkaStreams streams = new KafkaStreams(topology(args[1], instance, Long.parseLong(args[5]), Boolean.parseBoolean(args[6])), settings);
+    streams.setUncaughtExceptionHandler(error -> {
+      error.printStackTrace();
+      Runtime.getRuntime().halt(1);
+      return null;
+    });
+    if (restoreRate > 0) {
+      streams.setGlobalStateRestoreListener(new Brake(restoreRate));
+      streams.setStandbyUpdateListener(new Brake(restoreRate));
+    }
+    long begin = System.nanoTime();
+    synchronized (LOCK) {
+      longestPause = 0;
+      restoring = 0;
+    }
+    streams.start();
+    synchronized (LOCK) {
+      while (!processes(instance, tasks, threads)) {
+        LOCK.wait();
+      }
+      long now = System.nanoTime();
+      TASKS.values().forEach(task -> longestPause = Math.max(longestPause, now - task.nanos));
+      return (now - begin) / 1e9 + " " + longestPause / 1e9 + " " + restoring / 1e9;
+    }
+  }
+
+  private static boolean processes(int instance, int tasks, int threads) {
+    List<Thread> owners = TASKS.values().stream().filter(task -> task.instance == instance).map(Progress::thread).toList();
+    return owners.size() >= tasks && owners.stream().distinct().count() >= Math.min(tasks, threads);
+  }
+
+  private static String rate(int millis) {
+    long before;
+    long begin;
+    synchronized (LOCK) {
+      before = processed;
+      begin = System.nanoTime();
+    }
+    sleep(millis);
+    synchronized (LOCK) {
+      return String.valueOf((processed - before) * 1e9 / (System.nanoTime() - begin));
+    }
+  }
+
+  private static Topology topology(String topic, int instance, long work, boolean stateful) {
+    Topology topology = new Topology().addSource("source", Serdes.String().deserializer(), Serdes.String().deserializer(), topic);
+    topology.addProcessor("step", () -> new ContextualProcessor<String, String, Void, Void>() {
+      @Override
+      public void process(Record<String, String> record) {
+        if (work > 0) {
+          sleep(work);
+        }
+        if (stateful) {
+          context().<KeyValueStore<String, String>>getStateStore("store").put(record.key(), "seen");
+        }
+        synchronized (LOCK) {
+          Progress now = new Progress(instance, Thread.currentThread(), System.nanoTime());
+          Progress before = TASKS.put(context().taskId().partition(), now);
+          processed++;
+          if (before != null) {
+            longestPause = Math.max(longestPause, now.nanos - before.nanos);
+          }
+          if (before == null || before.thread != now.thread) {
+            LOCK.notifyAll();
+          }
+        }
+      }
+    }, "source");
+    if (stateful) {
+      topology.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("store"), Serdes.String(), Serdes.String()), "step");
+    }
+    return topology;
+  }
+
+  /** Slows the restoring of active and of warm-up tasks alike, so that its duration does not depend on the machine. */
+  private record Brake(int rate) implements StateRestoreListener, StandbyUpdateListener {
+    private void hold(long records) {
+      long begin = System.nanoTime();
+      sleep(records * 1000 / rate);
+      synchronized (LOCK) {
+        restoring += System.nanoTime() - begin;
+      }
+    }
+
+    @Override
+    public void onBatchRestored(TopicPartition partition, String store, long offset, long records) {
+      hold(records);
+    }
+
+    @Override
+    public void onBatchLoaded(TopicPartition partition, String store, TaskId task, long offset, long records, long end) {
+      hold(records);
+    }
+
+    @Override
+    public void onRestoreStart(TopicPartition partition, String store, long start, long end) {}
+
+    @Override
+    public void onRestoreEnd(TopicPartition partition, String store, long records) {}
+
+    @Override
+    public void onUpdateStart(TopicPartition partition, String store, long start) {}
+
+    @Override
+    public void onUpdateSuspended(TopicPartition partition, String store, long offset, long end, SuspendReason reason) {}
+  }
+
+  private static void sleep(long millis) {
+    try {
+      Thread.sleep(millis);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private Instances() {}
+}
