@@ -122,6 +122,11 @@ func show(resp kmsg.Response, err error) string {
 		for i := range r.Groups {
 			r.Groups[i].AuthorizedOperations &^= 1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
 		}
+	case *kmsg.StreamsGroupDescribeResponse:
+		order(r.Groups, func(g *kmsg.StreamsGroupDescribeResponseGroup) (string, int16) { return g.Group, g.ErrorCode })
+		for i := range r.Groups {
+			r.Groups[i].AuthorizedOperations &^= 1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
+		}
 	case *kmsg.DeleteGroupsResponse:
 		order(r.Groups, func(g *kmsg.DeleteGroupsResponseGroup) (string, int16) { return g.Group, g.ErrorCode })
 	case *kmsg.ListGroupsResponse:

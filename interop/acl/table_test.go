@@ -31,9 +31,10 @@ func startKafka(t *testing.T, users []user, free bool) *kafka {
 	c, err := realkafka.Start(t.Context(), realkafka.Options{
 		Heap: "512m", SASL: &realkafka.SASL{Users: passwords()},
 		Properties: map[string]string{
-			"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                    "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
-			"allow.everyone.if.no.acl.found": strconv.FormatBool(free),
+			"authorizer.class.name":                    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":                              "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
+			"group.streams.initial.rebalance.delay.ms": "0",
+			"allow.everyone.if.no.acl.found":           strconv.FormatBool(free),
 		},
 	})
 	require.NoError(t, err)
@@ -131,6 +132,7 @@ func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluste
 		Args: append([]string{
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(), "--transaction-version", "2",
+			"--group.streams.initial.rebalance.delay.ms", "0",
 		}, args...),
 	})
 }
@@ -157,6 +159,11 @@ func TestACLs(t *testing.T) {
 	}
 	t.Run("a transaction", func(t *testing.T) { transactionWithLeastPermissions(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("consumer groups", func(t *testing.T) { consumerGroups(t, plain, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("streams groups", func(t *testing.T) { streamsGroups(t, plain, newTarget(t, follower.Bootstrap, k.ids)) })
+	t.Run("internal topics", func(t *testing.T) {
+		internalTopics(t, plain, "kafka")
+		internalTopics(t, newTarget(t, follower.Bootstrap, k.ids), "daemon")
+	})
 	t.Run("a regex", func(t *testing.T) { regexFollowsACLs(t, newTarget(t, follower.Bootstrap, k.ids)) })
 	t.Run("lanes", func(t *testing.T) { laneCommands(t, follower) })
 	t.Run("a login that is repeated", func(t *testing.T) { repeated(t, k.Bootstrap(), follower.Bootstrap) })
