@@ -1,14 +1,11 @@
 package share
 
 import (
-	"context"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,7 +24,6 @@ func TestShareGroups(t *testing.T) {
 		require.ElementsMatch(t, r.produced, regexp.MustCompile(`job-\d+`).FindAllString(out, -1), out)
 	})
 	step("a view is refused", r.testView)
-	step("a streams group is refused", r.testStreams)
 
 	consumers := []*consumer{r.startJava(t, topic, r.groupAt(t, "java", 1))}
 	for broker := range int32(brokers) {
@@ -71,16 +67,6 @@ func (r *rig) testView(t *testing.T) {
 	// The tool may never exit: Java can hold a fatal error back until the timeout of poll, and the tool sets none.
 	c := r.startJava(t, "jobs.x2", "viewer")
 	require.Eventually(t, func() bool { return strings.Contains(c.output(), "jobs.x2 is a view, which share groups cannot read") }, patience, interval)
-}
-
-func (r *rig) testStreams(t *testing.T) {
-	libs, err := realkafka.Install(t.Context())
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, "java", "-XX:TieredStopAtLevel=1", "-cp", libs+"/*", "testdata/StreamsGroup.java", r.daemons.Bootstrap(), topic, t.TempDir()).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "The cluster does not support the STREAMS group protocol")
 }
 
 func (r *rig) testTools(t *testing.T, consumers []*consumer) {

@@ -72,10 +72,14 @@ type application struct {
 
 func newApplication(t *testing.T, name, topology, topic string, settings ...string) *application {
 	t.Helper()
-	lab := open(t)
-	require.NoError(t, lab.CreateTopic(t.Context(), name+"-results", 1))
-	return &application{t, lab, name, topology, append([]string{
-		"bootstrap.servers=" + lab.daemon.Bootstrap(), "application.id=" + name, "topic=" + topic, "num.stream.threads=4",
+	return open(t).application(t, name, topology, topic, settings...)
+}
+
+func (l *Lab) application(t *testing.T, name, topology, topic string, settings ...string) *application {
+	t.Helper()
+	require.NoError(t, l.CreateTopic(t.Context(), name+"-results", 1))
+	return &application{t, l, name, topology, append([]string{
+		"bootstrap.servers=" + l.daemon.Bootstrap(), "application.id=" + name, "topic=" + topic, "num.stream.threads=4",
 		"consumer.session.timeout.ms=6000", "consumer.heartbeat.interval.ms=500",
 	}, settings...)}
 }
@@ -90,9 +94,14 @@ func open(t *testing.T) *Lab {
 // view creates a topic and its view.
 func view(t *testing.T, topic string, partitions int32, factor int) string {
 	t.Helper()
-	lab, name := open(t), fmt.Sprintf("%s.x%d", topic, factor)
-	require.NoError(t, lab.CreateTopic(t.Context(), topic, partitions))
-	_, err := lab.CreateView(t.Context(), name, topic, factor)
+	return open(t).view(t, topic, partitions, factor)
+}
+
+func (l *Lab) view(t *testing.T, topic string, partitions int32, factor int) string {
+	t.Helper()
+	name := fmt.Sprintf("%s.x%d", topic, factor)
+	require.NoError(t, l.CreateTopic(t.Context(), topic, partitions))
+	_, err := l.CreateView(t.Context(), name, topic, factor)
 	require.NoError(t, err)
 	return name
 }
@@ -179,7 +188,7 @@ func (a *application) committed(o Orders, view string) {
 	for n, customer := range o {
 		last[int32(partitionOf(customer, 8))] = int64(n)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(a.lab.daemon.Bootstrap()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(a.lab.daemon.Addrs()...))
 	require.NoError(a.t, err)
 	defer client.Close()
 	until(a.t, a.name+" has committed", func(ctx context.Context) (bool, error) {

@@ -13,15 +13,13 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/coordinatord/coordinatord/interop/suite"
 )
 
-// Lab is an Apache Kafka of one broker with a daemon beside it.
+// Lab is an Apache Kafka of one broker with daemons beside it.
 type Lab struct {
 	bin     string
 	cluster *realkafka.Cluster
-	daemon  *suite.Daemon
+	daemon  *lab.Cluster
 	kafka   *kadm.Client // asks Kafka itself
 }
 
@@ -38,9 +36,11 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 			return l, err
 		}
 	}
-	// An application starts thread by thread. With Kafka's default they all come to the first rebalance.
-	const delay = "group.initial.rebalance.delay.ms"
-	if l.cluster, err = realkafka.Start(ctx, realkafka.Options{Properties: map[string]string{delay: "3000"}}); err != nil {
+	if l.cluster, err = realkafka.Start(ctx, realkafka.Options{Properties: map[string]string{
+		initialDelay:                           "3000",
+		"group.streams.min.session.timeout.ms": "1000",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+	}}); err != nil {
 		return l, err
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()))
@@ -48,14 +48,25 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 		return l, err
 	}
 	l.kafka = kadm.NewClient(client)
-	l.daemon, err = suite.StartDaemon(ctx, l.bin, filepath.Join(dir, "daemon"), l.cluster, "--"+delay+"=3000")
-	return l, err
+	return l, l.startDaemons(ctx, lab.Single, filepath.Join(dir, "daemon"))
+}
+
+// An application starts thread by thread. With Kafka's default for this setting they all come to the first rebalance.
+const initialDelay = "group.initial.rebalance.delay.ms"
+
+func (l *Lab) startDaemons(ctx context.Context, mode lab.Mode, dir string, flags ...string) (err error) {
+	l.daemon, err = lab.Start(ctx, lab.Options{
+		Mode: mode, Bin: l.bin, Dir: dir, Kafka: l.cluster.Bootstrap(), FirstBroker: l.cluster.Brokers()[0].ID,
+		Args: append([]string{"--" + initialDelay + "=3000"}, flags...),
+	})
+	return err
 }
 
 // Close ends what Open started.
 func (l *Lab) Close() (err error) {
 	if l.daemon != nil {
-		err = l.daemon.Close()
+		err = l.daemon.Stop()
+		l.daemon.Close()
 	}
 	if l.kafka != nil {
 		l.kafka.Close()

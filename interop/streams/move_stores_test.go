@@ -50,7 +50,7 @@ func (m *mover) runBefore(orders Orders, results int) {
 // caughtUp waits until the application has no lag.
 func (a *application) caughtUp() {
 	a.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(a.lab.daemon.Bootstrap()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(a.lab.daemon.Addrs()...))
 	require.NoError(a.t, err)
 	defer client.Close()
 	until(a.t, a.name+" has no lag", func(ctx context.Context) (bool, error) {

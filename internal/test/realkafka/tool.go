@@ -34,6 +34,7 @@ var tools = map[string]string{
 	"kafka-transactions":        "org.apache.kafka.tools.TransactionsCommand",
 	"kafka-storage":             "kafka.tools.StorageTool",
 
+	"kafka-streams-groups":         "org.apache.kafka.tools.streams.StreamsGroupCommand",
 	"kafka-share-groups":           "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
 	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
 }

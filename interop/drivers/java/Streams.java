@@ -35,7 +35,7 @@ import org.apache.kafka.streams.state.Stores;
 import org.apache.kafka.streams.state.WindowStore;
 
 /**
- * Applications of Kafka Streams, for the tests of views: {@code java Streams TOPOLOGY NAME=VALUE...}, where the names are those of
+ * Applications of Kafka Streams, for the tests of views and of streams groups: {@code java Streams TOPOLOGY NAME=VALUE...}, where the names are those of
  * settings of Kafka Streams and of the parameters below. Results go to the topic {@code <application id>-results}. A line on standard
  * input is a question about this instance, and gets one line in answer.
  */
@@ -92,6 +92,14 @@ public final class Streams {
       case "stream-join" -> orders.join(builder.stream(table, Consumed.with(STRING, STRING)), (order, name) -> order + " " + name,
               JoinWindows.ofTimeDifferenceWithNoGrace(Duration.ofDays(1)), StreamJoined.with(STRING, STRING, STRING))
           .to(results, Produced.with(STRING, STRING));
+      case "ledger" -> { // "order 17 name of C 3 2" is the third order of its customer, and the second with its last digit
+        KStream<String, String> named = orders.join(builder.table(table, Consumed.with(STRING, STRING)), (order, name) -> order + " " + name);
+        KStream<String, String> byDigit = number(builder, named, "counts")
+            .selectKey((customer, order) -> String.valueOf(Long.parseLong(order.split(" ")[1]) % 10))
+            .repartition(Repartitioned.with(STRING, STRING).withName("digits"));
+        number(builder, byDigit, "digits").to(results, Produced.with(STRING, STRING));
+      }
+      case "copy" -> orders.to(results, Produced.with(STRING, STRING));
       default -> throw new IllegalArgumentException(args[0]);
     }
 
@@ -113,6 +121,21 @@ public final class Streams {
         context().forward(order);
       }
     }
+  }
+
+  /** Appends to each value how many records its key has had. */
+  private static KStream<String, String> number(StreamsBuilder builder, KStream<String, String> records, String store) {
+    builder.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore(store), STRING, Serdes.Long()));
+    return records.processValues(() -> new ContextualFixedKeyProcessor<String, String, String>() {
+      @Override
+      public void process(FixedKeyRecord<String, String> record) {
+        KeyValueStore<String, Long> counts = context().getStateStore(store);
+        Long before = counts.get(record.key());
+        long count = before == null ? 1 : before + 1;
+        counts.put(record.key(), count);
+        context().forward(record.withValue(record.value() + " " + count));
+      }
+    }, store);
   }
 
   private static KStream<String, String> byDigit(KStream<String, String> orders) {
@@ -143,7 +166,8 @@ public final class Streams {
         case "state" -> streams.state().toString();
         case "tasks" -> tasks(streams, false);
         case "standbys" -> tasks(streams, true);
-        case "keys" -> keys(streams);
+        case "keys" -> keys(streams, false);
+        case "counts" -> keys(streams, true);
         case "owners" -> owners(streams, question);
         default -> "unknown question";
       };
@@ -160,12 +184,12 @@ public final class Streams {
     return String.join(" ", ids);
   }
 
-  /** The keys whose counts this instance has. */
-  private static String keys(KafkaStreams streams) {
+  /** The keys whose counts this instance has, alone or as KEY=COUNT. */
+  private static String keys(KafkaStreams streams, boolean withCounts) {
     TreeSet<String> keys = new TreeSet<>();
     try (KeyValueIterator<String, Long> all =
         streams.store(StoreQueryParameters.fromNameAndType("counts", QueryableStoreTypes.<String, Long>keyValueStore())).all()) {
-      all.forEachRemaining(count -> keys.add(count.key));
+      all.forEachRemaining(count -> keys.add(withCounts ? count.key + "=" + count.value : count.key));
     }
     return String.join(" ", keys);
   }

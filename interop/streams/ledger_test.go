@@ -1,0 +1,193 @@
+package streams
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A ledger writes orders to an application of the topology "ledger" all the time, and reads its committed results from Kafka itself.
+type ledger struct {
+	*application
+	customers []string
+	reader    *kgo.Client
+	judge     judge
+	// stopWriting returns when the last order is written.
+	stopWriting func()
+
+	mu      sync.Mutex
+	written int
+	failed  error
+}
+
+const (
+	ledgerTasks = 4 // of each of the two sub-topologies
+	lastRecord  = "no more results"
+)
+
+// newLedger creates the inputs: two topics of four partitions, or views of that size of smaller ones.
+func newLedger(t *testing.T, l *Lab, name string, onViews bool, settings ...string) *ledger {
+	t.Helper()
+	topic, names := name+"-orders", name+"-names"
+	read, table := topic, names
+	if onViews {
+		read, table = l.view(t, topic, 1, ledgerTasks), l.view(t, names, 2, ledgerTasks/2)
+	} else {
+		require.NoError(t, l.CreateTopic(t.Context(), topic, ledgerTasks))
+		require.NoError(t, l.CreateTopic(t.Context(), names, ledgerTasks))
+	}
+	g := &ledger{customers: Customers(ledgerTasks, 10)}
+	g.application = l.application(t, name, "ledger", read, append([]string{"table=" + table, "num.stream.threads=2", "commit.interval.ms=500"}, settings...)...)
+	g.judge = newJudge(g.customers)
+	produceNames(t, names, g.customers)
+	var err error
+	g.reader, err = kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()), kgo.ConsumeTopics(name+"-results"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	require.NoError(t, err)
+	t.Cleanup(g.reader.Close)
+	writer, err := kgo.NewClient(kgo.SeedBrokers(l.cluster.Bootstrap()), kgo.DefaultProduceTopic(topic))
+	require.NoError(t, err)
+	stop, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		defer writer.Close()
+		g.write(t.Context(), writer, stop)
+	}()
+	g.stopWriting = sync.OnceFunc(func() {
+		close(stop)
+		<-done
+	})
+	t.Cleanup(g.stopWriting)
+	return g
+}
+
+// write writes an order of each customer, again and again.
+func (g *ledger) write(ctx context.Context, writer *kgo.Client, stop <-chan struct{}) {
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for n := 0; ; {
+		var records []*kgo.Record
+		for _, c := range g.customers {
+			records = append(records, &kgo.Record{Key: []byte(c), Value: fmt.Appendf(nil, "order %d", n)})
+			n++
+		}
+		err := writer.ProduceSync(ctx, records...).FirstErr()
+		g.mu.Lock()
+		g.written, g.failed = n, err
+		g.mu.Unlock()
+		if err != nil {
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-stop:
+			return
+		}
+	}
+}
+
+func (g *ledger) orders() int {
+	g.t.Helper()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	require.NoError(g.t, g.failed)
+	return g.written
+}
+
+// read judges results until there are enough.
+func (g *ledger) read(what string, enough func(last string) bool) {
+	g.t.Helper()
+	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	defer cancel()
+	for last := ""; !enough(last); {
+		fetches := g.reader.PollFetches(ctx)
+		require.NoError(g.t, fetches.Err(), "%s: the first order without a result is %d of %d", what, g.judge.complete, g.orders())
+		for _, r := range fetches.Records() {
+			if last = string(r.Value); last != lastRecord {
+				require.NoError(g.t, g.judge.add(last), what)
+			}
+		}
+	}
+}
+
+// advances waits until every task has processed an order that is written from now on, and all before it.
+func (g *ledger) advances(when string) {
+	g.t.Helper()
+	begin, goal := time.Now(), g.orders()+2*len(g.customers)
+	g.read(when, func(string) bool { return g.judge.complete >= goal })
+	g.t.Logf("%s: %d results after %v", when, g.judge.complete, time.Since(begin).Round(100*time.Millisecond))
+}
+
+// drains stops the orders and waits for their results.
+func (g *ledger) drains() {
+	g.t.Helper()
+	g.stopWriting()
+	g.read("after the last order", func(string) bool { return g.judge.complete >= g.orders() })
+}
+
+// ends stops the instances, and reads past their last transactions: a repeated result may come last.
+func (g *ledger) ends(instances ...*questioned) {
+	g.t.Helper()
+	for _, i := range instances {
+		require.NoError(g.t, i.running())
+		require.NoError(g.t, i.stop())
+	}
+	require.NoError(g.t, produce(g.t.Context(), g.lab.cluster.Bootstrap(), g.name+"-results", []*kgo.Record{{Value: []byte(lastRecord)}}))
+	g.read("at the end", func(last string) bool { return last == lastRecord })
+	require.Len(g.t, g.judge.seen, g.orders())
+	g.t.Logf("%d orders have one result each", g.orders())
+}
+
+// A judge knows what the topology "ledger" makes of orders of all customers in turn.
+type judge struct {
+	customers []string
+	seen      map[int]bool
+	complete  int // all orders below have their result
+	digits    [10]int
+}
+
+func newJudge(customers []string) judge { return judge{customers: customers, seen: map[int]bool{}} }
+
+// add fails for a result that is repeated, or whose name or counts are wrong. The count of a customer shows the order of its key.
+func (j *judge) add(result string) error {
+	var n int
+	if _, err := fmt.Sscanf(result, "order %d", &n); err != nil || n < 0 {
+		return fmt.Errorf("%q is no result", result)
+	}
+	if j.seen[n] {
+		return fmt.Errorf("%q: the order has had a result", result)
+	}
+	j.seen[n] = true
+	for j.seen[j.complete] {
+		j.complete++
+	}
+	j.digits[n%10]++
+	if want := fmt.Sprintf("order %d name of %s %d %d", n, j.customers[n%len(j.customers)], n/len(j.customers)+1, j.digits[n%10]); result != want {
+		return fmt.Errorf("%q should be %q", result, want)
+	}
+	return nil
+}
+
+func TestJudge(t *testing.T) {
+	for result, fault := range map[string]string{
+		"order 10 name of a 6 2": "",
+		"order 0 name of a 1 2":  "has had a result",
+		"order 10 name of a 5 2": "should be",
+		"order 10 name of a 6 1": "should be",
+		"order 10 name of b 6 2": "should be",
+		"nonsense":               "no result",
+	} {
+		j := newJudge([]string{"a", "b"})
+		require.NoError(t, j.add("order 0 name of a 1 1"))
+		if err := j.add(result); fault == "" {
+			require.NoError(t, err)
+			require.Equal(t, 1, j.complete)
+		} else {
+			require.ErrorContains(t, err, fault)
+		}
+	}
+}

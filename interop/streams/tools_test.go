@@ -1,0 +1,80 @@
+package streams
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+)
+
+// kafka-streams-groups prints the same for a group on Kafka and for one on the daemon.
+func TestStreamsGroupsTool(t *testing.T) {
+	const topic = "tooled"
+	l := open(t)
+	require.NoError(t, l.CreateTopic(t.Context(), topic, 2))
+	orders := Rounds(Customers(2, 5), 1)
+	require.NoError(t, orders.Produce(t.Context(), l.cluster.Bootstrap(), topic, 0, len(orders)))
+	sides := []struct{ group, brokers string }{{"tool-a", l.cluster.Bootstrap()}, {"tool-b", l.daemon.Bootstrap()}}
+	tool := func(brokers string, args ...string) string {
+		out, err := realkafka.Tool(t.Context(), "kafka-streams-groups", append([]string{"--bootstrap-server", brokers}, args...)...)
+		if err != nil {
+			out += " (failed)"
+		}
+		return strings.Join(strings.Fields(out), " ")
+	}
+	compare := func(says, args string) {
+		var outs []string
+		for _, s := range sides {
+			out := tool(s.brokers, append(strings.Fields(args), "--group", s.group)...)
+			outs = append(outs, strings.NewReplacer(s.group, "GROUP", s.brokers, "COORDINATOR").Replace(out))
+		}
+		assert.Regexp(t, says, outs[0], args)
+		assert.Equal(t, outs[0], outs[1], args)
+	}
+	beat := func(brokers string, r *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+		return request(t, brokers, r).(*kmsg.StreamsGroupHeartbeatResponse)
+	}
+
+	for _, s := range sides {
+		l.configure(t, s.group, "streams.session.timeout.ms=60000")
+		join := &kmsg.StreamsGroupHeartbeatRequest{
+			Group: s.group, MemberID: "member", ProcessID: new("process"), RebalanceTimeoutMillis: 60_000,
+			ActiveTasks: []kmsg.TaskIDs{}, StandbyTasks: []kmsg.TaskIDs{}, WarmupTasks: []kmsg.TaskIDs{},
+			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
+				SubtopologyID: "0", SourceTopics: []string{topic}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: s.group + "-counts-changelog"}},
+			}}},
+		}
+		until(t, s.group+" has tasks", func(context.Context) (bool, error) { return len(beat(s.brokers, join).ActiveTasks) > 0, nil })
+	}
+	keepAlive := func() {
+		for _, s := range sides {
+			d := request(t, s.brokers, &kmsg.StreamsGroupDescribeRequest{Groups: []string{s.group}}).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+			require.Zero(t, beat(s.brokers, &kmsg.StreamsGroupHeartbeatRequest{Group: s.group, MemberID: "member", MemberEpoch: d.Epoch, RebalanceTimeoutMillis: -1}).ErrorCode)
+		}
+	}
+	assert.Subset(t, strings.Fields(tool(l.daemon.Bootstrap(), "--list")), []string{"tool-a", "tool-b"}, "Kafka's own groups are listed too")
+	for _, c := range [][2]string{
+		{`GROUP COORDINATOR \(1\) .*Stable 1`, "--describe --state"},
+		{`member process .*ACTIVE: 0:\[0,1\]`, "--describe --members"},
+		{`not empty|NonEmpty|NotEmpty`, "--delete"},
+	} {
+		keepAlive()
+		compare(c[0], c[1])
+	}
+	for _, s := range sides {
+		require.Zero(t, beat(s.brokers, &kmsg.StreamsGroupHeartbeatRequest{Group: s.group, MemberID: "member", MemberEpoch: -1}).ErrorCode)
+	}
+	compare(`GROUP tooled \d 3`, "--reset-offsets --input-topic tooled --to-offset 3 --execute")
+	compare(`GROUP tooled 0 3 .*5 2`, "--describe --offsets --verbose")
+	compare(`tooled 0 Successful`, "--delete-offsets --input-topic tooled:0")
+	compare(`successful`, "--delete --delete-all-internal-topics")
+	until(t, "the internal topics are deleted", func(ctx context.Context) (bool, error) {
+		topics, err := l.kafka.ListTopics(ctx, "tool-a-counts-changelog", "tool-b-counts-changelog")
+		return !topics.Has("tool-a-counts-changelog") && !topics.Has("tool-b-counts-changelog"), err
+	})
+}
