@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -213,6 +214,36 @@ func TestProtocolChangesAndBack(t *testing.T) {
 			}
 			g.drains()
 			g.ends(instance)
+		})
+	}
+}
+
+// The client reports no end offset for a task with an empty store. Its warm-up has to end all the same.
+func TestTasksWithAnEmptyStoreMove(t *testing.T) {
+	for name, each := range map[string]int{"all-empty": 0, "one-empty": 1000} {
+		t.Run(name, func(t *testing.T) {
+			l, names := open(t), name+"-names"
+			require.NoError(t, l.CreateTopic(t.Context(), names, 4))
+			produceNames(t, names, Customers(4, each))
+			app := newApplication(t, name+"-app", "join-count", view(t, name, 1, 4), "table="+names, streamsProtocol, "num.stream.threads=1")
+			l.configure(t, app.name, "streams.acceptable.recovery.lag=100")
+			for n, tasks := range []int{4, 2} {
+				instance, begin := app.start(n+1), time.Now()
+				until(t, "the instance has its share", func(context.Context) (bool, error) {
+					return len(instance.ask("tasks")) == tasks && instance.ask("state")[0] == "RUNNING", nil
+				})
+				until(t, "the table is in its changelog", func(ctx context.Context) (bool, error) {
+					topics, err := l.kafka.ListTopics(ctx)
+					for topic := range topics {
+						if strings.HasPrefix(topic, app.name+"-"+names) {
+							stored, err := l.records(ctx, topic)
+							return stored >= int64(4*each), err
+						}
+					}
+					return false, err
+				})
+				t.Logf("instance %d has %d tasks after %v", n+1, tasks, time.Since(begin).Round(100*time.Millisecond))
+			}
 		})
 	}
 }
