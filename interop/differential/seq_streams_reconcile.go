@@ -184,7 +184,7 @@ func streamsTimerSequences(add consumerAdder) {
 		a, b := g.pair()
 		a.rebalance = int32(shortTimer.Milliseconds())
 		handingOver(a, b)
-		a.awaitExpiry(func() { s.ask(a.shortRequest()) })
+		a.awaitExpiry(func() { a.aside(a.shortRequest()).unrecorded() })
 		a.short().Want(25)
 		b.short().is("4 active 0:4")
 	})

@@ -182,10 +182,17 @@ func (t *thread) poll() string {
 	if t.epoch == 0 {
 		r = t.joinRequest()
 	}
-	return streamsBeat{t.g.s.control().Send(r), t}.summary()
+	return t.aside(r).summary()
 }
 
-// await polls until the member has these tasks and statuses, in any epoch. A leading "none" is left out.
+// aside sends a request that does not count in the labels of steps. The control connection would change the member's client id, and so the group epoch.
+func (t *thread) aside(r *streamsRequest) streamsBeat {
+	b := t.send(r)
+	t.conn.sent--
+	return b
+}
+
+// await polls until the member has these tasks and statuses, in any epoch: "active 0:2", "none" or "status 1".
 func (t *thread) await(want string) {
 	t.g.s.patient(t.id+" to have "+want, noticed, func() bool {
 		if summary := t.poll(); t.last.ErrorCode != 0 {
