@@ -15,6 +15,7 @@ func (m *Machine) list(l *event.List) {
 	for s := range wanted {
 		wanted[s] = matches(l.States, kind.State(s).String())
 	}
+	wanted[kind.StateNotReady] = wanted[kind.StateNotReady] || matches(l.States, "not_ready") // the only spelling that Kafka's filter knows
 	types := make(map[string]bool)
 	for _, t := range l.Types {
 		types[strings.ToLower(t)] = true
