@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -161,8 +162,9 @@ func streamsAdminSequences(add consumerAdder) {
 	})
 	add("describe", "S12.1 S12.2", func(s *Script, g *Group) {
 		a := g.thread("a", stateful()).static("i").serving(8080)
-		a.rack, a.conn = new("rack 1"), s.AnonymousConn("a")
+		a.conn = s.AnonymousConn("a")
 		a.join().is("2 active 0:2")
+		a.with(func(r *streamsRequest) { r.RackID = new("rack 1") }).is("3 null") // D36
 		classic := s.Group("classic", g.era)
 		classic.classic("m").alone()
 		r := g.streamsRequest()
@@ -189,9 +191,12 @@ func streamsAdminSequences(add consumerAdder) {
 			m.leave().is("-1 null")
 		}
 		s.Group("waiting", g.era).thread("w", stateless("m1")).join().is("2 none status 1")
-		for _, filter := range []string{"NotReady", "not_ready", "Empty"} {
+		for _, filter := range []string{"not_ready", "Empty"} {
 			s.look(&kmsg.ListGroupsRequest{Version: 5, StatesFilter: []string{filter}}).Want(0)
 		}
+		listed := s.ask(&kmsg.ListGroupsRequest{Version: 5, StatesFilter: []string{"NotReady"}}).(*kmsg.ListGroupsResponse)
+		s.norm.canonical(nil, listed)
+		s.DivergesAs("D36", "groups in the state NotReady", "0", "1", fmt.Sprint(len(listed.Groups)))
 	})
 	add("group configs", "S12.6 S12.7 S12.8", func(s *Script, g *Group) {
 		a, b := g.thread("a", stateful()), g.thread("b", stateful())

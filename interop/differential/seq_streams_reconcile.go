@@ -74,12 +74,13 @@ func streamsReconcileSequences(add consumerAdder) {
 	add("task offsets are shown", "S9.5", func(_ *Script, g *Group) {
 		a := g.thread("a", stateful())
 		a.join().is("2 active 0:2")
+		a.with(func(r *streamsRequest) { r.RackID = new("rack 1") }).is("3 null") // D36
 		a.with(func(r *streamsRequest) {
 			r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 1, Offset: 5}, {SubtopologyID: "0", Offset: 3}}
 			r.TaskEndOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 1, Offset: 9}}
-		}).is("2 null")
-		a.short().is("2 null")
-		g.showsStreams("Stable", 2, 2)
+		}).is("3 null")
+		a.short().is("3 null")
+		g.showsStreams("Stable", 3, 3)
 	})
 	add("shutdown", "S7.5 S7.10", func(_ *Script, g *Group) {
 		a, b := halving(g.pair())

@@ -18,7 +18,7 @@ var firstSources = []copartition{{SourceTopics: []int16{0}, RepartitionSourceTop
 
 // topologySequences are the checks of a topology.
 func topologySequences(add consumerAdder) {
-	add("another topology", "S1.6 S2.1 S3.1 S3.2 S7.1", func(_ *Script, g *Group) {
+	add("another topology", "S1.6 S2.1 S3.1 S3.2 S7.1", func(s *Script, g *Group) {
 		atEpoch := func(epoch int32, t *topology) *topology {
 			t.Epoch = epoch
 			return t
@@ -30,7 +30,8 @@ func topologySequences(add consumerAdder) {
 		for _, t := range []*topology{atEpoch(2, stateless("orders")), atEpoch(2, configured), atEpoch(3, stateful())} {
 			g.thread("n", t).join().Want(42)
 		}
-		g.showsStreams("Stable", 2, 2)
+		s.DivergesAs("D36", "described partitions of the changelog", "0", "2",
+			fmt.Sprint(g.streams().Topology.Subtopologies[0].StateChangelogTopics[0].NumPartitions))
 		old := g.thread("old", atEpoch(1, stateful()))
 		old.join().is("3 none status 0")
 		old.short().is("3 null status 0")
