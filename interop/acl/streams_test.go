@@ -62,7 +62,9 @@ func streamsGroups(t *testing.T, plain, through *target) {
 			g.removeOwn()
 			joined := beatStreams(t, g.admin, join)
 			require.Len(t, joined.ActiveTasks, 1)
-			epoch = joined.MemberEpoch
+			change := shortBeat(own, joined.MemberEpoch) // Kafka describes the changelog's partitions only after a change
+			change.RackID = new("rack")
+			epoch = beatStreams(t, g.admin, change).MemberEpoch
 		}
 		for _, u := range users {
 			atKafka, atDaemon := as(t, plain.addr, u.name), as(t, through.addr, u.name)
