@@ -1,5 +1,6 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Properties;
@@ -43,6 +44,8 @@ public final class Streams {
   private static final Serde<String> STRING = Serdes.String();
 
   public static void main(String[] args) throws Exception {
+    PrintStream answers = System.out;
+    System.setOut(System.err); // the log would fill the pipe between two questions
     Properties settings = new Properties();
     settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every result is written, not only the last one
     settings.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 200);
@@ -108,7 +111,7 @@ public final class Streams {
     streams.start();
     BufferedReader questions = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String question; (question = questions.readLine()) != null;) {
-      System.out.println("answer " + answer(streams, question.split(" ")));
+      answers.println("answer " + answer(streams, question.split(" ")));
     }
   }
 

@@ -1,5 +1,6 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
@@ -38,12 +39,14 @@ public final class Instances {
   private static long restoring;
 
   public static void main(String[] args) throws Exception {
+    PrintStream answers = System.out;
+    System.setOut(System.err); // the log would fill the pipe between two questions
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     int instances = 0;
     for (String line; (line = input.readLine()) != null;) {
       String[] words = line.split(" ");
       int number = Integer.parseInt(words[1]);
-      System.out.println("answer " + (words[0].equals("add") ? add(args, ++instances, number, Integer.parseInt(words[2])) : rate(number)));
+      answers.println("answer " + (words[0].equals("add") ? add(args, ++instances, number, Integer.parseInt(words[2])) : rate(number)));
     }
     Runtime.getRuntime().halt(0);
   }
