@@ -17,8 +17,8 @@ PLANTS = lost_release resurrected_lease raise_without_lease dropped_step start_a
 LANE_PLANTS = child_before_parent merge_above_lowest number_reused late_lane_commit
 STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment orphans_unlisted stale_status task_in_process_twice unrevoked_task
 
-# Under two minutes: tasks and counts of an application on a view, and one that goes over with its state.
-STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$
+# Under three minutes: tasks and counts of an application on a view, one that goes over with its state, and a streams group under kills.
+STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$|TestStreamsGroupUnderKills/brief
 # About a minute: deleted records, retention across a restart, the marker of a renamed client, and a quota.
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds|TestQuotaHoldsOnAView
 
@@ -159,8 +159,8 @@ interop-lane-producers: ## kafka: producers of all libraries with the client id 
 	cd interop && $(GO) test -vet=off -count=1 -v -timeout 30m ./producers
 
 .PHONY: interop-streams
-interop-streams: ## kafka: unmodified Kafka Streams on views of a real Apache Kafka: tasks, state that comes back or moves, joins, speed (INTEROP=quick)
-	cd interop && $(GO) test -count=1 -v -timeout 30m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
+interop-streams: ## kafka: unmodified Kafka Streams on a real Apache Kafka: views, state that comes back or moves, joins, speed, streams groups under kills (INTEROP=quick)
+	cd interop && $(GO) test -count=1 -v -timeout 60m $(if $(filter quick,$(INTEROP)),-run '$(STREAMS_QUICK)') ./streams
 
 .PHONY: interop-views
 interop-views: ## kafka: clients on views of a real Apache Kafka: truncation, retention, lag, markers, limits of a fetch, quotas, sessions, codecs (INTEROP=quick: four tests)

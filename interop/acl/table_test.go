@@ -34,6 +34,7 @@ func startKafka(t *testing.T, users []user, free bool) *kafka {
 			"authorizer.class.name":                    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users":                              "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
 			"group.streams.initial.rebalance.delay.ms": "0",
+			"group.streams.assignment.interval.ms":     "0",
 			"allow.everyone.if.no.acl.found":           strconv.FormatBool(free),
 		},
 	})
@@ -132,7 +133,7 @@ func startDaemons(t *testing.T, k *kafka, nodes int, args ...string) *lab.Cluste
 		Args: append([]string{
 			"--kafka-security-protocol", "SASL_PLAINTEXT", "--kafka-sasl-mechanism", "PLAIN", "--kafka-sasl-username", gateway, "--kafka-sasl-password", gateway,
 			"--group.initial.rebalance.delay.ms", "0", "--authorization-cache", cache.String(), "--transaction-version", "2",
-			"--group.streams.initial.rebalance.delay.ms", "0",
+			"--group.streams.initial.rebalance.delay.ms", "0", "--group.streams.assignment.interval.ms", "0",
 		}, args...),
 	})
 }

@@ -39,7 +39,7 @@ func replicated(t *testing.T, flags ...string) *Lab {
 // request sends a request to a group's coordinator, or to any broker.
 func request(t *testing.T, brokers string, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.MaxVersions(nil))
 	require.NoError(t, err)
 	defer client.Close()
 	resp, err := client.Request(t.Context(), req)

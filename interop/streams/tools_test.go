@@ -49,7 +49,10 @@ func TestStreamsGroupsTool(t *testing.T) {
 				SubtopologyID: "0", SourceTopics: []string{topic}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: s.group + "-counts-changelog"}},
 			}}},
 		}
-		until(t, s.group+" has tasks", func(context.Context) (bool, error) { return len(beat(s.brokers, join).ActiveTasks) > 0, nil })
+		until(t, s.group+" has tasks", func(context.Context) (bool, error) {
+			request(t, s.brokers, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{s.group}}) // Kafka creates its topic of offsets
+			return len(beat(s.brokers, join).ActiveTasks) > 0, nil
+		})
 	}
 	keepAlive := func() {
 		for _, s := range sides {
