@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -127,6 +128,10 @@ func (a *application) start(number int) *questioned {
 	q.instance, err = startInstance(program, a.dir(number), &pipes{in, out}, append([]string{a.topology, "application.server=127.0.0.1:" + q.port}, a.settings...)...)
 	require.NoError(a.t, errors.Join(err, in.Close(), out.Close()))
 	a.t.Cleanup(func() {
+		if a.t.Failed() && q.running() == nil {
+			_ = q.Signal(syscall.SIGCONT)
+			q.ask("threads")
+		}
 		q.Kill()
 		_, _ = write.Close(), read.Close()
 	})

@@ -39,7 +39,7 @@ func replicated(t *testing.T, flags ...string) *Lab {
 // request sends a request to a group's coordinator, or to any broker.
 func request(t *testing.T, brokers string, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.MaxVersions(nil))
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...))
 	require.NoError(t, err)
 	defer client.Close()
 	resp, err := client.Request(t.Context(), req)
@@ -305,5 +305,5 @@ func TestAJoinStopsWhenItsViewHasGrown(t *testing.T) {
 	until(t, "the application stops", func(context.Context) (bool, error) { return slices.Contains(instance.ask("state"), "ERROR"), nil })
 	log, err := os.ReadFile(filepath.Join(app.dir(1), "log"))
 	require.NoError(t, err)
-	require.Contains(t, string(log), "do not have the same number of partitions")
+	require.Contains(t, string(log), "is no longer co-partitioned with "+names)
 }

@@ -9,8 +9,20 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/test/load"
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
+
+// rawRequest sends a request that franz-go cannot route.
+func rawRequest(t *testing.T, addr string, req kmsg.Request) kmsg.Response {
+	t.Helper()
+	conn, err := load.Dial(addr)
+	require.NoError(t, err)
+	defer conn.Close()
+	resp, err := conn.Request(req)
+	require.NoError(t, err)
+	return resp
+}
 
 // kafka-streams-groups prints the same for a group on Kafka and for one on the daemon.
 func TestStreamsGroupsTool(t *testing.T) {
@@ -37,7 +49,7 @@ func TestStreamsGroupsTool(t *testing.T) {
 		assert.Equal(t, outs[0], outs[1], args)
 	}
 	beat := func(brokers string, r *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
-		return request(t, brokers, r).(*kmsg.StreamsGroupHeartbeatResponse)
+		return rawRequest(t, brokers, r).(*kmsg.StreamsGroupHeartbeatResponse)
 	}
 
 	for _, s := range sides {
@@ -56,7 +68,7 @@ func TestStreamsGroupsTool(t *testing.T) {
 	}
 	keepAlive := func() {
 		for _, s := range sides {
-			d := request(t, s.brokers, &kmsg.StreamsGroupDescribeRequest{Groups: []string{s.group}}).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+			d := rawRequest(t, s.brokers, &kmsg.StreamsGroupDescribeRequest{Groups: []string{s.group}}).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 			require.Zero(t, beat(s.brokers, &kmsg.StreamsGroupHeartbeatRequest{Group: s.group, MemberID: "member", MemberEpoch: d.Epoch, RebalanceTimeoutMillis: -1}).ErrorCode)
 		}
 	}

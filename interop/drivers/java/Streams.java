@@ -3,6 +3,7 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Properties;
 import java.util.TreeSet;
 import org.apache.kafka.common.serialization.Serde;
@@ -171,6 +172,7 @@ public final class Streams {
         case "standbys" -> tasks(streams, true);
         case "keys" -> keys(streams, false);
         case "counts" -> keys(streams, true);
+        case "threads" -> logThreads(streams);
         case "owners" -> owners(streams, question);
         default -> "unknown question";
       };
@@ -185,6 +187,13 @@ public final class Streams {
       (standby ? thread.standbyTasks() : thread.activeTasks()).forEach(task -> ids.add(task.taskId().toString()));
     }
     return String.join(" ", ids);
+  }
+
+  /** Writes to the log what each thread is doing. */
+  private static String logThreads(KafkaStreams streams) {
+    streams.metadataForLocalThreads().forEach(System.err::println);
+    Thread.getAllStackTraces().forEach((thread, stack) -> System.err.println(thread.getName() + ": " + Arrays.toString(stack)));
+    return streams.state().toString();
   }
 
   /** The keys whose counts this instance has, alone or as KEY=COUNT. */
