@@ -54,6 +54,12 @@ func readiness(ctx context.Context, n *lab.Node) string {
 
 const ready = `"ready":true`
 
+// awaitReady waits, because any pause of the processes can start an election, during which no daemon is ready.
+func awaitReady(t *testing.T, n *lab.Node) {
+	t.Helper()
+	eventually(t, "the daemon is ready", func(ct *assert.CollectT) { require.Contains(ct, readiness(t.Context(), n), ready) })
+}
+
 // owner returns the node that has a port.
 func owner(c *lab.Cluster, port int32) *lab.Node {
 	for _, n := range c.Nodes {
@@ -132,12 +138,12 @@ func TestDaemonCutOffFromKafkaGivesUpItsClients(t *testing.T) {
 		require.NotEqual(t, victim.ID, owner(c, b.Port).ID, "it still tells clients where to go")
 	}
 	for _, n := range c.Others(victim) {
-		require.Contains(t, readiness(t.Context(), n), ready)
+		awaitReady(t, n)
 	}
 
 	g.hold(0)
 	g.hold(1)
-	eventually(t, "it is ready again", func(ct *assert.CollectT) { require.Contains(ct, readiness(t.Context(), victim), ready) })
+	awaitReady(t, victim)
 }
 
 func TestDaemonCutOffFromOneBrokerStaysReady(t *testing.T) {
@@ -145,7 +151,7 @@ func TestDaemonCutOffFromOneBrokerStaysReady(t *testing.T) {
 	c, g, victim := startGated(t)
 	g.hold(0, victim.Daemon().Pid())
 	requireReplaced(t, c, victim, 0)
-	require.Contains(t, readiness(t.Context(), victim), ready)
+	awaitReady(t, victim)
 	cutOff, err := victim.Metric(t.Context(), "coordinatord_kafka_brokers_cut_off")
 	require.NoError(t, err)
 	require.Equal(t, 1, int(cutOff))
