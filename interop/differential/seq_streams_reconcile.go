@@ -181,7 +181,7 @@ func streamsTimerSequences(add consumerAdder) {
 		b.short().Want(25)
 		g.showsStreams("Stable", 4, 4)
 	})
-	add("rebalance timeout", "S8.7", func(s *Script, g *Group) {
+	add("rebalance timeout", "S8.7", func(_ *Script, g *Group) {
 		a, b := g.pair()
 		a.rebalance = int32(shortTimer.Milliseconds())
 		handingOver(a, b)
@@ -265,18 +265,16 @@ func streamsDefaultSequences(add consumerAdder) {
 	add("a cold member", "S9.4", func(s *Script, g *Group) {
 		a, b := g.thread("a", stateful()), g.thread("b", stateful())
 		g.settle(a)
-		positions := func(offset int64) []kmsg.TaskOffset {
-			return []kmsg.TaskOffset{{SubtopologyID: "0", Offset: offset}, {SubtopologyID: "0", Partition: 1, Offset: offset}}
-		}
 		const end = 1_000_000
-		a.with(func(r *streamsRequest) { r.TaskOffsets, r.TaskEndOffsets = positions(end), positions(end) }).summary()
+		ends := []kmsg.TaskOffset{{SubtopologyID: "0", Offset: end}, {SubtopologyID: "0", Partition: 1, Offset: end}}
+		a.with(func(r *streamsRequest) { r.TaskOffsets, r.TaskEndOffsets = ends, ends }).summary()
 		s.patient("a task for the new member", patience, func() bool {
 			b.poll()
 			a.poll()
 			return len(b.assigned.all()) > 0
 		})
 		s.DivergesAs("D33", "the new member", "active 0:1", "warm-up 0:1", b.assigned.String())
-		b.with(func(r *streamsRequest) { r.TaskOffsets, r.TaskEndOffsets = positions(end), positions(end) }).summary()
+		b.with(func(r *streamsRequest) { r.TaskOffsets, r.TaskEndOffsets = ends, ends }).summary()
 		g.settle(a, b)
 		s.Observe("the new member, having caught up", b.assigned, "active 0:1")
 	})
