@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"strconv"
 	"testing"
 
@@ -131,13 +132,16 @@ type described struct {
 	} `json:"shared"`
 }
 
+// measuredLag matches the fields of a description that change with time, not with the group.
+var measuredLag = regexp.MustCompile(`,"lag_(records|seconds|estimated)":[^,}]+`)
+
 func (g *target) describe(t *testing.T, group string) described {
 	t.Helper()
 	status, body, err := g.node.Get(t.Context(), "/v1/groups/"+group)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, status)
 	var d described
-	require.NoError(t, json.Unmarshal(body, &d))
+	require.NoError(t, json.Unmarshal(measuredLag.ReplaceAll(body, nil), &d))
 	return d
 }
 
