@@ -31,11 +31,12 @@ func startKafka(t *testing.T, users []user, free bool) *kafka {
 	c, err := realkafka.Start(t.Context(), realkafka.Options{
 		Heap: "512m", SASL: &realkafka.SASL{Users: passwords()},
 		Properties: map[string]string{
-			"authorizer.class.name":                    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                              "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
+			"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":                    "User:" + super + ";User:ANONYMOUS", // the brokers among themselves
+			"allow.everyone.if.no.acl.found": strconv.FormatBool(free),
+
 			"group.streams.initial.rebalance.delay.ms": "0",
 			"group.streams.assignment.interval.ms":     "0",
-			"allow.everyone.if.no.acl.found":           strconv.FormatBool(free),
 		},
 	})
 	require.NoError(t, err)

@@ -13,11 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/test/lab"
 )
 
 var killRounds = flag.Int("rounds", 4, "rounds of kills in TestStreamsGroupUnderKills")

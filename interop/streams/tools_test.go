@@ -5,12 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/test/load"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/test/load"
-	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
 // rawRequest sends a request that franz-go cannot route.
