@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+
+	"github.com/coordinatord/coordinatord/internal/codec/topicname"
 )
 
 // Limits of one Metadata request for topics.
@@ -90,20 +92,8 @@ func (c *topicCache) join(names []string, ids [][16]byte) (*topicBatch, error) {
 	return batch, nil
 }
 
-// LegalTopic reports whether Kafka accepts a topic name: 1 to 249 letters, digits, dots, underscores and dashes, but not "." or "..".
-func LegalTopic(name string) bool {
-	if name == "" || len(name) > 249 || name == "." || name == ".." {
-		return false
-	}
-	for i := range len(name) {
-		switch c := name[i]; {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
-		default:
-			return false
-		}
-	}
-	return true
-}
+// LegalTopic is [topicname.Legal].
+func LegalTopic(name string) bool { return topicname.Legal(name) }
 
 // run sends batches until none is waiting. The next batch collects while one is in flight, which batches without a timer.
 func (c *topicCache) run() {

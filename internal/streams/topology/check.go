@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/coordinatord/coordinatord/internal/codec/topicname"
 )
 
 // Kafka's error codes for a refused topology.
@@ -43,7 +45,7 @@ func (t *Topology) CheckNames() *Refusal {
 		case seen[name]:
 		case slices.Contains(kafkasTopics, name):
 			prohibited, seen[name] = append(prohibited, name), true
-		case !legal(name):
+		case !topicname.Legal(name):
 			illegal, seen[name] = append(illegal, name), true
 		}
 	}
@@ -54,12 +56,6 @@ func (t *Topology) CheckNames() *Refusal {
 		return invalid("Topic names %s are not valid topic names.", strings.Join(illegal, ","))
 	}
 	return nil
-}
-
-func legal(name string) bool {
-	return name != "" && name != "." && name != ".." && len(name) <= 249 && !strings.ContainsFunc(name, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '_' && r != '-'
-	})
 }
 
 // CheckRegex refuses sources that are given by a regex. Kafka checks this after the rights on the topics.

@@ -52,7 +52,7 @@ var allowed = map[string][]string{
 	"internal/test/testca":              {},
 	"internal/cluster/peer":             {},
 	"internal/cluster/nodes":            {"internal/codec"},
-	"internal/kafka":                    {"internal/await", "group/event", "internal/auth/certs", "internal/fetch", "internal/view", "wire"},
+	"internal/kafka":                    {"group/event", "internal/auth/certs", "internal/await", "internal/codec/topicname", "internal/fetch", "internal/view", "wire"},
 	"internal/kafka/source":             {"internal/await", "internal/fetch", "internal/fetch/cache", "internal/fetch/split", "internal/kafka", "internal/view"},
 	"internal/coordinator/resolver":     {"group", "group/event", "group/image", "internal/kafka", "protocol"},
 	"internal/coordinator/txn":          {"internal/await", "group/image", "internal/coordinator/resolver", "internal/fetch", "internal/fetch/cache", "internal/kafka", "internal/kafka/source", "internal/plant"},
@@ -69,7 +69,8 @@ var allowed = map[string][]string{
 	"internal/lane":                     {"keyrange"},
 	"internal/lane/laneconfig":          {"internal/lane"},
 	"internal/streams/tasks":            {"internal/plant"},
-	"internal/streams/topology":         {"internal/streams/tasks"},
+	"internal/streams/topology":         {"internal/codec/topicname", "internal/streams/tasks"},
+	"internal/codec/topicname":          {},
 	"internal/estimate":                 {"assignment", "group", "internal/await", "internal/fetch", "internal/lane", "internal/view", "keyrange"},
 	"internal/codec/streamsproto":       {"internal/streams/topology"},
 	"group/streams":                     {"group/event", "group/image", "group/internal/kind", "internal/codec/consumerproto", "internal/plant", "internal/streams/tasks", "internal/streams/topology"},
@@ -117,7 +118,7 @@ const everywhere = "internal/plant"
 // pure lists the packages that hold no goroutine, channel, clock, randomness or I/O.
 var pure = []string{
 	"assignment", "group", "group/classic", "group/consumer", "group/event", "group/image", "group/internal/build", "group/internal/kind", "group/ranges", "group/streams",
-	"internal/streams/tasks", "internal/streams/topology",
+	"internal/streams/tasks", "internal/streams/topology", "internal/codec/topicname",
 	"internal/lane", "internal/codec", "internal/codec/consumerproto", "internal/auth/acl", "internal/fetch", "internal/fetch/summary", "internal/view", "internal/cluster/nodes", "internal/plant", "keyrange",
 }
 
