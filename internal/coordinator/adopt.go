@@ -155,7 +155,7 @@ func (l *Loop) link(records []image.Record) error {
 // withoutLink returns the groups that have no link: those that do not exist either, and those that do. The names are copies.
 func (l *Loop) withoutLink(groups []string) (unseen, unlinked []string, err error) {
 	slices.Sort(groups)
-	err = l.whileLeading(func(st *image.State) {
+	err = l.whileLeading(context.Background(), func(st *image.State) {
 		for _, name := range slices.Compact(groups) {
 			switch link := st.Link(name); {
 			case link != nil:

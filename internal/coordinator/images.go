@@ -15,7 +15,7 @@ const imagesPerTurn = 256
 // be quick and keep no reference to the state. It may still run after an error was returned, which is [ErrNotLeading] on a follower.
 func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ...string) error {
 	if len(names) == 0 {
-		err := l.readImage(ctx, func(st *image.State) {
+		err := l.whileLeading(ctx, func(st *image.State) {
 			for _, im := range st.Groups() {
 				names = append(names, im.Name)
 			}
@@ -25,7 +25,7 @@ func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ..
 		}
 	}
 	for some := range slices.Chunk(names, imagesPerTurn) {
-		err := l.readImage(ctx, func(st *image.State) {
+		err := l.whileLeading(ctx, func(st *image.State) {
 			for _, name := range some {
 				if im := st.Group(name); im != nil {
 					read(im)
@@ -39,7 +39,8 @@ func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ..
 	return nil
 }
 
-func (l *Loop) readImage(ctx context.Context, read func(*image.State)) error {
+// whileLeading runs read on the loop, if this node leads. If ctx ends first, read may still run.
+func (l *Loop) whileLeading(ctx context.Context, read func(*image.State)) error {
 	done := make(chan error, 1)
 	queued := l.do(func(time.Time) {
 		if !l.core.leading {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -16,7 +15,7 @@ type Cursor struct{ term, since uint64 }
 // Changed lists the groups that have changed or were deleted since the cursor, and advances it. Unless linked is set, it omits groups
 // that exist and have a link without a deletion. Names may repeat. The error is [ErrNotLeading] or [ErrClosed].
 func (l *Loop) Changed(c *Cursor, linked bool) (names []string, err error) {
-	err = l.whileLeading(func(st *image.State) {
+	err = l.whileLeading(context.Background(), func(st *image.State) {
 		if c.term != l.core.term {
 			*c = Cursor{term: l.core.term}
 		}
@@ -29,20 +28,6 @@ func (l *Loop) Changed(c *Cursor, linked bool) (names []string, err error) {
 		})
 	})
 	return names, err
-}
-
-// whileLeading runs f on the loop, if this node leads.
-func (l *Loop) whileLeading(f func(*image.State)) error {
-	leading := false
-	err := l.call(func(time.Time) {
-		if leading = l.core.leading; leading {
-			f(l.core.m.Image())
-		}
-	})
-	if err == nil && !leading {
-		return ErrNotLeading
-	}
-	return err
 }
 
 // LinkedGroup is a group's offsets and its link, at one moment.
