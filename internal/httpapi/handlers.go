@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"go.uber.org/zap"
@@ -123,24 +124,30 @@ func (h *handlers) respond(w http.ResponseWriter, r *http.Request, result any, e
 	}
 }
 
-func keyQuery(r *http.Request) (KeyQuery, error) {
+// groupParameters parses the query of /v1/groups/{group}/route, which may have group and the known parameters, each once. hint names
+// the known ones in an error.
+func groupParameters(r *http.Request, route, hint string, known ...string) (url.Values, error) {
 	params, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return KeyQuery{}, fmt.Errorf("cannot parse the query: %w", err)
+		return nil, fmt.Errorf("cannot parse the query: %w", err)
 	}
 	for name, values := range params {
-		switch name {
-		case "topic", "key", "partition", "key_encoding":
-		case "group":
-			if values[0] != r.PathValue("group") {
-				return KeyQuery{}, errors.New("the path names another group; with the parameter group, the path is /v1/groups/-/key")
-			}
-		default:
-			return KeyQuery{}, fmt.Errorf("there is no parameter %s; there are topic, key, partition and key_encoding", name)
+		switch {
+		case name == "group" && values[0] != r.PathValue("group"):
+			return nil, errors.New("the path names another group; with the parameter group, the path is /v1/groups/-/" + route)
+		case name != "group" && !slices.Contains(known, name):
+			return nil, fmt.Errorf("there is no parameter %s; %s", name, hint)
+		case len(values) > 1:
+			return nil, fmt.Errorf("%s is given twice", name)
 		}
-		if len(values) > 1 {
-			return KeyQuery{}, fmt.Errorf("%s is given twice", name)
-		}
+	}
+	return params, nil
+}
+
+func keyQuery(r *http.Request) (KeyQuery, error) {
+	params, err := groupParameters(r, "key", "there are topic, key, partition and key_encoding", "topic", "key", "partition", "key_encoding")
+	if err != nil {
+		return KeyQuery{}, err
 	}
 	q := KeyQuery{Group: r.PathValue("group"), Topic: params.Get("topic"), Partition: -1}
 	if q.Topic == "" {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -81,21 +80,12 @@ func (h *handlers) groupLag(w http.ResponseWriter, r *http.Request) {
 }
 
 func lagQuery(r *http.Request) (topic string, err error) {
-	params, err := url.ParseQuery(r.URL.RawQuery)
+	params, err := groupParameters(r, "lag", "there is topic", "topic")
 	if err != nil {
-		return "", fmt.Errorf("cannot parse the query: %w", err)
+		return "", err
 	}
-	for name, values := range params {
-		switch {
-		case name != "topic" && name != "group":
-			return "", fmt.Errorf("there is no parameter %s; there is topic", name)
-		case len(values) > 1:
-			return "", fmt.Errorf("%s is given twice", name)
-		case name == "group" && values[0] != r.PathValue("group"):
-			return "", errors.New("the path names another group; with the parameter group, the path is /v1/groups/-/lag")
-		case name == "topic" && values[0] == "":
-			return "", errors.New("topic is empty; leave it out for all topics")
-		}
+	if params.Has("topic") && params.Get("topic") == "" {
+		return "", errors.New("topic is empty; leave it out for all topics")
 	}
 	return params.Get("topic"), nil
 }
