@@ -31,17 +31,23 @@ func topicsOf(h *event.ConsumerHeartbeat) []string {
 	return slices.Concat(h.Topics, h.Match.Topics)
 }
 
-func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
-	g := m.enter(h.Group)
-	switch {
+// enterFor returns the group of a heartbeat with a member epoch, or Kafka's refusal if there is none and the heartbeat is no join.
+func (m *Machine) enterFor(name string, epoch int32, groupType string) (*loadedGroup, *kind.Refusal) {
+	switch g := m.enter(name); {
 	case g != nil:
-	case h.Epoch == event.EpochJoin || m.image.Group(h.Group) != nil:
-		g = m.load(h.Group)
-	case h.Epoch > 0:
-		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Consumer group %s not found.", h.Group))
-		return
-	default:
-		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(image.GroupIDNotFound, "Group %s not found.", h.Group))
+		return g, nil
+	case epoch == event.EpochJoin || m.image.Group(name) != nil:
+		return m.load(name), nil
+	case epoch > 0:
+		return nil, kind.Refusef(image.GroupIDNotFound, "%s group %s not found.", groupType, name)
+	}
+	return nil, kind.Refusef(image.GroupIDNotFound, "Group %s not found.", name)
+}
+
+func (m *Machine) deliverHeartbeat(h *event.ConsumerHeartbeat) {
+	g, missing := m.enterFor(h.Group, h.Epoch, "Consumer")
+	if missing != nil {
+		m.reign.RefuseHeartbeat(h, kind.HeartbeatError(missing.Code, "%s", missing.Message))
 		return
 	}
 	if !g.resumeLanesFor(h) && !g.Kind.ConsumerHeartbeat(h) {

@@ -1,10 +1,6 @@
 package group
 
-import (
-	"github.com/coordinatord/coordinatord/group/event"
-	"github.com/coordinatord/coordinatord/group/image"
-	"github.com/coordinatord/coordinatord/group/internal/kind"
-)
+import "github.com/coordinatord/coordinatord/group/event"
 
 // streamsHeartbeat handles a StreamsGroupHeartbeat (key 88).
 func (m *Machine) streamsHeartbeat(h *event.StreamsHeartbeat) {
@@ -30,16 +26,9 @@ func (m *Machine) awaitedBy(h *event.StreamsHeartbeat) []string {
 }
 
 func (m *Machine) deliverStreamsHeartbeat(h *event.StreamsHeartbeat) {
-	g := m.enter(h.Group)
-	switch {
-	case g != nil:
-	case h.Epoch == event.EpochJoin || m.image.Group(h.Group) != nil:
-		g = m.load(h.Group)
-	case h.Epoch > 0:
-		m.reign.RefuseStreams(h, kind.Refusef(image.GroupIDNotFound, "Streams group %s not found.", h.Group))
-		return
-	default:
-		m.reign.RefuseStreams(h, kind.Refusef(image.GroupIDNotFound, "Group %s not found.", h.Group))
+	g, missing := m.enterFor(h.Group, h.Epoch, "Streams")
+	if missing != nil {
+		m.reign.RefuseStreams(h, missing)
 		return
 	}
 	g.streamsHeartbeat(h)

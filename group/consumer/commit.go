@@ -4,7 +4,12 @@ import "github.com/coordinatord/coordinatord/group/event"
 
 // Commit handles an OffsetCommit (key 8).
 func (g *Group) Commit(c *event.Commit) {
-	g.CommitByEpoch(c, c.Version < 9 && g.Image.Consumer(c.MemberID) != nil && g.Image.Consumer(c.MemberID).Classic())
+	classic := false
+	if c.Version < 9 { // newer versions need no lookup
+		m := g.Image.Consumer(c.MemberID)
+		classic = m != nil && m.Classic()
+	}
+	g.CommitByEpoch(c, classic)
 }
 
 // TxnCommit handles a TxnOffsetCommit (key 28).
