@@ -149,6 +149,26 @@ func TestAChangeReturnsWhenEveryDaemonKnows(t *testing.T) {
 	})
 }
 
+// Views grow by themselves, so an update often finds its work done on one daemon, and not yet on another.
+func TestAnUpdateWithoutEffectReturnsWhenEveryDaemonKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster()
+		c.silent[2], c.silent[3] = true, true
+		r := c.nodes[0]
+		require.NoError(t, r.Create(t.Context(), orders("v")))
+		require.NoError(t, r.Grow(t.Context(), r.Image().Named("v"), make([]int64, 4)))
+		c.silent[2] = false
+
+		done := make(chan error, 1)
+		go func() { done <- r.Update(t.Context(), *r.Image().Named("v"), make([]int64, 4)) }()
+		synctest.Wait()
+		require.Empty(t, done, "node 2 lacks the growth")
+		c.deliver(1)
+		require.NoError(t, <-done)
+		require.Equal(t, uint64(2), r.Image().Sequence)
+	})
+}
+
 func TestChangesThatCannotBe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster()
