@@ -202,3 +202,23 @@ func TestAWarmupWithoutAReportedLag(t *testing.T) {
 		})
 	}
 }
+
+// A thread restores one changelog after another, and reports no lag for a task until its turn.
+func TestAWarmupWaitsForItsTurn(t *testing.T) {
+	for _, role := range []Role{Warmup, Standby} {
+		t.Run("behind a "+role.String(), func(t *testing.T) {
+			m := running(t, 0, stateful("0", 2))
+			m.join("B")
+			m.assign()
+			b, ahead := &m.members[1], set(0)
+			b.Held[role] = b.Held[role].Union(ahead)
+			b.Progress.EndOffsets = sums(ahead, changelogEnd)
+			const restoring = 30 * time.Second
+			for since := time.Duration(0); since <= restoring+Patience; since += time.Second {
+				b.Progress.Offsets = sums(ahead, min(since, restoring).Milliseconds())
+				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, sums(set(0, 1), changelogEnd))
+				require.Equal(t, since == restoring+Patience, WarmedUp(b, m.cfg), since)
+			}
+		})
+	}
+}

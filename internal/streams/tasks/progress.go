@@ -7,7 +7,8 @@ import (
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
-// Patience is how long a warm-up whose member reports no lag may fail to come closer to the end before its task moves regardless.
+// Patience is how long a warm-up whose member reports no lag waits while none of the member's tasks comes closer to its end. Then
+// the task moves regardless.
 //
 // The client learns the end of a changelog only from a fetch that returns records, and reports only what has changed. So it reports no lag
 // for a task with an empty changelog, or one that it had restored before, or to a new leader. Older clients report nothing.
@@ -21,14 +22,23 @@ type Progress struct {
 	watches []watch // in the order of the tasks
 }
 
-// watch follows a warm-up whose member reports no lag.
+// watch follows a warm-up or standby task of a member with warm-ups.
 type watch struct {
-	task     ID
-	endKnown bool
-	least    int64 // the least distance to the end so far; to offset 0 while the end is unknown
-	since    time.Time
-	stalled  bool
+	task    ID
+	basis   basis
+	least   int64 // the least distance to the end so far; to offset 0 while the end is unknown
+	since   time.Time
+	stalled bool
 }
+
+// basis is the source of the end to which a watch measures. Distances from different sources cannot be compared.
+type basis int8
+
+const (
+	endUnknown basis = iota
+	endLookedUp
+	endReported
+)
 
 // Lag returns how many records of a task's changelogs the member has yet to restore, and false if it has not reported both sums.
 func (p *Progress) Lag(id ID) (int64, bool) {
@@ -49,18 +59,37 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 	if len(held[Warmup]) == 0 || slices.ContainsFunc(p.EndOffsets, func(o Offset) bool { return held[Active].Has(o.Task) }) {
 		return
 	}
-	for _, id := range held[Warmup] {
-		if _, ok := p.Lag(id); ok {
-			continue
-		}
-		offset, _ := p.Offsets.Of(id)
-		end, endKnown := ends.Of(id)
-		w := watch{task: id, endKnown: endKnown, least: end - offset, since: now}
-		if old := watchOf(before, id); old != nil && old.endKnown == endKnown && old.least <= w.least {
-			w.least, w.since, w.stalled = old.least, old.since, now.Sub(old.since) >= Patience && !plant.EndlessWarmup
+	restoring := false
+	for _, id := range held[Warmup].Union(held[Standby]) {
+		w := p.watch(id, ends, now)
+		if old := watchOf(before, id); old != nil && old.basis == w.basis {
+			if old.least <= w.least {
+				w.least, w.since = old.least, old.since
+			} else if w.basis != endUnknown {
+				restoring = true
+			}
 		}
 		p.watches = append(p.watches, w)
 	}
+	// A thread restores one changelog after another, so a task that waits for its turn has not stalled.
+	for i := range p.watches {
+		w := &p.watches[i]
+		if restoring {
+			w.since = now
+		}
+		w.stalled = w.basis != endReported && now.Sub(w.since) >= Patience && !plant.EndlessWarmup
+	}
+}
+
+func (p *Progress) watch(id ID, ends Offsets, now time.Time) watch {
+	if lag, ok := p.Lag(id); ok {
+		return watch{task: id, basis: endReported, least: lag, since: now}
+	}
+	offset, _ := p.Offsets.Of(id)
+	if end, ok := ends.Of(id); ok {
+		return watch{task: id, basis: endLookedUp, least: max(end-offset, 0), since: now}
+	}
+	return watch{task: id, basis: endUnknown, least: -offset, since: now}
 }
 
 func watchOf(watches []watch, id ID) *watch {
