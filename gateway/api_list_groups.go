@@ -36,7 +36,7 @@ func (u *upstream) keepOwnGroups(resp *kmsg.ListGroupsResponse) {
 }
 
 // mergeListGroups adds the share and streams groups of the port's broker. An error of the broker fails the request only if it filters
-// for share groups alone. A streams group that has moved to the daemon is listed once, as the daemon's.
+// for share groups alone. A streams group that has moved to the daemon is listed once, as the daemon's, in any protocol.
 func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	req, resp := r.Msg.(*kmsg.ListGroupsRequest), msg.(*kmsg.ListGroupsResponse)
 	types := kafkaGroupTypes
@@ -51,14 +51,25 @@ func (u *upstream) mergeListGroups(r *wire.Request, msg kmsg.Response) error {
 	if onlyShare {
 		resp.ErrorCode = code
 	}
-	if own := u.srv.dir.cfg.HasStreamsGroup; own != nil {
-		groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool {
-			return strings.EqualFold(g.GroupType, typeStreams) && own(g.Group)
-		})
+	var streams []string
+	for _, g := range groups {
+		if strings.EqualFold(g.GroupType, typeStreams) {
+			streams = append(streams, g.Group)
+		}
 	}
+	moved := u.movedGroups(streams)
+	groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return moved[g.Group] })
 	for i := range groups {
 		u.redirect(groups[i].Group) // tools go on to describe or delete these groups, and not all retry
 	}
 	resp.Groups = append(resp.Groups, groups...)
 	return err
+}
+
+// movedGroups returns those of Kafka's streams groups whose application has since joined the daemon.
+func (u *upstream) movedGroups(names []string) map[string]bool {
+	if joined := u.srv.dir.cfg.JoinedGroups; joined != nil && len(names) > 0 {
+		return joined(names)
+	}
+	return nil
 }

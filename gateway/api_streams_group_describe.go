@@ -20,6 +20,9 @@ func (u *upstream) mergeStreamsDescribe(r *wire.Request, msg kmsg.Response) erro
 			missing[g.Group] = g
 		}
 	}
+	for name := range u.movedGroups(slices.Collect(maps.Keys(missing))) {
+		delete(missing, name) // it has another type now
+	}
 	versions := u.srv.dir.metadata.Versions(u.broker)
 	served := versions != nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == keyStreamsDescribe })
 	if len(missing) == 0 || !served {

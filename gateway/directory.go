@@ -62,8 +62,9 @@ type DirectoryConfig struct {
 	ConsumerProtocol func() bool
 	// StreamsProtocol is the same for the APIs of streams groups (KIP-1071) and streams.version.
 	StreamsProtocol func() bool
-	// HasStreamsGroup reports whether the daemon has a streams group of this name; nil: it has none. It is called from any goroutine.
-	HasStreamsGroup func(name string) bool
+	// JoinedGroups returns the names under which the daemon has a group that has had members; nil: it has none. Such a group hides
+	// Kafka's streams group of its name. It is called from any goroutine, and may block.
+	JoinedGroups func(names []string) map[string]bool
 	// Security is for the daemon's own client.
 	Security Security
 	// Encrypted tells [Check] that the daemon's own ports use TLS.

@@ -178,6 +178,22 @@ func TestShareGroupsAreListed(t *testing.T) {
 	})
 }
 
+// An application has run as a streams group on Kafka, and now runs as a classic group on the daemon.
+func TestAMovedStreamsGroupIsListedOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newShareStand(t, 1)
+		s.cluster.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			s.cluster.KeepControl()
+			resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+			resp.Groups = []kmsg.ListGroupsResponseGroup{{Group: "own", GroupType: "streams"}, {Group: "unmoved", GroupType: "streams"}}
+			return resp, nil, true
+		})
+		c := dialRaw(t, s.port(0))
+		require.Equal(t, []string{"own", "unmoved"}, c.list(&kmsg.ListGroupsRequest{Version: 5}))
+		require.Equal(t, []string{"unmoved"}, c.list(&kmsg.ListGroupsRequest{Version: 5, TypesFilter: []string{"streams"}}))
+	})
+}
+
 func TestShareGroupsOfASilentBrokerAreLeftOut(t *testing.T) {
 	t.Parallel()
 	for _, login := range []bool{false, true} {

@@ -21,9 +21,8 @@ type assignedGroups struct {
 }
 
 type assignedGroup struct {
-	topics    []string
-	isRange   bool
-	isStreams bool
+	topics  []string
+	isRange bool
 }
 
 func newAssignedGroups() *assignedGroups {
@@ -121,7 +120,7 @@ func assignedGroupOf(m *group.Machine, name string) (assignedGroup, bool) {
 	if im := m.Image().Group(name); !ok && im != nil && len(im.Members) > 0 && m.LanesOn(name) {
 		return assignedGroup{topics: im.Subscribed().Topics()}, true // their partition counts decide whether it needs lanes
 	}
-	return assignedGroup{topics, byRanges, ok && m.Image().Group(name).Streams != nil}, ok
+	return assignedGroup{topics, byRanges}, ok
 }
 
 func (s *assignedGroups) signalChange() {

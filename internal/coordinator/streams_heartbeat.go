@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,8 +63,16 @@ func (l *Loop) noteReadiness(group string, ready bool) {
 	}
 }
 
-// IsStreamsGroup reports whether this node's image has a streams group of this name. It does not block, and works on followers too.
-func (l *Loop) IsStreamsGroup(name string) bool {
-	g, _ := l.core.assigned.get(name)
-	return g.isStreams
+// JoinedGroups returns the names under which this node's image has a group that has had members, of any protocol. It waits for the
+// loop, and works on followers too.
+func (l *Loop) JoinedGroups(names []string) map[string]bool {
+	joined := map[string]bool{}
+	_ = l.call(func(time.Time) { // a closed loop has no groups
+		for _, name := range names {
+			if im := l.core.m.Image().Group(name); im != nil && im.ProtocolType != "" {
+				joined[name] = true
+			}
+		}
+	})
+	return joined
 }

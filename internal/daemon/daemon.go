@@ -226,7 +226,7 @@ func (p *process) startDirectory() error {
 		TransactionVersion: p.transactionVersion,
 		ConsumerProtocol:   p.consumerProtocol,
 		StreamsProtocol:    p.streamsProtocol,
-		HasStreamsGroup:    p.hasStreamsGroup,
+		JoinedGroups:       p.joinedGroups,
 		OnChange: func() {
 			select {
 			case p.metadataChanged <- struct{}{}:

@@ -37,10 +37,12 @@ func (p *process) offersProtocol(name string, f feature, offered *atomic.Bool) b
 	return all
 }
 
-// hasStreamsGroup reports whether this node's copy of the state has a streams group.
-func (p *process) hasStreamsGroup(name string) bool {
-	loop := p.loop.Load()
-	return loop != nil && loop.IsStreamsGroup(name)
+// joinedGroups is [coordinator.Loop.JoinedGroups]; none while the daemon is starting.
+func (p *process) joinedGroups(names []string) map[string]bool {
+	if loop := p.loop.Load(); loop != nil {
+		return loop.JoinedGroups(names)
+	}
+	return nil
 }
 
 // viewLayout returns the layout of a view, and "" for any other topic.

@@ -24,6 +24,7 @@ func TestShareGroups(t *testing.T) {
 		require.ElementsMatch(t, r.produced, regexp.MustCompile(`job-\d+`).FindAllString(out, -1), out)
 	})
 	step("a view is refused", r.testView)
+	step("a streams group of Kafka's own moves to the daemons", r.testKafkasStreamsGroup)
 
 	consumers := []*consumer{r.startJava(t, topic, r.groupAt(t, "java", 1))}
 	for broker := range int32(brokers) {
