@@ -2,6 +2,7 @@ package streams
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -38,11 +39,12 @@ func TestStreamsGroupsTool(t *testing.T) {
 		}
 		return strings.Join(strings.Fields(out), " ")
 	}
+	address := regexp.MustCompile(`127\.0\.0\.1:\d+`)
 	compare := func(says, args string) {
 		var outs []string
 		for _, s := range sides {
 			out := tool(s.brokers, append(strings.Fields(args), "--group", s.group)...)
-			outs = append(outs, strings.NewReplacer(s.group, "GROUP", s.brokers, "COORDINATOR").Replace(out))
+			outs = append(outs, address.ReplaceAllString(strings.ReplaceAll(out, s.group, "GROUP"), "COORDINATOR"))
 		}
 		assert.Regexp(t, says, outs[0], args)
 		assert.Equal(t, outs[0], outs[1], args)
@@ -80,8 +82,17 @@ func TestStreamsGroupsTool(t *testing.T) {
 		keepAlive()
 		compare(c[0], c[1])
 	}
+	topics, err := l.kafka.ListTopics(t.Context(), topic)
+	require.NoError(t, err)
 	for _, s := range sides {
 		require.Zero(t, beat(s.brokers, &kmsg.StreamsGroupHeartbeatRequest{Group: s.group, MemberID: "member", MemberEpoch: -1}).ErrorCode)
+		// The tool resets only partitions that have an offset.
+		committed := request(t, s.brokers, &kmsg.OffsetCommitRequest{Group: s.group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1}},
+		}}})
+		for _, p := range committed.(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+			require.Zero(t, p.ErrorCode)
+		}
 	}
 	compare(`GROUP tooled \d 3`, "--reset-offsets --input-topic tooled --to-offset 3 --execute")
 	compare(`GROUP tooled 0 3 .*5 2`, "--describe --offsets --verbose")
