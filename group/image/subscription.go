@@ -30,6 +30,15 @@ func Consumes(protocolType string) bool {
 	return protocolType == consumerproto.Type || protocolType == StreamsProtocolType
 }
 
+// WholeTopics returns the topics of which a group reads all partitions: those that its members subscribe to, or any once they have left.
+// Consumers that assign partitions themselves may read a part only, and have none.
+func (im *Group) WholeTopics() Subscribed {
+	if len(im.Members) == 0 {
+		return Subscribed{Unknown: Consumes(im.ProtocolType)}
+	}
+	return im.Subscribed()
+}
+
 // Subscribed reads the topics from the members' metadata as they were when the generation began. The members of a streams group subscribe
 // to the source and repartition topics of its topology.
 func (im *Group) Subscribed() Subscribed {

@@ -67,8 +67,7 @@ func (c *Core) OffsetsOf(topics []Topic) (all []CommittedOffset) {
 			if offsets == nil {
 				continue
 			}
-			// Consumers that assign themselves may read a part only, and the rest is not their lag.
-			whole := image.Consumes(im.ProtocolType) && (len(im.Members) == 0 || im.Subscribed().Has(t.Name))
+			whole := im.WholeTopics().Has(t.Name)
 			for partition := range t.Partitions {
 				o, ok := offsets.Get(partition)
 				if !ok && !whole {
