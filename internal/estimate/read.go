@@ -2,6 +2,7 @@ package estimate
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -35,7 +36,8 @@ var ErrNoRecords = errors.New("no committed records")
 const (
 	concurrentPartitions = 4
 	fetchBytes           = 1 << 20
-	readCommitted        = 1 // the isolation level
+	plainFetchBytes      = 16 << 20 // after decompression
+	readCommitted        = 1        // the isolation level
 
 	// A request is repeated while a leader moves.
 	attempts   = 40
@@ -47,7 +49,7 @@ const (
 //
 // The error wraps [ErrNoRecords], or Kafka's error, such as [kerr.UnknownTopicOrPartition].
 func Read(ctx context.Context, client *kgo.Client, topic string, limits Limits, progress func(Progress)) (*Sample, error) {
-	r := &reader{client: client, topic: topic, report: progress}
+	r := &reader{client: client, topic: topic, report: progress, decompressor: kgo.DefaultDecompressor()}
 	if err := r.refreshMetadata(ctx); err != nil {
 		return nil, err
 	}
@@ -81,9 +83,10 @@ func Read(ctx context.Context, client *kgo.Client, topic string, limits Limits, 
 }
 
 type reader struct {
-	client *kgo.Client
-	topic  string
-	report func(Progress)
+	client       *kgo.Client
+	topic        string
+	report       func(Progress)
+	decompressor kgo.Decompressor
 
 	mu       sync.Mutex
 	metadata kmsg.MetadataResponseTopic
@@ -211,7 +214,7 @@ func (r *reader) readWindow(ctx context.Context, w *window, p *partition) error 
 	for at, done := w.from, 0.0; at < w.to && p.bytes < w.bytes; {
 		var f fetched
 		err := r.retry(ctx, func() (err error) {
-			f, err = r.fetch(ctx, w.partition, at, int32(min(fetchBytes, w.bytes-p.bytes)))
+			f, err = r.fetch(ctx, w.partition, at, w.fetchLimit(p))
 			return err
 		})
 		if errors.Is(err, kerr.OffsetOutOfRange) { // retention has overtaken the sample
@@ -226,6 +229,7 @@ func (r *reader) readWindow(ctx context.Context, w *window, p *partition) error 
 		}
 		recordsBefore, doneBefore := p.records, done
 		for _, record := range f.records {
+			p.plain += int64(len(record.Key) + len(record.Value))
 			switch {
 			case record.Offset >= w.to:
 			case record.Attrs.IsControl():
@@ -236,10 +240,23 @@ func (r *reader) readWindow(ctx context.Context, w *window, p *partition) error 
 		}
 		next := min(f.next, w.to)
 		p.covered, p.bytes, at = p.covered+next-at, p.bytes+f.bytes, next
-		done = min(1, max(float64(at-w.from)/float64(w.to-w.from), float64(p.bytes)/float64(w.bytes)))
+		if fit := float64(w.bytes-p.bytes) * f.offsetsPerByte; fit > 0 && fit < float64(w.to-at) {
+			at = w.to - int64(math.Ceil(fit)) // the remaining bytes go to the newest records
+		}
+		done = min(1, max(float64(p.covered)/float64(w.to-w.from), float64(p.bytes)/float64(w.bytes)))
+		if at >= w.to {
+			done = 1
+		}
 		r.advance(Progress{(done - doneBefore) * w.share, p.records - recordsBefore, f.bytes})
 	}
 	return nil
+}
+
+// fetchLimit returns the bytes of the next fetch. The first is of one batch, and each may be a multiple of those before: they show how many
+// of the newest offsets fit into the limit, and how much memory records take once they are decompressed.
+func (w *window) fetchLimit(p *partition) int32 {
+	const growth = 64
+	return int32(max(1, min(fetchBytes, w.bytes-p.bytes, growth*p.bytes, plainFetchBytes/(1+p.plain/max(1, p.bytes)))))
 }
 
 func (r *reader) advance(by Progress) {
@@ -254,6 +271,8 @@ type fetched struct {
 	records []*kgo.Record // with transaction markers, without aborted records
 	next    int64         // the offset of the next fetch
 	bytes   int64
+	// offsetsPerByte is that of the whole batches, also of their records before the requested offset.
+	offsetsPerByte float64
 }
 
 func (r *reader) fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (fetched, error) {
@@ -262,7 +281,8 @@ func (r *reader) fetch(ctx context.Context, partition int32, offset int64, maxBy
 		return fetched{}, kerr.LeaderNotAvailable
 	}
 	req, t, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch, req.IsolationLevel = maxBytes, 1, 500, -1, readCommitted
+	// Only the partition has a limit: the fake Kafka of dev omits the aborted transactions of a response that reaches the request's.
+	req.MaxBytes, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch, req.IsolationLevel = math.MaxInt32, 1, 500, -1, readCommitted
 	t.Topic, t.TopicID = r.topic, topicID
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, maxBytes
 	t.Partitions = append(t.Partitions, p)
@@ -280,9 +300,26 @@ func (r *reader) fetch(ctx context.Context, partition int32, offset int64, maxBy
 	opts := kgo.ProcessFetchPartitionOpts{
 		Topic: r.topic, Partition: partition, Offset: offset, IsolationLevel: kgo.ReadCommitted(), KeepControlRecords: true,
 	}
-	read, next := kgo.ProcessFetchPartition(opts, raw, kgo.DefaultDecompressor(), nil)
+	read, next := kgo.ProcessFetchPartition(opts, raw, r.decompressor, nil)
 	if read.Err == nil && next <= offset { // a new leader's high watermark may be behind for a moment
 		return fetched{}, errors.New("the broker returns no records below the end of the log")
 	}
-	return fetched{read.Records, next, int64(len(raw.RecordBatches))}, read.Err
+	return fetched{read.Records, next, int64(len(raw.RecordBatches)), offsetsPerByte(raw.RecordBatches, offset, next)}, read.Err
+}
+
+// offsetsPerByte returns the density of the whole batches of a response that covers the offsets from first up to next; 0 without any.
+func offsetsPerByte(batches []byte, first, next int64) float64 {
+	const prefix = 12 // of a batch: its offset, and the length of the rest
+	var whole int64
+	for rest := batches; len(rest) >= prefix; {
+		size := prefix + int64(binary.BigEndian.Uint32(rest[8:]))
+		if size > int64(len(rest)) {
+			break
+		}
+		first, whole, rest = min(first, int64(binary.BigEndian.Uint64(rest))), whole+size, rest[size:]
+	}
+	if whole == 0 {
+		return 0
+	}
+	return float64(next-first) / float64(whole)
 }

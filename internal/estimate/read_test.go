@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,8 +38,10 @@ func withTopic(t *testing.T, partitions int32, test func(t *testing.T, r *rig)) 
 }
 
 func (r *rig) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.ListenAddrs()...), kgo.Dialer(r.network.DialContext),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(r.ListenAddrs()...), kgo.Dialer(r.network.DialContext),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}, opts...)...)
 	require.NoError(r.t, err)
 	r.t.Cleanup(client.Close)
 	return client
@@ -102,6 +105,35 @@ func TestTheLimitOfBytesDoesNotDistortShares(t *testing.T) {
 		require.Less(t, report.SampledBytes, int64(50_000))
 		require.Less(t, recordsByKey(report)["large"], int64(50))
 		require.Equal(t, []float64{0.5, 0.5}, []float64{report.HeaviestKeys[0].Share, report.HeaviestKeys[1].Share})
+	})
+}
+
+func TestTheLimitOfBytesKeepsTheNewestRecords(t *testing.T) {
+	withTopic(t, 1, func(t *testing.T, r *rig) {
+		producer := r.client()
+		r.produce(producer, 0, "old", 1500, 1000)
+		r.produce(producer, 0, "new", 500, 1000)
+		for _, offsets := range []int64{2000, 1991} { // the second begins at the last record of a batch
+			report := r.report(Limits{Records: offsets, Bytes: 400_000})
+			require.InDelta(t, 400_000, report.SampledBytes, 20_000)
+			require.Equal(t, "new", report.HeaviestKeys[0].Text)
+			require.Greater(t, report.HeaviestKeys[0].Share, 0.9)
+		}
+	})
+}
+
+// A megabyte of such batches would take a gigabyte of memory.
+func TestFetchesOfWellCompressedRecordsAreSmall(t *testing.T) {
+	withTopic(t, 1, func(t *testing.T, r *rig) {
+		const valueBytes = 90_000
+		r.produce(r.client(kgo.ProducerBatchCompression(kgo.GzipCompression())), 0, "k", 500, valueBytes)
+		var before int64
+		_, err := Read(t.Context(), r.client(), "t", unlimited, func(p Progress) {
+			assert.LessOrEqual(t, (p.Records-before)*valueBytes, int64(2*plainFetchBytes))
+			before = p.Records
+		})
+		require.NoError(t, err)
+		require.EqualValues(t, 500, before)
 	})
 }
 

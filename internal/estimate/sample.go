@@ -33,6 +33,7 @@ type partition struct {
 	records  int64 // among those
 	markers  int64 // transaction markers among those
 	bytes    int64 // received from Kafka
+	plain    int64 // of their keys and values, after decompression
 }
 
 // unit is what cannot be divided among consumers: the records of one key in a partition, or one record with a null key.
