@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/httpapi"
@@ -78,4 +79,27 @@ func TestLagOfManyGroups(t *testing.T) {
 		status, _ := d.get(path)
 		require.Equal(t, http.StatusNotFound, status, path)
 	}
+}
+
+// Alerts need the gauges of the oldest records, whatever their number and whichever group they belong to.
+func TestTheOldestLagKeepsItsGauge(t *testing.T) {
+	t.Parallel()
+	kafka := runKafka(t, freePort(t), "c", kfake.SeedTopics(1, "a-idle", "busy", "stuck"))
+	d := start(t, serveBeside(t, kafka.ListenAddrs()[0], "--lag-interval", "200ms", "--lag-max-gauges", "2")...)
+	client := kafkaClient(t, d.Bootstrap)
+	require.NoError(t, client.ProduceSync(testContext(t), &kgo.Record{Topic: "stuck", Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
+	produce(t, d.Bootstrap, "busy", 0, 100)
+	for group, topics := range map[string][]string{"large": {"a-idle", "busy"}, "small": {"stuck"}} {
+		var offsets kadm.Offsets
+		for _, topic := range topics {
+			offsets.AddOffset(topic, 0, 0, -1)
+		}
+		require.NoError(t, kadm.NewClient(client).CommitAllOffsets(testContext(t), group, offsets))
+	}
+	lab.Await(t, func(c *lab.Attempt) {
+		_, metrics := d.get("/metrics")
+		require.Contains(c, metrics, `coordinatord_group_lag_records{group="small",topic="stuck"} 1`)
+		require.Contains(c, metrics, `coordinatord_group_lag_records{group="large",topic="busy"} 100`)
+		require.Contains(c, metrics, "\ncoordinatord_lag_omitted 1")
+	})
 }

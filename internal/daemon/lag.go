@@ -87,8 +87,8 @@ func (p *process) ViewUsage(ctx context.Context, name string) (httpapi.ViewUsage
 	if p.directory.Views().Named(name) == nil {
 		return out, fmt.Errorf("%w view %s", httpapi.ErrNotFound, name)
 	}
-	for _, g := range p.lastLag().Ranked {
-		if t := g.Topic(name); t != nil {
+	for _, pair := range p.lastLag().Ranked {
+		if g, t := pair.Group, pair.Topic; t.Name == name {
 			if out.ReadersTotal++; len(out.Readers) < httpapi.MaxViewReaders {
 				out.Readers = append(out.Readers, httpapi.ViewReader{Group: g.Name, Members: g.Members, RecordLag: lagJSON(&t.Amount, g.Time)})
 			}

@@ -40,25 +40,23 @@ func (c lagCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	exported, unknown, omitted := 0, 0, 0
-	for _, g := range c.last().Ranked {
-		for i := range g.Topics {
-			switch t := &g.Topics[i]; {
-			case t.Err != nil:
-				unknown++
-			case exported == c.limit || len(g.Name) > maxGroupLabelBytes || !utf8.ValidString(g.Name):
-				omitted++
-			default:
-				exported++
-				gauge(lagRecordsDesc, float64(t.Records()), g.Name, t.Name)
-				if age, ok := t.Age(g.Time); ok {
-					gauge(lagSecondsDesc, *seconds(age), g.Name, t.Name)
-				}
-				estimated := 0.0
-				if t.Estimated {
-					estimated = 1
-				}
-				gauge(lagEstimatedDesc, estimated, g.Name, t.Name)
+	for _, pair := range c.last().Ranked {
+		switch g, t := pair.Group, pair.Topic; {
+		case t.Err != nil:
+			unknown++
+		case exported == c.limit || len(g.Name) > maxGroupLabelBytes || !utf8.ValidString(g.Name):
+			omitted++
+		default:
+			exported++
+			gauge(lagRecordsDesc, float64(t.Records()), g.Name, t.Name)
+			if age, ok := t.Age(g.Time); ok {
+				gauge(lagSecondsDesc, *seconds(age), g.Name, t.Name)
 			}
+			estimated := 0.0
+			if t.Estimated {
+				estimated = 1
+			}
+			gauge(lagEstimatedDesc, estimated, g.Name, t.Name)
 		}
 	}
 	gauge(lagUnknownDesc, float64(unknown))

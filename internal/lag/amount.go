@@ -49,6 +49,24 @@ func (a *Amount) Age(now time.Time) (time.Duration, bool) {
 	return max(0, now.Sub(a.oldest)), true
 }
 
+// compare orders amounts by their urgency: unknown lag first, then older records, then more.
+func (a *Amount) compare(b *Amount) int {
+	return cmp.Or(
+		trueFirst(a.Err != nil, b.Err != nil), trueFirst(!a.oldest.IsZero(), !b.oldest.IsZero()),
+		a.oldest.Compare(b.oldest), cmp.Compare(b.records, a.records),
+	)
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
 // GroupLag is the lag of a group in all its topics.
 type GroupLag struct {
 	Amount
@@ -56,7 +74,12 @@ type GroupLag struct {
 	Members int
 	Time    time.Time  // of the measurement
 	Topics  []TopicLag // by name; none: the group reads no topic, and has no lag
+
+	active time.Time // see [Group.Active]
 }
+
+// isActive reports whether the group has members, or has recently had some or committed.
+func (g *GroupLag) isActive() bool { return g.Members > 0 || g.Time.Sub(g.active) < activeFor }
 
 // Topic returns the lag in a topic, nil if the group does not read it.
 func (g *GroupLag) Topic(name string) *TopicLag {

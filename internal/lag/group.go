@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/coordinatord/coordinatord/group/image"
 )
@@ -12,7 +13,8 @@ import (
 type Group struct {
 	Name    string
 	Members int
-	Topics  []Topic // by name
+	Active  time.Time // its last commit or change of state
+	Topics  []Topic   // by name
 }
 
 // Topic is the progress of a group in a topic or view.
@@ -21,6 +23,8 @@ type Topic struct {
 	// Whole says that the group reads all partitions. Those without a position count from the log start.
 	Whole     bool
 	Positions []Position
+
+	cuts map[int32][]uint32 // by partition; see [Group.Cut]
 }
 
 // Position is the progress of a group in a partition.
@@ -39,19 +43,21 @@ type Step struct {
 // GroupOf copies a group's progress from its replicated state.
 func GroupOf(im *image.Group) Group {
 	g := Group{Name: im.Name, Members: len(im.Members)}
+	active := im.StateTime
 	for _, offsets := range im.Topics {
 		t := g.topic(offsets.Topic.Name)
 		offsets.Each(func(partition int32, o image.Offset) {
+			active = max(active, o.CommitTime)
 			t.Positions = append(t.Positions, Position{offsets.ID, partition, stepsOf(im, offsets, partition, o.Offset)})
 		})
 	}
-	subscribed := im.Subscribed()
-	for _, name := range subscribed.Topics() {
+	g.Active = time.UnixMilli(active)
+	whole := im.WholeTopics()
+	for _, name := range whole.Topics() {
 		g.topic(name)
 	}
 	for i := range g.Topics {
-		// Consumers that assign themselves may read a part only, and the rest is not their lag.
-		g.Topics[i].Whole = image.Consumes(im.ProtocolType) && (g.Members == 0 || subscribed.Has(g.Topics[i].Name))
+		g.Topics[i].Whole = whole.Has(g.Topics[i].Name)
 	}
 	return g
 }
@@ -76,15 +82,13 @@ func (g *Group) topic(name string) *Topic {
 	return &g.Topics[i]
 }
 
-// Cut begins a step at a slot of a partition, so that [PartitionLag.Slots] can tell the slots before it from the others.
+// Cut divides a partition before a slot, so that [PartitionLag.Slots] can tell the slots before it from the others.
 func (g *Group) Cut(topic string, partition int32, slot uint32) {
-	t := find(g.Topics, topic, func(t *Topic) string { return t.Name })
-	for i := 0; t != nil && i < len(t.Positions); i++ {
-		if p := &t.Positions[i]; p.Partition == partition {
-			if at, ok := slices.BinarySearchFunc(p.Steps, slot, func(s Step, slot uint32) int { return cmp.Compare(s.Lo, slot) }); !ok {
-				p.Steps = slices.Insert(p.Steps, at, Step{slot, p.Steps[at-1].Offset})
-			}
+	if t := find(g.Topics, topic, func(t *Topic) string { return t.Name }); t != nil {
+		if t.cuts == nil {
+			t.cuts = make(map[int32][]uint32)
 		}
+		t.cuts[partition] = append(t.cuts[partition], slot)
 	}
 }
 

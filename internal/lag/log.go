@@ -141,7 +141,7 @@ type mark struct{ end, first, last int64 }
 
 // observe notes the leader epoch and the end of the log.
 func (l *logState) observe(epoch int32, end int64, now time.Time) {
-	if l.used = now; epoch != l.epoch { // the new leader may have truncated the log
+	if epoch != l.epoch { // the new leader may have truncated the log
 		l.epoch, l.samples, l.searches = epoch, nil, nil
 		l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.end > end })
 	}
@@ -168,10 +168,23 @@ func (l *logState) observe(epoch int32, end int64, now time.Time) {
 	l.marks = slices.Delete(l.marks, least, least+1)
 }
 
+// markAfter returns the index of the first mark whose log has an offset.
+func (l *logState) markAfter(offset int64) int {
+	return sort.Search(len(l.marks), func(i int) bool { return l.marks[i].end > offset })
+}
+
+// firstSeen returns the first time at which an offset is known to have been in the log.
+func (l *logState) firstSeen(offset int64) (time.Time, bool) {
+	if i := l.markAfter(offset); i < len(l.marks) {
+		return time.UnixMilli(l.marks[i].first), true
+	}
+	return time.Time{}, false
+}
+
 // appendTime estimates when an offset was written. For one that was there at the first mark it returns the time of that, or the zero time
 // if that is now.
 func (l *logState) appendTime(offset int64, now time.Time) time.Time {
-	i := sort.Search(len(l.marks), func(i int) bool { return l.marks[i].end > offset })
+	i := l.markAfter(offset)
 	switch {
 	case i == len(l.marks) || i == 0 && l.marks[0].first >= now.UnixMilli():
 		return time.Time{}

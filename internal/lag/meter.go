@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -88,13 +91,13 @@ type logWork struct {
 
 func (m *Meter) measure(ctx context.Context, groups []Group, b *budget) []GroupLag {
 	s := measurement{Meter: m, budget: b, byLog: make(map[fetch.Log]*logWork)}
-	metadataErr := s.refreshMissing(ctx, groups)
+	metadataErrs := s.refreshMissing(ctx, groups)
 	all := make([]GroupLag, len(groups))
 	for i := range groups {
 		g := &all[i]
-		g.Name, g.Members = groups[i].Name, groups[i].Members
+		g.Name, g.Members, g.active = groups[i].Name, groups[i].Members, groups[i].Active
 		for j := range groups[i].Topics {
-			if t := s.addTopic(g, &groups[i].Topics[j], metadataErr); t.Err != nil || len(t.Partitions) > 0 {
+			if t := s.addTopic(g, &groups[i].Topics[j], metadataErrs[groups[i].Topics[j].Name]); t.Err != nil || len(t.Partitions) > 0 {
 				g.Topics = append(g.Topics, t)
 			}
 		}
@@ -121,19 +124,33 @@ func (g *GroupLag) sum() {
 	}
 }
 
-// refreshMissing requests the metadata of topics that are not cached. The directory refreshes the others by itself.
-func (s *measurement) refreshMissing(ctx context.Context, groups []Group) error {
-	missing := make(map[string]struct{})
+// refreshMissing requests the metadata of topics that are not cached, and returns the errors by topic. The directory refreshes the others
+// by itself.
+func (s *measurement) refreshMissing(ctx context.Context, groups []Group) map[string]error {
+	missing := make(map[string]error)
 	for i := range groups {
 		for _, t := range groups[i].Topics {
 			if _, _, ok := s.directory.LookupName(t.Name); !ok {
-				missing[t.Name] = struct{}{}
+				missing[t.Name] = nil
 			}
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
-	return s.directory.RefreshTopics(ctx, slices.Collect(maps.Keys(missing)), nil)
+	names := slices.Collect(maps.Keys(missing))
+	errs := slices.Repeat([]error{s.directory.RefreshTopics(ctx, names, nil)}, len(names))
+	if len(names) > 1 && errors.Is(errs[0], kerr.TopicAuthorizationFailed) {
+		// The error does not say which topic is denied, and those that merely do not exist must not make their groups' lag unknown.
+		var lookups sync.WaitGroup
+		for i := range names { // all at once, so that they share requests
+			lookups.Go(func() { errs[i] = s.directory.RefreshTopics(ctx, names[i:i+1], nil) })
+		}
+		lookups.Wait()
+	}
+	for i, name := range names {
+		missing[name] = errs[i]
+	}
+	return missing
 }
 
 // addTopic divides a group's topic into parts, and adds them to their logs.
@@ -162,10 +179,10 @@ func (s *measurement) addTopic(g *GroupLag, t *Topic, metadataErr error) TopicLa
 		p, log := PartitionLag{Partition: partition}, fetch.Log{Topic: t.Name, TopicID: id, Partition: partition}
 		switch {
 		case v == nil && ok:
-			p.parts = partsOf(steps[partition], selection{})
+			p.parts = partsOf(steps[partition], t.cuts[partition], selection{})
 		case v != nil && v.Has(partition):
 			b := v.Bucket(partition)
-			log, p.parts = b.Log, partsOf(steps[partition], selection{rule: b.Rule, bucket: b.Index})
+			log, p.parts = b.Log, partsOf(steps[partition], t.cuts[partition], selection{rule: b.Rule, bucket: b.Index})
 		default:
 			continue
 		}
@@ -191,8 +208,16 @@ func (t *Topic) stepsByPartition(id [16]byte, partitions int32) map[int32][]Step
 	return steps
 }
 
-// partsOf divides the records of a real partition, or of one bucket of it, at the steps.
-func partsOf(steps []Step, of selection) []part {
+// partsOf divides the records of a real partition, or of one bucket of it, at the steps and the cuts.
+func partsOf(steps []Step, cuts []uint32, of selection) []part {
+	if len(cuts) > 0 {
+		steps = slices.Clone(steps)
+	}
+	for _, slot := range cuts {
+		if at, ok := slices.BinarySearchFunc(steps, slot, func(s Step, slot uint32) int { return cmp.Compare(s.Lo, slot) }); !ok {
+			steps = slices.Insert(steps, at, Step{slot, steps[at-1].Offset})
+		}
+	}
 	parts := make([]part, len(steps))
 	for i, step := range steps {
 		parts[i] = part{selection: selection{of.rule, of.bucket, step.Lo, math.MaxUint32}, from: max(0, step.Offset)}
@@ -213,6 +238,7 @@ func (s *measurement) addParts(g *GroupLag, log fetch.Log, parts []part) {
 		w.last, w.groups = g, append(w.groups, nil)
 	}
 	for i := range parts {
+		parts[i].unattended = g.Members == 0
 		w.groups[len(w.groups)-1] = append(w.groups[len(w.groups)-1], &parts[i])
 	}
 }
@@ -223,13 +249,8 @@ func (s *measurement) findBounds(ctx context.Context) (behind []*logWork) {
 	ends := s.listOffsets(ctx, logs, kafka.OffsetRequest{At: kafka.AtLatest})
 	s.now = time.Now()
 	for i, w := range logs {
-		if w.end = ends[i].Offset; w.err != nil {
-			continue
-		}
-		s.observe(w)
-		if slices.ContainsFunc(w.groups, func(parts []*part) bool {
-			return slices.ContainsFunc(parts, func(p *part) bool { return p.from < w.end })
-		}) {
+		w.end = ends[i].Offset
+		if s.observe(w); w.err == nil && w.checkOffsets() {
 			behind = append(behind, w)
 		}
 	}
@@ -238,6 +259,22 @@ func (s *measurement) findBounds(ctx context.Context) (behind []*logWork) {
 		w.start, w.stable = others[2*i].Offset, min(others[2*i+1].Offset, w.end)
 	}
 	return slices.DeleteFunc(behind, func(w *logWork) bool { return w.err != nil })
+}
+
+// checkOffsets reports whether some group is behind the end of the log.
+//
+// An offset beyond the end is left from a log that was truncated, restored or recreated. Members read on from their own positions. Without
+// any, the next one will get OFFSET_OUT_OF_RANGE, so the partition counts like one without an offset.
+func (w *logWork) checkOffsets() (behind bool) {
+	for _, parts := range w.groups {
+		for _, p := range parts {
+			if p.refused = p.unattended && p.from > w.end; p.refused {
+				p.from = 0
+			}
+			behind = behind || p.from < w.end
+		}
+	}
+	return behind
 }
 
 // listOffsets sends each kind of request for each log. A failure makes the lag in its log unknown.
@@ -272,6 +309,7 @@ func (w *logWork) fail(err error) {
 	}
 }
 
+// observe notes the end of a log. If that is unknown it keeps the log's marks, so that ages do not start again after an outage.
 func (s *measurement) observe(w *logWork) {
 	epoch := s.source.LeaderEpoch(w.Log)
 	s.mu.Lock()
@@ -280,35 +318,46 @@ func (s *measurement) observe(w *logWork) {
 		w.state = new(logState)
 		s.logs[w.Log] = w.state
 	}
-	w.state.observe(epoch, w.end, s.now)
+	if w.state.used = s.now; w.err == nil {
+		w.state.observe(epoch, w.end, s.now)
+	}
 }
 
-// sweep forgets all that was last used before a time, and shortens the samples until they fit into memory.
+// sweep forgets all that was last used before a time, and shortens or drops samples until they fit into memory.
 func (m *Meter) sweep(before time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.deniedUntil, func(_ string, until time.Time) bool { return until.Before(before) })
 	maps.DeleteFunc(m.logs, func(_ fetch.Log, l *logState) bool { return l.used.Before(before) })
-	var samples []*sample
 	for _, l := range m.logs {
 		l.forgetUnused(before)
-		samples = append(samples, l.samples...)
 	}
-	size := func(limit int) (records int) {
-		for _, s := range samples {
-			records += sampleOverhead + min(len(s.records), limit)
+	for m.sampleLimit = maxSampleRecords; m.size() > maxRecords; {
+		if m.sampleLimit > sampleOverhead {
+			m.sampleLimit /= 2
+			continue
 		}
-		return records
-	}
-	for m.sampleLimit = maxSampleRecords; size(m.sampleLimit) > maxRecords; m.sampleLimit /= 2 {
-		if m.sampleLimit == sampleOverhead { // shorter samples would save little, and say nothing
-			clear(m.logs)
-			return
+		// Shorter samples would save little, and say nothing. Searches and marks stay, since the ages come from them.
+		drop := false
+		for _, l := range m.logs {
+			l.samples = slices.DeleteFunc(l.samples, func(*sample) bool { drop = !drop; return drop })
 		}
 	}
-	for _, s := range samples {
-		if len(s.records) > m.sampleLimit {
-			s.clip(s.first, s.next, m.sampleLimit)
+	for _, l := range m.logs {
+		for _, s := range l.samples {
+			if len(s.records) > m.sampleLimit {
+				s.clip(s.first, s.next, m.sampleLimit)
+			}
 		}
 	}
+}
+
+// size returns the memory of all samples in records, once they are shortened to the limit.
+func (m *Meter) size() (records int) {
+	for _, l := range m.logs {
+		for _, s := range l.samples {
+			records += sampleOverhead + min(len(s.records), m.sampleLimit)
+		}
+	}
+	return records
 }

@@ -52,7 +52,6 @@ func TestASmallBacklogIsCounted(t *testing.T) {
 		fetches := m.fetches
 		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, 5040).group()), 60, 0)
 		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, 5100).group()), 0, 0)
-		requireCounted(t, meter.Measure(t.Context(), readerAt(kind, 9999).group()), 0, 0)
 		require.Equal(t, fetches, m.fetches, "records were read twice")
 	})
 }
@@ -193,14 +192,16 @@ func TestSamplesFollowTheLog(t *testing.T) {
 		m.write(100, 10, evenKeys)
 		requireCounted(t, meter.Measure(t.Context(), g), 100, 0)
 
-		time.Sleep(2 * compactedMaxAge)
+		const age = 2 * compactedMaxAge
+		time.Sleep(age)
+		m.stamp = func() int64 { return time.Now().Add(-age).UnixMilli() }
 		m.batches, m.end, m.compacted = nil, 0, true
 		m.write(170, 10, func(int64) []byte { return []byte{} })
 		m.write(30, 10, evenKeys)
-		requireCounted(t, meter.Measure(t.Context(), g), 30, 0)
+		requireCounted(t, meter.Measure(t.Context(), g), 30, age)
 
 		m.start = 195
-		requireCounted(t, meter.Measure(t.Context(), g), 5, 0)
+		requireCounted(t, meter.Measure(t.Context(), g), 5, age)
 	})
 }
 

@@ -36,6 +36,7 @@ type model struct {
 	stable     int64 // 0: the end
 	epoch      int32
 	compacted  bool
+	stamp      func() int64 // the timestamp of a new batch
 
 	missing                       bool // the topic
 	metadataErr, listErr, viewErr error
@@ -58,7 +59,9 @@ type modelRecord struct {
 	time   time.Time
 }
 
-func newModel() *model { return &model{partitions: 1, valueBytes: 20} }
+func newModel() *model {
+	return &model{partitions: 1, valueBytes: 20, stamp: func() int64 { return time.Now().UnixMilli() }}
+}
 
 func evenKeys(offset int64) []byte { return fmt.Append(nil, "k", offset) }
 func oneKey(int64) []byte          { return []byte("hot") }
@@ -87,7 +90,7 @@ func (m *model) appendBatch(n int, key func(int64) []byte, attributes int16) {
 	now, value := time.Now(), make([]byte, m.valueBytes)
 	b := modelBatch{first: m.end, next: m.end + int64(n)}
 	out := kmsg.RecordBatch{
-		FirstOffset: m.end, Magic: 2, Attributes: attributes, LastOffsetDelta: int32(n - 1), FirstTimestamp: now.UnixMilli(), MaxTimestamp: now.UnixMilli(), ProducerID: 7,
+		FirstOffset: m.end, Magic: 2, Attributes: attributes, LastOffsetDelta: int32(n - 1), FirstTimestamp: m.stamp(), MaxTimestamp: m.stamp(), ProducerID: 7,
 	}
 	var body []byte
 	for ; m.end < b.next; m.end++ {

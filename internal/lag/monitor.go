@@ -3,7 +3,6 @@ package lag
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,9 +15,9 @@ const (
 	HistoryLength = 10 * time.Minute
 	// historyStep bounds the points of a history, whatever the interval.
 	historyStep = 4 * time.Second
-	// MaxHistories is how many groups have a history: the first of [Round.Ranked].
+	// MaxHistories is how many groups have a history: those that come first in [Round.Ranked].
 	MaxHistories = 2000
-	// activeFor is how long a group ranks as active after its last member has left. That is when its lag matters most.
+	// activeFor is how long a group ranks as active after its last commit, or after its last member has left. That is when its lag matters most.
 	activeFor = time.Hour
 	// partitionsPerInterval stretches the pause: it is one interval longer for each so many partitions of groups.
 	partitionsPerInterval = 100_000
@@ -35,15 +34,27 @@ type Point struct {
 	Age     time.Duration // -1: unknown
 }
 
+// Pair is the lag of a group in one of its topics.
+type Pair struct {
+	Group *GroupLag
+	Topic *TopicLag
+}
+
+func (p Pair) compare(o Pair) int {
+	if c := cmp.Or(trueFirst(p.Group.isActive(), o.Group.isActive()), p.Topic.compare(&o.Topic.Amount)); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(p.Group.Name, o.Group.Name), cmp.Compare(p.Topic.Name, o.Topic.Name))
+}
+
 // Round is the lag of all groups at one time. It is immutable.
 type Round struct {
-	// Ranked has the groups that read a topic. First come those that have had members within the last hour, then the others, each by
-	// falling lag with unknown lag first.
-	Ranked []*GroupLag
+	// Ranked has each topic of each group, in the order in which alerts need them. First come the groups that have had members or have
+	// committed within the last hour, then the others. Among each, unknown lag comes first, and then the oldest records.
+	Ranked []Pair
 
 	byName  map[string]*GroupLag
 	history map[string][]Point
-	active  map[string]time.Time // when each group last had members
 	expires time.Time
 }
 
@@ -92,7 +103,7 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 	}
 	all := m.Meter.measure(ctx, groups, &m.Meter.rounds)
 	before, now, partitions := cmp.Or(m.last.Load(), new(Round)), time.Now(), 0
-	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point), active: make(map[string]time.Time)}
+	r := &Round{byName: make(map[string]*GroupLag, len(all)), history: make(map[string][]Point)}
 	for i := range all {
 		g := &all[i]
 		if len(g.Topics) == 0 {
@@ -101,38 +112,20 @@ func (m *Monitor) round(ctx context.Context) (pause time.Duration) {
 		for j := range g.Topics {
 			partitions += len(g.Topics[j].Partitions)
 			g.Topics[j].Partitions = nil
+			r.Ranked = append(r.Ranked, Pair{g, &g.Topics[j]})
 		}
 		r.byName[g.Name] = g
-		if g.Members > 0 {
-			r.active[g.Name] = now
-		} else if at := before.active[g.Name]; now.Sub(at) < activeFor {
-			r.active[g.Name] = at
-		}
 	}
-	r.Ranked = slices.SortedFunc(maps.Values(r.byName), r.compare)
-	for _, g := range r.Ranked[:min(len(r.Ranked), MaxHistories)] {
-		r.history[g.Name] = extend(before.history[g.Name], g)
+	slices.SortFunc(r.Ranked, Pair.compare)
+	for _, p := range r.Ranked {
+		if g := p.Group; len(r.history) < MaxHistories && r.history[g.Name] == nil {
+			r.history[g.Name] = extend(before.history[g.Name], g)
+		}
 	}
 	pause = m.Interval * time.Duration(1+partitions/partitionsPerInterval)
 	r.expires = now.Add(pause + maxDelay)
 	m.last.Store(r)
 	return pause
-}
-
-func (r *Round) compare(a, b *GroupLag) int {
-	first := func(a, b bool) int {
-		switch {
-		case a == b:
-			return 0
-		case a:
-			return -1
-		}
-		return 1
-	}
-	if c := cmp.Or(first(!r.active[a.Name].IsZero(), !r.active[b.Name].IsZero()), first(a.Err != nil, b.Err != nil)); c != 0 {
-		return c
-	}
-	return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.Name, b.Name))
 }
 
 // extend appends a point. Earlier rounds share the array, and do not see beyond their own length.

@@ -76,24 +76,34 @@ func TestAnOldRoundIsNotServed(t *testing.T) {
 	})
 }
 
-func TestGroupsThatHadMembersRankFirst(t *testing.T) {
+func TestActiveGroupsAndOldRecordsRankFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel()
+		m.write(8, 8, oneKey)
+		time.Sleep(time.Minute)
 		m.write(100, 10, evenKeys)
-		groups := []Group{readerAt("topic", 50).group(), readerAt("view", 0).group(), readerAt("ranges", 100).group(), {Name: "connect", Members: 1}}
-		groups[2].Members = 1
+		stuck := readerAt("ranges", m.end)
+		stuck.offsets[stuck.share(modelRecord{key: oneKey(0)})] = 0
+		var groups []Group
+		add := func(name string, r reader, members int, active time.Time) {
+			groups = append(groups, Group{name, members, active, r.group().Topics})
+		}
+		add("abandoned", readerAt("topic", 0), 0, time.Time{})
+		add("at rest", readerAt("topic", m.end), 1, time.Time{})
+		add("busy", readerAt("view", 8), 1, time.Time{})
+		add("less busy", readerAt("view", 50), 1, time.Time{})
+		add("stuck", stuck, 0, time.Now())
+		groups = append(groups, Group{Name: "connect", Members: 1})
 		monitor, pass := startMonitor(t, m, func(context.Context) ([]Group, error) { return groups, nil })
 		ranked := func() (names []string) {
-			for _, g := range monitor.Last().Ranked {
-				names = append(names, g.Name)
+			for _, p := range monitor.Last().Ranked {
+				names = append(names, p.Group.Name)
 			}
 			return names
 		}
 		pass(1)
-		groups[2].Members = 0
-		pass(2)
-		require.Equal(t, []string{"ranges", "view", "topic"}, ranked())
+		require.Equal(t, []string{"stuck", "busy", "less busy", "at rest", "abandoned"}, ranked())
 		pass(int(activeFor / interval))
-		require.Equal(t, []string{"view", "topic", "ranges"}, ranked())
+		require.Equal(t, []string{"busy", "less busy", "at rest", "abandoned", "stuck"}, ranked())
 	})
 }

@@ -1,7 +1,6 @@
 package lag
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -94,14 +93,7 @@ func (s *measurement) count(w *logWork) {
 	defer s.mu.Unlock()
 	// Asking for the policy may cost a request, so a log without samples does not.
 	w.state.compacted = len(w.state.samples)+len(w.state.searches) > 0 && s.source.MayCompact(w.Log)
-	c := counter{log: w.state, bounds: w.bounds, now: s.now, gaps: make(map[int64]gap)}
-	for _, parts := range w.groups {
-		c.count(parts)
-	}
-	slices.SortFunc(c.wanted, func(a, b wanted) int {
-		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.offset, b.offset))
-	})
-	w.wanted = c.wanted
+	w.wanted = w.state.count(w.groups, w.bounds, s.now)
 }
 
 // nextWave takes the next reads out of the budget. Logs take turns, and the reads of one log are adjacent in the result.

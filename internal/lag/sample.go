@@ -126,11 +126,6 @@ func (s *sample) count(sel selection, from, to int64) (n int) {
 	return n
 }
 
-// density returns the selected records for each offset.
-func (s *sample) density(sel selection) float64 {
-	return float64(s.count(sel, s.first, s.next)) / float64(s.next-s.first)
-}
-
 // oldest returns the first selected record at or after an offset, or nil.
 func (s *sample) oldest(sel selection, from int64) *record {
 	lo := s.search(from)
