@@ -78,7 +78,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, altered.Resources[0].ErrorCode)
 	require.Eventually(t, func() bool {
-		resp := beat(daemons, "on-the-daemons", 0)
+		resp := beat(daemons.Broker(int(named)), "on-the-daemons", 0)
 		return resp.AcceptableRecoveryLag == 77 && resp.TaskOffsetIntervalMillis == 20_000
 	}, patience, interval)
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // followers learn of the group a moment later
@@ -86,7 +86,7 @@ func (r *rig) testKafkasStreamsGroup(t *testing.T) {
 		require.Len(c, states, 1)
 		require.NotEqual(c, "Empty", states[0])
 	}, patience, interval)
-	beat(daemons, "on-the-daemons", -1)
+	beat(daemons.Broker(int(named)), "on-the-daemons", -1)
 
 	// It stays hidden when the application goes on to the classic protocol.
 	classic, err := kgo.NewClient(kgo.SeedBrokers(r.daemons.Addrs()...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))

@@ -53,7 +53,15 @@ func TestStreamsGroupsTool(t *testing.T) {
 		return rawRequest(t, brokers, r).(*kmsg.StreamsGroupHeartbeatResponse)
 	}
 
+	topics, err := l.kafka.ListTopics(t.Context(), topic)
+	require.NoError(t, err)
 	for _, s := range sides {
+		committed := request(t, s.brokers, &kmsg.OffsetCommitRequest{Group: s.group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1}},
+		}}})
+		for _, p := range committed.(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+			require.Zero(t, p.ErrorCode)
+		}
 		l.configure(t, s.group, "streams.session.timeout.ms=60000")
 		join := &kmsg.StreamsGroupHeartbeatRequest{
 			Group: s.group, MemberID: "member", ProcessID: new("process"), RebalanceTimeoutMillis: 60_000,
@@ -63,7 +71,6 @@ func TestStreamsGroupsTool(t *testing.T) {
 			}}},
 		}
 		until(t, s.group+" has tasks", func(context.Context) (bool, error) {
-			request(t, s.brokers, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{s.group}}) // Kafka creates its topic of offsets
 			return len(beat(s.brokers, join).ActiveTasks) > 0, nil
 		})
 	}
@@ -77,25 +84,17 @@ func TestStreamsGroupsTool(t *testing.T) {
 	for _, c := range [][2]string{
 		{`GROUP COORDINATOR \(1\) .*Stable 1`, "--describe --state"},
 		{`member process .*ACTIVE: 0:\[0,1\]`, "--describe --members"},
+		{`GROUP tooled 0 1 .*5 4`, "--describe --offsets --verbose"},
 		{`not empty|NonEmpty|NotEmpty`, "--delete"},
 	} {
 		keepAlive()
 		compare(c[0], c[1])
 	}
-	topics, err := l.kafka.ListTopics(t.Context(), topic)
-	require.NoError(t, err)
 	for _, s := range sides {
 		require.Zero(t, beat(s.brokers, &kmsg.StreamsGroupHeartbeatRequest{Group: s.group, MemberID: "member", MemberEpoch: -1}).ErrorCode)
-		// The tool resets only partitions that have an offset.
-		committed := request(t, s.brokers, &kmsg.OffsetCommitRequest{Group: s.group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-			Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 1}},
-		}}})
-		for _, p := range committed.(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
-			require.Zero(t, p.ErrorCode)
-		}
 	}
 	compare(`GROUP tooled \d 3`, "--reset-offsets --input-topic tooled --to-offset 3 --execute")
-	compare(`GROUP tooled 0 3 .*5 2`, "--describe --offsets --verbose")
+	compare(`GROUP tooled \d 4`, "--reset-offsets --input-topic tooled --shift-by 1 --dry-run")
 	compare(`tooled 0 Successful`, "--delete-offsets --input-topic tooled:0")
 	compare(`successful`, "--delete --delete-all-internal-topics")
 	until(t, "the internal topics are deleted", func(ctx context.Context) (bool, error) {
