@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: The lag of some groups is unknown, so their lag alerts are silent and their autoscalers stand still. See coordinatord groups list.
 
+      - alert: CoordinatordLagOmitted
+        expr: max by (job) (coordinatord_lag_omitted) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Some groups have no lag gauges, so their autoscalers stand still. Raise --lag-max-gauges.
+
       - alert: CoordinatordKeyStuck
         expr: max by (job) (coordinatord_shared_low_watermark_age_seconds) > 900
         labels: {severity: warning}

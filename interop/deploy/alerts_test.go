@@ -29,6 +29,7 @@ var sick = map[string]string{
 	"CoordinatordCutOffFromBroker":  `coordinatord_kafka_brokers_cut_off{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordSpuriousElections": `coordinatord_raft_spurious_elections_total{job="coordinatord",instance="a",shard="0"} 0x200 1x200`,
 	"CoordinatordGroupLagging":      `coordinatord_group_lag_seconds{job="coordinatord",instance="a",group="g",topic="t"} 0+5x400`,
+	"CoordinatordLagOmitted":        `coordinatord_lag_omitted{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordLagUnknown":        `coordinatord_lag_unknown{job="coordinatord",instance="a"} 1x400`,
 	"CoordinatordKeyStuck":          `coordinatord_shared_low_watermark_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
 	"CoordinatordRangeNotGivenBack": `coordinatord_shared_drain_age_seconds{job="coordinatord",instance="a"} 0+5x400`,
