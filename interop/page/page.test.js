@@ -171,6 +171,19 @@ describe("the page", () => {
     second.kill();
   });
 
+  test("shows a streams group, and the progress of a warm-up", async () => {
+    await Promise.all(["visits", "counts-store-changelog"].map((topic) => runClient("topic", topic, "2")));
+    await runClient("fill", "counts-store-changelog", "48000", "0");
+    const first = startClient("stream", "visits", "counts", "first");
+    await openGroup("counts");
+    await sees("[data-key=first] [data-label=Active]", "0_0–0_1");
+    const second = startClient("stream", "visits", "counts", "second");
+    await sees("[data-key=second] [data-label=Warm-up]", /^0_\d 25 %18,000 behind, takes over at 10,000$/);
+    await sees(".tiles", "Active tasks20 standbys, 1 warm-up");
+    if (!quick) await inspectPaused("warm-up");
+    for (const thread of [first, second]) thread.kill();
+  });
+
   test("shows the tasks of a streams group in every role and state", async () => {
     /** @param {number} partition @param {string} role @param {object} more */
     const task = (partition, role, more = {}) => ({ task: `0_${partition}`, subtopology: "0", partition, role, state: "assigned", ...more });

@@ -8,6 +8,7 @@
 //	client BOOTSTRAP fill TOPIC COUNT HOT              produces COUNT records, the first HOT of them with one key
 //	client BOOTSTRAP consume TOPIC GROUP NAME          is a plain consumer
 //	client BOOTSTRAP match REGEX GROUP                 subscribes by regex, with the consumer protocol
+//	client BOOTSTRAP stream TOPIC GROUP NAME           is a stream thread whose warm-ups never finish
 //	client BOOTSTRAP work TOPIC GROUP NAME FAILING-KEY is a range member with three workers
 package main
 
@@ -48,6 +49,8 @@ func run(ctx context.Context, brokers []string, role, topic string, args []strin
 	switch {
 	case role == "work" && len(args) == 3:
 		return work(ctx, brokers, topic, args[0], args[1], args[2])
+	case role == "stream" && len(args) == 2:
+		return stream(ctx, brokers, topic, args[0], args[1])
 	case role == "match" && len(args) == 1:
 		return consume(ctx, kgo.SeedBrokers(brokers...), kgo.ConsumeRegex(), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(args[0]), kgo.ServerSideBalancer())
 	case role == "consume" && len(args) == 2:
