@@ -46,6 +46,7 @@ func (im *Group) putStreams(state *StreamsState, t *topology.Topology, members [
 	s.StreamsState = state.clone(&s.StreamsState)
 	if t != nil {
 		s.Topology = readTopology(&reader{codec.Reader{Src: appendTopology(nil, t)}})
+		s.readers = s.Topology.Readers()
 	}
 	for i := range members {
 		if at := im.MemberIndex(members[i].Member.MemberID); at >= 0 {

@@ -28,16 +28,42 @@ func (im *Group) guardStreams(d *Guard, topics []OffsetTopic) Code {
 	case d.Generation == m.Epoch, plant.FormerOwnerCommit:
 		return None
 	}
-	active, readers := m.ActiveTasks(), im.Streams.Topology.Readers()
+	active := m.ActiveTasks()
 	if !epochPasses(d.Generation, m.Epoch, topics, func(epoch int32, topic string, partition int32) bool {
-		return slices.ContainsFunc(readers[topic], func(subtopology string) bool {
-			i, ok := active.Index(tasks.ID{Subtopology: subtopology, Partition: partition})
-			return ok && m.Since[i] <= epoch
-		})
+		i, ok := im.Streams.taskOf(active, topic, partition)
+		return ok && m.Since[i] <= epoch
 	}) {
 		return StaleMemberEpoch
 	}
 	return None
+}
+
+// GuardTxnByEpoch is [Group.GuardByEpoch] for a TxnOffsetCommit. A member of a streams group must also hold the task of each input, even in
+// its present epoch: a client may start a task after a report that looked like its revocation, and two members would commit its results.
+// A plain commit passes then, because a refusal takes no result back.
+func (im *Group) GuardTxnByEpoch(d *Guard, topics []OffsetTopic) Code {
+	if code := im.GuardByEpoch(d, topics); code != None || !im.IsStreams() || plant.FormerOwnerCommit {
+		return code
+	}
+	s, active := im.Streams, im.StreamsMember(d.MemberID).ActiveTasks()
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if _, ok := s.taskOf(active, t.Name, p.Partition); !ok && s.readers[t.Name] != nil {
+				return StaleMemberEpoch
+			}
+		}
+	}
+	return None
+}
+
+// taskOf returns the index in a set of the task that reads a partition, and false if the set has none.
+func (s *Streams) taskOf(set tasks.Set, topic string, partition int32) (int, bool) {
+	for _, subtopology := range s.readers[topic] {
+		if i, ok := set.Index(tasks.ID{Subtopology: subtopology, Partition: partition}); ok {
+			return i, true
+		}
+	}
+	return 0, false
 }
 
 // Input returns the entry of a topic that the group reads; zero if there is none.

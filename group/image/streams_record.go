@@ -115,6 +115,8 @@ type Streams struct {
 	StreamsState
 	Topology *topology.Topology // never nil; it is replaced, never changed
 	Members  []StreamsMember    // parallel to Group.Members
+
+	readers map[string][]string // Topology.Readers(); not stored
 }
 
 // StreamsUpdate changes a streams group, or converts an empty group to one. It takes effect as a whole.

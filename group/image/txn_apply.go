@@ -61,7 +61,7 @@ func (im *Group) guardStage(c *RangeCommit) (*RangeMember, Code) {
 	case d.Simple:
 		return nil, None
 	case im.HasMemberEpochs():
-		return nil, im.GuardByEpoch(d, c.partitions())
+		return nil, im.GuardTxnByEpoch(d, c.partitions())
 	}
 	return nil, im.guard(d)
 }

@@ -13,13 +13,9 @@ import (
 func TestAnOlderEpochCommitsOnlyTasksHeldSince(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.pair(nil, nil)
-	stage := func(id string, epoch int32, partitions ...int32) image.Code {
-		c := &event.TxnCommit{Commit: w.commitOf(id, 4, epoch, partitions...), Txn: image.Txn{TransactionalID: "txn"}}
-		w.Step(c)
-		return w.replies[c.Req].(*event.CommitResult).Code
-	}
-	for _, commit := range []func(string, int32, ...int32) image.Code{w.commit, stage} {
-		require.Equal(t, image.None, commit("a", 3, 0, 1))
+	require.Equal(t, image.None, w.commit("a", 3, 0, 1))
+	for _, commit := range []func(string, int32, ...int32) image.Code{w.commit, w.stage} {
+		require.Equal(t, image.None, commit("a", 3, 0))
 		require.Equal(t, image.None, commit("a", 2, 0))
 		require.Equal(t, image.StaleMemberEpoch, commit("a", 2, 0, 1))
 		require.Equal(t, image.StaleMemberEpoch, commit("a", 1, 0))
@@ -27,7 +23,7 @@ func TestAnOlderEpochCommitsOnlyTasksHeldSince(t *testing.T) {
 		require.Equal(t, image.StaleMemberEpoch, commit("b", 2, 1))
 		require.Equal(t, image.UnknownMemberID, commit("x", 3, 0))
 	}
-	require.Equal(t, image.None, stage("", -1, 0))
+	require.Equal(t, image.None, w.stage("", -1, 0))
 	require.Equal(t, image.UnknownMemberID, w.commit("", -1, 0))
 	old := w.commitOf("a", 8, 3, 0)
 	w.Step(&old)
@@ -39,6 +35,27 @@ func TestAnOlderEpochCommitsOnlyTasksHeldSince(t *testing.T) {
 	a.leave()
 	b.leave()
 	require.Equal(t, image.None, w.commit("", -1, 0))
+}
+
+// A thread reports the last assignment that it has carried out, while it may be starting a later one. That looks like a revocation.
+func TestATransactionCommitsOnlyTasksOfItsMember(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.pair(nil, nil)
+	b.leave()
+	a.beat("e=4 {a0 a1}")
+	c := w.thread("c").join("e=5 {}")
+	a.beat("e=5 {a0}", runs("a0"))
+	require.Equal(t, image.StaleMemberEpoch, w.stage("a", 5, 1), "the task is free")
+	c.beat("e=5 {a1}")
+	require.Equal(t, image.StaleMemberEpoch, w.stage("a", 5, 0, 1), "the task is another member's")
+	require.Equal(t, image.None, w.stage("a", 5, 0))
+	require.Equal(t, image.None, w.stage("c", 5, 1))
+
+	w.topic("u", 9, 2)
+	other := &event.TxnCommit{Commit: w.commitOf("a", 4, 5, 1), Txn: image.Txn{TransactionalID: "txn"}}
+	other.Topics[0].Name, other.Topics[0].ID = "u", w.Leader.Image().Topic("u").ID
+	w.Step(other)
+	require.Equal(t, image.None, w.replies[other.Req].(*event.CommitResult).Code, "no task reads this topic")
 }
 
 func TestACommitIsCheckedAgainWhenItIsApplied(t *testing.T) {
@@ -56,7 +73,7 @@ func TestACommitIsCheckedAgainWhenItIsApplied(t *testing.T) {
 	require.Equal(t, image.StaleMemberEpoch, w.replies[txn.Req].(*event.CommitResult).Code)
 }
 
-// Any commit with the member's epoch passes, so no other member may get one of its tasks in that epoch.
+// Any plain commit with the member's epoch passes, so no other member may get one of its tasks in that epoch.
 func TestATaskIsFreeOnlyWhenItsOwnersEpochGrows(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.thread("a").join("e=2 {a0 a1}"), w.thread("b").join("e=3 {}")

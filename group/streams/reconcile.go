@@ -17,7 +17,7 @@ func (g *Group) reconcile(mb *member, owned *tasks.Roles) image.StreamsMember {
 	}
 	kept, lost := changeRoles(m.Assigned, m.Target)
 	if mayRun(owned, lost, kept) {
-		// Tasks that were revoked before stay the member's until its epoch grows, because any commit with that epoch passes.
+		// Tasks that were revoked before stay the member's until its epoch grows, because any plain commit with that epoch passes.
 		setTasks(&m, kept, lost.Union(m.Revoking))
 		return m
 	}

@@ -247,6 +247,13 @@ func (w *world) commit(id string, epoch int32, partitions ...int32) image.Code {
 	return w.replies[c.Req].(*event.CommitResult).Code
 }
 
+// stage is commit in a transaction.
+func (w *world) stage(id string, epoch int32, partitions ...int32) image.Code {
+	c := &event.TxnCommit{Commit: w.commitOf(id, 4, epoch, partitions...), Txn: image.Txn{TransactionalID: "txn"}}
+	w.Step(c)
+	return w.replies[c.Req].(*event.CommitResult).Code
+}
+
 func (w *world) fetch(id *string, epoch int32) event.FetchedGroup {
 	return ask[event.FetchResult](w, func(req event.ReqID) event.Event {
 		return event.Fetch{Req: req, Groups: []event.FetchGroup{{Group: "g", MemberID: id, MemberEpoch: epoch, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{0}}}}}}

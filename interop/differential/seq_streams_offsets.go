@@ -129,13 +129,17 @@ func streamsTxnSequences(add txnAdder) {
 		a, b := halving(g.pair())
 		p.stage(g, 0, 7)
 		if p.version >= 3 {
-			send := func(epoch int32, member string, k task, want int16) {
+			stage := func(epoch int32, member string, k task) []int16 {
 				r := p.request(g, commit{topic: "orders", partition: k.partition, offset: 7})
 				r.Generation, r.MemberID = epoch, member
-				s.Observe("commit in a transaction", codes(p.send(r).unrecorded()), []int16{want})
+				return codes(p.send(r).unrecorded())
+			}
+			send := func(epoch int32, member string, k task, want int16) {
+				s.Observe("commit in a transaction", stage(epoch, member, k), []int16{want})
 			}
 			kept, moved, stale := a.assigned[0][0], b.assigned[0][0], since[int16](p, 6, 22, 113)
-			send(3, a.id, moved, 0)
+			send(3, b.id, moved, 0)
+			s.DivergesAs("D37", "commit for another member's task", "[0]", fmt.Sprint([]int16{stale}), fmt.Sprint(stage(3, a.id, moved)))
 			send(2, a.id, kept, 0)
 			send(2, a.id, moved, stale)
 			send(2, b.id, moved, stale)

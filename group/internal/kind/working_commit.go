@@ -34,7 +34,7 @@ func (g *Group) StageByEpoch(c *event.TxnCommit) {
 		return
 	}
 	guard := image.Guard{Generation: c.Generation, MemberID: c.MemberID}
-	if code := g.Image.GuardByEpoch(&guard, c.Topics); code != image.None {
+	if code := g.Image.GuardTxnByEpoch(&guard, c.Topics); code != image.None {
 		g.Reply(c.Req, CommitResult(code))
 		return
 	}
