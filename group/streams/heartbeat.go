@@ -21,7 +21,8 @@ const (
 	// eagerFor is how long the members of a group that is not ready get the short interval. Each of their heartbeats queries Kafka.
 	eagerFor = 10 * time.Second
 	// repeatAfter is when an assignment that the member has not acknowledged is sent once more. It may have gone to a request from a broken
-	// connection that arrived after its successor, and then the client has seen no error.
+	// connection that arrived after its successor, and then the client has seen no error. It is also the interval at which a member
+	// that revokes tasks is asked for a report.
 	repeatAfter = 15 * time.Second
 	// warmupOffsetInterval is the longest task offset interval of a member with warm-up tasks.
 	warmupOffsetInterval = time.Second
@@ -60,16 +61,22 @@ func (g *Group) StreamsHeartbeat(h *event.StreamsHeartbeat) {
 		setTasks(&away, away.Assigned, tasks.Roles{})
 		g.put(&away)
 		g.endShutdown()
-	case h.Epoch > 0 && !h.Shutdown && g.lacksProgress(mb, h):
-		mb.heard = true // a client repeats its task offsets after any error
+	case h.Epoch > 0 && !h.Shutdown && (g.lacksProgress(mb, h) || g.lacksRevocation(mb, h)):
+		mb.heard, mb.askAt = true, g.Now+repeatAfter // a client repeats its tasks and task offsets after any error
 		g.Renew(&mb.Member)
-		g.Reply(h.Req, kind.Refusef(image.CoordinatorLoadInProgress, "The coordinator has changed and needs the member's task offsets.").ForStreams())
+		g.Reply(h.Req, kind.Refusef(image.CoordinatorLoadInProgress, "The coordinator needs the member's tasks and task offsets.").ForStreams())
 		return
 	default:
 		g.joinOrRenew(h, mb)
 		return
 	}
 	g.Respond(nil, h.Req, h, &event.StreamsHeartbeatResult{MemberID: h.MemberID, Epoch: h.Epoch})
+}
+
+// lacksRevocation reports whether a member has to be asked for the tasks that it runs. A client reports them only if they differ from its
+// last report, so it never reports the revocation of a task that it has started since. That task would wait for the rebalance timeout.
+func (g *Group) lacksRevocation(mb *member, h *event.StreamsHeartbeat) bool {
+	return h.Owned == nil && mb.state.Revoking.Len() > 0 && g.Now >= mb.askAt
 }
 
 // joinOrRenew handles the heartbeat of a joining member, for which mb may be nil, or of a current member.

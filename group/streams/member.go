@@ -17,6 +17,7 @@ type member struct {
 	state    image.StreamsMember
 	progress tasks.Progress
 	repeatAt time.Duration // see repeatAfter; 0: no repetition is due
+	askAt    time.Duration // while it revokes tasks: when it is asked for a report
 	heard    bool          // this leader has the member's task offsets, or has asked for them
 }
 
@@ -80,6 +81,9 @@ func (g *Group) put(to *image.StreamsMember) *member {
 
 func (g *Group) watchRevocation(mb *member) {
 	if mb.state.Revoking.Len() > 0 {
+		if !mb.RebalanceEnd.Armed() {
+			mb.askAt = g.Now + repeatAfter
+		}
 		g.Demand(&mb.EpochMember, "revoke tasks")
 	} else {
 		g.Timers.Disarm(&mb.RebalanceEnd)

@@ -84,7 +84,7 @@ func TestANewLeaderAsksForTaskOffsetsOnce(t *testing.T) {
 	w, a, b, _ := warming(t)
 	w.Failover(true)
 	a.beat("e=3 {a0 a1}")
-	b.beat("14 The coordinator has changed and needs the member's task offsets.")
+	b.beat("14 The coordinator needs the member's tasks and task offsets.")
 	b.beat("e=3 {w1}", runs("w1"))
 	b.beat("e=4", restored(1, 5, 5))
 }
