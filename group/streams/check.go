@@ -134,13 +134,18 @@ func (g *Group) check(h *event.StreamsHeartbeat, mb *member) *kind.Refusal {
 	if r.refusal != nil && h.Confirmed {
 		return refusalOf(r.refusal)
 	}
-	if h.Epoch > 0 && h.Owned != nil && r.plan != nil {
-		// A member may still report the tasks of a topic that was recreated with fewer partitions.
-		if refusal := r.plan.CheckTasks(h.Owned.Minus(anyRole(mb.state.Held()))); refusal != nil {
+	if h.Epoch > 0 && h.Owned != nil && r.plan != nil && !g.mayHaveLostTasks() {
+		if refusal := r.plan.CheckTasks(*h.Owned); refusal != nil {
 			return refusalOf(refusal)
 		}
 	}
 	return checkOffsets(h)
+}
+
+// mayHaveLostTasks reports whether an input was recreated, maybe with fewer partitions. A member may report its former tasks, even one
+// that it started too late to hold, and a refusal would stop the application.
+func (g *Group) mayHaveLostTasks() bool {
+	return g.resolve().hash != g.TopicsHash || slices.ContainsFunc(g.state.Inputs, func(in image.StreamsInput) bool { return in.Since > 0 })
 }
 
 // checkFirstJoin checks a join to an empty group, which takes its topology.

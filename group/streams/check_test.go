@@ -105,3 +105,21 @@ func TestAFollowerAsksForARetry(t *testing.T) {
 	w.thread("a").join("14").join("42 RackId can't be empty.", rack(""))
 	require.Equal(t, image.CoordinatorLoadInProgress, w.describe().Code)
 }
+
+// A thread reports a task once it has started it. By then the task may have been revoked, and have ceased to exist.
+func TestALateReportOfAVanishedTaskIsNotFatal(t *testing.T) {
+	for name, beatsBetween := range map[string]bool{"as the topics change": false, "afterwards": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.thread("a").join("e=2 {a0 a1}")
+			w.topic("t", 1, 0)
+			a.beat("e=3 {} status 1", runs(""))
+			w.topic("t", 8, 1)
+			w.topic("c", 9, 1)
+			if beatsBetween {
+				a.beat("e=4 {a0}")
+			}
+			a.beat("e=4 {a0}", runs("a0 a1"))
+		})
+	}
+}

@@ -83,7 +83,7 @@ func (g *Group) acceptTopics(confirmed bool) bool {
 	for _, name := range g.topology.Inputs() {
 		in := g.state.Input(name)
 		if t := g.Durable.Topic(name); t.Exists() && t.ID != in.ID {
-			if in.ID != (image.TopicID{}) && len(g.owners) > 0 {
+			if in.ID != (image.TopicID{}) {
 				in.Former, in.Since = in.ID, g.Epoch+1
 			}
 			in.Topic, in.ID = name, t.ID
