@@ -5,6 +5,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
@@ -13,7 +14,7 @@ import (
 const (
 	// endsInterval is the time between two lookups of the changelogs' ends while a member has warm-up tasks.
 	endsInterval = time.Second
-	// endsMaxAge is how long the ends are used, and how long an unanswered lookup holds back the next one.
+	// endsMaxAge is how long the ends are used at least, and how long an unanswered lookup holds back the next one.
 	endsMaxAge = 5 * time.Second
 )
 
@@ -34,7 +35,9 @@ type changelogPartition struct {
 
 // recentEnds returns the sums of the changelogs' ends. Old ones would move a task whose state has grown without a warm-up.
 func (g *Group) recentEnds() tasks.Offsets {
-	if g.Now >= g.ends.answeredAt+endsMaxAge {
+	// A heartbeat starts the lookup, and the next one uses it.
+	interval := kind.Interval(g.timing().HeartbeatInterval, g.Config.Streams.RebalanceInterval, true)
+	if g.Now >= g.ends.answeredAt+max(endsMaxAge, 2*interval) {
 		return nil
 	}
 	return g.ends.sums
@@ -112,7 +115,11 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	if h.EndOffsets != nil {
 		mb.progress.EndOffsets = h.EndOffsets
 	}
-	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, g.recentEnds())
+	restoring, ends := mb.state.Assigned, g.recentEnds()
+	if len(ends) == 0 { // Kafka is away, so a lack of progress does not say that a warm-up is done
+		restoring = tasks.Roles{}
+	}
+	mb.progress.Observe(time.Time{}.Add(g.Now), restoring, ends)
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}

@@ -6,14 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coordinatord/coordinatord/group"
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/internal/streams/tasks"
 )
 
 // warming returns a, which runs both tasks, and b, which warms up task 1.
-func warming(t *testing.T) (w *world, a, b *thread, asks *[]event.Ask) {
+func warming(t *testing.T, change ...func(*group.Config)) (w *world, a, b *thread, asks *[]event.Ask) {
 	t.Helper()
-	w, asks = newWorld(t), new([]event.Ask)
+	w, asks = newWorld(t, change...), new([]event.Ask)
 	w.OnAsks = func(list []event.Ask) { *asks = append(*asks, list...) }
 	w.config.Warmups = 2
 	a, b = w.thread("a").join("e=2 {a0 a1}"), w.thread("b").join("e=3 {w1}")
@@ -72,12 +73,36 @@ func TestASmallStoreMovesWithoutAReport(t *testing.T) {
 }
 
 func TestAWarmUpThatReportsNothingEnds(t *testing.T) {
-	w, _, b, _ := warming(t)
-	b.beat("e=3", runs("w1"))
-	w.Advance(tasks.Patience - time.Millisecond)
-	b.beat("e=3")
-	w.Advance(time.Millisecond)
+	w, _, b, asks := warming(t)
+	for range tasks.Patience / time.Second {
+		w.answer(asks, 100_000)
+		b.beat("e=3", runs("w1"))
+		w.Advance(time.Second)
+	}
 	b.beat("e=4")
+}
+
+func TestEndsLastUntilTheNextHeartbeat(t *testing.T) {
+	const interval = 15 * time.Second
+	w, _, b, asks := warming(t, func(c *group.Config) { c.Streams.HeartbeatInterval, c.Streams.RebalanceInterval = interval, 0 })
+	w.answer(asks, 10_000)
+	w.Advance(interval)
+	b.beat("e=4")
+}
+
+func TestAWarmUpWaitsWhileKafkaIsAway(t *testing.T) {
+	w, a, b, asks := warming(t)
+	w.answer(asks, 100_000)
+	b.beat("e=3", runs("w1"))
+	w.away = true
+	for range 3 * tasks.Patience / time.Second {
+		w.Advance(time.Second)
+		a.beat("e=3")
+		b.beat("e=3")
+	}
+	w.away = false
+	w.answer(asks, 100_000)
+	b.beat("e=3")
 }
 
 func TestANewLeaderAsksForTaskOffsetsOnce(t *testing.T) {
