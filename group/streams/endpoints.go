@@ -1,7 +1,7 @@
 package streams
 
 import (
-	"fmt"
+	"encoding/binary"
 	"hash/fnv"
 	"slices"
 	"strings"
@@ -35,15 +35,41 @@ func (g *Group) updateEndpoints() {
 	hash := uint64(0)
 	if g.withEndpoint > 0 {
 		g.endpoints = g.listEndpoints()
-		h := fnv.New64a()
-		_, _ = fmt.Fprint(h, g.endpoints) // a hash never fails
-		hash = h.Sum64()
+		hash = hashOf(g.endpoints)
 	}
 	if hash != g.state.EndpointsHash {
 		g.state.EndpointsHash = hash
 		g.state.EndpointEpoch++
 		g.MarkChanged()
 	}
+}
+
+// hashOf is computed at every step of a rebalance, over all partitions of the group.
+func hashOf(list []event.EndpointPartitions) uint64 {
+	var b []byte
+	number := func(n int) { b = binary.AppendUvarint(b, uint64(n)) }
+	text := func(s string) {
+		number(len(s))
+		b = append(b, s...)
+	}
+	h := fnv.New64a()
+	for _, e := range list {
+		text(e.Endpoint.Host)
+		number(int(e.Endpoint.Port))
+		for _, topics := range [...][]event.TopicPartitions{e.Active, e.Standby} {
+			number(len(topics))
+			for _, t := range topics {
+				text(t.Topic)
+				number(len(t.Partitions))
+				for _, p := range t.Partitions {
+					number(int(p))
+				}
+			}
+		}
+		_, _ = h.Write(b) // a hash never fails
+		b = b[:0]
+	}
+	return h.Sum64()
 }
 
 // hasOrphans reports whether some tasks, but not all, are neither active at a member nor in its target.
