@@ -18,7 +18,9 @@ func (a *application) checkTargets() {
 		clear(a.lists)
 		return
 	}
-	a.targets = slices.Clone(im.Streams.Members)
+	// One record may hold an assignment under the former config, and the change of that config.
+	warmly := a.warmly && im.Streams.Settings.Warmups > 0
+	a.targets, a.warmly = slices.Clone(im.Streams.Members), im.Streams.Settings.Warmups > 0
 	if !im.Streams.Topology.Equal(a.topology) {
 		a.targets, a.foreign = nil, true
 		return
@@ -38,7 +40,7 @@ func (a *application) checkTargets() {
 		}
 		warmups += len(to.Target[tasks.Warmup])
 		for _, id := range to.Target[tasks.Active].Minus(had[tasks.Active]).Filter(a.isStateful) {
-			if im.Streams.Settings.Warmups > 0 {
+			if warmly {
 				a.checkMove(id, before, to)
 			}
 		}

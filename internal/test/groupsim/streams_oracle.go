@@ -23,6 +23,7 @@ type streamsOracle struct {
 	shutdownAsked bool
 	faultless     bool                  // the finale has begun
 	targets       []image.StreamsMember // of the image, as of the last record
+	warmly        bool                  // warm-ups were allowed as of that record
 	lists         map[int32]string      // of endpoints, by epoch
 }
 
@@ -38,7 +39,7 @@ type threadRecord struct {
 	stuckUntil time.Duration
 	zombie     bool // the leader has removed it, and it does not know yet
 	expiredAt  time.Duration
-	// overtaken has tasks that it was starting while it sent a report without them. To the coordinator that looks like their revocation.
+	// overtaken has tasks that it had yet to start while it sent a report without them. To the coordinator that looks like their revocation.
 	overtaken   tasks.Roles
 	overtakenAt time.Duration
 	requests    int
@@ -55,7 +56,7 @@ func (a *application) noteTopics() { a.trueAt[a.plan().Status] = a.now }
 // noteReport is called when the thread reports its tasks.
 func (t *thread) noteReport() {
 	if t.starting != nil {
-		if late := t.starting.Minus(t.reconciled); late.Len() > 0 {
+		if late := t.starting.Union(t.assigned).Minus(t.reconciled); late.Len() > 0 {
 			t.w.count("start overtaken by a report")
 			t.overtaken, t.overtakenAt = t.overtaken.Union(late), t.w.now
 		}
@@ -191,7 +192,7 @@ func (a *application) checkHeard(t *thread, r *event.StreamsHeartbeatResult, sen
 			a.violate("%s gets a status that Kafka's topics do not give: %s", t.name, s.Detail)
 		case s.Code == event.MissingSourceTopics && r.Interval < 5*time.Second:
 			a.violate("%s is given %v to wait for a source topic", t.name, 2*r.Interval)
-		case s.Code == event.AssignmentDelayed && assigned.Len() > 0:
+		case s.Code == event.AssignmentDelayed && assigned.Minus(t.overtaken).Len() > 0:
 			a.violate("%s is paused although it has tasks", t.name)
 		case s.Code == event.ShutdownApplication && !a.shutdownAsked:
 			a.violate("%s is shut down without a request", t.name)
@@ -207,6 +208,7 @@ type commitClaim struct {
 	tasks    []tasks.ID
 	tenures  []int
 	doubtful bool // see threadRecord.overtaken
+	staged   bool // it is part of a transaction
 }
 
 func (c *commitClaim) add(id tasks.ID) {
@@ -219,6 +221,9 @@ func (a *application) checkCommit(c *commitClaim, r *event.CommitResult) {
 	t, code := c.thread, r.Code
 	if code == image.None && len(r.Partitions) > 0 && !slices.Contains(r.Partitions, image.None) {
 		code = r.Partitions[0]
+	}
+	if c.doubtful && c.staged {
+		a.checkDoubtfulStage(c, code)
 	}
 	if retriable(code) || c.doubtful {
 		return
@@ -243,6 +248,19 @@ func (a *application) checkCommit(c *commitClaim, r *event.CommitResult) {
 	case code == image.UnknownTopicID && a.changedAt+5*time.Second > c.at:
 	default:
 		a.violate("a commit of %s in epoch %d, which runs %v, is refused with %s", t.name, c.epoch, c.tasks, code)
+	}
+}
+
+// checkDoubtfulStage demands that no transaction commits offsets of a task that is another thread's: both would write its results.
+func (a *application) checkDoubtfulStage(c *commitClaim, code image.Code) {
+	for _, other := range a.threads {
+		if other == c.thread || !slices.ContainsFunc(c.tasks, other.rightful()[tasks.Active].Has) {
+			continue
+		}
+		if code == image.None {
+			a.violate("a transaction of %s in epoch %d passes for %v, while %s runs %s", c.thread.name, c.epoch, c.tasks, other.name, other.runs)
+		}
+		a.count("transaction for an overtaken start refused")
 	}
 }
 

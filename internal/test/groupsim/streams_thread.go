@@ -180,7 +180,7 @@ func (t *thread) reconcile() {
 		})
 	}
 	start := func() {
-		step(w.upTo(pick(w, 10*time.Millisecond, 10*time.Millisecond, 300*time.Millisecond)), func() {
+		step(w.upTo(pick(w, 10*time.Millisecond, 10*time.Millisecond, 300*time.Millisecond, 2*time.Second)), func() {
 			t.run(to)
 			t.reconciled, t.starting = to, nil
 			if t.reconcile(); !t.waiting {
@@ -251,7 +251,7 @@ func (t *thread) commit() {
 		}
 		a.count("transactional commit")
 		txn := image.Txn{TransactionalID: t.name, ProducerID: int64(request.Req), EpochGrows: true}
-		request.Version = 5
+		request.Version, claim.staged = 5, true
 		t.send(&event.TxnCommit{Commit: request, Txn: txn})
 		a.after(time.Second, func() {
 			a.step(event.TxnsEnded{Decisions: []image.Decision{{Txn: txn, Verdict: pick(a.world, image.TxnCommitted, image.TxnAborted)}}})
