@@ -2,12 +2,15 @@ package streams
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -19,6 +22,8 @@ type ledger struct {
 	judge     judge
 	// stopWriting returns when the last order is written.
 	stopWriting func()
+
+	writing sync.Mutex // held during each round of orders
 
 	mu      sync.Mutex
 	written int
@@ -75,10 +80,12 @@ func (g *ledger) write(ctx context.Context, writer *kgo.Client, stop <-chan stru
 			records = append(records, &kgo.Record{Key: []byte(c), Value: fmt.Appendf(nil, "order %d", n)})
 			n++
 		}
+		g.writing.Lock()
 		err := writer.ProduceSync(ctx, records...).FirstErr()
 		g.mu.Lock()
 		g.written, g.failed = n, err
 		g.mu.Unlock()
+		g.writing.Unlock()
 		if err != nil {
 			return
 		}
@@ -120,6 +127,26 @@ func (g *ledger) advances(when string) {
 	begin, goal := time.Now(), g.orders()+2*len(g.customers)
 	g.read(when, func(string) bool { return g.judge.complete >= goal })
 	g.t.Logf("%s: %d results after %v", when, g.judge.complete, time.Since(begin).Round(100*time.Millisecond))
+}
+
+// whileIdle holds the orders back, and calls f once all have their result and no transaction is open in the application's topics.
+func (g *ledger) whileIdle(f func()) {
+	g.t.Helper()
+	g.writing.Lock()
+	defer g.writing.Unlock()
+	g.read("before a pause", func(string) bool { return g.judge.complete >= g.orders() })
+	until(g.t, "no transaction is open", func(ctx context.Context) (bool, error) {
+		stable, err := g.lab.kafka.ListCommittedOffsets(ctx)
+		ends, endErr := g.lab.kafka.ListEndOffsets(ctx)
+		idle := true
+		ends.Each(func(end kadm.ListedOffset) {
+			if o, _ := stable.Lookup(end.Topic, end.Partition); strings.HasPrefix(end.Topic, g.name+"-") && o.Offset != end.Offset {
+				idle = false
+			}
+		})
+		return idle, errors.Join(err, endErr)
+	})
+	f()
 }
 
 // drains stops the orders and waits for their results.
