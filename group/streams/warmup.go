@@ -115,11 +115,7 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	if h.EndOffsets != nil {
 		mb.progress.EndOffsets = h.EndOffsets
 	}
-	restoring, ends := mb.state.Assigned, g.recentEnds()
-	if len(ends) == 0 { // Kafka is away, so a lack of progress does not say that a warm-up is done
-		restoring = tasks.Roles{}
-	}
-	mb.progress.Observe(time.Time{}.Add(g.Now), restoring, ends)
+	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, g.recentEnds())
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}

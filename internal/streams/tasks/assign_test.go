@@ -175,6 +175,7 @@ func TestAWarmupWithoutAReportedLag(t *testing.T) {
 		"following beside a changelog that retention has emptied": {func(m *model, p *Progress, n int64) {
 			p.Offsets, m.cfg.Ends = sums(task, n*1000), sums(task, changelogEnd+n*1000)
 		}, Patience},
+		"a changelog whose end is unknown": {func(m *model, _ *Progress, _ int64) { m.cfg.Ends = nil }, 0},
 		"a reported lag is waited for": {func(_ *model, p *Progress, _ int64) {
 			p.Offsets, p.EndOffsets = sums(task, 1), sums(task, changelogEnd)
 		}, 0},
@@ -187,6 +188,7 @@ func TestAWarmupWithoutAReportedLag(t *testing.T) {
 			m.join("B")
 			m.assign()
 			b := &m.members[1]
+			m.cfg.Ends = sums(task, changelogEnd)
 			var done time.Duration
 			for n := int64(0); n < 60 && done == 0; n++ {
 				c.second(m, &b.Progress, n)

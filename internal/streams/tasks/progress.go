@@ -22,23 +22,14 @@ type Progress struct {
 	watches []watch // in the order of the tasks
 }
 
-// watch follows a warm-up or standby task of a member with warm-ups.
+// watch follows a warm-up or standby task of a member with warm-ups, while the end of its changelogs is known.
 type watch struct {
-	task    ID
-	basis   basis
-	least   int64 // the least distance to the end so far; to offset 0 while the end is unknown
-	since   time.Time
-	stalled bool
+	task     ID
+	reported bool  // the end is the member's own, not one that was looked up
+	least    int64 // the least lag so far
+	since    time.Time
+	stalled  bool
 }
-
-// basis is the source of the end to which a watch measures. Distances from different sources cannot be compared.
-type basis int8
-
-const (
-	endUnknown basis = iota
-	endLookedUp
-	endReported
-)
 
 // Lag returns how many records of a task's changelogs the member has yet to restore, and false if it has not reported both sums.
 func (p *Progress) Lag(id ID) (int64, bool) {
@@ -61,13 +52,18 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 	}
 	restoring := false
 	for _, id := range held[Warmup].Union(held[Standby]) {
-		w := p.watch(id, ends, now)
-		if old := watchOf(before, id); old != nil && old.basis == w.basis {
-			if old.least <= w.least {
-				w.least, w.since = old.least, old.since
-			} else if w.basis != endUnknown {
-				restoring = true
+		w := watch{task: id, since: now}
+		if w.least, w.reported = p.Lag(id); !w.reported {
+			end, ok := ends.Of(id)
+			if !ok { // Kafka or the changelog is away, so a lack of progress does not say that a warm-up is done
+				continue
 			}
+			offset, _ := p.Offsets.Of(id)
+			w.least = max(end-offset, 0)
+		}
+		if old := watchOf(before, id); old != nil && old.reported == w.reported {
+			restoring = restoring || w.least < old.least
+			w.least, w.since = min(w.least, old.least), old.since
 		}
 		p.watches = append(p.watches, w)
 	}
@@ -77,19 +73,8 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 		if restoring {
 			w.since = now
 		}
-		w.stalled = w.basis != endReported && now.Sub(w.since) >= Patience && !plant.EndlessWarmup
+		w.stalled = !w.reported && now.Sub(w.since) >= Patience && !plant.EndlessWarmup
 	}
-}
-
-func (p *Progress) watch(id ID, ends Offsets, now time.Time) watch {
-	if lag, ok := p.Lag(id); ok {
-		return watch{task: id, basis: endReported, least: lag, since: now}
-	}
-	offset, _ := p.Offsets.Of(id)
-	if end, ok := ends.Of(id); ok {
-		return watch{task: id, basis: endLookedUp, least: max(end-offset, 0), since: now}
-	}
-	return watch{task: id, basis: endUnknown, least: -offset, since: now}
 }
 
 func watchOf(watches []watch, id ID) *watch {
