@@ -36,6 +36,9 @@ func (d *Directory) spliceMetadata(table *kafka.Table, version int16, body []byt
 	} else {
 		count = int(l.r.ArrayLen())
 	}
+	if count < len(table.IDs()) { // a broker has gone, and must no longer be named as a coordinator
+		d.metadata.RefreshSoon()
+	}
 	// The count cannot be trusted, but a broker has at least 9 bytes.
 	out := make([]byte, 0, len(body)+min(max(0, count), len(l.r.Src)/9)*(len(d.cfg.Ports.Host)+1)+8)
 	out = append(out, body[:head]...)

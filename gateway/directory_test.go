@@ -89,6 +89,21 @@ func TestDirectoryLooksWhenAnswersHaveNews(t *testing.T) {
 	})
 }
 
+// A daemon that does not advertise a dead broker never dials it. Until it learns of the death it names that broker as a coordinator,
+// where no client can log in.
+func TestDirectoryLooksWhenAnswersLackABroker(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
+		c := NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "t"))
+		d := newDirectory(t, c.ListenAddrs(), nil)
+		time.Sleep(time.Second)
+		require.NoError(t, c.RemoveNode(1))
+		_, err := d.Rewrite(keyMetadata, 12, metadataBody(t, NewClient(t, kgo.SeedBrokers(c.ListenAddrs()...)), "t"))
+		require.NoError(t, err)
+		time.Sleep(5 * time.Second) // of 30 until the next regular refresh
+		require.Equal(t, []int32{0}, d.metadata.Table().IDs())
+	})
+}
+
 // TestDirectoryConcurrent is for the race detector: everything at once while brokers come and go.
 func TestDirectoryConcurrent(t *testing.T) {
 	t.Parallel()
