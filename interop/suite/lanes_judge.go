@@ -46,7 +46,7 @@ func (h *laneHistory) judge(entries []entry, topic string, keys map[int32][]*str
 		translated   journal
 		meanings     = map[int32]int32{}
 		uncommitted  = map[holding][]reading{}
-		acknowledged = map[reading]bool{}
+		acknowledged = map[reading]int64{} // when its first commit was printed
 	)
 	for p := range keys {
 		meanings[p] = p
@@ -55,8 +55,10 @@ func (h *laneHistory) judge(entries []entry, topic string, keys map[int32][]*str
 		for number, offset := range e.line.Offsets {
 			of := holding{e.member, number}
 			uncommitted[of] = slices.DeleteFunc(uncommitted[of], func(r reading) bool {
-				acknowledged[r] = r.offset < offset
-				return acknowledged[r]
+				if _, earlier := acknowledged[r]; r.offset < offset && !earlier {
+					acknowledged[r] = e.at*1000 - h.skew
+				}
+				return r.offset < offset
 			})
 		}
 		if e.line.Event != "record" || e.line.Topic != topic {
@@ -75,7 +77,9 @@ func (h *laneHistory) judge(entries []entry, topic string, keys map[int32][]*str
 	evidence := oracle.Evidence{
 		Unit: time.Nanosecond, Keys: keys, HandlerCalls: translated.handlerCalls(nil, h.skew),
 		Explain: func(before, again *oracle.HandlerCall) oracle.Cause {
-			return h.cause(before, again, acknowledged[reading{before.Member, recordID{before.Partition, before.Offset}}])
+			// A later commit may be of the repeat, or from the member's next turn with the lane.
+			at, ok := acknowledged[reading{before.Member, recordID{before.Partition, before.Offset}}]
+			return h.cause(before, again, ok && at < again.Ended)
 		},
 	}
 	return evidence.Judge(), err

@@ -34,6 +34,7 @@ func TestTheJudgeOfLanes(t *testing.T) {
 	f := &feeder{topic: "t", partitions: 1, keys: 2, n: 3} // keys 0, 1, 0
 	const all = "A record 100 0; B record 101 1; A record 100 2"
 	killed := laneHistory{killed: map[string]int64{"A": 4 * second}}
+	outage := laneHistory{outages: []oracle.Span{{From: 3 * second, To: 9 * second}}}
 	for name, c := range map[string]struct {
 		history      laneHistory
 		lines, fault string
@@ -45,7 +46,8 @@ func TestTheJudgeOfLanes(t *testing.T) {
 		"a repeat after a kill":            {history: killed, lines: all + "; A committed 100 1; B record 100 2"},
 		"a repeat from long before a kill": {history: killed, lines: all + "; A committed 101 1; B record 100 0", fault: "1 repeated"},
 		"a committed record after a kill":  {history: killed, lines: all + "; A committed 100 3; B record 100 2", fault: "1 repeated"},
-		"a repeat in an outage":            {history: laneHistory{outages: []oracle.Span{{From: 3 * second, To: 9 * second}}}, lines: all + "; B record 100 2"},
+		"a repeat that is then committed":  {history: outage, lines: all + "; A record 102 2; A committed 102 3"},
+		"a repeat in an outage":            {history: outage, lines: all + "; B record 100 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, err := c.history.judge(laneEntries(t, f, c.lines), f.topic, f.content())
