@@ -45,9 +45,11 @@ def main():
         consumer.subscribe(pattern=a.topic, listener=Listener())
     else:
         consumer.subscribe([a.topic], listener=Listener())
+    # The library drops its new assignment if a poll ends during a rebalance that its own change of subscription has begun.
+    poll_ms = member.session_ms(a) // 2 if a.topic.startswith("^") else 200
     while not stop:
         try:
-            batches = consumer.poll(timeout_ms=200)
+            batches = consumer.poll(timeout_ms=poll_ms)
         except errors.KafkaError as e:
             member.problem("poll", repr(e))
             continue
