@@ -193,7 +193,7 @@ func (rd *reader) print(partition int32, offset int64, text string) {
 }
 
 func (r *rig) franzContent(offset int64) *reader {
-	rd := &reader{rig: r}
+	rd := r.inProcess("franz-go")
 	client := testbed.NewClient(r.T, r.Daemons.Bootstrap(), kgo.ConsumeTopics(r.view), kgo.ConsumeResetOffset(kgo.NewOffset().At(offset)))
 	go func(ctx context.Context) {
 		for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
@@ -205,7 +205,7 @@ func (r *rig) franzContent(offset int64) *reader {
 }
 
 func (r *rig) saramaContent(offset int64) *reader {
-	rd, cfg := &reader{rig: r}, sarama.NewConfig()
+	rd, cfg := r.inProcess("sarama"), sarama.NewConfig()
 	cfg.Version, cfg.Consumer.IsolationLevel = sarama.V3_6_0_0, sarama.ReadCommitted
 	consumer, err := sarama.NewConsumer(r.Daemons.Addrs(), cfg)
 	require.NoError(r.T, err)
@@ -228,7 +228,7 @@ func (r *rig) saramaContent(offset int64) *reader {
 }
 
 func (r *rig) kafkaGoContent(offset int64) *reader {
-	rd := &reader{rig: r}
+	rd := r.inProcess("kafka-go")
 	for p := range r.size {
 		client := kafkago.NewReader(kafkago.ReaderConfig{Brokers: r.Daemons.Addrs(), Topic: r.view, Partition: p, MaxWait: time.Second})
 		require.NoError(r.T, client.SetOffset(offset))

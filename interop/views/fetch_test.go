@@ -76,9 +76,7 @@ func TestClientsKeepTheirSessions(t *testing.T) {
 	r.Await("Java, franz-go and kafka-python have a session", func(c *assert.CollectT) { require.EqualValues(c, 3, r.Metric(sessions)) })
 	for _, rd := range readers {
 		assert.ElementsMatch(t, keysOf(records), rd.keys(), rd.name)
-		if rd.process != nil { // franz-go runs in the test itself
-			assert.NotRegexp(t, "FETCH_SESSION|fetch response|consume:", rd.process.Stderr.String(), rd.name)
-		}
+		assert.NotRegexp(t, "FETCH_SESSION|fetch response|consume:", rd.process.Stderr.String(), rd.name)
 	}
 }
 

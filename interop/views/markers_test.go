@@ -56,7 +56,7 @@ func (r *rig) franz(isolation string, keepControl bool) *reader {
 	if keepControl {
 		options = append(options, kgo.KeepControlRecords())
 	}
-	rd, client := &reader{rig: r, name: "franz-go"}, testbed.NewClient(r.T, r.Daemons.Bootstrap(), options...)
+	rd, client := r.inProcess("franz-go"), testbed.NewClient(r.T, r.Daemons.Bootstrap(), options...)
 	go func(ctx context.Context) {
 		for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
 			fetches.EachError(func(_ string, _ int32, err error) { fmt.Fprintln(&rd.process.Stderr, "consume:", err) })

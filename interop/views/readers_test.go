@@ -37,6 +37,11 @@ func (r *rig) start(name string, cmd *exec.Cmd) *reader {
 	return rd
 }
 
+// inProcess returns a reader for a client that runs in the test itself. Of its process there is only the error output.
+func (r *rig) inProcess(name string) *reader {
+	return &reader{rig: r, name: name, process: new(testbed.Process)}
+}
+
 // installed has the drivers of package suite by name. Each is installed when a test first needs it.
 var installed = func() map[string]func() (*suite.Client, error) {
 	drivers := make(map[string]func() (*suite.Client, error))

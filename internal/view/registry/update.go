@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/coordinatord/coordinatord/internal/view"
@@ -40,7 +41,7 @@ func (r *Registry) Update(ctx context.Context, v view.View, starts []int64) erro
 	// An amendment without effect goes to the leader too, which waits for daemons that lack an earlier growth. During an upgrade from
 	// v0.2.0 it would be refused, and no view has grown.
 	noEffect := a.FailOnDataLoss == nil && a.Listed == nil && v.ID == before.ID && len(starts) <= int(before.RealPartitions())
-	if upgrading := r.mayExtend(r.Image()) != nil; noEffect && upgrading {
+	if noEffect && errors.Is(r.mayExtend(r.Image()), view.ErrBehind) {
 		return nil
 	}
 	return r.pass(ctx, Change{Amend: a, ID: v.ID})
