@@ -5,14 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/coordinatord/coordinatord/internal/kafka/groupinfo"
 )
 
 // testKafkasStreamsGroup follows a streams group that runs directly on Kafka, at another broker than the daemons name, until it has moved
