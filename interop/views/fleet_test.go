@@ -62,7 +62,8 @@ func TestNoRecordCrossesRacks(t *testing.T) {
 		},
 	}
 	records := r.write(3000, 1000)
-	for _, rack := range racks {
+	// kcat comes last. It has no fetch session, so nothing shows when its waiting fetches have ended, and new records would answer them.
+	for _, rack := range []string{"a", "c", "b"} {
 		before := map[string]float64{}
 		for _, other := range racks {
 			before[other] = metric(other, served)
