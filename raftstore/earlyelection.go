@@ -82,14 +82,16 @@ func (s *Store) watchPeers() {
 // port a moment after its connections, so the check is repeated until the leader is heard again or its lease is over.
 func (s *Store) leaderDied(id uint64) bool {
 	lease := s.cfg.HeartbeatTimeout / 2
+	interval := lease / 20
 	for begun := time.Now(); time.Since(begun) < lease; {
-		if leader, _ := s.Leader(); leader != id || s.raft.LastContact().After(begun) {
+		// Its last messages may still arrive on other connections just after one has closed.
+		if leader, _ := s.Leader(); leader != id || s.raft.LastContact().After(begun.Add(interval)) {
 			return false
 		}
 		if s.Refuses(id) {
 			return true
 		}
-		if !s.pause(lease / 20) {
+		if !s.pause(interval) {
 			return false
 		}
 	}
