@@ -111,8 +111,10 @@ func (p *pipeline) stableEnds(topic string) map[int32]int64 {
 		stable, err2 := adm.ListCommittedOffsets(p.t.Context(), topic)
 		ok := err1 == nil && err2 == nil && high.Error() == nil
 		high.Each(func(o kadm.ListedOffset) {
-			if ok = ok && stable[topic][o.Partition].Offset >= o.Offset; o.Offset > 0 {
-				ends[o.Partition] = o.Offset
+			// The last stable offset is the end: a marker may be written between the two requests.
+			end := stable[topic][o.Partition].Offset
+			if ok = ok && end >= o.Offset; end > 0 {
+				ends[o.Partition] = end
 			}
 		})
 		return ok
