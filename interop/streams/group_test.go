@@ -29,8 +29,14 @@ const (
 // replicated is a lab of three daemons beside the Kafka of all tests.
 func replicated(t *testing.T, flags ...string) *Lab {
 	t.Helper()
+	return replicatedWith(t, lab.Options{Args: flags})
+}
+
+func replicatedWith(t *testing.T, o lab.Options) *Lab {
+	t.Helper()
 	l := *open(t)
-	require.NoError(t, l.startDaemons(t.Context(), lab.Replicated, filepath.Join(labDir, strings.ReplaceAll(t.Name(), "/", "-")), flags...))
+	o.Dir = filepath.Join(labDir, strings.ReplaceAll(t.Name(), "/", "-"))
+	require.NoError(t, l.startDaemons(t.Context(), o))
 	t.Cleanup(l.daemon.Close)
 	return &l
 }
@@ -61,13 +67,20 @@ func (l *Lab) configure(t *testing.T, group string, configs ...string) {
 // killLeader kills the leading daemon and returns it. The clients are connected to it, or else to a follower that relays to it.
 func (l *Lab) killLeader(t *testing.T, connected bool) *lab.Node {
 	t.Helper()
+	leader := l.elect(t, connected)
+	leader.Kill()
+	return leader
+}
+
+// elect hands leadership to the daemon that the clients are connected to, or else to another one, and returns it.
+func (l *Lab) elect(t *testing.T, connected bool) *lab.Node {
+	t.Helper()
 	leader, err := l.daemon.Advertised(t.Context(), int32(l.cluster.Brokers()[0].ID))
 	require.NoError(t, err)
 	if !connected {
 		leader = l.daemon.Others(leader)[0]
 	}
 	require.NoError(t, l.daemon.Transfer(t.Context(), leader))
-	leader.Kill()
 	return leader
 }
 

@@ -48,17 +48,16 @@ func Open(ctx context.Context, bin, dir string) (l *Lab, err error) {
 		return l, err
 	}
 	l.kafka = kadm.NewClient(client)
-	return l, l.startDaemons(ctx, lab.Single, filepath.Join(dir, "daemon"))
+	return l, l.startDaemons(ctx, lab.Options{Mode: lab.Single, Dir: filepath.Join(dir, "daemon")})
 }
 
 // An application starts thread by thread. With Kafka's default for this setting they all come to the first rebalance.
 const initialDelay = "group.initial.rebalance.delay.ms"
 
-func (l *Lab) startDaemons(ctx context.Context, mode lab.Mode, dir string, flags ...string) (err error) {
-	l.daemon, err = lab.Start(ctx, lab.Options{
-		Mode: mode, Bin: l.bin, Dir: dir, Kafka: l.cluster.Bootstrap(), FirstBroker: l.cluster.Brokers()[0].ID,
-		Args: append([]string{"--" + initialDelay + "=3000"}, flags...),
-	})
+func (l *Lab) startDaemons(ctx context.Context, o lab.Options) (err error) {
+	o.Bin, o.Kafka, o.FirstBroker = l.bin, l.cluster.Bootstrap(), l.cluster.Brokers()[0].ID
+	o.Args = append([]string{"--" + initialDelay + "=3000"}, o.Args...)
+	l.daemon, err = lab.Start(ctx, o)
 	return err
 }
 

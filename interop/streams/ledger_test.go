@@ -17,6 +17,7 @@ import (
 // A ledger writes orders to an application of the topology "ledger" all the time, and reads its committed results from Kafka itself.
 type ledger struct {
 	*application
+	tasks     int // of each of the two sub-topologies
 	customers []string
 	reader    *kgo.Client
 	judge     judge
@@ -27,6 +28,7 @@ type ledger struct {
 
 	mu      sync.Mutex
 	written int
+	extra   int // rounds that are added to the next one
 	failed  error
 }
 
@@ -38,15 +40,21 @@ const (
 // newLedger creates the inputs: two topics of four partitions, or views of that size of smaller ones.
 func newLedger(t *testing.T, l *Lab, name string, onViews bool, settings ...string) *ledger {
 	t.Helper()
+	return newLedgerOf(t, l, name, ledgerTasks, onViews, settings...)
+}
+
+// newLedgerOf is newLedger for any even number of partitions that divides the 40 customers.
+func newLedgerOf(t *testing.T, l *Lab, name string, tasks int, onViews bool, settings ...string) *ledger {
+	t.Helper()
 	topic, names := name+"-orders", name+"-names"
 	read, table := topic, names
 	if onViews {
-		read, table = l.view(t, topic, 1, ledgerTasks), l.view(t, names, 2, ledgerTasks/2)
+		read, table = l.view(t, topic, 1, tasks), l.view(t, names, 2, tasks/2)
 	} else {
-		require.NoError(t, l.CreateTopic(t.Context(), topic, ledgerTasks))
-		require.NoError(t, l.CreateTopic(t.Context(), names, ledgerTasks))
+		require.NoError(t, l.CreateTopic(t.Context(), topic, int32(tasks)))
+		require.NoError(t, l.CreateTopic(t.Context(), names, int32(tasks)))
 	}
-	g := &ledger{customers: Customers(ledgerTasks, 10)}
+	g := &ledger{tasks: tasks, customers: Customers(tasks, 40/tasks)}
 	g.application = l.application(t, name, "ledger", read, append([]string{"table=" + table, "num.stream.threads=2", "commit.interval.ms=500"}, settings...)...)
 	g.judge = newJudge(g.customers)
 	produceNames(t, names, g.customers)
@@ -75,8 +83,12 @@ func (g *ledger) write(ctx context.Context, writer *kgo.Client, stop <-chan stru
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for n := 0; ; {
+		g.mu.Lock()
+		rounds := 1 + g.extra
+		g.extra = 0
+		g.mu.Unlock()
 		var records []*kgo.Record
-		for _, c := range g.customers {
+		for _, c := range Rounds(g.customers, rounds) {
 			records = append(records, &kgo.Record{Key: []byte(c), Value: fmt.Appendf(nil, "order %d", n)})
 			n++
 		}
@@ -127,6 +139,16 @@ func (g *ledger) advances(when string) {
 	begin, goal := time.Now(), g.orders()+2*len(g.customers)
 	g.read(when, func(string) bool { return g.judge.complete >= goal })
 	g.t.Logf("%s: %d results after %v", when, g.judge.complete, time.Since(begin).Round(100*time.Millisecond))
+}
+
+// burst writes so many orders at once, and waits for their results.
+func (g *ledger) burst(orders int) {
+	g.t.Helper()
+	goal := g.orders() + orders
+	g.mu.Lock()
+	g.extra = orders / len(g.customers)
+	g.mu.Unlock()
+	g.read("a burst", func(string) bool { return g.judge.complete >= goal })
 }
 
 // whileIdle holds the orders back, and calls f once all have their result and no transaction is open in the application's topics.

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.Properties;
 import java.util.TreeSet;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serde;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
@@ -28,6 +29,8 @@ import org.apache.kafka.streams.kstream.SessionWindows;
 import org.apache.kafka.streams.kstream.StreamJoined;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.Windowed;
+import org.apache.kafka.streams.processor.StandbyUpdateListener;
+import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.api.ContextualFixedKeyProcessor;
 import org.apache.kafka.streams.processor.api.FixedKeyRecord;
 import org.apache.kafka.streams.state.KeyValueIterator;
@@ -108,12 +111,38 @@ public final class Streams {
     }
 
     KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
+    Brake.rate = Long.parseLong(settings.getOrDefault("warmup.rate", "0").toString());
+    streams.setStandbyUpdateListener(new Brake());
     Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
     streams.start();
     BufferedReader questions = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String question; (question = questions.readLine()) != null;) {
       answers.println("answer " + answer(streams, question.split(" ")));
     }
+  }
+
+  /** Slows warm-up and standby tasks, so that their duration does not depend on the machine. */
+  private static final class Brake implements StandbyUpdateListener {
+    static volatile long rate; // records a second for each thread; 0: no limit
+
+    static String release() {
+      rate = 0;
+      return "released";
+    }
+
+    @Override
+    public void onBatchLoaded(TopicPartition partition, String store, TaskId task, long offset, long records, long end) {
+      long limit = rate;
+      if (limit > 0) {
+        sleep(records * 1000 / limit);
+      }
+    }
+
+    @Override
+    public void onUpdateStart(TopicPartition partition, String store, long start) {}
+
+    @Override
+    public void onUpdateSuspended(TopicPartition partition, String store, long offset, long end, SuspendReason reason) {}
   }
 
   /** Passes each order of a customer once. */
@@ -174,6 +203,7 @@ public final class Streams {
         case "counts" -> keys(streams, true);
         case "threads" -> logThreads(streams);
         case "owners" -> owners(streams, question);
+        case "release" -> Brake.release();
         default -> "unknown question";
       };
     } catch (RuntimeException e) {
