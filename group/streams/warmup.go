@@ -115,7 +115,7 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	if h.EndOffsets != nil {
 		mb.progress.EndOffsets = h.EndOffsets
 	}
-	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, g.recentEnds())
+	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, g.assignorConfig())
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}

@@ -193,7 +193,50 @@ func TestAWarmupWithoutAReportedLag(t *testing.T) {
 			for n := int64(0); n < 60 && done == 0; n++ {
 				c.second(m, &b.Progress, n)
 				since := time.Duration(n) * time.Second
-				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg.Ends)
+				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg)
+				if WarmedUp(b, m.cfg) {
+					done = since
+				}
+			}
+			require.Equal(t, c.done, done)
+			m.assign()
+			require.Equal(t, done != 0, b.Target[Active].Equal(task))
+		})
+	}
+}
+
+// The client updates its lag only when it restores a record, so the lag keeps the offsets behind the last record of a changelog.
+func TestAWarmupWhoseReportedLagStays(t *testing.T) {
+	const gap = changelogEnd / 2
+	task := set(1)
+	for name, c := range map[string]struct {
+		second func(n int64) (offset, reportedEnd, end int64) // end is -1 while Kafka is away
+		done   time.Duration                                  // 0: not within five minutes
+	}{
+		"before aborted records": {func(int64) (int64, int64, int64) { return 1, 1 + gap, 1 + gap }, gapPatience},
+		"beside a changelog that it follows": {func(n int64) (int64, int64, int64) {
+			return n * 1000, n*1000 + gap + n%3, n*1000 + gap
+		}, gapPatience},
+		"restoring slowly":  {func(n int64) (int64, int64, int64) { return n, gap, gap }, 0},
+		"restoring nothing": {func(n int64) (int64, int64, int64) { return 1, gap, gap + n/30 }, 0},
+		"falling behind":    {func(n int64) (int64, int64, int64) { return n, gap + n*1000, gap + n*1000 }, 0},
+		"catching up with a burst": {func(n int64) (int64, int64, int64) {
+			end := gap + min(n, 1)*100_000
+			return n * 1000, end + n*500, end + n*500
+		}, 0},
+		"while Kafka is away": {func(int64) (int64, int64, int64) { return 1, gap, -1 }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := running(t, 0, stateful("0", 2))
+			m.join("B")
+			m.assign()
+			b := &m.members[1]
+			var done time.Duration
+			for n := int64(0); n < 300 && done == 0; n++ {
+				offset, reportedEnd, end := c.second(n)
+				b.Progress.Offsets, b.Progress.EndOffsets, m.cfg.Ends = sums(task, offset), sums(task, reportedEnd), sums(task, end)
+				since := time.Duration(n) * time.Second
+				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg)
 				if WarmedUp(b, m.cfg) {
 					done = since
 				}
@@ -218,7 +261,7 @@ func TestAWarmupWaitsForItsTurn(t *testing.T) {
 			const restoring = 30 * time.Second
 			for since := time.Duration(0); since <= restoring+Patience; since += time.Second {
 				b.Progress.Offsets = sums(ahead, min(since, restoring).Milliseconds())
-				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, sums(set(0, 1), changelogEnd))
+				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, Config{Ends: sums(set(0, 1), changelogEnd)})
 				require.Equal(t, since == restoring+Patience, WarmedUp(b, m.cfg), since)
 			}
 		})

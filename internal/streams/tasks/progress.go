@@ -14,6 +14,12 @@ import (
 // for a task with an empty changelog, or one that it had restored before, or to a new leader. Older clients report nothing.
 const Patience = 10 * time.Second
 
+// gapPatience is the same for a reported lag that neither falls nor rises, although the member restores all that is written.
+//
+// The client updates its lag only when it restores a record. Offsets behind the last record of a changelog, such as those of an aborted
+// transaction, therefore count until that store is written again. This is longer than [Patience] because a slow restore can look the same.
+const gapPatience = time.Minute
+
 // Progress is the volatile knowledge of a member's state stores. A list in a heartbeat replaces the earlier one; null keeps it.
 type Progress struct {
 	Offsets    Offsets // how far its process has restored each task; without the member's running active tasks
@@ -29,6 +35,34 @@ type watch struct {
 	least    int64 // the least lag so far
 	since    time.Time
 	stalled  bool
+	plateau  *plateau // nil unless the lag is reported and the end was looked up
+}
+
+// plateau follows a reported lag for as long as it stays between its first value and the acceptable lag above that.
+type plateau struct {
+	lag         int64
+	offset, end int64 // the member's last report, and the last end that was looked up
+	since       time.Time
+	restoredAt  time.Time // when offset last changed
+	writtenAt   time.Time // when end last changed
+}
+
+// extend takes over from the previous observation what has not changed.
+func (p *plateau) extend(old *plateau, acceptableLag int64) {
+	if p.lag >= old.lag && p.lag-old.lag <= acceptableLag {
+		p.lag, p.since = old.lag, old.since
+	}
+	if p.offset == old.offset {
+		p.restoredAt = old.restoredAt
+	}
+	if p.end == old.end {
+		p.writtenAt = old.writtenAt
+	}
+}
+
+// isGap is false for a member that has stopped restoring changelogs that still grow.
+func (p *plateau) isGap(now time.Time) bool {
+	return p != nil && now.Sub(p.since) >= gapPatience && p.writtenAt.Sub(p.restoredAt) < Patience
 }
 
 // Lag returns how many records of a task's changelogs the member has yet to restore, and false if it has not reported both sums.
@@ -41,9 +75,8 @@ func (p *Progress) Lag(id ID) (int64, bool) {
 	return max(end-offset, 0), true
 }
 
-// Observe notes the progress of the member's warm-ups, for [Patience]. Call it at each heartbeat, with the tasks that the member is assigned
-// and with [Config.Ends].
-func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
+// Observe notes the progress of the member's warm-ups, for [Patience]. Call it at each heartbeat, with the tasks that the member is assigned.
+func (p *Progress) Observe(now time.Time, held Roles, cfg Config) {
 	before := p.watches
 	p.watches = nil
 	// The client restores its active tasks first.
@@ -53,15 +86,22 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 	restoring := false
 	for _, id := range held[Warmup].Union(held[Standby]) {
 		w := watch{task: id, since: now}
+		offset, _ := p.Offsets.Of(id)
+		end, known := cfg.Ends.Of(id)
 		if w.least, w.reported = p.Lag(id); !w.reported {
-			end, ok := ends.Of(id)
-			if !ok { // Kafka or the changelog is away, so a lack of progress does not say that a warm-up is done
+			if !known { // Kafka or the changelog is away, so a lack of progress does not say that a warm-up is done
 				continue
 			}
-			offset, _ := p.Offsets.Of(id)
 			w.least = max(end-offset, 0)
 		}
-		if old := watchOf(before, id); old != nil && old.reported == w.reported {
+		old := watchOf(before, id)
+		if w.reported && known {
+			w.plateau = &plateau{lag: w.least, offset: offset, end: end, since: now, restoredAt: now, writtenAt: now}
+			if old != nil && old.plateau != nil {
+				w.plateau.extend(old.plateau, cfg.AcceptableLag)
+			}
+		}
+		if old != nil && old.reported == w.reported {
 			restoring = restoring || w.least < old.least
 			w.least, w.since = min(w.least, old.least), old.since
 		}
@@ -73,7 +113,8 @@ func (p *Progress) Observe(now time.Time, held Roles, ends Offsets) {
 		if restoring {
 			w.since = now
 		}
-		w.stalled = !w.reported && now.Sub(w.since) >= Patience && !plant.EndlessWarmup
+		waited := now.Sub(w.since)
+		w.stalled = (!w.reported && waited >= Patience || waited >= gapPatience && w.plateau.isGap(now)) && !plant.EndlessWarmup
 	}
 }
 
