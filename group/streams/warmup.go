@@ -115,11 +115,12 @@ func (g *Group) noteProgress(mb *member, h *event.StreamsHeartbeat) bool {
 	if h.EndOffsets != nil {
 		mb.progress.EndOffsets = h.EndOffsets
 	}
-	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, g.assignorConfig())
+	cfg := g.assignorConfig()
+	mb.progress.Observe(time.Time{}.Add(g.Now), mb.state.Assigned, cfg)
 	if len(mb.state.Target[tasks.Warmup]) == 0 || g.TargetEpoch != g.Epoch {
 		return false
 	}
-	return tasks.WarmedUp(new(mb.forAssignor()), g.assignorConfig())
+	return tasks.WarmedUp(new(mb.forAssignor()), cfg)
 }
 
 // lacksProgress reports whether a new leader has to ask a member for its task offsets. A client reports them only when they change, so
