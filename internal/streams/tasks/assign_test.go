@@ -184,25 +184,32 @@ func TestAWarmupWithoutAReportedLag(t *testing.T) {
 		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := running(t, 0, stateful("0", 2))
-			m.join("B")
-			m.assign()
-			b := &m.members[1]
-			m.cfg.Ends = sums(task, changelogEnd)
-			var done time.Duration
-			for n := int64(0); n < 60 && done == 0; n++ {
-				c.second(m, &b.Progress, n)
-				since := time.Duration(n) * time.Second
-				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg)
-				if WarmedUp(b, m.cfg) {
-					done = since
-				}
-			}
-			require.Equal(t, c.done, done)
-			m.assign()
-			require.Equal(t, done != 0, b.Target[Active].Equal(task))
+			requireWarmupEnds(t, task, c.done, 60, c.second)
 		})
 	}
+}
+
+// requireWarmupEnds lets a second member warm a task up, with a heartbeat after each call of second. The task must move after want, or
+// stay for all the seconds if want is 0.
+func requireWarmupEnds(t *testing.T, task Set, want time.Duration, seconds int64, second func(m *model, p *Progress, n int64)) {
+	t.Helper()
+	m := running(t, 0, stateful("0", 2))
+	m.join("B")
+	m.assign()
+	b := &m.members[1]
+	m.cfg.Ends = sums(task, changelogEnd)
+	var done time.Duration
+	for n := int64(0); n < seconds && done == 0; n++ {
+		second(m, &b.Progress, n)
+		since := time.Duration(n) * time.Second
+		b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg)
+		if WarmedUp(b, m.cfg) {
+			done = since
+		}
+	}
+	require.Equal(t, want, done)
+	m.assign()
+	require.Equal(t, done != 0, b.Target[Active].Equal(task))
 }
 
 // The client updates its lag only when it restores a record, so the lag keeps the offsets behind the last record of a changelog.
@@ -227,23 +234,10 @@ func TestAWarmupWhoseReportedLagStays(t *testing.T) {
 		"while Kafka is away": {func(int64) (int64, int64, int64) { return 1, gap, -1 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := running(t, 0, stateful("0", 2))
-			m.join("B")
-			m.assign()
-			b := &m.members[1]
-			var done time.Duration
-			for n := int64(0); n < 300 && done == 0; n++ {
+			requireWarmupEnds(t, task, c.done, 300, func(m *model, p *Progress, n int64) {
 				offset, reportedEnd, end := c.second(n)
-				b.Progress.Offsets, b.Progress.EndOffsets, m.cfg.Ends = sums(task, offset), sums(task, reportedEnd), sums(task, end)
-				since := time.Duration(n) * time.Second
-				b.Progress.Observe(time.Unix(0, 0).Add(since), b.Held, m.cfg)
-				if WarmedUp(b, m.cfg) {
-					done = since
-				}
-			}
-			require.Equal(t, c.done, done)
-			m.assign()
-			require.Equal(t, done != 0, b.Target[Active].Equal(task))
+				p.Offsets, p.EndOffsets, m.cfg.Ends = sums(task, offset), sums(task, reportedEnd), sums(task, end)
+			})
 		})
 	}
 }
