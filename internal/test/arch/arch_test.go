@@ -61,7 +61,7 @@ var allowed = map[string][]string{
 	"internal/view":                     {"internal/codec", "internal/fetch", "internal/plant"},
 	"internal/auth/acl":                 {"internal/codec/streamsproto"},
 	"internal/auth/principal":           {},
-	"internal/fetch":                    {},
+	"internal/fetch":                    {"keyrange"},
 	"internal/fetch/pace":               {},
 	"internal/fetch/truncation":         {"internal/fetch", "internal/fetch/cache", "internal/lane"},
 	"internal/fetch/quota":              {},
