@@ -43,6 +43,8 @@ const (
 	featureLanes feature = "feature.lanes"
 	// featureStreams: the requests and records of streams groups (KIP-1071).
 	featureStreams feature = "feature.streams-protocol"
+	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces.
+	featureOrigins feature = "feature.advance-origins"
 )
 
 // featureTransactions means that the daemon serves a transaction.version. Each level has its own key, because all daemons that
@@ -55,7 +57,7 @@ func featureTransactions(level int16) feature {
 func (c *Config) features() (settings []nodes.Setting) {
 	all := []feature{
 		featureViews, featureViewGrowth, featureAdvance, featureSummaries, featureLinks, featureFailover, featureShareGroups,
-		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams,
+		featureConsumer, featureGate, featureRacks, featureLanes, featureStreams, featureOrigins,
 	}
 	for level := range int16(c.TransactionVersion) {
 		all = append(all, featureTransactions(level+1))
