@@ -53,6 +53,14 @@ func (n NextRecord) Better(o NextRecord) bool {
 	return n.Found && !o.Found || n.Lost && !o.Lost || n.ManyKeys && !o.ManyKeys
 }
 
+// Then returns the result of a search that has gone on from n.Offset in the same log.
+func (n NextRecord) Then(rest NextRecord) NextRecord {
+	if rest.Offset == n.Offset {
+		rest.BatchEpoch = n.BatchEpoch
+	}
+	return rest
+}
+
 // Search asks for the next records of cursors in one log. Daemons exchange it as JSON.
 type Search struct {
 	Log Log `json:"log"`

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coordinatord/coordinatord/internal/fetch"
 )
 
 // TestTruncatedLog: the only read under the new leader fails, since the reader is beyond the end. The reader then goes back.
@@ -16,7 +18,7 @@ func TestTruncatedLog(t *testing.T) {
 		r.elect(1)
 		r.produce(1, 1)
 		require.Equal(r.t, codeOutOfRange, r.fetch(0, 4).Code)
-		require.LessOrEqual(r.t, r.cache.Cached(r.view.Bucket(1), 1).To, int64(1), "a committed offset would pass the record at 1")
+		require.LessOrEqual(r.t, r.nextOfBucket(Effort{}, 1, 1).Offset, int64(1), "a committed offset would pass the record at 1")
 		require.Equal(r.t, []int64{1}, r.fetch(1, 1).offsets)
 		require.Empty(r.t, r.fetch(0, 1).offsets, "the lost records")
 	})
@@ -71,7 +73,7 @@ func TestMarkerHasTheEpochOfItsOffset(t *testing.T) {
 		r.elect(10)
 		got := r.request(Request{Parts: []Part{r.part(1, 0)}, Marker: EmptyBatch}, maxWait)[0]
 		require.Equal(r.t, []any{int64(10), int32(1)}, []any{got.next, got.markerEpoch})
-		require.Equal(r.t, Seen{To: 10, Epoch: 2, BatchEpoch: 1}, r.cache.Cached(r.view.Bucket(1), 0))
+		require.Equal(r.t, fetch.NextRecord{Offset: 10, Epoch: 2, BatchEpoch: 1}, r.nextOfBucket(Effort{}, 1, 0))
 	})
 }
 

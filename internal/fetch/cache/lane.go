@@ -24,15 +24,17 @@ type Lane struct {
 
 // laneState is what is known of one lane in the log of a leader epoch.
 type laneState struct {
-	empty   stretches
-	pending foundRecord
+	empty stretches
 }
 
-// lane returns the state of a lane. The lane tables bound their number.
+// maxLaneStates bounds the key ranges of a log that have a state. Those of workers are cut anew at each rebalance.
+const maxLaneStates = 4096
+
+// lane returns the state of a key range.
 func (l *logCache) lane(r keyrange.Range) *laneState {
 	s := l.lanes[r]
 	if s == nil {
-		if l.lanes == nil {
+		if l.lanes == nil || len(l.lanes) == maxLaneStates {
 			l.lanes = make(map[keyrange.Range]*laneState)
 		}
 		s = new(laneState)
@@ -46,6 +48,11 @@ func (l *logCache) skip(s *laneState, at position) position {
 	if at.offset < l.bounds.logStart {
 		at = position{l.bounds.logStart, -1}
 	}
+	return l.skipEmpty(s, at)
+}
+
+// skipEmpty returns the first position at or after at where a lane may have, or may have had, a record.
+func (l *logCache) skipEmpty(s *laneState, at position) position {
 	for {
 		next := s.empty.skip(l.buckets[0].empty.skip(at))
 		if next == at {

@@ -60,7 +60,7 @@ func TestDeletedOffsetsThatNoDaemonHasRead(t *testing.T) {
 		require.Zero(r.t, r.fetch(2, 0).Code)
 		require.Equal(r.t, uint64(2), r.cache.Stats().Unverified, "one for each position")
 		require.Equal(r.t, 1, r.lines.Len(), "one line for the view")
-		require.Equal(r.t, int64(10), r.cache.Cached(r.view.Bucket(0), 10).To, "a committed offset stays")
+		require.Equal(r.t, int64(10), r.nextOfBucket(Effort{}, 0, 10).Offset, "a committed offset stays")
 
 		r.produce(1, 0)
 		require.Equal(r.t, []int64{120}, r.fetch(0, 10).offsets)
@@ -96,9 +96,8 @@ func TestCommittedOffsetPassesDeletedOffsetsOfOthers(t *testing.T) {
 		silentSince(r)
 		r.restart()
 		r.trim(100)
-		seen, _ := r.cache.Search(r.t.Context(), r.view.Bucket(0), 10, 5)
-		require.Equal(r.t, Seen{To: 110}, seen)
-		seen, _ = r.cache.Search(r.t.Context(), r.view.Bucket(0), 9, 5)
-		require.Equal(r.t, Seen{To: 9, BatchEpoch: -1, More: true}, seen)
+		require.Equal(r.t, int64(110), r.nextOfBucket(reads(5), 0, 10).Offset)
+		next := r.nextOfBucket(reads(5), 0, 9)
+		require.Equal(r.t, []any{int64(9), true, true}, []any{next.Offset, next.Found, next.Lost})
 	})
 }
