@@ -22,12 +22,14 @@ func TestOldAndNewReleases(t *testing.T) {
 	dir := t.TempDir()
 	source, err := filepath.Abs("testdata/member/main.go")
 	require.NoError(t, err)
-	oldWorker, err := lab.BuildWithReleased(t.Context(), dir, "member", source)
+	oldWorker, err := lab.LastRelease.BuildProgram(t.Context(), dir, "member", source)
 	require.NoError(t, err)
 	newWorker := filepath.Join(dir, "member")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", newWorker, source).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	oldDaemon, err := lab.BuildReleased(t.Context(), dir)
+	oldDaemon, err := lab.LastRelease.Build(t.Context(), dir)
+	require.NoError(t, err)
+	unfiltered, err := lab.BeforeLanes.Build(t.Context(), dir)
 	require.NoError(t, err)
 	newDaemon, err := daemonBinary()
 	require.NoError(t, err)
@@ -38,6 +40,7 @@ func TestOldAndNewReleases(t *testing.T) {
 	}{
 		{"old workers, new daemon", newDaemon, [3]string{oldWorker, oldWorker, oldWorker}},
 		{"new workers, old daemon", oldDaemon, [3]string{newWorker, newWorker, newWorker}},
+		{"new workers, daemon without filters", unfiltered, [3]string{newWorker, newWorker, newWorker}},
 		{"both workers, new daemon", newDaemon, [3]string{newWorker, oldWorker, newWorker}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,7 +50,7 @@ func TestOldAndNewReleases(t *testing.T) {
 			defer cl.Close()
 			versions, err := requestAPIVersions(t.Context(), cl)
 			require.NoError(t, err)
-			require.Equal(t, c.daemon == newDaemon, supports(versions, krframe.FeatureFilter))
+			require.Equal(t, c.daemon != unfiltered, supports(versions, krframe.FeatureFilter))
 			newPipeline(t, &dev{t, bootstrap, cl}, 1).joinLeaveAndKill(c.workers)
 		})
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A daemon of the last release would exit at the first record of lanes, and knows no lane numbers.
+// A daemon of v0.2.0 would exit at the first record of lanes, and knows no lane numbers.
 func TestLanesWaitForTheLastDaemon(t *testing.T) {
 	ctx := t.Context()
-	released, err := lab.BuildReleased(ctx, t.TempDir())
+	released, err := lab.BeforeLanes.Build(ctx, t.TempDir())
 	require.NoError(t, err)
 	daemons := lab.StartForTest(t, lab.Options{Stopped: true, Args: []string{lab.NoInitialDelay}})
 	old, current := daemons.Nodes[2], daemons.Nodes[2].Bin

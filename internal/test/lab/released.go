@@ -10,17 +10,24 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 )
 
-// Released is the commit of the release before this one: a cluster of it is upgraded daemon by daemon.
-const Released = "6aca5b6"
+// A Release is the commit of a released version.
+type Release string
 
-// BuildReleased builds the daemon of that commit and returns the path of the binary, which is in dir. It needs the repository's history.
-func BuildReleased(ctx context.Context, dir string) (string, error) {
-	return BuildWithReleased(ctx, dir, "coordinatord", "./cmd/coordinatord")
+const (
+	// LastRelease is v0.3.0, from which a cluster is upgraded daemon by daemon.
+	LastRelease Release = "af2690e"
+	// BeforeLanes is v0.2.0, which has no lanes, streams groups, filtered fetch or views that grow.
+	BeforeLanes Release = "6aca5b6"
+)
+
+// Build builds the release's daemon and returns the path of the binary, which is in dir. It needs the repository's history.
+func (r Release) Build(ctx context.Context, dir string) (string, error) {
+	return r.BuildProgram(ctx, dir, "coordinatord", "./cmd/coordinatord")
 }
 
-// BuildWithReleased is BuildReleased for another program: a main package of that commit, or the absolute path of a Go file, which then
+// BuildProgram is Build for another program: a main package of that commit, or the absolute path of a Go file, which then
 // imports the packages of that commit.
-func BuildWithReleased(ctx context.Context, dir, name, program string) (string, error) {
+func (r Release) BuildProgram(ctx context.Context, dir, name, program string) (string, error) {
 	root, err := realkafka.RepoDir()
 	if err != nil {
 		return "", err
@@ -32,19 +39,19 @@ func BuildWithReleased(ctx context.Context, dir, name, program string) (string, 
 	defer func() { _ = os.RemoveAll(tree) }()
 	archive := filepath.Join(dir, "released.tar")
 	defer func() { _ = os.Remove(archive) }()
-	bin := filepath.Join(dir, name+"-"+Released)
+	bin := filepath.Join(dir, name+"-"+string(r))
 	for _, step := range []struct {
 		in   string
 		args []string
 	}{
-		{root, []string{"git", "archive", "-o", archive, Released}},
+		{root, []string{"git", "archive", "-o", archive, string(r)}},
 		{tree, []string{"tar", "-xf", archive}},
 		{tree, []string{"go", "build", "-o", bin, program}},
 	} {
 		cmd := exec.CommandContext(ctx, step.args[0], step.args[1:]...)
 		cmd.Dir = step.in
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build %s of %s: %w\n%s", name, Released, err, out)
+			return "", fmt.Errorf("build %s of %s: %w\n%s", name, r, err, out)
 		}
 	}
 	return bin, nil

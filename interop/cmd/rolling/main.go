@@ -75,7 +75,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 			return fmt.Errorf("the control, directly on Kafka: %w", err)
 		}
 	}
-	released, err := lab.BuildReleased(ctx, dir)
+	released, err := lab.BeforeLanes.Build(ctx, dir)
 	if err != nil {
 		return err
 	}
