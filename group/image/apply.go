@@ -135,6 +135,7 @@ func (st *State) applyImage(r *GroupImage) {
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if p.Partition >= 0 && o.put(&p.OffsetPartition, p.CommitTime, p.ExpireTime) {
+				o.setAdvance(p.Partition, p.Advance)
 				st.offsets++
 			}
 		}
@@ -235,7 +236,7 @@ func (st *State) putTopic(im *Group, t *OffsetTopic, commitTime, expire int64, r
 		switch {
 		case p.Partition < 0:
 			valid = false
-		case o.put(p, commitTime, expire):
+		case o.commit(p, commitTime, expire):
 			st.offsets++
 		}
 	}

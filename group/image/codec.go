@@ -42,23 +42,10 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *LaneSwitch:
 		return append(codec.AppendString(append(dst, codec.Format, codec.KindLaneSwitch), r.Group), byte(r.Mode))
 	case *GroupImage:
-		if r.Streams != nil {
-			return appendStreamsImage(append(dst, codec.Format, codec.KindStreamsImage), r)
+		if r.hasAdvances() {
+			return appendAdvancedImage(append(dst, codec.Format, codec.KindAdvance, formImage), r)
 		}
-		if r.Shared.isSplit() {
-			return appendSplitImage(append(dst, codec.Format, codec.KindSplitImage), r)
-		}
-		if r.Consumers != nil {
-			return appendConsumers(appendStagedImage(append(dst, codec.Format, codec.KindConsumerImage), r), r.Consumers)
-		}
-		if len(r.Staged) > 0 {
-			return appendStagedImage(append(dst, codec.Format, codec.KindStagedImage), r)
-		}
-		if r.Shared != nil {
-			dst = appendGroupImage(append(dst, codec.Format, codec.KindRangeImage), r)
-			return appendRangeImage(dst, r.Shared)
-		}
-		return appendGroupImage(append(dst, codec.Format, codec.KindGroupImage), r)
+		return appendImage(dst, r)
 	case *ConsumerUpdate:
 		return appendConsumerUpdate(append(dst, codec.Format, codec.KindConsumerUpdate), r)
 	case *StreamsUpdate:
@@ -72,12 +59,36 @@ func AppendRecord(dst []byte, rec Record) []byte {
 	case *TxnEnd:
 		return appendTxnEnd(append(dst, codec.Format, codec.KindTxnEnd), r)
 	case *OffsetRest:
+		if r.Reversible {
+			return appendOffsetRest(append(dst, codec.Format, codec.KindAdvance, formMoves), r)
+		}
 		if r.Set {
 			return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetSet), r)
 		}
 		return appendOffsetRest(append(dst, codec.Format, codec.KindOffsetRest), r)
 	}
 	panic(fmt.Sprintf("cannot encode %T", rec))
+}
+
+// appendImage appends a group without its advances, as the oldest kind that can hold it.
+func appendImage(dst []byte, r *GroupImage) []byte {
+	if r.Streams != nil {
+		return appendStreamsImage(append(dst, codec.Format, codec.KindStreamsImage), r)
+	}
+	if r.Shared.isSplit() {
+		return appendSplitImage(append(dst, codec.Format, codec.KindSplitImage), r)
+	}
+	if r.Consumers != nil {
+		return appendConsumers(appendStagedImage(append(dst, codec.Format, codec.KindConsumerImage), r), r.Consumers)
+	}
+	if len(r.Staged) > 0 {
+		return appendStagedImage(append(dst, codec.Format, codec.KindStagedImage), r)
+	}
+	if r.Shared != nil {
+		dst = appendGroupImage(append(dst, codec.Format, codec.KindRangeImage), r)
+		return appendRangeImage(dst, r.Shared)
+	}
+	return appendGroupImage(append(dst, codec.Format, codec.KindGroupImage), r)
 }
 
 // DecodeRecord is the inverse of [AppendRecord]; the record shares no memory with b. An error wraps [ErrRecordFormat] for a format or kind
@@ -125,12 +136,6 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = &TopicUpsert{Name: r.Name(), ID: r.ID(), Partitions: r.Int32()}
 	case codec.KindTopicDrop:
 		rec = &TopicDrop{Name: r.Name(), ID: r.ID()}
-	case codec.KindGroupImage:
-		rec = readGroupImage(&r)
-	case codec.KindRangeImage:
-		g := readGroupImage(&r)
-		g.Shared = readRangeImage(&r)
-		rec = g
 	case codec.KindRangeUpdate:
 		rec = readRangeUpdate(&r)
 	case codec.KindRangeCommit:
@@ -139,26 +144,24 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		rec = &TxnStage{Txn: readTxn(&r), Commit: *readRangeCommit(&r)}
 	case codec.KindTxnEnd:
 		rec = readTxnEnd(&r)
-	case codec.KindStagedImage:
-		rec = readStagedImage(&r)
 	case codec.KindConsumerUpdate:
 		rec = readConsumerUpdate(&r)
-	case codec.KindConsumerImage:
-		rec = readConsumerImage(&r)
 	case codec.KindStreamsUpdate:
 		rec = withCopy(&r, readStreamsUpdate)
-	case codec.KindStreamsImage:
-		rec = withCopy(&r, readStreamsImage)
 	case codec.KindLaneTable:
 		rec = readLaneTable(&r)
 	case codec.KindLaneSwitch:
 		rec = readLaneSwitch(&r)
-	case codec.KindSplitImage:
-		rec = readSplitImage(&r)
 	case codec.KindOffsetRest, codec.KindOffsetSet:
-		rec = readOffsetRest(&r, kind == codec.KindOffsetSet)
+		rec = readOffsetRest(&r, kind)
+	case codec.KindAdvance:
+		rec = readAdvanceRecord(&r)
 	default:
-		return nil, fmt.Errorf("%w: kind %d", ErrRecordFormat, kind)
+		g := readImage(&r, kind)
+		if g == nil {
+			return nil, fmt.Errorf("%w: kind %d", ErrRecordFormat, kind)
+		}
+		rec = g
 	}
 	if r.Err == nil && len(r.Src) > 0 {
 		r.Err = codec.ErrTrailing
@@ -167,6 +170,27 @@ func (d *Decoder) decode(b []byte, names *codec.Interner) (Record, error) {
 		return nil, fmt.Errorf("cannot decode a record of kind %d and %d bytes: %w", kind, len(b), r.Err)
 	}
 	return rec, nil
+}
+
+// readImage reads the fields that [appendImage] has written; nil if it writes no such kind.
+func readImage(r *reader, kind byte) *GroupImage {
+	switch kind {
+	case codec.KindGroupImage:
+		return readGroupImage(r)
+	case codec.KindRangeImage:
+		g := readGroupImage(r)
+		g.Shared = readRangeImage(r)
+		return g
+	case codec.KindStagedImage:
+		return readStagedImage(r)
+	case codec.KindConsumerImage:
+		return readConsumerImage(r)
+	case codec.KindStreamsImage:
+		return withCopy(r, readStreamsImage)
+	case codec.KindSplitImage:
+		return readSplitImage(r)
+	}
+	return nil
 }
 
 // AppendKey appends the encoding of a key of the materialised copy: its kind and its name. Byte order is the order of keys.

@@ -100,6 +100,7 @@ func samples() map[string]Record {
 	maps.Copy(all, consumerSamples(id, all))
 	maps.Copy(all, laneSamples(id, all))
 	maps.Copy(all, streamsSamples(id, all))
+	maps.Copy(all, advanceSamples(id, &meta))
 	return all
 }
 

@@ -116,6 +116,7 @@ func (im *Group) fill(r *GroupImage) {
 				OffsetPartition: OffsetPartition{Partition: partition, LeaderEpoch: p.Epoch, Offset: p.Offset, Metadata: metadata},
 				CommitTime:      p.CommitTime,
 				ExpireTime:      expire,
+				Advance:         o.Advance(p),
 			})
 		})
 	}

@@ -46,6 +46,9 @@ func (h hasher) group(r *GroupImage) {
 			h.text(p.Metadata)
 			h.number(p.CommitTime)
 			h.number(p.ExpireTime)
+			if p.Advance != nil {
+				h.bytes(appendAdvance(nil, p.Advance))
+			}
 		}
 	}
 	if r.Shared != nil {

@@ -29,7 +29,7 @@ type Offset struct {
 
 const (
 	absent     int32 = iota
-	plain            // no metadata, and no expiry of its own
+	plain            // no metadata, no advance, and no expiry of its own
 	firstExtra       // this and higher values index an extra
 )
 
@@ -42,6 +42,7 @@ type sparseOffset struct {
 type extra struct {
 	metadata string
 	expire   int64
+	advance  *Advance // nil: the offset is a client's
 }
 
 // slack is how many partitions beyond those in use a dense slice may span.
@@ -152,13 +153,23 @@ func (o *Offsets) put(p *OffsetPartition, commitTime, expire int64) bool {
 	return added
 }
 
-// setExtra stores metadata and expiry; the string is copied, unless it is unchanged.
+// setExtra stores metadata and expiry, and drops the advance; the string is copied, unless it is unchanged.
 func (o *Offsets) setExtra(place *Offset, metadata string, expire int64) {
 	if metadata == "" && expire < 0 {
 		o.dropExtra(place)
 		place.slot = plain
 		return
 	}
+	e := o.extraOf(place)
+	e.expire = expire
+	e.advance = nil
+	if e.metadata != metadata {
+		e.metadata = strings.Clone(metadata)
+	}
+}
+
+// extraOf returns the extra of an offset, and creates it if it is missing.
+func (o *Offsets) extraOf(place *Offset) *extra {
 	if place.slot < firstExtra {
 		if n := len(o.free); n > 0 {
 			place.slot, o.free = o.free[n-1]+firstExtra, o.free[:n-1]
@@ -166,12 +177,9 @@ func (o *Offsets) setExtra(place *Offset, metadata string, expire int64) {
 			place.slot = int32(len(o.extras)) + firstExtra
 			o.extras = append(o.extras, extra{})
 		}
+		o.extras[place.slot-firstExtra].expire = -1
 	}
-	e := &o.extras[place.slot-firstExtra]
-	e.expire = expire
-	if e.metadata != metadata {
-		e.metadata = strings.Clone(metadata)
-	}
+	return &o.extras[place.slot-firstExtra]
 }
 
 func (o *Offsets) dropExtra(place *Offset) {

@@ -92,6 +92,7 @@ type StoredOffset struct {
 	OffsetPartition
 	CommitTime int64 // Unix milliseconds
 	ExpireTime int64
+	Advance    *Advance `json:",omitempty"` // nil: the offset is a client's
 }
 
 // StoredTopic is one topic of a [GroupImage].

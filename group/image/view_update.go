@@ -132,12 +132,19 @@ func (st *State) divideOffsets(im *Group, from *Offsets, r *ViewUpdate) {
 		if b.Offset < 0 {
 			continue // none of its source partitions had an offset
 		}
-		next := OffsetPartition{Partition: int32(partition), LeaderEpoch: -1, Offset: r.Starts[now.Real(int32(partition))]}
+		realPartition := now.Real(int32(partition))
+		next := OffsetPartition{Partition: int32(partition), LeaderEpoch: -1, Offset: r.Starts[realPartition]}
+		var advance *Advance
 		if p, ok := from.Get(b.From); ok && p.Offset >= next.Offset {
 			next.LeaderEpoch, next.Offset = p.Epoch, p.Offset
 			next.Metadata, _ = from.Extra(p)
+			// Under another rule this is the lowest offset of the real partition: the group has processed all records before it.
+			if before.RuleOf(realPartition) == now.RuleOf(realPartition) {
+				advance = from.Advance(p)
+			}
 		}
 		if to.put(&next, newest, -1) {
+			to.setAdvance(next.Partition, advance)
 			st.offsets++
 		}
 	}

@@ -40,6 +40,8 @@ const (
 
 	KindStreamsUpdate = 28 // changes a KIP-1071 streams group
 	KindStreamsImage  = 29 // a GroupImage of such a group
+
+	KindAdvance = 30 // as KindOffsetSet, with the origin of each advance; or a GroupImage that has such origins
 )
 
 // ErrFormat means that a record was written by a newer release.
