@@ -62,6 +62,8 @@ type RangeBacklog struct {
 	Pending bool
 	// ManyKeys is a result: the first pending records, as far as they were sampled, have more than one slot.
 	ManyKeys bool
+	// Lost is a result: a record of the range from From up to the log start offset is known to be deleted.
+	Lost bool
 }
 
 // EpochEnd finds out whether a change of a partition's leader has removed records that were served as lanes.
