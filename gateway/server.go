@@ -16,6 +16,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
 	"github.com/coordinatord/coordinatord/wire"
@@ -172,11 +173,13 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 	s.cache, s.closeCache = cfg.Cache, func() {}
 	if s.cache == nil {
 		brokers := source.New(dir.metadata, source.Config{Log: log})
-		s.cache = cache.New(cache.Config{Source: brokers, CacheBytes: cfg.ViewCacheBytes, Log: log})
+		logs := watch.New(brokers)
+		s.cache = cache.New(cache.Config{Source: brokers, Watch: logs, CacheBytes: cfg.ViewCacheBytes, Log: log})
 		s.cfg.Truncations = truncation.New(truncation.Config{EpochEnd: brokers.EpochEnd, Log: log})
 		s.closeCache = func() {
 			s.cfg.Truncations.Close()
 			s.cache.Close()
+			logs.Close()
 			brokers.Close()
 		}
 	}

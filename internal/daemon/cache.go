@@ -24,7 +24,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 		}
 	}
 	p.cache = cache.New(cache.Config{
-		Source: p.source, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
+		Source: p.source, Watch: p.watch, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
 		Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
 	p.truncations = truncation.New(truncation.Config{EpochEnd: p.source.EpochEnd, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})

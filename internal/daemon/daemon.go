@@ -20,6 +20,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
 	"github.com/coordinatord/coordinatord/internal/kafka"
 	"github.com/coordinatord/coordinatord/internal/kafka/source"
@@ -79,6 +80,7 @@ type process struct {
 	nodes            *cluster.Registry
 	views            *views.Registry
 	source           *source.Source
+	watch            *watch.Watch
 	cache            *cache.Cache
 	lag              *lag.Monitor
 	truncations      *truncation.Guard
@@ -242,6 +244,7 @@ func (p *process) startDirectory() error {
 	directory := gatewayDirectory.Known()
 	p.directory = directory
 	p.source = source.New(directory, source.Config{Rack: p.cfg.Rack, Log: p.log.Named("kafka")})
+	p.watch = watch.New(p.source)
 	p.txns = txn.NewBrokers(directory, p.source)
 	if p.cfg.clustered() {
 		p.advertiser.directory, p.advertiser.check = directory, p.checkPeers

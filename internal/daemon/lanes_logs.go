@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/admin"
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // backlogTime bounds the search of one lookup, so that its result is there before the next is due.
@@ -25,7 +26,10 @@ func (l laneSource) Backlog(ctx context.Context, b *event.Backlog) {
 		return
 	}
 	log := logOfLanes(&b.GroupPartition)
-	bounds := l.p.source.CheckRead(ctx, log)
+	bounds := l.p.watch.Bounds(ctx, log, watch.Need{Since: time.Now()})
+	if bounds.Code == 0 {
+		bounds.Code = l.p.watch.Readable(ctx, log)
+	}
 	if b.Code = image.Code(bounds.Code); b.Code != image.None || len(b.Ranges) == 0 {
 		return
 	}

@@ -52,6 +52,7 @@ func (p *process) stop() {
 	if p.directory != nil {
 		p.cancel()
 		p.txns.Close()
+		p.watch.Close()
 		p.source.Close()
 		p.directory.Close()
 	}

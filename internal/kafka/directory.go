@@ -83,6 +83,7 @@ type Directory struct {
 	cfg     DirectoryConfig
 	log     *zap.Logger
 	client  *kgo.Client
+	times   *responseTimes
 	table   atomic.Pointer[Table]
 	tableMu sync.Mutex    // held while the table is replaced
 	kick    chan struct{} // capacity 1: a refresh is wanted soon
@@ -119,12 +120,13 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	client, err := newClient(cfg.Seeds, cfg.Security, log)
+	times := new(responseTimes)
+	client, err := newClient(cfg.Seeds, cfg.Security, log, kgo.WithHooks(times))
 	if err != nil {
 		return nil, err
 	}
 	d := &Directory{
-		cfg: cfg, log: log, client: client, redirects: newRedirects(),
+		cfg: cfg, log: log, client: client, times: times, redirects: newRedirects(),
 		kick: make(chan struct{}, 1), refreshed: make(chan struct{}),
 		failed: map[string]time.Time{}, loggedAt: map[any]time.Time{}, versionAddrs: map[int32]string{},
 		stopped: make(chan struct{}),

@@ -14,11 +14,14 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // Config configures a [Cache].
 type Config struct {
 	Source Source
+	// Watch has the bounds of the logs. The caller closes it after the cache.
+	Watch *watch.Watch
 	// Replicated returns the newest replicated summaries without blocking; see [Cache.Publish]. nil: there are none.
 	Replicated func() *summary.Image
 	// CacheBytes bounds the memory of the cached records. 256 MiB.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/summary"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -145,6 +146,27 @@ func (m *model) Bounds(_ context.Context, q BoundsRequest) FetchResponse {
 	return a
 }
 
+func (m *model) ListBounds(_ context.Context, _ int32, requests []watch.Request) (out []watch.Response) {
+	settle()
+	m.mu.Lock()
+	defer travel(max(roundTrip, m.probeTakes))
+	defer m.mu.Unlock()
+	m.probes++
+	for _, q := range requests {
+		a := m.answer()
+		if !q.Start {
+			a.LogStart = -1
+		}
+		out = append(out, watch.Response{Code: a.Code, Epoch: a.Epoch, Start: a.LogStart, Stable: a.LastStable, High: a.High})
+	}
+	return out
+}
+
+func (m *model) Leader(log fetch.Log) (broker, epoch int32)        { return 0, m.LeaderEpoch(log) }
+func (m *model) ResponseTime(fetch.Log) time.Duration              { return 0 }
+func (m *model) Refresh(context.Context, []string)                 {}
+func (m *model) CheckRead(context.Context, fetch.Log, int64) int16 { return 0 }
+
 func (m *model) LeaderEpoch(fetch.Log) int32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -183,10 +205,22 @@ func run(t *testing.T, cacheBytes int64, test func(r *rig)) {
 			defer r.imageMu.Unlock()
 			return r.image
 		}}
-		r.cache = New(r.cfg)
-		defer func() { r.cache.Close() }()
+		r.open()
+		defer func() {
+			r.cache.Close()
+			r.cfg.Watch.Close()
+		}()
 		test(r)
 	})
+}
+
+// open starts a daemon that knows no log.
+func (r *rig) open() {
+	if r.cfg.Watch != nil {
+		r.cfg.Watch.Close()
+	}
+	r.cfg.Watch = watch.New(r.model)
+	r.cache = New(r.cfg)
 }
 
 func all(fetch.Log, fetch.Rule) bool { return true }
@@ -204,13 +238,13 @@ func (r *rig) publish() {
 // crash replaces the daemon by one that has only the replicated summaries.
 func (r *rig) crash() {
 	r.cache.Close()
-	r.cache = New(r.cfg)
+	r.open()
 }
 
 func (r *rig) restart() {
 	r.cache.Close()
 	r.publish()
-	r.cache = New(r.cfg)
+	r.open()
 }
 
 // key returns a key of a bucket.

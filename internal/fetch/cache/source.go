@@ -6,6 +6,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // Source reads the logs of real partitions from their leaders. Methods with a context return when it ends, or soon after.
@@ -55,10 +56,4 @@ type FetchResponse struct {
 }
 
 // EpochEnd is the end of a leader epoch in a log.
-type EpochEnd struct {
-	Code  int16 // Kafka's; 0: the other fields count
-	Epoch int32 // of the leader, as in [FetchResponse]
-	// BatchEpoch is the requested epoch, or the newest one before it if the log has no batch of that; -1: unknown to the leader.
-	BatchEpoch int32
-	End        int64 // the first offset of a later epoch, at least the log start offset; -1: unknown to the leader
-}
+type EpochEnd = watch.EpochEnd

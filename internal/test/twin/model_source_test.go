@@ -9,6 +9,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/fetch/split"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // modelSource is one daemon's connection to the model of Kafka. Requests and responses take time, and it learns of a new leader only when
@@ -210,3 +211,30 @@ func (s *modelSource) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch in
 }
 
 func (s *modelSource) MayCompact(fetch.Log) bool { return s.cfg.compacted }
+
+// Leader gives each partition a broker of its own.
+func (s *modelSource) Leader(log fetch.Log) (broker, epoch int32) {
+	return log.Partition, s.LeaderEpoch(log)
+}
+
+func (s *modelSource) ListBounds(ctx context.Context, _ int32, requests []watch.Request) (out []watch.Response) {
+	for _, q := range requests {
+		r := watch.Response{Start: -1, Stable: -1}
+		r.Code = s.atLeader(ctx, q.Partition, -1-int64(isolation(q.Stable)), 0, func(l *modelLog) bool {
+			r.Epoch, r.High = l.epoch, l.end
+			if q.Stable {
+				r.Stable = l.stable()
+			}
+			if q.Start {
+				r.Start = l.start
+			}
+			return true
+		})
+		out = append(out, r)
+	}
+	return out
+}
+
+func (s *modelSource) ResponseTime(fetch.Log) time.Duration              { return 0 }
+func (s *modelSource) Refresh(context.Context, []string)                 { s.refresh() }
+func (s *modelSource) CheckRead(context.Context, fetch.Log, int64) int16 { return 0 }
