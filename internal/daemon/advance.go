@@ -2,14 +2,12 @@ package daemon
 
 import (
 	"context"
-	"sync"
 
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/view"
 	"github.com/coordinatord/coordinatord/internal/view/advance"
-	"github.com/coordinatord/coordinatord/raftstore"
 )
 
 // advanceOffsets lets the lag of groups that read views reach 0, while this daemon leads.
@@ -21,7 +19,7 @@ func (p *process) advanceOffsets() {
 		Refresh: func(ctx context.Context, topics []string) error { return p.directory.RefreshTopics(ctx, topics, nil) },
 		Cached:  p.cache.Cached,
 		Search:  p.cache.Search,
-		Peers:   p.cachedAtPeers,
+		Peers:   func(context.Context, []advance.Place) [][]cache.Seen { return nil },
 		Move:    p.moveOffsets,
 	}).Run(p.ctx)
 }
@@ -41,46 +39,6 @@ func (p *process) viewOffsets(views []view.View) []advance.Stored {
 		all = append(all, advance.Stored{Committed: advance.Committed{Group: o.Group, Place: at}, Epoch: o.Epoch, Origin: o.Origin})
 	}
 	return all
-}
-
-// cachedPlaces looks places up in the cache, for another daemon.
-func (p *process) cachedPlaces(places []advance.Place) []cache.Seen {
-	all, views := make([]cache.Seen, len(places)), p.directory.Views()
-	for i, at := range places {
-		all[i] = cache.Unseen(at.Offset)
-		if v := views.WithID(at.ID); v != nil && v.Has(at.Partition) {
-			all[i] = p.cache.Cached(v.Bucket(at.Partition), at.Offset)
-		}
-	}
-	return all
-}
-
-// cachedAtPeers looks places up in the caches of the other daemons. The result of a daemon that does not respond is nil.
-func (p *process) cachedAtPeers(ctx context.Context, places []advance.Place) [][]cache.Seen {
-	if !p.cfg.clustered() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	members := p.store.Load().Members()
-	all := make([][]cache.Seen, len(members))
-	var requests sync.WaitGroup
-	for i, m := range members {
-		if m.ID == p.cfg.NodeID {
-			continue
-		}
-		requests.Go(func() { all[i] = p.cachedAtPeer(ctx, m, places) })
-	}
-	requests.Wait()
-	return all
-}
-
-func (p *process) cachedAtPeer(ctx context.Context, m raftstore.Member, places []advance.Place) []cache.Seen {
-	seen, err := p.clientOf(m.ID).InspectCache(ctx, places)
-	if err != nil {
-		return nil
-	}
-	return seen
 }
 
 // moveOffsets proposes the records that replace committed offsets.

@@ -28,6 +28,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 		Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
 	p.truncations = truncation.New(truncation.Config{EpochEnd: p.source.EpochEnd, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
+	p.openCursors()
 	registerCache(reg, p.cache)
 	registerSource(reg, p.source)
 	return nil
@@ -36,6 +37,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 // closeCache ends the reads of the cache, if there is one, and empties its spill file.
 func (p *process) closeCache() {
 	if p.cache != nil {
+		p.cursors.Close()
 		p.truncations.Close()
 		p.cache.Close()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/coordinator"
 	"github.com/coordinatord/coordinatord/internal/coordinator/txn"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
 	"github.com/coordinatord/coordinatord/internal/fetch/truncation"
 	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/httpapi"
@@ -84,6 +85,7 @@ type process struct {
 	cache            *cache.Cache
 	lag              *lag.Monitor
 	truncations      *truncation.Guard
+	cursors          *cursor.Loop
 	spill            *cache.Spill // nil: none
 	summaries        summaries
 	migration        migration

@@ -10,7 +10,6 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
 
@@ -121,18 +120,6 @@ func (c *Client) Refusals(ctx context.Context) ([]cache.Refusal, error) {
 		return nil, err
 	}
 	return r.Refusals, nil
-}
-
-// InspectCache looks up, in the node's fetch cache, the records after each of the places.
-func (c *Client) InspectCache(ctx context.Context, places []advance.Place) ([]cache.Seen, error) {
-	r, err := c.call(ctx, &request{Op: opInspectCache, Places: places})
-	if err != nil {
-		return nil, err
-	}
-	if len(r.Seen) != len(places) {
-		return nil, errFrame
-	}
-	return r.Seen, nil
 }
 
 // Add adds a node without a vote.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
-	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -21,18 +21,18 @@ const maxFrame = 1 << 20
 
 // Operations.
 const (
-	opStanding     = "standing" // the receiver's bootstrap status
-	opMembers      = "members"  // lists the cluster's members; sent to the leader
-	opAdd          = "add"      // a learner
-	opPromote      = "promote"
-	opRemove       = "remove"
-	opTransfer     = "transfer"
-	opSnapshot     = "snapshot"  // the receiver takes one
-	opNode         = "node"      // the receiver's report about itself
-	opAnnounce     = "announce"  // a node's announcement, for the leader
-	opInspectCache = "look"      // the receiver's cached knowledge of views
-	opSummaries    = "summaries" // new summaries of the logs behind views, for the leader
-	opViews        = "views"     // a change of the views; releases without views refuse it as unknown
+	opStanding  = "standing" // the receiver's bootstrap status
+	opMembers   = "members"  // lists the cluster's members; sent to the leader
+	opAdd       = "add"      // a learner
+	opPromote   = "promote"
+	opRemove    = "remove"
+	opTransfer  = "transfer"
+	opSnapshot  = "snapshot"  // the receiver takes one
+	opNode      = "node"      // the receiver's report about itself
+	opAnnounce  = "announce"  // a node's announcement, for the leader
+	opSearch    = "look"      // the next records of cursors, as far as the receiver knows them
+	opSummaries = "summaries" // new summaries of the logs behind views, for the leader
+	opViews     = "views"     // a change of the views; releases without views refuse it as unknown
 
 	opRefusals  = "refusals"  // the batches that the receiver's fetch cache has refused
 	opAddresses = "addresses" // the receiver's ports
@@ -50,8 +50,9 @@ type request struct {
 	Views *registry.Change `json:"views,omitempty"`
 	// LaneSwitch is the lane mode of a group.
 	LaneSwitch *laneSwitch `json:"lane_switch,omitempty"`
-	// Places are offsets in partitions of views.
-	Places []advance.Place `json:"places,omitempty"`
+	// Searches and ViewOffsets are the cursors of a search.
+	Searches    []fetch.Search `json:"searches,omitempty"`
+	ViewOffsets []ViewOffset   `json:"places,omitempty"`
 	// Summaries is a summary.Image in its byte form.
 	Summaries []byte `json:"summaries,omitempty"`
 	// Survey is a survey of lanes.
@@ -86,7 +87,7 @@ type response struct {
 	Standing *raftstore.Standing `json:"standing,omitempty"`
 	Members  *Members            `json:"members,omitempty"`
 	Report   *nodes.Report       `json:"said,omitempty"`
-	Seen     []cache.Seen        `json:"seen,omitempty"`
+	Next     []fetch.NextRecord  `json:"seen,omitempty"`
 	Refusals []cache.Refusal     `json:"refusals,omitempty"`
 	Surveyed *Surveyed           `json:"surveyed,omitempty"`
 

@@ -14,9 +14,9 @@ import (
 	"github.com/coordinatord/coordinatord/internal/cluster"
 	"github.com/coordinatord/coordinatord/internal/cluster/nodes"
 	"github.com/coordinatord/coordinatord/internal/cluster/peer"
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
 	"github.com/coordinatord/coordinatord/internal/lane"
-	"github.com/coordinatord/coordinatord/internal/view/advance"
 	"github.com/coordinatord/coordinatord/internal/view/registry"
 	"github.com/coordinatord/coordinatord/raftstore"
 )
@@ -43,8 +43,8 @@ type Server struct {
 	Views func(ctx context.Context, c registry.Change) error
 	// SetLanes stores the lane mode of a group, on the leader. An error that wraps one of package laneconfig is final.
 	SetLanes func(ctx context.Context, group string, mode lane.Mode) error
-	// InspectCache looks up, in the node's fetch cache, the records after each of the places, in their order.
-	InspectCache func(places []advance.Place) []cache.Seen
+	// Search returns the next records that the node knows without a read, in the order of all cursors and then of the offsets.
+	Search func(searches []fetch.Search, offsets []ViewOffset) []fetch.NextRecord
 	// Summaries merges, on the leader, summaries of the logs behind views into the replicated ones.
 	Summaries cache.Replicate
 	// Refusals returns the batches that the node's fetch cache has refused. May be nil.
@@ -116,8 +116,8 @@ func (s *Server) handle(ctx context.Context, req *request) *response {
 	if req.Op == opSurvey && s.Survey != nil {
 		return s.survey(ctx, req)
 	}
-	if req.Op == opInspectCache {
-		return &response{Seen: s.InspectCache(req.Places)}
+	if req.Op == opSearch {
+		return &response{Next: s.Search(req.Searches, req.ViewOffsets)}
 	}
 	store := s.store.Load()
 	if store == nil {

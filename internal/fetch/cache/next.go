@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// trustedFor is how long after its last confirmation a cached log answers a search without a request. The caller can compare leader
+	// TrustedFor is how long after its last confirmation a cached log answers a search without a request. The caller can compare leader
 	// epochs, but a log that was restored from a backup keeps its epoch; a broker needs longer than this to start on one.
-	trustedFor = 5 * time.Second
+	TrustedFor = 5 * time.Second
 
 	codeTopicDenied = int16(29) // TOPIC_AUTHORIZATION_FAILED
 )
@@ -82,7 +82,7 @@ func (l *logCache) improve(cursors []openCursor, committed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if l.bounds == nil || now.Sub(l.bounds.verified) > trustedFor {
+	if l.bounds == nil || now.Sub(l.bounds.verified) > TrustedFor {
 		return
 	}
 	for _, c := range cursors {

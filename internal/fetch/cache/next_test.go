@@ -45,7 +45,7 @@ func TestTheNextRecordOfABucket(t *testing.T) {
 		require.Equal(r.t, fetch.NextRecord{Offset: 121}, r.nextOfBucket(Effort{}, 2, 110))
 		require.Equal(r.t, fetch.NextRecord{Offset: 6, BatchEpoch: -1, Found: true}, r.nextOfBucket(Effort{}, 1, 6))
 
-		time.Sleep(2 * trustedFor)
+		time.Sleep(2 * TrustedFor)
 		require.Equal(r.t, fetch.Unknown(110), r.nextOfBucket(Effort{}, 2, 110), "the log may have been restored since")
 	})
 }
