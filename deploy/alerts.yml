@@ -144,6 +144,14 @@ groups:
         annotations:
           summary: A view has a stray topic, or does not show all partitions of its topic. See coordinatord views list.
 
+      - alert: CoordinatordRecordsDeletedUnread
+        expr: >-
+          sum by (job) (increase(coordinatord_lane_losses_total[15m])) > 0
+          or sum by (job) (increase(coordinatord_group_events_total{event="log start passed the frontier"}[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Kafka has deleted records that a group with lanes or workers had not processed. The leader's log names the group.
+
       - alert: CoordinatordLogLinesDropped
         expr: increase(coordinatord_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}

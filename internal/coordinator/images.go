@@ -39,6 +39,11 @@ func (l *Loop) ReadGroups(ctx context.Context, read func(*image.Group), names ..
 	return nil
 }
 
+// ReadImage runs read on the loop, with the state that this node has applied, and waits for it. After Close it does nothing.
+func (l *Loop) ReadImage(read func(*image.State)) {
+	_ = l.call(func(time.Time) { read(l.core.m.Image()) })
+}
+
 // whileLeading runs read on the loop, if this node leads. If ctx ends first, read may still run.
 func (l *Loop) whileLeading(ctx context.Context, read func(*image.State)) error {
 	done := make(chan error, 1)

@@ -38,6 +38,7 @@ func newNoticeLog(log *zap.Logger, m *Metrics) *noticeLog {
 	} {
 		n.limits[k] = new(limit)
 	}
+	m.notices.WithLabelValues(string(event.RecordsGone)) // an alert on its increase would miss the first one
 	return n
 }
 

@@ -25,7 +25,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 	}
 	p.cache = cache.New(cache.Config{
 		Source: p.source, Watch: p.watch, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
-		Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
+		LaneLost: p.laneLost, Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
 	p.truncations = truncation.New(truncation.Config{EpochEnd: p.source.EpochEnd, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
 	p.openCursors()
@@ -61,6 +61,9 @@ func registerCache(reg prometheus.Registerer, c *cache.Cache) {
 		counter("unverified_gaps_total", "Positions below the log start from which a reader of a view went on although the deleted offsets may have had records for it.", func() uint64 { return c.Stats().Unverified }),
 		counter("spill_written_bytes_total", "Bytes of records written to --view-spill-dir.", func() uint64 { return c.Stats().SpillWritten }),
 		counter("spill_errors_total", "Failed reads and writes in --view-spill-dir.", func() uint64 { return c.Stats().SpillErrors }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "coordinatord_lane_losses_total", Help: "Positions at which a consumer got OFFSET_OUT_OF_RANGE, because records of its lane were deleted unread.",
+		}, func() float64 { return float64(c.Stats().LaneLosses) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "coordinatord_view_spill_bytes", Help: "Bytes of --view-spill-dir that hold records now.",
 		}, func() float64 { return float64(c.Stats().SpillHeld) }),

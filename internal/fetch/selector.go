@@ -31,7 +31,8 @@ type NextRecord struct {
 	Epoch int32 `json:"epoch"`
 	// BatchEpoch is the epoch under which the offset before Offset was written; -1: not known.
 	BatchEpoch int32 `json:"batch_epoch"`
-	// Found says that a selected record is, or was, at Offset. That of a bucket may lie further on: its batches have no index.
+	// Found says that a selected record is, or was, at Offset. A deleted one may lie further on, and so may that of a bucket,
+	// whose batches have no index.
 	Found bool `json:"more,omitempty"`
 	// Lost says that the found record lies below the log start.
 	Lost bool `json:"lost,omitempty"`

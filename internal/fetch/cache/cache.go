@@ -24,6 +24,8 @@ type Config struct {
 	Watch *watch.Watch
 	// Replicated returns the newest replicated summaries without blocking; see [Cache.Publish]. nil: there are none.
 	Replicated func() *summary.Image
+	// LaneLost reports whether the reader of a lane gets OFFSET_OUT_OF_RANGE. It may block. nil: only if this cache knows of a lost record.
+	LaneLost func(ctx context.Context, d *Deletion) bool
 	// CacheBytes bounds the memory of the cached records. 256 MiB.
 	CacheBytes int64
 	// ReadBytes is the most that one read of a log requests. 2 MiB.
@@ -49,7 +51,7 @@ type Cache struct {
 	evictedAt       atomic.Int64  // how soon the most urgent segment that the last eviction dropped was due
 	spilledOverhead atomic.Int64  // bytes of memory that spilled segments take
 
-	read, served, broken, unverified, spillWritten, spillErrors atomic.Uint64 // see Stats
+	read, served, broken, unverified, laneLosses, spillWritten, spillErrors atomic.Uint64 // see Stats
 
 	inFlight  *semaphore.Weighted  // bytes of reads below the end of a log
 	splitters chan *split.Splitter // the idle ones; their number leaves processors and memory for the rest of the daemon
@@ -130,6 +132,7 @@ type Stats struct {
 	// Unverified counts the positions below the log start from which readers went on although the deleted offsets may have had records
 	// for them.
 	Unverified uint64
+	LaneLosses uint64 // positions at which the reader of a lane got OFFSET_OUT_OF_RANGE
 
 	SpillHeld    int64  // bytes of the spill file that are in use now
 	SpillWritten uint64 // bytes
@@ -140,7 +143,8 @@ type Stats struct {
 func (c *Cache) Stats() Stats {
 	return Stats{
 		Read: c.read.Load(), Served: c.served.Load(), Held: c.arena.held(), Broken: c.broken.Load(), Unverified: c.unverified.Load(),
-		SpillHeld: c.cfg.Spill.held(), SpillWritten: c.spillWritten.Load(), SpillErrors: c.spillErrors.Load(),
+		LaneLosses: c.laneLosses.Load(),
+		SpillHeld:  c.cfg.Spill.held(), SpillWritten: c.spillWritten.Load(), SpillErrors: c.spillErrors.Load(),
 	}
 }
 

@@ -13,9 +13,10 @@ import (
 // NoEnd is the [Lane.End] of a lane that is served up to the end of its log.
 const NoEnd = math.MaxInt64
 
-// Lane makes a [Part] with one key range a partition of a plain consumer. Unlike a filtered part it has no broker to fall back on, so
-// it never gets OFFSET_OUT_OF_RANGE: below the log start it is served from there, and beyond the end it waits.
+// Lane makes a [Part] with one key range a partition of a plain consumer. Below the log start it is served from there, unless it has lost
+// records (lane_retention.go). Beyond the end it waits for the coordinator, which revokes the lanes of a truncated log.
 type Lane struct {
+	Client Client
 	// End withholds the records and markers from this offset on.
 	End int64
 	// MaxRecords bounds the records of the result; at least 1.
@@ -24,7 +25,9 @@ type Lane struct {
 
 // laneState is what is known of one lane in the log of a leader epoch.
 type laneState struct {
-	empty stretches
+	empty     stretches
+	unread    map[uint64]unread // by reader
+	deletions map[deletionKey]*deletion
 }
 
 // maxLaneStates bounds the key ranges of a log that have a state. Those of workers are cut anew at each rebalance.
@@ -43,14 +46,6 @@ func (l *logCache) lane(r keyrange.Range) *laneState {
 	return s
 }
 
-// skip returns the first position at or after at, and at or after the log start, where a lane may have a record.
-func (l *logCache) skip(s *laneState, at position) position {
-	if at.offset < l.bounds.logStart {
-		at = position{l.bounds.logStart, -1}
-	}
-	return l.skipEmpty(s, at)
-}
-
 // skipEmpty returns the first position at or after at where a lane may have, or may have had, a record.
 func (l *logCache) skipEmpty(s *laneState, at position) position {
 	for {
@@ -65,7 +60,8 @@ func (l *logCache) skipEmpty(s *laneState, at position) position {
 // collectLane is [logCache.collect] for a lane.
 func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 	state, records := l.lane(p.Ranges[0]), min(p.Lane.MaxRecords, limit.laneRecords)
-	for p.reached = l.skip(state, p.reached); p.reached.offset < p.Lane.End; {
+	from := p.reached.offset
+	for p.reached.offset < p.Lane.End {
 		s := l.buckets[0].find(p.reached.offset, l.readAfter(now))
 		if s == nil || s.memory == nil {
 			break
@@ -78,13 +74,13 @@ func (l *logCache) collectLane(p *Part, limit limits, now time.Time) {
 			p.full, p.Cut = true, p.LaneRecords == records
 			break
 		}
-		p.reached = l.skip(state, s.end())
+		p.reached = l.skipEmpty(state, s.end())
 	}
 	if end := max(p.Lane.End, p.Offset); p.reached.offset > end {
 		p.reached = position{end, -1}
 	}
 	if p.Size == 0 { // a client without markers fetches this offset until it gets a record
-		state.empty.add(stretch{p.Offset, p.reached})
+		state.empty.add(stretch{from, p.reached})
 	}
 }
 

@@ -65,7 +65,7 @@ func TestALaneHasTheMarkerOfItsClient(t *testing.T) {
 	})
 }
 
-func TestALaneIsNeverOutOfRange(t *testing.T) {
+func TestALaneOutsideItsLogGoesOnUnlessALossIsKnown(t *testing.T) {
 	run(t, 0, func(r *rig) {
 		r.writeLanes(10, 1, 2)
 		r.trim(15)

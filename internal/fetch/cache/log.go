@@ -103,6 +103,7 @@ func (l *logCache) insert(c *chunk, now time.Time) {
 		if s.firstRecord() < l.bounds.logStart {
 			l.cache.discard(s.segment)
 		} else {
+			l.findUnread(s.segment)
 			l.buckets[s.bucket].insert(l.cache, s.segment, l.readAfter(now))
 		}
 	}

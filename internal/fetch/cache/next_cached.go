@@ -65,6 +65,9 @@ func (l *logCache) judgeDeleted(s fetch.Selector, committed bool, deleted summar
 	if !l.key.indexed() {
 		return l.judge(committed, s.Bucket, deleted, now)
 	}
+	if l.lane(s.Slots).hadRecord(deleted) {
+		return summary.HasRecords, nil
+	}
 	return summary.Unknown, nil
 }
 

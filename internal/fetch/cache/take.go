@@ -101,8 +101,11 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.reached = p.scanned
 	}
 	switch p.reached = l.buckets[p.Bucket.Index].empty.skip(p.reached); {
+	case p.Lane != nil && !l.passDeletedLane(f, p, now):
+		return true
 	case p.Lane != nil:
 		l.collectLane(p, limit, now)
+		l.noteUnread(f.Reader, p, now)
 	case p.reached.offset < b.logStart && !l.passDeleted(f, p, now):
 		return true
 	default:

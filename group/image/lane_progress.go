@@ -1,0 +1,32 @@
+package image
+
+import "github.com/coordinatord/coordinatord/keyrange"
+
+// LanesReached returns the offset of the lane that is furthest ahead in a partition, in the group for which a client reads one of them;
+// false if there is no such group. Fetch names no group. So if the client may be in several, the result is the highest of theirs. Its
+// cost grows with the number of groups.
+func (st *State) LanesReached(client Client, topic string, id TopicID, partition int32, lane keyrange.Range) (offset int64, ok bool) {
+	sameHost, anyHost := int64(-1), int64(-1) // behind a proxy, the connections of one client may come from several hosts
+	for _, im := range st.order {
+		if !im.IsRange() {
+			continue
+		}
+		p := im.Ranges.Partition(topic, id, partition)
+		if p == nil || p.LaneAt(lane.Lo) != lane {
+			continue
+		}
+		high, _ := p.Frontier.High(keyrange.Whole())
+		for i := range im.Members {
+			if im.Members[i].Client == client {
+				sameHost = max(sameHost, high.Offset)
+			}
+			if im.Members[i].Client.ID == client.ID {
+				anyHost = max(anyHost, high.Offset)
+			}
+		}
+	}
+	if sameHost >= 0 {
+		return sameHost, true
+	}
+	return anyHost, anyHost >= 0
+}
