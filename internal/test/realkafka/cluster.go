@@ -1,6 +1,7 @@
 package realkafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	_ "embed"
@@ -31,6 +32,10 @@ type Options struct {
 	// Brokers is how many brokers, each also a controller: 1 (the default)
 	// or more. Internal topics are replicated min(3, Brokers) times.
 	Brokers int
+	// OneController makes only the first broker a controller, so that all others may be down at once.
+	OneController bool
+	// Version is the release of the brokers: by default that of VersionVariable, or else Version. Tools and clients are always of Version.
+	Version string
 	// FirstID is the id of the first broker, 1 by default; the others follow.
 	FirstID int
 	// Properties are added to every broker's server.properties, over the
@@ -99,7 +104,7 @@ type Cluster struct {
 // answers ApiVersions and knows all the others. On error nothing is left
 // running. The context bounds the start only.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
-	libs, err := Install(ctx)
+	libs, err := InstallBroker(ctx, cmp.Or(o.Version, os.Getenv(VersionVariable), Version))
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +150,9 @@ func (c *Cluster) start(ctx context.Context, libs string, o Options) error {
 	var voters []string
 	for i := range o.Brokers {
 		voters = append(voters, fmt.Sprintf("%d@%s", o.FirstID+i, port(i, 2)))
+	}
+	if o.OneController {
+		voters = voters[:1]
 	}
 	for i := range o.Brokers {
 		b := &Broker{
@@ -217,6 +225,10 @@ func (c *Cluster) properties(o Options, b *Broker, voters []string, controller s
 
 		// Makes both sides of a comparison comparable, and tests quick.
 		"group.initial.rebalance.delay.ms": "0",
+	}
+	if o.OneController && b.ID != o.FirstID {
+		p["process.roles"] = "broker"
+		p["listeners"] = p["advertised.listeners"]
 	}
 	secure := "SSL"
 	if o.SASL != nil {

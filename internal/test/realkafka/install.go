@@ -19,8 +19,29 @@ import (
 // pom.xml names.
 const Version = "4.4.0"
 
-//go:embed pom.xml
-var pom []byte
+// OldVersion is the oldest release that brokers are tested with, the one that pom-old.xml names.
+const OldVersion = "3.7.2"
+
+// VersionVariable names the environment variable that holds the default of Options.Version.
+const VersionVariable = "INTEROP_KAFKA"
+
+var (
+	//go:embed pom.xml
+	pom []byte
+	//go:embed pom-old.xml
+	oldPom []byte
+)
+
+// InstallBroker is Install for the broker of Version or OldVersion. Any other version is an error.
+func InstallBroker(ctx context.Context, version string) (string, error) {
+	switch version {
+	case Version:
+		return Install(ctx)
+	case OldVersion:
+		return InstallMaven(ctx, "kafka-"+OldVersion, oldPom)
+	}
+	return "", fmt.Errorf("realkafka: unknown version %q: take %s or %s", version, Version, OldVersion)
+}
 
 // Install returns the directory of the jars of Apache Kafka Version (broker,
 // tools, streams), fetching them with Maven into the repository's .cache
