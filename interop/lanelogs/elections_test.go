@@ -1,9 +1,12 @@
 package lanelogs
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/coordinatord/coordinatord/internal/test/lab"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,16 +41,13 @@ func TestElections(t *testing.T) {
 	truncatedTo := r.End
 	r.expect(r.write("lost", spread, 5))
 	r.awaitLowWatermark()
-	kafka.Broker(2).Kill()
-	require.NoError(t, kafka.Broker(3).Start(t.Context()))
-	r.awaitLeader(-1, 0)
+	r.loseLeader()
 	r.forget()
-	producer := r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...)
 	for _, n := range r.Daemons.Nodes {
 		require.NoError(t, n.Hang())
 	}
 	r.elect(kadm.ElectLiveReplica, []int32{3, 2}, 1)
-	regrown := r.Produce(producer, recordsOf(0, "new", spread, 10))
+	regrown := r.write("new", spread, 10)
 	require.Equal(t, truncatedTo, regrown[0].Offset, "the log was not truncated")
 	for _, n := range r.Daemons.Nodes {
 		require.NoError(t, n.Wake())
@@ -55,6 +55,25 @@ func TestElections(t *testing.T) {
 	r.expect(regrown)
 	r.expect(slices.Concat(regrown, r.write("new", spread, 2)))
 	r.awaitLowWatermark()
+}
+
+// loseLeader kills broker 2 and starts broker 3, which is not in sync.
+func (r *rig) loseLeader() {
+	r.T.Helper()
+	r.Kafka.Broker(2).Kill()
+	require.NoError(r.T, r.Kafka.Broker(3).Start(r.T.Context()))
+	r.awaitLeader(-1, 0)
+	r.Direct = r.plainProducer() // the old one would first try the dead broker
+}
+
+// startBrokers starts the brokers that an earlier test has stopped.
+func (r *rig) startBrokers() {
+	r.T.Helper()
+	for _, broker := range r.Kafka.Brokers() {
+		if !broker.Running() {
+			require.NoError(r.T, broker.Start(r.T.Context()))
+		}
+	}
 }
 
 // elect makes the first of the replicas the leader.
@@ -77,13 +96,52 @@ func (r *rig) awaitLeader(leader int32, inSync int) {
 	r.Await("the leader", func(c *assert.CollectT) { r.requireLeader(c, leader, inSync) })
 }
 
-// requireLeader asks broker 1, which always runs. Without a leader, the in-sync replicas do not count.
-func (r *rig) requireLeader(c require.TestingT, leader int32, inSync int) {
+// partition asks broker 1, which always runs, for partition 0.
+func (r *rig) partition(c require.TestingT) kmsg.MetadataResponseTopicPartition {
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}
 	resp, err := req.RequestWith(r.T.Context(), r.Direct.Broker(1))
 	require.NoError(c, err)
-	p := resp.Topics[0].Partitions[0]
+	require.NotEmpty(c, resp.Topics[0].Partitions)
+	return resp.Topics[0].Partitions[0]
+}
+
+// requireLeader checks the leader and, if there is one, the number of in-sync replicas.
+func (r *rig) requireLeader(c require.TestingT, leader int32, inSync int) {
+	p := r.partition(c)
 	if require.Equal(c, leader, p.Leader); leader >= 0 {
 		require.Len(c, p.ISR, inSync)
 	}
+}
+
+// Partition 1 loses its only broker. A member that starts then must find the leader of each lane of partition 0.
+func TestAnOfflinePartitionStopsNoOther(t *testing.T) {
+	kafka := testbed.StartKafka(t, kafkaOptions(2))
+	r := startRig(t, testbed.Options{Kafka: kafka, Topic: testbed.Topic{Replicas: []int32{1}}})
+	grow := kmsg.CreatePartitionsRequest{TimeoutMillis: int32(testbed.Patience.Milliseconds()), Topics: []kmsg.CreatePartitionsRequestTopic{
+		{Topic: r.Topic, Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{2}}}},
+	}}
+	_, err := grow.RequestWith(t.Context(), r.Direct)
+	require.NoError(t, err)
+	r.AwaitPartitions(r.Admin(), r.Topic, 2)
+	r.Produce(r.plainProducer(), recordsOf(1, "k", spread, 1))
+	for _, client := range []string{"confluent-kafka", "franz-go"} {
+		g := &group{name: client, driver: driver{client: client}}
+		r.groups = append(r.groups, g)
+		r.lanes("enable", g.name)
+		r.join(g, 4)
+	}
+	r.probe("partition 0 is split", func(g *group) bool {
+		return slices.ContainsFunc(g.deliveries(), func(d delivery) bool { return d.number >= firstLane && strings.HasPrefix(d.key, "probe") })
+	})
+
+	require.NoError(t, kafka.Broker(2).Stop(t.Context()))
+	r.leave(1)
+	for _, g := range r.groups {
+		r.join(g, 1)
+	}
+	for range 20 { // through both rebalances
+		r.expect(r.write(fmt.Sprint("k", r.End), spread, 1))
+		lab.Pause(t.Context(), heartbeat)
+	}
+	r.awaitLowWatermark()
 }

@@ -74,6 +74,10 @@ func (g *group) receive(from int, text []byte) {
 	if line.Key != nil {
 		d.key = *line.Key
 	}
+	g.add(d)
+}
+
+func (g *group) add(d delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.received = append(g.received, d)

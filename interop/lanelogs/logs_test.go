@@ -92,7 +92,7 @@ func TestAbortedTransactions(t *testing.T) {
 	readCommitted := []string{"--isolation", "read_committed"}
 	r.split(2, []driver{{client: "franz-go"}, {client: "java-4.4", args: readCommitted}, {client: "kafkajs"}, {client: "kcat"}})
 	committed := slices.DeleteFunc(slices.Clone(r.groups), func(g *group) bool { return g.client == "franz-go" })
-	producer := r.Producer(append(producerOptions, kgo.TransactionalID(r.Topic), kgo.TransactionTimeout(5*testbed.Patience))...)
+	producer := r.transactionalProducer()
 	var all, visible []*kgo.Record
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
 		require.NoError(t, producer.BeginTransaction())
@@ -118,4 +118,17 @@ func TestAbortedTransactions(t *testing.T) {
 	r.requireLanes()
 	r.write("last", 1, 1)
 	r.awaitLowWatermark()
+}
+
+func TestDeletedUnreadRecordsAreAnError(t *testing.T) {
+	t.Parallel()
+	r := startRig(t, testbed.Options{})
+	r.split(2, []driver{{client: "confluent-kafka"}}, "--no-merge")
+	r.leave(2)
+	r.DeleteRecords(r.write("k", spread, 10)[500].Offset)
+	g := r.groups[0]
+	g.env = []string{"INTEROP_SETTINGS=auto.offset.reset=error"}
+	r.join(g, 2)
+	r.awaitStderr(g, "Offset out of range")
+	assert.Empty(t, g.deliveries())
 }

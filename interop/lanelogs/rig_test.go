@@ -8,6 +8,7 @@ import (
 	"github.com/coordinatord/coordinatord/internal/test/realkafka"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/coordinatord/coordinatord/interop/testbed"
@@ -24,7 +25,7 @@ var clients = flag.String("clients", "", "a regular expression: only these clien
 func TestMain(m *testing.M) { testbed.Main(m, kafkaOptions(1)) }
 
 func kafkaOptions(brokers int) realkafka.Options {
-	return realkafka.Options{Brokers: brokers, Heap: "512m", Properties: testbed.Properties(map[string]string{
+	return realkafka.Options{Brokers: brokers, OneController: true, Heap: "512m", Properties: testbed.Properties(map[string]string{
 		"auto.leader.rebalance.enable":   "false",
 		"min.insync.replicas":            "1",
 		"log.cleaner.backoff.ms":         "500",
@@ -48,6 +49,22 @@ func startRig(t *testing.T, o testbed.Options) *rig {
 	t.Helper()
 	o.Producer = producerOptions
 	return &rig{Bed: testbed.Start(t, o)}
+}
+
+func (r *rig) plainProducer() *kgo.Client {
+	return r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...)
+}
+
+func (r *rig) transactionalProducer() *kgo.Client {
+	return r.Producer(append(producerOptions, kgo.TransactionalID(r.Topic), kgo.TransactionTimeout(5*testbed.Patience))...)
+}
+
+// configure sets a config of the topic.
+func (r *rig) configure(name, value string) {
+	r.T.Helper()
+	altered, err := r.Admin().AlterTopicConfigs(r.T.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, r.Topic)
+	require.NoError(r.T, err)
+	require.NoError(r.T, altered[0].Err)
 }
 
 // lanes runs a subcommand of `coordinatord lanes`. The daemons of a new cluster may not have announced the feature yet.

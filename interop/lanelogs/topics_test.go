@@ -33,7 +33,7 @@ func TestATopicGrows(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, grown.Error())
 		r.AwaitPartitions(r.Admin(), r.Topic, step.count)
-		producer := r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...)
+		producer := r.plainProducer()
 		for _, partition := range step.written {
 			log = append(log, r.Produce(producer, recordsOf(partition, "k", spread, 3))...)
 		}
@@ -50,7 +50,7 @@ func TestATopicIsRecreated(t *testing.T) {
 	_, err := r.Admin().DeleteTopic(t.Context(), r.Topic)
 	require.NoError(t, err)
 	r.CreateTopic(r.Topic, testbed.Topic{})
-	r.Direct = r.Producer(append(producerOptions, kgo.DisableIdempotentWrite())...) // franz-go keeps a topic's id
+	r.Direct = r.plainProducer() // franz-go keeps a topic's id
 	r.expect(r.write("new", spread, rounds))
 	r.forget()
 	r.awaitLanes(firstLane)

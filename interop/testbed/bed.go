@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -42,6 +43,7 @@ type Bed struct {
 // Options describes a bed; the zero value is valid.
 type Options struct {
 	Kafka    *realkafka.Cluster // instead of the shared one
+	Via      string             // the address at which the daemons reach Kafka, if it is that of a [Proxy]
 	Topic    Topic
 	Producer []kgo.Opt // of Bed.Direct
 	Daemons  int       // more than one are a cluster
@@ -67,8 +69,25 @@ func Start(t *testing.T, o Options) *Bed {
 	}
 	b.Direct = b.Producer(append(slices.Clone(o.Producer), kgo.DisableIdempotentWrite())...)
 	b.CreateTopic(b.Topic, o.Topic)
+	b.startDaemons(o)
+	return b
+}
 
-	daemons := lab.Options{Mode: lab.Single, Bin: Binary(), Kafka: b.Kafka.Bootstrap(), FirstBroker: 1, Args: append(slices.Clone(o.Args), lab.NoInitialDelay), Stopped: true}
+// WithOtherDaemons returns a bed with the same topic, and new daemons that know nothing of this bed's.
+func (b *Bed) WithOtherDaemons(o Options) *Bed {
+	b.T.Helper()
+	other := *b
+	other.startDaemons(o)
+	return &other
+}
+
+func (b *Bed) startDaemons(o Options) {
+	t := b.T
+	t.Helper()
+	daemons := lab.Options{
+		Mode: lab.Single, Bin: Binary(), Kafka: cmp.Or(o.Via, b.Kafka.Bootstrap()), FirstBroker: 1,
+		Args: append(slices.Clone(o.Args), lab.NoInitialDelay), Stopped: true,
+	}
 	if n := max(o.Daemons, len(o.Racks)); n > 1 {
 		daemons.Mode, daemons.Nodes = lab.Replicated, n
 	}
@@ -82,7 +101,6 @@ func Start(t *testing.T, o Options) *Bed {
 		_, err := b.Daemons.Advertised(t.Context(), 1)
 		require.NoError(t, err)
 	}
-	return b
 }
 
 // NewClient returns a client that ends with the test.

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	binary = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
+	daemonPath = flag.String("daemon", "", "the daemon to test, as an absolute path; built from the source by default")
 
 	sharedKafka func() (*realkafka.Cluster, error)
 )
@@ -37,8 +37,8 @@ func run(m *testing.M, kafka realkafka.Options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if *binary == "" {
-		if *binary, err = lab.Build(context.Background(), dir); err != nil {
+	if *daemonPath == "" {
+		if *daemonPath, err = lab.Build(context.Background(), dir); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func run(m *testing.M, kafka realkafka.Options) error {
 }
 
 // Binary returns the path of the daemon under test.
-func Binary() string { return *binary }
+func Binary() string { return *daemonPath }
 
 // Properties returns the settings of a broker with small internal topics that creates no topic by itself, and further ones.
 func Properties(further map[string]string) map[string]string {
@@ -72,6 +72,11 @@ func StartKafka(t *testing.T, o realkafka.Options) *realkafka.Cluster {
 	t.Helper()
 	kafka, err := realkafka.Start(t.Context(), o)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = kafka.Close() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the end of the log of the first broker:\n%s", kafka.Brokers()[0].Console())
+		}
+		_ = kafka.Close()
+	})
 	return kafka
 }

@@ -47,6 +47,31 @@ func TestTruncatedLog(t *testing.T) {
 	r.awaitNoLag(admin, java.name)
 }
 
+// The daemon advances a quiet virtual partition, and restarts before the log loses that part and regrows. The group itself has never
+// committed there, and kcat checks no leader epoch. The test kills the shared broker, so it does not run in parallel.
+func TestAnAdvanceIsTakenBackAfterARestart(t *testing.T) {
+	r := startRig(t, setup{factor: 2})
+	segment := filepath.Join(r.Kafka.Dir(), "1", "data", r.Topic+"-0", "00000000000000000000.log")
+	kcat, admin := r.join("kcat", ""), r.DaemonAdmin()
+	r.awaitRecords(r.write(200, 10), kcat)
+	flushed, err := os.Stat(segment)
+	require.NoError(t, err)
+	r.awaitRecords(r.write(300, 10, 0), kcat)
+	r.awaitNoLag(admin, kcat.name)
+	require.NoError(t, kcat.process.Stop(t.Context()))
+	r.awaitNoLag(admin, kcat.name)
+	require.NoError(t, r.Daemons.Stop())
+	require.NoError(t, r.Daemons.Start(t.Context()))
+
+	broker := r.Kafka.Broker(1)
+	broker.Kill()
+	require.NoError(t, os.Truncate(segment, flushed.Size()))
+	require.NoError(t, broker.Start(t.Context()))
+	regrown := r.write(600, 10, 1)
+	require.EqualValues(t, 800, r.End, "the log was not truncated")
+	r.awaitRecords(regrown, r.join("kcat", ""))
+}
+
 // While the broker stalls, the daemon cannot confirm the log end and answers with a high watermark of -1, which Kafka sends only with an
 // error. The test stops the shared broker, so it does not run in parallel.
 func TestUnconfirmedHighWatermark(t *testing.T) {

@@ -1,0 +1,81 @@
+package testbed
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coordinatord/coordinatord/internal/test/lab"
+	"github.com/coordinatord/coordinatord/internal/test/realkafka"
+	"github.com/stretchr/testify/require"
+)
+
+// A Proxy makes one listener of a broker slow. Like a broker, it takes the requests of a connection one at a time.
+type Proxy struct {
+	Listener realkafka.Listener // for the broker's options; clients connect to Advertised
+	delay    atomic.Int64       // nanoseconds
+}
+
+// StartProxy starts a proxy without a delay, which ends with the test.
+func StartProxy(t *testing.T) *Proxy {
+	t.Helper()
+	ports, err := realkafka.ReservePorts(1)
+	require.NoError(t, err)
+	t.Cleanup(ports.Release)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	p := &Proxy{Listener: realkafka.Listener{Name: "PROXIED", Addr: fmt.Sprint("127.0.0.1:", ports.Numbers[0]), Advertised: listener.Addr().String()}}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { p.serve(t.Context(), client) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		running.Wait()
+	})
+	return p
+}
+
+// SetDelay sets how long each further request is held.
+func (p *Proxy) SetDelay(d time.Duration) { p.delay.Store(int64(d)) }
+
+func (p *Proxy) serve(ctx context.Context, client net.Conn) {
+	defer client.Close()
+	broker, err := net.Dial("tcp", p.Listener.Addr)
+	if err != nil {
+		return
+	}
+	var responses sync.WaitGroup
+	defer responses.Wait()
+	defer broker.Close()
+	defer context.AfterFunc(ctx, func() { _ = broker.Close() })()
+	responses.Go(func() {
+		_, _ = io.Copy(client, broker)
+		_ = client.Close()
+	})
+	for {
+		var size [4]byte
+		if _, err := io.ReadFull(client, size[:]); err != nil {
+			return
+		}
+		lab.Pause(ctx, time.Duration(p.delay.Load()))
+		if _, err := broker.Write(size[:]); err != nil {
+			return
+		}
+		if _, err := io.CopyN(broker, client, int64(binary.BigEndian.Uint32(size[:]))); err != nil {
+			return
+		}
+	}
+}
