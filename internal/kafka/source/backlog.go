@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,6 +14,10 @@ import (
 
 // backlogConnections lets a broker prepare one response while the daemon receives another.
 const backlogConnections = 2
+
+// remoteWait is how long a broker may read from tiered storage. Before KIP-1018 the limit for that is the request's max_wait_ms. With a
+// min_bytes of 0 the broker still does not wait for new records.
+const remoteWait = 5 * time.Second
 
 // backlog reads records that exist. Reads queue up while the connections are busy and then share a request: a batch without a timer.
 type backlog struct {
@@ -52,7 +57,7 @@ func (b *backlog) read(ctx context.Context, at *read) cache.FetchResponse {
 
 // run serves one connection until the source is closed.
 func (b *backlog) run() {
-	c := conn{timeout: fetchTimeout}
+	c := conn{timeout: fetchTimeout - remoteWait}
 	defer c.close()
 	for c.idle(b.broker.source.ctx, b.wake) {
 		for req, reads := b.next(); req != nil; req, reads = b.next() {
@@ -80,6 +85,7 @@ func (b *backlog) next() (req *kmsg.FetchRequest, reads []*backlogRead) {
 		limit := b.broker.source.sizes.limit(r.Log, r.offset, r.maxBytes)
 		if req == nil {
 			req = newFetchRequest(r.committed)
+			req.MinBytes, req.MaxWaitMillis = 0, int32(remoteWait.Milliseconds())
 		} else if limit < batchHeader || limit > room {
 			return false
 		}
