@@ -96,7 +96,7 @@ func (a *anonymous) probe(grants []*grant) {
 	if len(grants) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.srv.ctx, kafka.RequestTimeout)
+	ctx, cancel := context.WithTimeout(a.srv.ctx, a.srv.dir.metadata.Patience(kafka.RequestTimeout))
 	defer cancel()
 	if grants[0] == &a.authorizerOff {
 		v, err := a.probeAuthorizer(ctx)

@@ -44,7 +44,7 @@ func (u *upstream) probeAndWait(grants []*grant) error {
 	u.readsInline = true
 	defer func() { u.readsInline = false }()
 	for a := u.nextProbe(); a != nil; a = u.nextProbe() {
-		if err := u.readProbe(a, probeTimeout); errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := u.readProbe(a, u.srv.dir.metadata.Patience(probeTimeout)); errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil // the response may still arrive
 		} else if err != nil {
 			u.markLoginLost()

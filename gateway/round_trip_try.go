@@ -16,7 +16,7 @@ const (
 )
 
 // tryRoundTrip is roundTrip for a request that the daemon serves even while Kafka is down. The response is nil if the broker cannot be
-// reached or does not respond within timeout. An error closes the client's connection.
+// reached or does not respond within timeout, plus its usual response time. An error closes the client's connection.
 func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	if err := u.awaitIdle(); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (u *upstream) tryRoundTrip(clientID string, req kmsg.Request, timeout time.
 		return nil, nil //nolint:nilerr // An unreachable broker is a result here.
 	}
 	nc := u.nc
-	timer := time.AfterFunc(timeout, func() { _ = nc.Close() })
+	timer := time.AfterFunc(timeout+u.srv.dir.metadata.ResponseTime(u.broker), func() { _ = nc.Close() })
 	body, err := u.roundTripRaw(h, req)
 	inTime := timer.Stop()
 	u.noteResponse()

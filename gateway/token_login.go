@@ -35,7 +35,7 @@ var (
 
 // login opens a broker connection that is authenticated as user, and returns the session's lifetime; 0: unlimited.
 func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, session time.Duration, err error) {
-	end := time.Now().Add(tokenTimeout)
+	end := time.Now().Add(t.srv.dir.metadata.Patience(tokenTimeout))
 	for pause := minTokenPause; ; pause = min(2*pause, maxTokenPause) {
 		token, err := t.get(user)
 		if err != nil {
@@ -45,7 +45,7 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 			return nil, 0, err
 		}
 		sha512 := t.sha512.Load()
-		if session, err = token.authenticate(ctx, nc, sha512); err == nil {
+		if session, err = token.authenticate(ctx, nc, t.srv.dir.metadata.Patience(kafka.RequestTimeout), sha512); err == nil {
 			return nc, session, nil
 		}
 		_ = nc.Close() // the broker does so, too
@@ -71,9 +71,9 @@ func (t *tokens) login(ctx context.Context, addr, user string) (nc net.Conn, ses
 }
 
 // authenticate logs in on a new connection.
-func (t *token) authenticate(ctx context.Context, nc net.Conn, sha512 bool) (session time.Duration, err error) {
+func (t *token) authenticate(ctx context.Context, nc net.Conn, timeout time.Duration, sha512 bool) (session time.Duration, err error) {
 	defer context.AfterFunc(ctx, func() { _ = nc.Close() })() // interrupts the reads and writes below
-	if err := nc.SetDeadline(time.Now().Add(kafka.RequestTimeout)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return 0, err
 	}
 	mechanism, err := t.scram(nc, sha512)

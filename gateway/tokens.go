@@ -112,7 +112,7 @@ func (t *tokens) userToken(user string) *userToken {
 
 // create has Kafka create a token that is owned by user (KIP-373).
 func (t *tokens) create(user string) (*token, error) {
-	ctx, cancel := context.WithTimeout(t.srv.ctx, tokenTimeout)
+	ctx, cancel := context.WithTimeout(t.srv.ctx, t.srv.dir.metadata.Patience(tokenTimeout))
 	defer cancel()
 	kind := "User"
 	req := kmsg.NewPtrCreateDelegationTokenRequest()

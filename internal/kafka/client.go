@@ -12,7 +12,7 @@ import (
 
 // Limits of the daemon's own requests to Kafka. A broker that accepts connections but never responds costs one RequestTimeout before
 // another broker is tried; one that refuses costs almost nothing. With its retries, a request takes at most retryTimeout, and about
-// 1.5 s when all brokers refuse.
+// 1.5 s when all brokers refuse. Slow brokers extend both timeouts; see [Directory.Patience].
 const (
 	requestRetries = 5
 	DialTimeout    = 3 * time.Second

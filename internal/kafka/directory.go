@@ -83,7 +83,7 @@ type Directory struct {
 	cfg     DirectoryConfig
 	log     *zap.Logger
 	client  *kgo.Client
-	times   *responseTimes
+	times   responseTimes
 	table   atomic.Pointer[Table]
 	tableMu sync.Mutex    // held while the table is replaced
 	kick    chan struct{} // capacity 1: a refresh is wanted soon
@@ -120,23 +120,24 @@ func NewDirectory(cfg DirectoryConfig, log *zap.Logger) (*Directory, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	times := new(responseTimes)
-	client, err := newClient(cfg.Seeds, cfg.Security, log, kgo.WithHooks(times))
-	if err != nil {
-		return nil, err
-	}
 	d := &Directory{
-		cfg: cfg, log: log, client: client, times: times, redirects: newRedirects(),
+		cfg: cfg, log: log, redirects: newRedirects(),
 		kick: make(chan struct{}, 1), refreshed: make(chan struct{}),
 		failed: map[string]time.Time{}, loggedAt: map[any]time.Time{}, versionAddrs: map[int32]string{},
 		stopped: make(chan struct{}),
 	}
+	d.times.init(d)
+	client, err := newClient(cfg.Seeds, cfg.Security, log, d.times.clientOptions()...)
+	if err != nil {
+		return nil, err
+	}
+	d.client = client
 	d.shutdown, d.cancel = context.WithCancel(context.Background())
 	d.table.Store(&Table{ports: cfg.Ports})
 	d.topics.init(d)
 	d.offsets.init(d)
-	d.viewWatch.init()
-	d.lister.poller, d.configs.poller = newPoller(), newPoller()
+	d.viewWatch.init(d)
+	d.lister.poller, d.configs.poller = newPoller(d.Patience), newPoller(d.Patience)
 	return d, nil
 }
 
@@ -171,6 +172,7 @@ func (d *Directory) Close() {
 	d.offsets.close()
 	d.topics.close()
 	d.client.Close()
+	d.times.close()
 }
 
 // Client returns the daemon's own Kafka client, for requests that the directory has no method for.
@@ -247,7 +249,7 @@ func (d *Directory) Wait(ctx context.Context, id int32) (addr string, err error)
 	if addr, ok := d.Table().Upstream(id); ok {
 		return addr, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Hold)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(d.cfg.Hold))
 	defer cancel()
 	d.RefreshSoon()
 	for {

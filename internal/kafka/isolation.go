@@ -102,7 +102,7 @@ func (t *Table) ProducerDetoured(id string) bool {
 // RedirectShareGroups redirects the share groups that Kafka lists. They need no leader among the daemons, but FindCoordinator does not
 // distinguish them from other groups. A broker that does not respond is skipped.
 func (d *Directory) RedirectShareGroups(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(retryTimeout))
 	defer cancel()
 	const share = "share"
 	req := kmsg.NewPtrListGroupsRequest()

@@ -300,7 +300,7 @@ func (a *offsetBatcher) send(broker int32, batch *offsetBatch) {
 const offsetsPerRequest = 10_000
 
 func (a *offsetBatcher) request(broker int32, requests []OffsetRequest, responses map[OffsetRequest]OffsetResponse) error {
-	ctx, cancel := context.WithTimeout(a.d.shutdown, RequestTimeout)
+	ctx, cancel := context.WithTimeout(a.d.shutdown, a.d.Patience(RequestTimeout))
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1

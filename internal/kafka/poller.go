@@ -19,14 +19,17 @@ const (
 
 // poller repeats a request to Kafka in the background. Callers that need fresh data share one extra round.
 type poller struct {
-	wake chan struct{} // capacity 1
+	patience func(base time.Duration) time.Duration
+	wake     chan struct{} // capacity 1
 
 	mu     sync.Mutex
 	next   chan struct{} // closed at the end of the round that begins next
 	failed bool          // the last round has failed, or the present one is late
 }
 
-func newPoller() *poller { return &poller{wake: make(chan struct{}, 1), next: make(chan struct{})} }
+func newPoller(patience func(time.Duration) time.Duration) *poller {
+	return &poller{patience: patience, wake: make(chan struct{}, 1), next: make(chan struct{})}
+}
 
 // run calls round until ctx ends. Regular rounds take at most a twentieth of the time, however large the cluster is.
 func (p *poller) run(ctx context.Context, round func(ctx context.Context, regular bool) error) {
@@ -46,7 +49,7 @@ func (p *poller) run(ctx context.Context, round func(ctx context.Context, regula
 		p.next = make(chan struct{})
 		p.mu.Unlock()
 		begin := time.Now()
-		bounded, cancel := context.WithTimeout(ctx, retryTimeout)
+		bounded, cancel := context.WithTimeout(ctx, p.patience(retryTimeout))
 		err := round(bounded, regular)
 		cancel()
 		p.setFailed(err != nil)
@@ -81,7 +84,7 @@ func (p *poller) request(wait bool) {
 	if wait {
 		select {
 		case <-done:
-		case <-time.After(pollTimeout):
+		case <-time.After(p.patience(pollTimeout)):
 			p.setFailed(true)
 		}
 	}

@@ -116,7 +116,7 @@ func (p *Prober) watch(ctx context.Context, b Broker) {
 			client, err = newClient([]string{b.Addr}, p.directory.cfg.Security, zap.NewNop())
 		}
 		if err == nil {
-			err = probe(ctx, client)
+			err = probe(ctx, client, probeTimeout)
 		}
 		p.mu.Lock()
 		p.contacts[b.ID] = p.contacts[b.ID].note(began, time.Now(), err)
@@ -129,8 +129,8 @@ func (p *Prober) watch(ctx context.Context, b Broker) {
 	}
 }
 
-func probe(ctx context.Context, client *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+func probe(ctx context.Context, client *kgo.Client, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = SoftwareName, SoftwareVersion
@@ -143,7 +143,7 @@ func probe(ctx context.Context, client *kgo.Client) error {
 	case err := <-responded:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("no response within %v", probeTimeout)
+		return fmt.Errorf("no response within %v", timeout)
 	}
 }
 

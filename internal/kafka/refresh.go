@@ -123,7 +123,7 @@ func (d *Directory) wake() {
 
 // RefreshBrokers fetches the list of live brokers and installs a new table.
 func (d *Directory) RefreshBrokers(ctx context.Context) (changed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(retryTimeout))
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // Empty is none; nil would be all.
@@ -229,7 +229,7 @@ func (d *Directory) logDue(subject any) bool {
 
 // refreshVersions fetches the API versions of all live brokers, or only of those at new addresses.
 func (d *Directory) refreshVersions(ctx context.Context, all bool) (changed bool) {
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(retryTimeout))
 	defer cancel()
 	table := d.Table()
 	// A broker that has been absent is queried again, because it may have been upgraded.

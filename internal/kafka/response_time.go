@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"context"
+	"maps"
 	"net"
 	"strconv"
 	"sync"
@@ -8,51 +10,142 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 )
+
+// A timeout towards Kafka has a base, which suits a fast broker and finds a dead one soon, and grows with the measured response time.
 
 const (
 	// patienceFactor covers a request that is in flight, the caller's own, and a handshake for a new connection.
 	patienceFactor = 4
-	// maxTimedBrokers bounds the addresses that have a response time.
-	maxTimedBrokers = 4096
+	// maxResponseTime bounds an estimate, so that a timeout grows by no more than the default request.timeout.ms of clients.
+	maxResponseTime = 30 * time.Second / patienceFactor
+	// measuredFor is how long an estimate holds without a response.
+	measuredFor = 2 * time.Minute
+	// measureAfter is how long a request must have waited in vain for its broker to be measured.
+	measureAfter = time.Second
 )
 
-// responseTimes measures how long brokers take for the daemon's own requests. An estimate rises at once, and falls by halves. Requests
-// without a response do not count: patience is for a slow broker, not for a dead one.
+// responseTimes measures how long brokers take for the daemon's own requests. Requests without a response do not count: patience is for
+// a slow broker, not for a dead one.
 type responseTimes struct {
-	mu     sync.RWMutex
-	byAddr map[string]time.Duration
+	d *Directory
+
+	mu        sync.RWMutex
+	byAddr    map[string]responseTime
+	measuring map[string]bool // by address
+	closed    bool
+	running   sync.WaitGroup
+}
+
+// responseTime has the last two samples of an address.
+type responseTime struct {
+	last, before time.Duration
+	at           time.Time
+}
+
+func (t responseTime) estimate() time.Duration {
+	if time.Since(t.at) >= measuredFor {
+		return 0
+	}
+	return min(max(t.last, t.before), maxResponseTime)
+}
+
+func (r *responseTimes) init(d *Directory) {
+	r.d = d
+	r.byAddr = make(map[string]responseTime)
+	r.measuring = make(map[string]bool)
+}
+
+// close waits for the measurements in flight, whose context has ended.
+func (r *responseTimes) close() {
+	r.mu.Lock()
+	r.closed = true
+	r.mu.Unlock()
+	r.running.Wait()
+}
+
+func (r *responseTimes) of(addr string) time.Duration {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.byAddr[addr].estimate()
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E. Only requests count that a broker answers at once.
 func (r *responseTimes) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
-	if k := kmsg.Key(key); e.Err() != nil || k != kmsg.Metadata && k != kmsg.ListOffsets && k != kmsg.ApiVersions {
+	if k := kmsg.Key(key); k != kmsg.Metadata && k != kmsg.ListOffsets && k != kmsg.ApiVersions {
 		return
 	}
-	addr := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
-	took := e.DurationE2E()
+	addr, took := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))), e.ReadWait+e.TimeToRead
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byAddr == nil || len(r.byAddr) >= maxTimedBrokers {
-		r.byAddr = make(map[string]time.Duration)
+	switch {
+	case e.Err() == nil:
+		old, known := r.byAddr[addr]
+		if !known {
+			maps.DeleteFunc(r.byAddr, func(_ string, t responseTime) bool { return t.estimate() == 0 })
+		}
+		r.byAddr[addr] = responseTime{last: took, before: old.last, at: time.Now()}
+	case took >= measureAfter && !r.measuring[addr] && !r.closed:
+		r.measuring[addr] = true
+		r.running.Go(func() { r.measure(addr) })
 	}
-	r.byAddr[addr] = max(took, (took+r.byAddr[addr])/2)
+}
+
+// measure sends one request with the longest timeout. A broker that takes longer than the base would otherwise never yield a sample.
+func (r *responseTimes) measure(addr string) {
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.measuring, addr)
+	}()
+	const timeout = patienceFactor * maxResponseTime
+	client, err := newClient([]string{addr}, r.d.cfg.Security, zap.NewNop(), kgo.WithHooks(r), kgo.RequestTimeoutOverhead(timeout))
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	_ = probe(r.d.shutdown, client, timeout) // the hook takes the result
+}
+
+// clientOptions make a client report its response times, and wait longer for a slow broker.
+func (r *responseTimes) clientOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.WithHooks(r), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		nc, err := r.d.cfg.Security.dialClient(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return &patientConn{nc, r, addr}, nil
+	})}
+}
+
+// patientConn extends read deadlines, because a franz-go client has one timeout for its lifetime and for all brokers.
+type patientConn struct {
+	net.Conn
+	times *responseTimes
+	addr  string
+}
+
+func (c *patientConn) SetReadDeadline(t time.Time) error {
+	if t.After(time.Now()) { // any other one interrupts a read, or clears the deadline
+		t = t.Add(patienceFactor * c.times.of(c.addr))
+	}
+	return c.Conn.SetReadDeadline(t)
 }
 
 // ResponseTime returns how long a broker has recently taken to respond; 0 if it is not known. It never blocks.
 func (d *Directory) ResponseTime(broker int32) time.Duration {
-	addr := d.Table().Broker(broker).Addr
-	d.times.mu.RLock()
-	defer d.times.mu.RUnlock()
-	return d.times.byAddr[addr]
+	return d.times.of(d.Table().Broker(broker).Addr)
 }
 
 // Patience returns how long to wait for a request to any broker: base, which suits a fast cluster, plus a few response times of the
-// slowest live broker.
+// slowest broker, 30 s at most.
 func (d *Directory) Patience(base time.Duration) time.Duration {
+	d.times.mu.RLock()
+	defer d.times.mu.RUnlock()
 	var slowest time.Duration
-	for _, broker := range d.Table().IDs() {
-		slowest = max(slowest, d.ResponseTime(broker))
+	for _, t := range d.times.byAddr {
+		slowest = max(slowest, t.estimate())
 	}
 	return base + patienceFactor*slowest
 }

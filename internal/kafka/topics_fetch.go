@@ -129,7 +129,7 @@ func (c *topicCache) refresh(ctx context.Context) {
 
 // send sends a batch in chunks, and updates the cache.
 func (c *topicCache) send(ctx context.Context, batch *topicBatch) {
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.d.Patience(retryTimeout))
 	defer cancel()
 	for piece := range slices.Chunk(slices.Sorted(maps.Keys(batch.names)), topicsPerRequest) {
 		resp, err := c.d.metadata(ctx, c.d.client, piece, nil)
@@ -245,7 +245,7 @@ func (d *Directory) TopicGone(ctx context.Context, id [16]byte) (bool, error) {
 	if d.Views().WithID(id) != nil {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(retryTimeout))
 	defer cancel()
 	table := d.Table()
 	brokers := table.AllIDs()

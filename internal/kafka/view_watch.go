@@ -21,8 +21,8 @@ type viewWatch struct {
 	logged  map[[16]byte]string               // by view: its problem in the last round; only checkViews uses it
 }
 
-func (w *viewWatch) init() {
-	w.poller, w.checked = newPoller(), make(chan struct{}, 1)
+func (w *viewWatch) init(d *Directory) {
+	w.poller, w.checked = newPoller(d.Patience), make(chan struct{}, 1)
 	w.written.Store(new(map[[16]byte]bool))
 }
 
@@ -128,7 +128,7 @@ const growthTimeout = 2 * time.Second
 // the log start offset. It is 0 for the others, and where the request fails, as for a partition without a leader: no record lies below
 // 0.
 func (d *Directory) NewLogStarts(ctx context.Context, v *view.View, partitions int32) []int64 {
-	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Patience(growthTimeout))
 	defer cancel()
 	var requests []OffsetRequest
 	for p := v.RealPartitions(); p < partitions; p++ {

@@ -1,21 +1,30 @@
 package cache
 
 import (
-	"context"
+	"cmp"
 	"time"
 
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/plant"
 )
 
 const (
-	// MaxStale is how late a new leader epoch or log start offset may be noticed.
+	// MaxStale is how late a new leader epoch or log start offset may be noticed. A slow leader adds a few of its response times.
 	MaxStale = time.Second
 	// MaxAge is how long records may be served after compaction has erased them, and how long those that no reader needs are cached.
 	MaxAge = time.Minute
 )
 
-// bounds is the leader's epoch and the offsets that bound its log.
+// When the broker of a leader dies, Kafka takes seconds (broker.session.timeout.ms, 9 s) to elect another one. Clients learn nothing from an
+// error meanwhile, and kafkajs rejoins its group at each, so requests are retried for that long instead.
+const (
+	LeaderWait    = 15 * time.Second
+	LeaderBackoff = 100 * time.Millisecond
+)
+
+// bounds is the state of the watch that the cached records agree with. One value lasts for one generation of the log.
 type bounds struct {
+	generation                 uint64
 	epoch                      int32
 	high, lastStable, logStart int64
 	end                        int64     // for the log's isolation level
@@ -23,85 +32,116 @@ type bounds struct {
 	requested                  time.Time // when the newest request was sent whose response had the end
 }
 
-// verified reports whether the cache may be used. It has the bounds requested again early, so that steady readers never wait for them.
-func (l *logCache) verified(now time.Time) bool {
-	if l.bounds != nil && l.cache.cfg.Source.LeaderEpoch(l.key.Log) > l.bounds.epoch {
+// followWatch takes the bounds from the watch, and forgets the log if it may have been rewritten.
+func (l *logCache) followWatch() {
+	known, ok := l.cache.cfg.Watch.Known(l.key.Log)
+	if plant.StaleEpoch && ok && l.bounds != nil {
+		l.bounds.generation, l.bounds.epoch = known.Generation, known.Epoch
+	}
+	if l.bounds != nil && (!ok || known.Generation != l.bounds.generation) {
 		l.reset()
 	}
-	if l.startDue(now) {
-		l.requestBounds(now)
+	if !ok || known.Start < 0 || l.key.Committed && known.Stable < 0 {
+		return
 	}
-	return l.bounds != nil && now.Sub(l.bounds.verified) < MaxStale
+	if l.bounds == nil {
+		l.bounds = &bounds{generation: known.Generation, epoch: known.Epoch}
+	}
+	b := l.bounds
+	b.high, b.lastStable = known.High, known.Stable
+	b.end, b.requested = known.High, known.Requested
+	if l.key.Committed {
+		b.end, b.requested = known.Stable, known.StableRequested
+	}
+	b.verified = known.Confirmed
+	if known.Start > b.logStart {
+		b.logStart = known.Start
+		l.drop(func(s *segment) bool { return s.firstRecord() < b.logStart })
+		l.cache.refusals.forget(&l.key, 0, b.logStart)
+		l.cache.summaries.trim(l.key.Key, b.epoch, b.logStart)
+	}
+}
+
+// verified reports whether the cache may be used. It has the bounds requested again early, so that steady readers never wait for them.
+func (l *logCache) verified(now time.Time) bool {
+	l.followWatch()
+	if !l.startDue(now) {
+		return true
+	}
+	l.requestBounds(now)
+	return l.bounds != nil && now.Sub(l.bounds.verified) < l.patience(MaxStale)
 }
 
 func (l *logCache) startDue(now time.Time) bool {
 	return l.bounds == nil || now.Sub(l.bounds.verified) >= MaxStale/2
 }
 
-// requestBounds returns the request for the bounds that is in flight or has just failed, or sends one. All fetches that arrive while
-// one is in flight share the next.
-func (l *logCache) requestBounds(now time.Time) *task {
-	if l.probe.holds(now) {
-		return l.probe
+func (l *logCache) patience(base time.Duration) time.Duration {
+	return l.cache.cfg.Watch.Patience(l.key.Log, base)
+}
+
+// requestBounds returns the request for the bounds that is in flight or has just failed, or begins one.
+func (l *logCache) requestBounds(now time.Time) *task { return l.requestBoundsSince(time.Time{}, now) }
+
+// requestBoundsSince is requestBounds for a caller that has no use for a request from before a time. The watch merges the requests that
+// are begun while one is in flight. If they began only at its end, they would miss the broker's next batch.
+func (l *logCache) requestBoundsSince(since, now time.Time) *task {
+	if t := l.probe; t.holds(now) && (t.code != 0 || t.leaderless || !t.sent.Before(since)) {
+		return t
 	}
-	req, before := BoundsRequest{Log: l.key.Log, LastStable: l.key.Committed, LogStart: l.startDue(now)}, l.highWatermark()
-	t := new(task)
-	l.probe = t
-	l.start(t, now, func(ctx context.Context) {
-		resp := l.cache.cfg.Source.Bounds(ctx, req)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		defer t.wake()
-		switch {
-		case l.probe != t:
-		case resp.Code != 0:
-			t.fail(resp.Code)
-		default:
-			l.probe = nil
-			l.note(&resp, t.sent, time.Now(), before)
-		}
-	})
+	l.probe = &task{sent: now}
+	l.sendProbe(l.probe, now)
 	return l.probe
 }
 
-func (l *logCache) highWatermark() int64 {
-	if l.bounds == nil {
-		return -1
+func (l *logCache) sendProbe(t *task, now time.Time) {
+	need := watch.Need{Since: now, Start: l.startDue(now), Stable: l.key.Committed}
+	if l.cache.ctx.Err() != nil || !l.cache.cfg.Watch.Request(l.key.Log, need, func(b watch.Bounds) { l.endProbe(t, b.Code) }) {
+		t.fail(codeUnknown)
+		t.wake()
 	}
-	return l.bounds.high
 }
 
-// note takes the bounds from a response, which vouches for the epoch and the log start at the time confirmed; before is the high watermark
-// that was known when the request was sent. Another leader may have truncated the log and written it anew, and a log that has shrunk is
-// another log whatever its epoch.
-func (l *logCache) note(resp *FetchResponse, sent, confirmed time.Time, before int64) {
-	if plant.StaleEpoch && l.bounds != nil {
-		l.bounds.epoch = resp.Epoch
+// endProbe takes the result of a request for the bounds. The lock is not held.
+func (l *logCache) endProbe(t *task, code int16) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer t.wake()
+	switch {
+	case l.probe != t:
+	case code == 0:
+		l.probe = nil
+		l.followWatch()
+	case code == codeNotLeader && time.Since(t.sent) < LeaderWait:
+		t.leaderless = true
+		time.AfterFunc(LeaderBackoff, func() {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.sendProbe(t, time.Now())
+		})
+	default:
+		t.fail(code)
 	}
-	if l.bounds != nil && (resp.Epoch != l.bounds.epoch || resp.High < before) {
-		l.reset()
+}
+
+// noteRead gives the bounds in the response of a read to the watch, and reports whether the response is from the cached log.
+func (l *logCache) noteRead(r *read, now time.Time) bool {
+	resp := r.response
+	if resp == nil {
+		l.followWatch()
+		return false
 	}
-	if l.bounds == nil {
-		if resp.LogStart < 0 {
-			return // the next request is for all bounds
-		}
-		l.bounds = &bounds{epoch: resp.Epoch, lastStable: -1}
+	f := watch.Fetched{
+		Response: watch.Response{Epoch: resp.Epoch, Start: resp.LogStart, Stable: resp.LastStable, High: resp.High},
+		Sent:     r.sent, Confirmed: cmp.Or(resp.Received, now), Follower: resp.Follower,
 	}
-	b := l.bounds
-	b.high, b.lastStable = max(b.high, resp.High), max(b.lastStable, resp.LastStable) // responses overtake one another
-	if b.end = b.high; l.key.Committed {
-		b.end = b.lastStable
+	if !resp.Sent.IsZero() && resp.Sent.Before(f.Sent) {
+		f.Sent = resp.Sent
 	}
-	if sent.After(b.requested) {
-		b.requested = sent
+	if r.chunks == nil {
+		f.Confirmed = f.Sent // it has waited for seconds, at a leader that may have been deposed meanwhile without knowing
 	}
-	if resp.LogStart >= 0 {
-		b.verified = later(b.verified, confirmed)
-	}
-	if resp.LogStart > b.logStart {
-		b.logStart = resp.LogStart
-		l.drop(func(s *segment) bool { return s.firstRecord() < b.logStart })
-		l.cache.refusals.forget(&l.key, 0, b.logStart)
-		l.cache.summaries.trim(l.key.Key, b.epoch, b.logStart)
-	}
+	generation := l.cache.cfg.Watch.Observe(l.key.Log, f)
+	l.followWatch()
+	return l.bounds != nil && l.bounds.generation == generation
 }

@@ -8,8 +8,8 @@
 // A [Fetch] never blocks on one partition: it takes the cached records and has the rest read in the background, so it waits once for all
 // its partitions. Only fetches start reads, so reading ends with the last consumer.
 //
-// The cache must not serve a log that has changed. Three rules ensure that (bounds.go):
-//   - Nothing is served unless the leader has confirmed its epoch and the log start offset within [MaxStale].
+// The cache must not serve a log that has changed. Three rules ensure that (bounds.go, end.go):
+//   - No record is served unless the leader has confirmed its epoch and the log start offset within [MaxStale].
 //   - A response puts a reader at the end of the log only by a log end offset that was requested after the fetch arrived.
 //   - Records of a topic that may be compacted leave the cache after [MaxAge], since compaction erases them without notice.
 package cache

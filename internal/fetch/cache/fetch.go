@@ -13,11 +13,15 @@ const (
 	// markerWait is how long a fetch below the log end waits for a record once it has a marker. Kafka would respond at once; the pause
 	// paces clients of silent buckets on a busy topic.
 	markerWait = 25 * time.Millisecond
-	// verifyWait is how long a response is held back for one request for the bounds of a partition.
+	// verifyWait is how long a response is held back for one request for the bounds of a partition. A slow leader extends it.
 	verifyWait = time.Second
+	// recordsWait replaces verifyWait for a response that has records of other partitions.
+	recordsWait = 250 * time.Millisecond
 	// readWait is how long a fetch waits beyond its fetch.max.wait.ms for records that Kafka has. That setting bounds the wait for new
-	// records, and a broker does not count the time of its disk either.
+	// records, and a broker does not count the time of its disk either. A slow leader extends it.
 	readWait = time.Second
+	// maxSlack keeps a response within the request timeouts of clients; that of franz-go is 10 s beyond its wait.
+	maxSlack = 5 * time.Second
 )
 
 // Request is the part of a Fetch request that the cache serves.
@@ -42,6 +46,8 @@ type Fetch struct {
 	signal     chan struct{} // a task has ended for which a part waits
 	released   atomic.Bool
 	size       int
+	quiet      bool      // no log had grown lately when the fetch arrived
+	waiting    bool      // the response is not due, so that idle parts need no bounds yet
 	hadAll     bool      // the results once had records, and the logs no more
 	heldUntil  time.Time // how long the response waits at most for bounds that the last results lacked
 	readBudget int64     // bytes of the cache for the reads of further parts
@@ -55,6 +61,7 @@ func (c *Cache) Begin(req Request) *Fetch {
 			p.log = f.logOf(p) // all of them first: the first read must know with how many it shares the cache
 		}
 	}
+	f.quiet = f.allQuiet()
 	return f
 }
 
@@ -65,15 +72,24 @@ func (f *Fetch) logOf(p *Part) *logCache {
 }
 
 // Await fills in the results of the parts, and waits for more until the response is due or the deadline has passed; it returns whether
-// the response is due. It waits beyond the deadline, for a second or two at most, while records or bounds that Kafka
-// has already are being read. It may be called again.
+// the response is due. It waits beyond the deadline, while records or bounds that Kafka has already are being read: for a second or two
+// at most, plus a few response times of a slow leader. It may be called again.
 func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 	var timer *time.Timer
+	f.waiting = true
 	for {
 		now := time.Now()
+		f.waiting = f.waiting && now.Before(deadline)
 		s := f.takeAll(now, limits{f.MaxBytes, true, f.MaxLaneRecords})
 		until, due := f.waitUntil(&s, deadline, now)
+		if s.postponed && due {
+			f.waiting = false
+			continue
+		}
 		if !until.After(now) || ctx.Err() != nil {
+			if s.verifying && !now.Before(f.heldUntil) {
+				f.carryOver()
+			}
 			f.encodeSelections()
 			return due
 		}
@@ -99,12 +115,13 @@ func (f *Fetch) Await(ctx context.Context, deadline time.Time) (due bool) {
 
 // state sums up the results of the parts.
 type state struct {
-	failed, records bool
-	counted         int  // bytes that count towards MinBytes
-	more            bool // the log has records that the response lacks
-	backlog         bool // records are being read that Kafka has already
-	gap             bool // a part that came below the end has a marker
-	deferred        bool // see Result
+	failed, records                bool
+	counted                        int           // bytes that count towards MinBytes
+	more                           bool          // the log has records that the response lacks
+	backlog                        bool          // records are being read that Kafka has already
+	gap                            bool          // a part that came below the end has a marker
+	deferred, postponed, verifying bool          // see Result
+	slack                          time.Duration // the most that a slow leader adds to the wait of a part
 }
 
 // waitUntil returns when the response goes out unless the fetch is signalled, and whether it is due by then rather than timed out.
@@ -115,7 +132,7 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 	case s.failed:
 		return now, true
 	case f.hadAll && s.backlog && s.counted < f.MinBytes && !now.Before(deadline):
-		until = deadline.Add(readWait) // records have left the cache during the wait
+		until = deadline.Add(readWait + s.slack) // records have left the cache during the wait
 	case s.records && (s.counted >= f.MinBytes || s.more):
 		until, due = now, true
 	case s.gap && s.counted >= f.MinBytes:
@@ -123,7 +140,10 @@ func (f *Fetch) waitUntil(s *state, deadline, now time.Time) (until time.Time, d
 			until = marked
 		}
 	case !s.records && s.backlog:
-		until = deadline.Add(readWait)
+		until = deadline.Add(readWait + s.slack)
+	}
+	if last := deadline.Add(2*verifyWait + maxSlack); f.heldUntil.After(last) { // after several requests in a row
+		f.heldUntil = last
 	}
 	return later(until, f.heldUntil), due
 }
@@ -156,8 +176,16 @@ func (f *Fetch) takeAll(now time.Time, total limits) (s state) {
 			s.counted += max(0, limit.bytes-p.Size) // a broker fills the limit with a part of the next batch
 		}
 		s.deferred, verifying = s.deferred || p.deferred, later(verifying, p.verifying)
+		s.postponed = s.postponed || p.postponed
+		if p.backlog || !p.verifying.IsZero() {
+			s.slack = max(s.slack, min(p.log.patience(0), maxSlack))
+		}
 	}
-	f.heldUntil = verifying.Add(verifyWait)
+	s.verifying = !verifying.IsZero()
+	f.heldUntil = verifying.Add(verifyWait + s.slack)
+	if s.records {
+		f.heldUntil = verifying.Add(recordsWait)
+	}
 	for i := range f.Parts { // markers come second, so that they keep no first batch out
 		p := &f.Parts[i]
 		kind := f.Marker

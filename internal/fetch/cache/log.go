@@ -65,6 +65,8 @@ type content struct {
 	lanes   map[keyrange.Range]*laneState
 	aborted int64 // the highest offset that was left out of an aborted transaction; -1: none
 
+	unanswered map[readerAt]time.Time // see arrival
+
 	reads     map[int64]*read // by offset
 	probe     *task           // the request for bounds
 	reconcile *task           // brings summaries to this epoch

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/internal/await"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 const (
@@ -116,9 +117,9 @@ func (l *logCache) run(ctx context.Context, r *read) {
 	c.read.Add(uint64(len(resp.Records)))
 	switch r.failure = resp.Code; {
 	case resp.Code == codeOutOfRange: // the response does not say on which side
-		if resp = c.cfg.Source.Bounds(ctx, BoundsRequest{Log: q.Log, LastStable: q.Committed, LogStart: true}); resp.Code != 0 {
-			r.failure = resp.Code
-		} else if q.Offset < resp.LogStart {
+		if b := c.cfg.Watch.Bounds(ctx, q.Log, watch.Need{Since: time.Now(), Start: true, Stable: q.Committed}); b.Code != 0 {
+			r.failure = b.Code
+		} else if q.Offset < b.Start {
 			r.failure = 0 // the fetch decides by the new log start
 		}
 	case resp.Code != 0:
@@ -149,13 +150,13 @@ func (l *logCache) complete(r *read) {
 	current := l.reads[offset] == r
 	if current {
 		delete(l.reads, offset)
-		l.noteRead(r, now)
+		current = l.noteRead(r, now)
 		if r.failure != 0 {
 			r.fail(r.failure)
 			l.reads[offset] = r
 		}
 	}
-	if !current || l.bounds == nil || r.chunks == nil {
+	if !current || r.chunks == nil {
 		for _, c := range r.chunks {
 			for _, s := range c.segments {
 				l.cache.discard(s.segment)
@@ -173,25 +174,4 @@ func (l *logCache) complete(r *read) {
 	if next := r.chunks[len(r.chunks)-1].next; l.bounds == before && next >= l.bounds.end {
 		l.keepWaiting(r, next, now)
 	}
-}
-
-// noteRead takes the bounds from the response of a read.
-func (l *logCache) noteRead(r *read, now time.Time) {
-	resp, sent, confirmed, high := r.response, r.sent, now, r.high
-	if resp == nil {
-		return
-	}
-	if !resp.Sent.IsZero() && resp.Sent.Before(sent) {
-		sent, high = resp.Sent, -1
-	}
-	if !resp.Received.IsZero() {
-		confirmed = resp.Received
-	}
-	if r.chunks == nil {
-		confirmed = sent // it has waited for seconds, at a leader that may have been deposed meanwhile without knowing
-	}
-	if resp.Follower { // it confirms nothing, and may lag
-		resp.LogStart, sent, high = -1, time.Time{}, -1
-	}
-	l.note(resp, sent, confirmed, high)
 }

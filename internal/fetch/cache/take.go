@@ -35,7 +35,8 @@ type Part struct {
 
 	Result
 
-	log *logCache
+	log   *logCache
+	since time.Time // see logCache.arrival
 	// behind says that the offset was below the end of the log when the fetch arrived; it is final once ended is set.
 	behind, ended bool
 	// scanned is how far the log of scannedIn has no record of Ranges. A bucket has its stretches for that.
@@ -68,6 +69,7 @@ type Result struct {
 	deferred bool
 	// verifying is when the request was sent without which the result lacks bounds; zero: there is none.
 	verifying time.Time
+	postponed bool              // the result lacks bounds, which are not requested before the response is due
 	pinned    []*segment        // in which the records lie
 	selected  []split.Selection // by pinned, until they are encoded
 	encoded   *region           // has the selected records
@@ -89,7 +91,11 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		return false
 	}
 	l.used = now
-	if !l.verified(now) {
+	if p.since.IsZero() {
+		p.since = l.arrival(f, p)
+	}
+	resting := l.rests(f, p)
+	if !resting && !l.verified(now) {
 		p.Code = p.verify(l.requestBounds(now), f.signal)
 		return true
 	}
@@ -119,19 +125,15 @@ func (l *logCache) take(f *Fetch, p *Part, limit limits, now time.Time) bool {
 		p.Code = code
 		return true
 	}
-	fresh := !b.requested.Before(f.arrived) || plant.StaleEnd
+	fresh := !b.requested.Before(p.since) || plant.StaleEnd
+	if resting && p.since.Sub(b.verified) >= MaxStale/2 {
+		fresh = false
+	}
 	if !p.ended {
 		p.behind, p.ended = p.Offset < b.end, fresh
 	}
 	if !fresh && p.reached.offset >= b.end {
-		// Not even the records: an application that compares the last one with the high watermark would stop there.
-		omit := p.Optional && p.Size == 0 && p.reached.offset <= b.high
-		l.rewind(f.readerOf(p), p)
-		p.unpinLocked()
-		p.clear()
-		if p.Omit = omit; !omit {
-			p.Code = p.verify(l.requestBounds(now), f.signal)
-		}
+		l.awaitEnd(f, p, resting, now)
 		return true
 	}
 	p.High, p.LastStable, p.LogStart = b.high, b.lastStable, b.logStart

@@ -17,6 +17,8 @@ type task struct {
 	waiters map[chan<- struct{}]struct{}
 	code    int16
 	failed  time.Time // zero: in flight
+	// leaderless says that a request for bounds is being repeated until the partition has a leader.
+	leaderless bool
 	// repeatAfter replaces failedFor. The task's own goroutine sets it, before it fails.
 	repeatAfter time.Duration
 }

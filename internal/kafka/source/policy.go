@@ -99,7 +99,7 @@ func (s *Source) describeConfigs(topics []topicKey) map[string]*kmsg.DescribeCon
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name, ConfigNames: []string{cleanupPolicy},
 		})
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, 2*kafka.RequestTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, s.dir.Patience(2*kafka.RequestTimeout))
 	defer cancel()
 	resp, err := req.RequestWith(ctx, s.dir.Client())
 	if err != nil {

@@ -16,13 +16,6 @@ import (
 
 const codeNotLeader = int16(6) // NOT_LEADER_OR_FOLLOWER
 
-// When the broker of a leader dies, Kafka takes seconds (broker.session.timeout.ms, 9 s) to elect another one. Clients learn nothing from an
-// error meanwhile, and kafkajs rejoins its group at each, so requests are retried for that long instead.
-const (
-	leaderWait    = 15 * time.Second
-	leaderBackoff = 100 * time.Millisecond
-)
-
 // Config configures a [Source]. The zero value is valid.
 type Config struct {
 	// Rack makes Fetch read from an in-sync replica in this rack, where there is one. Empty: from leaders.
@@ -125,11 +118,11 @@ func failure(code int16) cache.FetchResponse { return cache.FetchResponse{Code: 
 // retry repeats a request, which returns Kafka's error code, while the leader of its partition may have moved.
 func (s *Source) retry(ctx context.Context, topic string, request func() int16) {
 	code := request()
-	for end := time.Now().Add(leaderWait); code != 0 && code != kerr.OffsetOutOfRange.Code && ctx.Err() == nil && s.ctx.Err() == nil; {
+	for end := time.Now().Add(cache.LeaderWait); code != 0 && code != kerr.OffsetOutOfRange.Code && ctx.Err() == nil && s.ctx.Err() == nil; {
 		if s.dir.RefreshTopics(ctx, []string{topic}, nil) == nil {
 			code = request()
 		}
-		if code != codeNotLeader || !time.Now().Before(end) || !await.Sleep(ctx, leaderBackoff) {
+		if code != codeNotLeader || !time.Now().Before(end) || !await.Sleep(ctx, cache.LeaderBackoff) {
 			break
 		}
 	}

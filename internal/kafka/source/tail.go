@@ -168,9 +168,9 @@ func (c *cursor) polling() bool { return c.inFlight[longPoll] || c.inFlight[shor
 
 // await returns the result of a waiter; nil: the backlog has to read the records.
 func (t *tail) await(ctx context.Context, c *cursor, w *waiter, deadline time.Time) *polled {
-	wait := joinWait
-	if !deadline.IsZero() {
-		wait = time.Until(deadline)
+	wait := time.Until(deadline)
+	if deadline.IsZero() {
+		wait = joinWait + t.broker.source.dir.ResponseTime(t.broker.id)
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

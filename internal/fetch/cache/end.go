@@ -1,0 +1,101 @@
+package cache
+
+import (
+	"slices"
+	"time"
+)
+
+// A response puts a reader at the end of a log only by a log end offset that was requested after its fetch arrived. This file keeps that
+// rule cheap: for idle readers, and beside a slow broker.
+
+const (
+	// quietAfter is how long a log must not have grown for its readers to count as idle.
+	quietAfter = 2 * time.Second
+	// maxUnanswered bounds the readers of a log whose arrival is carried over.
+	maxUnanswered = 4096
+)
+
+// allQuiet reports whether no log of a fetch has grown lately.
+func (f *Fetch) allQuiet() bool {
+	return !slices.ContainsFunc(f.Parts, func(p Part) bool {
+		if !p.reads() {
+			return false
+		}
+		b, known := f.cache.cfg.Watch.Known(p.Bucket.Log)
+		return !known || f.arrived.Sub(b.Grown) < quietAfter
+	})
+}
+
+// rests reports whether a part of a fetch of quiet logs would get nothing but bounds. It needs no request before its response is due, and
+// by then that of another reader has usually done.
+func (l *logCache) rests(f *Fetch, p *Part) bool {
+	if !f.quiet {
+		return false
+	}
+	l.followWatch()
+	if l.bounds == nil || l.bounds.verified.IsZero() || l.bounds.refuses(p) != 0 {
+		return false
+	}
+	at := position{p.Offset, -1}
+	switch {
+	case f.Marker != NoMarker || p.Filtered():
+	case p.Lane != nil:
+		at = l.skipEmpty(l.lane(p.Ranges[0]), at)
+	default:
+		at = l.buckets[p.Bucket.Index].empty.skip(at)
+	}
+	return at.offset == l.bounds.end
+}
+
+// awaitEnd empties a result that has reached an end which is too old, and has the end requested. Not even the records stay: an application
+// that compares the last one with the high watermark would stop there.
+func (l *logCache) awaitEnd(f *Fetch, p *Part, resting bool, now time.Time) {
+	omit := p.Optional && p.Size == 0 && p.reached.offset <= l.bounds.high
+	l.rewind(f.readerOf(p), p)
+	p.unpinLocked()
+	p.clear()
+	switch {
+	case omit:
+		p.Omit = true
+	case resting && f.waiting:
+		p.postponed = true
+	default:
+		p.Code = p.verify(l.requestBoundsSince(p.since, now), f.signal)
+	}
+}
+
+// readerAt is a reader's fetch of one offset.
+type readerAt struct {
+	reader uint64
+	bucket int32
+	offset int64
+}
+
+// arrival returns when a reader began to wait for a part. A fetch that repeats an unanswered one counts as that one, or a reader whose
+// fetches end sooner than the broker responds would never reach the end.
+func (l *logCache) arrival(f *Fetch, p *Part) time.Time {
+	at := readerAt{f.readerOf(p), p.Bucket.Index, p.Offset}
+	since, carried := l.unanswered[at]
+	delete(l.unanswered, at)
+	if carried && f.arrived.Sub(since) < l.patience(verifyWait) {
+		return since
+	}
+	return f.arrived
+}
+
+// carryOver remembers the arrival of the parts for whose bounds a response has waited in vain.
+func (f *Fetch) carryOver() {
+	for i := range f.Parts {
+		p := &f.Parts[i]
+		if p.verifying.IsZero() {
+			continue
+		}
+		l := p.log
+		l.mu.Lock()
+		if l.unanswered == nil || len(l.unanswered) >= maxUnanswered {
+			l.unanswered = make(map[readerAt]time.Time)
+		}
+		l.unanswered[readerAt{f.readerOf(p), p.Bucket.Index, p.Offset}] = p.since
+		l.mu.Unlock()
+	}
+}
