@@ -62,24 +62,28 @@ func (s *Server) showLanes(client lane.Client, resp *kmsg.MetadataResponse) {
 		if t.Shown(client, inKafka) == inKafka || topic.TopicID == ([16]byte{}) && s.topicOfTable(t).recreated {
 			continue
 		}
-		topic.Partitions = shownPartitions(topic.Partitions, t, client, func(p *kmsg.MetadataResponseTopicPartition) (number, epoch *int32) {
-			return &p.Partition, &p.LeaderEpoch
+		topic.Partitions = shownPartitions(topic.Partitions, t, client, func(p *kmsg.MetadataResponseTopicPartition) (number, epoch *int32, leader int32) {
+			return &p.Partition, &p.LeaderEpoch, p.Leader
 		})
 	}
 }
 
 // shownPartitions returns the partitions that a client is shown, given all that Kafka has. A lane or a blank is a copy of the partition
 // that a producer means by its number, without the leader epoch: a client would ignore a new real partition of that number for its
-// lower epoch.
-func shownPartitions[P any](inKafka []P, t *lane.Table, client lane.Client, fields func(*P) (number, epoch *int32)) []P {
-	numberOf := func(p *P) int32 { number, _ := fields(p); return *number }
+// lower epoch. While that partition has no leader, a lane is a copy of its own, so that its consumer goes on.
+func shownPartitions[P any](inKafka []P, t *lane.Table, client lane.Client, fields func(*P) (number, epoch *int32, leader int32)) []P {
+	numberOf := func(p *P) int32 { number, _, _ := fields(p); return *number }
+	offline := func(p *P) bool { _, _, leader := fields(p); return leader < 0 }
 	slices.SortFunc(inKafka, func(a, b P) int { return cmp.Compare(numberOf(&a), numberOf(&b)) })
 	partitions := t.Real(int32(len(inKafka)))
 	shown := make([]P, t.Shown(client, int32(len(inKafka))))
 	for v := range int32(len(shown)) {
 		shown[v] = inKafka[v%partitions]
 		if v >= partitions {
-			number, epoch := fields(&shown[v])
+			if l, isLane := t.Served(v, int32(len(inKafka))); isLane && l.Partition < partitions && offline(&shown[v]) {
+				shown[v] = inKafka[l.Partition]
+			}
+			number, epoch, _ := fields(&shown[v])
 			*number, *epoch = v, -1
 		}
 	}
