@@ -71,7 +71,7 @@ func needsLeader(code int16) bool {
 // requestAtLeaders sends a request with the daemon's own login to the leaders of its partitions. The response lacks the partitions whose
 // leaders cannot be reached; its version may be another than the request's.
 func (u *upstream) requestAtLeaders(req kmsg.Request) kmsg.Response {
-	ctx, cancel := context.WithTimeout(u.srv.ctx, leaderRequestTimeout)
+	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.dir.metadata.Patience(leaderRequestTimeout))
 	defer cancel()
 	if resp, _ := u.srv.dir.metadata.Client().Request(ctx, req); resp != nil { // an error concerns some of the leaders
 		return resp

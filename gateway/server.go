@@ -175,7 +175,7 @@ func NewServer(cfg Config, dir *Directory, open Opener, log *zap.Logger) (*Serve
 		brokers := source.New(dir.metadata, source.Config{Log: log})
 		logs := watch.New(brokers)
 		s.cache = cache.New(cache.Config{Source: brokers, Watch: logs, CacheBytes: cfg.ViewCacheBytes, Log: log})
-		s.cfg.Truncations = truncation.New(truncation.Config{EpochEnd: brokers.EpochEnd, Log: log})
+		s.cfg.Truncations = truncation.New(truncation.Config{Watch: logs, Log: log})
 		s.closeCache = func() {
 			s.cfg.Truncations.Close()
 			s.cache.Close()

@@ -127,7 +127,7 @@ func (u *upstream) dial(h wire.Header) error {
 
 // dialContext returns a context for one dial, which Close cancels.
 func (u *upstream) dialContext() (context.Context, func()) {
-	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.cfg.DialTimeout+kafka.DefaultHold)
+	ctx, cancel := context.WithTimeout(u.srv.ctx, u.srv.cfg.DialTimeout+u.srv.dir.metadata.Patience(kafka.DefaultHold))
 	u.mu.Lock()
 	u.cancel = cancel
 	if u.closed {

@@ -27,7 +27,7 @@ func (p *process) openCache(reg prometheus.Registerer) (err error) {
 		Source: p.source, Watch: p.watch, Replicated: p.summaries.value.Now, CacheBytes: p.cfg.ViewCacheBytes, Log: p.log.Named("gateway"),
 		LaneLost: p.laneLost, Spill: p.spill, SaveCPU: p.cfg.ViewCompression == compressionNone,
 	})
-	p.truncations = truncation.New(truncation.Config{EpochEnd: p.source.EpochEnd, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
+	p.truncations = truncation.New(truncation.Config{Watch: p.watch, ServedAnywhere: p.servedAnywhere, Log: p.log.Named("gateway")})
 	p.openCursors()
 	registerCache(reg, p.cache)
 	registerSource(reg, p.source)

@@ -92,7 +92,7 @@ func (r *responseTimes) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, e kgo.
 	}
 }
 
-// measure sends one request with the longest timeout. A broker that takes longer than the base would otherwise never yield a sample.
+// measure sends requests with the longest timeout. A broker that takes longer than the base would otherwise never yield a sample.
 func (r *responseTimes) measure(addr string) {
 	defer func() {
 		r.mu.Lock()
@@ -105,7 +105,9 @@ func (r *responseTimes) measure(addr string) {
 		return
 	}
 	defer client.Close()
-	_ = probe(r.d.shutdown, client, timeout) // the hook takes the result
+	if probe(r.d.shutdown, client, timeout) == nil { // the hook takes the samples
+		_ = probe(r.d.shutdown, client, timeout) // displaces that of a broker that was only paused
+	}
 }
 
 // clientOptions make a client report its response times, and wait longer for a slow broker.

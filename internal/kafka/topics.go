@@ -26,7 +26,7 @@ type topic struct {
 	leaders     []int32   // by partition; -1: none at present
 	epochs      []int32   // the leader epochs; -1: unknown
 	inSync      [][]int32 // the in-sync replicas
-	confirmedAt time.Time // when Kafka last confirmed it; zero: in an earlier run
+	confirmedAt time.Time // when Kafka last confirmed it; zero: in an earlier run, or before a restore of Kafka
 	raw         []byte    // a Metadata response of version snapshotMetadata with this topic only
 }
 
@@ -40,6 +40,8 @@ type topicCache struct {
 	byID    map[[16]byte]topic
 	changed bool // since the last takeChanged
 
+	unknownEpochs map[logEpoch]time.Time // since when; see EpochUnknown
+
 	batchMu  sync.Mutex
 	waiting  *topicBatch // collects while another batch is in flight; nil: none
 	inFlight bool
@@ -49,6 +51,7 @@ type topicCache struct {
 
 func (c *topicCache) init(d *Directory) {
 	c.d = d
+	c.unknownEpochs = map[logEpoch]time.Time{}
 	c.byName = map[string]topic{}
 	c.byID = map[[16]byte]topic{}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/view"
 )
 
@@ -98,18 +99,24 @@ func (d *Directory) realOffsets(requests []OffsetRequest) []OffsetRequest {
 	requests = slices.Clone(requests)
 	for i := range requests {
 		q := &requests[i]
-		v := views.Named(q.Topic)
-		if v == nil || q.ID != ([16]byte{}) && q.ID != v.ID {
-			continue
-		}
-		if !v.Has(q.Partition) {
-			q.Partition = -1 // which does not exist either
-		} else {
-			q.Partition = v.Real(q.Partition)
-		}
-		q.Topic, q.ID = v.Topic, v.TopicID
+		log := d.RealLog(fetch.Log{Topic: q.Topic, TopicID: q.ID, Partition: q.Partition})
+		q.Topic, q.ID = log.Topic, log.TopicID
+		q.Partition = log.Partition
 	}
 	return requests
+}
+
+// RealLog returns the real partition of a virtual one, and any other log as it is. A zero id stands for any view of the name.
+func (d *Directory) RealLog(log fetch.Log) fetch.Log {
+	v := d.Views().Named(log.Topic)
+	if v == nil || log.TopicID != ([16]byte{}) && log.TopicID != v.ID {
+		return log
+	}
+	partition := int32(-1) // which does not exist either
+	if v.Has(log.Partition) {
+		partition = v.Real(log.Partition)
+	}
+	return fetch.Log{Topic: v.Topic, TopicID: v.TopicID, Partition: partition}
 }
 
 // ViewStopped reports whether a view cannot be read, according to its topic in a fresh Metadata response. If the topic has changed, it

@@ -1,12 +1,13 @@
-// Package truncation keeps the readers of lanes from going on in a log that an unclean election has truncated.
+// Package truncation keeps the readers of lanes from going on in a log that was truncated, by an unclean election or a restore.
 //
 // Lanes have no leader epoch, so their clients cannot notice a truncation (KIP-320). Once the log has regrown past a reader's position,
 // that reader would get later records of a key before the coordinator revokes its lane and has the earlier ones read. So each daemon
-// remembers how far it has served each log, and checks each new leader epoch before it serves a record under it. The check covers what
-// all daemons have served, because an election moves clients from one daemon to another.
+// remembers how far it has served each log, and has each new generation of it judged before it serves a record of that. The check
+// covers what all daemons have served, because an election moves clients from one daemon to another.
 package truncation
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -18,8 +19,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
 const (
@@ -43,8 +45,7 @@ const (
 
 // Config configures a [Guard].
 type Config struct {
-	// EpochEnd is that of [cache.Source].
-	EpochEnd func(ctx context.Context, log fetch.Log, epoch int32) cache.EpochEnd
+	Watch *watch.Watch
 	// ServedAnywhere returns the highest result of [Guard.Served] at all reachable daemons. nil: there is no other daemon.
 	ServedAnywhere func(ctx context.Context, log fetch.Log, epoch int32) int64
 	Log            *zap.Logger
@@ -70,10 +71,10 @@ type Guard struct {
 
 type logState struct {
 	used    time.Time
-	served  []served // by ascending epoch
-	checked int32    // the newest leader epoch that has been checked; -1: none
-	check   *check   // in flight, or the last one if it has failed
-	cut     *cut     // the last truncation; nil: none
+	served  []served     // by ascending epoch
+	checked watch.Bounds // of the last generation that has been checked; at first with the generation 0 and the epoch -1
+	check   *check       // in flight, or the last one if it has failed
+	cut     *cut         // the last truncation; nil: none
 }
 
 // served is the highest position of a reader under a leader epoch.
@@ -121,26 +122,32 @@ func (g *Guard) state(log fetch.Log, now time.Time) *logState {
 	}
 	s := g.logs[log]
 	if s == nil {
-		s = &logState{checked: -1}
+		s = &logState{checked: watch.Bounds{Epoch: -1}}
 		g.logs[log] = s
 	}
 	s.used = now
 	return s
 }
 
-// Prepare starts the check of a leader epoch if that is due, and waits for it until it has taken the time patience.
+// current reports whether the last check covers a leader epoch and the log as it is known now.
+func (g *Guard) current(log fetch.Log, s *logState, epoch int32) bool {
+	b, _ := g.cfg.Watch.Known(log)
+	return b.Code == 0 && b.Generation == s.checked.Generation && epoch <= b.Epoch
+}
+
+// Prepare starts the check of a log if that is due, and waits for it until it has taken the time patience.
 func (g *Guard) Prepare(log fetch.Log, epoch int32, patience time.Duration) {
 	now := time.Now()
 	g.mu.Lock()
 	s := g.state(log, now)
-	if s.checked >= epoch {
+	if g.current(log, s, epoch) {
 		g.mu.Unlock()
 		return
 	}
 	if due := s.check == nil || !s.check.failed.IsZero() && now.Sub(s.check.failed) >= retryPause; due && g.ctx.Err() == nil {
 		s.check = &check{began: now, done: make(chan struct{})}
 		former := s.checked
-		g.running.Go(func() { g.run(log, s, former, epoch) })
+		g.running.Go(func() { g.run(log, s, former) })
 	}
 	c := s.check
 	g.mu.Unlock()
@@ -155,43 +162,62 @@ func (g *Guard) Prepare(log fetch.Log, epoch int32, patience time.Duration) {
 	}
 }
 
-// run checks a leader epoch. former is the one that was checked before: the log may have been truncated and have regrown in between.
-func (g *Guard) run(log fetch.Log, s *logState, former, epoch int32) {
-	ctx, cancel := context.WithTimeout(g.ctx, checkTimeout)
+// judge compares the present log with the offsets that were served. former has the bounds of the check before: the log may have been
+// truncated and have regrown in between.
+func (g *Guard) judge(log fetch.Log, former watch.Bounds) (b watch.Bounds, found *cut, code int16) {
+	ctx, cancel := context.WithTimeout(g.ctx, g.cfg.Watch.Patience(log, checkTimeout))
 	defer cancel()
-	var found *cut
-	code := int16(0)
-	for _, e := range slices.Compact([]int32{former, epoch - 1}) {
-		if e < 0 || code != 0 {
+	if b = g.cfg.Watch.Bounds(ctx, log, watch.Need{Start: true}); b.Code != 0 || b.Generation == former.Generation {
+		return b, nil, b.Code
+	}
+	seen := cmp.Or(former.Requested, b.Requested) // a shrink from before the first reader does not concern it
+	for _, epoch := range slices.Compact([]int32{former.Epoch, b.Epoch - 1}) {
+		if epoch < 0 {
 			continue
 		}
-		if offset := g.cfg.ServedAnywhere(ctx, log, e); offset > 0 {
-			end := g.cfg.EpochEnd(ctx, log, e)
-			if code = end.Code; code == 0 && end.End >= 0 && end.End < offset {
-				found = found.with(end.End, offset)
-			}
+		served := g.cfg.ServedAnywhere(ctx, log, epoch)
+		if served == 0 {
+			continue
+		}
+		verdict := g.cfg.Watch.Judge(ctx, log, keyrange.Position{Offset: served, LeaderEpoch: epoch}, seen)
+		if verdict.Code != 0 {
+			return b, nil, verdict.Code
+		}
+		if verdict.Truncated {
+			found = found.with(verdict.At, served)
 		}
 	}
+	return b, found, 0
+}
+
+// run is one check. If the log changes again meanwhile, its result is not current, and the next check follows.
+func (g *Guard) run(log fetch.Log, s *logState, former watch.Bounds) {
+	b, found, code := g.judge(log, former)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	defer close(s.check.done)
 	now := time.Now()
 	if code != 0 {
 		s.check.failed = now
-		g.cfg.Log.Debug("cannot find the end of a leader epoch; the partition's lanes wait",
+		g.cfg.Log.Debug("cannot check the log for a truncation; the partition's lanes wait",
 			zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Error(kerr.ErrorForCode(code)))
 		return
 	}
-	if s.checked, s.check = epoch, nil; found == nil {
+	s.checked, s.check = b, nil
+	if b.Generation != former.Generation && b.Epoch <= former.Epoch { // these epochs are issued again
+		s.served = slices.DeleteFunc(s.served, func(s served) bool { return s.epoch >= b.Epoch })
+	}
+	if found == nil {
 		return
 	}
 	g.cfg.Log.Warn("a new leader has truncated records that were served as lanes; their consumers get no records until they go back",
-		zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Int32("leader_epoch", epoch),
+		zap.String("topic", log.Topic), zap.Int32("partition", log.Partition), zap.Int32("leader_epoch", b.Epoch),
 		zap.Int64("truncated_to", found.end), zap.Int64("served_to", found.served))
 	if s.cut != nil && now.Before(s.cut.until) {
 		found = found.with(s.cut.end, s.cut.served)
 	}
-	found.until, found.returned, s.cut = now.Add(WithholdFor), map[Reader]struct{}{}, found
+	found.until, found.returned = now.Add(WithholdFor), map[Reader]struct{}{}
+	s.cut = found
 }
 
 // with returns a truncation that covers c, which may be nil, and another.
@@ -212,7 +238,7 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 		s.cut = nil
 	}
 	switch c := s.cut; {
-	case s.checked < epoch:
+	case !g.current(log, s, epoch):
 		return false
 	case c == nil || offset > c.served:
 		return true
@@ -230,7 +256,7 @@ func (g *Guard) Admits(log fetch.Log, epoch int32, r Reader, offset int64) bool 
 func (g *Guard) TruncatedTo(log fetch.Log, epoch int32) (offset int64, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if s := g.logs[log]; s != nil && s.checked >= epoch && s.cut != nil {
+	if s := g.logs[log]; s != nil && g.current(log, s, epoch) && s.cut != nil {
 		return s.cut.end, true
 	}
 	return 0, false

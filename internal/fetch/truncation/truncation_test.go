@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
-	"github.com/coordinatord/coordinatord/internal/fetch/cache"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 var (
@@ -21,10 +21,14 @@ var (
 
 // cluster is two daemons beside a partition.
 type cluster struct {
-	a, b *Guard
+	watch.Kafka
+	a, b  *Guard
+	watch *watch.Watch
 
-	mu   sync.Mutex
-	ends map[int32]int64 // by leader epoch; for a missing one the leader cannot be reached
+	mu    sync.Mutex
+	epoch int32
+	high  int64
+	ends  map[int32]int64 // by leader epoch; for a missing one the leader cannot be reached
 }
 
 func (c *cluster) end(epoch int32, offset int64) {
@@ -33,18 +37,36 @@ func (c *cluster) end(epoch int32, offset int64) {
 	c.ends[epoch] = offset
 }
 
+func (c *cluster) Leader(fetch.Log) (broker, epoch int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return 0, c.epoch
+}
+
+func (c *cluster) ResponseTime(fetch.Log) time.Duration { return 0 }
+
+func (c *cluster) ListBounds(context.Context, int32, []watch.Request) []watch.Response {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return []watch.Response{{Epoch: c.epoch, High: c.high}}
+}
+
+func (c *cluster) EpochEnd(_ context.Context, _ fetch.Log, epoch int32) watch.EpochEnd {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if end, ok := c.ends[epoch]; ok {
+		return watch.EpochEnd{Epoch: c.epoch, BatchEpoch: epoch, End: end}
+	}
+	return watch.EpochEnd{Code: 6}
+}
+
 func run(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{ends: map[int32]int64{}}
+		c := &cluster{ends: map[int32]int64{}, high: 1000}
+		c.watch = watch.New(c)
+		defer c.watch.Close()
 		cfg := Config{
-			EpochEnd: func(_ context.Context, _ fetch.Log, epoch int32) cache.EpochEnd {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				if end, ok := c.ends[epoch]; ok {
-					return cache.EpochEnd{End: end}
-				}
-				return cache.EpochEnd{Code: 6}
-			},
+			Watch: c.watch,
 			ServedAnywhere: func(_ context.Context, log fetch.Log, epoch int32) int64 {
 				return max(c.a.Served(log, epoch), c.b.Served(log, epoch))
 			},
@@ -53,13 +75,16 @@ func run(t *testing.T, test func(*testing.T, *cluster)) {
 		c.a, c.b = New(cfg), New(cfg)
 		defer c.a.Close()
 		defer c.b.Close()
-		require.True(t, admits(c.a, 0, one, 0))
+		require.True(t, c.admits(c.a, 0, one, 0))
 		c.a.Note(orders, 0, 100)
 		test(t, c)
 	})
 }
 
-func admits(g *Guard, epoch int32, r Reader, offset int64) bool {
+func (c *cluster) admits(g *Guard, epoch int32, r Reader, offset int64) bool {
+	c.mu.Lock()
+	c.epoch = epoch
+	c.mu.Unlock()
 	g.Prepare(orders, epoch, time.Second)
 	return g.Admits(orders, epoch, r, offset)
 }
@@ -68,9 +93,9 @@ func TestACleanElectionWithholdsNothing(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
 		c.end(0, 100)
 		began := time.Now()
-		require.True(t, admits(c.a, 1, one, 100))
+		require.True(t, c.admits(c.a, 1, one, 100))
 		c.a.Note(orders, 1, 150)
-		require.True(t, admits(c.b, 1, one, 150), "it has moved to the other daemon")
+		require.True(t, c.admits(c.b, 1, one, 150), "it has moved to the other daemon")
 		require.Zero(t, time.Since(began))
 		require.EqualValues(t, 100, c.a.Served(orders, 0))
 	})
@@ -80,24 +105,24 @@ func TestReadersBeyondATruncationWaitAtEveryDaemon(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
 		c.end(0, 40)
 		for _, g := range []*Guard{c.a, c.b} {
-			require.False(t, admits(g, 1, one, 100))
-			require.False(t, admits(g, 1, one, 41))
-			require.True(t, admits(g, 1, one, 40))
-			require.True(t, admits(g, 1, one, 70), "it has gone back")
-			require.False(t, admits(g, 1, other, 70))
-			require.True(t, admits(g, 1, other, 101), "nobody got that far in the old log")
+			require.False(t, c.admits(g, 1, one, 100))
+			require.False(t, c.admits(g, 1, one, 41))
+			require.True(t, c.admits(g, 1, one, 40))
+			require.True(t, c.admits(g, 1, one, 70), "it has gone back")
+			require.False(t, c.admits(g, 1, other, 70))
+			require.True(t, c.admits(g, 1, other, 101), "nobody got that far in the old log")
 		}
 		time.Sleep(WithholdFor)
-		require.True(t, admits(c.a, 1, other, 70))
+		require.True(t, c.admits(c.a, 1, other, 70))
 	})
 }
 
 func TestNothingIsAdmittedBeforeTheCheck(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
-		require.False(t, admits(c.a, 1, one, 0))
+		require.False(t, c.admits(c.a, 1, one, 0))
 		c.end(0, 100)
 		time.Sleep(retryPause)
-		require.True(t, admits(c.a, 1, one, 0))
+		require.True(t, c.admits(c.a, 1, one, 0))
 	})
 }
 
@@ -105,18 +130,18 @@ func TestATruncationSomeEpochsAgo(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
 		c.end(0, 40)
 		c.end(2, 500)
-		require.False(t, admits(c.a, 3, one, 100))
+		require.False(t, c.admits(c.a, 3, one, 100))
 	})
 }
 
 func TestASecondTruncation(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
 		c.end(0, 40)
-		require.True(t, admits(c.a, 1, one, 40))
+		require.True(t, c.admits(c.a, 1, one, 40))
 		c.a.Note(orders, 1, 90)
 		c.end(1, 60)
-		require.False(t, admits(c.a, 2, one, 90))
-		require.False(t, admits(c.a, 2, other, 50), "it has not gone back after the first")
+		require.False(t, c.admits(c.a, 2, one, 90))
+		require.False(t, c.admits(c.a, 2, other, 50), "it has not gone back after the first")
 	})
 }
 
@@ -126,5 +151,20 @@ func TestServedOffsetsOutlastAnOutageButNotTheirCheck(t *testing.T) {
 		require.EqualValues(t, 100, c.a.Served(orders, 0))
 		time.Sleep(servedKept)
 		require.Zero(t, c.a.Served(orders, 0))
+	})
+}
+
+func TestAShrinkCountsOnce(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		for _, c.high = range []int64{20, 200} {
+			time.Sleep(time.Second)
+			c.watch.Bounds(t.Context(), orders, watch.Fresh())
+		}
+		require.False(t, c.a.Admits(orders, 0, one, 100), "a fetch that has waited meanwhile")
+		require.False(t, c.admits(c.a, 0, one, 100))
+		require.True(t, c.admits(c.a, 0, one, 0))
+		c.a.Note(orders, 0, 50)
+		c.end(0, 60)
+		require.True(t, c.admits(c.a, 1, one, 50), "a clean election")
 	})
 }

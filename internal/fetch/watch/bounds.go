@@ -18,6 +18,9 @@ type Need struct {
 	Start, Stable bool
 }
 
+// Fresh returns the need for a high watermark that is requested from now on.
+func Fresh() Need { return Need{Since: time.Now()} }
+
 func (n *Need) metBy(b *Bounds) bool {
 	return b.Requested.After(n.Since) && (!n.Start || b.startRequested.After(n.Since)) && (!n.Stable || b.StableRequested.After(n.Since))
 }

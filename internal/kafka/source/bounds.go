@@ -104,7 +104,7 @@ func (s *Source) epochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) 
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: log.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.dir.Patience(kafka.RequestTimeout))
 	defer cancel()
 	resp, err := req.RequestWith(ctx, s.dir.Client().Broker(int(replicas.Leader)))
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {

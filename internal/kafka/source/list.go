@@ -61,6 +61,9 @@ func (s *Source) ListBounds(ctx context.Context, broker int32, requests []watch.
 		if leader, epoch := s.Leader(q.Log); leader != broker || epoch != out[i].Epoch {
 			out[i].Code = codeNotLeader // an election, or the topic was recreated
 		}
+		if out[i].Code == kerr.UnknownLeaderEpoch.Code {
+			s.dir.EpochUnknown(q.Log, out[i].Epoch)
+		}
 		out[i].Code = listCode(out[i].Code)
 	}
 	return out
