@@ -71,7 +71,7 @@ func (b *Bridge) Offsets(ctx context.Context, names []string, use coordinator.Us
 	if at := b.timedOut.Load(); at != nil && b.cfg.Clock.Now().Sub(*at) < resolver.ShortBackoff {
 		return nil, b.postpone(names[0], errKafkaTimedOut)
 	}
-	ctx, cancel := context.WithTimeout(ctx, kafka.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.Directory.Patience(kafka.RequestTimeout))
 	defer cancel()
 	found := make(map[string][]image.OffsetTopic)
 	for name, g := range b.client.Read(ctx, names...) {

@@ -35,18 +35,18 @@ func (m *Mirror) batch(ctx context.Context, groups []coordinator.LinkedGroup) []
 		jobs[i] = &job{LinkedGroup: &groups[i]}
 	}
 	if m.writing {
-		inParallel(ctx, jobs, m.realOffsets)
+		m.inParallel(ctx, jobs, m.realOffsets)
 	}
 	m.decide(ctx, jobs)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.before })
-	inParallel(ctx, jobs, m.write)
+	m.inParallel(ctx, jobs, m.write)
 	m.replicate(ctx, jobs, func(j *job) *image.Link { return j.after })
 	return jobs
 }
 
 // inParallel runs f for the jobs that have not failed. The directory merges their lookups, and the client pipelines their requests.
-func inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) error) {
-	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+func (m *Mirror) inParallel(ctx context.Context, jobs []*job, f func(context.Context, *job) error) {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
 	var running sync.WaitGroup
 	for _, j := range jobs {
@@ -111,7 +111,7 @@ func (m *Mirror) decide(ctx context.Context, jobs []*job) {
 			j.before = &image.Link{Group: j.Name}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Directory.Patience(kafkaTimeout))
 	defer cancel()
 	onKafka := m.client.Read(ctx, names...)
 	for _, j := range jobs {

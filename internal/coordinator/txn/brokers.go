@@ -111,6 +111,9 @@ func (b *Brokers) Read(ctx context.Context, partition int32, offset int64, wait 
 	return parseMarkers(a.Records, partition, offset)
 }
 
+// Patience implements [Kafka].
+func (b *Brokers) Patience(base time.Duration) time.Duration { return b.dir.Patience(base) }
+
 // AddGroup implements [Kafka].
 func (b *Brokers) AddGroup(ctx context.Context, t image.Txn, group string) error {
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()

@@ -142,7 +142,7 @@ func (b *Brokers) serve(broker int32) {
 }
 
 func (b *Brokers) send(broker int32, batch *describeBatch) error {
-	ctx, cancel := context.WithTimeout(b.ctx, kafka.RequestTimeout)
+	ctx, cancel := context.WithTimeout(b.ctx, b.Patience(kafka.RequestTimeout))
 	defer cancel()
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = slices.Collect(maps.Keys(batch.states))

@@ -169,3 +169,5 @@ func (k *fakeKafka) AddGroup(_ context.Context, t image.Txn, _ string) error {
 	}
 	return nil
 }
+
+func (k *fakeKafka) Patience(base time.Duration) time.Duration { return base }

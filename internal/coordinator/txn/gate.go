@@ -90,7 +90,7 @@ func (g *Gate) InitProducerID(ctx context.Context, id string, broker int32, forw
 // awaitTurn keeps a new producer's InitProducerId from reaching Kafka between the old producer's commit and the verdict. The wait is
 // bounded, since the other request may hang at a deposed broker.
 func (g *Gate) awaitTurn(ctx context.Context, id string) (done func()) {
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	ctx, cancel := context.WithTimeout(ctx, g.cfg.Kafka.Patience(turnTimeout))
 	defer cancel()
 	mine := make(chan struct{})
 	g.mu.Lock()
@@ -136,7 +136,7 @@ func (g *Gate) need(ctx context.Context, id string, commit bool, broker int32) n
 	case !history.Known && (g.cfg.Alone || g.cfg.Clock.Now().Sub(last.deniedAt) < deniedFor || !g.cfg.Offered()):
 		return needNone
 	}
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, g.cfg.Kafka.Patience(describeTimeout))
 	defer cancel()
 	status, err := g.cfg.Kafka.Describe(ctx, id, broker) // also shows a single daemon that the coordinator has moved
 	switch {
@@ -177,7 +177,7 @@ func (g *Gate) awaitVerdict(ctx context.Context, n need, req kmsg.Request, broke
 	if n == needTry {
 		timeout = min(timeout, uncertainTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, g.cfg.Kafka.Patience(timeout))
 	defer cancel()
 	for !g.cfg.Settle(ctx, req, broker) {
 		if g.cfg.Isolated != nil && g.cfg.Isolated() || !await.Sleep(ctx, settlePause) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"time"
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,6 +30,8 @@ type Kafka interface {
 	Describe(ctx context.Context, id string, broker int32) (Status, error)
 	// AddGroup adds a group to a producer's transaction, and opens one if none is open.
 	AddGroup(ctx context.Context, t image.Txn, group string) error
+	// Patience extends a timeout by a few of Kafka's recent response times. It never blocks.
+	Patience(base time.Duration) time.Duration
 }
 
 // Special values of the broker id in [Kafka.Describe].

@@ -198,6 +198,10 @@ func (oneTopic) Refresh(context.Context, []string, []image.TopicID) error { retu
 
 func (oneTopic) Gone(context.Context, image.TopicID) (bool, error) { return false, nil }
 
+func (oneTopic) Patience(base time.Duration) time.Duration { return base }
+
+func (oneTopic) KnownEnd(string, image.TopicID, int32) int64 { return image.EndUnknown }
+
 func (oneTopic) List(context.Context, []event.Ask) []event.ListedOffset { return nil }
 
 type reply chan kmsg.Response

@@ -17,9 +17,9 @@ var errStale = errors.New("the transaction's state may be stale: a broker does n
 // last [Tracker.Decide]. With ended, Kafka has answered the producer's EndTxn, so none may be open. broker is the coordinator that
 // the producer uses, or [AnyBroker].
 //
-// applied is false if no verdict was due; the caller then has no proof that it still leads. Settle gives up after three seconds.
+// applied is false if no verdict was due; the caller then has no proof that it still leads. Settle gives up after three seconds, or later if Kafka is slow.
 func (t *Tracker) Settle(id string, broker int32, ended bool) (applied bool, err error) {
-	ctx, cancel := context.WithTimeout(t.ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Kafka.Patience(verifyTimeout))
 	defer cancel()
 	staged := t.trackedOf(id)
 	for {

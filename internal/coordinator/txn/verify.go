@@ -45,7 +45,7 @@ func (t *Tracker) Verify(req *kmsg.TxnOffsetCommitRequest) (Verified, image.Code
 	case !validID(id):
 		return Verified{}, image.InvalidRequest
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.Kafka.Patience(verifyTimeout))
 	defer cancel()
 	v := Verified{broker: noBroker, txn: image.Txn{
 		TransactionalID: strings.Clone(id), ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch, EpochGrows: req.Version >= versionAddsGroup,
