@@ -14,8 +14,8 @@ import (
 // laneKind is a kind of group whose members can hold lanes.
 type laneKind interface {
 	LanesChanged()
-	BacklogFound(b *event.Backlog)
-	EpochEndFound(e *event.EpochEnd)
+	ListBacklogs()
+	BacklogsFound(results []event.Backlog)
 	DescribeLanes(d *event.LaneDescription)
 }
 
@@ -107,14 +107,23 @@ func (m *Machine) lanesLookedUp(results *event.LanesLookedUp) {
 	for i := range results.Surveys {
 		m.reign.Tables.Surveyed(&results.Surveys[i])
 	}
-	for i := range results.Backlogs {
-		if r := m.laneKindOf(results.Backlogs[i].Group); r != nil {
-			r.BacklogFound(&results.Backlogs[i])
+	slices.SortStableFunc(results.Backlogs, func(a, b event.Backlog) int { return strings.Compare(a.Group, b.Group) })
+	for rest := results.Backlogs; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Group == rest[0].Group {
+			n++
 		}
+		if r := m.laneKindOf(rest[0].Group); r != nil {
+			r.BacklogsFound(rest[:n])
+		}
+		rest = rest[n:]
 	}
-	for i := range results.EpochEnds {
-		if r := m.laneKindOf(results.EpochEnds[i].Group); r != nil {
-			r.EpochEndFound(&results.EpochEnds[i])
+}
+
+func (m *Machine) listBacklogs() {
+	for _, g := range m.order {
+		if r, ok := g.Kind.(laneKind); ok {
+			r.ListBacklogs()
 		}
 	}
 }

@@ -145,6 +145,8 @@ func (m *Machine) dispatch(ev event.Event) {
 		m.setLanes(&ev)
 	case event.ListLanes:
 		m.listLanes(ev)
+	case event.ListBacklogs:
+		m.listBacklogs()
 	case *event.LanesLookedUp:
 		m.lanesLookedUp(ev)
 	case event.Tick:

@@ -8,15 +8,24 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// LaneLookups are the lookups that lanes need. The caller answers each of them exactly once, within a few seconds, by [LanesLookedUp].
+// LaneLookups are the lookups that range groups need. Their results come as [LanesLookedUp].
 type LaneLookups struct {
-	Surveys   []Survey
-	Backlogs  []Backlog
-	EpochEnds []EpochEnd
+	Surveys   []Survey   // each is answered exactly once, within a few seconds
+	Backlogs  []Backlog  // only after [ListBacklogs]; each is answered at most once, in the same term of leadership
+	EpochEnds []EpochEnd // always empty
+	// BacklogsDue says that a group waits for the next [ListBacklogs].
+	BacklogsDue bool
 }
 
 // Empty reports whether there is no lookup.
-func (l *LaneLookups) Empty() bool { return len(l.Surveys)+len(l.Backlogs)+len(l.EpochEnds) == 0 }
+func (l *LaneLookups) Empty() bool {
+	return len(l.Surveys)+len(l.Backlogs)+len(l.EpochEnds) == 0 && !l.BacklogsDue
+}
+
+// ListBacklogs returns the lookups of all range groups that are due, as [LaneLookups.Backlogs]. The leader sends it once a second.
+type ListBacklogs struct{}
+
+func (ListBacklogs) event() {}
 
 // LanesLookedUp returns lookups with their results filled in, in any order and number.
 type LanesLookedUp LaneLookups
@@ -41,32 +50,73 @@ type GroupPartition struct {
 	Partition int32
 }
 
-// Backlog finds the first unprocessed record of each of some key ranges. It reads the partition with the daemon's own login.
+// Backlog finds the bounds of a log, the first unprocessed record of each of some key ranges, and any truncation. It reads the partition
+// with the daemon's own login. All results describe one and the same log.
 type Backlog struct {
 	GroupPartition
-	Ranges []RangeBacklog // may be empty: the lookup then only shows that the partition may be read
+	Ranges    []RangeBacklog // may be empty
+	AskedAt   time.Duration  // on the machine's clock
+	CheckRead bool           // the lookup fails if the daemon's user may not read the partition
 
-	Code image.Code // result: None, TopicAuthorizationFailed, or a transient error
+	// Evidence has positions that the log is known to have had at the time Seen, in Unix milliseconds.
+	Evidence []Evidence
+	Seen     int64
+	// Claim is a plain member's commit, or nil. It is judged like evidence, but its leader epoch may be stale.
+	Claim *Evidence
+	// Split says that the partition has lanes, last verified under the leader epoch Verified. If the log has a later epoch, the result
+	// adds to Evidence the offsets up to which the daemons have served lanes under former ones.
+	Split    bool
+	Verified int32
+
+	Code  image.Code        // result: None, TopicAuthorizationFailed, or a transient error; the other results count only with None
+	Start int64             // result: the log start offset
+	End   keyrange.Position // result: the high watermark, and the epoch of the leader
+	Limit int64             // result: the last stable offset if the members read committed records only, else the high watermark
+}
+
+// Judged yields the positions that need a verdict.
+func (b *Backlog) Judged(yield func(*Evidence) bool) {
+	for i := range b.Evidence {
+		if !yield(&b.Evidence[i]) {
+			return
+		}
+	}
+	if b.Claim != nil {
+		yield(b.Claim)
+	}
+}
+
+// Evidence is an offset that a log has reached under a leader epoch.
+type Evidence struct {
+	keyrange.Position
+
+	Truncated bool  // result: the log has since lost records below the offset
+	At        int64 // result, if Truncated: the log is unchanged below this offset
 }
 
 // RangeBacklog is one range of a [Backlog].
 type RangeBacklog struct {
 	Range keyrange.Range
 	From  int64 // the range's committed offset
+	// CommittedAt is its owner's last commit, on the machine's clock; 0: none since the owner's last assignment.
+	CommittedAt time.Duration
 
 	// Next is a result: the range has no record from From up to Next.Offset, which is at least From. Its leader epoch is that of the
 	// batch before it, or -1.
 	Next keyrange.Position
-	// Pending is a result: the range has a record at Next.Offset. If it is false, the search has reached the high watermark, or its
-	// bound.
+	// Pending is a result: the range has a record at Next.Offset. If it is false, the search has reached [Backlog.Limit] or deleted
+	// offsets, or goes on in a later lookup. Aborted records count unless the members read committed records only.
 	Pending bool
 	// ManyKeys is a result: the first pending records, as far as they were sampled, have more than one slot.
 	ManyKeys bool
 	// Lost is a result: a record of the range from From up to the log start offset is known to be deleted.
 	Lost bool
+	// Age is a result: how long ago the log was first seen to reach beyond Next.Offset; 0 if it does not.
+	Age time.Duration
 }
 
-// EpochEnd finds out whether a change of a partition's leader has removed records that were served as lanes.
+// EpochEnd finds out whether a change of a partition's leader has removed records that were served as lanes. The machine no longer
+// asks for it; see [Backlog.Evidence].
 type EpochEnd struct {
 	GroupPartition
 	Epoch int32 // the former leader epoch

@@ -47,6 +47,7 @@ type PartitionRanges struct {
 	Applied  keyrange.Lease         // coarse
 	Position keyrange.Position      // coarse
 	Loads    []keyrange.SlotLoad    // the loads of the worker's busiest slots
+	LogEnd   keyrange.Position      // with Lane: the last high watermark that the daemon has seen, and its leader's epoch; zero: none
 }
 
 // Expand turns Compact or Fine into Topics, Ranges and Ends, for code that knows the general form only.

@@ -201,9 +201,17 @@ func (st *State) openUncommitted(im *Group, topic string, id TopicID, partition 
 
 var logBeginning = keyrange.Position{LeaderEpoch: keyrange.NoLeaderEpoch}
 
-// untouched reports whether a partition is as openUncommitted has left it, given its committed offset.
+// splitEmpty splits a partition without a commit. Its frontier is the start of the lanes that have no commit once another has one.
+func (im *Group) splitEmpty(p *PartitionImage, c *RangeChange) {
+	if depth, isLane := lane.Depth(c.Range); isLane && depth > 0 && im.Uncommitted(p) && p.Lanes == nil && p.Owners.Len() == 0 {
+		p.Frontier = keyrange.NewFrontier(keyrange.Position{Offset: c.Position.Offset, LeaderEpoch: keyrange.NoLeaderEpoch})
+		p.cutFor(c.Range, c.Position)
+	}
+}
+
+// untouched reports whether a partition is as openUncommitted or splitEmpty has left it, given its committed offset.
 func (p *PartitionImage) untouched(committed int64) bool {
-	return committed == -1 && p.Lanes == nil && p.Frontier.Len() == 1 && p.Frontier.LowWatermark() == logBeginning
+	return committed == -1 && p.Frontier.Len() == 1
 }
 
 // closeUncommitted forgets the partitions without a commit, when a range group ends.

@@ -23,7 +23,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 	switch c.Kind {
 	case ChangeGrant:
 		if _, isLane := lane.Depth(c.Range); isLane && im.Ranges.IsPlain(c.Worker) && p.FreeIn(c.Range) {
-			if c.Range != keyrange.Whole() && im.Uncommitted(p) {
+			if c.Range != keyrange.Whole() && im.Uncommitted(p) && p.Lanes == nil {
 				return false
 			}
 			p.cutFor(c.Range, c.Position)
@@ -43,7 +43,7 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 		return p.carve(c, lease)
 	case ChangeLower:
 		im.lowerStaged(p, keyrange.Whole(), c.Position)
-		if p.Frontier.Lower(c.Range, c.Position) {
+		if p.Frontier.Lower(c.Range, c.Position) && (!im.Uncommitted(p) || p.Frontier.Len() > 1) {
 			st.storeLowWatermark(im, p, now, "")
 		}
 	case ChangeRaise:
@@ -59,6 +59,8 @@ func (st *State) applyChange(im *Group, c *RangeChange, lease keyrange.Lease, no
 		}
 	case ChangeAdvance, ChangeMerge, ChangeVerify:
 		st.applyLaneChange(im, p, c, now)
+	case ChangeSplitEmpty:
+		im.splitEmpty(p, c)
 	case ChangeOpenUncommitted:
 	}
 	return false

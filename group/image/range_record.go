@@ -43,6 +43,7 @@ const (
 	ChangeAdvance         // a lane without records from Until up to Position goes up to Position, unless it is below Until
 	ChangeMerge           // the partition is no longer split, unless a plain member holds a lane of it
 	ChangeVerify          // Position becomes [LaneImage.Verified]
+	ChangeSplitEmpty      // a free partition without a commit, whose log was empty at Position, gets the lane Range and stays without a commit
 )
 
 // RangeChange is one change of a partition. Changes of a record take effect in their order.

@@ -187,7 +187,7 @@ func (st *State) commitStagedOffset(im *Group, from *StagedPartition, commitTime
 func (st *State) commitStagedRanges(im *Group, from *StagedPartition, commitTime int64) {
 	id := st.PresentID(from.Topic, from.ID)
 	low, ok := im.Committed(from.Topic, id, from.Partition)
-	if !ok || im.Ranges == nil {
+	if im.Ranges == nil || !ok && im.Ranges.Partition(from.Topic, id, from.Partition).LaneAt(0) == keyrange.Whole() { // lanes need no earlier commit
 		return
 	}
 	st.openFrontier(im, from.Topic, id, from.Partition, low, commitTime)

@@ -143,7 +143,9 @@ func (g *Group) rangePartition(mb *member, c *event.Commit, t *image.OffsetTopic
 		if !mb.plain {
 			return image.UnknownTopicOrPartition, ""
 		}
-		g.laneCommit(mb, g.commitKey(t, from.Partition), c.Ranges[at].Entries[0], p)
+		key, entry := g.commitKey(t, from.Partition), c.Ranges[at].Entries[0]
+		entry.Position.LeaderEpoch = g.epochSeen(key, entry.Position.Offset, c.Ranges[at].LogEnd)
+		g.laneCommit(mb, key, entry, p)
 		return image.None, ""
 	}
 	if at < len(c.Ranges) {

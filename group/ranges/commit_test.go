@@ -76,6 +76,7 @@ func TestReleasesLeaveABoundedNumberOfRanges(t *testing.T) {
 			require.LessOrEqual(t, w.part(0).Owners.Len(), image.MaxPieces)
 		}
 		require.NotZero(t, refused)
+		a.rejoin() // it still lists the released slots
 		a.rejoin()
 		require.Equal(t, allSlots, a.slots(0), "it gets back what nobody else is to have")
 		a.rejoin()

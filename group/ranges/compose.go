@@ -14,7 +14,8 @@ type update struct {
 	leaves         []*leaving
 	timedOut       []*member // members whose session or rebalance timeout has expired
 	syncs          []syncing
-	lost           []string // members that have lost a worker to another one
+	lost           []string  // members that have lost a worker to another one
+	lowered        []partKey // partitions whose truncation it carries out
 	begin          bool
 	changesMembers bool // the record adds, changes or removes members
 	counts         changeCounts
@@ -89,6 +90,7 @@ func (g *Group) compose() {
 	}
 	c.openPartitions()
 	c.r.Changes = append(append(c.r.Changes, g.logChanges...), g.dueChanges...)
+	c.fl.lowered, g.lowering = g.lowering, nil
 	c.fl.counts.stolen = g.steals
 	c.lost = append(c.lost, g.revokedFrom...)
 	for i := range g.dueChanges {

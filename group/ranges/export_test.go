@@ -43,3 +43,6 @@ func (g *Group) RecordOf(c *event.Commit) (*image.RangeCommit, []image.Code) {
 	r, codes, _ := g.rangeCommit(g.ByID[c.MemberID], c)
 	return r, codes
 }
+
+// Version grows with each change for which the group is reconciled.
+func (g *Group) Version() uint64 { return g.version }

@@ -43,22 +43,23 @@ type Group struct {
 	targetTopics []knownTopic  // the topics on which the target depends
 	roundAt      time.Duration // the earliest time at which adopted may become target again
 
-	starts     map[partKey]*start
-	sizes      map[partKey]int32    // the partition count of each topic when it was first planned; the key has partition 0
-	logs       map[partKey]*logEnds // log start and end offsets
-	logCheckAt time.Duration        // when the log start and end offsets are next requested
-	handovers  map[partKey]*handover
-	backoff    map[partKey]time.Duration // until when a hand-over that timed out is not tried again
-	hot        map[hotKey]*hotSlot
-	carves     map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
-	late       map[partKey]bool         // partitions with a drain that was reported as late
-	clock      keyrange.Lease           // as of the last entry of since
-	since      map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
-	policies   map[string]resetPolicy   // by topic
+	starts    map[partKey]*start
+	sizes     map[partKey]int32     // the partition count of each topic when it was first planned; the key has partition 0
+	logs      map[partKey]*logState // log start and end offsets
+	sweepAt   time.Duration         // when the grant times of former leases are next dropped
+	handovers map[partKey]*handover
+	backoff   map[partKey]time.Duration // until when a hand-over that timed out is not tried again
+	hot       map[hotKey]*hotSlot
+	carves    map[partKey][]uint32     // slots that get a range of their own at their owner's next sync
+	late      map[partKey]bool         // partitions with a drain that was reported as late
+	clock     keyrange.Lease           // as of the last entry of since
+	since     map[keyrange.Lease]int64 // Unix milliseconds when this leader granted each lease, for descriptions
+	policies  map[string]resetPolicy   // by topic
 
 	// Changes that the next record makes without a request.
 	dueChanges  []image.RangeChange // follow from the image and the target
 	logChanges  []image.RangeChange // follow from Kafka's log start and end offsets
+	lowering    []partKey           // partitions whose truncation dueChanges carry out
 	revokedFrom []string            // members from which dueChanges take a range
 	steals      int                 // how many of dueChanges take a range after its drain timeout
 	canOpen     bool                // a partition can get its frontier
@@ -117,7 +118,7 @@ func keyOf(p *image.PartitionImage) partKey { return partKey{p.Topic, p.ID, p.Pa
 
 // rearm sets the group's timer to its next deadline.
 func (g *Group) rearm() {
-	due := g.logCheckAt
+	due := g.sweepAt
 	if g.retryAt > g.Now {
 		due = min(due, g.retryAt)
 	}
@@ -145,10 +146,9 @@ func (g *Group) timerDue() {
 	g.version++
 	g.endBackoffs()
 	g.endHandovers()
-	if g.Now >= g.logCheckAt {
-		g.logCheckAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	if g.Now >= g.sweepAt {
+		g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 		g.forgetLeases(g.Image)
-		g.requestLogOffsets()
 	}
 	g.Proceed()
 }

@@ -22,15 +22,17 @@ type laneState struct {
 
 	remembered map[partKey][]lane.Piece // the last target, from which the next one starts
 	watches    map[partKey]*watch
-	access     map[topicKey]*access
+	denied     map[topicKey]bool  // whether the daemon's user may not read a topic; missing: not known
 	merges     map[partKey]*merge // by each of their partitions
 	mergeAt    time.Duration      // the earliest time for a merge that is not forced
 	mergeDelay time.Duration
+	notMerged  string // why the last merge was given up
 	balancer
 
 	stays   bool // the group must not become a consumer group; false: not known
 	settled bool // every partition with lanes is held as the target says
 	tickAt  time.Duration
+	planAt  time.Duration // the earliest time at which [Group.LanesChanged] plans again
 }
 
 type topicKey struct {
@@ -221,10 +223,20 @@ func (g *Group) AwaitConversion(h *event.ConsumerHeartbeat) {
 	g.convert()
 }
 
+// planPause gathers the tables and surveys of a group's topics, which come one by one. It counts for each topic but the first.
+const planPause = time.Millisecond
+
 // LanesChanged makes the group plan again, after a change of its mode, of a lane table or of a survey's result.
 func (g *Group) LanesChanged() {
 	g.structure++
 	g.version++
+	if l := g.lanes; l != nil && g.active {
+		if g.Now < l.planAt && g.timer.Armed() {
+			g.Timers.Arm(&g.timer, min(g.timer.Due(), l.planAt))
+			return
+		}
+		l.planAt = g.Now + min(time.Duration(len(g.targetTopics)-1)*planPause, laneInterval/4)
+	}
 	g.Proceed()
 }
 
@@ -241,7 +253,7 @@ func (g *Group) updateLaneState() {
 	}
 	if g.lanes == nil {
 		g.lanes = &laneState{
-			remembered: make(map[partKey][]lane.Piece), watches: make(map[partKey]*watch), access: make(map[topicKey]*access),
+			remembered: make(map[partKey][]lane.Piece), watches: make(map[partKey]*watch), denied: make(map[topicKey]bool),
 			merges: make(map[partKey]*merge), tickAt: g.Now,
 		}
 	}
@@ -257,9 +269,19 @@ func (g *Group) updateLaneState() {
 	}
 }
 
-// DescribeLanes adds the reasons why lanes are withheld.
+// DescribeLanes adds the reasons why lanes are withheld, or not merged.
 func (g *Group) DescribeLanes(d *event.LaneDescription) {
-	if g.lanes != nil {
-		d.Notes = slices.Clone(g.lanes.notes)
+	if g.lanes == nil {
+		return
+	}
+	d.Notes = slices.Clone(g.lanes.notes)
+	for _, c := range g.lanes.classes {
+		for _, col := range c.columns {
+			if col.wantsMerge && len(d.Notes) < maxNotes && g.Image.IsRange() {
+				if why := g.whyNotMerged(col); why != "" {
+					d.Notes = append(d.Notes, why)
+				}
+			}
+		}
 	}
 }

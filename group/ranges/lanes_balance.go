@@ -61,7 +61,7 @@ func (g *Group) measure(c *class, mb *member) {
 		for _, key := range col.keys {
 			d, ok := g.delayOf(key, col.pieces[i].Range)
 			if known = known && ok; ok {
-				delay, at = max(delay, d), max(at, g.lanes.watches[key].backlogs[col.pieces[i].Range].committedAt)
+				delay, at = max(delay, d), max(at, g.lanes.watches[key].backlogs[col.pieces[i].Range].CommittedAt)
 			}
 		}
 	})

@@ -32,6 +32,7 @@ func (g *Group) divideClass(c *class) {
 		in.MaySplit = func(i int, r keyrange.Range) bool { return b.split(c.columns[i], r) }
 	}
 	awaited := lane.Divide(&in)
+	idle := slices.ContainsFunc(c.columns, func(col *column) bool { return col.awaitsCommit }) && hasIdle(&in)
 	for i, col := range c.columns {
 		col.pieces = b.substitute(col, in.Columns[i].Pieces)
 		if !slices.ContainsFunc(col.keys, g.hasLanes) {
@@ -41,8 +42,26 @@ func (g *Group) divideClass(c *class) {
 		needless := !c.wantsLanes || !c.undecided && laneHolders < 2
 		worn := 4*len(col.pieces) >= 3*g.maxLanes() && len(col.pieces)*len(c.columns) > 8*len(c.pool) &&
 			!slices.ContainsFunc(c.pool, func(m lane.Member) bool { return m.Confined })
-		col.wantsMerge = col.mustMerge != "" || g.lanes.mode == lane.On && !c.hasWorkers && (needless || worn || slices.Contains(awaited, i))
+		switch due := g.lanes.mode == lane.On && (needless || worn || slices.Contains(awaited, i)); {
+		case col.mustMerge != "":
+			col.wantsMerge = true
+		case col.awaitsCommit && (due || idle):
+			g.lanes.note(partText(col.keys[0]) + " is neither split further nor merged until the group has committed an offset of it")
+		case due && c.hasWorkers:
+			g.lanes.note(partText(col.keys[0]) + " is not merged while workers share its topic")
+		default:
+			col.wantsMerge = due
+		}
 	}
+}
+
+// hasIdle reports whether a division leaves a member without a piece.
+func hasIdle(in *lane.Input) bool {
+	return slices.ContainsFunc(in.Members, func(m lane.Member) bool {
+		return !slices.ContainsFunc(in.Columns, func(c lane.Column) bool {
+			return slices.ContainsFunc(c.Pieces, func(p lane.Piece) bool { return p.Owner == m.Worker })
+		})
+	})
 }
 
 // mustMerge returns why the lanes of a column cannot go on; "" if they can.
@@ -55,7 +74,7 @@ func (g *Group) mustMerge(col *column, laneHolders int) string {
 		return "no member is left that can hold lanes"
 	}
 	for _, key := range col.keys {
-		if a := g.lanes.access[topicKey{key.topic, key.id}]; a != nil && a.denied {
+		if g.lanes.denied[topicKey{key.topic, key.id}] {
 			return "the daemon's user may not read topic " + key.topic
 		}
 		if t := g.Tables.Of(key.topic); t.Next() >= lane.MaxNumbers && !t.Retiring() && g.highestNumber(c, key.topic) >= lane.MaxNumbers {

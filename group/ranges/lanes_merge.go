@@ -2,6 +2,7 @@ package ranges
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
@@ -19,6 +20,7 @@ const (
 	holdMost      = 3 * time.Second  // for the log to reach it
 	mergeTimeout  = 15 * time.Second // also ends the hold
 	checkTimeout  = 5 * time.Second  // for the lookup, once all lanes are released
+	maxSlack      = time.Minute
 	minMergeDelay = 5 * time.Second
 	maxMergeDelay = 5 * time.Minute
 )
@@ -27,6 +29,7 @@ const (
 type merge struct {
 	keys       []partKey
 	since      time.Duration
+	slack      time.Duration     // a slow broker's addition to each timeout
 	holds      map[partKey]int64 // the offset of each hold
 	holdUntil  int64             // Unix milliseconds
 	heldAt     time.Duration     // when all daemons had the holds; 0: not yet
@@ -73,17 +76,17 @@ func (g *Group) endMerge(m *merge) {
 
 func (g *Group) beginMerge(col *column) {
 	l := g.lanes
-	m := &merge{keys: col.keys, since: g.Now}
+	m := &merge{keys: col.keys, since: g.Now, slack: min(3*g.lookupTime(col.keys...), maxSlack)}
 	switch caughtUp := g.caughtUp(col); {
 	case col.mustMerge == "" && g.Now < l.mergeAt:
 		return
 	case !g.holdsLanes(col.keys):
 		m.revoking = true
 	case caughtUp && (l.settled || col.mustMerge != ""):
-		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+mergeTimeout.Milliseconds()
+		m.holds, m.holdUntil = make(map[partKey]int64), g.Wall+(mergeTimeout+2*m.slack).Milliseconds()
 		for _, key := range col.keys {
 			if g.hasLanes(key) {
-				m.holds[key] = l.watches[key].endSoon(g.Now)
+				m.holds[key] = l.watches[key].endSoon(g.Now + g.lookupTime(key))
 			}
 		}
 	case col.mustMerge != "":
@@ -131,14 +134,14 @@ func (w *watch) endSoon(now time.Duration) int64 {
 
 func (g *Group) continueMerge(m *merge, col *column) {
 	if !m.revoking {
-		late := g.Now >= m.since+2*holdMost
+		late := g.Now >= m.since+2*holdMost+m.slack
 		if m.revoking = g.heldLongEnough(m) && g.caughtUp(col) || late && col.mustMerge != ""; late && !m.revoking {
 			g.giveUpMerge(m, "the lanes could not be held at one offset") // nothing was revoked
 		}
 		return
 	}
 	if g.holdsLanes(m.keys) {
-		if m.released = false; col.mustMerge == "" && g.Now >= m.since+mergeTimeout {
+		if m.released = false; col.mustMerge == "" && g.Now >= m.since+mergeTimeout+2*m.slack {
 			g.giveUpMerge(m, "not all lanes were released in time")
 		}
 		return
@@ -154,7 +157,7 @@ func (g *Group) continueMerge(m *merge, col *column) {
 		}
 	}
 	switch {
-	case !known && g.Now < m.releasedAt+checkTimeout:
+	case !known && g.Now < m.releasedAt+checkTimeout+m.slack:
 	case known && level || col.mustMerge != "":
 		g.completeMerge(m, col)
 	case known:
@@ -179,7 +182,7 @@ func (g *Group) heldLongEnough(m *merge) bool {
 	if m.heldAt == 0 {
 		m.heldAt = g.Now
 	}
-	return reached && g.Now >= m.heldAt+holdLeast || g.Now >= m.heldAt+holdMost
+	return reached && g.Now >= m.heldAt+holdLeast+m.slack/2 || g.Now >= m.heldAt+holdMost+m.slack/2
 }
 
 // verifiedUpTo reports whether the log is known to have reached an offset in the verified leader epoch.
@@ -187,12 +190,15 @@ func (g *Group) verifiedUpTo(key partKey, pi *image.PartitionImage, offset int64
 	return g.logVerified(key, pi) && g.logs[key].end >= offset
 }
 
-// isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It sends the lookup if that is
+// isLevel reports whether no lane of a released partition has a record below the highest offset of any lane. It asks for a lookup if that is
 // not known.
 func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level bool) {
 	pi, w := g.partitionOf(key), g.lanes.watchOf(key)
 	high, _ := pi.Frontier.High(keyrange.Whole())
 	if !g.verifiedUpTo(key, pi, high.Offset) {
+		if g.logOf(key).askedAt < releasedAt {
+			g.wantLookup(key)
+		}
 		return false, false
 	}
 	level = true
@@ -203,9 +209,7 @@ func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level boo
 		}
 		b, ok := w.backlogs[r]
 		if !ok || b.From > low.Offset || b.Next.Offset < high.Offset && (b.From != low.Offset || b.askedAt < releasedAt) {
-			if w.askedAt < releasedAt {
-				g.lookUpBacklog(key, pi, w, true)
-			}
+			g.wantLookup(key)
 			return false, false
 		}
 		level = level && b.Next.Offset >= high.Offset
@@ -213,36 +217,93 @@ func (g *Group) isLevel(key partKey, releasedAt time.Duration) (known, level boo
 	return true, level
 }
 
-// completeMerge brings each lane as near to the highest offset as its records allow, and makes the partitions whole.
+// completeMerge makes the partitions whole.
 func (g *Group) completeMerge(m *merge, col *column) {
 	for _, key := range m.keys {
 		if !g.hasLanes(key) {
 			continue
 		}
-		pi := g.partitionOf(key)
-		high, _ := pi.Frontier.High(keyrange.Whole())
-		if high.LeaderEpoch < 0 && g.verifiedUpTo(key, pi, high.Offset) {
-			high.LeaderEpoch = pi.Lanes.Verified.LeaderEpoch // from now on the member detects a truncation
-		}
-		least := high.Offset
-		for r := range pi.Cut() {
-			low, _ := pi.Frontier.Low(r)
-			b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
-			if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
-				b = found.RangeBacklog
-			}
-			if b.Next.Offset >= high.Offset || plant.MergeAboveLowest {
-				b.Next = high
-			}
-			least = min(least, b.Next.Offset)
-			g.dueChanges = append(g.dueChanges, advanceOf(key, &b, b.Next))
+		repeated := int64(0)
+		if pi := g.partitionOf(key); !g.Image.Uncommitted(pi) {
+			repeated = g.levelLanes(key, pi)
 		}
 		g.dueChanges = append(g.dueChanges, changeOf(image.ChangeMerge, key, keyrange.Whole(), 0, 0))
 		if !m.decided {
-			g.noticeMerged(key, high.Offset-least, col.mustMerge)
+			g.noticeMerged(key, repeated, col.mustMerge)
 		}
 	}
 	m.decided = true
+}
+
+// levelLanes brings each lane as near to the highest offset as its records allow, and returns the distance that remains. Unless all get
+// there, each stops short of its next record, as in [Group.advanceLanes]. If all do, a client that commits its last processed record has
+// committed that very offset.
+func (g *Group) levelLanes(key partKey, pi *image.PartitionImage) (spread int64) {
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	if g.verifiedUpTo(key, pi, high.Offset) {
+		high.LeaderEpoch = max(high.LeaderEpoch, pi.Lanes.Verified.LeaderEpoch) // from now on the member detects a truncation
+	}
+	var lanes []event.RangeBacklog
+	for r := range pi.Cut() {
+		low, _ := pi.Frontier.Low(r)
+		b := event.RangeBacklog{Range: r, From: low.Offset, Next: low}
+		if found, ok := g.lanes.watchOf(key).backlogs[r]; ok && found.From <= low.Offset && found.Next.Offset > low.Offset && g.logVerified(key, pi) {
+			b.Next = found.Next
+		}
+		lanes = append(lanes, b)
+	}
+	level := !slices.ContainsFunc(lanes, func(b event.RangeBacklog) bool { return b.Next.Offset < high.Offset })
+	for _, b := range lanes {
+		to := b.Next
+		to.Offset = max(b.From, to.Offset-1)
+		if level || to.Offset >= high.Offset || plant.MergeAboveLowest {
+			to = high
+		}
+		spread = max(spread, high.Offset-to.Offset)
+		g.dueChanges = append(g.dueChanges, advanceOf(key, &b, to))
+	}
+	return spread
+}
+
+// whyNotMerged returns the note of a column that is to be merged; "" while nothing keeps it from that.
+func (g *Group) whyNotMerged(col *column) string {
+	l := g.lanes
+	for _, key := range col.keys {
+		if !g.hasLanes(key) {
+			continue
+		}
+		pi, prefix := g.partitionOf(key), partText(key)+" is not merged: "
+		switch m := l.merges[key]; {
+		case m == nil:
+		case g.Image.Undecided(key.topic, key.partition, keyrange.Whole()):
+			return prefix + "an open transaction has offsets of its lanes"
+		case m.revoking && g.Image.Ranges.PlainHolds(pi):
+			return prefix + "not all members have released their lanes"
+		default:
+			continue
+		}
+		for r := range pi.Cut() {
+			var b backlog
+			if w := l.watches[key]; w != nil {
+				b = w.backlogs[r]
+			}
+			switch delay, known := g.delayOf(key, r); {
+			case b.Pending && (!known || delay > lateAfter || g.Now < l.mergeAt):
+				return prefix + "lane " + r.String() + " has an unprocessed record at offset " + strconv.FormatInt(b.Next.Offset, 10) +
+					"; its member must commit the offset after its last record"
+			case !known || delay > lateAfter:
+				return prefix + "the next record of lane " + r.String() + " has not been found yet"
+			}
+		}
+	}
+	switch prefix := partText(col.keys[0]) + " is not merged: "; {
+	case l.merges[col.keys[0]] != nil || !slices.ContainsFunc(col.keys, g.hasLanes):
+	case g.Now < l.mergeAt:
+		return prefix + l.notMerged + "; it is tried again at " + moment(g.Wall+(l.mergeAt-g.Now).Milliseconds())
+	case !l.settled:
+		return prefix + "lanes of the group are still moving to other members"
+	}
+	return ""
 }
 
 func (g *Group) noticeMerged(key partKey, repeated int64, why string) {
@@ -257,6 +318,7 @@ func (g *Group) noticeMerged(key partKey, repeated int64, why string) {
 
 func (g *Group) giveUpMerge(m *merge, why string) {
 	l := g.lanes
+	l.notMerged = why
 	if g.Now >= l.mergeAt {
 		l.mergeDelay = min(max(2*l.mergeDelay, minMergeDelay), maxMergeDelay)
 		l.mergeAt = g.Now + l.mergeDelay

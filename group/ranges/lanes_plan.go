@@ -29,12 +29,13 @@ type class struct {
 
 // column is the partitions that have the same cut and the same owners.
 type column struct {
-	class      *class
-	keys       []partKey
-	pieces     []lane.Piece
-	splittable bool
-	wantsMerge bool
-	mustMerge  string // why it is merged even if that repeats records; "": it is not
+	class        *class
+	keys         []partKey
+	pieces       []lane.Piece
+	splittable   bool
+	awaitsCommit bool // it was split without a commit, and keeps its lanes as they are
+	wantsMerge   bool
+	mustMerge    string // why it is merged even if that repeats records; "": it is not
 }
 
 // planLanes replaces the target of the topics that plain members may split.
@@ -134,6 +135,8 @@ func (g *Group) addColumns(c *class, keys []partKey) {
 		col.keys = append(col.keys, key)
 		col.splittable = c.wantsLanes && g.splittable(c, key) && col.splittable
 	}
+	col.awaitsCommit = g.awaitsCommit(col.keys)
+	col.splittable = col.splittable && !col.awaitsCommit
 	col.pieces = g.piecesOf(col.keys, split || col.splittable)
 	for _, key := range col.keys {
 		if split || col.splittable {
@@ -143,19 +146,35 @@ func (g *Group) addColumns(c *class, keys []partKey) {
 	c.columns = append(c.columns, col)
 }
 
+// awaitsCommit reports whether a column was split without a commit, and still has none. Its members would apply their reset policy to each
+// new number. A partition that is still empty follows a joined one that has a commit, which it would otherwise hold back for good.
+func (g *Group) awaitsCommit(keys []partKey) bool {
+	committed := func(key partKey) bool { _, ok := g.Image.Committed(key.topic, key.id, key.partition); return ok }
+	follows := slices.ContainsFunc(keys, committed)
+	return slices.ContainsFunc(keys, func(key partKey) bool {
+		w := g.watchAt(key)
+		return g.hasLanes(key) && !committed(key) && (!follows || w == nil || !w.empty)
+	})
+}
+
 // splittable reports whether a partition may be split now, and notes why not.
 func (g *Group) splittable(c *class, key partKey) bool {
-	pi, a := g.partitionOf(key), g.lanes.access[topicKey{key.topic, key.id}]
+	pi, w := g.partitionOf(key), g.watchAt(key)
+	denied, known := g.lanes.denied[topicKey{key.topic, key.id}]
 	switch {
 	case key.id == image.TopicID{}:
 		g.lanes.note("topic " + key.topic + " has no topic id; lanes need Kafka 2.8 or later")
-	case a != nil && a.denied:
+	case denied:
 		g.lanes.note("the daemon's user may not read topic " + key.topic + "; grant it READ on the topic")
-	case pi == nil || a == nil || !a.known:
-	case g.Image.Uncommitted(pi):
-		if l := g.logs[key]; c.wantsLanes && l != nil && l.start >= 0 && l.end > l.start {
+	case pi == nil || !known:
+	case pi.Lanes != nil:
+		return true
+	case g.Image.Uncommitted(pi) && (w == nil || !w.empty || c.hasWorkers):
+		if c.wantsLanes && w != nil && w.uncommitted {
 			g.lanes.note(partText(key) + " stays whole until the group has committed an offset of it")
 		}
+	case w != nil && w.claim.state == claimDoubted:
+		g.lanes.note(partText(key) + " stays whole until its member has committed again: the log does not have the committed offset under its leader epoch")
 	default:
 		return true
 	}

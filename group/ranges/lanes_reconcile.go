@@ -46,7 +46,7 @@ func (g *Group) eachLaneMove(key partKey, pi *image.PartitionImage, pieces []ass
 	t, withdrawn := g.Tables.Of(key.topic), g.withdrawn(key)
 	grantable := !withdrawn && g.logVerified(key, pi)
 	ready := grantable // no lane is revoked before its successors can be granted
-	grantable = grantable && !g.awaitsLogEnd(key, pi)
+	grantable = grantable && !g.awaitsClaim(key, pi)
 	settled = len(pi.Drains) == 0
 	for _, p := range pieces {
 		mb := g.workers[p.Worker]
@@ -169,8 +169,15 @@ func (c *composer) syncLanes(by map[keyrange.Worker]*syncState, key partKey, pi 
 			if st == nil {
 				return
 			}
-			if c.grant(st, key, r, w); len(c.r.Changes) > before && mb.plain {
-				c.r.Changes[before].Position = c.g.verifiedAtSplit(key, pi)
+			c.grant(st, key, r, w)
+			if len(c.r.Changes) == before || !mb.plain {
+				return
+			}
+			c.r.Changes[before].Position = c.g.logs[key].endPosition()
+			if pi.Lanes == nil && c.im.Uncommitted(pi) {
+				split := c.r.Changes[before]
+				split.Kind = image.ChangeSplitEmpty
+				c.r.Changes = slices.Insert(c.r.Changes, before, split)
 			}
 		},
 		awaits: func(mb *member) {

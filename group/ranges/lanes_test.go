@@ -100,7 +100,7 @@ func TestAPartitionStaysWholeUntilItsFirstCommit(t *testing.T) {
 	w.finish()
 }
 
-func TestAnEmptyLogCountsAsCommitted(t *testing.T) {
+func TestAnEmptyPartitionNeedsNoCommit(t *testing.T) {
 	w := newLaneWorld(t)
 	w.rate = 0
 	w.add(3)
@@ -198,7 +198,10 @@ func TestDisablingMergesAtOnceAndCountsRepeats(t *testing.T) {
 	w.run(10 * time.Second)
 	w.requireWhole()
 	bound := w.describe().Lanes.Repeated
-	require.LessOrEqual(t, int64(w.finish()), bound)
+	repeats := int64(w.finish())
+	require.Greater(t, repeats, bound/2, "three of four members were ahead")
+	require.LessOrEqual(t, repeats, bound)
+	require.Equal(t, 1, w.noticed(event.LanesRepeat))
 }
 
 func TestNoMergeKeepsTheLanesAlsoThroughAnEmptyGroup(t *testing.T) {
@@ -298,8 +301,10 @@ func TestLanesAreReleasedBeforeGrowthReachesTheirNumbers(t *testing.T) {
 func TestNoDaemonServesALaneUnderTheNumberOfANewPartition(t *testing.T) {
 	w := splitWorld(t, 3)
 	applied := w.table() // by a daemon that applies a table only when a survey waits for it
+	queue := w.OnLookups
 	w.OnLookups = func(l event.LaneLookups) {
-		if w.lookups = append(w.lookups, l); len(l.Surveys) > 0 {
+		queue(l)
+		if len(l.Surveys) > 0 {
 			applied = w.table()
 		}
 	}
@@ -371,14 +376,16 @@ func TestASlowKeyIsIsolated(t *testing.T) {
 
 func TestASilentBrokerFailsNoCommitAndBeginsNoMerge(t *testing.T) {
 	w := splitWorld(t, 2)
+	w.end, w.silent = image.EndUnknown, true
+	w.run(6 * time.Second)
 	w.keep(1)
-	w.end, w.OnLookups = image.EndUnknown, func(event.LaneLookups) {}
 	w.run(8 * time.Second)
 	joins := w.joins
 	w.run(30 * time.Second)
 	require.Equal(t, joins, w.joins)
 	require.Len(t, w.consumers[0].positions, 2)
 	require.Equal(t, 1, slices.Max(w.processed))
+	require.Contains(t, w.notes(), "is not merged")
 }
 
 // A merged offset gets the verified leader epoch. Beyond that epoch's known end, the member would take a clean election for a truncation.

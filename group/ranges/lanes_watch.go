@@ -11,35 +11,23 @@ import (
 )
 
 const (
-	// laneInterval is how often the logs and backlogs of split partitions are looked up.
+	// laneInterval is how often the backlogs of split partitions are looked up.
 	laneInterval = time.Second
-	// deniedRecheck is when a topic that the daemon's user may not read is tried again.
-	deniedRecheck = 10 * time.Second
-	// maxEndSamples bounds the log end offsets by which records are dated.
-	maxEndSamples = 512
+	// endSamples is how many log end offsets give the rate of a partition.
+	endSamples = 4
 )
 
-// access is whether the daemon's user may read a topic, as it must to serve lanes.
-type access struct {
-	known, denied bool
-	retryAt       time.Duration
-}
-
-// watch is what the leader has looked up about a partition that is split, or is to be.
+// watch is the leader's knowledge of a partition that is split, or is to be.
 type watch struct {
-	ends      []endSample
-	backlogs  map[keyrange.Range]backlog
-	asked     map[keyrange.Range]time.Duration // of the lookup in flight: the last commit of each range's owner; nil: none is in flight
-	askedAt   time.Duration
-	validFrom time.Duration // lookups from before this time, and grants until then, could describe a truncated log
-	advanced  map[keyrange.Range]advance
-	epochCheck
-
-	endAskedFor int64 // the committed offset for which [Group.awaitsLogEnd] last asked
-	endAwaited  bool
+	since    time.Duration // of the first result
+	ends     []endSample   // of the last results; not empty if there are backlogs
+	backlogs map[keyrange.Range]backlog
+	advanced map[keyrange.Range]advance
+	claim    claim
+	// As of the last result: the partition had no commit, and besides that no record.
+	uncommitted, empty bool
 }
 
-// endSample says that the log had reached an offset at a time. Records' own timestamps are the producer's, and prove nothing.
 type endSample struct {
 	at  time.Duration
 	end int64
@@ -48,8 +36,8 @@ type endSample struct {
 // backlog is the result of a lookup for one range.
 type backlog struct {
 	event.RangeBacklog
-	askedAt     time.Duration
-	committedAt time.Duration // its owner's last commit before the lookup; 0: none since the owner's last assignment
+	askedAt, foundAt time.Duration
+	atEnd            bool // the range has no unprocessed record that its member could fetch
 }
 
 // advance says that a lane has no record from origin up to to.
@@ -61,7 +49,7 @@ type advance struct {
 func (l *laneState) watchOf(key partKey) *watch {
 	w := l.watches[key]
 	if w == nil {
-		w = &watch{advanced: make(map[keyrange.Range]advance)}
+		w = &watch{backlogs: make(map[keyrange.Range]backlog), advanced: make(map[keyrange.Range]advance)}
 		l.watches[key] = w
 	}
 	return w
@@ -72,129 +60,80 @@ func (g *Group) watched(col *column) bool {
 	return col.class.wantsLanes || slices.ContainsFunc(col.keys, g.hasLanes)
 }
 
-// watchLanes sends the lookups that are due: all of them once in each interval, and at once those for a partition that is new to it.
+// watchAt returns the watch of a partition, or nil.
+func (g *Group) watchAt(key partKey) *watch {
+	if g.lanes == nil {
+		return nil
+	}
+	return g.lanes.watches[key]
+}
+
+// watchLanes keeps a watch for each partition that has a subscriber, and is split or is to be.
 func (g *Group) watchLanes() {
 	l := g.lanes
-	due := g.Now >= l.tickAt
-	if due {
-		l.tickAt = g.Now + laneInterval
-		maps.DeleteFunc(l.watches, func(key partKey, _ *watch) bool {
-			return !g.hasLanes(key) && (l.columns[key] == nil || !g.watched(l.columns[key]))
-		})
-	}
+	maps.DeleteFunc(l.watches, func(key partKey, _ *watch) bool { return g.partitionOf(key) == nil })
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
-		if col := l.columns[key]; g.outdated(pi) || pi.Lanes == nil && (col == nil || !g.watched(col)) || !due && l.watches[key] != nil {
-			continue
+		switch col := l.columns[key]; {
+		case pi.Lanes == nil && (col == nil || !g.watched(col)), col == nil && pi.Owners.Len() == 0 && !hasTarget(g.target.of(key)):
+			delete(l.watches, key)
+		case len(l.watchOf(key).ends) == 0 || !g.logOf(key).judged:
+			g.wantLookup(key)
 		}
-		if pi.Owners.Len() == 0 && !hasTarget(g.target.of(key)) {
-			continue // no member subscribes to it any more
-		}
-		w := l.watchOf(key)
-		g.listOffset(key, event.AskLatest)
-		if g.Image.Uncommitted(pi) {
-			g.listOffset(key, event.AskEarliest)
-		}
-		g.lookUpBacklog(key, pi, w, false)
 	}
 }
 
-// lookUpBacklog asks for the first unprocessed record of each lane. Unless always is set, it spares the lookup where it would add nothing.
-func (g *Group) lookUpBacklog(key partKey, pi *image.PartitionImage, w *watch, always bool) {
-	if w.asked != nil && g.Now-w.askedAt < lookupTimeout || g.Now < w.validFrom {
-		return
+// cursorsOf returns the committed offset of each lane.
+func (g *Group) cursorsOf(pi *image.PartitionImage) (cursors []event.RangeBacklog) {
+	if pi.Lanes != nil {
+		cursors = make([]event.RangeBacklog, 0, len(pi.Lanes.Starts))
 	}
-	a := g.lanes.access[topicKey{key.topic, key.id}]
-	if a == nil {
-		a = new(access)
-		g.lanes.access[topicKey{key.topic, key.id}] = a
-	}
-	b := event.Backlog{GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition}}
-	asked := make(map[keyrange.Range]time.Duration)
-	switch {
-	case !always && (!a.known || a.denied):
-		if g.Now < a.retryAt {
-			return
+	for r := range pi.Cut() {
+		low, _ := pi.Frontier.Low(r)
+		c := event.RangeBacklog{Range: r, From: low.Offset}
+		if mb := g.workers[pi.SoleOwner(r).Worker]; mb != nil && mb.committedAt > mb.syncedAt {
+			c.CommittedAt = mb.committedAt
 		}
-		a.retryAt = g.Now + laneInterval
-	case g.Image.Uncommitted(pi):
-		return
-	default:
-		for r := range pi.Cut() {
-			low, _ := pi.Frontier.Low(r)
-			b.Ranges = append(b.Ranges, event.RangeBacklog{Range: r, From: low.Offset})
-			if mb := g.workers[pi.SoleOwner(r).Worker]; mb != nil && mb.committedAt > mb.syncedAt {
-				asked[r] = mb.committedAt
-			}
-		}
+		cursors = append(cursors, c)
 	}
-	w.asked, w.askedAt = asked, g.Now
-	g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
+	return cursors
 }
 
-// BacklogFound takes the result of a [event.Backlog].
-func (g *Group) BacklogFound(b *event.Backlog) {
-	key := partKey{b.Topic, b.ID, b.Partition}
-	if g.lanes == nil || g.lanes.watches[key] == nil || g.lanes.watches[key].asked == nil {
-		return
+// takeAccess notes whether the daemon's user may read a topic, as it must to serve lanes.
+func (g *Group) takeAccess(b *event.Backlog) (news bool) {
+	topic, denied := topicKey{b.Topic, b.ID}, b.Code == image.TopicAuthorizationFailed
+	if was, known := g.lanes.denied[topic]; !denied && b.Code != image.None || known && was == denied {
+		return false
 	}
-	w, a := g.lanes.watches[key], g.lanes.access[topicKey{key.topic, key.id}]
-	asked := w.asked
-	w.asked = nil
-	if denied := b.Code == image.TopicAuthorizationFailed; denied || b.Code == image.None {
-		if !a.known || a.denied != denied {
-			g.structure++
-		}
-		a.known, a.denied, a.retryAt = true, denied, g.Now+deniedRecheck
-	}
-	if b.Code == image.None && len(b.Ranges) > 0 && w.askedAt >= w.validFrom {
-		w.backlogs = make(map[keyrange.Range]backlog, len(b.Ranges))
-		for _, r := range b.Ranges {
-			w.backlogs[r.Range] = backlog{r, w.askedAt, asked[r.Range]}
-		}
-		maps.DeleteFunc(w.advanced, func(r keyrange.Range, _ advance) bool { _, ok := w.backlogs[r]; return !ok })
-	}
-	g.version++
-	g.Proceed()
+	g.lanes.denied[topic] = denied
+	g.structure++
+	return true
 }
 
-// laneLogListed takes the log start or end offset of a watched partition.
-func (g *Group) laneLogListed(key partKey, pi *image.PartitionImage, l *logEnds, isEnd bool) {
-	w := g.lanes.watches[key]
-	if w == nil || l.end < 0 {
-		return
+// takeBacklogs stores the next record of each lane. There is no news while all lanes rest at the end of the log.
+func (g *Group) takeBacklogs(pi *image.PartitionImage, w *watch, b *event.Backlog) (news bool) {
+	uncommitted, splitsEmpty := g.Image.Uncommitted(pi), g.Config.Lanes.SplitsEmpty
+	empty := uncommitted && b.Start == b.End.Offset && (pi.Lanes != nil || splitsEmpty == nil || splitsEmpty())
+	if len(w.ends) == 0 || uncommitted != w.uncommitted || empty != w.empty {
+		w.uncommitted, w.empty = uncommitted, empty
+		g.structure++
+		news = true
 	}
-	if g.Image.Uncommitted(pi) {
-		if l.start == l.end { // every reset policy gives this offset
-			ch := changeOf(image.ChangeOpen, key, keyrange.Whole(), 0, 0)
-			ch.Position = keyrange.Position{Offset: l.start, LeaderEpoch: keyrange.NoLeaderEpoch}
-			g.logChanges = append(g.logChanges, ch)
-		}
+	switch len(w.ends) {
+	case 0:
+		w.since = g.Now
+	case endSamples:
+		w.ends = slices.Delete(w.ends, 0, 1)
 	}
-	if col := g.lanes.columns[key]; col != nil && col.class.wantsLanes && !col.splittable {
-		g.structure++ // the first commit may have come
+	w.ends = append(w.ends, endSample{g.Now, b.End.Offset})
+	clear(w.backlogs)
+	for _, r := range b.Ranges {
+		atEnd := !r.Pending && r.Next.Offset >= b.Limit
+		w.backlogs[r.Range] = backlog{RangeBacklog: r, askedAt: b.AskedAt, foundAt: g.Now, atEnd: atEnd}
+		news = news || !atEnd || b.Split && r.From < r.Next.Offset
 	}
-	if !isEnd {
-		return
-	}
-	w.endAwaited = false
-	if len(w.ends) >= maxEndSamples { // older records are dated more coarsely
-		for i := range maxEndSamples / 4 {
-			w.ends[i] = w.ends[2*i]
-		}
-		w.ends = slices.Delete(w.ends, maxEndSamples/4, maxEndSamples/2)
-	}
-	w.ends = slices.DeleteFunc(w.ends, func(s endSample) bool { return s.end > l.end })
-	w.ends = append(w.ends, endSample{g.Now, l.end})
-}
-
-// arrival returns when the log was first seen to have a record; now if it has not been yet.
-func (w *watch) arrival(offset int64, now time.Duration) time.Duration {
-	i, _ := slices.BinarySearchFunc(w.ends, offset, func(s endSample, offset int64) int { return btoi(s.end > offset)*2 - 1 })
-	if i == len(w.ends) {
-		return now
-	}
-	return w.ends[i].at
+	maps.DeleteFunc(w.advanced, func(r keyrange.Range, _ advance) bool { _, ok := w.backlogs[r]; return !ok })
+	return news
 }
 
 // onTime is the delay up to which a lane counts as having no backlog.
@@ -208,34 +147,46 @@ func (g *Group) delayOf(key partKey, r keyrange.Range) (delay time.Duration, kno
 		return 0, false
 	}
 	b, ok := w.backlogs[r]
-	if !ok || len(w.ends) == 0 || g.Now-b.askedAt > 5*laneInterval {
+	if !ok || g.Now-b.foundAt > 5*laneInterval+2*(b.foundAt-b.askedAt) {
 		return 0, false
 	}
-	arrival := w.arrival(b.Next.Offset, g.Now)
-	if !b.Pending && b.askedAt-arrival <= onTime {
+	arrival := b.foundAt - b.Age
+	if b.atEnd || !b.Pending && b.askedAt-arrival <= onTime {
 		return 0, true
 	}
-	if b.committedAt > 0 {
-		return max(0, b.committedAt-arrival), true
+	if b.CommittedAt > 0 {
+		return max(0, b.CommittedAt-arrival), true
 	}
-	return max(0, b.askedAt-arrival), b.askedAt-arrival <= onTime && b.askedAt-w.ends[0].at > onTime
+	return max(0, b.askedAt-arrival), b.askedAt-arrival <= onTime && b.askedAt-w.since > onTime
 }
 
 // advanceLanes moves each lane up to its next record. A member commits the offset after its own last record, so a quiet lane would
 // otherwise hold back the low watermark, and with it the lag (ADR 18).
+//
+// Some clients commit the offset of their last processed record, and resume after the committed one. So a lane stops one offset short,
+// where it is known to have no record. It takes the last step only when no lane has a record at or after its committed offset, which is
+// never so for such a client.
 func (g *Group) advanceLanes(key partKey, pi *image.PartitionImage, w *watch) {
+	atRest := true
+	for r := range pi.Cut() {
+		atRest = atRest && w.backlogs[r].atEnd
+	}
 	for r := range pi.Cut() {
 		b, ok := w.backlogs[r]
+		to := b.Next
+		if !atRest {
+			to.Offset--
+		}
 		low, _ := pi.Frontier.Low(r)
-		if !ok || low.Offset < b.From || low.Offset >= b.Next.Offset {
+		if !ok || low.Offset < b.From || low.Offset >= to.Offset {
 			continue
 		}
-		g.dueChanges = append(g.dueChanges, advanceOf(key, &b.RangeBacklog, b.Next))
+		g.dueChanges = append(g.dueChanges, advanceOf(key, &b.RangeBacklog, to))
 		a, continues := w.advanced[r]
 		if !continues || b.From < a.origin || b.From > a.to.Offset {
 			a.origin = b.From
 		}
-		w.advanced[r] = advance{a.origin, b.Next}
+		w.advanced[r] = advance{a.origin, to}
 	}
 }
 
@@ -247,19 +198,33 @@ func advanceOf(key partKey, b *event.RangeBacklog, to keyrange.Position) image.R
 
 // reconcileWatches adds the changes that follow from the lookups, and takes merges and the balance by load a step further.
 func (g *Group) reconcileWatches() {
-	g.watchLanes()
+	if g.Now >= g.lanes.tickAt {
+		g.lanes.tickAt = g.Now + laneInterval
+	}
 	for _, pi := range g.Image.Ranges.Partitions {
 		key := keyOf(pi)
 		w := g.lanes.watches[key]
-		if w == nil || pi.Lanes == nil {
+		if w == nil || pi.Lanes == nil || g.Image.Uncommitted(pi) {
 			continue
 		}
-		if g.verifyLog(key, pi, w); g.logVerified(key, pi) && g.lanes.merges[key] == nil {
+		if g.logVerified(key, pi) && g.lanes.merges[key] == nil {
 			g.advanceLanes(key, pi, w)
 		}
 	}
 	g.balance()
 	g.provideLanes()
+}
+
+// epochSeen returns a leader epoch under which the daemon has seen a log reach an offset, or -1. It replaces the client's epoch in the
+// commit of a lane, which thus is evidence even if the daemon dies before its next lookup.
+func (g *Group) epochSeen(key partKey, offset int64, logEnd keyrange.Position) int32 {
+	if l := g.logs[key]; l != nil && offset <= l.end {
+		return l.epoch
+	}
+	if 0 < offset && offset <= logEnd.Offset {
+		return logEnd.LeaderEpoch
+	}
+	return keyrange.NoLeaderEpoch
 }
 
 // laneCommit fills in the commit of a lane, or of a whole partition that a plain member does not hold, which is dropped like such a lane.

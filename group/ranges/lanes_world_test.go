@@ -26,19 +26,20 @@ const (
 // laneWorld has the topic t of one partition, a producer of 200 keys in turn, and eager consumers that know partition numbers only.
 type laneWorld struct {
 	*rangeWorld
-	lookups   []event.LaneLookups
-	rate      int // records in each step
-	keys      []int
-	arrived   []time.Time
-	processed []int // how often, by offset
-	consumers []*plainConsumer
-	producers []lane.Client
-	denied    bool
-	slowKey   int   // takes two seconds; -1: none
-	end       int64 // the log end offset that comes with a commit
-	epochEnd  int64
-	served    int64
-	joins     int
+	rate          int // records in each step
+	keys          []int
+	arrived       []time.Time
+	processed     []int // how often, by offset
+	consumers     []*plainConsumer
+	producers     []lane.Client
+	denied        bool
+	slowKey       int   // takes two seconds; -1: none
+	end           int64 // the log end offset that comes with a commit
+	lastProcessed bool  // the consumers commit the offset of their last record, and resume after the committed one
+	commitEpoch   int32 // the leader epoch of all commits
+	validates     bool  // the consumers validate a fetched offset by its leader epoch
+	mixed         bool  // a daemon cannot split a partition without a commit
+	joins         int
 }
 
 type plainConsumer struct {
@@ -58,9 +59,11 @@ func newLaneWorld(t *testing.T) *laneWorld {
 	t.Helper()
 	cfg := rangeConfig()
 	cfg.Lanes.Ready = func() bool { return true }
-	w := &laneWorld{rangeWorld: newRangeWorld(t, cfg, 1), rate: 5, slowKey: -1, end: 1 << 40}
+	w := &laneWorld{rate: 5, slowKey: -1, commitEpoch: -1, end: 1 << 40}
+	cfg.Lanes.SplitsEmpty = func() bool { return !w.mixed }
+	w.rangeWorld = newRangeWorld(t, cfg, 1)
 	w.logOf("t", 0)[1] = 0
-	w.OnLookups = func(l event.LaneLookups) { w.lookups = append(w.lookups, l) }
+	w.search = w.findBacklog
 	w.setMode(lane.On)
 	return w
 }
@@ -84,24 +87,18 @@ func (w *laneWorld) next(r keyrange.Range, from int64) int64 {
 }
 
 func (w *laneWorld) lookUp() {
-	for w.answer(); len(w.lookups) > 0; w.answer() {
-		l := event.LanesLookedUp(w.lookups[0])
-		w.lookups = w.lookups[1:]
+	for w.answer(); len(w.surveys) > 0; w.answer() {
+		l := event.LanesLookedUp{Surveys: w.surveys}
+		w.surveys = nil
 		for i := range l.Surveys {
 			l.Surveys[i].Producers = w.producers
-		}
-		for i := range l.Backlogs {
-			w.findBacklog(&l.Backlogs[i])
-		}
-		for i := range l.EpochEnds {
-			l.EpochEnds[i].End, l.EpochEnds[i].Served = w.epochEnd, w.served
 		}
 		w.Step(&l)
 	}
 }
 
 func (w *laneWorld) findBacklog(b *event.Backlog) {
-	if w.denied {
+	if w.denied && b.CheckRead {
 		b.Code = image.TopicAuthorizationFailed
 		return
 	}
@@ -109,6 +106,9 @@ func (w *laneWorld) findBacklog(b *event.Backlog) {
 		r, end := &b.Ranges[i], int64(len(w.keys))
 		r.Next = keyrange.Position{Offset: w.next(r.Range, r.From), LeaderEpoch: -1}
 		r.Pending = r.Next.Offset < end
+		if r.Pending {
+			r.Age = max(0, w.Now.Sub(w.arrived[r.Next.Offset].Truncate(time.Second).Add(time.Second))) + w.lookupTime
+		}
 		for at := r.Next.Offset; at < end && !r.ManyKeys; at = w.next(r.Range, at+1) {
 			r.ManyKeys = w.keys[at] != w.keys[r.Next.Offset]
 		}
@@ -204,14 +204,23 @@ func (c *plainConsumer) assigned(r event.SyncResult) {
 	}
 	for _, n := range numbers {
 		require.True(c.w.T, n < c.count || n < c.w.Leader.Image().Topic("t").Partitions, "%s was given a number that its Metadata lacks", c.id)
-		c.positions[n] = max(0, c.w.committed(n))
+		at := c.w.fetched(n)
+		if c.w.validates && at.LeaderEpoch >= 0 && at.LeaderEpoch < c.w.epochs["t-0"] {
+			at.Offset = min(at.Offset, c.w.epochEnd)
+		}
+		if c.w.lastProcessed {
+			at.Offset++
+		}
+		c.positions[n] = max(0, at.Offset)
 	}
 }
 
-func (w *laneWorld) committed(number int32) int64 {
+func (w *laneWorld) committed(number int32) int64 { return w.fetched(number).Offset }
+
+func (w *laneWorld) fetched(number int32) event.FetchedPartition {
 	req := w.Request("fetch")
 	w.do(event.Fetch{Req: req, Groups: []event.FetchGroup{{Group: w.group, Topics: []image.PartitionSet{{Topic: "t", Partitions: []int32{number}}}}}})
-	return w.replies[req].(event.FetchResult).Groups[0].Topics[0].Partitions[0].Offset
+	return w.replies[req].(event.FetchResult).Groups[0].Topics[0].Partitions[0]
 }
 
 // poll commits the last poll, obeys the coordinator, and processes up to 50 records, or up to one of the slow key.
@@ -274,10 +283,14 @@ func (c *plainConsumer) commitOffsets(offsets map[int32]int64) {
 	ev := &event.Commit{Req: w.Request("commit"), Version: 8, Group: w.group, MemberID: c.id, Generation: c.generation, Retention: -1}
 	ev.Topics = []image.OffsetTopic{{Name: "t", ID: w.id}}
 	for _, n := range slices.Sorted(maps.Keys(offsets)) {
-		p, ranges := image.OffsetPartition{Partition: n, Offset: offsets[n], LeaderEpoch: -1}, event.PartitionRanges{}
+		p, ranges := image.OffsetPartition{Partition: n, Offset: offsets[n], LeaderEpoch: w.commitEpoch}, event.PartitionRanges{}
+		if w.lastProcessed {
+			p.Offset--
+		}
 		if l, ok := w.table().Lane(n); ok {
-			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: -1}}
+			entry := keyrange.CommitRange{Range: l.Range, Position: keyrange.Position{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}}
 			p.Partition, ranges = l.Partition, event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
+			ranges.LogEnd = keyrange.Position{Offset: int64(len(w.keys)), LeaderEpoch: w.epochs["t-0"]}
 		}
 		ev.Topics[0].Partitions, ev.Ranges, ev.Ends = append(ev.Topics[0].Partitions, p), append(ev.Ranges, ranges), append(ev.Ends, w.end)
 	}

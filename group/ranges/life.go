@@ -19,7 +19,7 @@ func New(base *kind.Group) *Group {
 		fenced:    make(map[string]struct{}),
 		starts:    make(map[partKey]*start),
 		sizes:     make(map[partKey]int32),
-		logs:      make(map[partKey]*logEnds),
+		logs:      make(map[partKey]*logState),
 		handovers: make(map[partKey]*handover),
 		backoff:   make(map[partKey]time.Duration),
 		hot:       make(map[hotKey]*hotSlot),
@@ -35,7 +35,7 @@ func New(base *kind.Group) *Group {
 // Begin loads the members of the image, each with a full session.
 func (g *Group) Begin(*kind.Legacy) {
 	g.active = true
-	g.logCheckAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
+	g.sweepAt = g.Now + max(g.Config.LogCheck, kind.RetryDelay)
 	g.mirror()
 	g.recallDeleted()
 	g.joins, g.waiting = g.waiting, nil

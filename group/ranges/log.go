@@ -10,33 +10,36 @@ import (
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// logEnds caches the log start and end offsets of a partition.
-type logEnds struct {
+// logState is the leader's knowledge of a partition's log.
+type logState struct {
 	start, end      int64 // -1: not yet
 	epoch           int32 // leader epoch returned with end; -1: none
 	startAt         time.Duration
 	requestedAt     time.Duration
-	requestInFlight bool // a ListOffsets request is in flight
+	requestInFlight bool // a ListOffsets request for start is in flight
+
+	wanted           bool          // the group waits for a lookup, and has asked for a round
+	askedAt, foundAt time.Duration // of the last lookup that succeeded
+	failedAt         time.Duration
+	validFrom        time.Duration // lookups from before this time, and lanes granted until then, could be of a truncated log
+
+	judged     bool        // a lookup has had evidence
+	judgedAt   int64       // Unix milliseconds, after the last verdict
+	truncation *truncation // no result is taken while it is not nil
+}
+
+func (l *logState) endPosition() keyrange.Position {
+	return keyrange.Position{Offset: l.end, LeaderEpoch: l.epoch}
 }
 
 // logOf returns the cached offsets of a log, and creates the entry if needed.
-func (g *Group) logOf(key partKey) *logEnds {
+func (g *Group) logOf(key partKey) *logState {
 	l := g.logs[key]
 	if l == nil {
-		l = &logEnds{start: -1, end: -1, epoch: -1}
+		l = &logState{start: -1, end: -1, epoch: -1, validFrom: g.Now}
 		g.logs[key] = l
 	}
 	return l
-}
-
-// requestLogOffsets requests the start and end offsets of all logs, to detect retention and truncation.
-func (g *Group) requestLogOffsets() {
-	for _, pi := range g.Image.Ranges.Partitions {
-		if !g.outdated(pi) {
-			g.listOffset(keyOf(pi), event.AskEarliest)
-			g.listOffset(keyOf(pi), event.AskLatest)
-		}
-	}
 }
 
 // outdated reports whether a partition's log cannot be queried: its topic is unknown at present, or was recreated.
@@ -65,47 +68,9 @@ func (g *Group) logListed(key partKey, a *event.ListedOffset) {
 			g.passLogStart(key, pi, a.Offset)
 		}
 	case event.AskLatest:
-		before, split := l.epoch, pi != nil && pi.Lanes != nil
-		if split && a.LeaderEpoch < before {
-			return // responses may overtake each other
+		if l.end < 0 { // later ones come with a verdict
+			l.end, l.epoch = a.Offset, a.LeaderEpoch
 		}
-		l.end, l.epoch = a.Offset, a.LeaderEpoch
-		if pi != nil && !split {
-			g.findTruncation(key, pi, l, before)
-		}
-	}
-	if pi != nil && g.lanes != nil {
-		g.laneLogListed(key, pi, l, a.At == event.AskLatest)
-	}
-}
-
-// findTruncation lowers a frontier that is above the log end offset, if the leader epoch has changed: processed records were lost, and
-// others will take their offsets. An end offset that is lower for any other reason lowers nothing.
-func (g *Group) findTruncation(key partKey, pi *image.PartitionImage, l *logEnds, before int32) {
-	if l.epoch < 0 {
-		return
-	}
-	found := false
-	lower := func(r keyrange.Range, p keyrange.Position) {
-		changed := p.LeaderEpoch >= 0 && p.LeaderEpoch != l.epoch || p.LeaderEpoch < 0 && before >= 0 && before != l.epoch
-		if p.Offset <= l.end || !changed {
-			return
-		}
-		ch := changeOf(image.ChangeLower, key, r, 0, 0)
-		ch.Position = keyrange.Position{Offset: l.end, LeaderEpoch: l.epoch}
-		g.logChanges = append(g.logChanges, ch)
-		found = true
-	}
-	for r, p := range pi.Frontier.All() {
-		lower(r, p)
-	}
-	g.eachStaged(key, lower)
-	if found {
-		g.Notice(event.Notice{
-			Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation,
-			Reason: partText(key) + ": the log was truncated to " + strconv.FormatInt(l.end, 10) + " in leader epoch " +
-				strconv.Itoa(int(l.epoch)),
-		})
 	}
 }
 

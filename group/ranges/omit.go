@@ -75,6 +75,26 @@ func (c *composer) omitted(re *rejoining, pi *image.PartitionImage, r keyrange.R
 	}
 }
 
+// noteListed remembers the ranges that a member has listed in its join. It gets none of them anew until it has joined without them.
+func (g *Group) noteListed(in *joining) {
+	mb := g.ByID[in.id]
+	if mb == nil {
+		return
+	}
+	mb.listed = nil
+	if in.Range == nil {
+		return
+	}
+	mb.listed = make(map[heldKey][]event.HeldRange)
+	for _, h := range in.Range.Held {
+		if i, subscribes := slices.BinarySearch(mb.topics, h.Topic); subscribes {
+			h.Topic = mb.topics[i] // not the request's memory
+			key := heldKey{h.Topic, h.Partition}
+			mb.listed[key] = append(mb.listed[key], h)
+		}
+	}
+}
+
 // listsAny reports whether any slot of r is held, under whichever lease.
 func listsAny(held []event.HeldRange, key partKey, r keyrange.Range) bool {
 	return slices.ContainsFunc(held, func(h event.HeldRange) bool {

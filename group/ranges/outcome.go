@@ -46,6 +46,9 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 	for _, in := range fl.joins {
 		g.noticeReplaced(in)
 	}
+	for _, key := range fl.lowered {
+		g.lowered(key)
+	}
 	if fl.changesMembers || g.imageSequence+1 != g.Image.Sequence {
 		g.mirror()
 	} else {
@@ -57,6 +60,7 @@ func (g *Group) committed(fl *update, o image.Outcome) {
 		g.since[clock] = g.Wall
 	}
 	for _, in := range fl.joins {
+		g.noteListed(in)
 		g.answerJoined(in, fl.gaveUp[in.id])
 	}
 	g.answerLeaves(fl.leaves)

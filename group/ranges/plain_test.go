@@ -344,8 +344,8 @@ func TestKafkaThatDoesNotAnswerHoldsUpNoPlainMember(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 2)
 	a, p := w.worker("a"), w.plainClient("p", "range")
 	a.rejoin()
-	w.pass(time.Minute / 10)
 	w.silent = true
+	w.pass(time.Minute / 10)
 	p.rejoin()
 	require.Equal(t, image.RebalanceInProgress, a.beat())
 	a.rejoin()

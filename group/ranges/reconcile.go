@@ -19,10 +19,12 @@ func (g *Group) reconcile() {
 	}
 	g.reconciled = g.version
 	g.dueChanges, g.revokedFrom, g.canOpen = g.dueChanges[:0], g.revokedFrom[:0], false
+	g.lowering = nil
 	for _, mb := range g.Members {
 		mb.mustRevoke, mb.canAcquire, mb.hasReturning, mb.holds, mb.owes = false, false, false, false, false
 	}
 	if g.lanes != nil {
+		g.watchLanes()
 		g.reconcileMerges()
 		g.lanes.settled = true
 	}
@@ -52,6 +54,7 @@ func (g *Group) reconcile() {
 				mb.owes = mb.owes || mb.plain
 			}
 		}
+		g.reconcileLog(keyOf(pi), pi)
 		if g.deleted(pi) {
 			g.freeDeleted(pi)
 		}

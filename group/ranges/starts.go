@@ -48,6 +48,9 @@ func (g *Group) startOf(key partKey) (keyrange.Position, bool) {
 	if p, ok := g.Image.Committed(key.topic, key.id, key.partition); ok {
 		return p, true
 	}
+	if g.active && g.hasLanes(key) { // it was empty, so every reset policy gave this offset
+		return g.partitionOf(key).Frontier.LowWatermark(), true
+	}
 	if s := g.starts[key]; s != nil && s.resolved {
 		return s.position, true
 	}

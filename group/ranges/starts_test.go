@@ -184,26 +184,6 @@ func TestLogStartPassesTheFrontier(t *testing.T) {
 	assert.Equal(t, int64(100), high.Offset)
 }
 
-func TestOnlyAChangedLeaderEpochLowersAFrontier(t *testing.T) {
-	w := newRangeWorld(t, rangeConfig(), 1)
-	a := w.worker("a")
-	a.rejoin()
-	a.mustCommit(0, a.entries(0, 900, false, all))
-	w.logOf("t", 0)[1] = 800
-	pass := func() {
-		for range 15 {
-			w.pass(3 * time.Second)
-			a.beat()
-		}
-	}
-	pass()
-	assert.Equal(t, int64(900), w.part(0).Frontier.LowWatermark().Offset)
-	w.epochs["t-0"] = 1
-	pass()
-	assert.Equal(t, int64(800), w.part(0).Frontier.LowWatermark().Offset)
-	assert.Equal(t, 1, w.noticed(event.LogTruncated))
-}
-
 func TestCommitAboveTheLogEnd(t *testing.T) {
 	w := newRangeWorld(t, rangeConfig(), 1)
 	a := w.worker("a")

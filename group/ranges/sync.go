@@ -165,7 +165,7 @@ func (c *composer) syncStates() []*syncState {
 			continue
 		}
 		sm := c.im.Ranges.Member(mb.ID)
-		if sm == nil || mb.plain && c.g.awaitsLogStart(mb) {
+		if sm == nil || mb.plain && c.g.awaitsLogStart(mb) || !mb.plain && c.g.awaitsJudgement(mb) {
 			continue
 		}
 		out = append(out, &syncState{mb: mb, renewLease: sm.Applied == 0})
@@ -251,6 +251,9 @@ func (c *composer) grantWhole(by map[keyrange.Worker]*syncState, i int, key part
 func (c *composer) grant(st *syncState, key partKey, r keyrange.Range, to keyrange.Worker) {
 	if _, reads := st.mb.forfeited[key.topic]; reads {
 		return
+	}
+	if listsAny(st.mb.listed[heldKey{key.topic, key.partition}], key, r) {
+		return // it would take the grant for a renewed lease, and go on beyond a lowered frontier
 	}
 	c.r.Changes = append(c.r.Changes, changeOf(image.ChangeGrant, key, r, to, 0))
 	c.fl.counts.granted++

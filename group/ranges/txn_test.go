@@ -322,11 +322,12 @@ func TestTruncationLowersStagedRanges(t *testing.T) {
 	for _, end := range []int64{5, 30} { // below the frontier, and below the staged position alone
 		w, a, _ := halvesAtTen(t, rangeConfig())
 		a.mustStage(50)
-		w.do(event.OffsetsListed{Group: w.group, Answers: []event.ListedOffset{{
-			Ask: event.Ask{Group: w.group, Topic: "t", ID: w.id, At: event.AskLatest}, Offset: end, LeaderEpoch: 1,
-		}}})
+		slot := a.firstSlot()
+		w.epochs["t-0"], w.epochEnd = 1, end
+		w.Now = w.Now.Add(w.Config.LogCheck)
+		w.round()
 		a.endTxn(image.TxnCommitted)
-		require.Equal(t, end, w.frontierAt(a.firstSlot()))
+		require.Equal(t, end, w.frontierAt(slot))
 	}
 }
 

@@ -24,6 +24,16 @@ type rangeWorld struct {
 	silent  bool                 // Kafka does not answer
 	asked   []event.Ask
 	told    []event.Notice
+
+	epochEnd    int64                // where the present leader epoch has begun
+	served      int64                // the offset up to which daemons have served lanes before that
+	search      func(*event.Backlog) // may be nil
+	surveys     []event.Survey
+	backlogs    []event.Backlog
+	roundDue    bool
+	lookupTime  time.Duration
+	slowResults []event.Backlog
+	slowUntil   time.Time
 }
 
 func rangeConfig() group.Config {
@@ -42,6 +52,10 @@ func newRangeWorld(t testing.TB, cfg group.Config, partitions int32) *rangeWorld
 	w.OnReply = func(r event.Reply) { w.replies[r.Req] = r.Result }
 	w.OnNotices = func(told []event.Notice) { w.told = append(w.told, told...) }
 	w.OnAsks = func(asks []event.Ask) { w.asked = append(w.asked, asks...) }
+	w.OnLookups = func(l event.LaneLookups) {
+		w.surveys, w.backlogs = append(w.surveys, l.Surveys...), append(w.backlogs, l.Backlogs...)
+		w.roundDue = w.roundDue || l.BacklogsDue
+	}
 	w.TakeEffects(w.Leader.Lead(w.Now))
 	w.topic("t", 1, partitions)
 	return w
@@ -73,7 +87,18 @@ func (w *rangeWorld) logOf(topic string, partition int32) *[2]int64 {
 // answer answers all that was asked of Kafka.
 func (w *rangeWorld) answer() {
 	w.T.Helper()
-	for len(w.asked) > 0 && !w.silent {
+	if found := w.slowResults; found != nil && !w.Now.Before(w.slowUntil) {
+		w.slowResults = nil
+		w.Step(&event.LanesLookedUp{Backlogs: found})
+	}
+	for rounds := 0; (len(w.asked) > 0 || w.roundDue && w.slowResults == nil) && !w.silent; rounds++ {
+		if rounds == 100 {
+			w.T.Fatal("lookups never end")
+		}
+		if len(w.asked) == 0 {
+			w.round()
+			continue
+		}
 		asks := w.asked
 		w.asked = nil
 		ev := event.OffsetsListed{Group: w.group}
@@ -97,6 +122,11 @@ func (w *rangeWorld) pass(d time.Duration) {
 	end := w.Now.Add(d)
 	for range 10000 {
 		next, ok := w.Leader.NextDeadline()
+		if round := w.Now.Truncate(time.Second).Add(time.Second); !round.After(end) && (!ok || !round.After(next)) {
+			w.Now, w.roundDue = round, true
+			w.answer()
+			continue
+		}
 		if !ok || next.After(end) {
 			w.Now = end
 			return

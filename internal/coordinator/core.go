@@ -17,13 +17,14 @@ import (
 // machine's effects into log commands and responses, and collects them in an [Output]. It has no goroutine, clock or lock; [Loop]
 // drives it, and so can a simulation.
 type Core struct {
-	m        *group.Machine
-	decoder  image.Decoder
-	topics   *resolver.ImageTopics
-	assigned *assignedGroups
-	lanes    laneTables
-	linked   sync.Map        // names of groups that are known to have a link; connections read it
-	staged   func(image.Txn) // is called for each TxnStage; may be nil
+	m          *group.Machine
+	decoder    image.Decoder
+	topics     *resolver.ImageTopics
+	assigned   *assignedGroups
+	lanes      laneTables
+	laneSource LaneSource      // may be nil
+	linked     sync.Map        // names of groups that are known to have a link; connections read it
+	staged     func(image.Txn) // is called for each TxnStage; may be nil
 
 	leading   bool
 	term      uint64  // the newest one in which this node has led
@@ -102,6 +103,7 @@ func (c *Core) Serve(now time.Time, r *Request) {
 	if commit, ok := ev.(*event.Commit); ok && len(c.advanced) > 0 {
 		c.keepAdvanced(commit)
 	}
+	c.addLogEnds(ev)
 	c.effects(now, c.m.Step(now, ev))
 }
 

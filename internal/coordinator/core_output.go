@@ -20,6 +20,10 @@ type Output struct {
 	Confirm        bool              // verify leadership, and pass the result to [Core.Confirmed]
 }
 
+func (o *Output) empty() bool {
+	return len(o.Notices)+len(o.Proposals)+len(o.Replies)+len(o.OffsetRequests) == 0 && o.LaneLookups.Empty() && !o.Confirm
+}
+
 // Proposal is one encoded record on its way to the log.
 type Proposal struct {
 	Ref      uint64 // identifies the proposal when its outcome is reported
@@ -72,8 +76,8 @@ func (c *Core) effects(now time.Time, e event.Effects) {
 	c.out.Notices = append(c.out.Notices, e.Notices...)
 	c.out.OffsetRequests = append(c.out.OffsetRequests, e.Asks...)
 	if to := &c.out.LaneLookups; !e.Lanes.Empty() {
-		to.Surveys, to.Backlogs = append(to.Surveys, e.Lanes.Surveys...), append(to.Backlogs, e.Lanes.Backlogs...)
-		to.EpochEnds = append(to.EpochEnds, e.Lanes.EpochEnds...)
+		to.Surveys = append(to.Surveys, e.Lanes.Surveys...)
+		to.BacklogsDue = to.BacklogsDue || e.Lanes.BacklogsDue
 	}
 	for i := range e.Proposals {
 		p := &e.Proposals[i]

@@ -8,17 +8,16 @@ import (
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
 	"github.com/coordinatord/coordinatord/internal/lane"
+	"github.com/coordinatord/coordinatord/keyrange"
 )
 
-// LaneSource fills in the results of the lookups of lanes. Its methods are called concurrently, and return by the end of ctx.
+// LaneSource is the daemons' knowledge that lanes need.
 type LaneSource interface {
+	// Survey fills in the result, within a few seconds. It is called concurrently.
 	Survey(ctx context.Context, s *event.Survey)
-	Backlog(ctx context.Context, b *event.Backlog)
-	EpochEnd(ctx context.Context, e *event.EpochEnd)
+	// LogEnd returns [event.PartitionRanges.LogEnd]. It must not block.
+	LogEnd(p event.GroupPartition) keyrange.Position
 }
-
-// laneLookupTimeout bounds one call of a [LaneSource].
-const laneLookupTimeout = 5 * time.Second
 
 // laneTables publishes the lane tables of the image to other goroutines. The loop writes it.
 type laneTables struct {
@@ -53,24 +52,64 @@ func (c *Core) LanesLookedUp(now time.Time, results *event.LanesLookedUp) {
 	c.effects(now, c.m.Step(now, results))
 }
 
-// lookUpLanes runs each lookup on a goroutine of its own, so that a slow broker or daemon delays no other.
+// addLogEnds completes the lanes of a commit. The resolver has just made sure that the known log ends cover them.
+func (c *Core) addLogEnds(ev event.Event) {
+	commit, _ := ev.(*event.Commit)
+	if txn, ok := ev.(*event.TxnCommit); ok {
+		commit = &txn.Commit
+	}
+	if commit == nil || len(commit.Ranges) == 0 || c.laneSource == nil {
+		return
+	}
+	at := 0
+	for _, t := range commit.Topics {
+		for _, p := range t.Partitions {
+			if at < len(commit.Ranges) && commit.Ranges[at].Lane {
+				id := c.m.Image().PresentID(t.Name, t.ID)
+				commit.Ranges[at].LogEnd = c.laneSource.LogEnd(event.GroupPartition{Topic: t.Name, ID: id, Partition: p.Partition})
+			}
+			at++
+		}
+	}
+}
+
+// lookUpLanes runs each survey on a goroutine of its own, so that a table that is slow to spread delays no other.
 func (l *Loop) lookUpLanes(all event.LaneLookups) {
-	start := func(results event.LanesLookedUp, lookUp func(context.Context)) {
+	for i := range all.Surveys {
 		l.done.Go(func() {
-			ctx, cancel := context.WithTimeout(l.ctx, laneLookupTimeout)
-			defer cancel()
-			lookUp(ctx)
-			l.do(func(now time.Time) { l.core.LanesLookedUp(now, &results) })
+			l.cfg.Lanes.Survey(l.ctx, &all.Surveys[i])
+			l.do(func(now time.Time) { l.core.LanesLookedUp(now, &event.LanesLookedUp{Surveys: all.Surveys[i : i+1]}) })
 		})
 	}
-	for i := range all.Surveys {
-		start(event.LanesLookedUp{Surveys: all.Surveys[i : i+1]}, func(ctx context.Context) { l.cfg.Lanes.Survey(ctx, &all.Surveys[i]) })
+	if all.BacklogsDue && l.backlogsDue != nil {
+		l.backlogsDue()
 	}
-	for i := range all.Backlogs {
-		start(event.LanesLookedUp{Backlogs: all.Backlogs[i : i+1]}, func(ctx context.Context) { l.cfg.Lanes.Backlog(ctx, &all.Backlogs[i]) })
+}
+
+// OnBacklogsDue makes the loop call wake now, and whenever a group waits for the next call of [Loop.Backlogs]. wake must not block.
+func (l *Loop) OnBacklogsDue(wake func()) {
+	l.do(func(time.Time) {
+		l.backlogsDue = wake
+		wake()
+	})
+}
+
+// Backlogs returns the lookups of range groups that are due, none on a follower. deliver takes any of them with their results; it may be
+// called several times, and does not block.
+func (l *Loop) Backlogs() (lookups []event.Backlog, deliver func([]event.Backlog)) {
+	var term uint64
+	if l.leading.Load() {
+		_ = l.call(func(now time.Time) { // after Close nothing is due
+			term = l.core.term
+			lookups = l.core.m.Step(now, event.ListBacklogs{}).Lanes.Backlogs
+		})
 	}
-	for i := range all.EpochEnds {
-		start(event.LanesLookedUp{EpochEnds: all.EpochEnds[i : i+1]}, func(ctx context.Context) { l.cfg.Lanes.EpochEnd(ctx, &all.EpochEnds[i]) })
+	return lookups, func(results []event.Backlog) {
+		l.do(func(now time.Time) {
+			if l.core.term == term { // each term has a clock of its own
+				l.core.LanesLookedUp(now, &event.LanesLookedUp{Backlogs: results})
+			}
+		})
 	}
 }
 

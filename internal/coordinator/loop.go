@@ -32,6 +32,8 @@ type Loop struct {
 	isRange  func(group string) bool // bound once, so that a commit does not allocate it
 	unready  sync.Map                // the names of the streams groups whose last response had NotReady
 
+	backlogsDue func() // see [Loop.OnBacklogsDue]; may be nil
+
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -65,6 +67,7 @@ func New(cfg Config) *Loop {
 		notices: newNoticeLog(cfg.Logger, cfg.Metrics),
 		wake:    make(chan struct{}, 1),
 	}
+	l.core.laneSource = cfg.Lanes
 	l.isRange = l.core.assigned.isRange
 	l.core.deadline.timeout = cfg.Group.OffsetCommitTimeout
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -248,7 +251,7 @@ func (l *Loop) arm() {
 func (l *Loop) flush(now time.Time) {
 	for {
 		out := l.core.Take()
-		if len(out.Notices) == 0 && len(out.Proposals) == 0 && len(out.Replies) == 0 && len(out.OffsetRequests) == 0 && !out.Confirm {
+		if out.empty() {
 			return
 		}
 		for i := range out.Notices {

@@ -192,6 +192,7 @@ func (p *process) start(ctx context.Context) error {
 	}
 	p.workers.Go(p.advanceOffsets)
 	p.workers.Go(func() { p.lag.Run(p.ctx) })
+	p.followRangeGroups()
 	p.workers.Go(p.keepSummaries)
 	p.workers.Go(func() { p.migration.mirror.Run(p.ctx) })
 	p.workers.Go(p.growViews)

@@ -43,7 +43,8 @@ const (
 	featureLanes feature = "feature.lanes"
 	// featureStreams: the requests and records of streams groups (KIP-1071).
 	featureStreams feature = "feature.streams-protocol"
-	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces.
+	// featureOrigins: the records that store, with an advanced offset, the commit that it replaces, and those that split a
+	// partition without a commit.
 	featureOrigins feature = "feature.advance-origins"
 )
 

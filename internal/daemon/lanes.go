@@ -134,3 +134,12 @@ func awaitLaneTable(ctx context.Context, tables func() (*lane.Tables, <-chan str
 		}
 	}
 }
+
+// servedAnywhere returns the highest offset up to which a reachable daemon has served lanes under a leader epoch or an earlier one.
+func (p *process) servedAnywhere(ctx context.Context, log fetch.Log, epoch int32) (offset int64) {
+	survey := &admin.Survey{Topic: log.Topic, ID: log.TopicID, Epoch: &admin.PartitionEpoch{Partition: log.Partition, Epoch: epoch}}
+	for _, r := range p.surveyAll(ctx, survey) {
+		offset = max(offset, r.Served)
+	}
+	return offset
+}

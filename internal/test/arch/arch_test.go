@@ -44,7 +44,7 @@ var allowed = map[string][]string{
 	"worker/internal/example":           {"worker"},
 	"worker/workertest":                 {"keyrange", "worker", "worker/internal/scheduler", "worker/internal/engine"},
 	"gateway":                           {"internal/auth/acl", "internal/await", "internal/codec/streamsproto", "internal/codec/topicregex", "internal/fetch", "internal/fetch/cache", "internal/fetch/pace", "internal/fetch/quota", "internal/fetch/session", "internal/fetch/split", "internal/fetch/truncation", "internal/fetch/watch", "internal/kafka", "internal/kafka/source", "internal/lane", "internal/lane/laneconfig", "internal/streams/topology", "internal/view", "keyrange", "wire", "wire/krframe"},
-	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/lane", "internal/plant", "internal/streams/tasks", "protocol", "raftstore"},
+	"internal/coordinator":              {"group", "group/event", "group/image", "internal/coordinator/resolver", "internal/coordinator/txn", "internal/lane", "internal/plant", "internal/streams/tasks", "keyrange", "protocol", "raftstore"},
 	"internal/httpapi":                  {"internal/httpapi/page", "internal/lane/laneconfig"},
 	"internal/httpapi/page":             {},
 	"internal/daemon/setting":           {"group", "wire/krframe"},

@@ -196,8 +196,10 @@ func (c *cluster) take(fx event.Effects) {
 	if len(fx.Asks) > 0 {
 		c.ask(slices.Clone(fx.Asks))
 	}
-	if !fx.Lanes.Empty() {
-		c.w.lanes.lookUp(&fx.Lanes)
+	c.w.lanes.lookUp(fx.Lanes.Surveys)
+	c.w.cursors.lookUp(fx.Lanes.Backlogs)
+	if fx.Lanes.BacklogsDue {
+		c.w.cursors.wake()
 	}
 	for _, p := range fx.Proposals {
 		c.propose(p)

@@ -73,10 +73,21 @@ func (h *numbered) overtaken() bool {
 	return slices.ContainsFunc(passed, func(r record) bool { return h.means.slots.Has(r.key.slot) })
 }
 
+// commitsLastProcessed is false in the last act, in which all offsets must reach the log end.
+func (m *consumer) commitsLastProcessed() bool {
+	return m.w.ep.Setting.Lanes.LastProcessed && !m.w.silent
+}
+
 // addNumber adds an offset to a commit. The topic has its id, as from version 10 on.
 func (m *consumer) addNumber(c *event.Commit, h *numbered, at keyrange.Position) {
 	if m.has(TraitNoEpochs) {
 		at.LeaderEpoch = keyrange.NoLeaderEpoch
+	}
+	if m.w.ep.Setting.Lanes.StaleEpochs {
+		at.LeaderEpoch = 0
+	}
+	if m.commitsLastProcessed() {
+		at.Offset = max(0, at.Offset-1)
 	}
 	if n := len(c.Topics); n == 0 || c.Topics[n-1].ID != h.topic.id {
 		c.Topics = append(c.Topics, image.OffsetTopic{Name: h.topic.name, ID: h.topic.id})

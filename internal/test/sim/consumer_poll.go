@@ -342,7 +342,9 @@ func (h *numbered) begin(at keyrange.Position, sent time.Duration) {
 		h.next = p.end()
 	case at.Offset < 0:
 		h.next = p.start
-	case h.means.isLane():
+	case m.commitsLastProcessed() && at.Offset > 0: // 0 may be the start of a new partition, which has no offset before it
+		h.next = at.Offset + 1
+	case h.means.isLane() || m.w.ep.Setting.Lanes.StaleEpochs:
 		h.next = at.Offset
 	default:
 		h.next = p.validate(at)

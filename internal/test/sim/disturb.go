@@ -30,7 +30,9 @@ func (w *world) doProcess(p *process, op Op) {
 		p.cutTo = w.now + ms
 		p.trouble(ms)
 	case OpHang:
-		p.hang = ms
+		if w.lanes == nil || !w.ended { // a pause may defer it into the finale of lanes, which has ended all hangs
+			p.hang = ms
+		}
 	case OpRewind:
 		if m, ok := p.member.(interface{ rewind(by int64) }); ok {
 			m.rewind(op.Arg)

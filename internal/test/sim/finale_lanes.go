@@ -113,7 +113,8 @@ func (l *laneWorld) unbalanced() string {
 		}
 		total, most = total+share, max(most, share)
 	}
-	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !l.halved {
+	late := l.halved || l.w.ep.Setting.Lanes.LastProcessed // its last record counts as unprocessed
+	if mean := total / float64(len(members)); most > 1.25*mean+1e-9 && l.crowded(members) && !workers && !outsiders && !late {
 		return fmt.Sprintf("a member has %.3f partitions, and the mean of %d members is %.3f", most, len(members), mean)
 	}
 	return ""
@@ -178,7 +179,8 @@ func (l *laneWorld) shrink() {
 
 func (l *laneWorld) unmerged() string {
 	// Lanes are level only by chance unless their members commit before they give them up, and commit no old offset of a map.
-	if l.mode() == lane.NoMerge || slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate | TraitMap) }) {
+	if l.mode() == lane.NoMerge || l.w.ep.Setting.Lanes.LastProcessed ||
+		slices.ContainsFunc(l.admitted(), func(m *consumer) bool { return m.has(TraitCareless | TraitLate | TraitMap) }) {
 		return ""
 	}
 	return l.stillSplit()

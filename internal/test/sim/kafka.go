@@ -55,10 +55,11 @@ type epochStart struct {
 
 // record is a record of a log.
 type record struct {
-	key    *key
-	done   bool // processed at least once, or nobody has to: skipped, or written below a frontier after a truncation
-	starts int32
-	null   bool
+	key     *key
+	done    bool // processed at least once, or nobody has to: skipped, or written below a frontier after a truncation
+	starts  int32
+	null    bool
+	written time.Duration
 
 	repeatable bool         // transactions may publish it more than once
 	publisher  *transaction // the last that did
@@ -232,7 +233,7 @@ func (p *partition) append(d dice, n, nullPerMille int) {
 				k.view.since = 1 // whoever holds it may have held it for long
 			}
 			p.nulls = append(p.nulls, k)
-			p.records = append(p.records, record{key: k, null: true})
+			p.records = append(p.records, record{key: k, null: true, written: p.view.w.now})
 			p.shadow(k, offset)
 			continue
 		}
@@ -245,7 +246,7 @@ func (p *partition) append(d dice, n, nullPerMille int) {
 		}
 		k := p.keys[at]
 		k.offsets = append(k.offsets, offset)
-		p.records = append(p.records, record{key: k})
+		p.records = append(p.records, record{key: k, written: p.view.w.now})
 		p.shadow(k, offset)
 	}
 }

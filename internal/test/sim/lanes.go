@@ -21,6 +21,10 @@ type LaneSetting struct {
 	Traits     Trait
 	Latest     bool          // auto.offset.reset
 	Lag        time.Duration // mean time after which a daemon has applied a table
+
+	// Habits that all consumers share. Beside others, they would lose or repeat records on Kafka, too.
+	StaleEpochs   bool // they commit leader epoch 0, as sarama does in transactions, and validate no offset
+	LastProcessed bool // they commit the offset of their last record, and resume after the committed one
 }
 
 // neighbourName is the second group. It shares the tables with the first. The two are alike, so the oracle judges the first only.

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"time"
 
 	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/group/image"
@@ -12,9 +11,9 @@ import (
 
 // The daemons' side of lanes: the lookups that the machine asks for, and the translation of numbers in commits.
 
-// lookUp answers each lookup in its own time. A result may be old when it arrives.
-func (l *laneWorld) lookUp(asked *event.LaneLookups) {
-	for _, s := range asked.Surveys {
+// lookUp answers each survey in its own time. A result may be old when it arrives.
+func (l *laneWorld) lookUp(surveys []event.Survey) {
+	for _, s := range surveys {
 		s.Clients = slices.Clone(s.Clients)
 		applied := l.w.now
 		for i := range l.daemons {
@@ -22,38 +21,16 @@ func (l *laneWorld) lookUp(asked *event.LaneLookups) {
 				applied = max(applied, d.applies)
 			}
 		}
-		l.answer(applied, func(out *event.LanesLookedUp) { out.Surveys = append(out.Surveys, l.survey(s)) })
-	}
-	for _, b := range asked.Backlogs {
-		b.Ranges = slices.Clone(b.Ranges)
-		l.answer(l.w.now, func(out *event.LanesLookedUp) { out.Backlogs = append(out.Backlogs, l.backlog(b)) })
-	}
-	for _, e := range asked.EpochEnds {
-		l.answer(l.w.now, func(out *event.LanesLookedUp) { out.EpochEnds = append(out.EpochEnds, l.epochEnd(e)) })
-	}
-}
-
-func (l *laneWorld) answer(from time.Duration, fill func(*event.LanesLookedUp)) {
-	w, term := l.w, l.w.cluster.term
-	w.at(from+l.delay(), func() {
-		out := &event.LanesLookedUp{}
-		fill(out)
-		w.soon(w.now+l.delay(), func() {
-			if w.cluster.term == term {
-				if w.trace != nil {
-					w.trace("looked up %+v", *out)
+		w, term := l.w, l.w.cluster.term
+		w.at(applied+w.lookupDelay(l.dice), func() {
+			out := &event.LanesLookedUp{Surveys: []event.Survey{l.survey(s)}}
+			w.soon(w.now+w.lookupDelay(l.dice), func() {
+				if w.cluster.term == term {
+					w.lookedUp(out)
 				}
-				w.cluster.step(out)
-			}
+			})
 		})
-	})
-}
-
-func (l *laneWorld) delay() time.Duration {
-	if l.w.faults() && l.dice.chance(50) {
-		return l.dice.between(0, 2*time.Second)
 	}
-	return l.dice.around(l.w.ep.Setting.Delay)
 }
 
 func (l *laneWorld) survey(s event.Survey) event.Survey {
@@ -66,58 +43,13 @@ func (l *laneWorld) survey(s event.Survey) event.Survey {
 	return s
 }
 
-// find returns the partition of a lookup, or the error that the lookup ends in.
-func (l *laneWorld) find(of event.GroupPartition) (*partition, image.Code) {
-	switch p := l.w.kafka.partition(of.Topic, of.Partition); {
-	case l.w.faults() && l.dice.chance(60):
-		return nil, image.CoordinatorNotAvailable
-	case p == nil || p.topic.id != of.ID:
-		return nil, image.UnknownTopicOrPartition
-	default:
-		return p, image.None
-	}
-}
-
-func (l *laneWorld) backlog(b event.Backlog) event.Backlog {
-	var p *partition
-	if p, b.Code = l.find(b.GroupPartition); p == nil {
-		return b
-	}
-	if l.w.now < l.deniedTo {
-		b.Code = image.TopicAuthorizationFailed
-		return b
-	}
-	for i := range b.Ranges {
-		r := &b.Ranges[i]
-		next, bound := max(r.From, p.start), p.end()
-		if l.w.faults() && l.dice.chance(50) {
-			bound = min(bound, next+int64(l.dice.below(4)))
-		}
-		for next < bound && !r.Range.Has(p.records[next].key.slot) {
-			next++
-		}
-		r.Next, r.Pending, r.ManyKeys = position(next, keyrange.NoLeaderEpoch), next < bound, false
-		if next > r.From && next > p.start {
-			r.Next = p.position(next)
-		}
-		for o := next; o < bound && !r.ManyKeys; o++ {
-			slot := p.records[o].key.slot
-			r.ManyKeys = r.Range.Has(slot) && slot != p.records[next].key.slot
-		}
-	}
-	return b
-}
-
-func (l *laneWorld) epochEnd(e event.EpochEnd) event.EpochEnd {
-	var p *partition
-	if p, e.Code = l.find(e.GroupPartition); p == nil {
-		return e
-	}
-	e.End, e.Served = p.forkedAt(e.Epoch), 0
+// servedAnywhere returns the highest offset up to which a daemon has served lanes under a leader epoch or an earlier one.
+func (l *laneWorld) servedAnywhere(p *partition, epoch int32) event.Evidence {
+	e := event.Evidence{Position: position(0, epoch)}
 	for i := range l.daemons {
 		for _, s := range l.daemons[i].served[p] {
-			if s.LeaderEpoch <= e.Epoch {
-				e.Served = max(e.Served, s.Offset)
+			if s.LeaderEpoch <= epoch {
+				e.Offset = max(e.Offset, s.Offset)
 			}
 		}
 	}
@@ -156,6 +88,7 @@ func (l *laneWorld) translate(c *event.Commit) bool {
 			if p.Partition = m.part.number; m.isLane() {
 				entry := keyrange.CommitRange{Range: m.slots, Position: position(p.Offset, p.LeaderEpoch)}
 				frame = event.PartitionRanges{Lane: true, Form: image.CommitFine, Entries: []keyrange.CommitRange{entry}}
+				frame.LogEnd = position(m.part.end(), m.part.epoch())
 			}
 			kept, frames = append(kept, p), append(frames, frame)
 		}

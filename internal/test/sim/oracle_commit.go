@@ -120,7 +120,7 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 		return
 	}
 	late := j.w.ep.Setting.Policy == group.DrainSteal && was.draining && u.Time-was.drains >= j.w.ep.Setting.Drain.Milliseconds()
-	if !late || !freed(u, p, k.slot, was.worker) {
+	if !late && !lowers(u, p) || !freed(u, p, k.slot, was.worker) {
 		if slices.ContainsFunc(u.Members, func(m image.RangeMember) bool { return m.Member.MemberID == who.member }) {
 			j.once(OmissionRelease)
 		}
@@ -141,6 +141,13 @@ func (j *judgement) lostBy(p *partition, k *key, was keyView) {
 			}
 		}
 	}
+}
+
+// lowers tells whether an update takes the frontier of a partition back after a truncation, which there must have been.
+func lowers(u *image.RangeUpdate, p *partition) bool {
+	return p.cutWhen > 0 && slices.ContainsFunc(u.Changes, func(c image.RangeChange) bool {
+		return c.Kind == image.ChangeLower && c.Topic == p.topic.name && c.Partition == p.number
+	})
 }
 
 // freed tells whether an update takes a slot from a worker.

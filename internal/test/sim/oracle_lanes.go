@@ -58,7 +58,8 @@ func (l *laneWorld) followPartition(p *partition) {
 	v.mustMerge, v.mayMerge = v.mustMerge || mustMerge, v.mayMerge || l.mode() != lane.NoMerge
 	switch {
 	case v.lanes == 0 && lanes > 0:
-		v.mustMerge, v.mayMerge = mustMerge, l.mode() != lane.NoMerge
+		uneven := v.mustMerge && v.image.Frontier.Len() > 1 // new lanes start at the lowest of the steps that a merge by force has left
+		v.mustMerge, v.mayMerge = mustMerge || uneven, l.mode() != lane.NoMerge
 		w.stats.add(PartitionSplit)
 	case v.lanes > 0 && lanes == 0:
 		if !v.mustMerge && !v.mayMerge && w.oracle.active && v.image != nil && !l.hasWorkers() {
@@ -189,11 +190,11 @@ func (l *laneWorld) checkBegin(h *numbered, committed int64, sent time.Duration)
 		return
 	}
 	if committed < 0 {
-		if first := p.view.firstCommit; (h.means.isLane() || first != 0 && first < sent) && !h.outOfStep() {
+		if first := p.view.firstCommit; first != 0 && first < sent && !h.outOfStep() {
 			w.fail("no offset: %s is told none for number %d, which is %s", h.of, h.number, h.means)
 		}
 		w.stats.add(BegunByPolicy)
-		p.skip(h.next)
+		h.means.skip(h.next)
 		return
 	}
 	// One offset stands for slots that may be further. That repeats records, which only a merge by force or a worker may cause.
@@ -212,6 +213,16 @@ type receipt struct {
 	at time.Duration
 }
 
+// skip takes the records of the slots below an offset out of those that must be processed.
+func (m meaning) skip(to int64) {
+	for o := range to {
+		if r := &m.part.records[o]; m.slots.Has(r.key.slot) {
+			r.done, r.owed = true, false
+		}
+	}
+	m.part.settleAll()
+}
+
 // forget allows the records of the slots to be handled again, from an offset on.
 func (m meaning) forget(from int64) {
 	for o := max(from, 0); o < m.part.end(); o++ {
@@ -228,6 +239,7 @@ func (l *laneWorld) checkRepeat(h *handler, r receipt) {
 	case first == nil:
 		return
 	case h.orphan != "", p.topic.young(r.at), p.lost.explains(p.end(), r.at): // a commit beyond a truncation is dropped whole
+	case l.w.ep.Setting.Lanes.LastProcessed && (l.w.silent || h.offset == 0): // see [numbered.begin]
 	case h.offset < first.stored:
 		l.w.fail("repeat: %s starts offset %d of %s, and %s has committed %d for number %d", h.p, h.offset, p, first.of, first.stored, first.number)
 	case first.of.has(TraitCareless | TraitLate), first.refusable, r.at <= l.faultsEnd:

@@ -41,6 +41,21 @@ func TestLanes(t *testing.T) {
 	require.Positive(t, stats.Count[PartitionMerged])
 }
 
+func TestEpisodesOfLanesThatHaveFailed(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a split after a merge by force": 14278190344327520055,
+		"a pause defers a hang":          5901060392905390196,
+	} {
+		t.Run(name, func(t *testing.T) {
+			ep := WalkLanes(seed)
+			ep.Setting.Lanes.StaleEpochs, ep.Setting.Lanes.LastProcessed = false, false
+			if _, f := Play(ep); f != nil {
+				fail(t, ep, f)
+			}
+		})
+	}
+}
+
 // fail ends a test with the shortest history of a failure.
 func fail(t *testing.T, ep *Episode, f *Failure) {
 	t.Helper()

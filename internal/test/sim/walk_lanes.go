@@ -105,6 +105,7 @@ func WalkLanes(seed uint64) *Episode {
 	if p.shape != nil {
 		p.shape(d, s)
 	}
+	shareHabits(newDice(seed, 8), s, &p.weights)
 	total := 0
 	for _, w := range p.weights {
 		total += w
@@ -124,6 +125,15 @@ func WalkLanes(seed uint64) *Episode {
 		}
 	}
 	return ep
+}
+
+// shareHabits gives the consumers of some episodes a habit, in the worlds where it is harmless on Kafka.
+func shareHabits(d dice, s *Setting, of *weights) {
+	if of[OpDiverge]+of[OpStartRange] > 0 {
+		return
+	}
+	s.Lanes.StaleEpochs = d.chance(200)
+	s.Lanes.LastProcessed = d.chance(200) && s.Transactional == 0 && of[OpRetain] == 0
 }
 
 func laneSetting(d dice) Setting {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coordinatord/coordinatord/assignment"
 	"github.com/coordinatord/coordinatord/group"
+	"github.com/coordinatord/coordinatord/group/event"
 	"github.com/coordinatord/coordinatord/keyrange"
 )
 
@@ -20,6 +21,7 @@ type world struct {
 	kafka     *kafka
 	txns      *txnCoordinator
 	cluster   *cluster
+	cursors   *cursorLoop
 	oracle    *oracle
 	lanes     *laneWorld // nil: the episode has no lanes
 	stats     Stats
@@ -97,6 +99,7 @@ func newWorld(ep *Episode) *world {
 	if ep.Setting.Lanes.On {
 		w.lanes = newLaneWorld(w)
 	}
+	w.cursors = &cursorLoop{w: w, dice: newDice(ep.Seed, 6), busy: make(map[event.GroupPartition]bool)}
 	w.cluster = newCluster(w)
 	return w
 }
@@ -118,6 +121,7 @@ func (w *world) play() {
 		w.at(op.At, func() { w.do(op) })
 	}
 	w.watchTopics()
+	w.cursors.run()
 	for i := range w.kafka.topics {
 		w.produce(i)
 	}

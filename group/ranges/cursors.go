@@ -1,0 +1,131 @@
+package ranges
+
+import (
+	"maps"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/group/internal/kind"
+)
+
+// A range group does not poll Kafka. The leader's loop over all cursors takes the lookups that are due, and returns their results
+// together. A lookup carries its own context, so it may get no result or a late one.
+
+// ListBacklogs adds the lookups that are due to the effects.
+func (g *Group) ListBacklogs() {
+	if !g.active || !g.Image.IsRange() {
+		return
+	}
+	maps.DeleteFunc(g.logs, func(key partKey, _ *logState) bool { return g.partitionOf(key) == nil && g.starts[key] == nil })
+	for _, pi := range g.Image.Ranges.Partitions {
+		key := keyOf(pi)
+		l, w := g.logOf(key), g.watchAt(key)
+		if g.outdated(pi) || !g.lookupDue(l, w != nil) {
+			continue
+		}
+		b := event.Backlog{
+			GroupPartition: event.GroupPartition{Group: g.Name, Topic: key.topic, ID: key.id, Partition: key.partition},
+			AskedAt:        g.Now, CheckRead: w != nil,
+		}
+		g.addEvidence(&b, pi, l)
+		if w != nil && (b.Split || !g.Image.Uncommitted(pi)) {
+			b.Ranges = g.cursorsOf(pi)
+		}
+		g.Effects.Lanes.Backlogs = append(g.Effects.Lanes.Backlogs, b)
+	}
+}
+
+// lookupDue reports whether a round has to look at a log. The checks of all groups fall into the same round, to share its requests.
+func (g *Group) lookupDue(l *logState, watched bool) bool {
+	switch {
+	case l.truncation != nil || g.Now < l.validFrom:
+		return false
+	case l.wanted || !l.judged:
+		return true
+	case watched:
+		return g.Now-l.askedAt >= laneInterval/2 // not in each extra round that another group asks for
+	}
+	interval := max(g.Config.LogCheck, kind.RetryDelay)
+	return g.Now/interval > l.askedAt/interval
+}
+
+// wantLookup asks for a round now, unless a lookup of the partition is awaited already.
+func (g *Group) wantLookup(key partKey) {
+	if l := g.logOf(key); !l.wanted {
+		l.wanted = true
+		g.Effects.Lanes.BacklogsDue = true
+	}
+}
+
+// BacklogsFound takes results of [Group.ListBacklogs]. It reconciles the group once for all of them, and only if one has news.
+func (g *Group) BacklogsFound(results []event.Backlog) {
+	if !g.active || !g.Image.IsRange() {
+		return
+	}
+	news := false
+	for i := range results {
+		news = g.takeResult(&results[i]) || news
+	}
+	if news {
+		g.version++
+		g.Proceed()
+	}
+}
+
+func (g *Group) takeResult(b *event.Backlog) (news bool) {
+	key := partKey{b.Topic, b.ID, b.Partition}
+	pi, l, w := g.partitionOf(key), g.logs[key], g.watchAt(key)
+	if pi == nil || l == nil || l.truncation != nil || b.AskedAt < max(l.validFrom, l.askedAt) {
+		return false
+	}
+	if !b.CheckRead {
+		w = nil
+	}
+	if w != nil {
+		news = g.takeAccess(b)
+	}
+	if b.Code != image.None {
+		l.failedAt = g.Now
+		return news || l.wanted // which stays set, so that the lookup is repeated no sooner than in the next round
+	}
+	if b.Split != (pi.Lanes != nil) {
+		return news // it has the wrong evidence
+	}
+	news = news || l.wanted || !l.judged || l.start != b.Start || l.end != b.End.Offset || l.epoch != b.End.LeaderEpoch
+	l.wanted = false
+	l.askedAt, l.foundAt = b.AskedAt, g.Now
+	l.start, l.startAt = b.Start, g.Now
+	l.end, l.epoch = b.End.Offset, b.End.LeaderEpoch
+	if g.takeVerdicts(key, l, b) {
+		return true
+	}
+	if w != nil {
+		news = g.takeBacklogs(pi, w, b) || news
+		news = g.takeClaim(pi, w, b) || news
+	}
+	if !g.Image.Uncommitted(pi) {
+		g.passLogStart(key, pi, b.Start)
+	}
+	return news || len(g.logChanges) > 0
+}
+
+// lookupTime returns how long the last lookup of the slowest of some partitions took. Timeouts grow by it.
+func (g *Group) lookupTime(keys ...partKey) (longest time.Duration) {
+	for _, key := range keys {
+		if l := g.logs[key]; l != nil {
+			longest = max(longest, l.foundAt-l.askedAt)
+		}
+	}
+	return longest
+}
+
+// BacklogFound takes one result.
+//
+// Deprecated: use [Group.BacklogsFound].
+func (g *Group) BacklogFound(b *event.Backlog) { g.BacklogsFound([]event.Backlog{*b}) }
+
+// EpochEndFound does nothing: the group no longer asks for the end of an epoch.
+//
+// Deprecated: truncations come with [event.Backlog.Evidence].
+func (*Group) EpochEndFound(*event.EpochEnd) {}

@@ -1,0 +1,82 @@
+package ranges
+
+import (
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Before a split, the log may contradict the leader epoch of the last commit. Either the epoch is stale, or the log was truncated while
+// the daemon did not watch it, and only the client can tell. So the partition is handed out whole once more. Its owner validates the offset
+// or does not, as on Kafka, and its next commit is of the present log either way.
+
+// validationTime is how long an owner gets to validate an offset that no record follows. If it keeps the offset, it has nothing to commit.
+const validationTime = 5 * time.Second
+
+// claim is the state of the committed offset of a partition that is to be split.
+type claim struct {
+	state    claimState
+	position keyrange.Position // the commit; in claimValidated, the log end at that time
+	idleFrom time.Duration     // in claimDoubted: since when the partition has had an owner and no backlog
+}
+
+type claimState uint8
+
+const (
+	claimUnknown   claimState = iota
+	claimHolds                // the log has the position
+	claimDoubted              // it does not; entered only without an owner, so that each later owner has fetched the offset anew
+	claimValidated            // an owner has begun to read under the position's leader epoch, so older epochs in its commits are stale
+)
+
+// takeClaim takes the verdict on the committed offset of a whole partition.
+func (g *Group) takeClaim(pi *image.PartitionImage, w *watch, b *event.Backlog) (news bool) {
+	c, low, before := &w.claim, pi.Frontier.LowWatermark(), w.claim.state
+	switch {
+	case b.Claim == nil:
+		*c = claim{}
+	case c.state == claimDoubted:
+		if pi.Owners.Len() == 0 || low.Offset > b.End.Offset || !w.backlogs[keyrange.Whole()].atEnd {
+			c.idleFrom = g.Now
+		}
+		if low != c.position || g.Now >= c.idleFrom+validationTime+2*g.lookupTime(keyOf(pi)) {
+			*c = claim{state: claimValidated, position: b.End}
+		}
+	case b.Claim.Offset != low.Offset: // a commit has come since
+	case low.Offset <= b.End.Offset && c.validatedIn(b.End.LeaderEpoch):
+	case !b.Claim.Truncated && low.Offset <= b.End.Offset:
+		*c = claim{state: claimHolds, position: low}
+	case pi.Owners.Len() == 0:
+		*c = claim{state: claimDoubted, position: low, idleFrom: g.Now}
+	default:
+		*c = claim{}
+	}
+	if (before == claimDoubted) != (c.state == claimDoubted) {
+		g.structure++
+	}
+	return c.state != before
+}
+
+func (c *claim) validatedIn(epoch int32) bool {
+	return c.state == claimValidated && c.position.LeaderEpoch == epoch
+}
+
+// awaitsClaim reports whether the split of a released partition waits for a lookup, and asks for it. The verified log must include the
+// last commit, or nothing would show that a truncation has removed the records before it.
+func (g *Group) awaitsClaim(key partKey, pi *image.PartitionImage) bool {
+	if pi.Lanes != nil || pi.Owners.Len() > 0 {
+		return false
+	}
+	l, c, low := g.logs[key], &g.lanes.watchOf(key).claim, pi.Frontier.LowWatermark()
+	if g.Image.Uncommitted(pi) {
+		return !g.lanes.watchOf(key).empty
+	}
+	holds := low.LeaderEpoch < 0 || low.LeaderEpoch >= l.epoch || c.validatedIn(l.epoch) || c.state == claimHolds && c.position == low
+	if holds && low.Offset <= l.end {
+		return false
+	}
+	g.wantLookup(key)
+	return true
+}

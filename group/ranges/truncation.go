@@ -1,0 +1,224 @@
+package ranges
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/coordinatord/coordinatord/assignment"
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// Members of lanes cannot detect a truncation, and a worker validates only the position at which it fetches. So each lookup has the log
+// judged by evidence: positions that it is known to have reached. A plain member's leader epoch is none. Kafka only stores it, some clients
+// send a stale one, and lowering the frontier for it would repeat everything since a clean election.
+
+const (
+	// cacheLag is how long a daemon may serve a log after its leader has changed.
+	cacheLag = 2 * time.Second
+	// anyEpoch is the epoch of a truncation after which no position is known to be of the present log.
+	anyEpoch = math.MaxInt32
+)
+
+// truncation is a verdict that the next record carries out.
+type truncation struct {
+	at    int64 // the log is unchanged below it
+	epoch int32 // positions with a later leader epoch are of the present log
+}
+
+func (t *truncation) removes(p keyrange.Position) bool {
+	return p.Offset > t.at && p.LeaderEpoch <= t.epoch
+}
+
+// addEvidence gives a lookup the highest position that the log is known to have reached under each leader epoch.
+func (g *Group) addEvidence(b *event.Backlog, pi *image.PartitionImage, l *logState) {
+	add := func(p keyrange.Position) {
+		if i := slices.IndexFunc(b.Evidence, func(e event.Evidence) bool { return e.LeaderEpoch == p.LeaderEpoch }); i >= 0 {
+			b.Evidence[i].Offset = max(b.Evidence[i].Offset, p.Offset)
+		} else {
+			b.Evidence = append(b.Evidence, event.Evidence{Position: p})
+		}
+	}
+	b.Seen = pi.LowSince
+	if l.judged {
+		b.Seen = l.judgedAt
+	}
+	key, low := keyOf(pi), pi.Frontier.LowWatermark()
+	floor := int64(0) // positions up to it may have a plain member's epoch
+	switch {
+	case pi.Lanes != nil:
+		b.Split, b.Verified = true, pi.Lanes.Verified.LeaderEpoch
+		floor = pi.Lanes.Verified.Offset
+		add(pi.Lanes.Verified)
+	case l.end < 0:
+		return // the leader's epoch must be known first
+	case !g.forWorkers(key, pi):
+		floor = low.Offset
+	}
+	if l.end >= 0 {
+		add(l.endPosition())
+	}
+	step := func(_ keyrange.Range, p keyrange.Position) {
+		if !b.Split && p.LeaderEpoch > l.epoch { // it may be of another cluster, and would pass for a sign of a restored log
+			p.LeaderEpoch = keyrange.NoLeaderEpoch
+		}
+		if p.Offset > floor {
+			add(p)
+		}
+	}
+	for r, p := range pi.Frontier.All() {
+		step(r, p)
+	}
+	if b.Split || g.forWorkers(key, pi) {
+		g.eachStaged(key, step)
+	}
+	if !b.Split && b.CheckRead {
+		b.Claim = &event.Evidence{Position: low}
+		b.Claim.LeaderEpoch = min(low.LeaderEpoch, l.epoch)
+	}
+}
+
+// forWorkers reports whether a partition goes to workers only. Their protocol requires valid leader epochs, and they validate an
+// inherited one as any consumer would (KIP-320).
+func (g *Group) forWorkers(key partKey, pi *image.PartitionImage) bool {
+	pieces := g.target.of(key)
+	return hasTarget(pieces) && !g.Image.Ranges.PlainHolds(pi) &&
+		!slices.ContainsFunc(pieces, func(p assignment.Piece) bool { return g.Image.Ranges.IsPlain(p.Worker) })
+}
+
+// takeVerdicts reports whether the log was truncated.
+func (g *Group) takeVerdicts(key partKey, l *logState, b *event.Backlog) bool {
+	if len(b.Evidence) > 0 {
+		l.judged, l.judgedAt = true, g.Wall+1
+	}
+	for _, e := range b.Evidence {
+		if !e.Truncated {
+			continue
+		}
+		if l.truncation == nil {
+			l.truncation = &truncation{at: e.At}
+		}
+		l.truncation.at = min(l.truncation.at, e.At)
+		l.truncation.epoch = max(l.truncation.epoch, e.LeaderEpoch)
+		if b.Split || e.LeaderEpoch < 0 || e.LeaderEpoch >= l.epoch {
+			l.truncation.epoch = anyEpoch
+		}
+	}
+	if w := g.watchAt(key); w != nil && l.truncation != nil {
+		w.ends = nil
+		clear(w.backlogs)
+		clear(w.advanced)
+	}
+	return l.truncation != nil
+}
+
+// reconcileLog adds the changes that follow from the last verdict on a partition's log.
+func (g *Group) reconcileLog(key partKey, pi *image.PartitionImage) {
+	l := g.logs[key]
+	if l == nil || !l.judged {
+		return
+	}
+	if l.truncation != nil {
+		before := len(g.dueChanges)
+		g.lowerFrontier(key, pi, l)
+		if len(g.dueChanges) == before {
+			l.truncation = nil // its readers have gone back by themselves
+			return
+		}
+		g.lowering = append(g.lowering, key)
+	}
+	if pi.Lanes == nil {
+		return
+	}
+	high, _ := pi.Frontier.High(keyrange.Whole())
+	if verified := pi.Lanes.Verified; l.truncation != nil || verified.LeaderEpoch < l.epoch || verified.Offset < min(high.Offset, l.end) {
+		verify := changeOf(image.ChangeVerify, key, keyrange.Whole(), 0, 0)
+		verify.Position = l.endPosition() // the evidence for another Raft leader, or for the time after the last member
+		g.dueChanges = append(g.dueChanges, verify)
+	}
+}
+
+// lowerFrontier lowers the positions that a truncation has removed, and revokes their lanes and ranges so that they are read again.
+func (g *Group) lowerFrontier(key partKey, pi *image.PartitionImage, l *logState) {
+	t := l.truncation
+	var lowered []keyrange.Range
+	if pi.Lanes != nil || t.epoch == anyEpoch && !g.Image.Ranges.PlainHolds(pi) {
+		lowered = append(lowered, keyrange.Whole()) // uncommitted progress may be of the lost log, too
+	} else {
+		step := func(r keyrange.Range, p keyrange.Position) {
+			// Within a log that has shrunk, a plain member may have been reset and have caught up.
+			if t.removes(p) && (t.epoch != anyEpoch || p.Offset > l.end) {
+				lowered = append(lowered, r)
+			}
+		}
+		for r, p := range pi.Frontier.All() {
+			step(r, p)
+		}
+		g.eachStaged(key, step)
+	}
+	for _, r := range lowered {
+		lower := changeOf(image.ChangeLower, key, r, 0, 0)
+		lower.Position = keyrange.Position{Offset: t.at, LeaderEpoch: l.epoch}
+		g.dueChanges = append(g.dueChanges, lower)
+	}
+	for r, owner := range pi.Owners.All() {
+		overlaps := func(o keyrange.Range) bool { return !o.Overlap(r).Empty() }
+		if !owner.Free() && !g.Image.Ranges.IsPlain(owner.Worker) && slices.ContainsFunc(lowered, overlaps) {
+			g.revokeByForce(changeOf(image.ChangeFree, key, r, owner.Worker, owner.Lease)) // a release would raise the frontier again
+		}
+	}
+	for r := range pi.Cut() {
+		if w := pi.SoleOwner(r).Worker; pi.Lanes != nil && g.Image.Ranges.IsPlain(w) {
+			drain := changeOf(image.ChangeDrain, key, r, w, 0)
+			drain.Until = t.at // the image drops the lane's commits above it
+			if d := pi.DrainAt(r.Lo); d != nil && d.Until >= 0 {
+				drain.Until = min(t.at, d.Until)
+			}
+			g.revokeByForce(drain)
+		}
+	}
+}
+
+// lowered ends a truncation whose record is committed.
+func (g *Group) lowered(key partKey) {
+	l := g.logs[key]
+	if l == nil || l.truncation == nil {
+		return
+	}
+	g.Notice(event.Notice{
+		Kind: event.LogTruncated, Group: g.Name, Generation: g.Generation,
+		Reason: partText(key) + ": the log was truncated to " + strconv.FormatInt(l.truncation.at, 10) + " in leader epoch " +
+			strconv.Itoa(int(l.epoch)) + "; its records are read again from there",
+	})
+	l.truncation, l.validFrom = nil, g.Now+cacheLag
+}
+
+// logVerified reports whether the frontier of a partition describes the present log, so that its lanes may be granted and advanced.
+func (g *Group) logVerified(key partKey, pi *image.PartitionImage) bool {
+	l := g.logs[key]
+	return l != nil && l.judged && l.truncation == nil && g.Now >= l.validFrom && (pi.Lanes == nil || l.epoch <= pi.Lanes.Verified.LeaderEpoch)
+}
+
+// awaitsJudgement reports whether a worker's SyncGroup waits for a verdict on a log, and asks for it. A worker skips the records below
+// the steps of an uneven frontier, and its first commit would hide that these were of a lost log.
+func (g *Group) awaitsJudgement(mb *member) (waits bool) {
+	for i, key := range g.target.parts {
+		pi := g.partitionOf(key)
+		if pi == nil || pi.Frontier.Len() == 1 || g.Now >= mb.syncAt+syncTimeout {
+			continue
+		}
+		if l := g.logs[key]; l != nil && (l.judged && g.Now-l.foundAt <= maxLogStartAge || l.failedAt > mb.syncAt) {
+			continue
+		}
+		overlay(pi, g.target.pieces[i], func(_ keyrange.Range, owner keyrange.Owner, target keyrange.Worker) {
+			if owner.Free() && g.workers[target] == mb {
+				g.wantLookup(key)
+				waits = true
+			}
+		})
+	}
+	return waits
+}

@@ -1,0 +1,128 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coordinatord/coordinatord/group/event"
+	"github.com/coordinatord/coordinatord/group/image"
+	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/cursor"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
+	"github.com/coordinatord/coordinatord/keyrange"
+)
+
+// servedTimeout bounds the check of the offsets that the daemons have served, at a fast broker.
+const servedTimeout = 10 * time.Second
+
+// rangeCursors is the [cursor.Client] of range groups: lanes and workers.
+type rangeCursors struct {
+	p        *process
+	checking sync.Map // the event.GroupPartition of each call of checkServed in flight
+}
+
+// followRangeGroups adds the range groups to the loop over all cursors.
+func (p *process) followRangeGroups() {
+	c := &rangeCursors{p: p}
+	p.loop.Load().OnBacklogsDue(p.cursors.Add(c.round, 1))
+}
+
+func logOfGroup(p *event.GroupPartition) fetch.Log {
+	return fetch.Log{Topic: p.Topic, TopicID: p.ID, Partition: p.Partition}
+}
+
+func (c *rangeCursors) round() ([]cursor.Query, func([]int, []cursor.Result)) {
+	backlogs, deliver := c.p.loop.Load().Backlogs()
+	queries := make([]cursor.Query, len(backlogs))
+	for i := range backlogs {
+		b := &backlogs[i]
+		queries[i] = queryOf(b, false)
+	}
+	return queries, func(indexes []int, results []cursor.Result) {
+		found := make([]event.Backlog, 0, len(indexes))
+		for i, index := range indexes {
+			b, bounds := &backlogs[index], results[i].Bounds
+			fillBacklog(b, &results[i], queries[index].Committed)
+			if b.Code == image.None && b.Split {
+				// Lanes are advanced up to here without a fetch. And the daemon that has served them may die with its broker.
+				c.p.truncations.Note(queries[index].Log, bounds.Epoch, bounds.High)
+			}
+			if b.Code != image.None || !b.Split || b.Verified < 0 || b.Verified >= bounds.Epoch {
+				found = append(found, *b)
+			} else if _, running := c.checking.LoadOrStore(b.GroupPartition, nil); !running {
+				go func() {
+					defer c.checking.Delete(b.GroupPartition)
+					c.checkServed(b, bounds)
+					deliver([]event.Backlog{*b})
+				}()
+			}
+		}
+		deliver(found)
+	}
+}
+
+func queryOf(b *event.Backlog, committed bool) cursor.Query {
+	q := cursor.Query{
+		Log: logOfGroup(&b.GroupPartition), Committed: committed, CheckRead: b.CheckRead, Seen: time.UnixMilli(b.Seen),
+		Cursors: make([]fetch.Cursor, len(b.Ranges)),
+	}
+	for i := range b.Ranges {
+		q.Cursors[i] = fetch.Cursor{Selector: fetch.Slots(b.Ranges[i].Range), From: b.Ranges[i].From}
+	}
+	for e := range b.Judged {
+		q.Evidence = append(q.Evidence, e.Position)
+	}
+	return q
+}
+
+func fillBacklog(b *event.Backlog, r *cursor.Result, committed bool) {
+	b.Code = image.Code(r.Code)
+	if b.Code != image.None {
+		return
+	}
+	b.End = keyrange.Position{Offset: r.Bounds.High, LeaderEpoch: r.Bounds.Epoch}
+	b.Start, b.Limit = r.Bounds.Start, r.Bounds.High
+	if committed {
+		b.Limit = r.Bounds.Stable
+	}
+	for i, next := range r.Next {
+		to := &b.Ranges[i]
+		to.Next = keyrange.Position{Offset: next.Offset, LeaderEpoch: next.BatchEpoch}
+		to.Pending, to.ManyKeys = next.Found, next.ManyKeys
+		to.Lost = next.Lost
+		if !next.Arrived.IsZero() {
+			to.Age = time.Since(next.Arrived)
+		}
+	}
+	verdicts := r.Verdicts
+	for e := range b.Judged {
+		e.Truncated, e.At = verdicts[0].Truncated, verdicts[0].At
+		verdicts = verdicts[1:]
+	}
+}
+
+// checkServed adds, after an election, the evidence of all daemons: members may have read beyond the last log end that the leader saw.
+func (c *rangeCursors) checkServed(b *event.Backlog, bounds watch.Bounds) {
+	log := logOfGroup(&b.GroupPartition)
+	ctx, cancel := context.WithTimeout(context.Background(), c.p.watch.Patience(log, servedTimeout))
+	defer cancel()
+	for _, epoch := range slices.Compact([]int32{b.Verified, bounds.Epoch - 1}) {
+		served := keyrange.Position{Offset: c.p.servedAnywhere(ctx, log, epoch), LeaderEpoch: epoch}
+		verdict := c.p.watch.Judge(ctx, log, served, time.Now())
+		if verdict.Code != 0 || verdict.Generation != bounds.Generation {
+			b.Code = image.CoordinatorNotAvailable
+			return
+		}
+		b.Evidence = append(b.Evidence, event.Evidence{Position: served, Truncated: verdict.Truncated, At: verdict.At})
+	}
+}
+
+// LogEnd implements coordinator.LaneSource.
+func (l laneSource) LogEnd(p event.GroupPartition) keyrange.Position {
+	if bounds, known := l.p.watch.Known(logOfGroup(&p)); known {
+		return keyrange.Position{Offset: bounds.High, LeaderEpoch: bounds.Epoch}
+	}
+	return keyrange.Position{}
+}
