@@ -27,6 +27,9 @@ func laneSamples(id TopicID, others map[string]Record) map[string]Record {
 		}},
 		"lane_switch": &LaneSwitch{Group: "billing", Mode: lane.NoMerge},
 		"split_image": &split,
+		"shared_update_split_empty": &RangeUpdate{Group: "billing", Sequence: 302, Changes: []RangeChange{
+			{Kind: ChangeSplitEmpty, Topic: "orders", ID: id, Partition: 1, Range: half, Until: -1, Position: first.Lanes.Verified},
+		}},
 		"shared_update_lanes": &RangeUpdate{Group: "billing", Sequence: 301, Changes: []RangeChange{
 			{Kind: ChangeOpenUncommitted, Topic: "orders", ID: id, Partition: 1, Until: -1},
 			{Kind: ChangeAdvance, Topic: "orders", ID: id, Partition: 2, Range: half, Until: 1100, Position: first.Lanes.Verified},

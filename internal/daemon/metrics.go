@@ -25,7 +25,7 @@ const refreshTimeout = 2 * time.Second
 // metricsHandler serves the metrics, after refreshing the gauges.
 func (p *process) metricsHandler(reg *registry) http.Handler {
 	serve := promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 30 * time.Second})
-	refreshLanes := p.laneGauges(reg)
+	refreshLanes := laneGauges(reg, p.Lanes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if loop := p.loop.Load(); loop != nil {
 			ctx, cancel := context.WithTimeout(r.Context(), refreshTimeout)
