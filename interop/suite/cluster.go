@@ -24,6 +24,8 @@ type Cluster struct {
 
 	authority *testca.Authority // of the daemons' certificate; nil: clients come without TLS
 
+	// BeforeRoll is called before Roll stops the first daemon, unless it is nil.
+	BeforeRoll func()
 	// Change is done to each daemon while Roll has stopped it; nil: nothing is.
 	Change func(*lab.Node)
 }
@@ -96,7 +98,12 @@ func StartFollower(ctx context.Context, bin, dir string, kafka *realkafka.Cluste
 }
 
 // Roll stops and starts each daemon, one after another.
-func (c *Cluster) Roll(ctx context.Context) error { return c.cluster.Roll(ctx, c.Change) }
+func (c *Cluster) Roll(ctx context.Context) error {
+	if c.BeforeRoll != nil {
+		c.BeforeRoll()
+	}
+	return c.cluster.Roll(ctx, c.Change)
+}
 
 // Encrypt has clients come by TLS from now on, and trust an authority.
 func (c *Cluster) Encrypt(a *testca.Authority) { c.authority = a }

@@ -1,5 +1,5 @@
 // Command rolling restarts the daemons of a cluster one after another under load: to upgrade them from the release before, as they are,
-// with views under load, and to take up TLS. Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
+// with views, lanes and a streams group under load, and to take up TLS. Before that it restarts the brokers of the Kafka behind them, with clients of their own. It exits 1 when the daemons'
 // clients see more of it than Kafka's.
 package main
 
@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -31,9 +30,10 @@ func main() {
 	target := flag.Duration("target", time.Second, "how long no commit of a group may be acknowledged; 0: any time")
 	control := flag.Bool("control", true, "restart the brokers of Kafka first; without it complaints are not judged")
 	binary := flag.String("binary", "", "the daemon to run; built from the source by default")
+	from := flag.String("from", string(lab.LastRelease), "the commit of the release to upgrade from")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, *target, *binary, *control)
+	err := run(ctx, *target, lab.Release(*from), *binary, *control)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "rolling:", err)
@@ -41,7 +41,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, target time.Duration, bin string, control bool) (err error) {
+func run(ctx context.Context, target time.Duration, from lab.Release, bin string, control bool) (err error) {
 	dir, err := os.MkdirTemp("", "coordinatord-rolling-")
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 			return fmt.Errorf("the control, directly on Kafka: %w", err)
 		}
 	}
-	released, err := lab.BeforeLanes.Build(ctx, dir)
+	released, err := from.Build(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func run(ctx context.Context, target time.Duration, bin string, control bool) (e
 	if err != nil {
 		return err
 	}
-	ours, err := roll(ctx, cluster, clients, dir, bin)
+	ours, err := roll(ctx, cluster, from, clients, dir, bin)
 	if err := errors.Join(err, cluster.Close()); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ type rolled struct {
 }
 
 // roll upgrades daemons of the release before, converts their logs, and has them take up TLS: first for who wants it, then for everybody.
-func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, dir, bin string) (all []rolled, err error) {
+func roll(ctx context.Context, cluster *suite.Cluster, from lab.Release, clients []*suite.Client, dir, bin string) (all []rolled, err error) {
 	encryption, err := testca.New(dir)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	if err != nil {
 		return nil, err
 	}
-	upgraded, err := upgrade(ctx, cluster, clients, dir, bin)
+	upgraded, err := upgrade(ctx, cluster, from, clients, dir, bin)
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: %w", err)
 	}
@@ -145,65 +145,6 @@ func roll(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, 
 	}
 	return all, nil
 }
-
-// upgrade replaces the daemons while two views are read. The topic of one grows when the first daemon is upgraded: the others would exit at
-// the record of the growth, so it has to wait for them.
-func upgrade(ctx context.Context, cluster *suite.Cluster, clients []*suite.Client, dir, bin string) (*suite.Rolled, error) {
-	fmt.Fprintln(os.Stdout, "restarting the daemons: upgrade")
-	steady, err := startViewLoad(ctx, cluster.Kafka(), cluster.Bootstrap(), "rolling-steady")
-	if err != nil {
-		return nil, err
-	}
-	defer steady.close()
-	growing, err := startViewLoad(ctx, cluster.Kafka(), cluster.Bootstrap(), "rolling-growing")
-	if err != nil {
-		return nil, err
-	}
-	defer growing.close()
-	var first *lab.Node
-	var held error
-	cluster.Change = func(n *lab.Node) {
-		switch n.Bin = bin; n.ID {
-		case 1:
-			first = n
-		case 2:
-			if held = growing.grow(ctx); held == nil {
-				held = awaitHeldBack(ctx, first)
-			}
-		}
-	}
-	r, err := suite.RunRolling(ctx, cluster, clients, filepath.Join(dir, "rolling-upgrade"))
-	if err := errors.Join(held, err); err != nil {
-		return nil, err
-	}
-	for _, l := range []*viewLoad{steady, growing} {
-		records, err := l.finish(ctx, l == growing)
-		if err != nil {
-			return nil, err
-		}
-		fmt.Fprintf(os.Stdout, "the view %s: a group and a reader with its own offsets have each read all %d records once\n", l.view, records)
-	}
-	return r, nil
-}
-
-// awaitHeldBack waits until an upgraded daemon says that a view serves its old partitions while older daemons hold its growth back.
-func awaitHeldBack(ctx context.Context, n *lab.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, viewPatience)
-	defer cancel()
-	for {
-		out, err := exec.CommandContext(ctx, n.Bin, "views", "list", "--http", n.HTTP).CombinedOutput()
-		if heldBack.Match(out) {
-			return nil
-		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("node %d does not hold the growth of a view back: %w\n%s", n.ID, errors.Join(err, ctx.Err()), out)
-		}
-	}
-}
-
-var heldBack = regexp.MustCompile(`yes, but it shows 1 of the 3 partitions.*must be upgraded first`)
 
 func show(to io.Writer, clients []*suite.Client, ours []rolled, theirs *suite.Rolled) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
