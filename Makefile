@@ -21,6 +21,10 @@ STREAMS_PLANTS = cold_move endless_warmup former_owner_commit lost_assignment or
 STREAMS_QUICK = TestInstancesShareAView|TestAStoreWithOtherKeysIsRefused|TestStateMovesToAView/^count$$|TestStreamsGroupUnderKills/brief
 # About a minute: deleted records, retention across a restart, the marker of a renamed client, and a quota.
 VIEWS_QUICK = TestDeletedRecordsAreNotServed|TestRetentionPassesSilentPartitions/restart|TestRenamedKcatEnds|TestQuotaHoldsOnAView
+# About a minute: four rows of the table, side by side.
+LOGS_QUICK = TestTable/one_broker/^(retention|aborted_tail|open_transaction|recreated_topic)$$
+# The oldest broker that is tested: OldVersion in internal/test/realkafka.
+OLD_KAFKA = 3.7.2
 
 .PHONY: help
 help: ## everyday: show this list
@@ -93,15 +97,17 @@ interop: ## kafka: against a real Apache Kafka and clients in other languages (I
 	cd interop && $(GO) run ./differential/cmd/differential --target daemon
 	$(MAKE) interop-streams INTEROP=quick
 	$(MAKE) interop-views
+	$(MAKE) interop-lane-logs
 	$(MAKE) interop-lag
 	$(MAKE) interop-worker
 	$(MAKE) exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 $(if $(filter quick,$(INTEROP)),-short) ./acl
 ifneq ($(INTEROP),quick)
 	$(MAKE) interop-share
-	$(MAKE) interop-lane-logs
 	$(MAKE) interop-lane-producers
 	$(MAKE) interop-autoscaling
+	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lane-logs ROWS=TestTable
+	INTEROP_KAFKA=$(OLD_KAFKA) $(MAKE) interop-lanes interop-views exactly-once INTEROP=quick
 	cd interop && COORDINATORD_KAFKA=1 $(GO) test -count=1 ./tokens
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 ./internal/test/realkafka
 	COORDINATORD_KAFKA=1 $(GO) test -count=1 -run TestCompaction ./worker
@@ -141,8 +147,9 @@ interop-share: ## kafka: share groups and their tools through three daemons besi
 	cd interop && $(GO) test -count=1 -v -timeout 30m ./share
 
 .PHONY: interop-lane-logs
-interop-lane-logs: ## kafka: groups of real clients on lanes whose logs change: retention, elections, compaction, transactions, growth, a missing ACL
-	cd interop && $(GO) test -vet=off -count=1 -v -parallel 3 -timeout 30m ./lanelogs
+interop-lane-logs: ## kafka: topics, views, lanes and workers whose logs change, beside a plain consumer; real clients on such lanes (INTEROP=quick: four rows; ROWS=TestTable/./regrown; DAEMON: another binary)
+	cd interop && $(GO) test -vet=off -count=1 -v -parallel 4 -timeout 45m ./lanelogs -daemon '$(abspath $(DAEMON))' \
+		-run '$(or $(ROWS),$(if $(filter quick,$(INTEROP)),$(LOGS_QUICK)))'
 
 .PHONY: interop-lag
 interop-lag: ## kafka: lag in records and seconds against the truth, on a topic, a view, lanes and workers; compaction, a missing ACL, Kafka away, a cluster (INTEROP=quick: 100 skewed records)
@@ -234,8 +241,8 @@ cuts: ## faults: as root: CUTS (30) network cuts between three daemons, real bro
 	cd interop && $(GO) run ./cmd/cuts -cuts $(or $(CUTS),$(if $(ROWS),0,30)) -rows '$(ROWS)' -target $(TARGET)
 
 .PHONY: rolling
-rolling: ## kafka: upgrade three daemons one after another from v0.2.0, under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
-	cd interop && $(GO) run ./cmd/rolling
+rolling: ## kafka: upgrade three daemons one after another from v0.3.0 (FROM: another commit), under load, convert their logs, and take up TLS: no rebalance, and no more complaints than when Kafka itself is restarted
+	cd interop && $(GO) run ./cmd/rolling $(if $(FROM),-from $(FROM))
 
 .PHONY: migration
 migration: ## kafka: 50 groups move from a real Apache Kafka to the daemon and back under load, watched by kafka-consumer-groups; then the ACLs for it

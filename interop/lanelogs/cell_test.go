@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/coordinatord/coordinatord/worker"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -43,7 +42,6 @@ type cell struct {
 	adjust      func(*kgo.Record) // changes a record before they commit it, unless it is nil
 	bed         *testbed.Bed      // has its daemon; nil for a control
 	control     *cell             // nil for a control
-	admin       *kadm.Client      // of its coordinator
 
 	stop    func() // nil while it has no members
 	started int    // members so far

@@ -147,7 +147,6 @@ func (r *row) begin() {
 func (r *row) joinAll() {
 	for _, c := range r.cells {
 		if c.failure == nil {
-			c.admin = kadm.NewClient(testbed.NewClient(r.T, c.bootstrap)) // an older one may hold on to a dead coordinator
 			c.join()
 		}
 	}
@@ -272,7 +271,12 @@ func (r *rig) logEnds(ctx context.Context) (stable, high int64, err error) {
 
 // checkCommitted checks the offsets that tools see, against inclusive bounds.
 func (c *cell) checkCommitted(ctx context.Context, lowest, highest int64) error {
-	offsets, err := c.admin.FetchOffsets(ctx, c.group)
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...)) // an older one may hold on to a dead coordinator
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	offsets, err := admin.FetchOffsets(ctx, c.group)
 	if err != nil {
 		return err
 	}
