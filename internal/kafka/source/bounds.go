@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
 	"github.com/coordinatord/coordinatord/internal/fetch/cache"
@@ -83,33 +82,4 @@ func codeOf(err error) int16 {
 		return codeNotLeader
 	}
 	return forClients(kafkaErr.Code)
-}
-
-// EpochEnd implements [cache.Source].
-func (s *Source) EpochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) (end cache.EpochEnd) {
-	s.retry(ctx, log.Topic, func() int16 {
-		end = s.epochEnd(ctx, log, batchEpoch)
-		return end.Code
-	})
-	return end
-}
-
-func (s *Source) epochEnd(ctx context.Context, log fetch.Log, batchEpoch int32) cache.EpochEnd {
-	replicas, _ := s.dir.Replicas(log)
-	if replicas.Leader < 0 {
-		return cache.EpochEnd{Code: codeNotLeader}
-	}
-	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = log.Partition, replicas.Epoch, batchEpoch
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.ReplicaID = -1
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: log.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	ctx, cancel := context.WithTimeout(ctx, s.dir.Patience(kafka.RequestTimeout))
-	defer cancel()
-	resp, err := req.RequestWith(ctx, s.dir.Client().Broker(int(replicas.Leader)))
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cache.EpochEnd{Code: codeNotLeader}
-	}
-	from := &resp.Topics[0].Partitions[0]
-	return cache.EpochEnd{Code: forClients(from.ErrorCode), Epoch: replicas.Epoch, BatchEpoch: from.LeaderEpoch, End: from.EndOffset}
 }

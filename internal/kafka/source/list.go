@@ -161,7 +161,7 @@ func (l *listing) fill() {
 	}
 }
 
-// listCode returns NOT_LEADER_OR_FOLLOWER for all errors of ListOffsets that a moved leader or stale metadata can cause.
+// listCode returns NOT_LEADER_OR_FOLLOWER for all errors that a moved leader or stale metadata can cause.
 func listCode(code int16) int16 {
 	switch code {
 	case kerr.ReplicaNotAvailable.Code, kerr.KafkaStorageError.Code, kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:

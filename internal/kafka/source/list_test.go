@@ -1,6 +1,7 @@
 package source
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,5 +58,28 @@ func TestALowerLeaderEpochIsAcceptedOnceTheLeaderInsists(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		require.Greater(t, time.Since(began), 2*time.Second, "a new leader may learn its epoch late")
+	})
+}
+
+func TestTheEndsOfEpochsShareRequests(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const partitions = 100
+		r := newRig(t, 1, partitions, Config{})
+		r.produce(10, 7)
+		var requests atomic.Int32
+		r.kafka.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			requests.Add(1)
+			return nil, nil, false
+		})
+		ends := make([]watch.EpochEnd, 2*partitions)
+		var callers sync.WaitGroup
+		for i := range ends {
+			callers.Go(func() { ends[i] = r.source.EpochEnd(t.Context(), r.log(int32(i/2)), 0) })
+		}
+		callers.Wait()
+		for i, end := range ends {
+			require.Equal(t, watch.EpochEnd{End: map[int]int64{7: 1}[i/2]}, end)
+		}
+		require.LessOrEqual(t, requests.Load(), int32(3), "the first caller's, and one for each query of a partition")
 	})
 }

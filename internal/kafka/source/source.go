@@ -23,7 +23,7 @@ type Config struct {
 	Log  *zap.Logger
 }
 
-// Source implements [cache.Source]. A daemon has one, since the bound on connections holds for each. All methods are safe for concurrent
+// Source implements [cache.Source] and the Kafka of a watch. A daemon has one, since the bound on connections holds for each. All methods are safe for concurrent
 // use.
 type Source struct {
 	dir *kafka.Directory
@@ -33,6 +33,7 @@ type Source struct {
 	policies policies
 	avoided  avoidedFollowers
 	requests requestPool
+	epochs   epochQueues
 
 	unclaimed           atomic.Int64 // bytes of records that were read for a caller that has not come yet
 	sameRack, otherRack atomic.Uint64
@@ -52,6 +53,7 @@ func New(dir *kafka.Directory, cfg Config) *Source {
 		cfg.Log = zap.NewNop()
 	}
 	s := &Source{dir: dir, cfg: cfg, brokers: map[int32]*broker{}}
+	s.epochs.byBroker = map[int32][]*epochQuery{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
