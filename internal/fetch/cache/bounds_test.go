@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coordinatord/coordinatord/internal/fetch"
+	"github.com/coordinatord/coordinatord/internal/fetch/watch"
 )
 
 // TestTruncatedLog: the only read under the new leader fails, since the reader is beyond the end. The reader then goes back.
@@ -127,6 +128,37 @@ func TestNoRecordsWithoutAHighWatermark(t *testing.T) {
 		require.Equal(r.t, []any{int64(-1), 0}, []any{got.High, got.Size})
 		got = r.fetch(0, 0)
 		require.Equal(r.t, []any{int64(3), span(0, 3)}, []any{got.High, got.offsets})
+	})
+}
+
+// The records of another partition end each fetch before the leader has responded.
+func TestARepeatedFetchKeepsItsArrival(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.valueBytes = 40_000 // one record is a batch
+		r.produce(3, 0)
+		r.produce(1, 1)
+		r.fetch(0, 0)
+		r.change(func() { r.probeTakes = recordsWait * 3 / 2 })
+		busy := r.part(0, 0)
+		busy.MaxBytes = 1
+		for _, want := range [][]int64{nil, {3}} {
+			time.Sleep(recordsWait * 3 / 5)
+			got := r.request(Request{Parts: []Part{busy, r.part(1, 0)}}, maxWait)
+			require.Equal(r.t, [][]int64{{0}, want}, [][]int64{got[0].offsets, got[1].offsets})
+		}
+	})
+}
+
+func TestASearchForgetsALogThatTheWatchHasSeenShrink(t *testing.T) {
+	run(t, 0, func(r *rig) {
+		r.produce(10, 0)
+		r.fetch(0, 0)
+		time.Sleep(10 * roundTrip)
+		r.mu.Lock() // the read at the end goes on waiting
+		r.batches, r.end = r.batches[:2], 2
+		r.mu.Unlock()
+		r.cfg.Watch.Bounds(r.t.Context(), r.view.Bucket(0).Log, watch.Fresh())
+		require.LessOrEqual(r.t, r.nextOfBucket(Effort{}, 1, 0).Offset, int64(2))
 	})
 }
 

@@ -11,6 +11,9 @@ import (
 const (
 	// quietAfter is how long a log must not have grown for its readers to count as idle.
 	quietAfter = 2 * time.Second
+	// maxRest is the age of bounds up to which an idle reader waits at their end. An older end may have moved to tiered storage, where a
+	// poll's short wait would interrupt the broker's read.
+	maxRest = 15 * time.Second
 	// maxUnanswered bounds the readers of a log whose arrival is carried over.
 	maxUnanswered = 4096
 )
@@ -33,7 +36,7 @@ func (l *logCache) rests(f *Fetch, p *Part) bool {
 		return false
 	}
 	l.followWatch()
-	if l.bounds == nil || l.bounds.verified.IsZero() || l.bounds.refuses(p) != 0 {
+	if l.bounds == nil || f.arrived.Sub(l.bounds.verified) >= maxRest || l.bounds.refuses(p) != 0 {
 		return false
 	}
 	at := position{p.Offset, -1}

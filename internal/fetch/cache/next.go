@@ -82,6 +82,7 @@ func (l *logCache) improve(cursors []openCursor, committed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
+	l.followWatch()
 	if l.bounds == nil || now.Sub(l.bounds.verified) > TrustedFor {
 		return
 	}

@@ -135,6 +135,7 @@ func (w *Watch) Observe(log fetch.Log, f Fetched) (generation uint64) {
 		b.Confirmed = time.Time{}
 		return 0
 	}
+	e.lowerSince = time.Time{}
 	if f.Follower {
 		f.Start, f.Sent = -1, time.Time{}
 	}
